@@ -1,3 +1,5 @@
+mod member;
+
 use crate::authorities::ServiceAuthorities;
 use crate::config::JoinMode;
 use crate::contents::Contents;
@@ -5,21 +7,19 @@ use crate::layer::LayerTree;
 use crate::layout::{self, IssueContext};
 use crate::lower_layers::KeyOwners;
 use crate::network::Passphrases;
-use crate::pod::Pod;
 use crate::render::context::Scope;
 use crate::render::credentials::SecretRef;
 use crate::secrets::{SecretFiles, SecretValues};
 use crate::sshd::Sshd;
 use crate::{
     CLOCK_FLOOR, ClientRequest, ClusterSummary, ComposeNodeError, Issuance, LowerLayers,
-    RecipeFiles, SystemIds, access, accounts, admin, clock, config, etcdctl, files, first_start,
-    identity, kernel, logins, network, overlay, reload, rights, snapshots, state, summary, trust,
-    unit, units, updates,
+    RecipeFiles, SystemIds, access, accounts, admin, clock, files, identity, kernel, logins,
+    network, reload, state, summary, trust, units, updates,
 };
 use imgbuild_base::{Digest, Epoch, HostName, Kind, Meta, Tree};
 use imgbuild_pki::{Authority, Certificate, ClusterSecret, Issued, KeyLabel};
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{MemberNode, Node, RunMode};
+use imgbuild_recipe::resolved::{Node, RunMode};
 
 /// Builds the node layers and the admin bundle of a cluster.
 ///
@@ -340,82 +340,6 @@ impl<'a> Composer<'a> {
         }
         let own = accounts::lines(node, below, &lines)?;
         Ok(lines + &own)
-    }
-
-    /// Adds everything that makes a machine a cluster member: certificates, configuration, the unit
-    /// or pod, and tools.
-    fn member(
-        &self,
-        layer: &mut LayerTree,
-        node: MemberNode<'_>,
-        owners: KeyOwners<'_>,
-        run: RunMode,
-    ) -> Result<(), ComposeNodeError> {
-        let mut files = layout::files(&node.pki)?;
-        if let Some(rights) = &self.recipe.rights {
-            (files.client_cert, files.client_key) = layout::administrator(&node.pki)?;
-            rights::add(layer, self.recipe, rights, node.etcd, &self.secrets)?;
-        }
-        let settings = config::settings(self.recipe, node, &files, &self.origin)?;
-        let rendered = config::render(node.etcd, &settings)?;
-        layout::add(layer, self.recipe, &node, &self.issuing(), owners)?;
-        match (run, node.etcd.container_image()) {
-            (RunMode::StaticPod, Some(image)) => {
-                let pod = Pod {
-                    recipe: self.recipe,
-                    node,
-                    image: &image,
-                    config: &rendered,
-                    files: &files,
-                    ids: owners.ids(),
-                };
-                pod.add(layer)?;
-            }
-            _ => {
-                let text = unit::unit(self.recipe, node, &rendered)?;
-                layer.text(config::UNIT, text)?;
-                layer.enable("etcd.service", "/etc/systemd/system")?;
-            }
-        }
-        if let Some((path, text)) = rendered.file {
-            layer.text(&path, text)?;
-        }
-        first_start::add(layer)?;
-        if let Some(wished) = &self.recipe.snapshots {
-            snapshots::add(layer, &node, wished, self.sources)?;
-        }
-        self.add_etcdctl(layer, &node, &files)
-    }
-
-    /// Adds root's etcdctl wrapper, if the node has etcd's binaries.
-    fn add_etcdctl(
-        &self,
-        layer: &mut LayerTree,
-        node: &Node,
-        files: &layout::CertificatePaths,
-    ) -> Result<(), ComposeNodeError> {
-        let Some((_, bin_dir)) = node.programs() else {
-            return Ok(());
-        };
-        let wrapper = etcdctl::wrapper(self.recipe, node, bin_dir, files)?;
-        layer.file(etcdctl::WRAPPER, 0o755, crate::Owner::ROOT, wrapper)
-    }
-
-    /// Builds the files of `node` for a machine that already has an operating system; see
-    /// [`overlay`](crate::overlay). The result is as sensitive as the layer.
-    ///
-    /// # Errors
-    /// Fails like [`Composer::node`].
-    pub fn overlay(&self, node: MemberNode<'_>) -> Result<Tree, ComposeNodeError> {
-        let mut layer = LayerTree::new(self.issuance.from);
-        // A pod would require podman on that machine, and the UID of the etcd user.
-        self.member(
-            &mut layer,
-            node,
-            KeyOwners::Etcd(overlay::IDS),
-            RunMode::Service,
-        )?;
-        overlay::finish(layer, node.etcd, self.issuance.from)
     }
 
     /// Returns a node's certificates and keys at their paths in its layer. File ownership is

@@ -1,0 +1,89 @@
+//! The files that make a machine an etcd member.
+
+use super::Composer;
+use crate::layer::LayerTree;
+use crate::lower_layers::KeyOwners;
+use crate::pod::Pod;
+use crate::{
+    ComposeNodeError, config, etcdctl, first_start, layout, overlay, rights, snapshots, unit,
+};
+use imgbuild_base::Tree;
+use imgbuild_recipe::resolved::{MemberNode, Node, RunMode};
+
+impl Composer<'_> {
+    /// Adds everything that makes a machine a cluster member: certificates, configuration, the unit
+    /// or pod, and tools.
+    pub(super) fn member(
+        &self,
+        layer: &mut LayerTree,
+        node: MemberNode<'_>,
+        owners: KeyOwners<'_>,
+        run: RunMode,
+    ) -> Result<(), ComposeNodeError> {
+        let mut files = layout::files(&node.pki)?;
+        if let Some(rights) = &self.recipe.rights {
+            (files.client_cert, files.client_key) = layout::administrator(&node.pki)?;
+            rights::add(layer, self.recipe, rights, node.etcd, &self.secrets)?;
+        }
+        let settings = config::settings(self.recipe, node, &files, &self.origin)?;
+        let rendered = config::render(node.etcd, &settings)?;
+        layout::add(layer, self.recipe, &node, &self.issuing(), owners)?;
+        match (run, node.etcd.container_image()) {
+            (RunMode::StaticPod, Some(image)) => {
+                let pod = Pod {
+                    recipe: self.recipe,
+                    node,
+                    image: &image,
+                    config: &rendered,
+                    files: &files,
+                    ids: owners.ids(),
+                };
+                pod.add(layer)?;
+            }
+            _ => {
+                let text = unit::unit(self.recipe, node, &rendered)?;
+                layer.text(config::UNIT, text)?;
+                layer.enable("etcd.service", "/etc/systemd/system")?;
+            }
+        }
+        if let Some((path, text)) = rendered.file {
+            layer.text(&path, text)?;
+        }
+        first_start::add(layer)?;
+        if let Some(wished) = &self.recipe.snapshots {
+            snapshots::add(layer, &node, wished, self.sources)?;
+        }
+        self.add_etcdctl(layer, &node, &files)
+    }
+
+    /// Adds root's etcdctl wrapper, if the node has etcd's binaries.
+    pub(super) fn add_etcdctl(
+        &self,
+        layer: &mut LayerTree,
+        node: &Node,
+        files: &layout::CertificatePaths,
+    ) -> Result<(), ComposeNodeError> {
+        let Some((_, bin_dir)) = node.programs() else {
+            return Ok(());
+        };
+        let wrapper = etcdctl::wrapper(self.recipe, node, bin_dir, files)?;
+        layer.file(etcdctl::WRAPPER, 0o755, crate::Owner::ROOT, wrapper)
+    }
+
+    /// Builds the files of `node` for a machine that already has an operating system; see
+    /// [`overlay`](crate::overlay). The result is as sensitive as the layer.
+    ///
+    /// # Errors
+    /// Fails like [`Composer::node`].
+    pub fn overlay(&self, node: MemberNode<'_>) -> Result<Tree, ComposeNodeError> {
+        let mut layer = LayerTree::new(self.issuance.from);
+        // A pod would require podman on that machine, and the UID of the etcd user.
+        self.member(
+            &mut layer,
+            node,
+            KeyOwners::Etcd(overlay::IDS),
+            RunMode::Service,
+        )?;
+        overlay::finish(layer, node.etcd, self.issuance.from)
+    }
+}
