@@ -25,11 +25,11 @@ fn layers_are_pinned() {
     assert_eq!(
         found,
         [
-            "n1 7fb791b4",
-            "n2 54ea50bf",
-            "n3 e34b30ce",
-            "controller-0 9a1125bd",
-            "controller-1 c6e2c6b9"
+            "n1 68edd7ca",
+            "n2 47090995",
+            "n3 b285cdf2",
+            "controller-0 3173b6bf",
+            "controller-1 a4a82b7c"
         ],
         "this changes every node's layer"
     );

@@ -167,7 +167,12 @@ mod tests {
     fn key(fill: impl for<'a> FnOnce(&'a mut Facts) -> &'a mut Facts) -> Digest {
         let mut facts = Facts::default();
         fill(&mut facts);
-        facts.key(ComposeBase::KIND).digest()
+        // A fixed version, so that only a change of the encoding changes the key.
+        let kind = Kind {
+            version: 2,
+            ..ComposeBase::KIND
+        };
+        facts.key(kind).digest()
     }
 
     fn input(text: &str) -> Input {

@@ -51,3 +51,16 @@ impl ReadLimits {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn content_limit_grows_with_the_image() {
+        let limits = ReadLimits::default();
+        assert_eq!(limits.scaled_to(ByteSize::mib(1)), limits);
+        let large = limits.scaled_to(ByteSize::mib(300));
+        assert!(large.content > 1 << 30);
+    }
+}

@@ -216,14 +216,6 @@ fn skipped_files_do_not_count_as_content() {
     assert!(matches!(error, SquashReadError::TooLarge { .. }), "{error}");
 }
 
-#[test]
-fn content_limit_grows_with_the_image() {
-    let limits = ReadLimits::default();
-    assert_eq!(limits.scaled_to(imgbuild_base::ByteSize::mib(1)), limits);
-    let large = limits.scaled_to(imgbuild_base::ByteSize::mib(300));
-    assert!(large.content > 1 << 30);
-}
-
 /// Files of zeros compress almost completely, so a tiny image can expand to a tree of many GiB.
 #[test]
 fn rejects_decompression_bomb_before_allocating() {

@@ -40,6 +40,7 @@ pub(crate) struct Show {
 /// One of the recipe's files or units, as it is on a node or in the admin bundle.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct ShownFile {
+    /// Its path on the node or in the admin bundle.
     pub(crate) path: String,
     /// The node; null for a file in the admin bundle.
     pub(crate) node: Option<String>,

@@ -62,10 +62,12 @@ impl FromStr for GoSource {
                 .map(Self::Local)
                 .ok_or_else(|| wrong(text, "a directory relative to the recipe, such as ./app"));
         }
+        let has_host = first
+            .split('@')
+            .next()
+            .is_some_and(|host| host.contains('.'));
         match text.split_once('@') {
-            Some((path, version))
-                if is_path(path) && first.contains('.') && is_version(version) =>
-            {
+            Some((path, version)) if is_path(path) && has_host && is_version(version) => {
                 Ok(Self::Published {
                     path: path.to_owned(),
                     version: version.to_owned(),

@@ -20,7 +20,8 @@ fn all() -> Vec<(String, String)> {
         let path = entry.unwrap().path();
         if path.extension().is_some_and(|end| end == "toml") {
             let name = path.file_name().unwrap().to_string_lossy().into_owned();
-            all.push((name, fs_err::read_to_string(path).unwrap()));
+            let source = imgbuild_recipe::find(path.to_str().unwrap(), Path::new("")).unwrap();
+            all.push((name, source.settle().unwrap().text));
         }
     }
     assert!(all.len() > builtin::ALL.len() + 2);

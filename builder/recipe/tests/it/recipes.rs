@@ -388,7 +388,7 @@ fn spelling_out_a_default_changes_nothing() {
             ),
             // Skip top-level values and optional repeated sections such as files and units, which
             // have no defaults.
-            Shape::Text(_) | Shape::List(_) => continue,
+            Shape::Text(_) | Shape::List(_) | Shape::Vars => continue,
             Shape::Tables(_) if matches!(key.absent, DefaultSpec::Depends(_)) => continue,
             Shape::Tables(section) => (
                 format!("[[{name}]]"),
