@@ -53,7 +53,7 @@ fn runs_without_the_repository() {
 
     // A built-in recipe has a built-in lock. Relocking requires a copy of the recipe.
     let error = must_fail(alone(dir.path()).args(["lock", "vm-1node"]), 4);
-    assert_says(&error, &["built into imgbuild", "recipes/vm-1node.toml"]);
+    assert_says(&error, &["built into imgbuild", "init --from vm-1node"]);
 }
 
 /// Runs `make install` as in the README, but with a different prefix.

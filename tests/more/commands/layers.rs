@@ -1,7 +1,7 @@
 //! `deploy` sends only the shared layers that have changed, and copes with nodes that have a different
 //! list of layers.
 
-use crate::released::kept;
+use crate::released::{kept, whole_agent};
 use crate::support::fixtures::inputs::{first_nodes, recipe_copy};
 use crate::support::nodes::first_year::done;
 use crate::support::nodes::namespaces::Machines;
@@ -75,7 +75,7 @@ fn make_released(out: &Path, agent: &Path, work: &Path) {
     tree.put_file(
         TreePath::new("usr/lib/imgbuild/agent").unwrap(),
         Meta::root(0o755, Epoch::ZERO),
-        fs_err::read(agent).unwrap(),
+        whole_agent(agent),
     );
     let mut bytes = Cursor::new(Vec::new());
     squashfs::write(&tree, &SquashOptions::new(Epoch::ZERO), &mut bytes).unwrap();

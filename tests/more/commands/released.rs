@@ -19,6 +19,22 @@ pub(crate) fn kept(what: &str) -> Vec<PathBuf> {
     files
 }
 
+/// Returns a released agent as one script. Later versions source their parts from `agent.d`.
+pub(crate) fn whole_agent(path: &Path) -> String {
+    let inline = |line: &str| match line.strip_prefix(". \"$PARTS/") {
+        Some(part) => {
+            let part = path.with_extension("d").join(part.trim_end_matches('"'));
+            fs_err::read_to_string(part).unwrap()
+        }
+        None => format!("{line}\n"),
+    };
+    fs_err::read_to_string(path)
+        .unwrap()
+        .lines()
+        .map(inline)
+        .collect()
+}
+
 /// A field's constraints in a schema.
 #[derive(Debug, Default)]
 struct Field {

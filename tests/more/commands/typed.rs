@@ -36,7 +36,16 @@ fn blocks(file: &Path, into: &mut Vec<Block>) {
             .collect();
         let (language, word) = fence.split_once(' ').unwrap_or((fence, ""));
         let place = format!("{}:{}", file.display(), at + 1);
-        let others = ["", "json", "powershell", "ruby", "text", "toml", "yaml"];
+        let others = [
+            "",
+            "jinja",
+            "json",
+            "powershell",
+            "ruby",
+            "text",
+            "toml",
+            "yaml",
+        ];
         if language != "sh" {
             assert!(
                 others.contains(&language),

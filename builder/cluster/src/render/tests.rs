@@ -29,7 +29,7 @@ fn masked(source: &str) -> Result<Rendered, ComposeNodeError> {
 }
 
 /// Returns the underlined text, the message and the hint.
-fn failure<'a>(source: &'a str, result: Result<Rendered, ComposeNodeError>) -> (&'a str, String) {
+fn failure(source: &str, result: Result<Rendered, ComposeNodeError>) -> (&str, String) {
     let Err(ComposeNodeError::Render(errors)) = result else {
         panic!("{source}: {result:?}");
     };

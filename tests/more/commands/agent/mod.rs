@@ -7,7 +7,7 @@ mod machine;
 mod protocol;
 mod rollback;
 
-use crate::released::kept;
+use crate::released::{kept, whole_agent};
 use crate::support::nodes::systems::Node;
 use imgbuild_base::Digest;
 use imgbuild_operate::node::NodeState;
@@ -57,7 +57,7 @@ pub(crate) fn assert_released_agents_work(node: &Node<'_>) {
     let today = NodeState::parse(&node.agent("state", b"").unwrap()).unwrap();
     assert!(!today.files.is_empty() && !today.users.is_empty());
     for script in kept("node/agent") {
-        let script = fs_err::read_to_string(script).unwrap();
+        let script = whole_agent(&script);
         let ask = |words: &str, input: &[u8]| {
             let answer = node.agent_by(&["sh", "-c", &script], words, input);
             answer.unwrap_or_else(|why| panic!("{words}: {why}"))
