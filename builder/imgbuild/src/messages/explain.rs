@@ -70,9 +70,17 @@ struct ShownRecipe {
     snapshots: Option<serde_json::Map<String, serde_json::Value>>,
     /// Automatic updates; null if there are none.
     updates: Option<serde_json::Map<String, serde_json::Value>>,
+    /// The definitions of secrets, without their values; absent if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    secrets: Option<Vec<serde_json::Map<String, serde_json::Value>>>,
+    /// Additional apt repositories; absent if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    repositories: Option<Vec<serde_json::Map<String, serde_json::Value>>>,
     /// The cluster's variables for templates; absent if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
     vars: Option<serde_json::Map<String, serde_json::Value>>,
     /// Additional files in the admin bundle; absent if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
     admin_files: Option<Vec<serde_json::Map<String, serde_json::Value>>>,
     /// The subnet of the nodes' addresses.
     subnet: String,
