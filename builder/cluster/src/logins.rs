@@ -1,4 +1,4 @@
-//! What Debian gives a user besides the account: sudo, subordinate IDs and a session.
+//! A user's additions to the account, as on Debian: sudo, subordinate IDs and a session.
 //!
 //! These are defaults. A file of the recipe at the same path takes precedence.
 

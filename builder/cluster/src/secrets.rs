@@ -9,7 +9,7 @@ use imgbuild_recipe::resolved::{Secret, SecretKind, SecretSource};
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
-/// Has an empty file at the path of each file that contains a secret. It keeps `renew` from taking
+/// Holds an empty file at the path of each file that contains a secret. It keeps `renew` from taking
 /// a private key among them for one of the certificates' keys.
 const MARKERS: &str = "usr/lib/imgbuild/secrets";
 

@@ -1,4 +1,4 @@
-//! What a user finds after logging in, and what becomes of files in /var, home directories and
+//! Tests a user's login session, and updates of files in /var, home directories and
 //! persistent directories in a deploy and a rollback.
 
 use crate::support::fixtures::inputs::{assert_says, new_ssh_key};
