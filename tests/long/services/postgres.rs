@@ -99,16 +99,20 @@ fn emulated_recipe(dir: &Path, key: &str) -> PathBuf {
     fs_err::write(&base, checked).unwrap();
 
     let public = fs_err::read_to_string(format!("{key}.pub")).unwrap();
+    // Emulation makes password hashes too slow for Patroni's fixed statement timeout of two seconds.
     let text = format!(
         "extends = \"postgres-3node.toml\"\n\
          access.ssh_keys = [\"{}\"]\n\
          etcd.heartbeat_ms = 1000\n\
+         etcd.options.bcrypt-cost = 4\n\
          updates.before_restart_timeout = 900\n\
          [vars]\n\
-         ttl = 100\n\
+         parameters.scram_iterations = 16\n\
+         ttl = 105\n\
+         loop_wait = 15\n\
          retry_timeout = 45\n\
          connect_timeout = 45\n\
-         check_interval = 15\n",
+         check_interval = 30\n",
         public.trim()
     );
     let recipe = dir.join("emulated.toml");
@@ -154,7 +158,7 @@ fn no_acknowledged_row_is_lost_in_a_power_cut_a_deploy_and_a_renewal() {
     let text = fs_err::read_to_string(&recipe).unwrap();
     fs_err::write(
         &recipe,
-        text.replace("check_interval = 15", "check_interval = 16"),
+        text.replace("check_interval = 30", "check_interval = 31"),
     )
     .unwrap();
     let patience = PATIENCE.to_string();
@@ -164,7 +168,7 @@ fn no_acknowledged_row_is_lost_in_a_power_cut_a_deploy_and_a_renewal() {
         must(
             nodes
                 .ssh(node)
-                .arg("grep 'inter 16s' /etc/haproxy/haproxy.cfg"),
+                .arg("grep 'inter 31s' /etc/haproxy/haproxy.cfg"),
         );
     }
     writer.await_rows("the deploy");
