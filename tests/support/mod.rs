@@ -74,7 +74,13 @@ pub fn shared_scratch() -> PathBuf {
 /// Runs a command that must succeed and returns its standard output.
 #[track_caller]
 pub fn must(command: &mut Command) -> String {
-    let output = run(command);
+    must_within(command, COMMAND_TIMEOUT)
+}
+
+/// Like [`must`], but with a custom timeout.
+#[track_caller]
+pub fn must_within(command: &mut Command, timeout: Duration) -> String {
+    let output = run_within(command, timeout);
     assert!(
         output.status.success(),
         "{command:?} ended with {}\n{}{}",
@@ -105,6 +111,11 @@ const COMMAND_TIMEOUT: Duration = Duration::from_secs(20 * 60);
 /// Runs a command. Panics if it is not installed or times out.
 #[track_caller]
 pub fn run(command: &mut Command) -> Output {
+    run_within(command, COMMAND_TIMEOUT)
+}
+
+#[track_caller]
+fn run_within(command: &mut Command, timeout: Duration) -> Output {
     let spawned = command
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
@@ -117,7 +128,7 @@ pub fn run(command: &mut Command) -> Output {
     let id = child.id().to_string();
     let (ended, end) = mpsc::channel::<()>();
     let guard = std::thread::spawn(move || {
-        let hangs = end.recv_timeout(COMMAND_TIMEOUT) == Err(mpsc::RecvTimeoutError::Timeout);
+        let hangs = end.recv_timeout(timeout) == Err(mpsc::RecvTimeoutError::Timeout);
         if hangs {
             let _ = Command::new("kill").args(["-KILL", &id]).status();
         }
@@ -129,7 +140,7 @@ pub fn run(command: &mut Command) -> Output {
     let hung = guard.join().unwrap();
     assert!(
         !hung,
-        "{command:?} did not end within {COMMAND_TIMEOUT:?}: {printed}"
+        "{command:?} did not end within {timeout:?}: {printed}"
     );
     output
 }

@@ -4,7 +4,8 @@ use crate::support::fixtures::inputs::{assert_says, new_ssh_key, recipe_copy};
 use crate::support::servers::cache_storage::free_port;
 use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
-use crate::support::{build, extract_layer, imgbuild, must, repository, run, scratch, tool};
+use crate::support::vm::qemu::ChangedQemu;
+use crate::support::{extract_layer, imgbuild, must, must_within, repository, run, scratch, tool};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
@@ -12,7 +13,10 @@ use std::time::{Duration, Instant};
 const RECIPE: &str = "kubernetes-3node";
 const NODES: [&str; 3] = ["kube-0", "kube-1", "kube-2"];
 /// The limit for each step, on emulated processors that the nodes share.
-const TIMEOUT: Duration = Duration::from_secs(1800);
+const TIMEOUT: Duration = Duration::from_secs(3600);
+
+/// The limit for a build. Compiling Kubernetes takes about 25 CPU minutes.
+const BUILD_TIMEOUT: Duration = Duration::from_secs(3 * 3600);
 
 const NO_FLAGS: &str =
     "flags = { apiserver = [], controller_manager = [], scheduler = [], kubelet = [], proxy = [] }";
@@ -59,6 +63,15 @@ fn recipe_with(dir: &Path, changes: &[(&str, &str)]) -> PathBuf {
     }
     fs_err::write(&recipe, text).unwrap();
     recipe
+}
+
+/// Builds a recipe into `out`, next to it, and returns that directory.
+fn build(recipe: &Path, options: &[&str]) -> PathBuf {
+    let out = recipe.with_file_name("out");
+    let mut build = imgbuild();
+    build.arg("build").arg(recipe).arg("--out").arg(&out);
+    must_within(build.args(options), BUILD_TIMEOUT);
+    out
 }
 
 /// Extracts one of Kubernetes' programs from the images in `out`.
@@ -180,11 +193,11 @@ impl Drop for Access {
 fn nodes_become_ready_and_run_pods() {
     let _turn = boot_slots::cluster(NODES.len());
     let dir = scratch();
-    let (dir, out) = (dir.path(), dir.path().join("out"));
+    let dir = dir.path();
     let key = new_ssh_key(dir, "key");
     let public = fs_err::read_to_string(format!("{key}.pub")).unwrap();
     let login = format!("[access]\nssh_keys = [\"{}\"]\n", public.trim());
-    let pace = "[etcd]\nheartbeat_ms = 2000\n";
+    let pace = "[etcd]\nheartbeat_ms = 2000\nlog_level = \"error\"\n";
     let changes = [
         ("[image]\n", "[image]\nzstd_level = 1\n"),
         ("[access]\n", &*login),
@@ -192,9 +205,12 @@ fn nodes_become_ready_and_run_pods() {
         (NO_FLAGS, SLOW_FLAGS),
     ];
     let recipe = recipe_with(dir, &changes);
-    let recipe = recipe.to_str().unwrap();
-    let kubectl = program(&build(recipe, &out), "kubectl", dir);
-    let mut cluster = Cluster::start(recipe, &out, &["--memory", "2048"]);
+    let out = build(&recipe, &[]);
+    let kubectl = program(&out, "kubectl", dir);
+    // The API server exits if its start-up hooks take more than a minute.
+    let qemu = ChangedQemu::with_counted_time("qemu-system-x86_64");
+    let (work, options) = (scratch(), ["--memory", "2048"]);
+    let mut cluster = Cluster::start_by(qemu.imgbuild(), work.path(), &recipe, &out, &options);
     cluster.wait("ssh is forwarded", TIMEOUT.as_secs(), |nodes| {
         nodes
             .get(NODES[0])
@@ -271,7 +287,7 @@ fn builds_for_a_64_bit_raspberry_pi() {
     )];
     let recipe = recipe_with(dir.path(), &pi);
     must(imgbuild().arg("lock").arg(&recipe));
-    let out = build(recipe.to_str().unwrap(), &dir.path().join("out"));
+    let out = build(&recipe, &[]);
     let kubelet = program(&out, "kubelet", dir.path());
     let kind = tool("file", &["--brief", kubelet.to_str().unwrap()]);
     assert_says(&kind, &["ARM aarch64", "statically linked"]);
@@ -281,7 +297,5 @@ fn builds_for_a_64_bit_raspberry_pi() {
 #[test]
 fn two_builds_are_identical() {
     let dir = scratch();
-    let mut build = imgbuild();
-    build.arg("build").arg(recipe_with(dir.path(), &[]));
-    must(build.args(["--check", "--out"]).arg(dir.path().join("out")));
+    build(&recipe_with(dir.path(), &[]), &["--check"]);
 }

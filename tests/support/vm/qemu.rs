@@ -74,6 +74,18 @@ impl ChangedQemu {
         Self::written(program, &script, crate::support::scratch(), Vec::new())
     }
 
+    /// Wraps `program` so that a busy node's clock counts instructions, 500 million in a second.
+    /// Programs with fixed deadlines then meet them however slow or busy the host is.
+    pub fn with_counted_time(program: &str) -> Self {
+        let real = tool("sh", &["-c", &format!("command -v {program}")]);
+        let script = format!(
+            "#!/bin/bash\ncase \"$*\" in *'-accel tcg'*) set -- \"$@\" -icount shift=1 ;; esac\n\
+             exec -a {program} {} \"$@\"\n",
+            real.trim()
+        );
+        Self::written(program, &script, crate::support::scratch(), Vec::new())
+    }
+
     fn written(program: &str, script: &str, dir: tempfile::TempDir, disks: Vec<DiskFile>) -> Self {
         let file = dir.path().join(program);
         fs_err::write(&file, script).unwrap();
