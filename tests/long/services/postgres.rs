@@ -3,7 +3,7 @@
 use crate::support::fixtures::inputs::{assert_says, new_ssh_key, recipe_copy, sums};
 use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
-use crate::support::{imgbuild, must, repository, run, scratch};
+use crate::support::{imgbuild, must, must_within, repository, run, scratch};
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
@@ -162,7 +162,9 @@ fn no_acknowledged_row_is_lost_in_a_power_cut_a_deploy_and_a_renewal() {
     )
     .unwrap();
     let patience = PATIENCE.to_string();
-    must(command("deploy", &recipe, out.path()).args(["--rollback-after", &patience]));
+    let mut deploy = command("deploy", &recipe, out.path());
+    deploy.args(["--rollback-after", &patience]);
+    must_within(&mut deploy, Duration::from_secs(3 * PATIENCE));
     let third = nodes.await_primary_with_replicas(2, None);
     for node in 0..NODES.len() {
         must(
@@ -286,8 +288,10 @@ impl Nodes {
     /// Waits for a primary with `count` replicas, one of them synchronous, and returns it. Skips the node `off`.
     #[track_caller]
     fn await_primary_with_replicas(&self, count: usize, off: Option<usize>) -> usize {
+        // pg_basebackup also streams. And until Patroni has named a standby, none can take over.
         let sql = "SELECT pg_is_in_recovery(), bool_or(sync_state = 'sync'), count(*) \
-                   FROM pg_stat_replication WHERE state = 'streaming'";
+                   FROM pg_stat_replication WHERE state = 'streaming' AND application_name ~ 'db-' \
+                   AND current_setting('synchronous_standby_names') ~ 'db-'";
         let ask = format!("su postgres -c \"{PSQL} -c \\\"{sql}\\\"\"");
         eventually(&format!("a primary with {count} replicas"), || {
             let mut running = (0..NODES.len()).filter(|&node| Some(node) != off);
