@@ -107,8 +107,9 @@ fn release_signs_without_the_secret_and_rebuilds_without_keys() {
         dir,
         "imgbuild secret boot-key secure-3node --out boot.key
          test $(stat -c %a boot.key) = 600
-         imgbuild release secure-3node --compression raw --out with-secret
-         rm recipes/*.secret",
+         mv recipes/secure-3node.secret elsewhere
+         imgbuild release secure-3node --compression raw --secret elsewhere --out with-secret
+         rm elsewhere",
     );
     assert_says(
         &refused(dir, "release secure-3node", 7),

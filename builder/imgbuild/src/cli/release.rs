@@ -45,7 +45,7 @@ pub(crate) fn release(terminal: &Terminal, global: &GlobalArgs, args: &ReleaseAr
         build
     } else {
         request::Request::without_secrets(project, &resources, events)?
-            .with_secret(&args.opening.options(None))
+            .with_secret(&args.opening.options(args.secret.as_ref()))
     };
     let released = release::release(&release::ReleaseRequest {
         build,
