@@ -1,6 +1,8 @@
 //! `[[download]]`, public files, and the checks of the programs that a recipe brings.
 
-use crate::support::fixtures::inputs::{assert_says, first_nodes, own_recipe, sha256};
+use crate::support::fixtures::inputs::{
+    assert_says, first_nodes, isolate, own_recipe, sha256, sums,
+};
 use crate::support::fixtures::release_key::trust_new_key;
 use crate::support::servers::debian_archive::Archive;
 use crate::support::servers::http::Server;
@@ -206,6 +208,24 @@ content = "[Service]\nExecStart=/usr/local/bin/single\n"
         .arg(&release)
         .args(["--rebuild", "--key"]);
     must(verify.arg(dir.path().join("key.pub")));
+
+    // A machine with an empty store needs only a cache, and afterwards nothing.
+    let cache = format!("{}/cache", dir.path().display());
+    shop.sh("mkdir cache && mv site gone");
+    let mut push = shop.imgbuild("build");
+    push.args(["--out", "images", "--cache", &cache, "--cache-push"]);
+    must(push.args(["--cache-sign-key", "key.sec"]));
+    for options in [
+        &["--cache", &cache, "--cache-key", "key.pub"][..],
+        &["--offline"],
+    ] {
+        let mut other = shop.imgbuild("build");
+        isolate(&mut other, &dir.path().join("other-store"), None);
+        must(other.args(["--out", "other"]).args(options));
+        assert_eq!(sums(&dir.path().join("other")), sums(&images));
+        shop.sh("rm -r other");
+    }
+    shop.sh("mv gone site");
 
     // A changed file is noticed only on request, and a changed URL at once.
     shop.sh("echo new >>tool-1.2/share/a && tar -czf site/tool-amd64.tar.gz tool-1.2");

@@ -1,13 +1,14 @@
 //! `[[secret]]`: where its value goes and where it does not, and which commands change it.
 
 use crate::support::fixtures::inputs::{
-    assert_says, files_below, first_nodes, new_ssh_key, recipe_copy,
+    assert_says, files_below, first_nodes, new_ssh_key, recipe_copy, sums,
 };
 use crate::support::nodes::namespaces::Machines;
 use crate::support::{
     build, extract_boot, imgbuild, must, must_fail, run, scratch, shared_store, tool, unsquash,
 };
 use aho_corasick::AhoCorasick;
+use std::collections::BTreeSet;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -214,6 +215,46 @@ fn secrets_reach_only_the_nodes_that_use_them() {
             "{output:?}"
         );
     }
+}
+
+/// Searching would miss a secret inside a compressed layer, so this changes the secrets instead.
+#[test]
+fn releases_and_caches_do_not_depend_on_secrets() {
+    let dir = scratch();
+    let dir = dir.path();
+    let sections = SECTIONS.replace("token.age", "token");
+    let recipe = recipe_with(dir, 1, &sections);
+    let private = "{{ secret.db_admin }} {{ secret.token }} {{ secret.mesh }}";
+    for (name, text) in [("private.j2", private), ("public.j2", ""), ("admin.j2", "")] {
+        fs_err::write(dir.join(name), text).unwrap();
+    }
+    let keys = ["-G", "-W", "-p", "key.pub", "-s", "key"];
+    must(Command::new("minisign").current_dir(dir).args(keys));
+
+    let [first, second] = ["first", "second"].map(|name| {
+        fs_err::write(dir.join("token"), format!("the-{name}-token")).unwrap();
+        fs_err::remove_file(recipe.with_extension("secret")).unwrap();
+        let command = |line: String| {
+            let mut command = imgbuild();
+            must(command.current_dir(dir).args(line.split(' ')).arg(&recipe));
+        };
+        let cache = format!("{}/{name}-cache", dir.display());
+        fs_err::create_dir(&cache).unwrap();
+        command(format!(
+            "build --out {name} --cache {cache} --cache-push --cache-sign-key key"
+        ));
+        command(format!("release --packing raw --out {name}-release"));
+        // A cache's files are named by the digest of their content, or of their step.
+        let cached: BTreeSet<_> = (files_below(Path::new(&cache)).iter())
+            .map(|file| file.strip_prefix(&cache).unwrap().to_owned())
+            .collect();
+        let released = sums(&dir.join(format!("{name}-release")));
+        (sums(&dir.join(name)), cached, released)
+    });
+    assert_ne!(first.0, second.0);
+    assert!(first.1.len() > 3, "{:?}", first.1);
+    assert_eq!(first.1, second.1);
+    assert_eq!(first.2, second.2);
 }
 
 #[test]
