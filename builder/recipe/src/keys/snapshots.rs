@@ -28,7 +28,7 @@ pub(crate) static EVERY: Key<Period, Required> = Key::default(
     "every",
     &OneOf::<Period>::NEW,
     "\"never\"",
-    "How often each node takes a snapshot.",
+    "How often each member takes a snapshot.",
 )
 .aka(&["interval", "schedule", "period"])
 .never_of_nodes(SAME_DATA);
@@ -37,7 +37,7 @@ pub(crate) static KEEP: Key<u16, Required> = Key::default(
     "keep",
     &Between(1, 10_000),
     "7",
-    "Number of snapshots to keep on each node; older ones are deleted.",
+    "Number of snapshots to keep on each member; older ones are deleted.",
 )
 .aka(&["retention", "count"])
 .never_of_nodes(SAME_DATA);
@@ -56,7 +56,7 @@ pub(crate) static URL: Key<DirectoryUrl> = Key::optional(
     &BUCKET,
     "nowhere",
     "S3-compatible object storage to which snapshots are also copied: a bucket or a directory in it. \
-     Each node uses a subdirectory with its own name, and keeps the same number of snapshots there.",
+     Each member uses a subdirectory with its own name, and keeps the same number of snapshots there.",
 )
 .aka(&["s3", "upload", "bucket", "to"])
 .never_of_nodes(SAME_DATA);

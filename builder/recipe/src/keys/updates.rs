@@ -9,7 +9,7 @@ const ONE_RULE: &str = "nodes restart one at a time, so they must all use the sa
 
 pub(crate) static UPDATES: Section = Section {
     name: "updates",
-    doc: "Automatic updates: nodes install the kernel, the base system and etcd from the newest \
+    doc: "Automatic updates: nodes install the kernel and all shared layers from the newest \
           `imgbuild release` of this recipe. One node restarts at a time, only while all members are \
           healthy, and rolls back if its etcd does not become healthy. Node-specific files, \
           including certificates, are updated only by `imgbuild deploy` and `imgbuild renew`.",

@@ -57,7 +57,7 @@ macro_rules! words {
 words!(
     ModuleSet,
     as_str {
-        Auto: "`all` if the recipe adds packages, units or files, else `needed`",
+        Auto: "`all` if the recipe adds packages, units, files, programs or container images, else `needed`",
         Needed: "the drivers of known platforms, what known packages need, and `kernel.modules`",
         All: "all that a server can need, in about 45 MB: file systems, networks, tunnels, disks and \
         others, but neither sound nor graphics",

@@ -34,8 +34,8 @@ pub struct ImageSpec {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ModuleSet {
-    /// `All` if the recipe adds packages, files or units, which might need any module. Otherwise
-    /// `Needed`.
+    /// `All` if the recipe adds anything that might need any module, such as packages or programs.
+    /// Otherwise `Needed`.
     Auto,
     /// Only modules that are known to be needed.
     Needed,

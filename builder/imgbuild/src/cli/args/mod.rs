@@ -187,8 +187,9 @@ pub(crate) enum CliCommand {
     /// Boot the images in QEMU and watch the cluster form.
     ///
     /// While it runs, it accepts commands on standard input: `disconnect NODE`, `connect NODE`,
-    /// `power-off NODE`, `start NODE`, `restart NODE`, `console NODE`, `status`, `env`, `help`, `quit`. The
-    /// same commands work from another terminal (--attach) and on a web page (--web).
+    /// `power-off NODE`, `start NODE`, `restart NODE`, `console NODE`, `screen NODE`, `logs NODE`, `status`,
+    /// `env`, `help`, `quit`. The same commands work from another terminal (--attach) and on a web
+    /// page (--web).
     Run(RunArgs),
     /// Show the state of a running cluster, and how to fix problems.
     ///
