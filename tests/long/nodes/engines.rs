@@ -6,6 +6,31 @@ use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
 use crate::support::vm::console::Console;
 
+/// Starts a container that has the node's programs.
+const WITH_PROGRAMS: &str = "docker run -v /usr:/usr -v /lib:/lib -v /lib64:/lib64 --entrypoint";
+/// The arguments of a server that answers each connection to port 9000.
+const SERVER: &str = "-l 9000 --inetd -a /usr/bin/echo reached";
+
+/// Checks that a container reaches another node, and that this node reaches a published port.
+fn containers_pass_the_firewall(cluster: &Cluster) {
+    let [mut docker, mut other] =
+        ["docker", "containerd"].map(|node| Console::connect(&cluster.console_socket(node), 300));
+    let (server, image) = ("/usr/bin/systemd-socket-activate", "localhost/greeter:1");
+    let client =
+        |to: &str| format!("-c 'until /usr/bin/cat </dev/tcp/{to}; do /usr/bin/sleep 1; done'");
+
+    other.run(&format!("systemd-run {server} {SERVER}"));
+    let outgoing = client("10.45.0.11/9000");
+    let answer = docker.run(&format!("{WITH_PROGRAMS} /usr/bin/bash {image} {outgoing}"));
+    assert_says(&answer, &["reached"]);
+
+    docker.run(&format!(
+        "{WITH_PROGRAMS} {server} -d -p 8080:9000 {image} {SERVER}"
+    ));
+    let answer = other.run(&format!("bash {}", client("10.45.0.10/8080")));
+    assert_says(&answer, &["reached"]);
+}
+
 #[test]
 fn docker_and_containerd_run_the_recipes_image() {
     let _slot = boot_slots::cluster(2);
@@ -30,5 +55,6 @@ fn docker_and_containerd_run_the_recipes_image() {
             "{engine} imported again"
         );
     }
+    containers_pass_the_firewall(&cluster);
     cluster.quit();
 }

@@ -42,7 +42,8 @@ impl Step for ComposeBase {
         name: "compose",
         // 2: scripts can set file capabilities, and debconf answers apply to `choices-c`.
         // 3: scripts know their user, and the units that they create stay enabled.
-        version: 3,
+        // 4: early units wait for /var.
+        version: 4,
         doing: (
             "composing the base system",
             "composing the base system for {}",

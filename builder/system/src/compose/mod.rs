@@ -142,6 +142,7 @@ pub fn compose(request: &BaseRequest<'_>) -> Result<BaseSystem, ComposeError> {
     layout::mark_updated(&mut tree, epoch);
     if !choices.named.is_empty() {
         state::put_list(&mut tree, epoch);
+        state::order_early_units(&mut tree, &services, epoch);
         for (link, target) in ld_so::missing_links(&tree, request.arch) {
             tree.put_link(link, target, epoch);
         }

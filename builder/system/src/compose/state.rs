@@ -2,7 +2,9 @@
 //! `/var`, and `sync-state` in `overlays/base` copies them to it.
 
 use super::layout::known;
+use crate::units;
 use imgbuild_base::{Epoch, Kind, Meta, Tree, TreePath};
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 /// dpkg's database describes the layers, so it stays with them rather than in the state partition.
@@ -11,6 +13,7 @@ const DATABASE: &str = "var/lib/dpkg";
 const DATABASE_MOUNT: &str = "/run/imgbuild/dpkg";
 /// Named to sort last, because the first entry for a path wins (tmpfiles.d(5)).
 const LIST: &str = "usr/lib/tmpfiles.d/zz-imgbuild-var.conf";
+const ORDER: &str = "usr/lib/systemd/system/imgbuild-var.service.d/early-units.conf";
 
 /// Moves /home to the state partition.
 pub(super) fn link_home(tree: &mut Tree, epoch: Epoch) {
@@ -44,6 +47,27 @@ pub(super) fn put_list(tree: &mut Tree, epoch: Epoch) {
     tree.put_file(known(LIST), Meta::root(0o644, epoch), list);
 }
 
+/// Makes early services wait for the copy. On Debian, /var is complete at `local-fs.target`, so
+/// units such as `apparmor.service` wait for nothing else.
+pub(super) fn order_early_units(tree: &mut Tree, services: &BTreeSet<String>, epoch: Epoch) {
+    let is_early = |unit: &&String| {
+        units::settings(tree, unit).is_some_and(|file| {
+            let defaults = file.value("Unit", "DefaultDependencies");
+            let after = file.words("Unit", "After");
+            matches!(defaults, Some("no" | "false" | "off" | "0"))
+                && after.iter().any(|unit| unit == "local-fs.target")
+        })
+    };
+    let mut lines = String::new();
+    for unit in services.iter().filter(is_early) {
+        let _ = writeln!(lines, "Before={unit}");
+    }
+    if !lines.is_empty() {
+        let text = format!("[Unit]\n{lines}");
+        tree.put_file(known(ORDER), Meta::root(0o644, epoch), text);
+    }
+}
+
 /// Escapes a path for tmpfiles.d(5), where `%` starts a specifier and spaces separate fields.
 fn quoted(path: &TreePath) -> String {
     let text = path.absolute().replace('\\', "\\\\").replace('%', "%%");
@@ -57,6 +81,30 @@ fn quoted(path: &TreePath) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_early_units_after_the_file_systems_wait_for_var() {
+        let mut tree = Tree::new();
+        let units = [
+            (
+                "a.service",
+                "DefaultDependencies=no\nAfter=x.socket local-fs.target",
+            ),
+            (
+                "b.service",
+                "DefaultDependencies=no\nBefore=local-fs.target",
+            ),
+            ("c.service", "After=local-fs.target"),
+        ];
+        for (name, lines) in units {
+            let path = TreePath::new(&format!("usr/lib/systemd/system/{name}")).unwrap();
+            let text = format!("[Unit]\n{lines}\n");
+            tree.put_file(path, Meta::root(0o644, Epoch::ZERO), text);
+        }
+        let services = units.map(|(name, _)| name.to_owned()).into();
+        order_early_units(&mut tree, &services, Epoch::ZERO);
+        assert_eq!(tree.file(ORDER).unwrap(), "[Unit]\nBefore=a.service\n");
+    }
 
     #[test]
     fn lists_directories_of_var_including_homes() {
