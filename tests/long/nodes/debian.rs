@@ -82,3 +82,21 @@ fn first_boot_completes_the_installation_and_a_restart_keeps_it() {
     assert_eq!(check(&mut cluster).run(STATE), state);
     cluster.quit();
 }
+
+#[test]
+fn create_main_cluster_false_leaves_postgresql_without_a_cluster() {
+    const SETTING: &str = "[[file]]\npath = \"/etc/postgresql-common/createcluster.d/no-main.conf\"\n\
+                           content = \"create_main_cluster = false\\n\"\n";
+    let _slot = boot_slots::machine();
+    let (dir, out) = (scratch(), scratch());
+    let recipe = own_recipe(dir.path(), "debian");
+    let text = fs_err::read_to_string(&recipe).unwrap();
+    fs_err::write(&recipe, format!("{text}\n{SETTING}")).unwrap();
+    let mut cluster = Cluster::start(recipe.to_str().unwrap(), out.path(), &["--memory", "768"]);
+    cluster.wait_clean(&[NODE], 900);
+    let mut console = Console::connect(&cluster.console_socket(NODE), 300);
+    let result = console.run("systemctl show -P Result postgresql-17-setup.service | cat");
+    assert_eq!(result, "exec-condition");
+    assert_eq!(console.run("find /var/lib/postgresql -name PG_VERSION"), "");
+    cluster.quit();
+}

@@ -155,6 +155,11 @@ const FIRST_MINUTES: &[(&str, &str)] = &[
     ("stat -c '%U %a' /etc/site /run/site", "anna 750\napp 755"),
     ("ulimit -n", "4321"),
     ("systemd-run --user --quiet --wait --pipe id -un", "anna"),
+    (
+        "busctl get-property org.freedesktop.systemd1 /org/freedesktop/systemd1 \
+         org.freedesktop.systemd1.Manager SystemState",
+        "s \"running\"",
+    ),
     ("systemctl is-active user@1001.service", "active"),
     (
         "podman unshare cat /proc/self/uid_map 2>/dev/null | xargs",
