@@ -203,6 +203,25 @@ measure_changed() {
   report "one address changed, 3 images again"
 }
 
+# Writes a text that no earlier run had, and a recipe that uses it as the given kind of content.
+change_text() { # KEY
+  echo "{{ node.name }} $EPOCHREALTIME" >"$dir/recipes/text"
+  {
+    cat "$dir/recipes/vm-3node.toml"
+    printf '\n[[file]]\npath = "/etc/text"\n%s = "text"\n' "$1"
+  } >"$dir/recipes/changed.toml"
+  cp "$dir/recipes/vm-3node.lock" "$dir/recipes/changed.lock"
+}
+
+measure_template() {
+  best_build "change_text source" changed "$dir/out-changed"
+  report "a changed file, 3 images again"
+  local file=$wall
+  best_build "change_text template" changed "$dir/out-changed"
+  report "a changed template, 3 images again"
+  ratio "changed template / changed file" "$wall" "$file"
+}
+
 nodes() { # COUNT: a recipe of so many nodes, and the lock of vm-3node
   awk '/^\[\[node\]\]/ { exit } { print }' "$dir/recipes/vm-3node.toml" >"$dir/recipes/many.toml"
   cp "$dir/recipes/vm-3node.lock" "$dir/recipes/many.lock"
