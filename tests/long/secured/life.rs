@@ -28,10 +28,11 @@ fn survives_renew_upgrade_deploy_replace_and_update() {
     );
     let login = fs_err::read_to_string(dir.path().join("login.pub")).unwrap();
     let inputs = Inputs::new(dir.path(), &recipe);
+    let in_var = "[[file]]\npath = \"/var/lib/app/version\"\ncontent = \"first\"\n";
     edit(
         &recipe,
         "[access]\n",
-        &format!("[access]\nssh_keys = [{:?}]\n", login.trim()),
+        &format!("{in_var}\n[access]\nssh_keys = [{:?}]\n", login.trim()),
     );
     edit(
         &recipe,
@@ -64,12 +65,16 @@ fn survives_renew_upgrade_deploy_replace_and_update() {
         "[access]\n",
         "[kernel]\nargs = [\"newer\"]\n\n[access]\n",
     );
+    edit(&recipe, "\"first\"", "\"second\"");
+    let version = || ssh(&nodes, "etcd-0", &["cat /var/lib/app/version"]);
     assert_eq!(
         done(&mut nodes.imgbuild("deploy --node etcd-0"))["effect"],
         "restart"
     );
     assert!(ssh(&nodes, "etcd-0", &["cat /proc/cmdline"]).contains(" newer "));
+    assert_eq!(version(), "second");
     must(&mut nodes.imgbuild("deploy --node etcd-0 --rollback"));
+    assert_eq!(version(), "first");
     assert!(!ssh(&nodes, "etcd-0", &["cat /proc/cmdline"]).contains(" newer "));
     pull(&nodes, "etcd-1", &key);
 
