@@ -8,7 +8,7 @@ use imgbuild_base::{AnyError, Entry, Failure, Kind, Tree, TreePath};
 use imgbuild_formats::disk::SECTOR;
 use imgbuild_formats::{fat, gpt, mbr, squashfs};
 use imgbuild_recipe::resolved::Format;
-use std::io;
+use std::io::{self, BufRead as _, BufReader};
 use std::path::Path;
 
 /// Maximum number of differing paths reported per layer.
@@ -141,10 +141,10 @@ fn differences(one: &BuiltImage, two: &BuiltImage, found: &mut Differences) -> i
             found.bytes(&format!("{}.bmap", one.name), &a, &b);
         }
     }
-    let (a, b) = (read(&one.path)?, read(&two.path)?);
-    if a == b {
+    if are_equal(&one.path, &two.path)? {
         return Ok(());
     }
+    let (a, b) = (read(&one.path)?, read(&two.path)?);
     let inside = match one.format {
         Format::Img => boot_files,
         Format::Overlay => archived,
@@ -168,6 +168,22 @@ fn differences(one: &BuiltImage, two: &BuiltImage, found: &mut Differences) -> i
         found.add(format!("{name}: outside any file, {first}"));
     }
     Ok(())
+}
+
+/// Compares two files piece by piece, because images can be larger than the memory.
+fn are_equal(one: &Path, two: &Path) -> io::Result<bool> {
+    const PIECE: usize = 1 << 20;
+    let mut one = BufReader::with_capacity(PIECE, fs_err::File::open(one)?);
+    let mut two = BufReader::with_capacity(PIECE, fs_err::File::open(two)?);
+    loop {
+        let (a, b) = (one.fill_buf()?, two.fill_buf()?);
+        let length = a.len().min(b.len());
+        if length == 0 || a[..length] != b[..length] {
+            return Ok(a.is_empty() && b.is_empty());
+        }
+        one.consume(length);
+        two.consume(length);
+    }
 }
 
 fn read(path: &Path) -> io::Result<Bytes> {
@@ -225,6 +241,21 @@ fn first_difference(one: &[u8], two: &[u8]) -> String {
 mod tests {
     use super::*;
     use imgbuild_base::{Digest, Epoch, Meta};
+
+    #[test]
+    fn files_are_compared_to_their_ends() {
+        let dir = tempfile::tempdir().unwrap();
+        let with_end = |name: &str, end: &[u8]| {
+            let path = dir.path().join(name);
+            fs_err::write(&path, [&vec![7; 2 << 20], end].concat()).unwrap();
+            path
+        };
+        let one = with_end("one", b"a");
+        for (end, expected) in [("a", true), ("b", false), ("", false), ("ab", false)] {
+            let two = with_end("two", end.as_bytes());
+            assert_eq!(are_equal(&one, &two).unwrap(), expected, "{end:?}");
+        }
+    }
 
     /// Creates an archive with a single file containing `content`.
     fn archive_of(dir: &Path, name: &str, content: &str) -> BuiltImage {
