@@ -17,10 +17,7 @@ fn boot_with_downloads(name: &str, count: usize) -> usize {
     let mut text = first_nodes(&text, 1)
         .replace("kernel = \"cloud\"\n", "")
         .replace("[access]\ndeploy = true\n", "")
-        .replace(
-            "[image]\n",
-            "[image]\nzstd_level = 1\nkernel = \"cloud\"\nkernel_modules = \"needed\"\n",
-        );
+        .replace("[image]\n", "[image]\nzstd_level = 1\nkernel = \"cloud\"\n");
     text += &format!(
         "[access]\nconsole = \"shell\"\ndeploy = {}\n",
         name == "secured"
