@@ -29,7 +29,6 @@ impl ChangedQemu {
     /// their images.
     pub fn booting(program: &str, disks: Vec<DiskFile>) -> Self {
         let dir = crate::support::scratch();
-        let real = tool("sh", &["-c", &format!("command -v {program}")]);
         let files: String = disks
             .iter()
             .map(|disk| {
@@ -48,15 +47,14 @@ impl ChangedQemu {
             .map(|disk| format!("*/{}/disk.img*) appliance=yes ;;\n", disk.node))
             .collect();
         let script = format!(
-            "#!/bin/bash\nwords=()\ncase \"$*\" in\n{appliances}*) ;;\nesac\n\
+            "words=()\ncase \"$*\" in\n{appliances}*) ;;\nesac\n\
              for word in \"$@\"; do\ncase \"$appliance$word\" in\n{files}\
              yesvirtio-blk-pci,*) words+=(ahci,id=sata -device)\n\
              word=ide-hd,bus=sata.0,${{word#*,}} ;;\n\
              yesvirtio-net-pci,*) word=vmxnet3,${{word#*,}} ;;\nesac\n\
              words+=(\"$word\")\ndone\necho \"${{words[@]}}\" >>\"{}/started\"\n\
-             exec -a {program} {} \"${{words[@]}}\"\n",
-            dir.path().display(),
-            real.trim()
+             set -- \"${{words[@]}}\"",
+            dir.path().display()
         );
         Self::written(program, &script, dir, disks)
     }
@@ -64,12 +62,10 @@ impl ChangedQemu {
     /// Wraps `program` so that Raspberry Pi disks are attached to `device`, preceded by the
     /// arguments in `before`.
     pub fn with_disks_on(program: &str, before: &str, device: &str) -> Self {
-        let real = tool("sh", &["-c", &format!("command -v {program}")]);
         let script = format!(
-            "#!/bin/bash\nwords=()\nfor word in \"$@\"; do\ncase \"$word\" in\n\
+            "words=()\nfor word in \"$@\"; do\ncase \"$word\" in\n\
              virtio-blk-device,*) words+=({before}); word={device},${{word#*,}} ;;\nesac\n\
-             words+=(\"$word\")\ndone\nexec -a {program} {} \"${{words[@]}}\"\n",
-            real.trim()
+             words+=(\"$word\")\ndone\nset -- \"${{words[@]}}\""
         );
         Self::written(program, &script, crate::support::scratch(), Vec::new())
     }
@@ -77,16 +73,15 @@ impl ChangedQemu {
     /// Wraps `program` so that a busy node's clock counts instructions, 500 million in a second.
     /// Programs with fixed deadlines then meet them however slow or busy the host is.
     pub fn with_counted_time(program: &str) -> Self {
-        let real = tool("sh", &["-c", &format!("command -v {program}")]);
-        let script = format!(
-            "#!/bin/bash\ncase \"$*\" in *'-accel tcg'*) set -- \"$@\" -icount shift=1 ;; esac\n\
-             exec -a {program} {} \"$@\"\n",
-            real.trim()
-        );
-        Self::written(program, &script, crate::support::scratch(), Vec::new())
+        let script = "case \"$*\" in *'-accel tcg'*) set -- \"$@\" -icount shift=1 ;; esac";
+        Self::written(program, script, crate::support::scratch(), Vec::new())
     }
 
+    /// Writes the wrapper. `script` changes the positional parameters that `program` gets.
     fn written(program: &str, script: &str, dir: tempfile::TempDir, disks: Vec<DiskFile>) -> Self {
+        let real = tool("sh", &["-c", &format!("command -v {program}")]);
+        let real = real.trim();
+        let script = format!("#!/bin/bash\n{script}\nexec -a {program} {real} \"$@\"\n");
         let file = dir.path().join(program);
         fs_err::write(&file, script).unwrap();
         fs_err::set_permissions(&file, PermissionsExt::from_mode(0o755)).unwrap();
