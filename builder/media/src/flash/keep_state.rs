@@ -3,6 +3,7 @@
 
 use super::content::{DiskContent, DiskHead, PIECE, piece};
 use super::preparation::{LastPiece, Preparation};
+use super::shrink::{Shrunk, shrink};
 use crate::inspect::{LIMITS, NodeIdentity};
 use crate::luks;
 use crate::opened::ENCRYPTED_NODE;
@@ -28,6 +29,8 @@ const BLOCK: usize = 4096;
 /// The part of an image that precedes an existing state partition.
 pub(super) struct SystemImage<'a> {
     image: &'a dyn DiskContent,
+    /// Replaces the image's boot file system if that is larger than the medium's boot partition.
+    shrunk: Option<Shrunk>,
     /// The first piece of the image, patched with the medium's partition table.
     head: Vec<u8>,
     boot: Range<u64>,
@@ -47,31 +50,18 @@ impl<'a> SystemImage<'a> {
         let new = Partitions::primary(&head).map_err(not_a_node)?.ranges();
         let table = Partitions::read(card).map_err(not_a_node)?;
         let old = table.ranges();
-        // The boot partition comes first. The node adds its state partition after the image's
-        // partitions.
-        let (Some(boot), Some(place), Some(state)) = (new.first(), old.first(), old.get(new.len()))
-        else {
-            return Err(overwritten("it has no state partition to keep".to_owned()));
-        };
-        let state = state.start;
-        let starts = |ranges: &[Range<u64>]| -> Vec<u64> {
-            ranges
-                .iter()
-                .take(new.len())
-                .map(|range| range.start)
-                .collect()
-        };
-        let size = |range: &Range<u64>| ByteSize::bytes(range.end - range.start);
-        if starts(&old) != starts(&new) || boot.end > state || boot.start % PIECE != 0 {
-            let error = Failure::Device.error(format!(
-                "its boot partition has {}, but the image needs {}, which would overlap the state partition",
-                size(place),
-                size(boot)
-            ));
-            return Err(error.hint(
-                "build with a smaller image.boot_reserve, or write it without --keep-state and let the node \
-                 rejoin with `imgbuild member NAME replace NODE`",
-            ));
+        let no_state = || overwritten("it has no state partition to keep".to_owned());
+        let (boot, place) = new.first().zip(old.first()).ok_or_else(no_state)?;
+        // The state partition's number varies, because only some disks have a partition for GRUB.
+        let starts = old.iter().map(|partition| partition.start);
+        let state = starts.filter(|&start| start >= place.end).min();
+        let state = state.ok_or_else(no_state)?;
+        if boot.start != place.start || boot.start % PIECE != 0 {
+            return Err(overwritten(format!(
+                "its boot partition starts at {}, but the image's at {}",
+                ByteSize::bytes(place.start),
+                ByteSize::bytes(boot.start)
+            )));
         }
         let wanted = name(node);
         let found = match luks::uuid(card, state) {
@@ -84,6 +74,7 @@ impl<'a> SystemImage<'a> {
             let hint = "use the right disk, or pass the other node's name";
             return Err(Failure::Device.error(text).hint(hint));
         }
+        let shrunk = (boot.end > place.end).then(|| shrink(image, boot, place));
         let end = match table {
             Partitions::Mbr(_) => 512,
             Partitions::Gpt(_) => GPT,
@@ -92,11 +83,27 @@ impl<'a> SystemImage<'a> {
             .copy_from_slice(&card.bytes(CODE as u64, end - CODE).map_err(incomparable)?);
         Ok(Self {
             image,
+            shrunk: shrunk.transpose()?,
             head: head.bytes,
-            boot: boot.clone(),
+            boot: place.clone(),
             state,
             node: wanted,
         })
+    }
+
+    /// Returns a message for the user if the node gets less free space than the image has.
+    pub(super) fn note(&self) -> Option<String> {
+        let size = ByteSize::bytes(self.boot.end - self.boot.start);
+        self.shrunk.as_ref().map(|Shrunk { free, .. }| {
+            format!("the boot partition keeps its size of {size}, which leaves {free} for updates")
+        })
+    }
+
+    fn content(&self) -> &dyn DiskContent {
+        match &self.shrunk {
+            Some(shrunk) => &shrunk.disk,
+            None => self.image,
+        }
     }
 
     /// Plans the write. Until the last step, the boot partition holds a marker naming the node
@@ -107,7 +114,7 @@ impl<'a> SystemImage<'a> {
         Ok(Preparation {
             last: LastPiece {
                 at: self.boot.start,
-                bytes: piece(self.image, self.boot.start)?,
+                bytes: piece(self.content(), self.boot.start)?,
                 meanwhile,
             },
             stale: Vec::new(),
@@ -123,12 +130,12 @@ impl DiskContent for SystemImage<'_> {
     }
 
     fn total(&self) -> u64 {
-        self.image.total()
+        self.content().total()
     }
 
     fn walk(&self, each: &mut dyn FnMut(u64, &[u8]) -> io::Result<()>) -> io::Result<()> {
         each(0, &self.head)?;
-        self.image.walk(&mut |at, bytes| {
+        self.content().walk(&mut |at, bytes| {
             // After the boot partition, an image contains only the backup partition table.
             let length = self.state.saturating_sub(at).min(bytes.len() as u64);
             let length = usize::try_from(length).map_err(io::Error::other)?;
@@ -302,8 +309,8 @@ mod tests {
             Err(error) => error.to_string(),
         };
         assert!(refused(&card.bytes, "b").contains("not of b"));
-        let mut narrow = card.bytes.clone();
-        put_table(&mut narrow, &[(8192, 2048), (10_240, 8192)]);
-        assert!(refused(&narrow, "a").contains("would overlap"));
+        let mut shifted = card.bytes.clone();
+        put_table(&mut shifted, &[(2048, 8192), (16_384, 8192)]);
+        assert!(refused(&shifted, "a").contains("starts at 1 MiB, but the image's at 4 MiB"));
     }
 }

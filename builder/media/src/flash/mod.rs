@@ -3,8 +3,8 @@
 //! [`host`] lists this machine's disks and detects those that are unsafe to write. [`content`]
 //! provides the data: a node's disk assembled in memory, or an image file. [`preparation`] plans
 //! the other changes to the medium, and [`write`] applies everything in order. [`keep_state`]
-//! preserves a node's data, [`device`] accesses the medium, and [`capacity`] detects a fake
-//! capacity.
+//! preserves a node's data, for which [`shrink`] may have to reduce the boot partition's free
+//! space. [`device`] accesses the medium, and [`capacity`] detects a fake capacity.
 
 mod capacity;
 pub mod content;
@@ -12,6 +12,7 @@ mod device;
 pub mod host;
 mod keep_state;
 mod preparation;
+mod shrink;
 mod target;
 mod write;
 
@@ -192,6 +193,9 @@ pub fn flash_keeping_state(
     };
     let card = Medium::open(path, LARGEST).map_err(keep)?;
     let kept = SystemImage::find(&card, content, node).map_err(keep)?;
+    if let Some(note) = kept.note() {
+        events.note(note);
+    }
     let preparation = kept
         .preparation()
         .map_err(unreadable_image)?

@@ -3,13 +3,12 @@
 
 mod deployed;
 mod interrupted;
+mod keep_state;
 mod refusals;
 
 use crate::support::fixtures::inputs::{assert_says, recipe_copy};
 use crate::support::tools::loop_device::Loop;
-use crate::support::{
-    boot_offset, extract_boot, imgbuild, must, must_fail, run, scratch, shared_scratch, tool,
-};
+use crate::support::{boot_offset, imgbuild, must, must_fail, run, scratch, shared_scratch, tool};
 use std::io::Write as _;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
@@ -322,87 +321,6 @@ fn flashes_a_loop_device() {
     let reported = String::from_utf8_lossy(&refused.stderr);
     assert_says(&reported, &["in use", "is mounted at"]);
     tool("e2fsck", &["-fn", &device.0]);
-}
-
-/// Creates a card as a node leaves it, with a state partition after the boot partition. Returns the
-/// card and that partition's offset and contents.
-fn card_with_state(dir: &Path) -> (PathBuf, u64, Vec<u8>) {
-    let card = card(dir, 700);
-    must(&mut built().flash(&card));
-    let path = card.to_str().unwrap();
-    let table = tool("sfdisk", &["--json", path]);
-    let table: serde_json::Value = serde_json::from_str(&table).unwrap();
-    let boot = &table["partitiontable"]["partitions"][0];
-    let end = boot["start"].as_u64().unwrap() + boot["size"].as_u64().unwrap();
-    let start = end.next_multiple_of(2048);
-    let script =
-        format!("echo 'start={start}, type=linux, name=state' | sfdisk --quiet --append \"$0\"");
-    must(Command::new("sh").args(["-c", &script, path]));
-    let state = dir.join("state");
-    tool(
-        "mke2fs",
-        &["-q", "-t", "ext4", state.to_str().unwrap(), "32M"],
-    );
-    let state = fs_err::read(state).unwrap();
-    let file = fs_err::OpenOptions::new().write(true).open(&card).unwrap();
-    file.file().write_all_at(&state, start * 512).unwrap();
-    (card, start * 512, state)
-}
-
-#[test]
-fn keep_state_preserves_the_nodes_data() {
-    let dir = scratch();
-    let (card, state, data) = card_with_state(dir.path());
-    let other = |node: &str, device: &Path| {
-        let mut flash = imgbuild();
-        flash
-            .arg("flash")
-            .arg(&built().recipe)
-            .arg(node)
-            .arg(device);
-        flash.args(["--yes", "--keep-state"]);
-        flash
-    };
-    let before = bytes(&card, 0, state);
-    let error = must_fail(&mut other("etcd-1", &card), 10);
-    assert_says(
-        &error,
-        &["disk of etcd-0 of the cluster vm-3node, not of etcd-1"],
-    );
-    assert!(bytes(&card, 0, state) == before, "it was written to");
-
-    // Flash a different system for the same node.
-    let changed = recipe_copy(&dir.path().join("changed"), "vm-3node");
-    let text = fs_err::read_to_string(&changed).unwrap();
-    fs_err::write(&changed, text + "\n[kernel]\nargs = [\"quiet\"]\n").unwrap();
-    let image = dir.path().join("out/etcd-0.img");
-    let mut build = imgbuild();
-    build
-        .arg("build")
-        .arg(&changed)
-        .args(["--node", "etcd-0", "--out"]);
-    must(build.arg(image.parent().unwrap()));
-    let mut flash = imgbuild();
-    flash.arg("flash").arg(&changed).arg("etcd-0").arg(&card);
-    must(flash.args(["--yes", "--keep-state"]));
-    assert!(bytes(&card, state, data.len() as u64) == data);
-    let path = card.to_str().unwrap();
-    let verified = tool("sgdisk", &["--verify", path]);
-    assert_says(&verified, &["No problems found"]);
-    assert!(tool("sfdisk", &["--list", path]).contains("Linux filesystem"));
-    let [new, wanted] = ["new", "wanted"].map(|name| dir.path().join(name));
-    extract_boot(&card, &new);
-    extract_boot(&image, &wanted);
-    tool(
-        "diff",
-        &["-r", new.to_str().unwrap(), wanted.to_str().unwrap()],
-    );
-
-    // A card without node data has no state to keep.
-    let empty = dir.path().join("empty");
-    fs_err::copy(built().image(), &empty).unwrap();
-    let error = must_fail(&mut other("etcd-0", &empty), 10);
-    assert_says(&error, &["no state partition", "without --keep-state"]);
 }
 
 fn kill_tree(child: &mut Child) {

@@ -1,0 +1,97 @@
+//! Changes that `deploy` cannot make, so that the node's disk is written with `flash --keep-state`.
+
+use crate::support::fixtures::inputs::{first_nodes, recipe_copy};
+use crate::support::fixtures::released_version::Older;
+use crate::support::nodes::first_year::{Year, done};
+use crate::support::program::json_output::message;
+use crate::support::vm::boot_slots;
+use crate::support::vm::cluster::Cluster;
+use crate::support::{imgbuild, must, scratch};
+use std::path::Path;
+use std::process::Command;
+
+const NODE: &str = "etcd-0";
+
+/// The first release had no agent on its nodes, and no partition for GRUB.
+#[test]
+fn node_built_by_305cd8f_is_flashed_once_and_then_deployed_to() {
+    let older = Older::compile("305cd8f");
+    let _turn = boot_slots::machine();
+    let dir = scratch();
+    let recipe = older.recipe_copy(&dir.path().join("recipe"), "vm-3node");
+    use_first_node(older.imgbuild(), &recipe, dir.path());
+
+    edit(&recipe, "[network]", "[access]\ndeploy = true\n\n[network]");
+    let cluster = flash_and_start(&recipe, dir.path());
+
+    let year = Year::new(&recipe, &dir.path().join("out"));
+    let renewed = done(&mut year.command("imgbuild renew vm-3node"));
+    assert_eq!(renewed["effect"], "certificates", "{renewed}");
+    let newer = "[kernel]\nargs = [\"newer\"]\n\n[network]";
+    edit(&recipe, "[network]", newer);
+    for line in [
+        "imgbuild deploy vm-3node",
+        "imgbuild deploy vm-3node --rollback",
+    ] {
+        let node = done(year.command(line).arg("--yes"));
+        assert_eq!(node["effect"], "restart", "{node}");
+    }
+    assert_data_kept(&cluster);
+    cluster.quit();
+}
+
+#[test]
+fn node_switches_to_own_secure_boot_keys() {
+    let _turn = boot_slots::machine();
+    let dir = scratch();
+    let recipe = recipe_copy(&dir.path().join("recipe"), "vm-3node");
+    use_first_node(imgbuild(), &recipe, dir.path());
+
+    edit(&recipe, "[image]\n", "[image]\nsecure_boot = \"own\"\n");
+    // Reset the firmware's keys.
+    fs_err::remove_file(dir.path().join(NODE).join("uefi-vars.fd")).unwrap();
+    let cluster = flash_and_start(&recipe, dir.path());
+
+    let year = Year::new(&recipe, &dir.path().join("out"));
+    let status = must(year.command("imgbuild status vm-3node").arg("--json"));
+    let node = &message(&status)["data"]["nodes"][0];
+    assert_eq!(node["secure_boot"], "own", "{node}");
+    cluster.quit();
+}
+
+#[track_caller]
+fn edit(recipe: &Path, old: &str, new: &str) {
+    let text = fs_err::read_to_string(recipe).unwrap();
+    assert!(text.contains(old), "{old}");
+    fs_err::write(recipe, text.replacen(old, new, 1)).unwrap();
+}
+
+/// Reduces the recipe to one node, boots it in `dir`, stores a key and switches it off.
+fn use_first_node(program: Command, recipe: &Path, dir: &Path) {
+    let text = fs_err::read_to_string(recipe).unwrap();
+    fs_err::write(recipe, first_nodes(&text, 1)).unwrap();
+    let mut cluster = Cluster::start_by(program, dir, recipe, &dir.join("out"), &[]);
+    cluster.wait_healthy(&[NODE], 1800);
+    cluster.put(NODE, "kept", "through everything");
+    cluster.command(&format!("kill {NODE}"));
+    cluster.wait("the node off", 60, |nodes| nodes[NODE].state == "off");
+}
+
+fn flash_and_start(recipe: &Path, dir: &Path) -> Cluster {
+    must(imgbuild().arg("lock").arg(recipe));
+    let mut flash = imgbuild();
+    flash.arg("flash").arg(recipe).arg(NODE);
+    flash.arg(dir.join(NODE).join("disk.img"));
+    must(flash.args(["--keep-state", "--yes"]));
+    let mut cluster = Cluster::start_in(dir, recipe, &dir.join("out"), &[]);
+    cluster.wait_healthy(&[NODE], 900);
+    cluster.wait_clean(&[NODE], 300);
+    assert_data_kept(&cluster);
+    cluster
+}
+
+#[track_caller]
+fn assert_data_kept(cluster: &Cluster) {
+    let kept = cluster.get(NODE, "kept");
+    assert_eq!(kept.as_deref(), Some("through everything"));
+}
