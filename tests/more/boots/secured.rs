@@ -26,6 +26,7 @@ fn enrols_keys_encrypts_the_disk_and_survives_a_new_tpm() {
     );
     let mut console = Console::connect(&node.cluster.console_socket(NODE), 120);
     keys_are_out_of_reach(&mut console);
+    agent_reads_layers_in_use(&mut console);
     changed_files_are_not_approved(&node, &mut console);
     drop(console);
     let status = node.status();
@@ -103,6 +104,13 @@ fn keys_are_out_of_reach(console: &mut Console) {
         "{open} --disable-external-tokens --key-file /usr/lib/imgbuild/state-key"
     ));
     assert_ne!(console.ask(&format!("{open} --token-only")).1, 0);
+}
+
+/// Every deploy of a new base layer asks for the packages of the running one.
+fn agent_reads_layers_in_use(console: &mut Console) {
+    let ask =
+        "SSH_ORIGINAL_COMMAND=\"packages $(cd /boot; echo layers/00-*)\" /usr/lib/imgbuild/agent";
+    assert_says(&console.run(ask), &["\nsystemd 2"]);
 }
 
 /// Checks that `renew` does not copy the swapped files into a list that the state trusts. Restores

@@ -226,6 +226,13 @@ fn deploy_lists_packages_and_keeps_the_ids_of_a_running_node() {
     };
     assert_eq!(packages(), expected(Some("1.33.4-1"), Some("1")));
 
+    // The agents of older signed nodes cannot mount the base layer, which must not block a deploy.
+    let layers = "mount -o remount,rw /run/initramfs/boot; cd /run/initramfs/boot/layers";
+    let on_layers = |script| must(&mut nodes.shell("n0", "root", &format!("{layers}; {script}")));
+    on_layers("set -- 00-*; mv $1 ../real; echo unmountable >$1");
+    assert_eq!(packages(), json!([]));
+    on_layers("mv ../real 00-*");
+
     // A released agent reports no versions. They come from the store, if it has the layer.
     let agent = nodes.root("n0").join("usr/lib/imgbuild/agent");
     let mut released = kept("node/agent");

@@ -139,14 +139,16 @@ impl PackageComparison<'_> {
         let why = format!(
             "{name} runs an older system that does not report versions, and the store lacks its base layer"
         );
-        let (Layer::OnNode(_, path), Layer::Built(_, bytes), true) = (old, new, self.may_hash)
-        else {
-            self.events
-                .note(format!("{why}: its packages are not listed"));
-            return Ok(Vec::new());
-        };
-        self.events.note(format!("{why}: comparing files instead"));
-        Ok(by_files(&self.node.layer_digests(path)?, bytes).unwrap_or_default())
+        if let (Layer::OnNode(_, path), Layer::Built(_, bytes), true) = (old, new, self.may_hash) {
+            self.events.note(format!("{why}: comparing files instead"));
+            match self.node.layer_digests(path) {
+                Err(error) if error.is_unmountable() => {}
+                digests => return Ok(by_files(&digests?, bytes).unwrap_or_default()),
+            }
+        }
+        self.events
+            .note(format!("{why}: its packages are not listed"));
+        Ok(Vec::new())
     }
 }
 

@@ -110,6 +110,12 @@ impl NodeError {
         )
     }
 
+    /// Whether the agent could not mount a layer. On signed nodes, older agents cannot mount the
+    /// shared layers that are in use.
+    pub(crate) fn is_unmountable(&self) -> bool {
+        matches!(self, Self::Refused { message, .. } if message.ends_with("is not a layer"))
+    }
+
     /// Whether the node rejected the login, and so ran nothing.
     pub(super) fn is_denied(&self) -> bool {
         let signs = [KEY_REJECTED, "Too many authentication"];

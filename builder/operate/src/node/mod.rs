@@ -224,7 +224,7 @@ impl<'a> RemoteNode<'a> {
     /// Returns the versions of the packages in a base layer, or `None` if the agent is too old.
     pub fn packages(&self, layer: &str) -> Result<Option<BTreeMap<String, String>>, NodeError> {
         let list = match self.ask(&format!("packages {layer}")) {
-            Err(error) if error.is_unknown() => return Ok(None),
+            Err(error) if error.is_unknown() || error.is_unmountable() => return Ok(None),
             answer => answer?,
         };
         let pairs = list.lines().filter_map(|line| line.split_once(' '));
