@@ -13,12 +13,22 @@ use crate::support::servers::cache_storage::RCLONE;
 use crate::support::tools::conda;
 use crate::support::{build, etcd_binaries, imgbuild, must, on_boot_partition, repository};
 use serde_json::Value;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 const ROUTER: &str = "10.40.0.1";
+
+/// Returns each distinct update script that was released, in a stable order.
+fn released_update_scripts() -> Vec<PathBuf> {
+    let mut scripts = kept("node/update");
+    scripts.sort_by(|a, b| b.cmp(a));
+    let mut seen = BTreeSet::new();
+    scripts.retain(|script| seen.insert(fs_err::read(script).unwrap()));
+    scripts
+}
 
 /// Builds releases of one recipe and controls which one is served.
 struct Publisher {
@@ -242,9 +252,10 @@ fn five_nodes_update_themselves_one_at_a_time() {
         }
         Node::new(&site, &name, &format!("10.40.0.1{number}"), &image)
     });
-    let mut released = kept("node/update");
-    released.sort();
-    for (node, script) in nodes.iter_mut().rev().zip(released.into_iter().rev()) {
+    // The first node keeps the current script.
+    let released = released_update_scripts();
+    assert!(released.len() < nodes.len(), "add a node for each script");
+    for (node, script) in nodes.iter_mut().rev().zip(released) {
         node.older = Some(script);
     }
     nodes.iter_mut().for_each(Node::start);
