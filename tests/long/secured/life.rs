@@ -1,6 +1,6 @@
 //! Runs every operation on a three-member cluster with all features enabled.
 
-use crate::support::fixtures::inputs::{assert_says, own_recipe};
+use crate::support::fixtures::inputs::{assert_says, own_recipe, replace_in};
 use crate::support::fixtures::release_key::trust_new_key;
 use crate::support::fixtures::relock::{Inputs, OLDER};
 use crate::support::nodes::first_year::done;
@@ -29,12 +29,12 @@ fn survives_renew_upgrade_deploy_replace_and_update() {
     let login = fs_err::read_to_string(dir.path().join("login.pub")).unwrap();
     let inputs = Inputs::new(dir.path(), &recipe);
     let in_var = "[[file]]\npath = \"/var/lib/app/version\"\ncontent = \"first\"\n";
-    edit(
+    replace_in(
         &recipe,
         "[access]\n",
         &format!("{in_var}\n[access]\nssh_keys = [{:?}]\n", login.trim()),
     );
-    edit(
+    replace_in(
         &recipe,
         "\"build\"\nversion = \"3.6.16\"",
         &format!("\"release\"\nversion = \"{OLDER}\""),
@@ -60,12 +60,12 @@ fn survives_renew_upgrade_deploy_replace_and_update() {
     }
     replace(&mut nodes, "etcd-2");
 
-    edit(
+    replace_in(
         &recipe,
         "[access]\n",
         "[kernel]\nargs = [\"newer\"]\n\n[access]\n",
     );
-    edit(&recipe, "\"first\"", "\"second\"");
+    replace_in(&recipe, "\"first\"", "\"second\"");
     let version = || ssh(&nodes, "etcd-0", &["cat /var/lib/app/version"]);
     assert_eq!(
         done(&mut nodes.imgbuild("deploy --node etcd-0"))["effect"],
@@ -91,12 +91,6 @@ fn survives_renew_upgrade_deploy_replace_and_update() {
 }
 
 #[track_caller]
-fn edit(recipe: &Path, old: &str, new: &str) {
-    let text = fs_err::read_to_string(recipe).unwrap();
-    assert!(text.contains(old), "{old}");
-    fs_err::write(recipe, text.replace(old, new)).unwrap();
-}
-
 /// Gives the node a new disk and replaces it as a member.
 fn replace(nodes: &mut SecuredNode, node: &str) {
     nodes.cluster.ask_lab(&["power-off", node]);

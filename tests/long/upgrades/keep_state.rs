@@ -1,6 +1,6 @@
 //! Changes that `deploy` cannot make, so that the node's disk is written with `flash --keep-state`.
 
-use crate::support::fixtures::inputs::{first_nodes, recipe_copy};
+use crate::support::fixtures::inputs::{first_nodes, recipe_copy, replace_in};
 use crate::support::fixtures::released_version::Older;
 use crate::support::nodes::first_year::{Year, done};
 use crate::support::program::json_output::message;
@@ -21,14 +21,14 @@ fn node_built_by_305cd8f_is_flashed_once_and_then_deployed_to() {
     let recipe = older.recipe_copy(&dir.path().join("recipe"), "vm-3node");
     use_first_node(older.imgbuild(), &recipe, dir.path());
 
-    edit(&recipe, "[network]", "[access]\ndeploy = true\n\n[network]");
+    replace_in(&recipe, "[network]", "[access]\ndeploy = true\n\n[network]");
     let cluster = flash_and_start(&recipe, dir.path());
 
     let year = Year::new(&recipe, &dir.path().join("out"));
     let renewed = done(&mut year.command("imgbuild renew vm-3node"));
     assert_eq!(renewed["effect"], "certificates", "{renewed}");
     let newer = "[kernel]\nargs = [\"newer\"]\n\n[network]";
-    edit(&recipe, "[network]", newer);
+    replace_in(&recipe, "[network]", newer);
     for line in [
         "imgbuild deploy vm-3node",
         "imgbuild deploy vm-3node --rollback",
@@ -47,7 +47,7 @@ fn node_switches_to_own_secure_boot_keys() {
     let recipe = recipe_copy(&dir.path().join("recipe"), "vm-3node");
     use_first_node(imgbuild(), &recipe, dir.path());
 
-    edit(&recipe, "[image]\n", "[image]\nsecure_boot = \"own\"\n");
+    replace_in(&recipe, "[image]\n", "[image]\nsecure_boot = \"own\"\n");
     // Reset the firmware's keys.
     fs_err::remove_file(dir.path().join(NODE).join("uefi-vars.fd")).unwrap();
     let cluster = flash_and_start(&recipe, dir.path());
@@ -60,12 +60,6 @@ fn node_switches_to_own_secure_boot_keys() {
 }
 
 #[track_caller]
-fn edit(recipe: &Path, old: &str, new: &str) {
-    let text = fs_err::read_to_string(recipe).unwrap();
-    assert!(text.contains(old), "{old}");
-    fs_err::write(recipe, text.replacen(old, new, 1)).unwrap();
-}
-
 /// Reduces the recipe to one node, boots it in `dir`, stores a key and switches it off.
 fn use_first_node(program: Command, recipe: &Path, dir: &Path) {
     let text = fs_err::read_to_string(recipe).unwrap();
