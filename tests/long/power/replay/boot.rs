@@ -3,7 +3,8 @@
 
 use imgbuild_base::{Digest, TreePath};
 use imgbuild_formats::fat::{self, Listed, ListedKind};
-use std::collections::BTreeMap;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read as _;
 use std::sync::RwLock;
 
@@ -27,18 +28,18 @@ pub(super) struct Boot<'a> {
 
 /// Returns the digest of `bytes`, memoized. Every state contains the same few large files, and
 /// comparing is much faster than hashing.
-fn remembered_digest(bytes: Vec<u8>) -> Digest {
+fn remembered_digest(bytes: &[u8]) -> Digest {
     static KNOWN: RwLock<Vec<(Vec<u8>, Digest)>> = RwLock::new(Vec::new());
     if let Some((_, digest)) = KNOWN
         .read()
         .unwrap()
         .iter()
-        .find(|(known, _)| *known == bytes)
+        .find(|(known, _)| known == bytes)
     {
         return *digest;
     }
-    let digest = Digest::of(&bytes);
-    KNOWN.write().unwrap().push((bytes, digest));
+    let digest = Digest::of(bytes);
+    KNOWN.write().unwrap().push((bytes.to_owned(), digest));
     digest
 }
 
@@ -56,6 +57,21 @@ impl<'a> Boot<'a> {
     }
 
     pub(super) fn file(&self, path: &str) -> Result<Vec<u8>, String> {
+        let mut bytes = Vec::new();
+        self.read_into(path, &mut bytes)?;
+        Ok(bytes)
+    }
+
+    /// Reuses a buffer, because the page faults of a new one cost more than reading a layer.
+    fn digest(&self, path: &str) -> Result<Digest, String> {
+        thread_local!(static BUFFER: RefCell<Vec<u8>> = RefCell::default());
+        BUFFER.with_borrow_mut(|bytes| {
+            self.read_into(path, bytes)?;
+            Ok(remembered_digest(bytes))
+        })
+    }
+
+    fn read_into(&self, path: &str, bytes: &mut Vec<u8>) -> Result<(), String> {
         let found = TreePath::new(path)
             .ok()
             .and_then(|path| self.files.get(&path));
@@ -66,12 +82,12 @@ impl<'a> Boot<'a> {
         else {
             return Err(format!("there is no {path}"));
         };
-        let mut bytes = Vec::with_capacity(usize::try_from(content.size().get()).unwrap());
+        bytes.clear();
         content
             .reader(self.volume)
-            .read_to_end(&mut bytes)
+            .read_to_end(bytes)
             .map_err(|error| error.to_string())?;
-        Ok(bytes)
+        Ok(())
     }
 
     fn text(&self, path: &str) -> Result<String, String> {
@@ -116,11 +132,10 @@ impl<'a> Boot<'a> {
 
     /// Checks that a generation's files are intact, except for those in the encrypted state.
     fn check(&self, number: u32, first: &First) -> Result<(), String> {
-        let is_right =
-            |path: &str, digest: &str| match remembered_digest(self.file(path)?).to_string() {
-                found if found == digest => Ok(()),
-                _ => Err(format!("{path} is another one")),
-            };
+        let is_right = |path: &str, digest: &str| match self.digest(path)?.to_string() {
+            found if found == digest => Ok(()),
+            _ => Err(format!("{path} is another one")),
+        };
         if number == 0 {
             return first
                 .iter()
@@ -153,7 +168,7 @@ impl<'a> Boot<'a> {
             Loader::Grub => self.by_environment()?,
             Loader::Firmware => self.by_firmware()?,
         };
-        for number in [next, good] {
+        for number in BTreeSet::from([next, good]) {
             let whole = self.check(number, first);
             whole.map_err(|why| format!("generation {number} of {next} and {good}: {why}"))?;
         }

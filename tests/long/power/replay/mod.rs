@@ -9,6 +9,7 @@ mod boot;
 mod encrypted;
 mod secured;
 mod states;
+mod volume;
 
 use crate::support::fixtures::inputs::first_nodes;
 use crate::support::nodes::first_year::done;
@@ -17,29 +18,9 @@ use crate::support::vm::cluster::Cluster;
 use crate::support::vm::write_log::{Event, Recorder};
 use crate::support::{imgbuild, repository, scratch};
 use boot::{Boot, First, Loader};
-use states::{after, fates};
+use states::{apply, fates};
 use std::collections::BTreeMap;
-use std::path::Path;
-use std::process::Command;
-use std::sync::Mutex;
-
-/// Repairs a copy of the volume the way the initramfs does.
-fn repaired(volume: &[u8], dir: &Path) -> Result<Vec<u8>, String> {
-    let file = dir.join("volume");
-    fs_err::write(&file, volume).unwrap();
-    let output = Command::new("sh")
-        .args([
-            "-c",
-            r#"for _ in 1 2 3; do fsck.fat -a "$0" && break; done"#,
-        ])
-        .arg(&file)
-        .output()
-        .unwrap();
-    match output.status.code() {
-        Some(0 | 1) => Ok(fs_err::read(&file).unwrap()),
-        _ => Err(String::from_utf8_lossy(&output.stdout).into_owned()),
-    }
-}
+use volume::VolumeFile;
 
 #[derive(Debug, Default)]
 struct Seen {
@@ -51,39 +32,45 @@ struct Seen {
     started: BTreeMap<u32, u32>,
 }
 
-/// Checks every state that a power cut between two flushes can leave.
-fn judge(
-    before: &[u8],
-    writes: &[(usize, Vec<u8>)],
-    (loader, first): (Loader, &First),
-    seen: &Mutex<Seen>,
-) {
-    let fates: Vec<_> = fates(writes.len(), 1).into_iter().collect();
-    std::thread::scope(|scope| {
-        for half in fates.chunks(fates.len().div_ceil(2).max(1)) {
-            scope.spawn(move || {
-                let dir = scratch();
-                for fates in half {
-                    let volume = after(before, writes, fates);
-                    let number = Boot::read(&volume).map(|boot| boot.started(loader, first));
-                    let number = number
-                        .ok()
-                        .map(|number| number.unwrap_or_else(|why| panic!("{fates:?}: {why}")));
-                    let volume = repaired(&volume, dir.path())
-                        .unwrap_or_else(|why| panic!("{fates:?}: fsck.fat: {why}"));
-                    Boot::read(&volume)
-                        .and_then(|boot| boot.started(loader, first))
-                        .unwrap_or_else(|why| panic!("{fates:?}, repaired: {why}"));
-                    let mut seen = seen.lock().unwrap();
-                    seen.states += 1;
-                    match number {
-                        Some(number) => *seen.started.entry(number).or_default() += 1,
-                        None => seen.unreadable += 1,
-                    }
-                }
-            });
+struct Judge {
+    loader: Loader,
+    first: First,
+    /// The state that is being checked.
+    volume: Vec<u8>,
+    file: VolumeFile,
+    seen: Seen,
+}
+
+impl Judge {
+    fn new(loader: Loader, volume: &[u8]) -> Self {
+        Self {
+            loader,
+            first: Boot::read(volume).unwrap().first(),
+            volume: volume.to_owned(),
+            file: VolumeFile::new(volume.len()),
+            seen: Seen::default(),
         }
-    });
+    }
+
+    /// Checks every state that a power cut between two flushes can leave.
+    fn check(&mut self, before: &[u8], writes: &[(usize, Vec<u8>)]) {
+        let started = |boot: Boot<'_>| boot.started(self.loader, &self.first);
+        self.volume.copy_from_slice(before);
+        for fates in fates(writes.len(), 1) {
+            apply(&mut self.volume, before, writes, &fates);
+            match Boot::read(&self.volume).map(started) {
+                Ok(Ok(number)) => *self.seen.started.entry(number).or_default() += 1,
+                Ok(Err(why)) => panic!("{fates:?}: {why}"),
+                Err(_) => self.seen.unreadable += 1,
+            }
+            let repaired = self.file.write(&self.volume).repair();
+            let repaired = repaired.unwrap_or_else(|why| panic!("{fates:?}: fsck.fat: {why}"));
+            Boot::read(repaired)
+                .and_then(started)
+                .unwrap_or_else(|why| panic!("{fates:?}, repaired: {why}"));
+            self.seen.states += 1;
+        }
+    }
 }
 
 /// Boots a cluster's first node, updates it three times, and checks every state in which a power
@@ -130,21 +117,20 @@ fn replay(loader: Loader, name: &str, node: &str, program: &str, options: &[&str
     cluster.quit();
 
     let mut volume = recorder.partition();
-    let first = Boot::read(&volume).unwrap().first();
-    let seen = Mutex::default();
+    let mut judge = Judge::new(loader, &volume);
     let mut since = Vec::new();
     for event in recorder.events() {
         match event {
             Event::Write(at, bytes) => since.push((at, bytes)),
             Event::Barrier => {
-                judge(&volume, &since, (loader, &first), &seen);
+                judge.check(&volume, &since);
                 for (at, bytes) in since.drain(..) {
                     volume[at..at + bytes.len()].copy_from_slice(&bytes);
                 }
             }
         }
     }
-    let seen = seen.into_inner().unwrap();
+    let seen = judge.seen;
     eprintln!("{loader:?}: {seen:?}");
     assert!(seen.states >= 1000, "{seen:?}");
     assert!(seen.started.len() >= 3, "{seen:?}");

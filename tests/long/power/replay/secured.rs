@@ -7,7 +7,7 @@
 
 use super::boot::{Boot, First, Loader};
 use super::encrypted::{HEADER, Header, VolumeKey, kept_files};
-use super::repaired;
+use super::volume::VolumeFile;
 use crate::support::fixtures::inputs::{assert_says, first_nodes};
 use crate::support::vm::boot_slots;
 use crate::support::vm::power_cut::SYSTEMD;
@@ -61,7 +61,7 @@ fn interrupted_deploy_boots_the_old_or_the_new_system() {
     node.switch_off();
 
     let events = recorder.events_in(&(0..DISK));
-    let changes = changes_of_generation(&recorder, &events, &node.path(""));
+    let changes = changes_of_generation(&recorder, &events);
     let [offered, tried, confirmed] = changes[..] else {
         panic!("{changes:?}")
     };
@@ -106,9 +106,10 @@ fn replay_onto(disk: &Path, recorder: &Recorder, events: &[Event]) {
 
 /// Returns the event counts after which the loader would select a different generation. Each one
 /// ends at a flush.
-fn changes_of_generation(recorder: &Recorder, events: &[Event], dir: &Path) -> Vec<usize> {
+fn changes_of_generation(recorder: &Recorder, events: &[Event]) -> Vec<usize> {
     let start = usize::try_from(boot_range(&recorder.first()).start).unwrap();
     let mut volume = recorder.partition();
+    let mut file = VolumeFile::new(volume.len());
     let (mut changes, mut chosen, mut is_dirty) = (Vec::new(), 0, false);
     for (count, event) in (1..).zip(events) {
         match event {
@@ -117,8 +118,8 @@ fn changes_of_generation(recorder: &Recorder, events: &[Event], dir: &Path) -> V
                 is_dirty = true;
             }
             Event::Barrier if std::mem::take(&mut is_dirty) => {
-                let volume = repaired(&volume, dir).unwrap();
-                let (next, _) = Boot::read(&volume).unwrap().by_entries().unwrap();
+                let repaired = file.write(&volume).repair().unwrap();
+                let (next, _) = Boot::read(repaired).unwrap().by_entries().unwrap();
                 if std::mem::replace(&mut chosen, next) != next {
                     changes.push(count);
                 }
@@ -198,6 +199,7 @@ struct Replay {
     boot: Range<usize>,
     /// The disk up to the end of the LUKS header.
     front: Vec<u8>,
+    file: VolumeFile,
     first: First,
     inbox: (String, Digest),
     key: VolumeKey,
@@ -227,6 +229,7 @@ impl Replay {
                 &node.path("key"),
             ),
             inbox: first.remove_entry(&inbox).unwrap(),
+            file: VolumeFile::new(boot.len()),
             boot,
             front,
             first,
@@ -305,21 +308,16 @@ impl Replay {
     }
 
     fn needs(&mut self) -> Needs {
-        let volume = &self.front[self.boot.clone()];
+        self.file.write(&self.front[self.boot.clone()]);
         // The firmware reads the loader before anything is repaired.
-        fs_err::write(self.dir.join("volume"), volume).unwrap();
         let mut mtype = Command::new("mtype");
-        let loader =
-            run(mtype
-                .current_dir(&self.dir)
-                .args(["-i", "volume", &format!("::{LOADER}")]))
-            .stdout;
+        mtype.arg("-i").arg(self.file.path());
+        let loader = run(mtype.arg(format!("::{LOADER}"))).stdout;
         if self.loaders.insert(Digest::of(&loader)) {
             let program = EfiProgram::parse(&loader).unwrap();
             imgbuild_pki::program_signer(program.digest(), program.signature().unwrap()).unwrap();
         }
-        let volume = repaired(volume, &self.dir).unwrap();
-        let boot = Boot::read(&volume).unwrap();
+        let boot = Boot::read(self.file.repair().unwrap()).unwrap();
         assert!(
             boot.file(LOADER).unwrap() == loader,
             "the repair has changed the loader"
@@ -340,25 +338,30 @@ impl Replay {
             Err(_) => Inbox::Gone,
         };
         let files = [next, good]
-            .map(|number| self.files_of(&boot, number))
+            .map(|number| files_of(&boot, number, &self.first, &self.inbox))
             .concat();
         Needs { inbox, files }
     }
+}
 
-    /// Returns the files that the initramfs reads from the state partition to boot a generation.
-    fn files_of(&self, boot: &Boot<'_>, number: u32) -> Vec<(String, Digest)> {
-        if number == 0 {
-            let factory = Digest::of(format!("{}\n", self.first["loader/cmdline.txt"]).as_bytes());
-            return vec![
-                ("factory".to_owned(), factory),
-                (self.inbox.0.replace("layers/", "private/"), self.inbox.1),
-            ];
-        }
-        let list = format!("generations/{number}");
-        let [_, digest, layer] = boot.parts(number).unwrap().pop().unwrap();
-        vec![
-            (list.clone(), Digest::of(&boot.file(&list).unwrap())),
-            (layer, digest.parse().unwrap()),
-        ]
+/// Returns the files that the initramfs reads from the state partition to boot a generation.
+fn files_of(
+    boot: &Boot<'_>,
+    number: u32,
+    first: &First,
+    inbox: &(String, Digest),
+) -> Vec<(String, Digest)> {
+    if number == 0 {
+        let factory = Digest::of(format!("{}\n", first["loader/cmdline.txt"]).as_bytes());
+        return vec![
+            ("factory".to_owned(), factory),
+            (inbox.0.replace("layers/", "private/"), inbox.1),
+        ];
     }
+    let list = format!("generations/{number}");
+    let [_, digest, layer] = boot.parts(number).unwrap().pop().unwrap();
+    vec![
+        (list.clone(), Digest::of(&boot.file(&list).unwrap())),
+        (layer, digest.parse().unwrap()),
+    ]
 }

@@ -50,9 +50,13 @@ pub(super) fn fates(writes: usize, seed: u32) -> BTreeSet<Vec<Fate>> {
     found
 }
 
-/// Returns the disk contents after applying each write (offset and bytes) according to its outcome.
-pub(super) fn after(before: &[u8], writes: &[(usize, Vec<u8>)], fates: &[Fate]) -> Vec<u8> {
-    let mut medium = before.to_owned();
+/// Applies each write (offset and bytes) to `medium` according to its outcome. The written ranges
+/// are first reset to `before`, so that one buffer serves for all outcomes of the same writes.
+pub(super) fn apply(medium: &mut [u8], before: &[u8], writes: &[(usize, Vec<u8>)], fates: &[Fate]) {
+    for (at, bytes) in writes {
+        let range = *at..*at + bytes.len();
+        medium[range.clone()].copy_from_slice(&before[range]);
+    }
     for ((at, bytes), fate) in writes.iter().zip(fates) {
         let length = match fate {
             Fate::Lost => 0,
@@ -62,5 +66,4 @@ pub(super) fn after(before: &[u8], writes: &[(usize, Vec<u8>)], fates: &[Fate]) 
         };
         medium[*at..*at + length].copy_from_slice(&bytes[..length]);
     }
-    medium
 }
