@@ -1,6 +1,5 @@
 //! Changing the packages of a locked recipe and of a running node.
 
-use crate::released::kept;
 use crate::support::fixtures::etcd_archive::lock;
 use crate::support::fixtures::inputs::{assert_says, recipe_copy, scratch_beside_store};
 use crate::support::nodes::namespaces::Machines;
@@ -8,7 +7,7 @@ use crate::support::program::json_output::message;
 use crate::support::servers::apt_repository::{Made, Repository};
 use crate::support::servers::debian_archive::{Archive, now};
 use crate::support::servers::http::Server;
-use crate::support::{build, imgbuild, must, must_fail};
+use crate::support::{build, imgbuild, must, must_fail, repository};
 use serde_json::{Value, json};
 use std::path::PathBuf;
 use toml::Table;
@@ -233,11 +232,10 @@ fn deploy_lists_packages_and_keeps_the_ids_of_a_running_node() {
     assert_eq!(packages(), json!([]));
     on_layers("mv ../real 00-*");
 
-    // A released agent reports no versions. They come from the store, if it has the layer.
+    // The agent of 2e30602 reports no versions. They come from the store, if it has the layer.
     let agent = nodes.root("n0").join("usr/lib/imgbuild/agent");
-    let mut released = kept("node/agent");
-    released.sort();
-    fs_err::write(agent, fs_err::read(&released[0]).unwrap()).unwrap();
+    let released = repository().join("tests/released/2e30602/node/agent");
+    fs_err::write(agent, fs_err::read(released).unwrap()).unwrap();
     assert_eq!(packages(), expected(Some("1.33.4-1"), Some("1")));
     assert_eq!(fs_err::read(case.lock_path()).unwrap(), lock);
     let base = "cd /run/initramfs/boot; mount -o remount,rw .; for layer in layers/00-*; do echo >>$layer; done";
