@@ -101,6 +101,8 @@ pub(super) fn kept_files(file_system: &Path) -> Option<BTreeMap<String, Digest>>
         let root = dir.path().join("imgbuild");
         files_below(&root)
             .into_iter()
+            // Links that are staged for /var point outside of this directory.
+            .filter(|file| !file.is_symlink())
             .map(|file| {
                 let name = file.strip_prefix(&root).unwrap().display().to_string();
                 (name, Digest::of(&fs_err::read(file).unwrap()))
