@@ -55,7 +55,7 @@ END
 stub systemd-run <<'END'
 echo "systemd-run $*" >>/run/calls
 END
-# The agent hashes at idle priority, which would starve on a busy machine.
+# The agent hashes at a low priority, which is slow on a busy machine.
 stub setsid <<'END'
 exec sha256sum
 END
