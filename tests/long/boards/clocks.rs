@@ -4,8 +4,8 @@
 use crate::support::fixtures::inputs::{assert_says, recipe_copy};
 use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
-use crate::support::{imgbuild, must, must_fail, run, scratch};
-use std::time::{SystemTime, UNIX_EPOCH};
+use crate::support::{imgbuild, must, must_fail, must_within, run, scratch};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 const NODES: [&str; 3] = ["etcd-0", "etcd-1", "etcd-2"];
 
@@ -53,7 +53,9 @@ fn rotates_the_ca_with_clocks_at_1970_and_2099() {
     let mut cluster = start("2099-12-31T00:00:00", &NODES[..2]);
     let late = "days behind, so it considers the other members' certificates not yet valid";
     assert_says(&status(), &["the clock of etcd-2", late]);
-    must(&mut operate("renew", &["--keys", "--ca"]));
+    // Until etcd-2 has its certificates, failing handshakes keep every emulated processor busy.
+    let mut renew = operate("renew", &["--keys", "--ca"]);
+    must_within(&mut renew, Duration::from_secs(3600));
     cluster.wait_healthy(&NODES, 120);
     cluster.quit();
 
