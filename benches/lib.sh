@@ -133,6 +133,25 @@ measure_cold() { # RECIPE
   ratio "written / (store content + images)" "$written" "$((kept + images))"
 }
 
+# The first build of vm-3node with one more line in [image].
+measure_setting() { # LINE
+  sed "s/^\[image\]$/&\n$1/" recipes/vm-3node.toml >recipes/setting.toml
+  cp recipes/vm-3node.lock recipes/setting.lock
+  "$imgbuild" --store "$store" lock --quiet setting >/dev/null
+  prepare setting
+  best_build cold_store setting "$dir/out"
+  report "first build, $1"
+  sizes setting
+}
+
+# One run, because it takes minutes.
+measure_empty_store() { # RECIPE
+  rm -rf "$dir/store" "$dir/out"
+  IMGBUILD_STORE=$dir/store timed "$imgbuild" build "$1" --quiet \
+    --secret "$dir/$1.secret" --out "$dir/out"
+  report "empty store: download, compile etcd, build"
+}
+
 nothing() { :; }
 no_image() { rm -f "$dir/floor.squashfs"; }
 
