@@ -1,7 +1,7 @@
 //! A finished build and its files.
 
+use crate::graph::StepCount;
 use crate::output::names::OutputNames;
-use crate::realise::StepCount;
 use imgbuild_base::{Digest, NodeName};
 use imgbuild_cluster::ClusterSummary;
 use imgbuild_recipe::Recipe;

@@ -1,12 +1,13 @@
 //! The build engine, which turns a recipe into disk images.
 //!
-//! Data flows through the modules in this order: [`project`] finds the recipe, lock and secret and
-//! decides what to build; [`plan`] arranges [`steps`] into a [`graph`] (a pure function);
-//! [`realise`] runs the steps whose results are not in the store; [`images`] assembles layers and
-//! disks and writes each format; and [`output`] manages the output directory. [`build`] provides
-//! the entry points, and [`resources`] the resources they use. [`lock`] pins a recipe's inputs,
-//! [`install_check`] installs them before the lock is written, and [`checks`] compares results
-//! against other builds, upstream's binaries and results from a shared cache.
+//! Data flows through the modules in this order: [`project`] finds the recipe, [`lock`] and secret
+//! and decides what to build; [`plan`] arranges [`steps`] into a [`graph`] (a pure function); the
+//! graph runs the steps whose results are not in the store, and [`realise`] provides each result;
+//! [`images`] assembles layers and disks and writes each format; and [`output`] manages the output
+//! directory. [`build`] provides the entry points, and [`resources`] the resources they use.
+//! [`locking`] pins a recipe's inputs, [`install_check`] installs them before the lock is written,
+//! and [`checks`] compares results against other builds, upstream's binaries and results from a
+//! shared cache.
 //!
 //! This crate has no command line or terminal code. Options are plain structs
 //! ([`project::request::BuildOptions`], [`resources::ResourceOptions`]), progress is reported
@@ -63,11 +64,14 @@
 pub mod build;
 pub mod built;
 pub mod checks;
+pub mod etcdctl;
 pub mod fleet;
 pub mod graph;
+mod identity;
 pub mod images;
 pub mod install_check;
 pub mod lock;
+pub mod locking;
 pub mod output;
 pub mod plan;
 pub mod project;

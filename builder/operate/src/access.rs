@@ -1,5 +1,7 @@
 //! The administrator's credentials.
 
+pub use crate::api::Credentials;
+
 use crate::node::{Logins, SshKeys};
 use imgbuild_base::{AnyError, Events};
 use imgbuild_cluster::{ComposeNodeError, Composer, RecipeFiles};
@@ -9,28 +11,8 @@ use imgbuild_engine::project::epoch::Times;
 use imgbuild_engine::project::secret::{SecretFile, SecretOptions};
 use imgbuild_engine::project::secret_record::SecretRecord;
 use imgbuild_pki::Certificate;
-use std::path::Path;
-
-/// TLS credentials for requests to members, in PEM.
-#[derive(Clone, PartialEq, Eq)]
-pub struct Credentials {
-    /// The certificates of the CAs that the cluster trusts.
-    pub ca: Vec<u8>,
-    pub certificate: Vec<u8>,
-    pub key: Vec<u8>,
-}
 
 impl Credentials {
-    /// Reads the credentials from a build's admin bundle.
-    pub fn read(admin: &Path) -> Result<Self, AnyError> {
-        let read = |file: &str| fs_err::read(admin.join(file));
-        Ok(Self {
-            ca: read("ca.crt")?,
-            certificate: read("client.crt")?,
-            key: read("client.key")?,
-        })
-    }
-
     /// Derives the credentials from the cluster secret or the user's CA, and the ssh keys if the
     /// recipe allows deploys. Writes nothing.
     pub fn derive(

@@ -1,11 +1,10 @@
 //! Intermediate results that operations report as they become available.
 
-use crate::deploy::{Effect, PackageChange};
 use crate::snapshot::Snapshot;
 use imgbuild_base::ByteSize;
 use imgbuild_cluster::Exchange;
 use imgbuild_cluster::admin::ClientCopies;
-use imgbuild_engine::lock::create::LockReport;
+use imgbuild_engine::locking::create::LockReport;
 use imgbuild_engine::project::request::Request;
 use std::path::Path;
 use std::time::Duration;
@@ -54,4 +53,35 @@ pub struct NodeReport {
     pub generation: u32,
     /// Duration of the deploy, or `None` if the node was not changed.
     pub took: Option<Duration>,
+}
+
+/// The action needed to apply a deploy's changes on a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Effect {
+    /// The node is up to date.
+    Nothing,
+    /// Certificates or etcd's users are replaced without a restart. etcd uses the new certificates
+    /// for new connections.
+    Certificates,
+    Etcd,
+    Restart,
+    /// An interrupted run has already changed the node, which now waits to be confirmed as healthy.
+    AwaitConfirmation,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PackageChange {
+    pub name: String,
+    pub kind: PackageChangeKind,
+    /// `None` if the package is added, or the node cannot report its version.
+    pub old: Option<String>,
+    /// `None` if the package is removed.
+    pub new: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PackageChangeKind {
+    Added,
+    Removed,
+    Changed,
 }

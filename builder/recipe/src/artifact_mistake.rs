@@ -4,11 +4,11 @@
 use crate::checker::{Checker, Table, mistake};
 use crate::error::RecipeErrors;
 use crate::extend;
-use crate::extend::source_files::ExtendsChain;
 use crate::find::source::RecipeSource;
 use crate::keys;
 use crate::load::artifacts;
 use crate::resolved::ArtifactPlace;
+use crate::source_files::ExtendsChain;
 use crate::values::ArtifactName;
 use imgbuild_base::Arch;
 

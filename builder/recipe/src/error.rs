@@ -1,6 +1,6 @@
 //! Recipe errors, each with its source location.
 
-use crate::extend::source_files::{ChainFile, ExtendsChain};
+use crate::source_files::{ChainFile, ExtendsChain};
 use imgbuild_base::{Classified, ErrorClass, Failure, Untrusted, visible_in_place};
 use miette::{Diagnostic, LabeledSpan, NamedSource, Severity, SourceCode};
 use std::fmt;

@@ -4,9 +4,9 @@
 use crate::checker::{Checker, KeyDeclaration, Reported, Table, TablesKey, mistake};
 use crate::error::RecipeErrors;
 use crate::extend;
-use crate::extend::source_files::ExtendsChain;
 use crate::find::source::RecipeSource;
 use crate::keys::{self, file, node, unit};
+use crate::source_files::ExtendsChain;
 use imgbuild_base::{NodeName, TreePath};
 use std::ops::Range;
 

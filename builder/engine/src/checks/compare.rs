@@ -2,7 +2,7 @@
 
 use crate::built::{Built, BuiltImage};
 use crate::images::archive;
-use crate::steps::packed_tree;
+use crate::realise::packed_tree;
 use bytes::Bytes;
 use imgbuild_base::{AnyError, Entry, Failure, Kind, Tree, TreePath};
 use imgbuild_formats::disk::SECTOR;

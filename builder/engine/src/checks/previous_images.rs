@@ -1,12 +1,12 @@
 //! Reuses images of an earlier build that are still up to date, so that cards can be written even
 //! if the store no longer has their parts.
 
+use crate::graph;
 use crate::graph::StepName;
 use crate::images::summary::{self, Description};
 use crate::output::{self, DESCRIPTION};
 use crate::plan::Plan;
 use crate::project::request::Request;
-use crate::realise;
 use crate::steps::node;
 use imgbuild_base::AnyError;
 use imgbuild_recipe::resolved::{Format, Node};
@@ -26,7 +26,7 @@ pub fn images(request: &Request) -> Result<Option<Vec<PathBuf>>, AnyError> {
         return Ok(None);
     }
     let plan = request.plan()?;
-    let at_hand = realise::stored_steps(&plan.graph, &request.resources)?;
+    let at_hand = graph::stored_steps(&plan.graph, &request.resources)?;
     let needed = plan.graph.needed_beside(&plan.goals(), &at_hand);
     if needed.is_empty() || !is_same_authority(request)? {
         return Ok(None);

@@ -1,13 +1,11 @@
 //! Steps: units of work whose results can be cached because all their inputs are known in advance.
 
-use super::facts::Facts;
-use super::handle::{StepHandle, StepView};
-use super::kind::Kind;
+use crate::identity::{Facts, Kind, StepHandle, StepView};
 use crate::realise::StepError;
 use crate::realise::realisation::{FixedOutput, Realisation};
 use imgbuild_base::Digest;
+use imgbuild_debian::lock::LockedPackage;
 use imgbuild_store::StepKey;
-use std::any::Any;
 use std::fmt::Debug;
 
 /// A unit of work. Its fields hold everything needed to run it, including typed handles to its
@@ -26,6 +24,12 @@ pub trait Step: Debug + Send + Sync + Sized + 'static {
     /// Returns how the result is kept in the local store.
     fn stored_as(&self) -> StoredAs {
         StoredAs::Result
+    }
+
+    /// Returns the Debian package that this step downloads, if any. Packages are fetched in one
+    /// batch while other steps run.
+    fn package(&self) -> Option<&LockedPackage> {
+        None
     }
 
     /// Runs the step, unless another imgbuild process has already done so.
@@ -75,8 +79,8 @@ pub trait SharedStep: Debug + Send + Sync {
     /// See [`Step::run`].
     fn run(&self, run: &Realisation) -> Result<(), StepError>;
 
-    /// Returns the underlying [`Step`], for code that special-cases one type of step.
-    fn work(&self) -> &dyn Any;
+    /// See [`Step::package`].
+    fn package(&self) -> Option<&LockedPackage>;
 }
 
 impl<S: Step> SharedStep for StepHandle<S> {
@@ -85,14 +89,14 @@ impl<S: Step> SharedStep for StepHandle<S> {
     }
 
     fn stored_as(&self) -> StoredAs {
-        Self::work(self).stored_as()
+        self.work().stored_as()
     }
 
     fn run(&self, run: &Realisation) -> Result<(), StepError> {
         S::run(self, run)
     }
 
-    fn work(&self) -> &dyn Any {
-        Self::work(self)
+    fn package(&self) -> Option<&LockedPackage> {
+        self.work().package()
     }
 }

@@ -1,10 +1,7 @@
 //! The dependency graph of a build's steps.
 
-use super::facts::{Facts, Input};
-use super::handle::{StepHandle, StepView};
-use super::kind::Kind;
-use super::name::StepName;
 use super::step::{SharedStep, Step};
+use crate::identity::{Facts, Input, Kind, StepHandle, StepName, StepView};
 use imgbuild_base::NodeName;
 use imgbuild_store::StepKey;
 use std::collections::{BTreeMap, BTreeSet};

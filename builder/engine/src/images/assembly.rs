@@ -4,14 +4,15 @@
 //! Shared content lives in the store and is read when a disk is assembled. [`Assembly::realise`]
 //! and [`Assembly::shared_disks`] work without the cluster secret.
 
-use crate::graph::StepName;
+use crate::graph::{StepCount, StepName};
 use crate::images::layout::LayerFile;
 use crate::images::node_disk::NodeDisk;
 use crate::images::shared_disk::SharedDisk;
+use crate::images::shared_layer::SharedLayer;
 use crate::plan::Plan;
 use crate::project::request::Request;
 use crate::realise::timing::timed;
-use crate::realise::{Realisation, SharedLayer, StepCount, StepError};
+use crate::realise::{Realisation, StepError};
 use crate::steps::node;
 use imgbuild_base::{AnyError, NodeName};
 use imgbuild_cluster::Composer;

@@ -8,6 +8,7 @@ pub mod layout;
 pub mod node_disk;
 pub(crate) mod node_layer;
 pub mod shared_disk;
+pub mod shared_layer;
 mod size;
 pub(crate) mod stack;
 pub mod summary;

@@ -4,11 +4,12 @@
 
 use crate::graph::StepHandle;
 use crate::images::layout::{self, Disk, LayerFile, SharedContent};
+use crate::images::shared_layer::SharedLayer;
 use crate::images::size::least_state;
 use crate::images::stack::Stack;
 use crate::plan::{Plan, PlatformSteps};
 use crate::project::Project;
-use crate::realise::{Realisation, SharedLayer, StepError};
+use crate::realise::{Realisation, StepError};
 use crate::steps::boot_files::{BootDigests, MakeBootFiles};
 use imgbuild_base::{AccountIds, AnyError, ByteSize, Digest, Hasher, NodeName, Tree};
 use imgbuild_formats::Library;

@@ -4,6 +4,9 @@
 //! This fetches the packages, so the next build does not have to.
 
 mod remedies;
+mod systems;
+
+pub(crate) use systems::account_ids;
 
 use crate::graph::StepGraph;
 use crate::images::node_layer::NodeLayerError;
@@ -13,7 +16,7 @@ use crate::plan::{Plan, PlanInput, SharedSystem};
 use crate::project::Project;
 use crate::project::authority::with_quick_keys;
 use crate::project::local_content;
-use crate::realise::{self, Realisation, StepError};
+use crate::realise::{Realisation, StepError};
 use crate::resources::Resources;
 use crate::steps::content_layer::PartOutline;
 use imgbuild_base::{AccountIds, AnyError, Events, Failure, NodeName};
@@ -54,7 +57,7 @@ pub fn install(
     let recipe = &project.recipe;
     let sources = project.sources()?;
     let (graph, systems) = plan_systems(project, &lock, &Vec::from_iter(&recipe.nodes))?;
-    let bases = realise::try_systems(&graph, &systems, resources, events)?;
+    let bases = systems::try_systems(&graph, &systems, resources, events)?;
     check_answers(&bases)?;
     let mut services = BTreeSet::new();
     let mut problems = BTreeSet::new();

@@ -88,7 +88,7 @@ pub struct Debian {
     pub whole: BTreeSet<PackageName>,
     /// Per-node package sets, if the nodes differ.
     #[serde(rename = "set", default, skip_serializing_if = "Vec::is_empty")]
-    pub(super) sets: Vec<PackageSet>,
+    pub(crate) sets: Vec<PackageSet>,
     /// Units enabled by packages listed in the recipe.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub services: BTreeSet<String>,
@@ -135,7 +135,7 @@ impl Debian {
 
     /// Returns the locked versions that a base layer can keep when it is resolved again. Of two
     /// versions of a package, the preferred one comes last.
-    pub(super) fn versions_for<'d>(
+    pub(crate) fn versions_for<'d>(
         &'d self,
         base: &'d BaseSpec,
         board: Board,
@@ -190,7 +190,7 @@ impl Lock {
         }
     }
 
-    pub(super) fn with_content(self, content: &ContentLock) -> Self {
+    pub(crate) fn with_content(self, content: &ContentLock) -> Self {
         Self {
             content: content.clone(),
             ..self

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 /// Returns the packages of a node's base layer. A node that the lock does not name gets the
 /// cluster's.
-pub(super) fn packages_of<'l>(lock: &'l Lock, node: &NodeName) -> Vec<&'l LockedPackage> {
+pub(crate) fn packages_of<'l>(lock: &'l Lock, node: &NodeName) -> Vec<&'l LockedPackage> {
     let set = set_of(lock, node).or(lock.debian.sets.first());
     let has_etcd_layer =
         (lock.inputs.iter()).any(|(key, value)| key.ends_with("etcd.source") && value == "debian");

@@ -17,13 +17,13 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The resolved packages for nodes that request the same additional packages.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct PackageSet {
+pub(crate) struct PackageSet {
     /// Additional packages requested for these nodes, including cluster-wide ones.
-    pub(super) wished: Vec<String>,
+    pub(crate) wished: Vec<String>,
     #[serde(default, skip_serializing_if = "LockInputs::is_empty")]
-    pub(super) inputs: LockInputs,
+    pub(crate) inputs: LockInputs,
     /// All packages installed on these nodes.
-    pub(super) packages: BTreeSet<PackageName>,
+    pub(crate) packages: BTreeSet<PackageName>,
     /// Their versions of the packages that the lock has in several versions.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     versions: BTreeMap<PackageName, Version>,
@@ -39,35 +39,35 @@ impl PackageSet {
         }
     }
 
-    pub(super) fn contains(&self, package: &LockedPackage) -> bool {
+    pub(crate) fn contains(&self, package: &LockedPackage) -> bool {
         let version = self.versions.get(&package.name);
         self.packages.contains(&package.name) && version.is_none_or(|own| *own == package.version)
     }
 
     /// Whether this set belongs to the given base layer.
-    pub(super) fn is_of(&self, base: &BaseSpec, board: Board) -> bool {
+    pub(crate) fn is_of(&self, base: &BaseSpec, board: Board) -> bool {
         let own = Self::new(base, board, BTreeSet::new());
         (&own.wished, &own.inputs) == (&self.wished, &self.inputs)
     }
 }
 
 /// The resolved packages of a base layer.
-pub(super) struct BasePackages {
-    pub(super) packages: Vec<LockedPackage>,
+pub(crate) struct BasePackages {
+    pub(crate) packages: Vec<LockedPackage>,
     /// The packages that were requested by the recipe, directly or as dependencies.
-    pub(super) whole: BTreeSet<PackageName>,
+    pub(crate) whole: BTreeSet<PackageName>,
 }
 
 /// The packages of all base layers, as stored in the lock.
 #[derive(Default)]
-pub(super) struct Combined {
-    pub(super) packages: Vec<LockedPackage>,
-    pub(super) whole: BTreeSet<PackageName>,
-    pub(super) sets: Vec<PackageSet>,
+pub(crate) struct Combined {
+    pub(crate) packages: Vec<LockedPackage>,
+    pub(crate) whole: BTreeSet<PackageName>,
+    pub(crate) sets: Vec<PackageSet>,
 }
 
 /// Merges the resolved packages of all base layers.
-pub(super) fn combine(
+pub(crate) fn combine(
     board: Board,
     resolved: Vec<(&BaseSpec, BasePackages)>,
 ) -> Result<Combined, LockError> {

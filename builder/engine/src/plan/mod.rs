@@ -35,7 +35,7 @@ pub use input::PlanInput;
 pub use local::{LocalContent, ReleasedLayers};
 pub use planner::PlatformSteps;
 
-use crate::graph::{StepGraph, StepHandle};
+use crate::graph::{StepGraph, StepHandle, StoreRoot};
 use crate::steps::compose::ComposeBase;
 use crate::steps::content_layer::ContentPart;
 use crate::steps::layer::PlannedLayer;
@@ -43,7 +43,7 @@ use crate::steps::node::{add_disk, add_overlay};
 use crate::steps::unpack::UnpackPackage;
 use imgbuild_base::{Arch, Digest, Epoch, NodeName};
 use imgbuild_recipe::resolved::{Format, Node};
-use imgbuild_store::{Coverage, RootOwner, StepKey};
+use imgbuild_store::{Coverage, StepKey};
 use planner::Planner;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -64,7 +64,7 @@ pub struct Plan {
     /// Each node's etcd layer, if it has one. Overlay archives need it without a platform.
     pub etcd_layer_of: BTreeMap<NodeName, PlannedLayer>,
     /// The store root that keeps the results alive.
-    pub root: PlanRoot,
+    pub root: StoreRoot,
 }
 
 /// A base system and the nodes that run it.
@@ -74,15 +74,6 @@ pub struct SharedSystem<'a> {
     pub nodes: Vec<&'a Node>,
     /// The artifacts of each node.
     pub content: BTreeMap<NodeName, Vec<ContentPart>>,
-}
-
-/// The store's record of what a build used.
-#[derive(Clone, Debug)]
-pub struct PlanRoot {
-    pub owner: RootOwner,
-    pub state: Digest,
-    /// Whether the build covers the whole recipe.
-    pub coverage: Coverage,
 }
 
 impl Plan {
@@ -179,12 +170,12 @@ impl Plan {
 
 /// Returns the build's store root. Its coverage is complete only if it builds all nodes in all of
 /// the recipe's formats.
-fn root(input: &PlanInput<'_>) -> Result<PlanRoot, PlanError> {
+fn root(input: &PlanInput<'_>) -> Result<StoreRoot, PlanError> {
     let recipe = input.recipe;
     let has = |node: &Node| input.nodes.iter().any(|wanted| wanted.name == node.name);
     let formats: BTreeSet<Format> = recipe.image.formats.iter().copied().collect();
     let is_whole = recipe.nodes.iter().all(has) && formats.is_subset(input.formats);
-    Ok(PlanRoot {
+    Ok(StoreRoot {
         owner: input.owner.clone(),
         state: Digest::of(&serde_json::to_vec(input.lock).map_err(PlanError::State)?),
         coverage: if is_whole {

@@ -3,10 +3,10 @@
 pub mod authority;
 pub mod base_url;
 pub mod boot_keys;
-pub mod client;
 pub mod epoch;
 pub mod formats;
 pub(crate) mod local_content;
+pub(crate) mod own_packages;
 pub mod passphrase;
 mod public_files;
 pub mod request;

@@ -1,6 +1,6 @@
 //! Errors in running a step.
 
-use crate::steps::packed_tree::PackError;
+use super::packed_tree::PackError;
 use imgbuild_base::tree::Collision;
 use imgbuild_base::{AnyError, Classified, ErrorClass, Failure, NodeName, PathError};
 use imgbuild_cache::CacheError;

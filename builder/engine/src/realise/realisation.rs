@@ -11,7 +11,7 @@
 use super::error::StepError;
 use super::memo::Memo;
 use super::slots::Slots;
-use crate::graph::StepHandle;
+use crate::identity::StepHandle;
 use crate::realise::timing::timed;
 use crate::resources::Resources;
 use imgbuild_base::{Digest, Events};

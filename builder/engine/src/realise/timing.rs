@@ -1,6 +1,6 @@
 //! Reports step timings.
 
-use crate::graph::StepName;
+use crate::identity::StepName;
 use imgbuild_base::event::TimeSpan;
 use imgbuild_base::{Event, Events};
 use std::time::Instant;

@@ -1,10 +1,10 @@
 //! Writes the base system, without the kernel's modules, as a layer.
 
 use super::compose::ComposeBase;
-use super::packed_tree;
 use super::squash::{LAYER, Squash};
 use crate::graph::{Facts, Kind, ResultStorage, Step, StepHandle};
 use crate::realise::StepError;
+use crate::realise::packed_tree;
 use crate::realise::realisation::{Products, Realisation, StoredStep};
 use imgbuild_base::Tree;
 use imgbuild_system::{BaseSystem, check, outline};

@@ -1,9 +1,10 @@
 //! Builds a board's boot files: kernel, initramfs and firmware.
 
 use super::compose::ComposeBase;
-use super::{compressors, packed_tree};
+use super::compressors;
 use crate::graph::{Facts, Kind, ResultStorage, Step, StepHandle};
 use crate::realise::StepError;
+use crate::realise::packed_tree;
 use crate::realise::realisation::{Products, Realisation, StoredStep};
 use bytes::Bytes;
 use imgbuild_base::{Digest, Tree};

@@ -4,10 +4,10 @@
 //! that later builds can check collisions and programs without reading the layer.
 
 use super::base_layer::WriteBaseLayer;
-use super::packed_tree;
 use super::squash::{LAYER, Squash};
 use crate::graph::{Facts, Kind, ResultStorage, Step, StepHandle};
 use crate::realise::StepError;
+use crate::realise::packed_tree;
 use crate::realise::realisation::{Products, Realisation, StoredStep};
 use imgbuild_base::{Body, Entry, Epoch, Hasher, Kind as EntryKind, Meta, Tree, TreePath};
 use imgbuild_recipe::values::ArtifactName;

@@ -1,14 +1,14 @@
 //! Downloads files pinned by digest in the lock: Debian packages and upstream's etcd archives.
 
-use crate::graph::{Facts, Kind, ResultStorage, SharedStep, Step, StepHandle, StoredAs};
+use crate::graph::{Facts, Kind, ResultStorage, Step, StepHandle, StoredAs};
 use crate::realise::StepError;
 use crate::realise::fetching::{LARGEST_ARCHIVE, fetch_one};
+use crate::realise::package_download::{failed, item};
 use crate::realise::realisation::{FixedOutput, Realisation};
-use imgbuild_base::{Arch, Digest, PackageOrigin, Pocket};
+use imgbuild_base::{Arch, Digest};
 use imgbuild_debian::lock::LockedPackage;
 use imgbuild_etcd::ReleaseLock;
-use imgbuild_fetch::mirrors::Archive;
-use imgbuild_fetch::{FetchError, FetchItem, ItemError, Length};
+use imgbuild_fetch::{FetchItem, Length};
 use imgbuild_store::VerifiedObject;
 
 /// The kind shared by all downloads, since a file is identified by its digest alone.
@@ -37,16 +37,13 @@ impl Step for FetchPackage {
         StoredAs::locked_object(self)
     }
 
+    fn package(&self) -> Option<&LockedPackage> {
+        Some(&self.package)
+    }
+
     fn run(step: &StepHandle<Self>, run: &Realisation) -> Result<(), StepError> {
         run.ensure_file(step)
     }
-}
-
-/// Returns the package that a step downloads, if any. Packages are fetched in one batch while other
-/// steps run.
-pub fn package_of(step: &dyn SharedStep) -> Option<&LockedPackage> {
-    let fetch: &FetchPackage = step.work().downcast_ref()?;
-    Some(&fetch.package)
 }
 
 impl FixedOutput for FetchPackage {
@@ -59,63 +56,6 @@ impl FixedOutput for FetchPackage {
         let fetched = fetch_one(&run.resources.fetcher, run.store(), item(package, run)?);
         fetched.map_err(|error| failed(error, std::iter::once(package)))
     }
-}
-
-fn what(package: &LockedPackage) -> String {
-    format!("{} {}", package.name, package.version)
-}
-
-/// Converts a download error, detecting packages that were removed from a third-party repository.
-/// `packages` lists all requested packages.
-pub(crate) fn failed<'p>(
-    error: FetchError,
-    mut packages: impl Iterator<Item = &'p LockedPackage>,
-) -> StepError {
-    let FetchError::Items(errors) = &error else {
-        return error.into();
-    };
-    let missing = |package: &&LockedPackage| {
-        let what = what(package);
-        matches!(package.origin(), PackageOrigin::Repository(_))
-            && errors
-                .iter()
-                .any(|one| matches!(one, ItemError::Failed { what: failed, .. } if *failed == what))
-    };
-    match packages.find(missing).filter(|_| error.is_missing()) {
-        Some(package) => StepError::Deleted {
-            repository: package.suite.to_string(),
-            package: package.name.to_string(),
-            source: error,
-        },
-        None => error.into(),
-    }
-}
-
-/// Returns the download request for a package.
-pub(crate) fn item(package: &LockedPackage, run: &Realisation) -> Result<FetchItem, StepError> {
-    let (repository, archive) = match package.origin() {
-        PackageOrigin::Repository(name) => (run.resources.repositories.get(name), Archive::Main),
-        PackageOrigin::Debian {
-            pocket: Pocket::Security,
-            ..
-        } => (None, Archive::Security),
-        PackageOrigin::Debian { .. } | PackageOrigin::Local => (None, Archive::Main),
-    };
-    let path = package.path.as_str();
-    Ok(FetchItem {
-        what: what(package),
-        candidates: match repository {
-            Some(base) => vec![base.join(path)?],
-            None => {
-                if !run.resources.has_mirror(archive) {
-                    run.resources.note_snapshot_use(archive, &run.events);
-                }
-                run.resources.debian(archive, path)?
-            }
-        },
-        digest: package.sha256,
-        length: Length::Exactly(package.size.get()),
-    })
 }
 
 /// Downloads an upstream etcd release archive.

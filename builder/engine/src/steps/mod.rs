@@ -1,7 +1,7 @@
 //! The build steps. Each has one file with its inputs, its key and its implementation.
 //!
-//! [`squash`], [`packed_tree`] and [`compressors`] are shared helpers. The steps in [`node`] are in
-//! the graph only for display.
+//! [`squash`] and [`compressors`] are shared helpers. The steps in [`node`] are in the graph only
+//! for display.
 
 pub mod base_layer;
 pub mod boot_files;
@@ -17,7 +17,6 @@ pub mod go;
 pub mod layer;
 pub mod modules_layer;
 pub mod node;
-pub(crate) mod packed_tree;
 pub mod program;
 pub(crate) mod public_files;
 pub(crate) mod released_layer;

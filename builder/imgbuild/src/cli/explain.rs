@@ -8,13 +8,11 @@ use crate::messages::explain::{StepState, StepsToRun};
 use crate::messages::{self, Message};
 use crate::terminal::Terminal;
 use imgbuild_base::{ByteSize, Failure};
-use imgbuild_engine::graph::{ResultStorage, StepView};
+use imgbuild_engine::graph::{ResultStorage, StepView, stored_steps};
 use imgbuild_engine::images::summary::{self, Description, StepRecord};
 use imgbuild_engine::output::DESCRIPTION;
 use imgbuild_engine::plan::Plan;
 use imgbuild_engine::project::request::Request;
-use imgbuild_engine::realise;
-use imgbuild_engine::steps::fetch::package_of;
 use std::collections::BTreeMap;
 
 /// Runs `imgbuild show`, which prints the recipe with all defaults and the pending work as
@@ -91,7 +89,7 @@ pub(crate) fn show(
 /// Returns the pending steps by kind, and the download size in bytes.
 fn to_do(request: &Request) -> Result<(BTreeMap<&'static str, StepsToRun>, u64)> {
     let plan = request.plan()?;
-    let at_hand = realise::stored_steps(&plan.graph, &request.resources)?;
+    let at_hand = stored_steps(&plan.graph, &request.resources)?;
     let needed = plan.graph.needed_beside(&plan.goals(), &at_hand);
     let mut steps: BTreeMap<&'static str, StepsToRun> = BTreeMap::new();
     for step in plan.graph.views() {
@@ -100,7 +98,7 @@ fn to_do(request: &Request) -> Result<(BTreeMap<&'static str, StepsToRun>, u64)>
     for step in &needed {
         steps.entry(step.view().kind().name()).or_default().to_do += 1;
     }
-    let packages = needed.iter().filter_map(|step| package_of(*step));
+    let packages = needed.iter().filter_map(|step| step.package());
     Ok((steps, packages.map(|package| package.size.get()).sum()))
 }
 
@@ -124,7 +122,7 @@ pub(crate) fn graph(terminal: &Terminal, request: &Request, form: GraphForm) -> 
 
 /// Renders the steps as DOT. Steps whose result is in the store are filled.
 fn dot(request: &Request, plan: &Plan) -> Result<String> {
-    let at_hand = realise::stored_steps(&plan.graph, &request.resources)?;
+    let at_hand = stored_steps(&plan.graph, &request.resources)?;
     let mut text = format!("digraph \"{}\" {{\n  rankdir=LR;\n", request.project.name());
     for step in plan.graph.views() {
         let StepView { name, key, .. } = step;
@@ -158,7 +156,7 @@ pub(crate) fn why(terminal: &Terminal, request: &Request, name: &str) -> Result<
             "{near}`imgbuild graph` lists them all, such as base-layer:amd64 or disk:etcd-0"
         ))
     })?;
-    let at_hand = realise::stored_steps(&plan.graph, &request.resources)?;
+    let at_hand = stored_steps(&plan.graph, &request.resources)?;
     let record = summary::record(step);
     let last = last_build(request);
     let before = last.and_then(|mut last| last.steps.remove(name));

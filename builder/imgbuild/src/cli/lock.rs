@@ -5,8 +5,8 @@ use super::request::project;
 use super::stage;
 use crate::failure::Result;
 use crate::terminal::Terminal;
-use imgbuild_engine::lock::create::{LockOptions, NewLock};
-use imgbuild_engine::lock::update_policy::UpdatePolicy;
+use imgbuild_engine::locking::create::{LockOptions, NewLock};
+use imgbuild_engine::locking::update_policy::UpdatePolicy;
 use imgbuild_operate::stage::Stage;
 
 /// Converts `--update` and `--all` to an update policy.

@@ -38,7 +38,7 @@ use crate::failure::{self, Result};
 use crate::interrupt;
 use crate::terminal::{Style, Terminal};
 use args::{Cli, CliCommand, Topic};
-use imgbuild_engine::lock::create::LockOptions;
+use imgbuild_engine::locking::create::LockOptions;
 use imgbuild_engine::resources;
 use imgbuild_recipe::resolved::Format;
 use request::request;

@@ -5,7 +5,7 @@ use crate::terminal::{Terminal, table};
 use imgbuild_base::{ByteSize, Untrusted, counted};
 use imgbuild_cluster::Exchange;
 use imgbuild_engine::build::ADMIN;
-use imgbuild_engine::lock::create::{LockOutcome, LockReport};
+use imgbuild_engine::locking::create::{LockOutcome, LockReport};
 use imgbuild_engine::project::request::Request;
 use imgbuild_operate::deploy::{Effect, PackageChange, PackageChangeKind};
 use imgbuild_operate::snapshot::Snapshot;

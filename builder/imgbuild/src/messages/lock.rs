@@ -1,7 +1,7 @@
 //! JSON output of `lock`.
 
-use imgbuild_engine::lock::create::{LockOutcome, LockReport};
 use imgbuild_engine::lock::diff;
+use imgbuild_engine::locking::create::{LockOutcome, LockReport};
 use schemars::JsonSchema;
 use serde::Serialize;
 use std::path::PathBuf;

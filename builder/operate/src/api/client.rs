@@ -1,9 +1,9 @@
 use super::answers::{Alarm, EndpointStatus, Member, MemberId};
 use super::channel::{self, Messages};
+use super::credentials::Credentials;
 use super::endpoint::Endpoint;
 use super::error::{ApiError, CredentialsError};
 use super::proto::{self, SnapshotChunk};
-use crate::access::Credentials;
 use imgbuild_base::Epoch;
 use imgbuild_pki::Certificate;
 use prost::Message;

@@ -7,6 +7,7 @@
 mod answers;
 mod channel;
 mod client;
+mod credentials;
 mod endpoint;
 mod error;
 mod keys;
@@ -15,6 +16,7 @@ mod roles;
 
 pub use answers::{Alarm, AlarmKind, EndpointStatus, KeyAccess, Member, MemberId};
 pub use client::{ConnectionInfo, EtcdClient, SnapshotChunks};
+pub use credentials::Credentials;
 pub use endpoint::{Endpoint, EndpointError};
 pub use error::{ApiError, CredentialsError};
 pub(crate) use error::{WRONG_CLUSTER_HINT, is_untrusted_certificate};

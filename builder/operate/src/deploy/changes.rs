@@ -3,24 +3,11 @@
 use super::new_generation::NewGeneration;
 use super::node_files::{differing, is_certificate, is_live, is_stamp};
 use crate::node::{FileRole, Generation};
+use crate::stage::Effect;
 use imgbuild_base::{Digest, Tree};
 use imgbuild_cluster::{secrets, trust};
 use imgbuild_engine::images::layout::LayerFile;
 use std::collections::{BTreeMap, BTreeSet};
-
-/// The action needed to apply the changes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Effect {
-    /// The node is up to date.
-    Nothing,
-    /// Certificates or etcd's users are replaced without a restart. etcd uses the new certificates
-    /// for new connections.
-    Certificates,
-    Etcd,
-    Restart,
-    /// An interrupted run has already changed the node, which now waits to be confirmed as healthy.
-    AwaitConfirmation,
-}
 
 /// The changes that a deploy makes on one node.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,7 +6,7 @@ use crate::cluster_access::ClusterAccess;
 use crate::node::{FIRST_BOOT_TIMEOUT, RemoteNode};
 use crate::stage::Report;
 use imgbuild_base::{AccountIds, AnyError, NodeName};
-use imgbuild_engine::lock::pin_ids::adopt_ids;
+use imgbuild_engine::locking::pin_ids::adopt_ids;
 use imgbuild_engine::output::put_text;
 use imgbuild_engine::project::request::{Request, RequestSource};
 use std::collections::BTreeMap;

@@ -24,10 +24,9 @@ pub(crate) mod run;
 mod upload;
 mod versions;
 
-pub use changes::Effect;
+pub use crate::stage::{Effect, PackageChange, PackageChangeKind};
 pub use keep_ids::run_keeping_ids;
 pub use new_generation::NewGeneration;
-pub use packages::{PackageChange, PackageChangeKind};
 pub use run::run;
 pub use versions::VersionChangeError;
 

@@ -1,6 +1,7 @@
 //! Lists the packages that a deploy adds, removes or changes on a node.
 
 use crate::node::{FileRole, Generation, NodeError, RemoteNode};
+use crate::stage::{PackageChange, PackageChangeKind};
 use bytes::Bytes;
 use imgbuild_base::{Digest, EtcdNote, Events, Kind};
 use imgbuild_engine::images::layer_contents;
@@ -13,23 +14,6 @@ type Versions = BTreeMap<String, String>;
 
 /// The directory with a list of files for each package.
 const FILE_LISTS: &str = "var/lib/dpkg/info/";
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PackageChange {
-    pub name: String,
-    pub kind: PackageChangeKind,
-    /// `None` if the package is added, or the node cannot report its version.
-    pub old: Option<String>,
-    /// `None` if the package is removed.
-    pub new: Option<String>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PackageChangeKind {
-    Added,
-    Removed,
-    Changed,
-}
 
 /// A shared layer, in this process's memory or on the node.
 pub(super) enum Layer<'a> {

@@ -7,7 +7,7 @@ use super::boot_chain::{self, BootChainUpdate, SignerChange};
 use super::changes::UntrustedCa;
 use super::cluster_health::seen;
 use super::node_files::is_secret;
-use super::packages::{Layer, PackageChange, PackageComparison};
+use super::packages::{Layer, PackageComparison};
 use super::{
     Changes, DeploySource, Effect, NewGeneration, NodePlan, Renewal, accounts,
     no_previous_generation, versions,
@@ -15,6 +15,7 @@ use super::{
 use crate::addresses::Addresses;
 use crate::node::{BootAttempts, FileRole, NodeError, NodeState, RemoteNode, SshKeys};
 use crate::patience::with_progress;
+use crate::stage::PackageChange;
 use crate::survey::{Survey, SurveyedMember};
 use imgbuild_base::{AnyError, ByteSize, EtcdNote, Events, Failure, event::Unit};
 use imgbuild_cluster::layout::withheld_files;

@@ -13,8 +13,8 @@ use imgbuild_attest::sbom::{Bom, ImageContent};
 use imgbuild_attest::{Envelope, FileRecord, Manifest, Sums, json};
 use imgbuild_base::Tree;
 use imgbuild_engine::images::assembly::Assembly;
+use imgbuild_engine::images::shared_layer;
 use imgbuild_engine::project::request::PublicInputs;
-use imgbuild_engine::realise;
 use imgbuild_pki::SecretFingerprint;
 
 /// Inputs and destination for a release's documents.
@@ -105,7 +105,7 @@ impl Documents<'_> {
         let build = &self.request.build;
         let arch = build.project.recipe.image.arch;
         let plan = self.assembly.plan();
-        let packages = realise::packages(plan, &build.resources, &build.events)?;
+        let packages = shared_layer::packages(plan, &build.resources, &build.events)?;
         let boots: Vec<Tree> = self
             .assembly
             .shared_disks()

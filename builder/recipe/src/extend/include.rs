@@ -1,7 +1,7 @@
 //! Adds an included part to a document.
 
 use crate::checker::{Checker, Reported, mistake, same};
-use crate::write::print::dotted;
+use crate::print::dotted;
 use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};

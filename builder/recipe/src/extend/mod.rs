@@ -8,18 +8,17 @@
 mod include;
 mod node_part;
 mod reader;
-pub(crate) mod source_files;
 
 pub(crate) use reader::{Siblings, SourceText, tidy};
 
 use crate::checker::{At, Checker, Extends, Key, Located, Reported, same};
 use crate::keys;
+use crate::print::dotted;
 use crate::resolved::Warning;
-use crate::write::print::dotted;
+use crate::source_files::{ChainFile, ExtendsChain, SourceLocation};
 use include::{Includer, same_subject};
 use node_part::NodePart;
 use reader::{Parsed, Reader, Relation};
-use source_files::{ChainFile, ExtendsChain, SourceLocation};
 use std::collections::BTreeMap;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};

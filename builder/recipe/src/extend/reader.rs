@@ -1,10 +1,10 @@
 //! Finds and parses the files that a recipe extends or includes.
 
-use super::source_files::{ChainFile, DEPTH, ExtendsChain, MAX_FILES};
 use crate::checker::{Checker, Located, Reported, mistake, parse};
 use crate::error::nearest;
 use crate::keys::{self, is_host_path};
 use crate::language::{Section, Shape};
+use crate::source_files::{ChainFile, DEPTH, ExtendsChain, MAX_FILES};
 use crate::values::{GoSource, SourcePath};
 use std::ops::Range;
 use std::path::{Component, Path, PathBuf};

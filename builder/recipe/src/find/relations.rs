@@ -1,7 +1,7 @@
 //! Reads the references between recipe files, without validating the files.
 
-use crate::extend::source_files::MAX_FILES;
 use crate::extend::tidy;
+use crate::source_files::MAX_FILES;
 use std::collections::{BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 use toml::{Table, Value};

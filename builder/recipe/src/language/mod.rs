@@ -5,7 +5,6 @@
 //! Schema and the reference are generated from it, and an undeclared key is an error.
 
 pub(crate) mod old_names;
-pub(crate) mod schema;
 
 use std::fmt;
 

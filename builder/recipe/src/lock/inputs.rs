@@ -1,8 +1,8 @@
 //! The part of a recipe that its lock depends on.
 
 use crate::lock::former_defaults::recorded;
+use crate::mask::without_credentials;
 use crate::resolved::{BaseSpec, Board, EtcdSource, Firmware, Recipe, RunMode, Suite};
-use crate::write::mask::without_credentials;
 use imgbuild_base::{Digest, Hasher};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

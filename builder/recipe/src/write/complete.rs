@@ -9,7 +9,7 @@ use crate::keys::RECIPE;
 use crate::language::{DefaultSpec, Section, Shape};
 use crate::load::load;
 use crate::lock::defaults::LockedDefaults;
-use crate::write::print::{KeyLocations, print};
+use crate::print::{KeyLocations, print};
 use toml::Table;
 
 /// Returns the effective recipe: the explicit settings plus the defaults of the cluster's sections.

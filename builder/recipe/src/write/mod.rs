@@ -3,6 +3,4 @@
 pub(crate) mod complete;
 pub mod draft;
 pub(crate) mod edit;
-pub(crate) mod mask;
-pub(crate) mod print;
 pub(crate) mod public;

@@ -6,9 +6,9 @@
 
 use crate::keys::RECIPE;
 use crate::language::{Section, Shape};
+use crate::mask::without_credentials;
+use crate::print::{KeyLocations, dotted, print};
 use crate::resolved::Recipe;
-use crate::write::mask::without_credentials;
-use crate::write::print::{KeyLocations, dotted, print};
 use std::collections::BTreeSet;
 use std::net::Ipv6Addr;
 use toml::{Table, Value, toml};

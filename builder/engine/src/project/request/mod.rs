@@ -4,7 +4,7 @@ mod published;
 
 pub use published::PublicInputs;
 
-use crate::lock::{Lock, ScriptProblem, own_packages};
+use crate::lock::{Lock, ScriptProblem};
 use crate::output;
 use crate::output::names::{NameTemplate, OutputNames};
 use crate::plan::{LocalContent, Plan, PlanError, PlanInput, ReleasedLayers};
@@ -14,6 +14,7 @@ use crate::project::boot_keys;
 use crate::project::epoch::{self, Times};
 use crate::project::formats;
 use crate::project::local_content;
+use crate::project::own_packages;
 use crate::project::secret::{SecretFile, SecretOptions};
 use crate::project::secret_files;
 use crate::project::secret_record::SecretRecord;

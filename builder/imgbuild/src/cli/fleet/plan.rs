@@ -8,7 +8,7 @@ use crate::failure::Result;
 use crate::messages::{self, Message};
 use crate::terminal::{Terminal, table};
 use imgbuild_engine::fleet::{Fleet, Shard};
-use imgbuild_engine::realise;
+use imgbuild_engine::graph::stored_steps;
 use imgbuild_store::StepKey;
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
@@ -54,7 +54,7 @@ fn shared(
     for request in request::shared(terminal, &global.resources()?, fleet) {
         let request = request?;
         let plan = request.plan()?;
-        let at_hand = realise::stored_steps(&plan.graph, &request.resources)?;
+        let at_hand = stored_steps(&plan.graph, &request.resources)?;
         let steps = plan.graph.views();
         for step in steps.filter(|step| step.kind().is_shared()) {
             let took = history.last(step.kind().name());

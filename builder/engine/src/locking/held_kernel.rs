@@ -4,9 +4,9 @@
 //! either. Debian updates its kernel every few weeks, so unless the kernel is held back, these
 //! nodes would soon stop receiving all other fixes too.
 
-use super::format::Debian;
-use super::sets::BasePackages;
 use super::update_policy::UpdatePolicy;
+use crate::lock::Debian;
+use crate::lock::sets::BasePackages;
 use imgbuild_base::{Events, PackageOrigin, Pocket};
 use imgbuild_debian::lock::{LockedPackage, PackageArch};
 use imgbuild_debian::relation::PackageName;

@@ -1,17 +1,18 @@
 //! Locks a recipe: pins its inputs and test-installs them to check that they are compatible.
 
-use super::diff::{LockChange, diff};
-use super::format::Lock;
 use super::pin_content::ContentPinner;
 use super::pin_ids::IdPinner;
+use super::repositories;
 use super::resolve::{Locked, Resolver, snapshot_time};
 use super::update_policy::UpdatePolicy;
-use super::{own_packages, repositories};
 use crate::install_check;
+use crate::lock::Lock;
+use crate::lock::diff::{LockChange, diff};
 use crate::output::put_text;
 use crate::project::Project;
 use crate::project::authority::{self, AuthorityFiles};
 use crate::project::epoch;
+use crate::project::own_packages;
 use crate::resources::{ResourceOptions, Resources};
 use imgbuild_base::{AnyError, Events, Failure, with_causes};
 use imgbuild_debian::release::Keyring;

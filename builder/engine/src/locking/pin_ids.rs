@@ -1,11 +1,10 @@
 //! Finds the numbers of the packages' accounts by installing the packages, and pins them.
 
-use super::format::Lock;
-use super::older_packages::packages_of;
-use crate::install_check::plan_systems;
+use crate::install_check::{self, plan_systems};
+use crate::lock::Lock;
+use crate::lock::older_packages::packages_of;
 use crate::project::Project;
 use crate::project::request::Request;
-use crate::realise;
 use crate::resources::{ResourceOptions, Resources};
 use imgbuild_base::{AccountIds, AnyError, Events, IdTable, NodeName};
 use imgbuild_debian::lock::LockedPackage;
@@ -57,8 +56,13 @@ impl IdPinner<'_> {
                 .recipe
                 .of(name)
                 .overlaid(&lock.ids.packages.of(name));
-            let ids =
-                realise::account_ids(&graph, &system.base, pinned, self.resources, self.events)?;
+            let ids = install_check::account_ids(
+                &graph,
+                &system.base,
+                pinned,
+                self.resources,
+                self.events,
+            )?;
             let found = system
                 .nodes
                 .iter()
@@ -120,7 +124,7 @@ impl IdPinner<'_> {
             return Ok(AccountIds::default());
         };
         let none = AccountIds::default();
-        Ok(realise::account_ids(
+        Ok(install_check::account_ids(
             &graph,
             &system.base,
             none,

@@ -1,8 +1,7 @@
 //! Imports results from the shared cache and publishes local results to it.
 
-use super::error::StepError;
-use super::realisation::Realisation;
 use crate::graph::{SharedStep, StepGraph, StoredAs};
+use crate::realise::{Realisation, StepError};
 use imgbuild_base::event::Unit;
 use imgbuild_cache::{Cache, SignedResult};
 use imgbuild_store::{ExpectedObject, StepKey};

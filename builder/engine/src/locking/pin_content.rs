@@ -1,9 +1,9 @@
 //! Pins a recipe's downloads, programs and container images.
 
-use super::content::{ContentLock, LockedDownload, LockedImage, LockedProgram};
 use super::pin_go::ProgramPinner;
 use super::pin_image::ImagePinner;
 use super::update_policy::UpdatePolicy;
+use crate::lock::{ContentLock, LockedDownload, LockedImage, LockedProgram};
 use crate::project::Project;
 use crate::resources::Resources;
 use imgbuild_base::{AnyError, ByteSize, Digest, Events, Failure, with_causes};

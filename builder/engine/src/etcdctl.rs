@@ -1,11 +1,11 @@
 //! Provides an `etcdctl` for the host in the version that the cluster runs, regardless of the
 //! nodes' architecture.
 
-use super::epoch;
 use crate::graph::StepGraph;
-use crate::lock::host_client::HostClient;
 use crate::lock::{EtcdLock, Lock};
+use crate::locking::host_client::HostClient;
 use crate::plan::programs;
+use crate::project::epoch;
 use crate::realise::Realisation;
 use crate::resources::{ResourceOptions, Resources};
 use crate::steps::fetch::FetchPackage;
@@ -27,7 +27,7 @@ const ETCDCTL: &str = "etcdctl";
 
 /// Writes `etcdctl` to `dir` and returns the command that runs it. It is fetched or compiled if it
 /// is not in the store.
-pub fn etcdctl(
+pub fn command(
     recipe: &Recipe,
     lock: &Lock,
     options: &ResourceOptions,

@@ -99,7 +99,7 @@ impl Facts {
     /// Fields and lists are length-prefixed, so no two descriptions have the same encoding.
     /// Changing the encoding requires bumping the number in the first field, which invalidates
     /// every result.
-    pub(super) fn key(&self, kind: Kind) -> StepKey {
+    pub(crate) fn key(&self, kind: Kind) -> StepKey {
         let mut hasher = Hasher::new();
         hasher
             .field("imgbuild step 2")

@@ -2,9 +2,9 @@
 //! suite that is used only for packages missing from Debian, or on explicit request. The lock
 //! records the repository name as the suite of its packages.
 
-use super::format::Lock;
+use super::error::LockingError;
 use super::indexes::fetch_index;
-use super::locking::LockingError;
+use crate::lock::Lock;
 use crate::project::Project;
 use crate::resources::Resources;
 use imgbuild_base::{

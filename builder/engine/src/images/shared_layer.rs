@@ -1,9 +1,8 @@
-//! Access to the shared layers in the store.
+//! Access to the shared layers in the store, and to the packages in them.
 
-use super::error::StepError;
-use super::realisation::Realisation;
 use crate::images::layout::LayerFile;
 use crate::plan::Plan;
+use crate::realise::{Realisation, StepError};
 use crate::resources::Resources;
 use crate::steps::layer::PlannedLayer;
 use imgbuild_base::{Arch, Body, Digest, Events};

@@ -1,8 +1,7 @@
 //! Pins Go toolchains and modules, for etcd and for a recipe's programs.
 
-use super::content::LockedProgram;
-use super::format::{EtcdLock, Lock};
 use crate::graph::Step as _;
+use crate::lock::{EtcdLock, Lock, LockedProgram};
 use crate::project::Project;
 use crate::project::local_content::go_module;
 use crate::realise::fetching::{adopt, fetch_to_file};

@@ -1,9 +1,8 @@
 //! Trial composition of base systems. Only the packages are stored.
 
-use super::error::StepError;
-use super::realisation::Realisation;
 use crate::graph::{StepGraph, StepHandle};
 use crate::plan::SharedSystem;
+use crate::realise::{Realisation, StepError};
 use crate::resources::Resources;
 use crate::steps::compose::ComposeBase;
 use crate::steps::unpack::newest;
@@ -15,7 +14,7 @@ use std::sync::Arc;
 ///
 /// # Errors
 /// Returns the error of the first step that fails.
-pub fn try_systems(
+pub(super) fn try_systems(
     graph: &StepGraph,
     systems: &[SharedSystem<'_>],
     resources: &Resources,

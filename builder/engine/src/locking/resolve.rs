@@ -1,15 +1,14 @@
 //! Resolves a recipe's inputs to pinned versions. This is the only operation that looks up the
 //! latest versions.
 
-use super::content::ContentLock;
-use super::format::{Debian, EtcdLock, Lock};
+use super::error::LockingError;
 use super::held_kernel;
 use super::indexes::{IndexSource, Indexes};
-use super::locking::LockingError;
 use super::pin_go;
-use super::sets::{BasePackages, combine};
 use super::update_policy::UpdatePolicy;
 use crate::lock::selection::{for_users, selection};
+use crate::lock::sets::{BasePackages, combine};
+use crate::lock::{ContentLock, Debian, EtcdLock, Lock};
 use crate::realise::fetching::fetch_to_file;
 use crate::resources::Resources;
 use imgbuild_base::event::Unit;

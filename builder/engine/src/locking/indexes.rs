@@ -1,7 +1,7 @@
 //! Fetches the current signed releases and indexes of the Debian archive from the first mirror that
 //! passes verification.
 
-use super::locking::{InReleaseError, LockingError};
+use super::error::{InReleaseError, LockingError};
 use crate::resources::Resources;
 use imgbuild_base::{Arch, Epoch, Events, with_causes};
 use imgbuild_debian::index::{Index, PackageIndexError, VerifiedIndex};

@@ -37,7 +37,7 @@ impl StepView<'_> {
 
 impl<W> StepHandle<W> {
     /// Creates a handle. `cost` is the estimated amount of work in bytes.
-    pub(super) fn new(work: W, cost: u64, facts: Facts, name: StepName, key: StepKey) -> Self {
+    pub(crate) fn new(work: W, cost: u64, facts: Facts, name: StepName, key: StepKey) -> Self {
         Self(Arc::new(Inner {
             work,
             facts,

@@ -1,18 +1,16 @@
 //! Walks the graph from the goals down to the stored results, then fetches missing inputs and runs
 //! the remaining steps.
 
-use super::error::StepError;
 use super::progress::StepProgress;
 use super::queue::{Job, Position, Queue};
-use super::realisation::Realisation;
 use crate::graph::{SharedStep, StepGraph, StepView, StoredAs};
-use crate::plan::PlanRoot;
 use crate::realise::fetching::{FetchedFile, StoreSink};
+use crate::realise::package_download;
 use crate::realise::timing::ran;
+use crate::realise::{Realisation, StepError};
 use crate::resources::Resources;
-use crate::steps::fetch;
 use imgbuild_base::{Digest, Events};
-use imgbuild_store::{ExpectedObject, RootContent, StepKey, VerifiedObject};
+use imgbuild_store::{Coverage, ExpectedObject, RootContent, RootOwner, StepKey, VerifiedObject};
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 use std::sync::{Arc, mpsc};
@@ -24,6 +22,15 @@ pub struct StepCount {
     pub done: usize,
     /// Steps whose results were already in the store.
     pub cached: usize,
+}
+
+/// The store's record of what a build used.
+#[derive(Clone, Debug)]
+pub struct StoreRoot {
+    pub owner: RootOwner,
+    pub state: Digest,
+    /// Whether the build covers the whole recipe.
+    pub coverage: Coverage,
 }
 
 /// Threads per CPU slot. The extra threads wait for the disk, which a kernel package can keep busy
@@ -110,7 +117,7 @@ impl Realisation {
         let mut items = Vec::new();
         let mut waiting: BTreeMap<Digest, Vec<Position>> = BTreeMap::new();
         for (place, step) in needed.iter().enumerate() {
-            let Some(package) = fetch::package_of(*step) else {
+            let Some(package) = step.package() else {
                 continue;
             };
             waiting.entry(package.sha256).or_default().push(place);
@@ -122,7 +129,7 @@ impl Realisation {
             };
             match self.resources.copy_of_input(&expected)? {
                 Some(object) => self.fetched(object, &mut waiting, queue),
-                None => items.push(fetch::item(package, self)?),
+                None => items.push(package_download::item(package, self)?),
             }
         }
         if items.is_empty() {
@@ -140,8 +147,8 @@ impl Realisation {
             }
             match fetching.join() {
                 Ok(fetched) => fetched.map(drop).map_err(|error| {
-                    let packages = needed.iter().filter_map(|step| fetch::package_of(*step));
-                    fetch::failed(error, packages)
+                    let packages = needed.iter().filter_map(|step| step.package());
+                    package_download::failed(error, packages)
                 }),
                 Err(panic) => std::panic::resume_unwind(panic),
             }
@@ -166,7 +173,7 @@ impl Realisation {
     ///
     /// # Errors
     /// Fails if the store cannot be written to.
-    pub(crate) fn protect(&self, graph: &StepGraph, root: &PlanRoot) -> Result<(), StepError> {
+    pub(crate) fn protect(&self, graph: &StepGraph, root: &StoreRoot) -> Result<(), StepError> {
         if self.store().is_read_only() {
             return Ok(());
         }
@@ -203,7 +210,7 @@ fn jobs(needed: &[&dyn SharedStep]) -> Vec<Job> {
                 .filter_map(|input| places.get(&input.key).copied())
                 .collect(),
             cost: view.cost,
-            is_external: fetch::package_of(*step).is_some(),
+            is_external: step.package().is_some(),
         })
         .collect()
 }

@@ -1,6 +1,6 @@
 //! Pins a container image.
 
-use super::content::{LockedBlob, LockedImage};
+use crate::lock::{LockedBlob, LockedImage};
 use crate::project::Project;
 use crate::project::local_content::read_image;
 use crate::realise::fetching::fetch_one;

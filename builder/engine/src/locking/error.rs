@@ -1,6 +1,6 @@
 //! Errors in pinning a recipe's inputs.
 
-use super::error::LockError;
+use crate::lock::LockError;
 use crate::realise::error::fetch_hint;
 use imgbuild_base::{
     AnyError, Classified, Epoch, ErrorClass, EtcdVersion, Failure, PackageName, PackageNameError,

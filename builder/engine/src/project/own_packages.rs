@@ -1,7 +1,7 @@
 //! Local Debian packages: files next to the recipe, declared with `[[package]]`. The resolver
 //! treats them as a separate suite, and they are stored like packages from mirrors.
 
-use super::format::Lock;
+use crate::lock::Lock;
 use crate::project::Project;
 use crate::resources::Resources;
 use imgbuild_base::{AnyError, ByteSize, Digest, Events, Failure, PackageOrigin, Tree};
@@ -44,7 +44,7 @@ fn local_packages(project: &Project) -> Vec<OwnPackage<'_>> {
 ///
 /// # Errors
 /// Fails if a file is missing or contains a different package than the recipe declares.
-pub(super) fn index(
+pub(crate) fn index(
     project: &Project,
     resources: &Resources,
     events: &Events,

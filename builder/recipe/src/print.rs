@@ -1,8 +1,8 @@
 //! Prints a recipe document, with sections in the order of the reference.
 
-use crate::extend::source_files::SourceLocation;
 use crate::keys::RECIPE;
 use crate::language::{Section, Shape};
+use crate::source_files::SourceLocation;
 use std::collections::BTreeMap;
 use toml::{Table, Value};
 

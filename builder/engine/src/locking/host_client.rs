@@ -3,9 +3,9 @@
 //! later runs need no network.
 
 use super::create::keyring;
-use super::format::Lock;
+use super::error::LockingError;
 use super::indexes::IndexSource;
-use super::locking::LockingError;
+use crate::lock::Lock;
 use crate::realise::fetching::fetch_to_file;
 use crate::resources::Resources;
 use imgbuild_base::{AnyError, Arch, Digest, Epoch, Events, Failure};

@@ -1,0 +1,19 @@
+//! Creates and updates [locks](crate::lock).
+//!
+//! [`create`] is the entry point. It uses [`resolve`] for Debian's packages and etcd, and the
+//! `pin_*` modules for all other inputs.
+
+pub mod create;
+mod error;
+mod held_kernel;
+pub(crate) mod host_client;
+mod indexes;
+mod pin_content;
+mod pin_go;
+pub mod pin_ids;
+mod pin_image;
+mod repositories;
+pub mod resolve;
+pub mod update_policy;
+
+pub use error::{InReleaseError, LockingError};

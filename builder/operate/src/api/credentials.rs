@@ -1,0 +1,23 @@
+use imgbuild_base::AnyError;
+use std::path::Path;
+
+/// TLS credentials for requests to members, in PEM.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Credentials {
+    /// The certificates of the CAs that the cluster trusts.
+    pub ca: Vec<u8>,
+    pub certificate: Vec<u8>,
+    pub key: Vec<u8>,
+}
+
+impl Credentials {
+    /// Reads the credentials from a build's admin bundle.
+    pub fn read(admin: &Path) -> Result<Self, AnyError> {
+        let read = |file: &str| fs_err::read(admin.join(file));
+        Ok(Self {
+            ca: read("ca.crt")?,
+            certificate: read("client.crt")?,
+            key: read("client.key")?,
+        })
+    }
+}
