@@ -1,8 +1,8 @@
 //! Architecture checks that analyse the source tree.
 //!
-//! - [`modules`] builds the dependency graph of a crate's files, using [`names`] for name
-//!   resolution.
-//! - [`circles`] finds dependency cycles between files.
+//! - [`modules`] builds the dependency graphs of a crate's files and top-level modules, using
+//!   [`names`] for name resolution.
+//! - [`circles`] finds dependency cycles in these graphs.
 //! - [`layers`] checks the crates' manifests against the diagram at the top of the workspace
 //!   manifest.
 //!

@@ -1,10 +1,13 @@
-//! The dependency graph of a crate's files.
+//! The dependency graphs of a crate's files and of its top-level modules.
 //!
 //! A file uses another if a path in its code resolves to an item declared there. Re-exports
 //! (`pub use child::Item`) resolve to the original declaration, so a parent that only re-exports
 //! its children's names does not become a dependency. Importing an item counts as a use unless the
 //! import is `pub`. Importing a module counts only if a path goes through it. Test code
 //! (`#[cfg(test)]`) is ignored.
+//!
+//! The graph of top-level modules is stricter. A directory is one node, and every import counts,
+//! including re-exports and globs. Only the crate root may re-export without becoming a user.
 
 use crate::circles::UseGraph;
 use crate::names::{AllNames, ModuleNames, ModulePath, name_of};
@@ -53,6 +56,27 @@ pub fn uses(root: &Path, entry: &str) -> Result<UseGraph, SourceError> {
     Ok(graph)
 }
 
+/// Returns the dependency graph of a crate's top-level modules, keyed by name. The crate root is
+/// named `entry`. See [`uses`] for the arguments.
+///
+/// # Errors
+/// Fails if a file cannot be read.
+pub fn top_level_uses(root: &Path, entry: &str) -> Result<UseGraph, SourceError> {
+    let mut tree = ModuleTree::default();
+    tree.file(&root.join(entry), root, &Vec::new())?;
+    let name = |module: &ModulePath| module.first().map_or(entry, String::as_str).to_owned();
+    let mut graph = UseGraph::new();
+    for (module, body) in &tree.bodies {
+        let own = name(module);
+        let re_exports = body.re_exports.iter().filter(|_| !module.is_empty());
+        let used = body.paths.iter().chain(re_exports);
+        let used = used.filter_map(|path| tree.names.gateway(module, path));
+        let others = used.map(|other| name(&other)).filter(|other| *other != own);
+        graph.entry(own.clone()).or_default().extend(others);
+    }
+    Ok(graph)
+}
+
 fn relative(file: &Path, root: &Path) -> String {
     file.strip_prefix(root)
         .unwrap_or(file)
@@ -65,6 +89,8 @@ fn relative(file: &Path, root: &Path) -> String {
 struct ModuleBody {
     file: PathBuf,
     paths: Vec<Vec<String>>,
+    /// The paths of `pub use` declarations.
+    re_exports: Vec<Vec<String>>,
 }
 
 #[derive(Debug, Default)]
@@ -97,7 +123,7 @@ impl ModuleTree {
         module: &ModulePath,
     ) -> Result<(), SourceError> {
         let mut names = ModuleNames::default();
-        let mut found = Vec::new();
+        let (mut found, mut re_exports) = (Vec::new(), Vec::new());
         for item in items.iter().filter(|item| !is_for_tests(item)) {
             match item {
                 Item::Mod(child) => {
@@ -125,8 +151,9 @@ impl ModuleTree {
                 Item::Use(item) => {
                     let mut own = ModuleNames::default();
                     own.import(&[], &item.tree);
-                    if matches!(item.vis, Visibility::Inherited) {
-                        found.extend(own.imports.values().cloned());
+                    match item.vis {
+                        Visibility::Inherited => found.extend(own.imported()),
+                        _ => re_exports.extend(own.imported()),
                     }
                     names.imports.extend(own.imports);
                     names.globs.extend(own.globs);
@@ -141,6 +168,7 @@ impl ModuleTree {
         let body = ModuleBody {
             file: file.to_owned(),
             paths: found,
+            re_exports,
         };
         self.bodies.insert(module.clone(), body);
         Ok(())
@@ -175,15 +203,65 @@ mod tests {
     use super::*;
     use crate::circles::circles;
 
-    /// Builds the graph of a crate with the given files.
-    fn graph(files: &[(&str, &str)]) -> UseGraph {
+    fn write_crate(files: &[(&str, &str)]) -> tempfile::TempDir {
         let dir = tempfile::tempdir().unwrap();
         for (name, text) in files {
             let file = dir.path().join(name);
             fs_err::create_dir_all(file.parent().unwrap()).unwrap();
             fs_err::write(file, text).unwrap();
         }
-        uses(dir.path(), "lib.rs").unwrap()
+        dir
+    }
+
+    /// Builds the graph of a crate with the given files.
+    fn graph(files: &[(&str, &str)]) -> UseGraph {
+        uses(write_crate(files).path(), "lib.rs").unwrap()
+    }
+
+    fn top_level_circles(files: &[(&str, &str)]) -> Vec<Vec<String>> {
+        circles(&top_level_uses(write_crate(files).path(), "lib.rs").unwrap())
+    }
+
+    #[test]
+    fn directories_form_a_cycle_although_their_files_do_not() {
+        let files = |b| {
+            [
+                ("lib.rs", "mod a; mod b; pub use a::Low; pub use b::B;"),
+                ("a/mod.rs", "mod high; mod low; pub use low::Low;"),
+                ("a/high.rs", "pub struct High(crate::b::B);"),
+                ("a/low.rs", "pub struct Low;"),
+                ("b.rs", b),
+            ]
+        };
+        for b in [
+            "use crate::a::Low; pub struct B(Low);",
+            "pub struct B(super::a::low::Low);",
+            "pub struct B(crate::Low);",
+            "pub struct B; pub use crate::a::Low;",
+            "pub struct B; use crate::a::*;",
+            "pub struct B; fn f() { use crate::a::Low; }",
+        ] {
+            assert!(!has_circle(&files(b)), "{b}");
+            assert_eq!(top_level_circles(&files(b)), [["a", "b"]], "{b}");
+        }
+        for b in [
+            "pub struct B(other::a::Low);",
+            "pub struct B; #[cfg(test)] mod tests { use crate::a::Low; }",
+        ] {
+            assert!(top_level_circles(&files(b)).is_empty(), "{b}");
+        }
+    }
+
+    #[test]
+    fn a_re_export_depends_on_its_origin_and_its_users_on_it() {
+        let files = [
+            ("lib.rs", "mod a; mod b; mod c;"),
+            ("a.rs", "pub use crate::c::C; fn f() { crate::b::f() }"),
+            ("b.rs", "pub fn f() { crate::a::C; }"),
+            ("c.rs", "pub struct C;"),
+        ];
+        assert!(!has_circle(&files));
+        assert_eq!(top_level_circles(&files), [["a", "b"]]);
     }
 
     fn has_circle(files: &[(&str, &str)]) -> bool {

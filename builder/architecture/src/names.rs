@@ -18,6 +18,11 @@ pub(crate) struct ModuleNames {
 }
 
 impl ModuleNames {
+    /// Returns the paths of all imports, including globs.
+    pub(crate) fn imported(&self) -> impl Iterator<Item = Vec<String>> {
+        self.imports.values().chain(&self.globs).cloned()
+    }
+
     /// Adds the names imported by a `use` declaration.
     pub(crate) fn import(&mut self, prefix: &[String], tree: &UseTree) {
         let with = |name: String| {
@@ -85,6 +90,27 @@ impl AllNames {
     /// Returns `None` if it leads to another crate.
     pub(crate) fn home(&self, from: &ModulePath, path: &[String]) -> Option<PathTarget> {
         self.home_within(from, path, DEPTH)
+    }
+
+    /// Returns the top-level module through which a path in module `from` reaches its item, or an
+    /// empty path if the crate root declares the item. Only the root's re-exports are followed.
+    /// A path that starts with a local name counts for the module of `from`, since the `use`
+    /// declaration of that name is a path of its own.
+    pub(crate) fn gateway(&self, from: &ModulePath, path: &[String]) -> Option<ModulePath> {
+        let mut full = from.clone();
+        for segment in path {
+            match segment.as_str() {
+                "crate" => full.clear(),
+                "super" => {
+                    full.pop()?;
+                }
+                "self" => {}
+                _ => full.push(segment.clone()),
+            }
+        }
+        let mut module = self.home(&Vec::new(), full.get(..1)?)?.module;
+        module.truncate(1);
+        Some(module)
     }
 
     fn home_within(&self, from: &ModulePath, path: &[String], depth: usize) -> Option<PathTarget> {

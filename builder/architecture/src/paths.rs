@@ -1,5 +1,6 @@
 //! Collects every path, such as `a::b::C`, in a file's code.
 
+use crate::names::ModuleNames;
 use proc_macro2::{TokenStream, TokenTree};
 use syn::visit::{self, Visit};
 
@@ -8,7 +9,7 @@ use syn::visit::{self, Visit};
 pub(crate) type WrittenPath = Vec<String>;
 
 /// Returns the paths in an item's types, values, patterns and macro calls, including path-like
-/// tokens in macro arguments. Skips `use` declarations.
+/// tokens in macro arguments. Includes `use` declarations inside functions.
 pub(crate) fn paths(item: &syn::Item) -> Vec<WrittenPath> {
     let mut found = PathCollector(Vec::new());
     found.visit_item(item);
@@ -25,6 +26,12 @@ impl<'ast> Visit<'ast> for PathCollector {
                 .push(segments.map(|one| one.ident.to_string()).collect());
         }
         visit::visit_path(self, path);
+    }
+
+    fn visit_item_use(&mut self, item: &'ast syn::ItemUse) {
+        let mut names = ModuleNames::default();
+        names.import(&[], &item.tree);
+        self.0.extend(names.imported());
     }
 
     fn visit_visibility(&mut self, _: &'ast syn::Visibility) {

@@ -4,7 +4,8 @@
     reason = "a test ends where something is not as it must be"
 )]
 
-use imgbuild_architecture::circles::circles;
+use imgbuild_architecture::circles::{UseGraph, circles};
+use imgbuild_architecture::modules::SourceError;
 use imgbuild_architecture::{layers, modules};
 use std::path::{Path, PathBuf};
 
@@ -15,6 +16,15 @@ fn workspace() -> PathBuf {
 
 #[test]
 fn crates_have_no_dependency_cycles_between_files() {
+    assert_no_cycles(modules::uses);
+}
+
+#[test]
+fn crates_have_no_dependency_cycles_between_top_level_modules() {
+    assert_no_cycles(modules::top_level_uses);
+}
+
+fn assert_no_cycles(graph: fn(&Path, &str) -> Result<UseGraph, SourceError>) {
     let mut found = Vec::new();
     for entry in fs_err::read_dir(workspace().join("builder")).unwrap() {
         let crate_dir = entry.unwrap().path();
@@ -23,7 +33,7 @@ fn crates_have_no_dependency_cycles_between_files() {
             if !sources.join(root).exists() {
                 continue;
             }
-            for circle in circles(&modules::uses(&sources, root).unwrap()) {
+            for circle in circles(&graph(&sources, root).unwrap()) {
                 let first = circle[0].clone();
                 let shown: Vec<String> = circle.into_iter().chain([first]).collect();
                 found.push(format!("{}: {}", sources.display(), shown.join(" -> ")));
@@ -49,6 +59,7 @@ fn plan_depends_on_steps_but_not_vice_versa() {
         ("graph/", "plan/"),
         ("graph/", "steps/"),
         ("plan/", "realise/"),
+        ("lock/", "locking/"),
     ] {
         assert_eq!(edges(from, to), []);
     }
