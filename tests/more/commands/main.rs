@@ -56,6 +56,7 @@ mod service_secrets;
 mod sizes;
 mod sshd;
 mod store;
+mod sweep;
 mod sync_state;
 mod templates;
 mod terminals;

@@ -4,6 +4,7 @@ pub mod first_year;
 pub mod key_holders;
 pub mod loopback;
 pub mod namespaces;
+pub mod programs;
 pub mod sandbox;
 pub mod systems;
 pub mod writing_client;

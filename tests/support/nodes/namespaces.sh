@@ -24,8 +24,8 @@ on() {
 # A boot partition of its own, which can be remounted, and a cable.
 plug() {
     mkdir -p "$dir/$1/boot" "$dir/$1/root" "$dir/$1/var" "$dir/$1/changes"
-    # The initramfs mounts it for root alone.
-    mount -t tmpfs -o mode=700 boot "$dir/$1/boot"
+    # The initramfs mounts it for root alone. The agent syncs its device, which must therefore exist.
+    mount -t tmpfs -o mode=700 /etc/hostname "$dir/$1/boot"
     cp -r "$3/." "$dir/$1/boot"
     ip netns add "$1"
     ip link add "$1" type veth peer name eth0 netns "$1"
@@ -94,7 +94,7 @@ runs() { [ -s /run/etcd.pid ] && readlink "/proc/$(cat /run/etcd.pid)/exe" >/dev
 case "$*" in
     *reboot) : >/run/reboot ;;
     is-system-running) echo running ;;
-    *"is-enabled etcd.service") [ -e /etc/systemd/system/etcd.service ] ;;
+    *"is-enabled etcd.service") [ -e /etc/systemd/system/etcd.service ] || exit 4 ;;
     # The listener executes itself again. Connections stay, as with KillMode=process in Debian's ssh.service.
     "try-restart ssh.service") read -r pid </run/sshd.pid && kill -HUP "$pid" ;;
     "stop etcd.service")

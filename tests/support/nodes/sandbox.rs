@@ -1,15 +1,26 @@
-//! A sandbox that contains only a node's agent and boot partition. See `sandbox.sh`.
+//! A sandbox that contains only a node's programs, scripts and boot partition. See `sandbox.sh`.
 
 use crate::support::fixtures::inputs::files_below;
+use crate::support::nodes::programs::{self, BUSYBOX};
 use crate::support::{must, repository, scratch};
 use imgbuild_operate::node::NodeState;
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Write as _};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
 
 pub const AGENT: &str = "/usr/lib/imgbuild/agent";
 pub const BOOT: &str = "/run/initramfs/boot";
+/// As systemd sets it for services.
+const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin";
+
+const SYSTEMCTL: &str = r#"echo "systemctl $*" >>/run/calls
+case "$*" in
+    is-system-running) cat /run/system-state ;;
+    *--failed*) cat /run/failed-units ;;
+    *is-enabled*) exit 4 ;;
+esac"#;
 
 /// File contents by relative path.
 pub type Files = BTreeMap<String, Vec<u8>>;
@@ -25,17 +36,19 @@ pub struct Sandbox {
 impl Sandbox {
     pub fn new(boot: &Files) -> Self {
         let dir = scratch();
+        fs_err::create_dir(dir.path().join("boot")).unwrap();
         for (path, content) in boot {
             let path = dir.path().join("boot").join(path);
             fs_err::create_dir_all(path.parent().unwrap()).unwrap();
             fs_err::write(path, content).unwrap();
         }
         let mut holder = Command::new("unshare")
-            .args(["--mount", "sh"])
+            .args(["--mount", "--net", "sh"])
             .arg(repository().join("tests/support/nodes/sandbox.sh"))
             .arg(dir.path())
-            .arg(repository().join("overlays"))
+            .arg(programs::overlays())
             .arg(repository().join("tests/released"))
+            .arg(programs::root())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
@@ -45,17 +58,54 @@ impl Sandbox {
         stdout.read_line(&mut line).unwrap();
         assert_eq!(line, "ready\n");
         let agent = AGENT.to_owned();
-        Self { holder, dir, agent }
+        let node = Self { holder, dir, agent };
+        node.write("/run/system-state", "running\n");
+        node.write("/run/failed-units", "");
+        node.stub("systemctl", SYSTEMCTL);
+        node.stub("systemd-run", r#"echo "systemd-run $*" >>/run/calls"#);
+        // The agent hashes at a low priority, which is slow on a busy machine.
+        node.stub("setsid", "exec sha256sum");
+        node
+    }
+
+    /// Creates a sandbox with an empty boot partition.
+    pub fn empty() -> Self {
+        Self::new(&Files::new())
+    }
+
+    /// Replaces a program with a shell script. A relative `name` is in /usr/bin, and also hides
+    /// the image's program of that name in other directories.
+    pub fn stub(&self, name: &str, script: &str) {
+        let mut path = name.to_owned();
+        if !name.starts_with('/') {
+            path = format!("/usr/bin/{name}");
+            for dir in ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin"] {
+                let _ = fs_err::remove_file(self.path(&format!("{dir}/{name}")));
+            }
+        }
+        // It may be a link.
+        let _ = fs_err::remove_file(self.path(&path));
+        // To the sweep of failing commands, a stand-in is a single step.
+        self.write(&path, &format!("#!/bin/sh\nunset LD_PRELOAD\n{script}\n"));
+        fs_err::set_permissions(self.path(&path), std::fs::Permissions::from_mode(0o755)).unwrap();
     }
 
     fn root(&self) -> PathBuf {
         self.dir.path().join("node/root")
     }
 
-    fn command(&self) -> Command {
+    /// Returns a command that runs its arguments in the sandbox.
+    pub fn command(&self) -> Command {
         let mut command = Command::new("nsenter");
-        command.args(["--mount", "--target", &self.holder.id().to_string()]);
-        command.arg("chroot").arg(self.root());
+        command.args([
+            "--mount",
+            "--net",
+            "--target",
+            &self.holder.id().to_string(),
+        ]);
+        let root = self.path("/");
+        command.args(["--root", "--wd"].map(|option| format!("{option}={}", root.display())));
+        command.env_clear().env("PATH", PATH);
         command
     }
 
@@ -67,6 +117,11 @@ impl Sandbox {
             self.root().display()
         )
         .into()
+    }
+
+    /// Returns the table of all mounts in the sandbox's namespace.
+    pub fn mounts(&self) -> String {
+        fs_err::read_to_string(format!("/proc/{}/mounts", self.holder.id())).unwrap()
     }
 
     pub fn read(&self, path: &str) -> String {
@@ -95,9 +150,18 @@ impl Sandbox {
             .collect()
     }
 
+    /// Returns a command that runs a script, which may also use busybox's grep, sed and so on.
+    pub fn script(&self, script: &str) -> Command {
+        let mut command = self.command();
+        command.env("PATH", format!("{PATH}:{BUSYBOX}"));
+        command.args(["sh", "-c", script]);
+        command
+    }
+
     /// Runs a script and asserts that it succeeds.
+    #[track_caller]
     pub fn sh(&self, script: &str) -> String {
-        must(self.command().args(["sh", "-c", script]))
+        must(&mut self.script(script))
     }
 
     /// Runs a script in the boot partition's directory, with the partition writable.

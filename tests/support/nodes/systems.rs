@@ -167,9 +167,10 @@ impl<'a> Node<'a> {
         for empty in ["boot", "root", "var"] {
             fs_err::create_dir_all(dir.join(empty)).unwrap();
         }
-        // Use a separate file system so that it can be remounted.
+        // Use a separate file system so that it can be remounted. The agent syncs its device, which
+        // must therefore exist.
         let script = r#"
-            mount -t tmpfs boot "$1/boot"
+            mount -t tmpfs /etc/hostname "$1/boot"
             cp -r "$1/card/." "$1/boot"
             ip netns add "$2"
             ip link add "$2" type veth peer name eth0 netns "$2"

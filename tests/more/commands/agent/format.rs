@@ -48,8 +48,8 @@ fn confirmed(node: &Sandbox) -> Option<u32> {
 fn run_pi_initramfs(node: &Sandbox) -> (String, Vec<String>) {
     let output = node.sh(r#"
         MEDIA=/run/initramfs GENERATION= ON_TRIAL= TRIAL_SECONDS=600
-        . /run/initramfs-scripts/generations
-        . /run/initramfs-scripts/raspberry-pi
+        . /overlays/initramfs/generations
+        . /overlays/initramfs/raspberry-pi
         digest() { sha256sum | sed 's/ .*//'; }
         say() { :; }
         reboot() { echo reboot; exit; }

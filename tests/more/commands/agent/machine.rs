@@ -16,9 +16,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
-pub(super) const TRIAL: Duration = Duration::from_secs(900);
+pub(crate) const TRIAL: Duration = Duration::from_secs(900);
 /// The part of a Pi's `config.txt` after the start file.
-pub(super) const PI_SETTINGS: &str = "enable_uart=1\n";
+pub(crate) const PI_SETTINGS: &str = "enable_uart=1\n";
 
 static BOOT_KEYS: LazyLock<Arc<BootKeys>> = LazyLock::new(|| {
     let secret = ClusterSecret::from_bytes([1; 32]);
@@ -26,7 +26,7 @@ static BOOT_KEYS: LazyLock<Arc<BootKeys>> = LazyLock::new(|| {
 });
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Machine {
+pub(crate) enum Machine {
     Uefi,
     /// UEFI with the cluster's own Secure Boot keys.
     Signed,
@@ -38,16 +38,16 @@ pub(super) enum Machine {
 }
 
 impl Machine {
-    pub(super) const fn is_uefi(self) -> bool {
+    pub(crate) const fn is_uefi(self) -> bool {
         matches!(self, Self::Uefi | Self::Signed | Self::Hybrid)
     }
 
-    pub(super) const fn has_grub(self) -> bool {
+    pub(crate) const fn has_grub(self) -> bool {
         matches!(self, Self::Hybrid | Self::Bios)
     }
 
     /// Returns a system with the given kernel and base layer versions.
-    pub(super) fn system(self, kernel: u32, base: u32) -> NodeSystem {
+    pub(crate) fn system(self, kernel: u32, base: u32) -> NodeSystem {
         let mut boot = Tree::new();
         let mut put = |path, text: String| {
             let meta = Meta::root(0o644, Epoch::ZERO);
@@ -89,7 +89,7 @@ impl Machine {
     }
 
     /// Creates a node that has booted `system(0, 0)` from its image.
-    pub(super) fn node(self) -> Sandbox {
+    pub(crate) fn node(self) -> Sandbox {
         let system = self.system(0, 0);
         let mut files = Files::new();
         for (path, _) in system.boot.iter() {
@@ -146,14 +146,14 @@ fn command_line(version: u32) -> String {
 }
 
 /// A release in the format that nodes download (see `builder/publish/src/release/updates.rs`).
-pub(super) struct Release {
+pub(crate) struct Release {
     /// Input for `stage`.
-    pub(super) list: String,
+    pub(crate) list: String,
     files: BTreeMap<String, Vec<u8>>,
 }
 
 impl Release {
-    pub(super) fn of(system: &NodeSystem) -> Self {
+    pub(crate) fn of(system: &NodeSystem) -> Self {
         let mut list = "cluster home\ntime 1790000000\n".to_owned();
         if let Some(keys) = &system.boot_keys {
             list += &format!("signer {}\n", keys.signer());
@@ -186,7 +186,7 @@ impl Release {
     }
 
     /// Sends the node its missing files, as `overlays/updates/update` does.
-    pub(super) fn download(&self, node: &Sandbox) {
+    pub(crate) fn download(&self, node: &Sandbox) {
         for line in node.call("stage", &self.list).lines() {
             let ["missing", place, digest, _, name] = line.split(' ').collect::<Vec<_>>()[..]
             else {
@@ -198,7 +198,7 @@ impl Release {
 }
 
 /// Stores a system as generation `number`, as `imgbuild deploy` does.
-pub(super) fn upload(node: &Sandbox, system: &NodeSystem, number: u32) -> NewGeneration {
+pub(crate) fn upload(node: &Sandbox, system: &NodeSystem, number: u32) -> NewGeneration {
     let generation = NewGeneration::of_system(system, &node.state()).unwrap();
     for (path, body) in generation.missing() {
         node.call(&format!("put {path} {}", body.digest()), body.bytes());

@@ -2,8 +2,7 @@
 
 mod before_restart;
 mod format;
-mod interrupted;
-mod machine;
+pub(crate) mod machine;
 mod protocol;
 mod rollback;
 

@@ -9,7 +9,7 @@ use imgbuild_operate::node::{PROTOCOL_VERSION, Refusal};
 fn released_agents() -> impl Iterator<Item = String> {
     kept("node/agent").into_iter().map(|path| {
         let version = path.ancestors().nth(2).unwrap().file_name().unwrap();
-        format!("/run/released/{}/agent", version.display())
+        format!("/opt/released/{}/agent", version.display())
     })
 }
 

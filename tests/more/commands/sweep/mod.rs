@@ -1,0 +1,5 @@
+//! The sweep of failing commands. For every script that changes a node, each command in turn fails,
+//! is cut off, or meets a full disk. See `harness` for what must hold then.
+
+mod agent;
+mod harness;
