@@ -1,6 +1,7 @@
 //! Maintenance of caches whose files can be listed: object storage, a directory, WebDAV.
 
 use crate::cache::MAX_CONCURRENT_REQUESTS;
+use crate::publish::VERSION_FILE;
 use crate::storage::{Storage, StorageFault};
 use crate::{Cache, CacheError, record};
 use futures_util::{StreamExt as _, stream};
@@ -83,15 +84,20 @@ impl Cache {
 
     /// Removes files older than `age` from the first cache: records first, then unreferenced
     /// objects. This is safe during builds, which treat removed files as cache misses.
+    ///
+    /// Only files that imgbuild has uploaded are removed. Other tools' caches have the same
+    /// directories.
     pub fn collect(&self, age: Duration, dry_run: bool) -> Result<CacheGcReport, CacheError> {
         let now = SystemTime::now();
         let is_older = |file: &CacheFile, age: Duration| {
             now.duration_since(file.changed).is_ok_and(|old| old >= age)
         };
         self.with_first(async |place| {
+            let is_ours = place.has(VERSION_FILE).await?;
             let records = list(place, "ac").await?;
-            let (old, records): (Vec<_>, Vec<_>) =
-                records.into_iter().partition(|file| is_older(file, age));
+            let (old, records): (Vec<_>, Vec<_>) = records
+                .into_iter()
+                .partition(|file| is_ours && parts(&file.name).is_some() && is_older(file, age));
             if !dry_run {
                 for file in &old {
                     place.remove(&format!("ac/{}", file.name)).await?;
@@ -108,7 +114,10 @@ impl Cache {
             // that references it.
             let (unnamed, objects): (Vec<_>, Vec<_>) =
                 list(place, "cas").await?.into_iter().partition(|file| {
-                    !named.contains(&file.name) && is_older(file, age.max(UPLOAD_GRACE_PERIOD))
+                    is_ours
+                        && file.name.parse::<Digest>().is_ok()
+                        && !named.contains(&file.name)
+                        && is_older(file, age.max(UPLOAD_GRACE_PERIOD))
                 });
             if !dry_run {
                 for file in &unnamed {

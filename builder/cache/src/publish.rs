@@ -10,11 +10,12 @@ use imgbuild_base::with_causes;
 use imgbuild_store::{ExpectedObject, StepKey, StepResult, Store, VerifiedObject};
 
 /// The file that holds a cache's layout version.
-const VERSION_FILE: &str = "imgbuild-cache";
+pub(crate) const VERSION_FILE: &str = "imgbuild-cache";
 
 impl Cache {
-    /// Publishes local results and fetched inputs to the first cache that has not been disabled.
-    /// Existing files are not overwritten. Does nothing without a signing key.
+    /// Publishes local results and fetched inputs to the first cache, and never to a later one,
+    /// which may have different readers. Existing files are not overwritten. Does nothing without a
+    /// signing key.
     ///
     /// Objects are uploaded before the record that references them, so an interruption leaves the
     /// cache consistent.
@@ -27,9 +28,16 @@ impl Cache {
         results: &[(StepKey, StepResult)],
         inputs: &[ExpectedObject<'_>],
     ) -> Result<(), CacheError> {
-        let (Some(key), Some(place)) = (&self.signer, self.open_places().next()) else {
+        let (Some(key), Some(place)) = (&self.signer, self.places.first()) else {
             return Ok(());
         };
+        if !place.is_open() {
+            self.events().warn_once(format!(
+                "not uploading results, because the cache {} has failed",
+                place.address
+            ));
+            return Ok(());
+        }
         let own: Vec<_> = results
             .iter()
             .filter(|(_, result)| result.signer.is_none())

@@ -244,6 +244,44 @@ fn unreachable_cache_only_causes_a_warning() {
 }
 
 #[test]
+fn pushes_only_to_the_first_cache() {
+    let team = Team::new();
+    let (machine, second) = (scratch(), scratch());
+    let first = machine.path().join("not-a-directory");
+    fs_err::write(&first, "").unwrap();
+    let mut push = team.publish(machine.path(), first.to_str().unwrap());
+    let pushed = run(push.arg("--cache").arg(second.path()));
+    let output = String::from_utf8_lossy(&pushed.stderr);
+    assert!(pushed.status.success(), "{output}");
+    assert_eq!(files_below(second.path()), Vec::<PathBuf>::new());
+    assert_says(&output, &["not uploading results", "not-a-directory"]);
+}
+
+#[test]
+fn gc_removes_only_what_imgbuild_uploaded() {
+    let team = Team::new();
+    let (ours, foreign) = (team.cache(), scratch());
+    let object = format!("cas/{}", "0".repeat(64));
+    let others = [
+        ours.path().join("ac/notes.txt"),
+        ours.path().join("cas/notes.txt"),
+        foreign.path().join(object),
+    ];
+    for file in &others {
+        fs_err::create_dir_all(file.parent().unwrap()).unwrap();
+        fs_err::write(file, "").unwrap();
+    }
+    for cache in [ours.path(), foreign.path()] {
+        for file in files_below(cache) {
+            tool("touch", &["-d", "2020-01-01", file.to_str().unwrap()]);
+        }
+        must(team.small.imgbuild(&["cache", "gc", "--cache"]).arg(cache));
+    }
+    assert!(others.iter().all(|file| file.exists()));
+    assert_eq!(files_below(ours.path()).len(), 3, "with the version file");
+}
+
+#[test]
 fn cache_maintenance_and_key_revocation() {
     let team = Team::new();
     let cache = team.cache();
