@@ -8,7 +8,7 @@ use crate::images::node_disk::{NodeDisk, NodeSystem};
 use crate::images::summary;
 use crate::lock::selection::missing_for_users;
 use crate::output::gitignore::{PrivateFile, keep_out_of_git};
-use crate::output::{OutDir, make_private_dir, put_file};
+use crate::output::{OutDir, make_private_dir};
 use crate::project::request::Request;
 use crate::project::{boot_keys, passphrase};
 use imgbuild_base::event::Unit;
@@ -115,10 +115,9 @@ fn write_enrolment(assembly: &Assembly<'_>, out: &OutDir) -> Result<(), AnyError
     let Some(keys) = assembly.boot_keys() else {
         return Ok(());
     };
-    let dir = out.path().join(boot_keys::DIRECTORY);
-    make_private_dir(&dir)?;
+    make_private_dir(&out.path().join(boot_keys::DIRECTORY))?;
     for (name, bytes) in signed::enrolment(keys)? {
-        put_file(&dir, &name, &bytes, 0o644)?;
+        out.put_with_mode(&format!("{}/{name}", boot_keys::DIRECTORY), &bytes, 0o644)?;
     }
     Ok(())
 }

@@ -4,6 +4,7 @@
 //! writes a [`WorkerRecord`] of what it built. [`check`] uses all the records to verify that every
 //! cluster was built exactly once, and from the same recipes.
 
+use crate::output::put_text;
 use crate::project::Project;
 use imgbuild_base::{AnyError, Digest, Failure, Hasher, counted};
 use serde::{Deserialize, Serialize};
@@ -171,8 +172,8 @@ impl Fleet {
             "{RECORD_PREFIX}{}-of-{}.json",
             record.shard, record.of
         ));
-        let text = serde_json::to_vec_pretty(&record).map_err(io::Error::from)?;
-        fs_err::write(&path, text)?;
+        let text = serde_json::to_string_pretty(&record).map_err(io::Error::from)?;
+        put_text(&path, &text)?;
         Ok(path)
     }
 }
@@ -288,7 +289,7 @@ pub fn check(out: &Path) -> Result<CompleteFleet, AnyError> {
         ));
     }
     let sums = out.join(SUMS);
-    fs_err::write(&sums, lines)?;
+    put_text(&sums, &lines)?;
     Ok(CompleteFleet {
         clusters: built.len(),
         sums,

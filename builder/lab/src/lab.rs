@@ -20,7 +20,7 @@ use imgbuild_formats::{fat, mbr};
 use nix::errno::Errno;
 use nix::fcntl::{Flock, FlockArg};
 use std::io;
-use std::os::unix::fs::FileExt as _;
+use std::os::unix::fs::{FileExt as _, FileTypeExt as _};
 use std::path::{Path, PathBuf};
 
 struct Running {
@@ -338,7 +338,8 @@ fn no_screen(node: &str) -> AnyError {
 
 /// Locks the work directory until the lab exits, even abnormally.
 fn lock(work: &Path) -> Result<Flock<std::fs::File>, AnyError> {
-    let file = fs_err::File::create(work.join("lock"))?;
+    let mut options = fs_err::OpenOptions::new();
+    let file = options.append(true).create(true).open(work.join("lock"))?;
     match Flock::lock(file.into_parts().0, FlockArg::LockExclusiveNonblock) {
         Ok(lock) => Ok(lock),
         Err((_, Errno::EWOULDBLOCK)) => Err(Failure::Cluster.error(format!(
@@ -359,10 +360,17 @@ fn fresh_socket(path: PathBuf) -> Result<PathBuf, AnyError> {
             path.display()
         )));
     }
-    match fs_err::remove_file(&path) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error.into()),
-        _ => Ok(path),
+    match fs_err::symlink_metadata(&path) {
+        Ok(found) if found.file_type().is_socket() => fs_err::remove_file(&path)?,
+        Ok(_) => {
+            let text = format!("{} already exists and is not a socket", path.display());
+            let hint = "rename it, or choose another directory with --work-dir";
+            return Err(Failure::Storage.error(text).hint(hint));
+        }
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+        Err(error) => return Err(error.into()),
     }
+    Ok(path)
 }
 
 /// Returns the files on a Pi's boot partition, which the node may have changed. Returns `None` for
@@ -420,7 +428,10 @@ mod tests {
     fn removes_stale_sockets_and_rejects_long_paths() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("a");
-        fs_err::write(&path, "left behind").unwrap();
+        fs_err::write(&path, "the user's").unwrap();
+        fresh_socket(path.clone()).unwrap_err();
+        fs_err::remove_file(&path).unwrap();
+        std::os::unix::net::UnixListener::bind(&path).unwrap();
         assert_eq!(fresh_socket(path.clone()).unwrap(), path);
         assert!(!path.exists());
         let room = MAX_SOCKET_PATH - dir.path().as_os_str().len() - 1;

@@ -5,9 +5,8 @@
 
 use crate::api::{Endpoint, EtcdClient};
 use crate::survey::{MemberRole, Survey};
-use fs_err::os::unix::fs::OpenOptionsExt;
 use imgbuild_base::{AnyError, Digest, Events, Failure, Hashed, Hasher, event::Unit, with_causes};
-use imgbuild_engine::output::partial::Partial;
+use imgbuild_engine::output::PendingFile;
 use imgbuild_pki::{AskPassphrase, IdentityFile, OpenSecretError, Recipients, is_sealed};
 use std::cmp::Reverse;
 use std::fs::File;
@@ -57,15 +56,8 @@ pub fn save(
     };
     let broken =
         |error: io::Error| AnyError::from(error).while_doing(format!("writing {}", file.display()));
-    let partial = Partial::new(partial_path(file));
-    let mut written = fs_err::OpenOptions::new()
-        .read(true)
-        .write(true)
-        .create(true)
-        .truncate(true)
-        .mode(0o600)
-        .open(partial.path())
-        .map_err(broken)?;
+    let pending = PendingFile::begin(file).map_err(broken)?;
+    let mut written = pending.file();
     let checked = match recipients {
         None => {
             receive(client, at, &mut written, events, &broken)?;
@@ -88,20 +80,13 @@ pub fn save(
             "the snapshot of {at} is damaged: its SHA-256 does not match the one at its end"
         ))
     })?;
-    written.sync_all().map_err(broken)?;
-    partial.keep(file).map_err(broken)?;
+    pending.keep_new().map_err(broken)?;
     Ok(Snapshot {
         member: member.to_owned(),
         revision,
         size,
         sha256,
     })
-}
-
-/// Returns the temporary path of an incomplete snapshot, in the same directory.
-fn partial_path(file: &Path) -> PathBuf {
-    let name = file.file_name().unwrap_or_default().to_string_lossy();
-    file.with_file_name(format!(".{name}.partial"))
 }
 
 /// Picks the member to take the snapshot from: preferably a follower, then the leader, then one

@@ -440,7 +440,7 @@ fn outputs_are_synced_and_renamed_in_order() {
     for name in ["etcd-0.img", "etcd-0.img.bmap"] {
         let partial = format!("/.{name}.partial>");
         let named = at("rename", &format!("/.{name}.partial\""));
-        assert!(at("fdatasync(", &partial) < named, "{trace}");
+        assert!(at("fsync(", &partial) < named, "{trace}");
         assert!(named < at("rename", "/.SHA256SUMS.partial"), "{trace}");
     }
     let sums = at("rename", "/.SHA256SUMS.partial");

@@ -64,4 +64,5 @@ mod tour;
 mod typed;
 mod updates;
 mod upgrade;
+mod user_files;
 mod wifi;

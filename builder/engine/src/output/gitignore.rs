@@ -5,12 +5,11 @@
 //! need to be installed. Paths that are not ignored yet are added to the nearest `.gitignore`.
 
 use crate::output::permissions::word;
-use crate::output::put_file;
+use crate::output::{Readers, replace_file};
 use ignore::Match;
 use ignore::gitignore::{Gitignore, GitignoreBuilder};
 use imgbuild_base::Events;
 use std::io;
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 const FILE: &str = ".gitignore";
@@ -126,13 +125,14 @@ impl CheckoutPath {
     }
 
     fn add(&self, file: &Path, line: &str) -> io::Result<()> {
-        let (mut text, mode) = match fs_err::symlink_metadata(file) {
+        let mut text = match fs_err::symlink_metadata(file) {
             // Git does not follow a symlinked `.gitignore`.
             Ok(about) if about.is_symlink() => {
                 return Err(io::Error::other("it is a symbolic link"));
             }
-            Ok(about) => (fs_err::read(file)?, about.permissions().mode() & 0o777),
-            Err(_) => (Vec::new(), 0o644),
+            Ok(_) => fs_err::read(file)?,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+            Err(error) => return Err(error),
         };
         if line.contains('\n') {
             return Err(io::Error::other("the name contains a line break"));
@@ -142,7 +142,7 @@ impl CheckoutPath {
         }
         text.extend(line.as_bytes());
         text.push(b'\n');
-        put_file(file.parent().unwrap_or(&self.top), FILE, &text, mode)?;
+        replace_file(file, &text, Readers::Unchanged)?;
         if self.is_ignored() {
             Ok(())
         } else {

@@ -1,43 +1,54 @@
 //! The output directory: images, checksums, the admin bundle and the build description.
 //!
-//! Each file is written under a temporary name and renamed when complete. Permissions are set
-//! explicitly, regardless of the umask: 0600 for images and keys, 0700 for the directory. A hidden
-//! state file records a keyed digest of each image's inputs, along with its file metadata, so that
-//! unchanged images are not rewritten.
+//! Each file is written [atomically](atomic). Permissions are set explicitly, regardless of the
+//! umask: 0600 for images and keys, 0700 for a new directory. A hidden state file records a keyed
+//! digest of each image's inputs, along with its file metadata, so that unchanged images are not
+//! rewritten.
+//!
+//! The directory may hold the user's files too. A file is deleted only if the state or the
+//! [`journal`] proves that imgbuild created it.
 
+mod atomic;
 pub mod build_lock;
 pub(crate) mod disk_space;
 pub mod gitignore;
+mod journal;
 pub mod names;
 pub mod partial;
 pub mod permissions;
 pub mod ssh_addresses;
 
+pub use atomic::{
+    PendingFile, Readers, make_private_dir, put_file, put_new_file, put_text, replace_file,
+    sync_directory_of,
+};
+
+use crate::output::journal::Journal;
 use crate::output::names::NameTemplate;
-use crate::output::partial::Partial;
-use imgbuild_base::{AnyError, Digest, Events, Failure, Kind, NodeName, Tree};
+use imgbuild_base::{AnyError, Digest, Events, Failure, Hasher, Kind, NodeName, Tree};
 use imgbuild_formats::bmap::RangeDigests;
 use imgbuild_formats::disk::PrefixDigest;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::fs::{File, OpenOptions, Permissions};
-use std::io::{self, Write};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
+use std::fs::{File, OpenOptions};
+use std::io;
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
-use tempfile::NamedTempFile;
 
 /// Name of the build description file, which contains no secrets.
 pub const DESCRIPTION: &str = "build.json";
 
 const STATE: &str = ".state.json";
 const LOCK: &str = ".lock";
-const PARTIAL_SUFFIX: &str = ".partial";
 
 /// An output directory, locked for exclusive use by this process.
 #[derive(Debug)]
 pub struct OutDir {
     path: PathBuf,
     state: OutputState,
+    events: Events,
+    /// Declared before `_lock`, so that it is removed while the lock is still held.
+    journal: Journal,
     _lock: File,
 }
 
@@ -96,6 +107,20 @@ impl ImageState {
                 && now.mode() & 0o777 == 0o600
         })
     }
+
+    /// Whether the file has the content that was built, even if it has been copied or touched since.
+    fn has_content_of(&self, path: &Path) -> io::Result<bool> {
+        let now = fs_err::symlink_metadata(path)?;
+        if !now.is_file() || now.len() != self.size {
+            return Ok(false);
+        }
+        if self.is_of(path) {
+            return Ok(true);
+        }
+        let mut hasher = Hasher::new();
+        io::copy(&mut fs_err::File::open(path)?, &mut hasher)?;
+        Ok(hasher.finish() == self.sha256)
+    }
 }
 
 /// Returns the path of an image in an output directory if it is unchanged since it was built. Does
@@ -123,10 +148,7 @@ impl OutDir {
     }
 
     fn open_io(path: &Path, events: &Events) -> io::Result<Self> {
-        if !path.exists() {
-            // An existing directory keeps its permissions. The files in it are private anyway.
-            make_private_dir(path)?;
-        }
+        make_private_dir(path)?;
         let lock = OpenOptions::new()
             .write(true)
             .create(true)
@@ -134,10 +156,11 @@ impl OutDir {
             .mode(0o600)
             .open(path.join(LOCK))?;
         build_lock::lock(&lock, &path.display().to_string(), events)?;
-        remove_partials(path)?;
         Ok(Self {
             path: path.to_owned(),
             state: OutputState::of(path),
+            events: events.clone(),
+            journal: Journal::open(path)?,
             _lock: lock,
         })
     }
@@ -177,13 +200,8 @@ impl OutDir {
             Some(parent) if parent != self.path => make_private_dir(parent)?,
             _ => {}
         }
-        let partial = Partial::new(partial_path(&target)?);
-        let file = create_private(partial.path())?;
-        Ok(PendingFile {
-            file,
-            partial,
-            target,
-        })
+        self.journal.add(name)?;
+        PendingFile::begin(&target)
     }
 
     /// Records an image's state and owner, and returns its size in bytes.
@@ -255,19 +273,28 @@ impl OutDir {
         }
     }
 
-    /// Deletes the images that `is_wanted` rejects and drops their state.
+    /// Drops the images that `is_wanted` rejects from the state, and deletes those that have not
+    /// changed since they were built.
     pub fn retain(&mut self, is_wanted: impl Fn(&str, &ImageState) -> bool) -> io::Result<()> {
-        let gone: Vec<String> = self
-            .images()
-            .filter(|(name, state)| !is_wanted(name, state))
-            .map(|(name, _)| name.to_owned())
-            .collect();
-        for name in gone {
-            match fs_err::remove_file(self.path.join(&name)) {
-                Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-                _ => self.state.images.remove(&name),
-            };
+        for (name, state) in &self.state.images {
+            if is_wanted(name, state) {
+                continue;
+            }
+            let path = self.path.join(name);
+            match state.has_content_of(&path) {
+                Ok(true) => fs_err::remove_file(&path)?,
+                Ok(false) => self.events.warn(format!(
+                    "{} is obsolete, but has changed since it was built: delete it if you do not \
+                     need it",
+                    path.display()
+                )),
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                Err(error) => return Err(error),
+            }
         }
+        self.state
+            .images
+            .retain(|name, state| is_wanted(name, state));
         Ok(())
     }
 
@@ -281,7 +308,14 @@ impl OutDir {
 
     /// Writes a small file, unless it already has this content.
     pub fn put(&self, name: &str, content: &[u8]) -> io::Result<()> {
-        put_file(&self.path, name, content, 0o600)
+        self.put_with_mode(name, content, 0o600)
+    }
+
+    pub(crate) fn put_with_mode(&self, name: &str, content: &[u8], mode: u32) -> io::Result<()> {
+        if !atomic::has_content(&self.path.join(name), content) {
+            self.journal.add(name)?;
+        }
+        put_file(&self.path, name, content, mode)
     }
 
     /// Writes a tree of small files under `dir`, preserving their modes.
@@ -291,9 +325,8 @@ impl OutDir {
         for (path, entry) in tree.iter() {
             match &entry.kind {
                 Kind::Directory => make_private_dir(&base.join(path.as_str()))?,
-                Kind::File(body) => put_file(
-                    &base,
-                    path.as_str(),
+                Kind::File(body) => self.put_with_mode(
+                    &format!("{dir}/{}", path.as_str()),
                     body.bytes(),
                     u32::from(entry.meta.mode),
                 )?,
@@ -318,138 +351,14 @@ impl OutDir {
     }
 }
 
-/// Recursively removes partial files left by an interrupted build.
-fn remove_partials(dir: &Path) -> io::Result<()> {
-    for entry in fs_err::read_dir(dir)? {
-        let entry = entry?;
-        if entry.file_type()?.is_dir() {
-            remove_partials(&entry.path())?;
-        } else if entry
-            .file_name()
-            .to_string_lossy()
-            .ends_with(PARTIAL_SUFFIX)
-        {
-            fs_err::remove_file(entry.path())?;
-        }
-    }
-    Ok(())
-}
-
-/// A file that is being written.
-#[derive(Debug)]
-pub struct PendingFile {
-    file: fs_err::File,
-    partial: Partial,
-    target: PathBuf,
-}
-
-impl PendingFile {
-    pub const fn file(&self) -> &fs_err::File {
-        &self.file
-    }
-
-    /// Syncs the finished file and moves it into place.
-    pub fn keep(self) -> io::Result<()> {
-        self.file.sync_data()?;
-        self.partial.keep(&self.target)
-    }
-}
-
-/// Returns the temporary path for `target`, in the same directory.
-fn partial_path(target: &Path) -> io::Result<PathBuf> {
-    match target.file_name() {
-        Some(file) => {
-            let hidden = format!(".{}{PARTIAL_SUFFIX}", file.to_string_lossy());
-            Ok(target.with_file_name(hidden))
-        }
-        None => Err(io::Error::other("a file without a name")),
-    }
-}
-
 fn mtime(meta: &std::fs::Metadata) -> i128 {
     i128::from(meta.mtime()) * 1_000_000_000 + i128::from(meta.mtime_nsec())
-}
-
-/// Creates a directory that only its owner can access.
-pub fn make_private_dir(path: &Path) -> io::Result<()> {
-    fs_err::create_dir_all(path)?;
-    fs_err::set_permissions(path, Permissions::from_mode(0o700))
-}
-
-fn create_private(path: &Path) -> io::Result<fs_err::File> {
-    use fs_err::os::unix::fs::OpenOptionsExt as _;
-    fs_err::OpenOptions::new()
-        .read(true)
-        .write(true)
-        .create_new(true)
-        .mode(0o600)
-        .open(path)
-}
-
-/// Atomically writes `content` to `dir/name`, unless the file already has that content.
-pub fn put_file(dir: &Path, name: &str, content: &[u8], mode: u32) -> io::Result<()> {
-    let target = dir.join(name);
-    let permissions = Permissions::from_mode(mode);
-    if fs_err::read(&target).is_ok_and(|old| old == content) {
-        return fs_err::set_permissions(&target, permissions);
-    }
-    let partial = Partial::new(partial_path(&target)?);
-    let mut file = create_private(partial.path())?;
-    file.write_all(content)?;
-    file.set_permissions(permissions)?;
-    partial.keep(&target)
-}
-
-/// Atomically writes a world-readable text file, such as a lock, unless it already has that
-/// content.
-pub fn put_text(path: &Path, text: &str) -> io::Result<()> {
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-    let dir = path.parent().unwrap_or(Path::new(""));
-    put_file(dir, &name, text.as_bytes(), 0o644)
-}
-
-/// Atomically creates a new file. Fails with `AlreadyExists` if the file exists or is created
-/// concurrently.
-pub fn put_new_file(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
-    complete_file(path, content, mode)?.persist_noclobber(path)?;
-    sync_directory_of(path)
-}
-
-/// Atomically replaces a file, so that a power loss leaves either the old or the new content.
-/// Follows symlinks.
-pub fn replace_file(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
-    let path = fs_err::canonicalize(path)?;
-    complete_file(&path, content, mode)?.persist(&path)?;
-    sync_directory_of(&path)
-}
-
-/// Writes and syncs `content` to a hidden temporary file next to `path`.
-fn complete_file(path: &Path, content: &[u8], mode: u32) -> io::Result<NamedTempFile> {
-    let mut file = tempfile::Builder::new()
-        .prefix(".imgbuild-new-")
-        .tempfile_in(directory_of(path))?;
-    file.write_all(content)?;
-    file.as_file()
-        .set_permissions(Permissions::from_mode(mode))?;
-    file.as_file().sync_all()?;
-    Ok(file)
-}
-
-fn directory_of(path: &Path) -> &Path {
-    match path.parent() {
-        Some(dir) if dir != Path::new("") => dir,
-        _ => Path::new("."),
-    }
-}
-
-/// Syncs the parent directory, which makes a new file name durable.
-fn sync_directory_of(path: &Path) -> io::Result<()> {
-    fs_err::File::open(directory_of(path))?.sync_all()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::io::Write as _;
 
     #[test]
     fn image_is_up_to_date_until_modified() {
@@ -473,19 +382,31 @@ mod tests {
         let out = OutDir::open(dir.path(), &Events::none()).unwrap();
         let failed: io::Result<()> = out.write("a.img", |_| Err(io::Error::other("no")));
         assert!(failed.is_err());
+        drop(out);
         let left: Vec<_> = fs_err::read_dir(dir.path()).unwrap().collect();
         assert_eq!(left.len(), 1, "only the lock file is left");
     }
 
     #[test]
-    fn leftovers_of_a_killed_build_are_removed() {
+    fn obsolete_images_are_deleted_only_if_they_are_as_built() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("o");
-        OutDir::open(&path, &Events::none()).unwrap();
-        fs_err::write(path.join(".a.img.partial"), "half").unwrap();
-        let out = OutDir::open(&path, &Events::none()).unwrap();
-        assert!(!out.path().join(".a.img.partial").exists());
-        let mode = fs_err::metadata(&path).unwrap().mode() & 0o777;
-        assert_eq!(mode, 0o700);
+        let mut out = OutDir::open(&path, &Events::none()).unwrap();
+        assert_eq!(fs_err::metadata(&path).unwrap().mode() & 0o777, 0o700);
+        let names = ["untouched", "copied", "edited", "missing"];
+        for name in names {
+            out.write(name, |mut file| file.write_all(b"x")).unwrap();
+            let digest = Digest::of(b"x");
+            out.remember(name, None, digest, digest).unwrap();
+        }
+        for (name, content) in [("copied", "x"), ("edited", "y")] {
+            fs_err::write(path.join("new"), content).unwrap();
+            fs_err::rename(path.join("new"), path.join(name)).unwrap();
+        }
+        fs_err::remove_file(path.join("missing")).unwrap();
+        out.retain(|_, _| false).unwrap();
+        let left = names.map(|name| path.join(name).exists());
+        assert_eq!(left, [false, false, true, false]);
+        assert_eq!(out.images().count(), 0);
     }
 }

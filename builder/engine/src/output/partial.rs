@@ -1,20 +1,24 @@
 //! Unfinished files and directories, which are removed if the run stops early.
 
+use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 static PARTIAL: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
+
+fn registered() -> MutexGuard<'static, Vec<PathBuf>> {
+    PARTIAL.lock().unwrap_or_else(PoisonError::into_inner)
+}
 
 /// Removes all unfinished paths before the process exits. Anything that cannot be removed is
 /// cleaned up by the next run.
 pub fn remove_all() {
-    let partial = PARTIAL.lock().unwrap_or_else(PoisonError::into_inner);
-    for path in partial.iter() {
+    for path in registered().iter() {
         let _ = remove(path);
     }
 }
 
-fn remove(path: &Path) -> std::io::Result<()> {
+fn remove(path: &Path) -> io::Result<()> {
     if fs_err::symlink_metadata(path)?.is_dir() {
         fs_err::remove_dir_all(path)
     } else {
@@ -22,19 +26,37 @@ fn remove(path: &Path) -> std::io::Result<()> {
     }
 }
 
-/// A file or directory being written, removed when the run is interrupted or fails before
-/// [`Partial::keep`].
+/// A file or directory that this process has created. It is removed when the run is interrupted or
+/// fails before [`Partial::keep`].
 #[derive(Debug)]
 pub struct Partial {
     path: PathBuf,
+    /// False once the path has been moved, after which another process may use the name.
+    is_owned: bool,
 }
 
 impl Partial {
-    /// Registers a path that is about to be created.
+    /// Registers a path that this process has just created.
     pub fn new(path: PathBuf) -> Self {
-        let mut partial = PARTIAL.lock().unwrap_or_else(PoisonError::into_inner);
-        partial.push(path.clone());
-        Self { path }
+        Self::register(path, &mut registered())
+    }
+
+    /// Calls `create` and registers the path if it succeeds, with no interrupt in between.
+    pub(super) fn create<T>(
+        path: PathBuf,
+        create: impl FnOnce(&Path) -> io::Result<T>,
+    ) -> io::Result<(Self, T)> {
+        let mut all = registered();
+        let created = create(&path)?;
+        Ok((Self::register(path, &mut all), created))
+    }
+
+    fn register(path: PathBuf, all: &mut Vec<PathBuf>) -> Self {
+        all.push(path.clone());
+        Self {
+            path,
+            is_owned: true,
+        }
     }
 
     pub fn path(&self) -> &Path {
@@ -42,16 +64,27 @@ impl Partial {
     }
 
     /// Moves the finished file or directory into place.
-    pub fn keep(self, to: &Path) -> std::io::Result<()> {
-        fs_err::rename(&self.path, to)
+    pub fn keep(self, to: &Path) -> io::Result<()> {
+        fs_err::rename(&self.path, to)?;
+        self.forget();
+        Ok(())
+    }
+
+    /// Gives up the path without removing it.
+    pub(super) fn forget(mut self) {
+        self.is_owned = false;
     }
 }
 
 impl Drop for Partial {
     fn drop(&mut self) {
-        let mut partial = PARTIAL.lock().unwrap_or_else(PoisonError::into_inner);
-        partial.retain(|path| *path != self.path);
-        // This fails harmlessly if the path was already moved or never created.
-        let _ = remove(&self.path);
+        let mut all = registered();
+        if let Some(at) = all.iter().position(|path| *path == self.path) {
+            all.swap_remove(at);
+        }
+        if self.is_owned {
+            // The next run cleans up if this fails.
+            let _ = remove(&self.path);
+        }
     }
 }

@@ -8,7 +8,7 @@ use crate::terminal::Terminal;
 use imgbuild_base::{AnyError, Events, Failure, counted};
 use imgbuild_cluster::Quorum;
 use imgbuild_engine::output::gitignore::{PrivateFile, keep_out_of_git};
-use imgbuild_engine::output::{put_file, put_new_file};
+use imgbuild_engine::output::{put_new_file, put_text};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::builtin::Builtin;
 use std::io;
@@ -129,10 +129,9 @@ fn write(path: &Path, text: &str, force: bool) -> Result<()> {
         Some(dir) if dir != Path::new("") => dir,
         _ => Path::new("."),
     };
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
     fs_err::create_dir_all(dir)?;
     if force {
-        return Ok(put_file(dir, &name, text.as_bytes(), 0o644)?);
+        return Ok(put_text(path, text)?);
     }
     match put_new_file(path, text.as_bytes(), 0o644) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Err(exists(path)),

@@ -23,10 +23,7 @@ pub(crate) fn node_layer(
         .clone()
         .unwrap_or_else(|| request.out.join("layers"));
     let disks = build::node_disks(&request)?;
-    if !out.exists() {
-        // An existing directory keeps its permissions. The file itself is private.
-        make_private_dir(&out)?;
-    }
+    make_private_dir(&out)?;
     keep_out_of_git(PrivateFile::Directory(&out), &terminal.events());
     for disk in &disks {
         let (node, LayerFile { name, body, .. }) = (&disk.node.name, &disk.layer);

@@ -9,7 +9,7 @@ use imgbuild_base::{AnyError, Events, Failure, NodeName, with_causes};
 use imgbuild_cluster::secrets::SecretValues;
 use imgbuild_engine::output::gitignore::{PrivateFile, keep_out_of_git};
 use imgbuild_engine::output::permissions::warn_if_shared;
-use imgbuild_engine::output::{make_private_dir, put_new_file, put_text, replace_file};
+use imgbuild_engine::output::{Readers, make_private_dir, put_new_file, put_text, replace_file};
 use imgbuild_engine::project::secret::SecretFile;
 use imgbuild_engine::project::secret_record::SecretRecord;
 use imgbuild_engine::project::{Project, boot_keys, secret_files};
@@ -65,7 +65,7 @@ pub(crate) fn secret(terminal: &Terminal, command: &SecretCommand) -> Result<()>
                         opening.identity.extend(found);
                         check_decryptable(file.path(), &sealed, &opening)?;
                     }
-                    replace_file(file.path(), sealed.as_bytes(), 0o600)?;
+                    replace_file(file.path(), sealed.as_bytes(), Readers::Owner)?;
                 }
             }
             let path = out.as_deref().unwrap_or(file.path());
@@ -80,7 +80,7 @@ pub(crate) fn secret(terminal: &Terminal, command: &SecretCommand) -> Result<()>
             match out {
                 Some(out) => write_new(out, text.expose().as_bytes())?,
                 None => {
-                    replace_file(path, text.expose().as_bytes(), 0o600)?;
+                    replace_file(path, text.expose().as_bytes(), Readers::Owner)?;
                 }
             }
             keep_out_of_git(PrivateFile::File(path), &terminal.events());
@@ -395,9 +395,7 @@ fn write_parts(
     dir: Option<&Path>,
     parts: &[SecretPart],
 ) -> Result<Vec<PathBuf>> {
-    if let Some(dir) = dir
-        && !dir.exists()
-    {
+    if let Some(dir) = dir {
         make_private_dir(dir)?;
     }
     let dir = dir.unwrap_or_else(|| secret.parent().unwrap_or(Path::new("")));

@@ -15,6 +15,8 @@ use std::path::PathBuf;
 pub enum ReleaseError {
     #[error("{} already exists and is not a release", .0.display())]
     Foreign(PathBuf),
+    #[error("replacing the release would delete {}, which is not part of it", .0.display())]
+    Unlisted(PathBuf),
     #[error("preparing the release {}", path.display())]
     Open {
         /// Destination of the release.
@@ -81,6 +83,7 @@ impl Classified for ReleaseError {
             Self::Foreign(_) => {
                 Failure::Storage.hint("move it away, or use another directory with --out DIR")
             }
+            Self::Unlisted(_) => Failure::Storage.hint("move that file out of the release, or choose another directory with --out DIR"),
             Self::Open { .. } => {
                 Failure::Storage.hint("pass a writable directory with --out DIR")
             }

@@ -42,6 +42,7 @@ pub(super) fn write(
             // themselves.
             let mut out = staging.create(&path, image.access)?;
             out.write_all(map.as_bytes())?;
+            out.sync_data()?;
             let block_map = FileRecord {
                 path,
                 size: map.len() as u64,

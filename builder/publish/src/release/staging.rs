@@ -1,11 +1,11 @@
 //! A directory that is written atomically.
 
 use super::error::ReleaseError;
-use super::names::{MANIFEST, SUMS};
-use imgbuild_attest::{FileRecord, ReleasePath};
+use super::names::{MANIFEST, SIGNATURE, SUMS};
+use imgbuild_attest::{FileRecord, ReleasePath, Sums};
 use imgbuild_base::{Digest, Events};
-use imgbuild_engine::output::build_lock;
 use imgbuild_engine::output::partial::Partial;
+use imgbuild_engine::output::{build_lock, sync_directory_of};
 use std::fs::{File, Permissions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
@@ -45,9 +45,6 @@ pub(crate) struct Staging {
     _lock: File,
 }
 
-/// Files that identify a directory as a release, which is safe to replace.
-const MARKS: [&str; 2] = [SUMS, MANIFEST];
-
 impl Staging {
     /// Starts staging a release for `target`, which must be absent, empty or an older release.
     pub(crate) fn open(
@@ -73,6 +70,10 @@ impl Staging {
         }
         let lock = loop {
             fs_err::create_dir_all(&path)?;
+            if path.is_symlink() {
+                let text = format!("{} is in the way: rename it", path.display());
+                return Err(io::Error::other(text));
+            }
             let lock = fs_err::File::open(&path)?.into_parts().0;
             build_lock::lock(&lock, &target.display().to_string(), events)?;
             // The directory may have been published while we waited for the lock.
@@ -147,33 +148,89 @@ impl Staging {
         let Self {
             target, directory, ..
         } = self;
-        let old = directory.path().with_extension("old");
-        if old.exists() {
-            fs_err::remove_dir_all(&old)?;
-        }
+        sync_directories(directory.path())?;
+        let old = directory.path().with_extension("imgbuild-old");
         let replaced = target.exists();
         if replaced {
+            // A killed run may have left one.
+            if old.exists() {
+                fs_err::remove_dir_all(&old)?;
+            }
             fs_err::rename(&target, &old)?;
         }
-        directory.keep(&target)?;
-        if replaced {
+        if let Err(error) = directory.keep(&target) {
+            if replaced {
+                fs_err::rename(&old, &target)?;
+            }
+            return Err(error.into());
+        }
+        sync_directory_of(&target)?;
+        if old.exists() {
             fs_err::remove_dir_all(&old)?;
         }
         Ok(target)
     }
 }
 
-/// Fails if `target` exists and is neither a release nor an empty directory.
+/// Makes the names of all files below `dir` durable.
+fn sync_directories(dir: &Path) -> io::Result<()> {
+    let mut last = None;
+    for entry in fs_err::read_dir(dir)? {
+        let entry = entry?;
+        if entry.file_type()?.is_dir() {
+            sync_directories(&entry.path())?;
+        }
+        last = Some(entry.path());
+    }
+    last.map_or(Ok(()), |path| sync_directory_of(&path))
+}
+
+/// Fails if replacing `target` would delete anything but the files of a release.
 fn refuse_foreign(target: &Path) -> Result<(), ReleaseError> {
     let Ok(found) = fs_err::symlink_metadata(target) else {
         return Ok(());
     };
-    let is_empty = || fs_err::read_dir(target).is_ok_and(|mut entries| entries.next().is_none());
-    let is_release = || MARKS.iter().all(|name| target.join(name).is_file());
-    if found.is_dir() && (is_release() || is_empty()) {
+    let foreign = || ReleaseError::Foreign(target.to_owned());
+    if !found.is_dir() {
+        return Err(foreign());
+    }
+    if fs_err::read_dir(target)?.next().is_none() {
         return Ok(());
     }
-    Err(ReleaseError::Foreign(target.to_owned()))
+    let sums = sums_of_release(target).ok_or_else(foreign)?;
+    match first_unlisted(target, "", &sums)? {
+        Some(file) => Err(ReleaseError::Unlisted(file)),
+        None => Ok(()),
+    }
+}
+
+/// Returns the list of files in `dir`, if that is a release of any version of imgbuild.
+fn sums_of_release(dir: &Path) -> Option<Sums> {
+    let manifest = fs_err::read(dir.join(MANIFEST)).ok()?;
+    let manifest: serde_json::Value = serde_json::from_slice(&manifest).ok()?;
+    if manifest["builder"]["name"] != "imgbuild" {
+        return None;
+    }
+    fs_err::read_to_string(dir.join(SUMS)).ok()?.parse().ok()
+}
+
+/// Returns a file below `dir` that is not part of the release. `prefix` is the path of `dir` in it.
+fn first_unlisted(dir: &Path, prefix: &str, sums: &Sums) -> io::Result<Option<PathBuf>> {
+    for entry in fs_err::read_dir(dir)? {
+        let entry = entry?;
+        let name = format!("{prefix}{}", entry.file_name().to_string_lossy());
+        let unlisted = if entry.file_type()?.is_dir() {
+            first_unlisted(&entry.path(), &format!("{name}/"), sums)?
+        } else {
+            let is_listed = [SUMS, SIGNATURE].contains(&name.as_str())
+                || name.parse().is_ok_and(|path| sums.get(&path).is_some());
+            (!is_listed).then(|| entry.path())
+        };
+        if unlisted.is_some() {
+            return Ok(unlisted);
+        }
+    }
+    Ok(None)
 }
 
 #[cfg(test)]
@@ -186,9 +243,13 @@ mod tests {
 
     fn release(target: &Path, content: &[u8]) -> Staging {
         let staging = Staging::open(target, FilePermissions::Public, &Events::none()).unwrap();
-        for name in MARKS {
-            staging.put(path(name), content).unwrap();
-        }
+        let manifest = br#"{"builder": {"name": "imgbuild"}}"#;
+        let files = [(MANIFEST, &manifest[..]), ("layers/base", content)];
+        let lines = files.map(|(name, content)| {
+            let record = staging.put(path(name), content).unwrap();
+            format!("{}  {name}\n", record.sha256)
+        });
+        staging.put(path(SUMS), lines.concat().as_bytes()).unwrap();
         staging
     }
 
@@ -201,7 +262,7 @@ mod tests {
         assert!(left.is_empty(), "{left:?}");
         release(&target, b"1").publish().unwrap();
         release(&target, b"2").publish().unwrap();
-        assert_eq!(fs_err::read(target.join(MARKS[0])).unwrap(), b"2");
+        assert_eq!(fs_err::read(target.join("layers/base")).unwrap(), b"2");
         assert_eq!(fs_err::read_dir(dir.path()).unwrap().count(), 1);
     }
 
@@ -213,7 +274,7 @@ mod tests {
         fs_err::create_dir_all(&left).unwrap();
         fs_err::write(left.join("half"), "").unwrap();
         release(&target, b"1").publish().unwrap();
-        assert!(!target.join("layers").exists());
+        assert!(!target.join("layers/half").exists());
     }
 
     #[test]
@@ -225,6 +286,32 @@ mod tests {
         let error = Staging::open(&target, FilePermissions::Public, &Events::none()).unwrap_err();
         assert!(matches!(error, ReleaseError::Foreign(_)), "{error:?}");
         assert!(target.join("mine").exists());
+    }
+
+    #[test]
+    fn refuses_to_delete_files_that_were_added_to_a_release() {
+        let dir = tempfile::tempdir().unwrap();
+        let target = dir.path().join("x");
+        release(&target, b"1").publish().unwrap();
+        let second = release(&target, b"2");
+        let mine = target.join("layers/mine");
+        fs_err::write(&mine, "").unwrap();
+        let error = second.publish().unwrap_err();
+        assert!(
+            matches!(&error, ReleaseError::Unlisted(file) if *file == mine),
+            "{error:?}"
+        );
+        assert!(mine.exists());
+    }
+
+    #[test]
+    fn refuses_to_replace_the_release_of_a_different_program() {
+        let dir = tempfile::tempdir().unwrap();
+        let target = dir.path().join("x");
+        release(&target, b"1").publish().unwrap();
+        fs_err::write(target.join(MANIFEST), "{}").unwrap();
+        let error = Staging::open(&target, FilePermissions::Public, &Events::none()).unwrap_err();
+        assert!(matches!(error, ReleaseError::Foreign(_)), "{error:?}");
     }
 
     #[test]
