@@ -1,6 +1,7 @@
 //! Records a restore in progress, so that it can be resumed after an interruption.
 
-use std::io;
+use imgbuild_engine::output::PendingFile;
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -29,7 +30,10 @@ impl InterruptedRestore {
     pub(crate) fn begin(&self, file: &Path) -> io::Result<()> {
         let file = fs_err::canonicalize(file)?;
         if self.0.parent().is_some_and(Path::is_dir) {
-            fs_err::write(&self.0, file.display().to_string())
+            // Always a new file, because its modification time is the restore's age.
+            let marker = PendingFile::begin(&self.0)?;
+            write!(marker.file(), "{}", file.display())?;
+            marker.keep()
         } else {
             Ok(())
         }
