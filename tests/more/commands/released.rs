@@ -131,6 +131,19 @@ fn broken(schema: &str, is_broken: impl Fn(&Field, &Field) -> bool) -> Vec<Strin
 }
 
 #[test]
+fn fixtures_hold_each_file_once() {
+    let mut find = Command::new("find");
+    find.arg(repository().join("tests/released"));
+    let mut seen = BTreeMap::new();
+    for path in must(find.args(["-type", "f"])).lines() {
+        if let Some(other) = seen.insert(fs_err::read(path).unwrap(), path.to_owned()) {
+            panic!("{path} is a copy of {other}: replace the newer one with a symbolic link");
+        }
+    }
+    assert!(seen.len() > 50, "only {} files", seen.len());
+}
+
+#[test]
 fn json_output_is_backward_compatible() {
     let found = broken("output.schema.json", |old, new| {
         !new.types.is_subset(&old.types) || (old.is_required && !new.is_required)

@@ -33,7 +33,7 @@ cp -r "$2" root/overlays
 chmod -R 755 root/overlays
 cp -a root/overlays/base/usr/lib/imgbuild root/usr/lib/
 for node in "$3"/*/node; do
-    cp -r "$node" "root/opt/released/$(basename "${node%/node}")"
+    cp -rL "$node" "root/opt/released/$(basename "${node%/node}")"
 done
 chmod 755 root/opt/released/*/agent
 
