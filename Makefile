@@ -2,10 +2,12 @@
 # make images RECIPE=pi-2node   compile the program quickly, and build all images of a recipe
 # make test                     install what the tests need (as root); unit tests, commands, two clusters that boot
 # make test-more                all other tests that a change has to pass
-# make test-long GROUP=boards   tests that are too slow for the gate: the named groups, or all
+# make test-long GROUP=boards   tests that are too slow for the gate: the named groups, or all; resumes
+# make test-long-pending SINCE=COMMIT     list the long tests that have not passed since that commit
 # make test-fast                only the unit tests
 # make fuzz FUZZ=squashfs       fuzz the readers whose names contain this, or all, for a minute each
-# make check                    formatting, clippy, shellcheck, generated files, licences, duplicate crates
+# make check-style              formatting and shellcheck, in seconds
+# make check                    these, and clippy, generated files, licences, duplicate crates
 # make audit                    before a release: also known vulnerabilities of crates, which needs the internet
 # make docs                     generate the reference pages and build the book: target/book/index.html
 # make bench                    the figures that docs/performance.md claims, against the field's tools
@@ -32,7 +34,7 @@ MORE_PACKAGES = ansible-core chromium chromium-driver device-tree-compiler dnsma
 LONG_PACKAGES = buildah containerd containernetworking-plugins runc slurm-client slurmctld slurmd
 LONG_PACKAGES += $(if $(shell command -v npm),,npm)
 
-.PHONY: all build quick install images test test-more test-long test-fast test-packages test-conda fuzz check check-docs audit bench dist dist-test docs book recording clean
+.PHONY: all build quick install images test test-more test-long test-long-pending test-fast test-packages test-conda fuzz check check-style check-docs audit bench dist dist-test docs book recording clean
 
 all: build
 
@@ -59,21 +61,30 @@ images: quick
 # One thread more than there are processors, because tests often wait for a disk or a machine.
 export RUST_TEST_THREADS ?= $(shell echo $$(($$(nproc) + 1)))
 TEST = $(CARGO) test --workspace --locked --no-fail-fast
+# With TEST_TIMES=FILE, the times are added to that file, for `tests/timed report`.
+ifdef TEST_TIMES
+TEST += --config 'target."cfg(all())".runner = ["$(CURDIR)/tests/timed", "run"]'
+endif
 
 # These mostly run once, in a new clone, where incremental compilation only costs time.
-test test-more test-long check: export CARGO_INCREMENTAL ?= 0
+test test-more test-long test-long-pending check: export CARGO_INCREMENTAL ?= 0
 
 test: test-packages
 	$(TEST) --lib --bin imgbuild --test commands --test boots
 
-# Without a target, cargo runs all tests inside the crates, but none in tests/.
+# By name, because without a target cargo would run the unit tests again.
+CRATE_TESTS = $(sort $(notdir $(basename $(patsubst %/main.rs,%,$(wildcard \
+	$(foreach crate,builder/* fuzz/targets,$(crate)/tests/*.rs $(crate)/tests/*/main.rs))))))
 test-more: TEST_PACKAGES += $(MORE_PACKAGES)
 test-more: test-conda test-packages
-	$(TEST); crates=$$?; $(TEST) --test more_commands --test more_boots && exit $$crates
+	$(TEST) $(addprefix --test ,$(CRATE_TESTS) more_commands more_boots); programs=$$?; $(TEST) --doc && exit $$programs
 
 test-long: TEST_PACKAGES += $(MORE_PACKAGES) $(LONG_PACKAGES)
 test-long: test-conda test-packages
-	CARGO=$(CARGO) tests/long/run $(GROUP)
+	CARGO=$(CARGO) tests/long/run $(if $(SINCE),--since $(SINCE)) $(GROUP)
+
+test-long-pending:
+	@CARGO=$(CARGO) tests/long/run --pending $(if $(SINCE),--since $(SINCE)) $(GROUP)
 
 test-fast: test-packages
 	$(TEST) --lib --bin imgbuild
@@ -111,12 +122,14 @@ target/cargo-deny/bin/cargo-deny: | test-conda
 audit: $(DENY)
 	$(DENY) --locked check
 
-check: TEST_PACKAGES = shellcheck
-check: test-packages check-docs $(DENY)
+check-style: TEST_PACKAGES = git shellcheck
+check-style: test-packages
+	$(CARGO) fmt --all --check
+	tests/shellcheck
+
+check: check-style check-docs $(DENY)
 	$(CARGO) fetch --locked
 	$(DENY) --frozen check licenses bans sources
-	tests/shellcheck
-	$(CARGO) fmt --all --check
 	$(CARGO) clippy --workspace --all-targets --locked -- -D warnings
 	$(CARGO) clippy --workspace --test '*' --locked -- -D warnings
 

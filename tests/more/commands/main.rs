@@ -60,6 +60,7 @@ mod sweep;
 mod sync_state;
 mod templates;
 mod terminals;
+mod test_runners;
 mod tour;
 mod typed;
 mod updates;

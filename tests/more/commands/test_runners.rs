@@ -1,0 +1,145 @@
+//! Tests `tests/long/run` and `tests/timed` on a tiny workspace with a real test program.
+
+use crate::support::{must, must_fail, repository, run, scratch};
+use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
+use std::path::Path;
+use std::process::Command;
+
+const MANIFEST: &str = r#"
+[package]
+name = "tiny"
+edition = "2024"
+
+[[test]]
+name = "long"
+path = "long.rs"
+"#;
+
+/// Each test logs its name. `KILL` names the test that kills the whole run, and `FAIL` the one that fails.
+const TESTS: &str = r#"
+fn step(name: &str) {
+    use std::io::Write as _;
+    let is = |variable| std::env::var(variable).is_ok_and(|value| value == name);
+    if is("KILL") {
+        let kill = "until [ $(wc -l <.cache/long-tests) = 2 ]; do sleep 0.05; done; kill -KILL 0";
+        std::process::Command::new("timeout").args(["--foreground", "60", "sh", "-c", kill]).status().unwrap();
+    }
+    let log = std::fs::File::options().create(true).append(true).open("target/ran");
+    write!(log.unwrap(), "{name} ").unwrap();
+    assert!(!is("FAIL"));
+}
+mod a {
+    #[test] fn one() { super::step("one") }
+    #[test] fn two() { super::step("two") }
+    #[test] fn zero() { super::step("zero") }
+}
+mod b {
+    #[test] fn last() { super::step("last") }
+}
+"#;
+
+struct Workspace(tempfile::TempDir);
+
+impl Workspace {
+    fn new() -> Self {
+        let workspace = Self(scratch());
+        let dir = workspace.dir();
+        fs_err::create_dir_all(dir.join("tests/long")).unwrap();
+        let runner = "tests/long/run";
+        fs_err::copy(repository().join(runner), dir.join(runner)).unwrap();
+        fs_err::write(dir.join("Cargo.toml"), MANIFEST).unwrap();
+        fs_err::write(dir.join("long.rs"), TESTS).unwrap();
+        fs_err::write(dir.join(".gitignore"), "/target\n/.cache\n").unwrap();
+        must(&mut workspace.sh("cargo generate-lockfile --offline && git init -q"));
+        workspace.commit();
+        workspace
+    }
+
+    fn dir(&self) -> &Path {
+        self.0.path()
+    }
+
+    fn sh(&self, line: &str) -> Command {
+        let mut sh = Command::new("sh");
+        sh.current_dir(self.dir()).args(["-c", line]);
+        sh.env("RUST_TEST_THREADS", "1");
+        sh.env_remove("CARGO_TARGET_DIR").process_group(0);
+        sh
+    }
+
+    fn commit(&self) -> String {
+        let commit = "git add . && git -c user.name=t -c user.email=t@example.org \
+                      commit -q --allow-empty -m change && git rev-parse HEAD";
+        must(&mut self.sh(commit)).trim().to_owned()
+    }
+
+    /// Returns the tests that have run since the last call.
+    fn ran(&self) -> String {
+        must(&mut self.sh("touch target/ran && cat target/ran && rm target/ran"))
+    }
+
+    fn pending(&self, options: &str) -> Vec<String> {
+        let listed = must(&mut self.sh(&format!("tests/long/run --pending {options}")));
+        let without_commit = |line: &str| {
+            let words: Vec<&str> = line.split_whitespace().collect();
+            format!("{} {}", words[0], words[2])
+        };
+        listed.lines().map(without_commit).collect()
+    }
+}
+
+#[test]
+fn long_tests_resume_and_list_what_has_not_passed() {
+    let workspace = Workspace::new();
+    let first = workspace.commit();
+    let killed = run(&mut workspace.sh("KILL=zero tests/long/run"));
+    assert_eq!(killed.status.signal(), Some(9), "{killed:?}");
+    assert_eq!(workspace.ran(), "one two ");
+    let record = fs_err::read_to_string(workspace.dir().join(".cache/long-tests")).unwrap();
+    assert!(record.starts_with(&format!("{first} a::one passed ")));
+
+    must_fail(&mut workspace.sh("FAIL=zero tests/long/run"), 1);
+    assert_eq!(workspace.ran(), "zero last ");
+    assert_eq!(workspace.pending(""), ["failed a::zero"]);
+
+    let second = workspace.commit();
+    assert_eq!(workspace.pending("b"), ["outdated b::last"]);
+    let since_first = format!("--since {first}");
+    assert_eq!(workspace.pending(&since_first), ["failed a::zero"]);
+    let table = must(&mut workspace.sh(&format!("tests/long/run {since_first}")));
+    assert_eq!(workspace.ran(), "zero ");
+    let row = table.lines().find(|line| line.starts_with("a ")).unwrap();
+    let row: Vec<&str> = row.split_whitespace().collect();
+    assert_eq!(row[..4], ["a", "3", "3", "0"]);
+    assert_eq!(row[5..], [&first[..8], &second[..8]]);
+    assert_eq!(workspace.pending(&format!("--since {second}")).len(), 3);
+
+    // A pass with uncommitted changes says nothing about the commit.
+    must(&mut workspace.sh("touch edit && tests/long/run b::last && rm edit"));
+    assert_eq!(workspace.pending("b"), ["outdated b::last"]);
+
+    let error = must_fail(&mut workspace.sh("tests/long/run c a"), 2);
+    assert!(error.contains("the groups are: a b"), "{error}");
+}
+
+#[test]
+fn timed_tests_keep_their_status_and_are_reported() {
+    let workspace = Workspace::new();
+    let timed = repository().join("tests/timed");
+    let sh = |line: &str| {
+        let mut sh = workspace.sh(line);
+        sh.env("TEST_TIMES", workspace.dir().join("times"));
+        sh.env("TIMED", &timed);
+        sh
+    };
+    let test = r#"cargo test --config "target.'cfg(all())'.runner = ['$TIMED', 'run']""#;
+    must(&mut sh(&format!("{test} b::")));
+    must_fail(&mut sh(&format!("FAIL=two {test} a::")), 101);
+
+    let report = must(&mut sh("$TIMED report"));
+    let count = |end: &str| report.lines().filter(|line| line.ends_with(end)).count();
+    assert_eq!(count("/long"), 2, "{report}");
+    for test in ["a::one", "a::two", "a::zero", "b::last"] {
+        assert_eq!(count(&format!("/long {test}")), 1, "{report}");
+    }
+}
