@@ -9,6 +9,7 @@
 //!   [`FileCapabilities`].
 //! - [`ByteSize`], [`Epoch`]: sizes and the timestamps used in outputs.
 //! - [`Bounded`], [`Untrusted`]: safe reading and display of untrusted input.
+//! - [`credentials`]: keeps passwords and tokens in URLs out of locks, releases and messages.
 //! - [`Failure`]: failure kinds. [`Classified`] errors declare one, and [`AnyError`] wraps any such
 //!   error.
 //! - [`date()`], [`counted()`], [`quoted()`]: formatting of dates, counts (`1 node`, `3 nodes`) and
@@ -21,6 +22,7 @@ mod arch;
 mod bounded;
 mod capabilities;
 mod count;
+pub mod credentials;
 mod date;
 mod digest;
 mod epoch;

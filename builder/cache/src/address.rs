@@ -1,5 +1,6 @@
 //! Parsing of user-supplied cache addresses.
 
+use imgbuild_base::credentials;
 use object_store::ObjectStoreScheme;
 use object_store::path::Path;
 use std::fmt;
@@ -60,14 +61,11 @@ impl CacheAddress {
 }
 
 impl fmt::Display for CacheAddress {
-    /// Omits the password and the query, which may contain credentials.
+    /// Omits the login and the query, which may contain credentials.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut shown = self.url.clone();
-        if shown.password().is_some() {
-            let _ = shown.set_password(None);
-        }
         shown.set_query(None);
-        f.write_str(shown.as_str())
+        f.write_str(&credentials::without_login(shown.as_str()))
     }
 }
 
@@ -87,6 +85,6 @@ mod tests {
             assert!(parsed(bad).is_err(), "{bad}");
         }
         let secret = parsed("https://me:word@example.org/cache?token=x").unwrap();
-        assert_eq!(secret.to_string(), "https://me@example.org/cache");
+        assert_eq!(secret.to_string(), "https://example.org/cache");
     }
 }

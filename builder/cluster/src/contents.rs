@@ -7,10 +7,8 @@ use crate::{ComposeNodeError, RecipeFiles};
 use bytes::Bytes;
 use imgbuild_base::{Body, Kind, TreePath};
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::content::is_open_key;
 use imgbuild_recipe::resolved::{ContentSource, FileContent, Node, UserFile};
 use imgbuild_recipe::values::{FileMode, SecretName, SourcePath};
-use std::collections::BTreeSet;
 
 /// The recipe's files, as they are for one destination.
 #[derive(Clone, Copy)]
@@ -25,9 +23,21 @@ pub struct Contents<'a> {
 pub struct Data {
     pub bytes: Bytes,
     pub uses_secrets: bool,
+    /// Whether it changes with a secret, if only by having its public key.
+    pub follows_secrets: bool,
 }
 
 impl Data {
+    pub fn into_entry(self, path: TreePath, mode: FileMode) -> FileEntry {
+        FileEntry {
+            path,
+            kind: Kind::File(Body::new(self.bytes)),
+            mode,
+            uses_secrets: self.uses_secrets,
+            follows_secrets: self.follows_secrets,
+        }
+    }
+
     /// Returns the mode of a file with this content, if the recipe sets none.
     pub const fn default_mode(&self) -> FileMode {
         if self.uses_secrets {
@@ -44,6 +54,8 @@ pub struct FileEntry {
     pub kind: Kind,
     pub mode: FileMode,
     pub uses_secrets: bool,
+    /// See [`Data::follows_secrets`].
+    pub follows_secrets: bool,
 }
 
 impl<'a> Contents<'a> {
@@ -100,19 +112,24 @@ impl<'a> Contents<'a> {
             let bytes = self.sources.get(path).cloned();
             bytes.ok_or_else(|| ComposeNodeError::Source(path.clone()))
         };
-        let (bytes, uses_secrets) = match content {
-            ContentSource::Text(text) => (text.clone().into(), false),
-            ContentSource::Source(path) => (read(path)?, false),
-            ContentSource::Secret(name) => (self.secret(name)?, true),
+        let (bytes, uses_secrets, follows_secrets) = match content {
+            ContentSource::Text(text) => (text.clone().into(), false, false),
+            ContentSource::Source(path) => (read(path)?, false, false),
+            ContentSource::Secret(name) => (self.secret(name)?, true, true),
             ContentSource::Template(path) => {
                 let context = context::of(self.recipe, self.scope, at);
                 let rendered = render(&path.to_string(), &read(path)?, &context, self.reveal)?;
-                (rendered.text.into(), rendered.uses_secrets)
+                (
+                    rendered.text.into(),
+                    rendered.uses_secrets,
+                    rendered.follows_secrets,
+                )
             }
         };
         Ok(Data {
             bytes,
             uses_secrets,
+            follows_secrets,
         })
     }
 
@@ -135,25 +152,26 @@ impl<'a> Contents<'a> {
     /// # Errors
     /// Fails like [`Contents::data`].
     pub fn entries(&self, file: &UserFile) -> Result<Vec<FileEntry>, ComposeNodeError> {
-        let (kind, mode, uses_secrets) = match &file.content {
+        let path = file.path.clone();
+        let entry = match &file.content {
             FileContent::Tree(source) => return self.tree(file, source),
-            FileContent::Link(target) => (Kind::Symlink(target.to_string()), file.mode(), false),
+            FileContent::Link(target) => FileEntry {
+                path,
+                kind: Kind::Symlink(target.to_string()),
+                mode: file.mode(),
+                uses_secrets: false,
+                follows_secrets: false,
+            },
             FileContent::Data(content) => {
                 let data = self.data_at(content, Some(&file.path))?;
                 let mode = match file.mode {
                     None if file.mode() == FileMode::DEFAULT => data.default_mode(),
                     _ => file.mode(),
                 };
-                (Kind::File(Body::new(data.bytes)), mode, data.uses_secrets)
+                data.into_entry(path, mode)
             }
         };
-        let path = file.path.clone();
-        Ok(vec![FileEntry {
-            path,
-            kind,
-            mode,
-            uses_secrets,
-        }])
+        Ok(vec![entry])
     }
 
     fn tree(
@@ -179,6 +197,7 @@ impl<'a> Contents<'a> {
                 kind,
                 mode,
                 uses_secrets: false,
+                follows_secrets: false,
             });
         }
         Ok(placed)
@@ -197,20 +216,5 @@ impl RecipeFiles {
         let of_admin =
             (recipe.admin_files.iter()).map(|file| masked(Scope::Admin).data(&file.content));
         of_nodes.chain(of_admin).try_for_each(|data| data.map(drop))
-    }
-
-    /// Returns the paths of the recipe's private keys that would be world-readable on their nodes.
-    pub fn open_keys(&self, recipe: &Recipe) -> BTreeSet<TreePath> {
-        let entries = recipe.nodes.iter().flat_map(|node| {
-            let contents = Contents::masked(self, recipe, Scope::Node(node));
-            let files = node.system.files.iter();
-            files.flat_map(move |file| contents.entries(file).unwrap_or_default())
-        });
-        entries
-            .filter(|entry| {
-                matches!(&entry.kind, Kind::File(body) if is_open_key(&entry.path, entry.mode, body.bytes()))
-            })
-            .map(|entry| entry.path)
-            .collect()
     }
 }

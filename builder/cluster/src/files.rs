@@ -6,7 +6,7 @@ use crate::lower_layers::LowerLayers;
 use crate::{ComposeNodeError, secrets};
 use imgbuild_base::{Kind, TreePath};
 use imgbuild_recipe::content::check;
-use imgbuild_recipe::resolved::{FileContent, Node, UserFile};
+use imgbuild_recipe::resolved::{ContentSource, FileContent, Node, UserFile};
 use imgbuild_recipe::{Recipe, managed_path};
 use std::collections::BTreeSet;
 
@@ -29,7 +29,7 @@ pub(crate) fn add(
             }
             check_place(layer, node, file, &entry, below)?;
             check_content(file, &entry)?;
-            if entry.uses_secrets {
+            if entry.follows_secrets {
                 secrets::mark(layer, entry.path.as_str())?;
             }
             let FileEntry {
@@ -70,7 +70,12 @@ fn check_content(file: &UserFile, entry: &FileEntry) -> Result<(), ComposeNodeEr
     check(&entry.path, entry.mode, body.bytes()).map_err(|problem| ComposeNodeError::FileContent {
         path: entry.path.clone(),
         file: source.clone(),
-        problem,
+        // Templates are checked without their secrets, and `show` prints them too.
+        problem: match file.content.data() {
+            Some(ContentSource::Template(_)) => problem,
+            _ if entry.mode.is_public() => problem,
+            _ => problem.without_quotations(body.bytes()),
+        },
     })
 }
 

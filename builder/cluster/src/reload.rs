@@ -35,7 +35,14 @@ pub(crate) fn add(
     for pair in reloading(recipe, node) {
         let (paths, units) = watched.entry(pair.name.as_str()).or_default();
         paths.extend([pair.cert(), pair.key()]);
-        paths.extend(pair.authority.map(ServiceAuthority::bundle));
+        // The last step of replacing a CA changes only its file.
+        let cluster_ca = || format!("/{}/{}", node.pki.layout.dir(), node.pki.files.ca);
+        let ca = pair
+            .authority
+            .map_or_else(cluster_ca, ServiceAuthority::bundle);
+        if !paths.contains(&ca) {
+            paths.push(ca);
+        }
         units.extend(pair.reload.iter().map(UnitName::as_str));
     }
     for (name, (paths, units)) in watched {

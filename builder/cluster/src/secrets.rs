@@ -9,8 +9,8 @@ use imgbuild_recipe::resolved::{Secret, SecretKind, SecretSource};
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
-/// Holds an empty file at the path of each file that contains a secret. It keeps `renew` from taking
-/// a private key among them for one of the certificates' keys.
+/// Holds an empty file at the path of each file that contains a secret or its public key. It keeps
+/// `renew` from taking a key among them for one of the certificates' files.
 const MARKERS: &str = "usr/lib/imgbuild/secrets";
 
 /// The contents of the files that secrets name in `source`, by [`Secret::file`].

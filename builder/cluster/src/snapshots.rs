@@ -6,6 +6,7 @@ use crate::layer::{LayerTree, Owner, plain};
 use crate::quote;
 use crate::sources::RecipeFiles;
 use crate::template::{Template, overlay};
+use imgbuild_base::credentials::without_login;
 use imgbuild_recipe::resolved::{Node, Snapshots, Upload};
 use minijinja::context;
 
@@ -35,7 +36,9 @@ pub(crate) fn add(
             Owner::ROOT,
             credentials(upload, sources)?,
         )?;
-        url = quote::unit_word(&format!("{}/{}", upload.url, node.name));
+        // Every user can read the unit, and curl prefers the login in its configuration anyway.
+        let bucket = without_login(upload.url.as_str());
+        url = quote::unit_word(&format!("{bucket}/{}", node.name));
     }
     let values = context! {
         program => format!("/{PROGRAM}"),

@@ -40,7 +40,8 @@ pub(crate) fn add(
         "node {}\ncluster {}\nurl {}\nkey {}\n",
         node.name, recipe.cluster.name, updates.url, updates.key
     );
-    layer.text(SETTINGS, settings)?;
+    // The URL may have a password.
+    layer.file(SETTINGS, 0o600, Owner::ROOT, settings)?;
     layer.text(LOCK_TIME, format!("{lock_time}\n"))?;
     let window = updates.window.minutes();
     let spread = window / SPREAD;

@@ -7,13 +7,14 @@ use imgbuild_etcd::Locations;
 use imgbuild_fetch::mirrors::{
     self, Archive, Mirror, MirrorConfig, MirrorError, MirrorOrigin, SnapshotTime,
 };
-use imgbuild_fetch::{FetchOptions, Fetcher, Location, LocationError};
+use imgbuild_fetch::{FetchOptions, Fetcher, Location, LocationError, netrc};
 use imgbuild_recipe::Recipe;
 use imgbuild_store::{ExpectedObject, Store, StoreError, VerifiedObject};
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Once};
+use zeroize::Zeroizing;
 
 /// Options for the store, network access and threads.
 #[derive(Clone, Debug, Default)]
@@ -35,6 +36,8 @@ pub struct ResourceOptions {
     /// Whether to build only cluster-specific parts, and require everything else from the store or
     /// a cache.
     pub only_own: bool,
+    /// The caller's keys and secrets, each with its role. Nothing public may contain one.
+    pub private_files: BTreeMap<PathBuf, String>,
 }
 
 /// The resources of a run.
@@ -93,11 +96,13 @@ impl Resources {
             .iter()
             .map(|one| Ok((one.name.to_string(), one.url.as_str().parse()?)))
             .collect::<Result<_, LocationError>>();
+        let fetcher = Fetcher::new(fetching, events)?;
+        log_in(&fetcher, recipe, events);
         Ok(Self {
             repositories: repositories.map_err(|error| Failure::Recipe.error(error))?,
             store,
             inputs: None,
-            fetcher: Arc::new(Fetcher::new(fetching, events)?),
+            fetcher: Arc::new(fetcher),
             mirrors: mirrors(options, recipe, snapshot)
                 .map_err(|error| Failure::Fetch.error(error))?,
             etcd,
@@ -223,6 +228,19 @@ pub fn store_path(option: Option<&Path>) -> Result<PathBuf, AnyError> {
                 .error("cannot determine the store's directory")
                 .hint("pass one with --store DIR, or set HOME or XDG_CACHE_HOME")
         })
+}
+
+/// Applies the user's netrc file to the servers that the recipe names.
+fn log_in(fetcher: &Fetcher, recipe: &Recipe, events: &Events) {
+    let urls = recipe.input_urls().into_iter();
+    let servers: Vec<Location> = urls.filter_map(|url| url.parse().ok()).collect();
+    let Some(path) = netrc::path().filter(|path| !servers.is_empty() && path.exists()) else {
+        return;
+    };
+    match fs_err::read_to_string(path).map(Zeroizing::new) {
+        Ok(text) => fetcher.log_in(&text, &servers),
+        Err(error) => events.warn_once(format!("downloading without your logins: {error}")),
+    }
 }
 
 /// Opens the store. A read-only store is enough for a build that needs nothing new.

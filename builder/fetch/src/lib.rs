@@ -12,6 +12,7 @@
 //! - [`Fetcher::get_unpinned`] fetches signed indexes, the only files without a known digest. The
 //!   result is wrapped in [`Unverified`] and cannot be used until it is checked.
 //! - [`Fetcher::open_repository`] gives access to a [`Repository`] of container images.
+//! - [`netrc`] has the logins for other servers.
 //!
 //! Servers are untrusted until their content is verified. Every file has a [`Length`] or a size
 //! limit, and a very slow body counts as stalled. Redirects may not point to a local file, nor to
@@ -46,6 +47,7 @@ mod length;
 mod local;
 mod location;
 pub mod mirrors;
+pub mod netrc;
 mod options;
 mod registry;
 mod sink;

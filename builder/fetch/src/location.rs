@@ -1,10 +1,11 @@
+use imgbuild_base::credentials;
 use reqwest::Url;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
-/// The location of a file or directory: an `http`, `https` or `file` URL, or an absolute path. A
-/// password in a URL is used but never displayed.
+/// The location of a file or directory: an `http`, `https` or `file` URL, or an absolute path.
+/// Credentials in a URL are used but never displayed.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Location(LocationKind);
 
@@ -175,14 +176,7 @@ impl fmt::Display for Location {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.0 {
             LocationKind::Local(path) => write!(f, "{}", path.display()),
-            LocationKind::Web(url) if url.password().is_some() => {
-                let mut shown = url.clone();
-                // Fails only for URLs without a host, which have no password.
-                let _ = shown.set_password(Some("…"));
-                let text = shown.as_str().replace("%E2%80%A6", "…");
-                f.write_str(&text)
-            }
-            LocationKind::Web(url) => f.write_str(url.as_str()),
+            LocationKind::Web(url) => f.write_str(&credentials::hide(url.as_str())),
         }
     }
 }
@@ -258,8 +252,10 @@ mod tests {
     #[test]
     fn passwords_are_redacted() {
         let secret = location("http://me:hunter2@host/debian");
-        assert_eq!(secret.to_string(), "http://me:…@host/debian");
+        assert_eq!(secret.to_string(), "http://hidden@host/debian");
         assert!(!format!("{secret:?}").contains("hunter2"));
+        let token = location("http://hunter2@host/x?token=hunter2");
+        assert_eq!(token.to_string(), "http://hidden@host/x?token=hidden");
     }
 
     proptest! {

@@ -109,6 +109,12 @@ impl LocalModule {
         hasher.finish()
     }
 
+    /// Returns each file's path on the host, and its content.
+    pub fn files(&self) -> impl Iterator<Item = (PathBuf, &[u8])> {
+        let files = self.files.iter();
+        files.map(|(path, bytes)| (normalize(&self.dir.join(path)), bytes.as_slice()))
+    }
+
     /// Whether the snapshot contains the host's file `path`, or a file below that directory.
     pub fn overlaps(&self, path: &Path) -> bool {
         let (Ok(path), Ok(dir)) = (fs_err::canonicalize(path), fs_err::canonicalize(&self.dir))

@@ -3,7 +3,7 @@
 use crate::capabilities::TerminalCapabilities;
 use crate::invocation::CliInvocation;
 use crate::messages::work;
-use imgbuild_base::{AnyError, Classified, ErrorClass, Failure, Untrusted, is_full};
+use imgbuild_base::{AnyError, Classified, ErrorClass, Failure, Untrusted, credentials, is_full};
 use imgbuild_recipe::RecipeErrors;
 use miette::{GraphicalReportHandler, GraphicalTheme};
 use std::error::Error;
@@ -75,15 +75,16 @@ fn hint(error: &AnyError) -> Option<String> {
 /// Formats the error and its causes. They may quote an image or a server, so they are escaped as
 /// [`Untrusted`].
 fn text(error: &AnyError) -> String {
-    Untrusted(format!("{error:#}")).lines()
+    Untrusted(credentials::hide(&format!("{error:#}"))).lines()
 }
 
 /// Converts the error to its JSON form, expanding any suggested commands.
 pub(crate) fn message(error: &AnyError, invocation: &CliInvocation) -> work::Error {
     let plain = plain(error);
+    let complete = |text: &str| credentials::hide(&invocation.complete(text));
     work::Error {
-        text: invocation.complete(&plain.text),
-        hint: plain.hint.map(|hint| invocation.complete(&hint)),
+        text: complete(&plain.text),
+        hint: plain.hint.map(|hint| complete(&hint)),
         ..plain
     }
 }

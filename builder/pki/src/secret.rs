@@ -49,6 +49,11 @@ pub enum SecretError {
 }
 
 impl ClusterSecret {
+    /// The first word of the line that holds a secret.
+    pub const TAG: &str = TAG;
+    /// The length of that line in bytes: the tag, a space and the base64.
+    pub const LINE_LENGTH: usize = TAG.len() + 1 + (32 + CHECKSUM) / 3 * 4;
+
     /// Creates a secret from raw bytes, for tests and externally stored secrets. The bytes must
     /// come from a random source.
     pub fn from_bytes(bytes: [u8; 32]) -> Self {

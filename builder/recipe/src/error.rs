@@ -1,7 +1,7 @@
 //! Recipe errors, each with its source location.
 
 use crate::source_files::{ChainFile, ExtendsChain};
-use imgbuild_base::{Classified, ErrorClass, Failure, Untrusted, visible_in_place};
+use imgbuild_base::{Classified, ErrorClass, Failure, Untrusted, credentials, visible_in_place};
 use miette::{Diagnostic, LabeledSpan, NamedSource, Severity, SourceCode};
 use std::fmt;
 use std::ops::Range;
@@ -113,7 +113,7 @@ impl RecipeErrors {
             } = mistake;
             let also = also.as_mut().map(|(_, text)| text);
             for output in [message, label].into_iter().chain(help).chain(also) {
-                *output = Untrusted(&*output).lines();
+                *output = Untrusted(credentials::hide(output)).lines();
             }
         }
         mistakes.sort_by_key(|mistake| (mistake.span.start, mistake.span.end));
@@ -201,7 +201,8 @@ impl Diagnostic for RecipeErrors {
 
 fn source(file: &ChainFile) -> Arc<NamedSource<String>> {
     let name = Untrusted(&file.name).to_string();
-    Arc::new(NamedSource::new(name, visible_in_place(file.text())).with_language("toml"))
+    let text = visible_in_place(&credentials::hide_in_place(file.text()));
+    Arc::new(NamedSource::new(name, text).with_language("toml"))
 }
 
 /// Makes an error's spans relative to the file that contains them. `sources` lists the files with

@@ -64,7 +64,7 @@ pub use keys::RECIPE;
 pub use load::{LoadedRecipe, load, managed_path};
 pub use lock::defaults::LockedDefaults;
 pub use lock::inputs::{InputDifference, LockInputs};
-pub use mask::{masked_text, without_credentials};
+pub use mask::masked_text;
 pub use node_mistake::NodeMistake;
 pub use print::KeyLocations;
 pub use resolved::Recipe;

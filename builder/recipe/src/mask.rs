@@ -1,35 +1,11 @@
 //! Masks a recipe's secrets in output that may end up in terminals, logs and bug reports.
 
-use crate::resolved::{ArtifactSource, Recipe};
+use crate::resolved::{ArtifactSource, Download, Recipe};
 use crate::values::{DebconfQuestion, FileMode, HIDDEN, suggests_secret};
+use imgbuild_base::credentials;
 use std::fmt::Display;
 use std::str::FromStr;
 use toml_edit::{DocumentMut, Item, Table, TableLike, Value};
-
-/// Removes `user:password@` from every HTTP(S) URL in `text`. A bare user name is removed too,
-/// since it is often a token.
-pub fn without_credentials(text: &str) -> String {
-    replace_credentials(text, "")
-}
-
-fn replace_credentials(text: &str, with: &str) -> String {
-    let mut result = String::with_capacity(text.len());
-    let mut rest = text;
-    while let Some((before, after)) = rest.split_once("://") {
-        result.extend([before, "://"]);
-        let ends_authority = |c: char| matches!(c, '/' | '"') || c.is_whitespace();
-        let authority = after.split(ends_authority).next().unwrap_or(after);
-        let is_web = before.ends_with("http") || before.ends_with("https");
-        rest = match authority.rfind('@') {
-            Some(at) if is_web => {
-                result.push_str(with);
-                &after[at + 1..]
-            }
-            _ => after,
-        };
-    }
-    result + rest
-}
 
 impl DebconfQuestion {
     /// Whether the name suggests that the answer is a password.
@@ -51,7 +27,7 @@ pub fn masked_text(text: &str) -> Result<String, toml_edit::TomlError> {
     let text = document
         .to_string()
         .replace(&format!("\n{content}"), &format!("\n# {content}"));
-    Ok(replace_credentials(&text, "hidden@"))
+    Ok(credentials::hide(&text))
 }
 
 fn mask_section(table: &mut Table, section: &str) {
@@ -118,6 +94,32 @@ fn is_private_file(file: &Table) -> bool {
 }
 
 impl Recipe {
+    /// Returns the URLs that may have credentials. [`Self::masked`] covers the same ones.
+    pub fn urls(&self) -> Vec<&str> {
+        let upload = self.snapshots.as_ref().and_then(|it| it.upload.as_ref());
+        let mut urls = self.input_urls();
+        urls.extend(self.updates.as_ref().map(|updates| updates.url.as_str()));
+        urls.extend(upload.map(|upload| upload.url.as_str()));
+        urls
+    }
+
+    /// Returns the URLs from which the build host downloads.
+    pub fn input_urls(&self) -> Vec<&str> {
+        let mirrors = self.image.mirrors.iter().map(|mirror| mirror.as_str());
+        let repositories = self.repositories.iter().map(|one| one.url.as_str());
+        let downloads = self.downloads().map(|download| download.url.as_str());
+        mirrors.chain(repositories).chain(downloads).collect()
+    }
+
+    /// Returns the downloads of all nodes.
+    pub fn downloads(&self) -> impl Iterator<Item = &Download> {
+        let artifacts = self.artifacts().into_iter();
+        artifacts.filter_map(|artifact| match &artifact.source {
+            ArtifactSource::Download(download) => Some(download),
+            ArtifactSource::Program(_) | ArtifactSource::ContainerImage(_) => None,
+        })
+    }
+
     /// Masks URL credentials and debconf passwords for JSON output. Password hashes and private
     /// files are never serialized.
     pub fn masked(mut self) -> Self {
@@ -151,24 +153,7 @@ impl Recipe {
 }
 
 fn mask_url<U: Display + FromStr>(url: &mut U) {
-    if let Ok(masked) = replace_credentials(&url.to_string(), "hidden@").parse() {
+    if let Ok(masked) = credentials::hide(&url.to_string()).parse() {
         *url = masked;
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn removes_only_credentials() {
-        for (text, expected) in [
-            ("\"https://a:b@c@host/x@y z\"", "\"https://host/x@y z\""),
-            ("http://token@a http://u:p@b", "http://a http://b"),
-            ("https://host me@example.org", "https://host me@example.org"),
-            ("\"https://host\", \"a@b\"", "\"https://host\", \"a@b\""),
-        ] {
-            assert_eq!(without_credentials(text), expected);
-        }
     }
 }

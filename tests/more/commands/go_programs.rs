@@ -309,4 +309,7 @@ fn local_program(go: &GoWorkshop, dir: &Path) {
         .sh(r#"cp app/go.mod . && sed -i /lib/d go.mod && printf '//go:embed *.secret\n' >a.go"#);
     go.shop.write("[[program]]\ngo = \".\"\nname = \"app\"\n");
     assert_underlined(&mut go.lock(), 3, &["would embed", "updates.secret"]);
+
+    go.shop.sh(r#"printf '//go:embed files\n' >a.go"#);
+    assert_underlined(&mut go.lock(), 3, &["would embed", "s3.credentials"]);
 }

@@ -39,6 +39,7 @@ mod pictures;
 mod pipelines;
 mod pki;
 mod platforms;
+mod private_inputs;
 mod publishing;
 mod refusals;
 mod released;

@@ -260,13 +260,15 @@ fn releases_and_caches_do_not_depend_on_secrets() {
 #[test]
 fn deploy_changes_secrets_and_renew_does_not() {
     const KEY: &str = "[[secret]]\nname = \"signing\"\nkind = \"p256\"\ngeneration = 1\n\
-                       [[file]]\npath = \"/etc/signing.key\"\nsecret = \"signing\"\n";
+                       [[file]]\npath = \"/etc/signing.key\"\nsecret = \"signing\"\n\
+                       [[file]]\npath = \"/etc/signing.pub\"\ntemplate = \"signing.j2\"\n";
     const USER: &str = "[[secret]]\nname = \"app\"\ngeneration = 10\n\
                         [[pki.client]]\nname = \"app\"\ncommon_name = \"\"\n\
                         [[etcd.user]]\nname = \"app\"\npassword.secret = \"app\"\n";
     const USERS: &str = "/usr/local/lib/imgbuild/etcd-users.txt";
     let dir = scratch();
     let recipe = recipe_with(dir.path(), 1, KEY);
+    fs_err::write(dir.path().join("signing.j2"), "{{ public_key.signing }}").unwrap();
     let out = build(recipe.to_str().unwrap(), &dir.path().join("out"));
     let nodes = Machines::start(&recipe, &out, 1);
     let edit = |change: &dyn Fn(String) -> String| {
@@ -279,16 +281,18 @@ fn deploy_changes_secrets_and_renew_does_not() {
         String::from_utf8(output.stderr).unwrap()
     };
 
-    let key = on_node("/etc/signing.key");
+    let (key, public) = (on_node("/etc/signing.key"), on_node("/etc/signing.pub"));
     edit(&|text| text.replace("generation = 1\n", "generation = 2\n"));
     let certificate = on_node("/etc/kubernetes/pki/etcd/server.crt");
     must(&mut nodes.imgbuild("renew --keys"));
     assert_ne!(on_node("/etc/kubernetes/pki/etcd/server.crt"), certificate);
     assert_eq!(on_node("/etc/signing.key"), key);
+    assert_eq!(on_node("/etc/signing.pub"), public);
 
     edit(&|text| text + USER);
     assert_says(&deploy(), &["JSON gateway", "common_name"]);
     assert_ne!(on_node("/etc/signing.key"), key);
+    assert_ne!(on_node("/etc/signing.pub"), public);
 
     let users = on_node(USERS);
     edit(&|text| text.replace("generation = 10", "generation = 11"));

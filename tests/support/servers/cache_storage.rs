@@ -25,6 +25,11 @@ impl Drop for Service {
 
 /// Starts Debian's nginx, accepting uploads under `dir`.
 pub fn nginx(dir: &Path) -> (Service, String) {
+    nginx_with(dir, "")
+}
+
+/// Like [`nginx`], with additional settings for all locations.
+pub fn nginx_with(dir: &Path, settings: &str) -> (Service, String) {
     let port = free_port();
     let data = dir.join("data");
     fs_err::create_dir(&data).unwrap();
@@ -33,7 +38,7 @@ pub fn nginx(dir: &Path) -> (Service, String) {
          events {{}}\n\
          http {{\n  access_log off; client_max_body_size 0; client_body_temp_path {0}/parts;\n  \
          server {{\n    listen 127.0.0.1:{port}; root {0}/data;\n    \
-         location / {{ dav_methods PUT DELETE MKCOL; create_full_put_path on; }}\n  }}\n}}\n",
+         location / {{ dav_methods PUT DELETE MKCOL; create_full_put_path on; {settings} }}\n  }}\n}}\n",
         dir.display()
     );
     fs_err::write(dir.join("nginx.conf"), text).unwrap();

@@ -33,6 +33,8 @@ pub(crate) type Reveal<'a, S> = &'a dyn Fn(&S) -> Result<Value, ComposeNodeError
 pub(crate) struct Rendered {
     pub(crate) text: String,
     pub(crate) uses_secrets: bool,
+    /// Also set by public values that are derived from secrets.
+    pub(crate) follows_secrets: bool,
 }
 
 /// Renders the template `source`, which is called `name` in errors. Without `reveal`, secrets
@@ -68,7 +70,11 @@ pub(crate) fn render<S>(
             .iter()
             .any(|(path, _, is_private)| *is_private && is_used(path));
         return match result {
-            Ok(text) if session.fatal_miss().is_none() => Ok(Rendered { text, uses_secrets }),
+            Ok(text) if session.fatal_miss().is_none() => Ok(Rendered {
+                text,
+                uses_secrets,
+                follows_secrets: secrets.iter().any(|(path, ..)| is_used(path)),
+            }),
             result => {
                 let error = result.err();
                 let span = diagnosis::span(source, &measured, error.as_ref());

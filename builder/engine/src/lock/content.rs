@@ -1,10 +1,9 @@
 //! The part of a lock that pins downloads, programs and container images.
 
-use imgbuild_base::Digest;
+use imgbuild_base::{Digest, credentials};
 use imgbuild_golang::GoLock;
 use imgbuild_recipe::resolved::{ContainerImage, GoProgram, ImageOrigin};
 use imgbuild_recipe::values::{ArtifactName, DownloadUrl};
-use imgbuild_recipe::without_credentials;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -86,9 +85,9 @@ impl ContentLock {
     }
 
     pub fn download(&self, name: &ArtifactName, url: &DownloadUrl) -> Option<&LockedDownload> {
-        let url = without_credentials(url.as_str());
+        let url = credentials::remove(url.as_str());
         let mut all = self.downloads.iter();
-        all.find(|one| one.name == name.as_str() && one.url == url)
+        all.find(|one| one.name == name.as_str() && credentials::remove(&one.url) == url)
     }
 
     pub fn image(&self, image: &ContainerImage) -> Option<&LockedImage> {

@@ -5,7 +5,7 @@ use super::error::LockError;
 use super::ids::LockedIds;
 use super::script_problem::ScriptProblem;
 use super::sets::PackageSet;
-use imgbuild_base::Epoch;
+use imgbuild_base::{Epoch, credentials};
 use imgbuild_cluster::KeyGenerations;
 use imgbuild_debian::lock::{LockedPackage, SuiteName};
 use imgbuild_debian::relation::PackageName;
@@ -195,6 +195,16 @@ impl Lock {
             content: content.clone(),
             ..self
         }
+    }
+
+    /// Removes the credentials that older versions recorded in URLs.
+    pub(crate) fn without_credentials(mut self) -> Self {
+        self.inputs = self.inputs.without_credentials();
+        for download in &mut self.content.downloads {
+            download.url = credentials::remove(&download.url);
+        }
+        self.content.downloads.sort();
+        self
     }
 
     /// Returns the lock with the given key generations.

@@ -127,7 +127,10 @@ impl NewLock {
         };
         repositories::warn_of_deletion(&project.recipe, old.as_ref(), &new, events);
         authority::check(project, &AuthorityFiles::default(), new.certificates())?;
-        let outcome = match (old.as_ref() == Some(&new), options.diff_only) {
+        let outcome = match (
+            project.written_lock()?.as_ref() == Some(&new),
+            options.diff_only,
+        ) {
             (true, _) => LockOutcome::UpToDate,
             (false, true) => LockOutcome::LeftAsItIs,
             (false, false) => LockOutcome::Written,

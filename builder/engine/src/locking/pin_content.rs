@@ -6,14 +6,14 @@ use super::update_policy::UpdatePolicy;
 use crate::lock::{ContentLock, LockedDownload, LockedImage, LockedProgram};
 use crate::project::Project;
 use crate::resources::Resources;
-use imgbuild_base::{AnyError, ByteSize, Digest, Events, Failure, with_causes};
+use imgbuild_base::{AnyError, ByteSize, Digest, Events, Failure, credentials, with_causes};
 use imgbuild_fetch::Location;
 use imgbuild_formats::archive::Limits;
+use imgbuild_recipe::ArtifactMistake;
 use imgbuild_recipe::resolved::{
     ArtifactPlace, ArtifactSource, ContainerImage, Download, GoProgram, ImageOrigin,
 };
 use imgbuild_recipe::values::ArtifactName;
-use imgbuild_recipe::{ArtifactMistake, without_credentials};
 use imgbuild_store::{ExpectedObject, VerifiedObject};
 use std::io;
 
@@ -93,7 +93,7 @@ impl ContentPinner<'_> {
         download: &Download,
         new: &ContentLock,
     ) -> Result<LockedDownload, AnyError> {
-        let url = without_credentials(download.url.as_str());
+        let url = credentials::remove(download.url.as_str());
         let is_same_url = |one: &&LockedDownload| one.url == url;
         let old = self.old.and_then(|old| {
             let own = old.download(name, &download.url);

@@ -1,5 +1,6 @@
 //! Reads the local inputs of content layers.
 
+use super::private::PrivateInputs;
 use super::public_files;
 use crate::plan::LocalContent;
 use crate::project::Project;
@@ -15,8 +16,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 pub(crate) fn read(project: &Project) -> Result<LocalContent, AnyError> {
+    let private = PrivateInputs::of(project);
+    private.check_settings(project)?;
     let mut local = LocalContent {
-        public: public_files::read(project)?,
+        public: public_files::read(project, &private)?,
         ..LocalContent::default()
     };
     for artifact in project.recipe.artifacts() {
@@ -49,6 +52,12 @@ pub(crate) fn read_image(
         let instead = "write the archive with `podman save` or `docker save`";
         project.underline_artifacts(vec![image_mistake(name, error.to_string(), instead)])
     })?;
+    if let Some(input) = PrivateInputs::of(project).find(None, &bytes) {
+        let problem = format!("the image is public, but contains {input}");
+        let instead = "build it without that file, and mount a [[file]] into the container";
+        let mistake = image_mistake(name, problem, instead);
+        return Err(project.underline_artifacts(vec![mistake]).into());
+    }
     Ok(Body::new(bytes))
 }
 
@@ -61,15 +70,11 @@ pub(crate) fn go_module(
     let base = project.source_dir().unwrap_or(Path::new(""));
     let module = LocalModule::read(&dir.below(base));
     let module = module.map_err(|error| project.underline_program(name, error))?;
-    let private = [project.secret_path(), project.out_path()];
-    if let Some(path) = private.iter().find(|path| module.overlaps(path)) {
+    if let Some(found) = PrivateInputs::of(project).find_in_module(&module) {
         let mistake = ArtifactMistake {
             artifact: name.clone(),
             place: ArtifactPlace::Source,
-            problem: format!(
-                "the program would embed {}, but its binary is public",
-                path.display()
-            ),
+            problem: format!("the program's binary is public, but would embed {found}"),
             instead: "narrow its //go:embed patterns, or move it to a separate directory"
                 .to_owned(),
         };

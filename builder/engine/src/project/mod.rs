@@ -8,6 +8,7 @@ pub mod formats;
 pub(crate) mod local_content;
 pub(crate) mod own_packages;
 pub mod passphrase;
+pub(crate) mod private;
 mod public_files;
 pub mod request;
 pub mod secret;
@@ -110,6 +111,8 @@ pub struct Project {
     defaults: LockedDefaults,
     /// Lock text that overrides the lock file.
     lock: Option<String>,
+    /// Private files that the recipe does not name, each with its role.
+    private_files: BTreeMap<PathBuf, String>,
     pub recipe: Recipe,
 }
 
@@ -149,6 +152,7 @@ impl Project {
             places,
             defaults,
             lock: None,
+            private_files: BTreeMap::new(),
             recipe,
         })
     }
@@ -282,6 +286,11 @@ impl Project {
 
     /// Returns the lock, if any, without checking it against the recipe.
     pub fn lock(&self) -> Result<Option<Lock>, ProjectError> {
+        Ok(self.written_lock()?.map(Lock::without_credentials))
+    }
+
+    /// Like [`Self::lock`], but with any credentials that an older version recorded.
+    pub(crate) fn written_lock(&self) -> Result<Option<Lock>, ProjectError> {
         let file = self.lock_file()?;
         Ok(file
             .map(|(text, name)| Lock::parse(&text, &name))

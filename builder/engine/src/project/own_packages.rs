@@ -3,6 +3,7 @@
 
 use crate::lock::Lock;
 use crate::project::Project;
+use crate::project::private::PrivateInputs;
 use crate::resources::Resources;
 use imgbuild_base::{AnyError, ByteSize, Digest, Events, Failure, PackageOrigin, Tree};
 use imgbuild_debian::control::Stanza;
@@ -50,12 +51,14 @@ pub(crate) fn index(
     events: &Events,
 ) -> Result<Option<VerifiedIndex>, AnyError> {
     let mut text = String::new();
+    let private = PrivateInputs::of(project);
     for package in local_packages(project) {
         let bytes = fs_err::read(&package.file).map_err(|error| Failure::Recipe.error(error))?;
         let unreadable = |error| Failure::Recipe.error(error).while_doing(reading(&package));
         let unpacked = deb::unpack(&bytes, &|_| true).map_err(unreadable)?;
         check(project, &package, unpacked.control())?;
         check_binaries(project, &package, &unpacked.tree(), events)?;
+        private.check_package(package.source, &unpacked.tree())?;
         let digest = Digest::of(&bytes);
         resources.store.put(&bytes)?;
         let file = package.file.file_name().unwrap_or_default();

@@ -1,6 +1,7 @@
 //! Reads the files and units with `public = true`.
 
 use super::Project;
+use super::private::{PrivateInputs, check_public_files};
 use crate::realise::StepError;
 use imgbuild_base::{AnyError, NodeName};
 use imgbuild_cluster::PublicFiles;
@@ -9,7 +10,10 @@ use std::sync::Arc;
 
 /// Returns the public files of the nodes that have any. Private files need not exist, so that a
 /// release can be built without them.
-pub(super) fn read(project: &Project) -> Result<BTreeMap<NodeName, Arc<PublicFiles>>, AnyError> {
+pub(super) fn read(
+    project: &Project,
+    private: &PrivateInputs,
+) -> Result<BTreeMap<NodeName, Arc<PublicFiles>>, AnyError> {
     let mut public = BTreeMap::new();
     let nodes = project.recipe.nodes.iter();
     let mut nodes: Vec<_> = nodes
@@ -23,6 +27,7 @@ pub(super) fn read(project: &Project) -> Result<BTreeMap<NodeName, Arc<PublicFil
         .iter_mut()
         .for_each(|node| node.system.retain_public());
     let sources = project.sources_of(&nodes)?;
+    check_public_files(project, &sources, private)?;
     let recipe = Arc::new(project.recipe.clone());
     for node in &nodes {
         let files = PublicFiles::new(&recipe, node, &sources)

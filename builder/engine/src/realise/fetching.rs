@@ -123,7 +123,7 @@ pub(crate) fn fetch_to_file(
 ) -> impl Fn(&str, &Path) -> Result<(), Box<dyn std::error::Error + Send + Sync>> + Sync {
     move |url, path| {
         let place: Location = url.parse()?;
-        fetcher.get_unpinned_file(url, &[place], LARGEST_ARCHIVE, path)?;
+        fetcher.get_unpinned_file(&place.to_string(), &[place], LARGEST_ARCHIVE, path)?;
         Ok(())
     }
 }

@@ -5,7 +5,7 @@
 use super::boot_files::MakeBootFiles;
 use crate::graph::{Facts, Input, Kind, ResultStorage, StepGraph, StepHandle};
 use crate::steps::layer::PlannedLayer;
-use imgbuild_base::NodeName;
+use imgbuild_base::{NodeName, credentials};
 
 /// Builds a node layer in memory.
 pub const NODE_LAYER: Kind = Kind {
@@ -44,7 +44,8 @@ pub(crate) fn add_node_layer(
     sources: Option<&str>,
 ) -> Input {
     let mut facts = Facts::default();
-    facts.text("node", resolved);
+    // Facts are written to build.json, and the node has the URLs of its downloads.
+    facts.text("node", credentials::remove(resolved));
     if let Some(sources) = sources {
         facts.text("sources", sources);
     }

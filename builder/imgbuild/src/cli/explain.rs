@@ -7,7 +7,7 @@ use crate::failure::Result;
 use crate::messages::explain::{StepState, StepsToRun};
 use crate::messages::{self, Message};
 use crate::terminal::Terminal;
-use imgbuild_base::{ByteSize, Failure};
+use imgbuild_base::{ByteSize, Failure, credentials};
 use imgbuild_engine::graph::{ResultStorage, StepView, stored_steps};
 use imgbuild_engine::images::summary::{self, Description, StepRecord};
 use imgbuild_engine::output::DESCRIPTION;
@@ -66,7 +66,7 @@ pub(crate) fn show(
         }
         // A recipe can be shown even if it is not locked yet.
         Err(error) if error.class().failure == Failure::Lock => {
-            let lock = terminal.invocation().command("lock NAME");
+            let lock = credentials::hide(&terminal.invocation().command("lock NAME"));
             text.push_str(&format!(
                 "# it cannot be built yet: {error}\n# next: {lock}"
             ));

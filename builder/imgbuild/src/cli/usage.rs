@@ -1,6 +1,6 @@
 //! Parses the command line, and reports errors as text or JSON.
 
-use super::args::{Cli, grammar};
+use super::args::{Cli, grammar, private_files};
 use super::help;
 use crate::failure;
 use crate::invocation::CliInvocation;
@@ -9,7 +9,7 @@ use crate::terminal::{Color, Style, Terminal};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::parser::ValueSource;
 use clap::{ArgMatches, ColorChoice, FromArgMatches, ValueEnum};
-use imgbuild_base::{Failure, quoted};
+use imgbuild_base::{Failure, credentials, quoted};
 use imgbuild_recipe::RecipeOrigin;
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
@@ -36,14 +36,21 @@ pub(super) fn read(args: Vec<OsString>) -> Result<(Cli, CliInvocation), ExitCode
         } else {
             0
         };
+        let terminal =
+            || Terminal::new(style, CliInvocation::unknown(super::args::grammar()), None);
+        // Errors quote arguments, and the help quotes the environment.
+        let original = error.render().to_string();
+        let text = credentials::hide(&original);
         if style.json && code != 0 {
-            let terminal =
-                Terminal::new(style, CliInvocation::unknown(super::args::grammar()), None);
-            terminal.message(&Message::Error(work::Error {
+            terminal().message(&Message::Error(work::Error {
                 exit_code: code,
-                text: error.render().to_string().trim_end().to_owned(),
+                text: text.trim_end().to_owned(),
                 hint: None,
             }));
+        } else if text != original && code != 0 {
+            terminal().report(&text);
+        } else if text != original {
+            terminal().result(&text);
         } else {
             // The pipe may be closed.
             let _ = error.print();
@@ -63,7 +70,8 @@ fn parse(
     if let Some(error) = misplaced(&mut grammar, &matches) {
         return Err(error);
     }
-    let cli = Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut grammar))?;
+    let mut cli = Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut grammar))?;
+    cli.global.private_files = private_files(&matches);
     if cli.command.is_none() && cli.recipe.is_none() {
         let program = args.first().map(quoted).unwrap_or_default();
         let text = what_to_do(&program, Path::new(""));

@@ -1,6 +1,6 @@
 //! Line output helpers. A failed write never aborts the command.
 
-use imgbuild_base::Untrusted;
+use imgbuild_base::{Untrusted, credentials};
 use std::fmt::Display;
 use std::io::{self, Write};
 
@@ -10,9 +10,10 @@ pub(super) fn write_line(mut to: impl Write, text: &str) -> io::Result<()> {
     to.flush()
 }
 
-/// Writes a line to standard error, ignoring errors.
+/// Writes a line to standard error, ignoring errors. Logs are often public, so credentials in URLs
+/// are hidden, whichever library or server put them there.
 pub(super) fn write_err(text: &str) {
-    let _ = write_line(io::stderr().lock(), text);
+    let _ = write_line(io::stderr().lock(), &credentials::hide(text));
 }
 
 /// Escapes event text, which may quote a server or an image.

@@ -19,8 +19,8 @@ use crate::failure::{self, PrintError};
 use crate::invocation::CliInvocation;
 use crate::messages::{Message, work};
 use crate::timings;
-use imgbuild_base::AnyError;
 use imgbuild_base::event::{Event, Events, TimeSpan};
+use imgbuild_base::{AnyError, credentials};
 use indicatif::{MultiProgress, ProgressDrawTarget};
 use lines::{shown, write_err, write_line};
 use progress::ProgressDisplay;
@@ -147,7 +147,7 @@ impl Terminal {
     /// commands. `--quiet` suppresses it, and failing to write it is not an error.
     pub(crate) fn summary(&self, text: &str) {
         if !self.style.quiet && !self.style.json {
-            let text = self.invocation.complete(text);
+            let text = credentials::hide(&self.invocation.complete(text));
             self.bars.suspend(|| {
                 if let Err(error) = write_line(io::stdout().lock(), &text)
                     && error.kind() == io::ErrorKind::BrokenPipe

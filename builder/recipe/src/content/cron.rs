@@ -26,7 +26,7 @@ pub(super) fn check(mode: FileMode, text: &str) -> Result<(), ContentProblem> {
     if mode.bits() & 0o022 != 0 {
         return Err(ContentProblem::whole(
             format!("cron ignores a table with mode {mode}, which others than root can change"),
-            "add `mode = \"0644\"`",
+            format!("add `mode = \"{}\"`", mode.protected()),
         ));
     }
     if text.starts_with('\u{feff}') {
@@ -133,7 +133,7 @@ pub(super) fn check_script(mode: FileMode, text: &str) -> Result<(), ContentProb
     if !mode.is_executable() {
         return Err(ContentProblem::whole(
             format!("cron starts no program with mode {mode}"),
-            "add `mode = \"0755\"`",
+            format!("add `mode = \"{}\"`", mode.executable()),
         ));
     }
     if !text.starts_with("#!") {

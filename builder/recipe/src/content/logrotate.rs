@@ -26,7 +26,7 @@ pub(super) fn check(mode: FileMode, text: &str) -> Result<(), ContentProblem> {
     if mode.bits() & 0o022 != 0 {
         return Err(ContentProblem::whole(
             format!("logrotate ignores a file with mode {mode}, which others than root can change"),
-            "add `mode = \"0644\"`",
+            format!("add `mode = \"{}\"`", mode.protected()),
         ));
     }
     if text.starts_with('\u{feff}') {

@@ -11,6 +11,24 @@ pub struct ContentProblem {
 }
 
 impl ContentProblem {
+    /// Removes all quotations of `content`, which is private.
+    pub fn without_quotations(self, content: &[u8]) -> Self {
+        let Some(number) = self.line else {
+            return self;
+        };
+        let text = String::from_utf8_lossy(content);
+        let line = text.lines().nth(number.saturating_sub(1));
+        let setting = line.unwrap_or_default().trim().split_once(['=', ' ', '\t']);
+        let value = setting.map_or("", |(_, value)| value.trim());
+        let instead = if !value.is_empty() && self.instead.contains(value) {
+            "correct that line".to_owned()
+        } else {
+            self.instead
+        };
+        let problem = "it is invalid; the details are not shown, because the file is private";
+        Self::line(number, problem, instead)
+    }
+
     /// Creates a problem that affects the whole file.
     pub(super) fn whole(problem: impl Into<String>, instead: impl Into<String>) -> Self {
         Self {

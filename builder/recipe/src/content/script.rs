@@ -37,7 +37,7 @@ pub(super) fn check(path: &TreePath, mode: FileMode, content: &[u8]) -> Result<(
     if is_program && is_called && !mode.is_executable() {
         return Err(ContentProblem::whole(
             format!("a program with mode {mode} cannot be run"),
-            "add `mode = \"0755\"`",
+            format!("add `mode = \"{}\"`", mode.executable()),
         ));
     }
     Ok(())

@@ -90,6 +90,7 @@ pub(super) fn read(table: &Table<'_>, arch: Arch) -> Result<Declaration, Reporte
         default_name: default_name(&placement, &url),
         source: ArtifactSource::Download(Download {
             url,
+            written_url: written.value,
             version,
             sha256: sha256.map(|found| found.value.0),
             placement,

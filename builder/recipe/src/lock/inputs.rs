@@ -1,9 +1,8 @@
 //! The part of a recipe that its lock depends on.
 
 use crate::lock::former_defaults::recorded;
-use crate::mask::without_credentials;
 use crate::resolved::{BaseSpec, Board, EtcdSource, Firmware, Recipe, RunMode, Suite};
-use imgbuild_base::{Digest, Hasher};
+use imgbuild_base::{Digest, Hasher, credentials};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -131,7 +130,7 @@ impl LockInputs {
         }
         for artifact in recipe.artifacts() {
             let key = format!("{}.{}", artifact.source.kind(), artifact.name);
-            let value = without_credentials(&artifact.source.locked());
+            let value = credentials::without_login(&artifact.source.locked());
             // Different nodes may use one name for different artifacts.
             let values = inputs.entry(key).or_default();
             if !values.split(", ").any(|known| known == value) {
@@ -149,7 +148,17 @@ impl LockInputs {
             let firmware = Firmware::Hybrid.as_str().to_owned();
             inputs.insert("image.firmware".to_owned(), firmware);
         }
-        Self(inputs)
+        Self(inputs).without_credentials()
+    }
+
+    /// Removes the credentials from the URLs of repositories and downloads.
+    pub fn without_credentials(mut self) -> Self {
+        for (key, value) in &mut self.0 {
+            if key.starts_with("repository.") || key.starts_with("download.") {
+                *value = credentials::remove(value);
+            }
+        }
+        self
     }
 
     /// Returns the base layer settings that affect package selection, other than the package names.

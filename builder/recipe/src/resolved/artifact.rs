@@ -78,6 +78,9 @@ impl ArtifactSource {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Download {
     pub url: DownloadUrl,
+    /// With its placeholders.
+    #[serde(skip)]
+    pub(crate) written_url: DownloadUrl,
     pub version: Option<UrlWord>,
     /// The checksum that the recipe demands. The lock always has one.
     pub sha256: Option<Digest>,

@@ -52,6 +52,11 @@ impl FileMode {
         Self(self.0 | (self.0 & 0o444) >> 2)
     }
 
+    /// Removes the permission to write from the group and others.
+    pub(crate) const fn protected(self) -> Self {
+        Self(self.0 & !0o022)
+    }
+
     /// Returns the permission bits, at most 0o7777.
     pub const fn bits(self) -> u16 {
         self.0

@@ -12,6 +12,10 @@ serialize_as_text!(DirectoryUrl, Region, ReleaseKey, UpdateWindow, CheckCommand)
 pub struct DirectoryUrl(String);
 
 impl DirectoryUrl {
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+
     /// Returns the server's name or address, or `None` if it is not a valid one.
     pub fn host(&self) -> Option<San> {
         let (_, rest) = self.0.split_once("://")?;

@@ -6,9 +6,10 @@
 
 use crate::keys::RECIPE;
 use crate::language::{Section, Shape};
-use crate::mask::without_credentials;
 use crate::print::{KeyLocations, dotted, print};
 use crate::resolved::Recipe;
+use crate::values::UrlWord;
+use imgbuild_base::credentials;
 use std::collections::BTreeSet;
 use std::net::Ipv6Addr;
 use toml::{Table, Value, toml};
@@ -98,7 +99,8 @@ pub fn public_recipe(text: &str, recipe: &Recipe) -> Result<String, toml::de::Er
     add_modules(&mut document, recipe);
     add_placeholders(&mut document, recipe);
     add_public_files(&mut document, recipe);
-    let body = without_credentials(&print(&document, &KeyLocations::new()));
+    remove_tokens(&mut document, recipe);
+    let body = credentials::without_login(&print(&document, &KeyLocations::new()));
     Ok(format!("{MARKER}{EXPLANATION}\n{body}"))
 }
 
@@ -133,6 +135,33 @@ fn public_keys(table: &Table, section: &'static Section, path: &str) -> Table {
     kept
 }
 
+/// Gives downloads with a token in their query the URL that the lock has. Placeholders are filled
+/// in first, because they may be part of a hidden value.
+fn remove_tokens(table: &mut Table, recipe: &Recipe) {
+    for node in sections(table, "node") {
+        remove_tokens(node, recipe);
+    }
+    for section in sections(table, "download") {
+        let text = |key: &str| section.get(key).and_then(Value::as_str);
+        let download = recipe.downloads().find(|download| {
+            text("url") == Some(download.written_url.as_str())
+                && text("version") == download.version.as_ref().map(UrlWord::as_str)
+        });
+        // A section that no node uses is not resolved.
+        let url = download.map(|it| it.url.as_str()).or(text("url"));
+        let url = url.unwrap_or_default();
+        let public = credentials::remove(url);
+        if public != credentials::without_login(url) {
+            section.insert("url".to_owned(), public.into());
+        }
+    }
+}
+
+fn sections<'t>(table: &'t mut Table, name: &str) -> impl Iterator<Item = &'t mut Table> + use<'t> {
+    let all = table.get_mut(name).and_then(Value::as_array_mut);
+    all.into_iter().flatten().filter_map(Value::as_table_mut)
+}
+
 /// Adds the kernel modules of all nodes, including those implied by bonds and bridges, since the
 /// shared layer contains them all.
 fn add_modules(document: &mut Table, recipe: &Recipe) {
@@ -151,13 +180,7 @@ fn add_modules(document: &mut Table, recipe: &Recipe) {
 fn add_placeholders(document: &mut Table, recipe: &Recipe) {
     // The documentation prefix (RFC 3849) is large enough for any number of nodes.
     let first = Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 0x10).to_bits();
-    let nodes = document
-        .get_mut("node")
-        .and_then(Value::as_array_mut)
-        .into_iter()
-        .flatten()
-        .filter_map(Value::as_table_mut);
-    for (node, bits) in nodes.zip(first..) {
+    for (node, bits) in sections(document, "node").zip(first..) {
         let address = Ipv6Addr::from_bits(bits).to_string();
         node.insert("address".to_owned(), address.into());
     }

@@ -62,7 +62,10 @@ fn default_name_does_not_contain_the_version() {
 
 #[test]
 fn credentials_stay_out_of_the_lock_the_release_and_json() {
-    let text = with("url = \"https://me:s3cret@example.org/x\"\npath = \"/opt/x\"");
+    let text = with(
+        "url = \"https://me:s3cret@example.org/x?v={version}&key=s3cret-{version}\"\n\
+         version = \"1\"\npath = \"/opt/x\"",
+    );
     let recipe = load(&text, "home.toml").unwrap();
     let public = public_recipe(&text, &recipe).unwrap();
     let inputs = LockInputs::of(&recipe);

@@ -194,7 +194,11 @@ fn of_service(own: &NodeFiles<'_>, unit: &str, settings: &UnitFile) -> Vec<(Stri
             )),
             Some(entry) if !is_runnable(entry.meta) => found.push((
                 format!("{unit} runs {program}, which has no permission to be run"),
-                "add `mode = \"0755\"` to its [[file]]".to_owned(),
+                // A file with a secret must not become readable for more users.
+                format!(
+                    "add `mode = \"{:04o}\"` to its [[file]]",
+                    entry.meta.mode | (entry.meta.mode & 0o444) >> 2
+                ),
             )),
             Some(_) => {}
         }

@@ -175,6 +175,11 @@ fn service_certificate_is_not_valid_for_clients() {
     let service = text(&first.1, "etc/systemd/system/certificate-web.service");
     assert!(service.contains("systemctl try-reload-or-restart \"$$@\""));
     assert!(service.ends_with("' sh ssh.service\n"), "{service}");
+    // The last step of `renew --ca --finish` changes no other file.
+    let watch = text(&first.1, "etc/systemd/system/certificate-web.path");
+    let ca = "etc/kubernetes/pki/etcd/ca.crt";
+    assert!(watch.contains(&format!("PathChanged=/{ca}\n")), "{watch}");
+    assert!(first.1.file(ca).is_some());
     let units = desk.path().join("etc/systemd/system");
     let path = units.join("certificate-web.path");
     let words = ["verify", "--man=no", path.to_str().unwrap()];

@@ -15,6 +15,7 @@ use crate::project::epoch::{self, Times};
 use crate::project::formats;
 use crate::project::local_content;
 use crate::project::own_packages;
+use crate::project::private::check_private_files;
 use crate::project::secret::{SecretFile, SecretOptions};
 use crate::project::secret_files;
 use crate::project::secret_record::SecretRecord;
@@ -120,6 +121,7 @@ impl Request {
         events: Events,
     ) -> Result<Self, AnyError> {
         require_full_recipe(&project)?;
+        project.private_files.clone_from(&resources.private_files);
         let lock = project.matching_lock()?;
         lock.ids.apply(&mut project.recipe);
         let wanted = wanted(&project.recipe, &options.nodes)?;
@@ -136,13 +138,7 @@ impl Request {
         let out = options.out.clone().unwrap_or_else(|| project.out_path());
         let template = options.names.clone().or_else(|| output::template(&out));
         let sources = project.sources()?;
-        for path in sources.open_keys(&project.recipe) {
-            events.warn(format!(
-                "every user of the node can read the private key {}: add `mode = \"0600\"` to its [[file]], \
-                 and `user` if the program that reads it does not run as root",
-                path.absolute()
-            ));
-        }
+        check_private_files(&project, &sources, &events)?;
         Ok(Self {
             times,
             sources,
@@ -165,10 +161,11 @@ impl Request {
     /// Creates a request for images without a node layer, which needs neither the secret nor the
     /// recipe's private files.
     pub fn without_secrets(
-        project: Project,
+        mut project: Project,
         resources: &ResourceOptions,
         events: Events,
     ) -> Result<Self, AnyError> {
+        project.private_files.clone_from(&resources.private_files);
         let local = local_content::read(&project)?;
         Self::shared_parts(project, local, resources, events)
     }
@@ -180,7 +177,13 @@ impl Request {
         resources: &ResourceOptions,
         events: Events,
     ) -> Result<Self, AnyError> {
-        Self::shared_parts(project, LocalContent::released(layers), resources, events)
+        let mut request =
+            Self::shared_parts(project, LocalContent::released(layers), resources, events)?;
+        // The SBOM of an older release has its URLs as they are in its lock.
+        if let Some(written) = request.project.written_lock()? {
+            request.lock.content = written.content;
+        }
+        Ok(request)
     }
 
     fn shared_parts(

@@ -4,8 +4,8 @@ use super::Request;
 use crate::lock::{Lock, PinnedIds};
 use crate::plan::{Plan, PlanInput};
 use crate::project::ProjectError;
-use imgbuild_base::{AnyError, Failure};
-use imgbuild_recipe::{Recipe, public_recipe, without_credentials};
+use imgbuild_base::{AnyError, Failure, credentials};
+use imgbuild_recipe::{Recipe, public_recipe};
 use std::collections::BTreeSet;
 
 /// The recipe and lock, reduced to the minimum needed to rebuild a cluster's shared parts.
@@ -23,19 +23,18 @@ impl Request {
         let (lock, lock_name) = project
             .lock_file()?
             .ok_or_else(|| ProjectError::NoLock(project.name().to_owned()))?;
-        let lock = if self.lock.ids.recipe.is_empty() {
+        let mut public = self.lock.clone().without_credentials();
+        // The names of the recipe's users are private.
+        public.ids.recipe = PinnedIds::default();
+        let lock = if Lock::parse(&lock, &lock_name)? == public {
             lock
         } else {
-            // The names of the recipe's users are private.
-            let mut public = self.lock.clone();
-            public.ids.recipe = PinnedIds::default();
             public.to_text()?
         };
         let public = PublicInputs {
             recipe: public_recipe(project.text(), &project.recipe)
                 .map_err(|error| Failure::Recipe.error(error))?,
-            // The lock also contains the URLs of the recipe's repositories.
-            lock: without_credentials(&lock),
+            lock: credentials::without_login(&lock),
         };
         self.check_same_shared_parts(&public, &lock_name)
             .map_err(|error| {
@@ -44,6 +43,7 @@ impl Request {
                     .hint("this is a bug in imgbuild: report it with the output of `imgbuild show NAME`")
             })?;
         self.warn_of_debconf_passwords();
+        self.warn_of_queries();
         Ok(public)
     }
 
@@ -78,6 +78,21 @@ impl Request {
             local: &self.local,
             owner: &self.project.root_owner(),
         })?)
+    }
+
+    /// Warns about the parts of queries that were not recognised as credentials.
+    fn warn_of_queries(&self) {
+        for download in &self.lock.content.downloads {
+            let kept = Vec::from_iter(credentials::kept_parameters(&download.url));
+            if !kept.is_empty() {
+                self.events.warn(format!(
+                    "the release publishes the query of the download {} ({}): if it has a token, \
+                     remove that and put a login for the server into ~/.netrc",
+                    download.name,
+                    kept.join(", ")
+                ));
+            }
+        }
     }
 
     /// Warns about passwords in debconf answers. The answers affect the base layer, so they cannot

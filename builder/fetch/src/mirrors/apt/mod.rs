@@ -199,6 +199,6 @@ mod tests {
                 "-----BEGIN PGP SIGNED MESSAGE-----\nHash: SHA256\n\nOrigin: Debian\n",
             ),
         ]);
-        assert_eq!(found, ["http://me:…@near.example:81/a_b/debian"]);
+        assert_eq!(found, ["http://hidden@near.example:81/a_b/debian"]);
     }
 }

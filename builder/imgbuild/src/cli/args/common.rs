@@ -5,8 +5,8 @@ use super::complete;
 use super::values::number;
 use crate::settings::UserSettings;
 use crate::terminal::{Color, ask_passphrase};
-use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use clap::{ArgMatches, Args};
 use imgbuild_engine::output::names::NameTemplate;
 use imgbuild_engine::project::authority::AuthorityFiles;
 use imgbuild_engine::project::base_url::BaseUrl;
@@ -14,6 +14,7 @@ use imgbuild_engine::project::request::BuildOptions;
 use imgbuild_engine::project::secret::SecretOptions;
 use imgbuild_engine::resources::ResourceOptions;
 use imgbuild_recipe::resolved::Format;
+use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
@@ -59,6 +60,33 @@ pub(crate) struct GlobalArgs {
     /// When to use colours.
     #[arg(long, global = true, value_enum, default_value_t = Color::Auto, value_name = "WHEN")]
     pub(crate) color: Color,
+
+    /// Set from [`private_files`] after parsing.
+    #[arg(skip)]
+    pub(crate) private_files: BTreeMap<PathBuf, String>,
+}
+
+/// Returns the keys and secrets that any option names, each with its role.
+pub(crate) fn private_files(matches: &ArgMatches) -> BTreeMap<PathBuf, String> {
+    const ROLES: [(&str, &str); 7] = [
+        ("secret", "the cluster's secret"),
+        ("identity", "the key that decrypts secrets"),
+        ("ca_key", "the key of your CA"),
+        ("boot_key", "your Secure Boot key"),
+        ("sign_key", "the signing key for releases"),
+        ("sign_passphrase", "the passphrase of the signing key"),
+        ("cache_sign_key", "the signing key for caches"),
+    ];
+    let mut files = BTreeMap::new();
+    let levels = std::iter::successors(Some(matches), |it| Some(it.subcommand()?.1));
+    for matches in levels {
+        for (id, role) in ROLES {
+            let paths = matches.try_get_many::<PathBuf>(id).ok().flatten();
+            let paths = paths.into_iter().flatten();
+            files.extend(paths.map(|path| (path.clone(), role.to_owned())));
+        }
+    }
+    files
 }
 
 /// Returns the clap IDs of the global options that `command` uses.
@@ -117,6 +145,7 @@ impl GlobalArgs {
             jobs: self.jobs,
             cache: None,
             only_own: self.cache.cache_only,
+            private_files: self.private_files.clone(),
         })
     }
 }

@@ -18,7 +18,7 @@ mod values;
 
 pub(crate) use cache::CacheCommand;
 pub(crate) use card::{FlashArgs, InspectArgs, NodeLayerArgs};
-pub(crate) use common::{BuildArgs, GlobalArgs, IdentityArgs, TimingsArgs};
+pub(crate) use common::{BuildArgs, GlobalArgs, IdentityArgs, TimingsArgs, private_files};
 pub(crate) use fleet::{FleetBuildArgs, FleetCommand};
 pub(crate) use graph::{GraphArgs, GraphForm};
 pub(crate) use init::InitArgs;

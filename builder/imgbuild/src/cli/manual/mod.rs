@@ -93,6 +93,11 @@ const ENVIRONMENT: &[ManualEntry] = &[
         Some("mirror"),
     ),
     (
+        "NETRC",
+        "The file with logins for the recipe's downloads, repositories and mirrors, instead of ~/.netrc.",
+        Some("mirror"),
+    ),
+    (
         "SSL_CERT_FILE",
         "The CA certificates to trust, instead of the system's.",
         Some("mirror"),

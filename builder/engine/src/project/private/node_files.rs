@@ -1,0 +1,249 @@
+//! Compares the recipe's files and units with its private inputs.
+
+use super::inputs::{PrivateInputs, has_cluster_secret};
+use crate::project::Project;
+use imgbuild_base::{AnyError, Events, Failure, Kind, TreePath};
+use imgbuild_cluster::{Contents, FileEntry, RecipeFiles, Scope};
+use imgbuild_recipe::NodeMistake;
+use imgbuild_recipe::content::is_open_key;
+use imgbuild_recipe::resolved::{ContentSource, FileContent, Node, UnitAction, UserFile};
+use std::path::{Path, PathBuf};
+
+/// Directories of units, and of the files from which podman generates units.
+const UNIT_DIRS: [&str; 3] = ["/systemd/system/", "/systemd/user/", "/containers/systemd/"];
+const UNIT_EXTENSIONS: [&str; 13] = [
+    "build",
+    "container",
+    "image",
+    "kube",
+    "mount",
+    "network",
+    "path",
+    "pod",
+    "service",
+    "socket",
+    "swap",
+    "timer",
+    "volume",
+];
+
+const NETWORK_DIR: &str = "etc/systemd/network";
+const NETWORK_ACCOUNT: &str = "systemd-network";
+
+/// A regular file that the recipe puts on a node.
+struct NodeFile<'a> {
+    node: &'a Node,
+    /// `None` for a `[[unit]]`.
+    section: Option<&'a UserFile>,
+    entry: FileEntry,
+    /// The file or template next to the recipe.
+    source: Option<PathBuf>,
+}
+
+impl NodeFile<'_> {
+    fn content(&self) -> &[u8] {
+        match &self.entry.kind {
+            Kind::File(body) => body.bytes(),
+            _ => &[],
+        }
+    }
+
+    fn private_input<'p>(&self, private: &'p PrivateInputs) -> Option<&'p str> {
+        private.find(self.source.as_deref(), self.content())
+    }
+
+    fn error(&self, project: &Project, problem: &str, instead: &str) -> AnyError {
+        let path = self.entry.path.absolute();
+        let from = self.source.as_ref();
+        let from = from.map(|source| format!(" (from {})", source.display()));
+        let found = [NodeMistake {
+            path: self.entry.path.clone(),
+            problem: format!("{path}{} {problem}", from.unwrap_or_default()),
+            instead: instead.to_owned(),
+        }];
+        match project.underline(&self.node.name, &found) {
+            Some(mistakes) => mistakes.into(),
+            None => (Failure::Recipe.error(found[0].problem.clone())).hint(instead.to_owned()),
+        }
+    }
+
+    fn is_unit(&self) -> bool {
+        let path = self.entry.path.absolute();
+        let (dir, name) = path.rsplit_once('/').unwrap_or_default();
+        let is_drop_in = dir.ends_with(".d") && name.ends_with(".conf");
+        let extension = name.rsplit('.').next().unwrap_or_default();
+        self.section.is_none()
+            || UNIT_DIRS.iter().any(|dir| path.contains(dir))
+                && (is_drop_in || UNIT_EXTENSIONS.contains(&extension))
+    }
+
+    /// Whether networkd, which does not run as root, would be unable to open its own file.
+    fn is_closed_to_networkd(&self) -> bool {
+        let FileEntry { path, mode, .. } = &self.entry;
+        let is_open = |file: &UserFile| {
+            mode.is_public()
+                || file.user.as_str() == NETWORK_ACCOUNT
+                || file.group.as_str() == NETWORK_ACCOUNT && mode.bits() & 0o040 != 0
+        };
+        // udev reads the .link files, as root.
+        path.is_within(NETWORK_DIR)
+            && !path.as_str().contains(".link")
+            && !self.section.is_some_and(is_open)
+    }
+
+    fn warning(&self, private: &PrivateInputs) -> Option<String> {
+        let FileEntry { path, mode, .. } = &self.entry;
+        let shown = path.absolute();
+        let for_networkd = format!("set `mode = \"0640\"` and `group = \"{NETWORK_ACCOUNT}\"`");
+        let secret = if self.entry.uses_secrets {
+            Some("a secret")
+        } else {
+            self.private_input(private)
+        };
+        if let Some(secret) = secret.filter(|_| self.is_unit()) {
+            return Some(format!(
+                "{shown} contains {secret}, but systemd shows the settings of units to every user \
+                 of the node: move it to a [[file]], and name that in EnvironmentFile= or \
+                 LoadCredential="
+            ));
+        }
+        if secret.is_some() && self.is_closed_to_networkd() {
+            return Some(format!(
+                "systemd-networkd cannot read {shown}: {for_networkd} in its [[file]]"
+            ));
+        }
+        if is_open_key(path, *mode, self.content()) {
+            return Some(format!(
+                "every user of the node can read the private key {shown}: add `mode = \"0600\"` to \
+                 its [[file]], and `user` if the program that reads it does not run as root"
+            ));
+        }
+        let secret = secret.filter(|_| mode.is_public())?;
+        let instead = if path.is_within(NETWORK_DIR) {
+            for_networkd
+        } else {
+            let [own, group] = [0o700, 0o750].map(|allowed| mode.bits() & allowed);
+            format!(
+                "set `mode = \"{own:04o}\"` and `user`, or `mode = \"{group:04o}\"` and `group`"
+            )
+        };
+        Some(format!(
+            "every user of the node can read {shown}, which contains {secret}: {instead} in its \
+             [[file]]"
+        ))
+    }
+}
+
+/// Refuses public files and units that contain a private input.
+pub(crate) fn check_public_files(
+    project: &Project,
+    sources: &RecipeFiles,
+    private: &PrivateInputs,
+) -> Result<(), AnyError> {
+    for_each_file(project, sources, true, |file| {
+        let Some(input) = file.private_input(private) else {
+            return Ok(());
+        };
+        Err(file.error(
+            project,
+            &format!("is public, but contains {input}"),
+            "move it out of the public files; if it was ever released or cached, replace it",
+        ))
+    })
+}
+
+/// Refuses a cluster's secret in the files of node layers, and warns of secrets that every user of
+/// a node could read.
+pub(crate) fn check_private_files(
+    project: &Project,
+    sources: &RecipeFiles,
+    events: &Events,
+) -> Result<(), AnyError> {
+    let private = PrivateInputs::of(project);
+    for_each_file(project, sources, false, |file| {
+        if has_cluster_secret(file.content()) {
+            return Err(file.error(
+                project,
+                "contains the secret of a cluster, from which all of its keys are derived",
+                "move it out of the recipe's files; if the node really needs it, make it the \
+                 `source` of a [[secret]]",
+            ));
+        }
+        if let Some(warning) = file.warning(&private) {
+            events.warn_once(warning);
+        }
+        Ok(())
+    })
+}
+
+/// Visits the files of either the public or the other sections. Skips those that cannot be
+/// rendered, since composing the layer reports them.
+fn for_each_file(
+    project: &Project,
+    sources: &RecipeFiles,
+    public: bool,
+    visit: impl Fn(&NodeFile<'_>) -> Result<(), AnyError>,
+) -> Result<(), AnyError> {
+    let recipe = &project.recipe;
+    let dir = project.source_dir().unwrap_or(Path::new(""));
+    let mut seen = Vec::new();
+    for node in &recipe.nodes {
+        let scope = if public {
+            Scope::Public
+        } else {
+            Scope::Node(node)
+        };
+        let contents = Contents::masked(sources, recipe, scope);
+        for file in node.system.files.iter().filter(|it| it.public == public) {
+            // Only templates differ between nodes, and the others may be large.
+            if !seen.contains(&file) {
+                seen.push(file);
+            } else if !matches!(file.content.data(), Some(ContentSource::Template(_))) {
+                continue;
+            }
+            for entry in contents.entries(file).unwrap_or_default() {
+                if matches!(entry.kind, Kind::File(_)) {
+                    visit(&NodeFile {
+                        node,
+                        section: Some(file),
+                        source: source_of(file, &entry.path, dir),
+                        entry,
+                    })?;
+                }
+            }
+        }
+        for unit in node.system.units.iter().filter(|it| it.public == public) {
+            let (name, content) = match &unit.action {
+                UnitAction::Write { content, .. } => (unit.name.to_string(), content),
+                UnitAction::DropIn { name, content } => {
+                    (format!("{}.d/{name}.conf", unit.name), content)
+                }
+                UnitAction::Enable { .. } | UnitAction::Disable | UnitAction::Mask => continue,
+            };
+            let path = TreePath::new(&format!("etc/systemd/system/{name}"));
+            if let (Ok(path), Ok(data)) = (path, contents.data(content)) {
+                let mode = data.default_mode();
+                visit(&NodeFile {
+                    node,
+                    section: None,
+                    source: content.source().map(|source| source.below(dir)),
+                    entry: data.into_entry(path, mode),
+                })?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Returns the file below `dir` from which `file` creates `path`.
+fn source_of(file: &UserFile, path: &TreePath, dir: &Path) -> Option<PathBuf> {
+    match &file.content {
+        FileContent::Data(content) => Some(content.source()?.below(dir)),
+        FileContent::Tree(tree) => {
+            let mut source = tree.below(dir);
+            source.extend(path.components().skip(file.path.components().count()));
+            Some(source)
+        }
+        FileContent::Link(_) => None,
+    }
+}
