@@ -4,16 +4,17 @@ use crate::attempt::AttemptError;
 use crate::client::LazyClient;
 use crate::error::{Attempt, ItemError, MirrorFault};
 use crate::fault_log::FaultLog;
-use crate::headers::ScopedHeaders;
 use crate::item::FetchItem;
 use crate::length::Length;
 use crate::location::Location;
 use crate::options::FetchOptions;
+use crate::registry::Sessions;
 use crate::sink::PartialFile;
 use crate::throttle::{Throttle, Throttles};
 use crate::{http, local};
 use backon::BackoffBuilder as _;
 use imgbuild_base::event::{Events, Task, Unit};
+use reqwest::{Response, Url};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
@@ -24,7 +25,7 @@ const MAX_RESUMES: u32 = 20;
 /// State shared by all downloads.
 pub(crate) struct DownloadContext {
     pub(crate) client: LazyClient,
-    pub(crate) headers: ScopedHeaders,
+    pub(crate) registries: Sessions,
     pub(crate) options: FetchOptions,
     pub(crate) events: Events,
     pub(crate) told: FaultLog,
@@ -283,18 +284,9 @@ impl DownloadContext {
             let (before, begun) = (target.len(), Instant::now());
             *times += 1;
             let tried = match (place.as_url(), place.as_path()) {
-                (Some(url), _) => match self.client.get(&self.options, &self.events) {
-                    Ok(client) => {
-                        http::get(
-                            client,
-                            &self.headers,
-                            &self.options,
-                            url,
-                            length,
-                            target,
-                            task,
-                        )
-                        .await
+                (Some(url), _) => match self.request(url, before).await {
+                    Ok(response) => {
+                        http::receive(response, &self.options, length, target, task).await
                     }
                     Err(fault) => Err(AttemptError::Fault(fault)),
                 },
@@ -331,6 +323,16 @@ impl DownloadContext {
                 other => return other,
             }
         }
+    }
+
+    /// Requests a file from `offset` on.
+    async fn request(&self, url: &Url, offset: u64) -> Result<Response, MirrorFault> {
+        if let Some(session) = self.registries.find(url) {
+            return session.get(url, offset).await;
+        }
+        let client = self.client.get(&self.options, &self.events)?;
+        let request = |url: &Url| Ok(http::request(client, url, offset));
+        http::follow(self.options.stall_timeout, url, request).await
     }
 
     /// Whether an attempt was fast enough to justify resuming from the same location.

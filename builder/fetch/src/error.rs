@@ -68,9 +68,60 @@ pub enum MirrorFault {
     Protocol(String),
     #[error("not tried: offline")]
     Offline,
+    /// The fault of a different request that a download from a container registry depends on.
+    #[error("{step}: {fault}")]
+    Registry {
+        step: RegistryStep,
+        fault: Box<Self>,
+    },
+}
+
+/// A request on the way to a manifest or blob. Servers are given by their origin.
+#[derive(Debug, thiserror::Error)]
+pub enum RegistryStep {
+    #[error("requesting /v2/")]
+    Ping,
+    #[error("requesting a token from {0}")]
+    Token(String),
+    #[error("following a redirect to {0}")]
+    Redirect(String),
+}
+
+/// The reason why a TLS handshake failed.
+#[derive(Clone, Copy)]
+pub(crate) enum TlsProblem {
+    Untrusted,
+    /// The server presents a CA's certificate. Go accepts that, but rustls does not.
+    CaAsServer,
+    /// The server ended the handshake.
+    Refused,
 }
 
 impl MirrorFault {
+    /// Adds the request at which the fault occurred. Throttling stays as it is, so that the download
+    /// pauses.
+    pub(crate) fn during(self, step: RegistryStep) -> Self {
+        if self.is_throttled() {
+            return self;
+        }
+        let fault = Box::new(self);
+        Self::Registry { step, fault }
+    }
+
+    /// Recognizes the messages of rustls, since reqwest does not expose its errors.
+    pub(crate) fn tls_problem(&self) -> Option<TlsProblem> {
+        let (Self::Connect(why) | Self::Protocol(why)) = self else {
+            return None;
+        };
+        [
+            ("CaUsedAsEndEntity", TlsProblem::CaAsServer),
+            ("invalid peer certificate", TlsProblem::Untrusted),
+            ("received fatal alert", TlsProblem::Refused),
+        ]
+        .into_iter()
+        .find_map(|(sign, problem)| why.contains(sign).then_some(problem))
+    }
+
     /// Returns a key that groups faults of the same kind across files.
     pub(crate) const fn kind(&self) -> &'static str {
         match self {
@@ -85,6 +136,7 @@ impl MirrorFault {
             Self::Local(_) => "local",
             Self::Protocol(_) => "protocol",
             Self::Offline => "offline",
+            Self::Registry { .. } => "registry",
         }
     }
 
@@ -122,6 +174,7 @@ impl MirrorFault {
     pub(crate) const fn is_transient(&self) -> bool {
         match self {
             Self::Status { code, .. } => matches!(code, 408 | 425 | 500..=599),
+            Self::Registry { fault, .. } => fault.is_transient(),
             Self::Throttled { .. }
             | Self::Connect(_)
             | Self::Cut { .. }

@@ -2,11 +2,11 @@ use crate::client::LazyClient;
 use crate::download::{DownloadContext, DownloadRequest, Unreachable};
 use crate::error::{FetchError, ItemError};
 use crate::fault_log::FaultLog;
-use crate::headers::ScopedHeaders;
 use crate::item::FetchItem;
 use crate::length::Length;
 use crate::location::Location;
 use crate::options::FetchOptions;
+use crate::registry::{self, Repository, Session, Sessions};
 use crate::sink::{MemoryFile, MemorySink, PartialFile, Sink, ToFile};
 use crate::throttle::Throttles;
 use crate::unverified::Unverified;
@@ -20,8 +20,8 @@ use tokio::task::JoinSet;
 
 /// Downloads files. See the crate documentation for details.
 pub struct Fetcher {
-    pub(crate) runtime: Runtime,
-    pub(crate) context: Arc<DownloadContext>,
+    runtime: Runtime,
+    context: Arc<DownloadContext>,
 }
 
 impl std::fmt::Debug for Fetcher {
@@ -47,7 +47,7 @@ impl Fetcher {
             runtime,
             context: Arc::new(DownloadContext {
                 client: LazyClient::default(),
-                headers: ScopedHeaders::default(),
+                registries: Sessions::default(),
                 options,
                 events: events.clone(),
                 told: FaultLog::new(events),
@@ -148,6 +148,21 @@ impl Fetcher {
             FetchError::Items(vec![ItemError::Sink { what, source }])
         })?;
         self.unpinned(what, candidates, max_size, file)
+    }
+
+    /// Prepares downloads from the repository `name` on `host`. They use the credentials that
+    /// `podman login` or `docker login` saved, if there are any.
+    pub fn open_repository(&self, host: &str, name: &str) -> Result<Repository, FetchError> {
+        let context = &self.context;
+        context.registries.repository(host, name, || {
+            let session = Session::open(host, name, &context.options, &context.events);
+            self.runtime.block_on(session)
+        })
+    }
+
+    /// Returns what to do about a failed download from a repository.
+    pub fn repository_hint(&self, host: &str, name: &str, error: &FetchError) -> String {
+        registry::hint(&self.context.options.registries, host, name, error)
     }
 
     fn unpinned<T: PartialFile>(

@@ -2,34 +2,40 @@
 
 use crate::attempt::AttemptError;
 use crate::error::MirrorFault;
-use crate::headers::ScopedHeaders;
 use crate::internal;
 use crate::length::Length;
 use crate::options::FetchOptions;
 use crate::sink::PartialFile;
 use imgbuild_base::event::Task;
 use reqwest::header::{CONTENT_RANGE, DATE, HeaderMap, LOCATION, RANGE, RETRY_AFTER};
-use reqwest::{Client, Response, StatusCode, Url};
+use reqwest::{Client, RequestBuilder, Response, StatusCode, Url};
 use std::time::{Duration, Instant, SystemTime};
 use tokio::time::timeout;
 
 /// Maximum number of consecutive redirects. RFC 9110, section 15.4, leaves this to the client.
 const MAX_REDIRECTS: usize = 10;
 
-/// Downloads the part of the file that `target` is still missing.
+/// Creates the request for a file from `offset` on.
 ///
 /// `client` must not follow redirects automatically.
-pub(crate) async fn get<T: PartialFile>(
-    client: &Client,
-    headers: &ScopedHeaders,
+pub(crate) fn request(client: &Client, url: &Url, offset: u64) -> RequestBuilder {
+    let request = client.get(url.clone());
+    if offset > 0 {
+        request.header(RANGE, format!("bytes={offset}-"))
+    } else {
+        request
+    }
+}
+
+/// Reads the response to a request for the part of the file that `target` is still missing.
+pub(crate) async fn receive<T: PartialFile>(
+    mut response: Response,
     options: &FetchOptions,
-    url: &Url,
     length: Length,
     target: &mut T,
     task: &Task,
 ) -> Result<(), AttemptError> {
     let offset = target.len();
-    let mut response = follow(client, headers, options.stall_timeout, url, offset).await?;
     match response.status() {
         StatusCode::PARTIAL_CONTENT if offset > 0 => {
             if range_start(&response) != Some(offset) {
@@ -69,7 +75,7 @@ pub(crate) async fn get<T: PartialFile>(
     }
 }
 
-fn refusal(response: &Response) -> MirrorFault {
+pub(crate) fn refusal(response: &Response) -> MirrorFault {
     let status = response.status();
     let code = status.as_u16();
     match (status, retry_after(response.headers())) {
@@ -99,20 +105,16 @@ fn retry_after(headers: &HeaderMap) -> Option<Duration> {
     Some(until.duration_since(now).unwrap_or_default())
 }
 
-/// Follows redirects and returns the final response.
+/// Follows redirects and returns the final response. `request` is called for each URL, so that
+/// credentials need not follow a redirect to a different server.
 pub(crate) async fn follow(
-    client: &Client,
-    headers: &ScopedHeaders,
     stall: Duration,
     asked: &Url,
-    offset: u64,
+    request: impl Fn(&Url) -> Result<RequestBuilder, MirrorFault>,
 ) -> Result<Response, MirrorFault> {
     let mut url = asked.clone();
     for _ in 0..=MAX_REDIRECTS {
-        let mut request = client.get(url.clone()).headers(headers.get(&url));
-        if offset > 0 {
-            request = request.header(RANGE, format!("bytes={offset}-"));
-        }
+        let request = request(&url)?;
         let response = timeout(stall, request.send()).await;
         let response = response.map_err(|_| stalled(stall))?;
         let response = response.map_err(|error| sending(&error))?;
@@ -224,7 +226,7 @@ fn sending(error: &reqwest::Error) -> MirrorFault {
 }
 
 /// Returns the root cause, since the outer errors add no information.
-fn reason(error: &reqwest::Error) -> String {
+pub(crate) fn reason(error: &reqwest::Error) -> String {
     let mut cause: &dyn std::error::Error = error;
     while let Some(inner) = cause.source() {
         cause = inner;

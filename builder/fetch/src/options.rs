@@ -1,3 +1,4 @@
+use crate::registry_paths::RegistryPaths;
 use std::time::Duration;
 
 #[derive(Clone, Debug)]
@@ -21,6 +22,7 @@ pub struct FetchOptions {
     pub patience: Duration,
     /// The `User-Agent` header.
     pub user_agent: String,
+    pub registries: RegistryPaths,
 }
 
 impl FetchOptions {
@@ -44,6 +46,7 @@ impl Default for FetchOptions {
             pause: Duration::from_secs(1),
             patience: Duration::from_secs(600),
             user_agent: concat!("imgbuild/", env!("CARGO_PKG_VERSION")).to_owned(),
+            registries: RegistryPaths::new(|name| std::env::var_os(name)),
         }
     }
 }

@@ -5,7 +5,7 @@ use crate::project::Project;
 use crate::project::local_content::read_image;
 use crate::realise::fetching::fetch_one;
 use crate::resources::Resources;
-use crate::steps::container_image::{image_mistake, item, registry_hint, unusable};
+use crate::steps::container_image::{image_mistake, item, unusable};
 use imgbuild_base::event::Unit;
 use imgbuild_base::{AnyError, Classified as _, Digest, Events, Failure, with_causes};
 use imgbuild_fetch::FetchError;
@@ -34,6 +34,7 @@ impl ImagePinner<'_> {
         let task = self
             .events
             .start(format!("pinning {}", self.name), None, Unit::Items);
+        let (host, name, _) = self.image.reference.parts();
         let manifest = self.manifest().map_err(|error| {
             let (failure, mistake) = match error {
                 PullError::Fetch(error) => (
@@ -41,7 +42,7 @@ impl ImagePinner<'_> {
                     image_mistake(
                         self.name,
                         with_causes(&error),
-                        &registry_hint(self.image, &error),
+                        &self.resources.fetcher.repository_hint(host, name, &error),
                     ),
                 ),
                 PullError::Image(error) => (Failure::Recipe, unusable(self.name, &error)),
@@ -105,7 +106,7 @@ impl ImagePinner<'_> {
         };
         let manifest = Manifest::select(&top, arch, |blob| fetch(blob, by_digest(blob.digest)))?;
         let config = fetch(manifest.config, repository.blob(manifest.config.digest))?;
-        ContainerImage::check_config(&config, manifest.layers.len(), arch)?;
+        ContainerImage::check_listed(&manifest, &config, arch)?;
         Ok(manifest)
     }
 }

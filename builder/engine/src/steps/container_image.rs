@@ -8,7 +8,7 @@ use crate::realise::fetching::fetch_one;
 use crate::realise::realisation::{FixedOutput, Realisation};
 use bytes::Bytes;
 use imgbuild_base::{Arch, Body, Digest, Kind as EntryKind, Meta, Tree, TreePath};
-use imgbuild_fetch::{FetchError, FetchItem, Length, Location};
+use imgbuild_fetch::{FetchItem, Length, Location};
 use imgbuild_formats::archive::{self, Limits};
 use imgbuild_formats::oci::{Blob, ContainerImage, ImageError, ImageReference, OciError, OciImage};
 use imgbuild_recipe::ArtifactMistake;
@@ -56,14 +56,13 @@ impl FixedOutput for FetchBlob {
         let Self { image, blob } = step.work();
         let (host, name, _) = image.reference.parts();
         let fetcher = &run.resources.fetcher;
-        // A token lasts only minutes, so each blob gets a new one.
         let fetched = fetcher.open_repository(host, name).and_then(|repository| {
             let item = item(step.name().subject(), *blob, repository.blob(blob.digest));
             fetch_one(fetcher, run.store(), item)
         });
         fetched.map_err(|source| StepError::FetchImage {
             image: image.reference.clone(),
-            hint: registry_hint(image, &source),
+            hint: fetcher.repository_hint(host, name, &source),
             source,
         })
     }
@@ -75,18 +74,6 @@ pub(crate) fn item(what: &str, blob: Blob, place: Location) -> FetchItem {
         candidates: vec![place],
         digest: blob.digest,
         length: Length::Exactly(blob.size),
-    }
-}
-
-pub(crate) fn registry_hint(image: &ImageName, error: &FetchError) -> String {
-    let (host, ..) = image.reference.parts();
-    if error.is_offline() {
-        "run it once without --offline".to_owned()
-    } else {
-        format!(
-            "check the name and the network; for a private image, run `podman login {host}` or \
-             `docker login {host}` first"
-        )
     }
 }
 
@@ -206,6 +193,9 @@ const SAVE_HINT: &str = "write the archive with `podman save` or `docker save`, 
 pub(crate) fn unusable(name: &ArtifactName, error: &ImageError) -> ArtifactMistake {
     let instead = match error {
         ImageError::Platform { .. } => "use an image that was built for the nodes' architecture",
+        ImageError::Mislabelled { .. } => {
+            "use a different tag, and report this one to its publisher"
+        }
         ImageError::TooLarge(_) | ImageError::TooManyLayers(_) => {
             "use a smaller image, or let the nodes pull this one"
         }

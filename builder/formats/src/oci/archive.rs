@@ -60,13 +60,20 @@ impl ContainerImage {
         Ok(Self { config, layers })
     }
 
+    /// Checks the configuration that a manifest refers to.
+    pub fn check_listed(manifest: &Manifest, config: &[u8], arch: Arch) -> Result<(), ImageError> {
+        match Self::check_config(config, manifest.layers.len(), arch) {
+            Err(ImageError::Platform { arch, found }) if manifest.is_labelled => {
+                let found = found.concat();
+                Err(ImageError::Mislabelled { arch, found })
+            }
+            result => result.map(drop),
+        }
+    }
+
     /// Checks the configuration of an image with this number of layers, and returns the digests of
     /// their uncompressed content.
-    pub fn check_config(
-        config: &[u8],
-        layers: usize,
-        arch: Arch,
-    ) -> Result<Vec<String>, ImageError> {
+    fn check_config(config: &[u8], layers: usize, arch: Arch) -> Result<Vec<String>, ImageError> {
         let Config { platform, rootfs } = parse("configuration", config)?;
         if platform.rank(arch).is_none() {
             let found = vec![platform.name()];
@@ -91,9 +98,11 @@ impl ContainerImage {
         let (config, layers) = match (member(files, "index.json"), member(files, "manifest.json")) {
             (Ok(index), _) => {
                 let manifest = Manifest::select(&index, arch, |blob| verified(files, blob))?;
+                let config = verified(files, manifest.config)?;
+                Self::check_listed(&manifest, &config, arch)?;
                 let layers = manifest.layers.iter().map(|&blob| verified(files, blob));
                 let layers = layers.collect::<Result<_, _>>()?;
-                (verified(files, manifest.config)?, layers)
+                (config, layers)
             }
             (_, Ok(list)) => {
                 let images: Vec<SavedImage> = parse("manifest.json", &list)?;

@@ -32,6 +32,11 @@ pub enum ImageError {
     },
     #[error("it is not available for {arch}, only for {}", Untrusted(found.join(", ")))]
     Platform { arch: Arch, found: Vec<String> },
+    #[error(
+        "the image contradicts itself: its index lists it for {arch}, but its configuration is for {}",
+        Untrusted(found)
+    )]
+    Mislabelled { arch: Arch, found: String },
     #[error("the archive must contain exactly one image")]
     SeveralImages,
     #[error("{0:?} is not a SHA-256 digest")]

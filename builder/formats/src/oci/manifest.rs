@@ -3,6 +3,7 @@
 use super::ImageError;
 use imgbuild_base::{Arch, ByteSize, Digest};
 use serde::Deserialize;
+use std::collections::BTreeMap;
 
 /// Maximum size of an index, manifest or configuration, as recommended by the distribution-spec.
 pub const MAX_DOCUMENT: ByteSize = ByteSize::mib(4);
@@ -12,6 +13,17 @@ pub const MAX_IMAGE: ByteSize = ByteSize::mib(2048);
 const MAX_LAYERS: usize = 128;
 /// Maximum number of nested indexes.
 const MAX_NESTING: usize = 4;
+/// The annotations with which containerd and BuildKit name the image that an entry is about.
+const REFERRER_ANNOTATIONS: [&str; 2] = [
+    "io.containerd.manifest.subject",
+    "vnd.docker.reference.digest",
+];
+/// The values of `artifactType` that an image can have.
+const IMAGE_TYPES: [&str; 3] = [
+    "",
+    "application/vnd.oci.image.config.v1+json",
+    "application/vnd.docker.container.image.v1+json",
+];
 
 /// A reference to content by its digest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,6 +39,8 @@ pub struct Manifest {
     pub digest: Digest,
     pub config: Blob,
     pub layers: Vec<Blob>,
+    /// Whether an index lists the manifest for the architecture.
+    pub(super) is_labelled: bool,
 }
 
 impl Manifest {
@@ -38,20 +52,31 @@ impl Manifest {
         mut read: impl FnMut(Blob) -> Result<bytes::Bytes, E>,
     ) -> Result<Self, E> {
         let mut bytes = bytes::Bytes::copy_from_slice(top);
+        let mut is_labelled = false;
         for _ in 0..=MAX_NESTING {
             let document: Document = parse("manifest", &bytes)?;
             match (document.config, document.manifests) {
                 (Some(config), _) => {
-                    return Ok(Self::new(Digest::of(&bytes), &config, &document.layers)?);
+                    let digest = Digest::of(&bytes);
+                    return Ok(Self::new(digest, &config, &document.layers, is_labelled)?);
                 }
-                (None, Some(entries)) => bytes = read(choose(&entries, arch)?.blob(MAX_DOCUMENT)?)?,
+                (None, Some(entries)) => {
+                    let entry = choose(&entries, arch)?;
+                    is_labelled |= entry.platform.is_some();
+                    bytes = read(entry.blob(MAX_DOCUMENT)?)?;
+                }
                 (None, None) => break,
             }
         }
         Err(ImageError::NotAnImage.into())
     }
 
-    fn new(digest: Digest, config: &Descriptor, layers: &[Descriptor]) -> Result<Self, ImageError> {
+    fn new(
+        digest: Digest,
+        config: &Descriptor,
+        layers: &[Descriptor],
+        is_labelled: bool,
+    ) -> Result<Self, ImageError> {
         let layers = layers.iter().map(|layer| layer.blob(MAX_IMAGE));
         let layers = layers.collect::<Result<Vec<_>, _>>()?;
         check_limits(layers.iter().map(|layer| layer.size))?;
@@ -59,6 +84,7 @@ impl Manifest {
             digest,
             config: config.blob(MAX_DOCUMENT)?,
             layers,
+            is_labelled,
         })
     }
 }
@@ -97,9 +123,20 @@ struct Descriptor {
     digest: String,
     size: u64,
     platform: Option<Platform>,
+    #[serde(rename = "artifactType")]
+    artifact_type: Option<String>,
+    annotations: Option<BTreeMap<String, serde_json::Value>>,
 }
 
 impl Descriptor {
+    /// Whether this is a signature, an attestation or other data about an image.
+    fn is_referrer(&self) -> bool {
+        let mut names = self.annotations.iter().flat_map(BTreeMap::keys);
+        let mut types = self.artifact_type.iter();
+        names.any(|name| REFERRER_ANNOTATIONS.contains(&name.as_str()))
+            || types.any(|name| !IMAGE_TYPES.contains(&name.as_str()))
+    }
+
     fn blob(&self, limit: ByteSize) -> Result<Blob, ImageError> {
         if self.size > limit.get() {
             return Err(ImageError::TooLarge(limit));
@@ -148,7 +185,9 @@ fn choose(entries: &[Descriptor], arch: Arch) -> Result<&Descriptor, ImageError>
         return Ok(best);
     }
     // The index of an archive names no platform, and has one entry for each name of an image.
-    let mut unlabelled = entries.iter().filter(|entry| entry.platform.is_none());
+    let mut unlabelled = entries
+        .iter()
+        .filter(|entry| entry.platform.is_none() && (entries.len() == 1 || !entry.is_referrer()));
     match unlabelled.next() {
         Some(first) if unlabelled.all(|other| other.digest == first.digest) => Ok(first),
         Some(_) => Err(ImageError::SeveralImages),
