@@ -129,7 +129,9 @@ fn downloads_are_pinned_unpacked_and_released() {
         echo text >tool-1.2/share/a && ln -s a tool-1.2/share/b && ln -s tool tool-1.2/alias
         for how in gz xz zst bz2; do tar -caf site/tool-amd64.tar.$how tool-1.2; done
         python3 -m zipfile -c site/tool-x64.zip tool-1.2
-        gzip <tool-1.2/tool >site/single-x86_64.gz",
+        gzip <tool-1.2/tool >site/single-x86_64.gz
+        pzstd -q <tool-1.2/tool >site/latest && cp site/single-x86_64.gz site/download
+        tar -cf site/packed.tar -C site latest single-x86_64.gz",
     );
     let mut sections = String::from(
         r#"
@@ -145,6 +147,21 @@ extract = { "." = "/opt/zipped" }
 [[download]]
 url = "SITE/single-x86_64.gz"
 path = "/root/kept.gz"
+
+[[download]]
+name = "bare"
+url = "SITE/latest"
+path = "/usr/local/bin/bare-1.2"
+
+[[download]]
+name = "elsewhere"
+url = "SITE/download"
+path = "/opt/elsewhere"
+
+[[download]]
+name = "packed"
+url = "SITE/packed.tar"
+extract = { latest = "/usr/local/sbin/", "single-x86_64.gz" = "/usr/local/bin/packed.amd64" }
 
 [[unit]]
 name = "single.service"
@@ -164,7 +181,14 @@ content = "[Service]\nExecStart=/usr/local/bin/single\n"
         &["download.single"],
     );
     let checksum = sha256(&dir.path().join("site/tool-x64.zip"));
-    assert_says(&printed(&mut shop.lock()), &["pinned zipped", &checksum]);
+    assert_says(
+        &printed(&mut shop.lock()),
+        &[
+            "pinned zipped",
+            &checksum,
+            "/opt/elsewhere is a compressed program",
+        ],
+    );
     let requests = shop.server.asked().len();
     must(&mut shop.lock());
     let images = shop.build();
@@ -177,6 +201,9 @@ content = "[Service]\nExecStart=/usr/local/bin/single\n"
     let program = fs_err::read("/usr/bin/true").unwrap();
     for (layer, path) in [
         ("12-single.", "usr/local/bin/single"),
+        ("12-bare.", "usr/local/bin/bare-1.2"),
+        ("12-packed.", "usr/local/sbin/latest"),
+        ("12-packed.", "usr/local/bin/packed.amd64"),
         ("12-zipped.", "opt/zipped/tool-1.2/tool"),
         ("12-gz.", "opt/gz/alias"),
         ("12-xz.", "opt/xz/alias"),
@@ -242,6 +269,7 @@ fn errors_in_downloads_and_programs_are_underlined() {
     shop.sh(r#"mkdir top && cp /usr/bin/true top/tool && tar -czf site/tool.tgz top
         tar -czPf site/outside.tgz top/../top/tool
         echo '<!DOCTYPE html>' >site/page
+        cp site/tool.tgz site/latest && xz --format=lzma <top/tool >site/old && tar -cf site/nested.tar -C site tool.tgz
         cp top/tool site/arm && printf '\267' | dd of=site/arm bs=1 seek=18 conv=notrunc status=none
         echo 'int f(void) { return 0; }' >f.c && cc -shared -o libgone.so.1 -Wl,-soname,libgone.so.1 f.c
         echo 'int f(void); int main(void) { return f(); }' >m.c && cc -o site/needy m.c libgone.so.1
@@ -269,6 +297,24 @@ fn errors_in_downloads_and_programs_are_underlined() {
             download("page", tool),
             3,
             ["not a tar or zip archive", "page about it"],
+        ),
+        (
+            download("latest", "path = \"/usr/local/bin/x\""),
+            3,
+            ["is an archive, not a program", "set `extract`"],
+        ),
+        (
+            download("old", "path = \"/usr/local/bin/x\""),
+            3,
+            ["`download.path`", "compressed with lzma"],
+        ),
+        (
+            download(
+                "nested.tar",
+                "extract = { \"tool.tgz\" = \"/usr/local/bin/x\" }",
+            ),
+            3,
+            ["`download.extract`", "is an archive, not a program"],
         ),
         (
             download("outside.tgz", tool),

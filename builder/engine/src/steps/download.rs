@@ -16,7 +16,7 @@ use imgbuild_recipe::values::{ArtifactName, DownloadUrl};
 use imgbuild_store::VerifiedObject;
 
 /// Increase this if the same download would now give different files.
-const UNPACK_VERSION: u32 = 1;
+const UNPACK_VERSION: u32 = 2;
 /// The number of members that an error lists.
 const LISTED: usize = 8;
 
@@ -116,6 +116,7 @@ impl LayerSource for DownloadedFiles {
                 tree
             }
         };
+        self.warn_about_compressed_program(&tree, run);
         for (_, entry) in tree.iter_mut() {
             entry.meta.mtime = entry.meta.mtime.max(MTIME);
             if let (Some(mode), EntryKind::File(_)) = (self.download.mode, &entry.kind) {
@@ -137,6 +138,33 @@ fn is_web_page(file: &[u8]) -> bool {
     let start = file.trim_ascii_start();
     let start = start[..start.len().min(14)].to_ascii_lowercase();
     start.starts_with(b"<!doctype html") || start.starts_with(b"<html")
+}
+
+fn is_in_bin(path: &TreePath) -> bool {
+    path.parent()
+        .is_some_and(|dir| matches!(dir.name(), "bin" | "sbin"))
+}
+
+/// Returns the extension of a file's name. The end of a version, as in `python3.13`, is not one.
+fn extension(path: &TreePath) -> Option<&str> {
+    let (_, last) = path.name().rsplit_once('.')?;
+    (last == "7z" || !last.starts_with(|c: char| c.is_ascii_digit())).then_some(last)
+}
+
+/// Whether only a program is of any use at `path`.
+fn is_command(path: &TreePath) -> bool {
+    is_in_bin(path) && extension(path).is_none()
+}
+
+/// Whether `content` is a compressed program, although the name does not show it.
+fn hides_program(path: &TreePath, content: &[u8]) -> bool {
+    let is_declared = extension(path).is_some_and(|extension| {
+        let extension = extension.to_ascii_lowercase();
+        ["z", "gzip", "bz2", "bzip2", "zst", "zstd"]
+            .iter()
+            .any(|end| extension.ends_with(end))
+    });
+    !is_declared && archive::is_compressed_program(content)
 }
 
 const WEB_PAGE_HINT: &str = "use the address of the file itself, not that of a page about it";
@@ -161,16 +189,82 @@ impl DownloadedFiles {
         self.mistake(ArtifactPlace::Source, problem, instead)
     }
 
+    /// Decompresses the file `name` if it is meant to run from `path`.
+    fn unpacked_program(
+        &self,
+        name: &str,
+        path: &TreePath,
+        content: Bytes,
+    ) -> Result<Bytes, StepError> {
+        if !(is_command(path) || is_in_bin(path) && hides_program(path, &content)) {
+            return Ok(content);
+        }
+        let plain = match archive::decompress(&content, &Limits::default()) {
+            Ok(Some(plain)) if archive::is_compressed(&plain) => Err(ArchiveError::CompressedTwice),
+            result => result,
+        };
+        let plain = plain.map_err(|error| {
+            let problem = format!("cannot install the compressed file {name}: {error}");
+            let instead = "choose a different download, or repack the program";
+            self.mistake(ArtifactPlace::Path(path.clone()), problem, instead)
+        })?;
+        Ok(plain.unwrap_or(content))
+    }
+
+    /// Outside `bin` and `sbin`, a recipe may rely on the file staying compressed.
+    fn warn_about_compressed_program(&self, tree: &Tree, run: &Realisation) {
+        let named: Vec<&TreePath> = match &self.download.placement {
+            Placement::Path(path) | Placement::Decompress(path) => vec![path],
+            Placement::Extract(all) => all.iter().map(|one| &one.to).collect(),
+        };
+        for path in named {
+            if let Some(EntryKind::File(body)) = tree.get(path).map(|entry| &entry.kind)
+                && hides_program(path, body.bytes())
+            {
+                run.events.warn(format!(
+                    "{} is a compressed program, and cannot run: to decompress it, put it into a \
+                     directory named bin or sbin",
+                    path.absolute()
+                ));
+            }
+        }
+    }
+
+    /// Returns the entry for a member that `extract` names, and that goes to `path`.
+    fn named_member(
+        &self,
+        member: &TreePath,
+        path: &TreePath,
+        entry: &Entry,
+    ) -> Result<Entry, StepError> {
+        let EntryKind::File(body) = &entry.kind else {
+            return Ok(entry.clone());
+        };
+        let content = self.unpacked_program(member.as_str(), path, body.bytes().clone())?;
+        let is_unchanged = content == *body.bytes();
+        // An interpreter can run some archives, which their makers then name like programs.
+        let is_as_published = is_unchanged && member.name() == path.name();
+        if is_command(path) && archive::is_archive(&content) && !is_as_published {
+            let problem = format!("{member} is an archive, not a program");
+            let instead = "an archive inside another is not unpacked: download it separately";
+            return Err(self.mistake(ArtifactPlace::Member(member.clone()), problem, instead));
+        }
+        let mut entry = entry.clone();
+        if !is_unchanged {
+            entry.meta.mode = entry.meta.mode.max(archive::mode_for(&content));
+            entry.kind = EntryKind::File(Body::new(content));
+        }
+        Ok(entry)
+    }
+
     fn single(&self, path: &TreePath, content: Bytes) -> Result<Tree, StepError> {
         let name = self.download.url.file_name();
-        let is_for_program = path
-            .parent()
-            .is_some_and(|dir| matches!(dir.name(), "bin" | "sbin"));
-        if is_for_program && is_web_page(&content) {
+        let content = self.unpacked_program(name, path, content)?;
+        if is_in_bin(path) && is_web_page(&content) {
             let problem = format!("{name} is a web page, not a program");
             return Err(self.mistake(ArtifactPlace::Source, problem, WEB_PAGE_HINT));
         }
-        if is_for_program && !path.name().contains('.') && archive::is_archive(&content) {
+        if is_command(path) && archive::is_archive(&content) {
             let problem = format!("{name} is an archive, not a program");
             let place = ArtifactPlace::Path(path.clone());
             return Err(self.mistake(place, problem, "set `extract` instead of `path`"));
@@ -200,8 +294,14 @@ impl DownloadedFiles {
             let problem = format!("{} has no member {member}", self.download.url.file_name());
             return Err(self.mistake(place(), problem, &suggestion(members, member)));
         };
-        if entry.kind != EntryKind::Directory && one.is_directory {
-            return self.put(tree, one.to.join(member.name())?, entry);
+        if entry.kind != EntryKind::Directory {
+            let path = if one.is_directory {
+                one.to.join(member.name())?
+            } else {
+                one.to.clone()
+            };
+            let entry = self.named_member(member, &path, entry)?;
+            return self.put(tree, path, &entry);
         }
         self.put(tree, one.to.clone(), entry)?;
         members.below(&found).try_for_each(|(path, entry)| {

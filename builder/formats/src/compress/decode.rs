@@ -14,6 +14,8 @@ impl Codec {
     pub fn of(head: &[u8]) -> Option<Self> {
         match head {
             [0x28, 0xB5, 0x2F, 0xFD, ..] => Some(Self::Zstd),
+            // A skippable frame (RFC 8878, 3.1.2), with which pzstd starts.
+            [0x50..=0x5F, 0x2A, 0x4D, 0x18, ..] => Some(Self::Zstd),
             [0xFD, b'7', b'z', b'X', b'Z', 0, ..] => Some(Self::Xz),
             _ => None,
         }

@@ -4,9 +4,12 @@
 //! member whose name contains `..` or leads through a link is an error. Owners, set-user-ID bits
 //! and extended attributes are dropped, so every entry belongs to root and has mode 0644 or 0755.
 
-use crate::compress::Codec;
+mod compression;
+mod pax;
+
 use bytes::Bytes;
 use imgbuild_base::{Body, Bounded, ByteSize, Entry, Epoch, Kind, Meta, Tree, TreePath, Untrusted};
+use pax::Records;
 use std::io::{self, Cursor, Read};
 use tar::EntryType;
 
@@ -38,6 +41,10 @@ const TAR_BLOCK: u64 = 512;
 pub enum ArchiveError {
     #[error("not a tar or zip archive")]
     Unknown,
+    #[error("it is compressed with {0}, but only gzip, xz, zstd and bzip2 are supported")]
+    Unsupported(&'static str),
+    #[error("it is compressed twice")]
+    CompressedTwice,
     #[error("the archive cannot be unpacked: {}", Untrusted(.0))]
     Read(#[from] io::Error),
     #[error("the archive is larger than {0} when unpacked")]
@@ -59,7 +66,7 @@ pub fn unpack(archive: &[u8], limits: &Limits) -> Result<Tree, ArchiveError> {
         size: 0,
         count: 0,
     };
-    if is_zip(archive) {
+    if is_zip(archive) && !is_tar(archive) {
         members.add_zip(archive)?;
     } else {
         let stream = decoder(archive)?.unwrap_or_else(|| Box::new(archive));
@@ -81,6 +88,19 @@ pub fn decompress(file: &[u8], limits: &Limits) -> Result<Option<Bytes>, Archive
     Ok(Some(plain.into()))
 }
 
+/// Whether `file` is the output of a well-known compressor, supported or not.
+pub fn is_compressed(file: &[u8]) -> bool {
+    !matches!(decoder(file), Ok(None))
+}
+
+/// Whether `file` is a program or script in a supported compression. Reads only its start.
+pub fn is_compressed_program(file: &[u8]) -> bool {
+    let (Ok(Some(mut stream)), mut head) = (decoder(file), [0; 4]) else {
+        return false;
+    };
+    stream.read_exact(&mut head).is_ok() && is_program(&head)
+}
+
 /// Whether `file` is a zip archive or an uncompressed tar archive.
 pub fn is_archive(file: &[u8]) -> bool {
     is_zip(file) || is_tar(file)
@@ -88,7 +108,11 @@ pub fn is_archive(file: &[u8]) -> bool {
 
 /// Returns the mode for a file that comes without one: 0755 for programs and scripts, else 0644.
 pub fn mode_for(content: &[u8]) -> u16 {
-    mode(content.starts_with(b"\x7fELF") || content.starts_with(b"#!"))
+    mode(is_program(content))
+}
+
+fn is_program(content: &[u8]) -> bool {
+    content.starts_with(b"\x7fELF") || content.starts_with(b"#!")
 }
 
 const fn mode(is_executable: bool) -> u16 {
@@ -110,15 +134,16 @@ fn is_tar(file: &[u8]) -> bool {
     written == header.cksum().ok()
 }
 
-fn decoder(file: &[u8]) -> io::Result<Option<Box<dyn Read + '_>>> {
-    Ok(match (file, Codec::of(file)) {
-        (_, Some(codec)) => Some(codec.decoder(file)?),
-        ([0x1f, 0x8b, ..], _) => Some(Box::new(flate2::bufread::MultiGzDecoder::new(file))),
-        ([b'B', b'Z', b'h', b'1'..=b'9', ..], _) => {
-            Some(Box::new(bzip2::bufread::MultiBzDecoder::new(file)))
-        }
-        _ => None,
-    })
+/// Returns a reader for the content of `file`, or `None` if it is not compressed.
+fn decoder(file: &[u8]) -> Result<Option<Box<dyn Read + '_>>, ArchiveError> {
+    // A tar archive starts with a name, which may resemble any magic bytes.
+    if is_tar(file) {
+        return Ok(None);
+    }
+    match compression::unsupported(file) {
+        Some(compressor) => Err(ArchiveError::Unsupported(compressor)),
+        None => Ok(compression::decoder(file)?),
+    }
 }
 
 fn refused(name: &str, problem: &'static str) -> ArchiveError {
@@ -150,23 +175,41 @@ impl Members<'_> {
     fn add_tar(&mut self, mut stream: impl Read) -> Result<(), ArchiveError> {
         let mut head = Vec::new();
         stream.by_ref().take(TAR_BLOCK).read_to_end(&mut head)?;
+        if is_compressed(&head) {
+            return Err(ArchiveError::CompressedTwice);
+        }
         if !is_tar(&head) {
             return Err(ArchiveError::Unknown);
+        }
+        // GNU tar leaves the size of a volume label empty, which the tar crate refuses.
+        if tar::Header::from_byte_slice(&head).entry_type().as_byte() == b'V' {
+            head.clear();
         }
         let mut archive = tar::Archive::new(head.as_slice().chain(stream));
         for member in archive.entries()? {
             let mut member = member?;
-            let name = text(&member.path_bytes())?;
+            if member.header().entry_type() == EntryType::XGlobalHeader {
+                continue;
+            }
+            let records = Records::of(&mut member)?;
+            let name = text(records.name().unwrap_or(&member.path_bytes()))?;
             let header = member.header();
+            if header.entry_type().as_byte() == b'M' {
+                return Err(refused(&name, "continues a file from a different volume"));
+            }
             let mtime = header.mtime().ok().and_then(|time| time.try_into().ok());
             let mut mode = mode(header.mode()? & 0o111 != 0);
-            let target = text(&member.link_name_bytes().unwrap_or_default())?;
+            let target = text(
+                records
+                    .target()
+                    .unwrap_or(&member.link_name_bytes().unwrap_or_default()),
+            )?;
             let kind = match header.entry_type() {
-                EntryType::XGlobalHeader => continue,
                 EntryType::Directory => Kind::Directory,
                 EntryType::Regular if name.ends_with('/') => Kind::Directory,
                 EntryType::Regular | EntryType::Continuous | EntryType::GNUSparse => {
-                    Kind::File(self.body(member.size(), &mut member)?)
+                    let stored = self.body(member.size(), &mut member)?;
+                    Kind::File(self.with_holes(&name, stored, &records)?)
                 }
                 EntryType::Symlink => Kind::Symlink(target),
                 EntryType::Link => {
@@ -177,6 +220,8 @@ impl Members<'_> {
                     mode = first.meta.mode;
                     first.kind.clone()
                 }
+                // A directory in an incremental archive of GNU tar.
+                other if other.as_byte() == b'D' => Kind::Directory,
                 // The caller decides about devices and pipes, which it may not need at all.
                 _ => Kind::CharDevice { major: 0, minor: 0 },
             };
@@ -210,12 +255,34 @@ impl Members<'_> {
         Ok(())
     }
 
-    /// Reads a member of the declared `size`, after checking it against the limit.
-    fn body(&mut self, size: u64, member: impl Read) -> Result<Body, ArchiveError> {
+    /// Expands a member if it is a sparse file in the pax format.
+    fn with_holes(
+        &mut self,
+        name: &str,
+        stored: Body,
+        records: &Records,
+    ) -> Result<Body, ArchiveError> {
+        if !records.is_sparse() {
+            return Ok(stored);
+        }
+        let invalid = || refused(name, "is a sparse file with an invalid or unknown layout");
+        let size = records.sparse_size().ok_or_else(invalid)?;
+        self.reserve(size.saturating_sub(stored.bytes().len() as u64))?;
+        let expanded = records.expand(stored.bytes(), size);
+        Ok(Body::new(expanded.ok_or_else(invalid)?))
+    }
+
+    fn reserve(&mut self, size: u64) -> Result<(), ArchiveError> {
         self.size = self.size.saturating_add(size);
         if self.size > self.limits.size.get() {
             return Err(ArchiveError::TooLarge(self.limits.size));
         }
+        Ok(())
+    }
+
+    /// Reads a member of the declared `size`, after checking it against the limit.
+    fn body(&mut self, size: u64, member: impl Read) -> Result<Body, ArchiveError> {
+        self.reserve(size)?;
         let mut bytes = Vec::new();
         Bounded::new(member, ByteSize::bytes(size), "a member").read_to_end(&mut bytes)?;
         if (bytes.len() as u64) < size {
