@@ -200,15 +200,6 @@ impl Resources {
     pub fn debian(&self, archive: Archive, path: &str) -> Result<Vec<Location>, LocationError> {
         mirrors::candidates(&self.mirrors, archive, [path])
     }
-
-    /// Returns the candidate URLs of a file that may be at any of `paths`.
-    pub fn debian_any(
-        &self,
-        archive: Archive,
-        paths: &[String],
-    ) -> Result<Vec<Location>, LocationError> {
-        mirrors::candidates(&self.mirrors, archive, paths.iter().map(String::as_str))
-    }
 }
 
 /// Returns the store directory: `option` if set, otherwise one in the user's cache directory (XDG

@@ -5,10 +5,10 @@ use crate::support::fixtures::inputs::{
     assert_says, cloned_store, isolate, mirror, packages, recipe_copy, reference,
     scratch_beside_store, sums,
 };
-use crate::support::servers::debian_archive::Archive;
+use crate::support::servers::debian_archive::{Archive, now};
 use crate::support::servers::http::Server;
 use crate::support::servers::snapshot::Snapshot;
-use crate::support::{imgbuild, must_fail, shared_store};
+use crate::support::{imgbuild, must, must_fail, shared_store};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -164,6 +164,35 @@ fn snapshot_archive_supplies_files_missing_from_the_mirror() {
         &log,
         &["warning", "typo/dists/trixie/InRelease", "404", NOTE],
     );
+}
+
+#[test]
+fn mirror_with_an_expired_suite_supplies_no_suite() {
+    let case = Case::new();
+    let lock = case.path("vm-1node.lock");
+    // As in Debian, the stable release itself stays valid.
+    let stable = case.archive.suite("trixie").join("InRelease");
+    let valid = fs_err::read(&stable).unwrap();
+    case.archive.sign(now() - 30 * 86_400, now() - 23 * 86_400);
+    fs_err::write(stable, valid).unwrap();
+    let mut copy = Command::new("cp");
+    must(copy.arg("-a").args([case.path("site"), case.path("stale")]));
+    let stale = case.path("stale/debian").display().to_string();
+
+    let all = packages(&lock);
+    let zlib = all.iter().find(|package| package.name == "zlib1g");
+    let newer = case.archive.put_newer(zlib.unwrap(), "trixie");
+    case.archive.sign(now() - 3600, now() + 86_400);
+
+    let mut command = case.lock(&AptSources::none(&case.path("none")));
+    command.args(["--mirror", &stale, "--mirror", &case.mirror.url("debian")]);
+    let log = stderr(&mut command);
+    assert_says(
+        &log,
+        &["stale/debian: the release of trixie-updates", "out of date"],
+    );
+    let locked = packages(&case.path("own.lock"));
+    assert!(locked.iter().any(|package| package.version == newer));
 }
 
 #[test]

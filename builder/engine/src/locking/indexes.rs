@@ -6,8 +6,10 @@ use crate::resources::Resources;
 use imgbuild_base::{Arch, Epoch, Events, with_causes};
 use imgbuild_debian::index::{Index, PackageIndexError, VerifiedIndex};
 use imgbuild_debian::lock::{Component, SuiteName};
-use imgbuild_debian::release::{DebianRelease, IndexRef, Keyring, verify_inrelease};
-use imgbuild_fetch::mirrors::{Archive, MirrorOrigin};
+use imgbuild_debian::release::{
+    DebianRelease, DebianReleaseError, IndexRef, Keyring, verify_inrelease,
+};
+use imgbuild_fetch::mirrors::{self, Archive, Mirror, MirrorOrigin};
 use imgbuild_fetch::{FetchError, FetchItem, Fetcher, Length, Location, LocationError};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::ArchiveComponent;
@@ -42,6 +44,14 @@ impl Indexes {
     }
 }
 
+/// The state of the search for one suite's release.
+struct Search<'a> {
+    suite: &'a SuiteName,
+    archive: Archive,
+    found: Option<DebianRelease>,
+    tries: Vec<(Location, InReleaseError)>,
+}
+
 impl IndexSource<'_> {
     /// Fetches the indexes of `components` in every suite.
     pub(super) fn indexes(&self, components: &[ArchiveComponent]) -> Result<Indexes, LockingError> {
@@ -59,22 +69,26 @@ impl IndexSource<'_> {
             newest: Epoch::ZERO,
             suites: Vec::new(),
         };
-        for (suite, archive) in suites(self.recipe)? {
-            if self.skip.iter().any(|skipped| skipped == suite.as_str()) {
+        let mut suites = suites(self.recipe)?;
+        suites.retain(|(suite, _)| {
+            let is_skipped = self.skip.iter().any(|skipped| skipped == suite.as_str());
+            if is_skipped {
                 let text = format!("skipping {suite}: its newer packages are not used");
                 self.events.warn(text);
-                continue;
             }
+            !is_skipped
+        });
+        let (releases, mirrors) = self.releases(&suites)?;
+        for ((suite, archive), release) in suites.into_iter().zip(releases) {
             all.suites.push(suite.clone());
-            let release = self.release(&suite, archive)?;
             all.newest = all.newest.max(release.date().unwrap_or(Epoch::ZERO));
             for component in components {
                 let component: Component = component.as_str().parse()?;
                 let (index, others) = release.index(&component, arch)?;
                 let places = |index: &IndexRef| {
                     let paths = index.paths().map(|path| format!("dists/{suite}/{path}"));
-                    self.resources
-                        .debian_any(archive, &paths.collect::<Vec<_>>())
+                    let paths: Vec<String> = paths.collect();
+                    mirrors::candidates(&mirrors, archive, paths.iter().map(String::as_str))
                 };
                 let fetcher = &self.resources.fetcher;
                 all.verified
@@ -84,28 +98,89 @@ impl IndexSource<'_> {
         Ok(all)
     }
 
-    /// Fetches a suite's release from the first mirror whose copy passes verification.
-    fn release(&self, suite: &SuiteName, archive: Archive) -> Result<DebianRelease, LockingError> {
-        let mut tries: Vec<(Location, InReleaseError)> = Vec::new();
-        let mirrors = &self.resources.mirrors;
-        for mirror in mirrors.iter().filter(|mirror| mirror.archive == archive) {
-            let candidate = mirror.base.join(&format!("dists/{suite}/InRelease"))?;
-            let is_snapshot = mirror.origin == MirrorOrigin::Snapshot;
-            if is_snapshot && tries.is_empty() {
-                self.resources.note_snapshot_use(archive, self.events);
-            }
-            match self.verified_release(&candidate, suite) {
-                Ok(release) => {
-                    if is_snapshot {
-                        self.report_fallback(archive, &tries);
-                    }
-                    return Ok(release);
-                }
-                Err(error) => tries.push((candidate, error)),
+    /// Fetches each suite's release from the first mirror whose copy passes verification. Also
+    /// returns the mirrors that are not known to be out of date.
+    fn releases(
+        &self,
+        suites: &[(SuiteName, Archive)],
+    ) -> Result<(Vec<DebianRelease>, Vec<Mirror>), LockingError> {
+        let mut searches: Vec<Search<'_>> = suites
+            .iter()
+            .map(|(suite, archive)| Search {
+                suite,
+                archive: *archive,
+                found: None,
+                tries: Vec::new(),
+            })
+            .collect();
+        let mut current = Vec::new();
+        for mirror in self.resources.mirrors.iter() {
+            if self.search_mirror(mirror, &mut searches)? {
+                current.push(mirror.clone());
             }
         }
-        let suite = suite.clone();
-        Err(LockingError::NoRelease { suite, tries })
+        let mut releases = Vec::new();
+        let mut missing = Vec::new();
+        for search in searches {
+            match search.found {
+                Some(release) => releases.push(release),
+                None => missing.push((search.suite.clone(), search.tries)),
+            }
+        }
+        // An expired release also explains why the other suites are missing.
+        missing.sort_by_key(|(_, tries)| !tries.iter().any(|(_, error)| is_expired(error)));
+        match missing.into_iter().next() {
+            Some((suite, tries)) => Err(LockingError::NoRelease { suite, tries }),
+            None => Ok((releases, current)),
+        }
+    }
+
+    /// Takes the releases that are still missing from a mirror, unless it is out of date, in which
+    /// case it returns false. A stable release never expires, so only the other suites show that.
+    fn search_mirror(
+        &self,
+        mirror: &Mirror,
+        searches: &mut [Search<'_>],
+    ) -> Result<bool, LockingError> {
+        let mut searches: Vec<_> = searches
+            .iter_mut()
+            .filter(|one| one.archive == mirror.archive)
+            .collect();
+        if searches.iter().all(|one| one.found.is_some()) {
+            return Ok(true);
+        }
+        let is_snapshot = mirror.origin == MirrorOrigin::Snapshot;
+        if is_snapshot {
+            searches.retain(|one| one.found.is_none());
+            if searches.iter().all(|one| one.tries.is_empty()) {
+                self.resources
+                    .note_snapshot_use(mirror.archive, self.events);
+            }
+        }
+        let (mut verified, mut is_current) = (Vec::new(), true);
+        for search in searches {
+            let place = mirror
+                .base
+                .join(&format!("dists/{}/InRelease", search.suite))?;
+            match self.verified_release(&place, search.suite) {
+                Ok(release) => verified.push((search, release)),
+                Err(error) => {
+                    if is_current && is_expired(&error) {
+                        is_current = false;
+                        self.events
+                            .warn(format!("skipping {}: {error}", mirror.base));
+                    }
+                    search.tries.push((place, error));
+                }
+            }
+        }
+        for (search, release) in verified.into_iter().filter(|_| is_current) {
+            if is_snapshot {
+                self.report_fallback(mirror.archive, &search.tries);
+            }
+            search.found.get_or_insert(release);
+        }
+        Ok(is_current)
     }
 
     /// Reports why the snapshot archive was used instead of the mirrors.
@@ -115,6 +190,8 @@ impl IndexSource<'_> {
                 // Most mirrors do not carry the security archive, and its URL was only a guess.
                 InReleaseError::Fetch(error)
                     if archive == Archive::Security && error.is_missing() => {}
+                // Reported when the mirror was dropped.
+                _ if is_expired(error) => {}
                 InReleaseError::Fetch(error) => self.events.warn(with_causes(error)),
                 InReleaseError::Release(error) => {
                     self.events.warn(format!("skipping {place}: {error}"))
@@ -137,6 +214,13 @@ impl IndexSource<'_> {
             bytes.verify(|bytes| verify_inrelease(&bytes, self.keyring, self.now, suite));
         Ok(verified?)
     }
+}
+
+const fn is_expired(error: &InReleaseError) -> bool {
+    matches!(
+        error,
+        InReleaseError::Release(DebianReleaseError::Expired { .. })
+    )
 }
 
 /// Fetches the smallest variant of an index, falling back to `others` if no mirror has it.
