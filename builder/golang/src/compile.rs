@@ -95,7 +95,7 @@ fn build_all(
         |message| locate(request, message),
     )?;
     for (name, _) in request.values {
-        packages.check_variable(name)?;
+        crate::variables::check(&packages, name, events)?;
     }
 
     let linker_flags = linker_flags(request.values)?;

@@ -1,12 +1,14 @@
-//! Finds package-level variables and constants in Go source. The linker silently ignores `-X` for
-//! anything but a variable with a constant initial value, so names are checked beforehand.
+//! Finds package-level variables and constants in Go source.
 
 use std::collections::BTreeMap;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Declaration {
-    Variable,
-    /// A variable that is initialized by a function call, which overwrites the linker's value.
+    Variable {
+        /// The names in its initial value, such as `name` or `package.Name`.
+        uses: Vec<String>,
+    },
+    /// A variable that is initialized by a function call or an index, so never by a constant.
     Computed,
     Constant,
 }
@@ -26,12 +28,16 @@ pub(crate) fn declarations(source: &str) -> BTreeMap<String, Declaration> {
             .and_then(|rest| rest.strip_suffix(')'));
         for spec in statements(group.unwrap_or(rest)) {
             let (names, values) = spec.split_once('=').unwrap_or((spec, ""));
-            let mut values = split_outside_brackets(values, |c, _| c == ',').into_iter();
-            for name in split_outside_brackets(names, |c, _| c == ',') {
-                let declaration = match values.next() {
+            let values = split_outside_brackets(values, |c, _| c == ',');
+            let names = split_outside_brackets(names, |c, _| c == ',');
+            for (index, name) in names.into_iter().enumerate() {
+                // A single expression may give the values of all names.
+                let declaration = match values.get(index).or(values.first()) {
                     _ if keyword == "const" => Declaration::Constant,
-                    Some(value) if has_call(value) => Declaration::Computed,
-                    _ => Declaration::Variable,
+                    Some(value) if has_call(value) || value.contains('[') => Declaration::Computed,
+                    value => Declaration::Variable {
+                        uses: names_in(value.unwrap_or(&"")),
+                    },
                 };
                 let name = name.chars().take_while(|&c| is_identifier(c));
                 found.insert(name.collect(), declaration);
@@ -43,6 +49,13 @@ pub(crate) fn declarations(source: &str) -> BTreeMap<String, Declaration> {
 
 pub(crate) fn is_identifier(c: char) -> bool {
     c.is_alphanumeric() || c == '_'
+}
+
+fn names_in(expression: &str) -> Vec<String> {
+    let words = expression.split(|c| !is_identifier(c) && c != '.');
+    let names =
+        words.filter(|word| word.starts_with(|c: char| is_identifier(c) && !c.is_numeric()));
+    names.map(str::to_owned).collect()
 }
 
 fn has_call(expression: &str) -> bool {
@@ -128,19 +141,22 @@ var (
 	ü = string('(')
 )
 func f() { var local string }
-var table = map[string]int{
+var table = lib.Table{
 	"g": 1,
 }
 "#;
+        let uses = |names: &[&str]| Variable {
+            uses: names.iter().map(|&name| name.to_owned()).collect(),
+        };
         let expected = [
             ("fixed", Constant),
-            ("a", Variable),
-            ("b", Variable),
-            ("c", Variable),
-            ("d", Variable),
+            ("a", uses(&[])),
+            ("b", uses(&[])),
+            ("c", uses(&[])),
+            ("d", uses(&[])),
             ("e", Computed),
-            ("ü", Variable),
-            ("table", Variable),
+            ("ü", uses(&["string"])),
+            ("table", uses(&["lib.Table"])),
         ];
         let expected = expected.map(|(name, kind)| (name.to_owned(), kind));
         assert_eq!(declarations(source), expected.into());

@@ -1,4 +1,5 @@
 use crate::GoLock;
+use crate::environment;
 use crate::packages::{LIST, Packages};
 use crate::stall::StallTimeout;
 use imgbuild_base::{AnyError, Arch, Failure};
@@ -19,28 +20,6 @@ const SETTINGS: [&str; 8] = [
     "GOINSECURE",
     "GOVCS",
     "GOAUTH",
-];
-
-/// Environment variables that a download may need: proxies, certificates and credentials for
-/// private modules.
-const PASSED: [&str; 17] = [
-    "PATH",
-    "HOME",
-    "XDG_CONFIG_HOME",
-    "NETRC",
-    "SSH_AUTH_SOCK",
-    "SSL_CERT_FILE",
-    "SSL_CERT_DIR",
-    "HTTP_PROXY",
-    "HTTPS_PROXY",
-    "NO_PROXY",
-    "ALL_PROXY",
-    "http_proxy",
-    "https_proxy",
-    "no_proxy",
-    "all_proxy",
-    "GIT_SSH_COMMAND",
-    "GIT_CONFIG_GLOBAL",
 ];
 
 /// A `go` command that downloads with the user's Go settings. It never compiles anything.
@@ -118,16 +97,12 @@ impl HostGo {
     }
 
     /// Creates a command in `cwd` with its module cache, build cache and state under `home`. It
-    /// inherits only the variables needed for downloads, and none of the user's flags.
+    /// inherits none of the user's flags or build settings.
     pub(crate) fn command(&self, home: &Path, cwd: &Path, flags: &str) -> Command {
         let mut command = Command::new(&self.go);
         command
             .env_clear()
-            .envs(
-                PASSED
-                    .iter()
-                    .filter_map(|name| Some((name, std::env::var_os(name)?))),
-            )
+            .envs(environment::inherited())
             .envs(self.settings.iter().filter(|(_, value)| !value.is_empty()))
             .env("GOENV", "off")
             .env("GOFLAGS", format!("-modcacherw {flags}").trim_end())

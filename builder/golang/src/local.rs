@@ -5,6 +5,7 @@
 
 use crate::error::Setting;
 use crate::go_mod::{GoMod, Target, words};
+use crate::imports::imports;
 use globset::GlobBuilder;
 use imgbuild_base::{AnyError, ByteSize, Digest, Hasher};
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,11 +37,11 @@ impl fmt::Debug for LocalModule {
 }
 
 impl LocalModule {
-    /// Reads the module in `dir`.
+    /// Reads the module in `dir`. `commands` are the directories of its programs.
     ///
     /// # Errors
     /// Fails with a [`ProgramError`](crate::ProgramError) if `dir` or a replacement is not a module.
-    pub fn read(dir: &Path) -> Result<Self, AnyError> {
+    pub fn read(dir: &Path, commands: &[&str]) -> Result<Self, AnyError> {
         let dir = Path::new(".").join(dir);
         let Ok(text) = fs_err::read_to_string(dir.join("go.mod")) else {
             return Err(not_a_module(&dir));
@@ -55,6 +56,7 @@ impl LocalModule {
         if module.dir.join("go.sum").exists() {
             module.add(Path::new("go.sum"))?;
         }
+        let mut roots = vec![(module.go_mod.module.clone(), PathBuf::new())];
         for replacement in module.go_mod.replace.clone() {
             let Target::Directory(target) = &replacement.target else {
                 continue;
@@ -69,6 +71,7 @@ impl LocalModule {
             let root = normalize(Path::new(target));
             if module.dir.join(&root).join("go.mod").is_file() {
                 module.add_module(&root)?;
+                roots.push((replacement.path.clone(), root));
             } else if module.go_mod.require.contains_key(&replacement.path) {
                 return Err(Setting::Source.error(
                     format!("{about}, which has no go.mod"),
@@ -76,6 +79,7 @@ impl LocalModule {
                 ));
             }
         }
+        module.add_named_packages(&roots, commands)?;
         Ok(module)
     }
 
@@ -123,10 +127,11 @@ impl LocalModule {
         };
         // A module may itself be below `path`.
         !dir.starts_with(&path)
-            && self
-                .files
-                .keys()
-                .any(|own| normalize(&dir.join(own)).starts_with(&path))
+            && self.files.keys().map(|own| dir.join(own)).any(|own| {
+                // A package may be behind a link.
+                normalize(&own).starts_with(&path)
+                    || fs_err::canonicalize(own).is_ok_and(|real| real.starts_with(&path))
+            })
     }
 
     pub(crate) fn go_sum(&self) -> String {
@@ -178,15 +183,65 @@ impl LocalModule {
                     if !is_skipped && !self.is_module(&path) {
                         dirs.push(path);
                     }
-                } else if is_source(&name) && self.dir.join(&path).is_file() {
-                    self.add(&path)?;
-                    for pattern in embed_patterns(&self.files[&path]) {
-                        self.add_embedded(&dir, &pattern)?;
-                    }
+                } else {
+                    self.add_source(&dir, &name)?;
                 }
             }
         }
         Ok(())
+    }
+
+    /// Adds the commands and imported packages that [`Self::add_module`] skips, such as those in
+    /// `.gen` or behind a link. `roots` has the path and the directory of each module.
+    fn add_named_packages(
+        &mut self,
+        roots: &[(String, PathBuf)],
+        commands: &[&str],
+    ) -> Result<(), AnyError> {
+        let commands = commands
+            .iter()
+            .map(|dir| (Path::new(""), normalize(Path::new(dir))));
+        let mut wanted: Vec<(&Path, PathBuf)> = commands.collect();
+        for (path, source) in &self.files {
+            wanted.extend(local_imports(path, source, roots));
+        }
+        let mut seen = BTreeSet::new();
+        while let Some((root, package)) = wanted.pop() {
+            let dir = root.join(&package);
+            if !seen.insert(dir.clone()) || !self.has_package(root, &package) {
+                continue;
+            }
+            for (name, _) in self.entries(&dir)? {
+                if let Some(path) = self.add_source(&dir, &name)? {
+                    wanted.extend(local_imports(&path, &self.files[&path], roots));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether `package` is a directory below the module at `root` that belongs to that module.
+    fn has_package(&self, root: &Path, package: &Path) -> bool {
+        let mut parts = package.components();
+        let mut dirs = package
+            .ancestors()
+            .filter(|dir| !dir.as_os_str().is_empty());
+        parts.all(|part| matches!(part, Component::Normal(_)))
+            && self.dir.join(root).join(package).is_dir()
+            && !dirs.any(|dir| self.is_module(&root.join(dir)))
+    }
+
+    /// Adds a file with the files that it embeds, and returns its path, if it is a source file.
+    fn add_source(&mut self, dir: &Path, name: &str) -> Result<Option<PathBuf>, AnyError> {
+        let path = dir.join(name);
+        if name.starts_with('.') || !is_source(name) || !self.dir.join(&path).is_file() {
+            return Ok(None);
+        }
+        self.add(&path)?;
+        for pattern in embed_patterns(&self.files[&path]) {
+            self.add_embedded(dir, &pattern)?;
+        }
+        Ok(Some(path))
     }
 
     /// Adds the files that a `//go:embed` pattern in `dir` selects (package `embed`, "Directives").
@@ -295,6 +350,28 @@ fn is_source(name: &str) -> bool {
     !name.ends_with("_test.go") && extension.is_some_and(|one| SOURCES.contains(&one))
 }
 
+/// Returns the packages of the modules in `roots` that a file imports, each as the module's
+/// directory and a path below it.
+fn local_imports<'a>(
+    file: &Path,
+    source: &[u8],
+    roots: &'a [(String, PathBuf)],
+) -> Vec<(&'a Path, PathBuf)> {
+    if file.extension().is_none_or(|extension| extension != "go") {
+        return Vec::new();
+    }
+    let source = String::from_utf8_lossy(source);
+    let mut found = Vec::new();
+    for import in imports(&source) {
+        for (module, root) in roots {
+            if let Ok(package) = Path::new(import.path).strip_prefix(module) {
+                found.push((root.as_path(), package.to_owned()));
+            }
+        }
+    }
+    found
+}
+
 fn embed_patterns(source: &[u8]) -> BTreeSet<String> {
     String::from_utf8_lossy(source)
         .lines()
@@ -328,6 +405,46 @@ mod tests {
     }
 
     #[test]
+    fn reads_hidden_and_linked_packages_only_if_they_are_named() {
+        let dir = tempfile::tempdir().unwrap();
+        let dir = dir.path();
+        let main =
+            r#"import ("app/.gen/a"; "app/link"; "app/.own/x"; "app/../outside"; "lib/.gen")"#;
+        let wanted = [
+            ("go.mod", "module app\nreplace lib => ../lib\n"),
+            ("main.go", main),
+            (".gen/a/a.go", "import `app/node_modules/b`"),
+            ("node_modules/b/b.go", "import \"app/.gen/a\""),
+            (".tools/command/main.go", ""),
+            ("link/linked.go", "//go:embed data"),
+            ("link/data", ""),
+            ("../lib/go.mod", ""),
+            ("../lib/.gen/c.go", ""),
+        ];
+        let unwanted = [
+            ".gen/unused/a.go",
+            ".gen/a/.hidden.go",
+            ".gen/a/notes.txt",
+            ".own/go.mod",
+            ".own/x/x.go",
+            "../outside/a.go",
+            "link/below/a.go",
+        ];
+        write(dir, "shared/other", "");
+        write(dir, "app/go.mod", "");
+        std::os::unix::fs::symlink("../shared", dir.join("app/link")).unwrap();
+        for (path, text) in wanted.into_iter().chain(unwanted.map(|path| (path, ""))) {
+            write(dir, &format!("app/{path}"), text);
+        }
+        let module = LocalModule::read(&dir.join("app"), &[".", ".tools/command"]).unwrap();
+        assert_eq!(
+            BTreeSet::from_iter(module.files.keys().cloned()),
+            BTreeSet::from(wanted.map(|(path, _)| PathBuf::from(path)))
+        );
+        assert!(module.overlaps(&dir.join("shared/data")));
+    }
+
+    #[test]
     fn reads_only_sources_embedded_files_and_replacements() {
         let dir = tempfile::tempdir().unwrap();
         let dir = dir.path();
@@ -355,7 +472,7 @@ mod tests {
         for path in wanted.iter().chain(&unwanted) {
             write(dir, &format!("app/{path}"), "");
         }
-        let read = || LocalModule::read(&dir.join("app")).unwrap();
+        let read = || LocalModule::read(&dir.join("app"), &[]).unwrap();
         let module = read();
         let expected = wanted
             .iter()

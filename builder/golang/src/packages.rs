@@ -1,6 +1,6 @@
 //! Checks a program's packages, as reported by `go list`, before anything is compiled.
 
-use crate::declarations::{Declaration, declarations, is_identifier};
+use crate::declarations::{declarations, is_identifier};
 use crate::error::{Setting, nearest};
 use imgbuild_base::{AnyError, Failure};
 use serde::Deserialize;
@@ -18,7 +18,7 @@ pub(crate) const LIST: [&str; 3] = [
 #[serde(rename_all = "PascalCase", default)]
 pub(crate) struct Package {
     pub(crate) import_path: String,
-    name: String,
+    pub(crate) name: String,
     pub(crate) dir: PathBuf,
     standard: bool,
     /// The command-line arguments that name this package.
@@ -40,6 +40,11 @@ impl Package {
     fn read(&self, file: &str) -> String {
         let bytes = fs_err::read(self.dir.join(file)).unwrap_or_default();
         String::from_utf8_lossy(&bytes).into_owned()
+    }
+
+    /// Returns the text of each file that is compiled.
+    pub(crate) fn sources(&self) -> impl Iterator<Item = String> {
+        self.go_files.iter().map(|file| self.read(file))
     }
 
     /// Returns the error, with its position in the source if there is one.
@@ -141,59 +146,6 @@ impl Packages {
             }
         }
         Ok(())
-    }
-
-    /// Checks that the linker can set the variable `full_name`, given as `package.name`.
-    pub(crate) fn check_variable(&self, full_name: &str) -> Result<(), AnyError> {
-        let fail = |problem: String, hint: &str| {
-            Err(Setting::Variable(full_name.to_owned()).error(problem, hint))
-        };
-        let (path, name) = full_name.rsplit_once('.').unwrap_or(("", full_name));
-        // The linker knows a command only as `main`.
-        let linked_as = |package: &Package| match package.name.as_str() {
-            "main" => "main".to_owned(),
-            _ => package.import_path.clone(),
-        };
-        let packages: Vec<&Package> = self.0.iter().filter(|one| linked_as(one) == path).collect();
-        if packages.is_empty() {
-            let paths = self.0.iter().map(|package| package.import_path.as_str());
-            let meant = nearest(path, paths.clone())
-                .or_else(|| paths.clone().find(|one| one.ends_with(&format!("/{path}"))))
-                .and_then(|path| self.0.iter().find(|one| one.import_path == path));
-            let hint = match meant {
-                Some(package) => format!("did you mean \"{}.{name}\"?", linked_as(package)),
-                None => "write the package's full import path, or `main`".to_owned(),
-            };
-            let problem = match meant {
-                Some(package) if package.import_path == path => {
-                    format!("{path} is a command, so its package is called main")
-                }
-                _ => format!("the program does not import {path}"),
-            };
-            return fail(problem, &hint);
-        }
-        let declared: BTreeMap<String, Declaration> = packages
-            .iter()
-            .flat_map(|package| package.go_files.iter().map(|file| package.read(file)))
-            .flat_map(|source| declarations(&source))
-            .collect();
-        let declare = format!("only a variable such as `var {name} string` can be set");
-        match declared.get(name) {
-            Some(Declaration::Variable) => Ok(()),
-            Some(Declaration::Constant) => fail(format!("{full_name} is a constant"), &declare),
-            Some(Declaration::Computed) => fail(
-                format!(
-                    "{full_name} is initialized by a function call, which would overwrite the value"
-                ),
-                &declare,
-            ),
-            None => {
-                let meant = nearest(name, declared.keys().map(String::as_str));
-                let hint = meant.map(|meant| format!("did you mean \"{path}.{meant}\"?"));
-                let problem = format!("the package {path} has no variable {name}");
-                fail(problem, &hint.unwrap_or(declare))
-            }
-        }
     }
 }
 

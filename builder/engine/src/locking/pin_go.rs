@@ -134,7 +134,7 @@ impl ProgramPinner<'_> {
                 )
             }
             GoSource::Local(dir) => {
-                local = go_module(self.project, name, dir)?;
+                local = go_module(self.project, name, dir, program)?;
                 (ProgramSource::Local(&local), Some(local.requirements()))
             }
         };

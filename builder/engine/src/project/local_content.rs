@@ -9,7 +9,7 @@ use imgbuild_base::{AnyError, Body, Bounded};
 use imgbuild_formats::oci::MAX_IMAGE;
 use imgbuild_golang::LocalModule;
 use imgbuild_recipe::ArtifactMistake;
-use imgbuild_recipe::resolved::{ArtifactPlace, ArtifactSource, ImageOrigin};
+use imgbuild_recipe::resolved::{ArtifactPlace, ArtifactSource, GoProgram, ImageOrigin};
 use imgbuild_recipe::values::{ArtifactName, GoSource, ModuleDirectory, SourcePath};
 use std::io::Read as _;
 use std::path::Path;
@@ -32,7 +32,7 @@ pub(crate) fn read(project: &Project) -> Result<LocalContent, AnyError> {
         if let ArtifactSource::Program(program) = &artifact.source
             && let GoSource::Local(dir) = &program.go
         {
-            let module = go_module(project, &artifact.name, dir)?;
+            let module = go_module(project, &artifact.name, dir, program)?;
             local.go_modules.insert(dir.clone(), Arc::new(module));
         }
     }
@@ -66,9 +66,11 @@ pub(crate) fn go_module(
     project: &Project,
     name: &ArtifactName,
     dir: &ModuleDirectory,
+    program: &GoProgram,
 ) -> Result<LocalModule, AnyError> {
     let base = project.source_dir().unwrap_or(Path::new(""));
-    let module = LocalModule::read(&dir.below(base));
+    let commands: Vec<&str> = program.commands.values().map(String::as_str).collect();
+    let module = LocalModule::read(&dir.below(base), &commands);
     let module = module.map_err(|error| project.underline_program(name, error))?;
     if let Some(found) = PrivateInputs::of(project).find_in_module(&module) {
         let mistake = ArtifactMistake {
