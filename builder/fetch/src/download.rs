@@ -4,6 +4,7 @@ use crate::attempt::AttemptError;
 use crate::client::LazyClient;
 use crate::error::{Attempt, ItemError, MirrorFault};
 use crate::fault_log::FaultLog;
+use crate::headers::ScopedHeaders;
 use crate::item::FetchItem;
 use crate::length::Length;
 use crate::location::Location;
@@ -25,6 +26,7 @@ const MAX_RESUMES: u32 = 20;
 /// State shared by all downloads.
 pub(crate) struct DownloadContext {
     pub(crate) client: LazyClient,
+    pub(crate) headers: ScopedHeaders,
     pub(crate) registries: Sessions,
     pub(crate) options: FetchOptions,
     pub(crate) events: Events,
@@ -331,7 +333,8 @@ impl DownloadContext {
             return session.get(url, offset).await;
         }
         let client = self.client.get(&self.options, &self.events)?;
-        let request = |url: &Url| Ok(http::request(client, url, offset));
+        let request =
+            |url: &Url| Ok(http::request(client, url, offset).headers(self.headers.get(url)));
         http::follow(self.options.stall_timeout, url, request).await
     }
 

@@ -2,6 +2,7 @@ use crate::client::LazyClient;
 use crate::download::{DownloadContext, DownloadRequest, Unreachable};
 use crate::error::{FetchError, ItemError};
 use crate::fault_log::FaultLog;
+use crate::headers::ScopedHeaders;
 use crate::item::FetchItem;
 use crate::length::Length;
 use crate::location::Location;
@@ -21,7 +22,7 @@ use tokio::task::JoinSet;
 /// Downloads files. See the crate documentation for details.
 pub struct Fetcher {
     runtime: Runtime,
-    context: Arc<DownloadContext>,
+    pub(crate) context: Arc<DownloadContext>,
 }
 
 impl std::fmt::Debug for Fetcher {
@@ -47,6 +48,7 @@ impl Fetcher {
             runtime,
             context: Arc::new(DownloadContext {
                 client: LazyClient::default(),
+                headers: ScopedHeaders::default(),
                 registries: Sessions::default(),
                 options,
                 events: events.clone(),

@@ -39,6 +39,7 @@ mod download;
 mod error;
 mod fault_log;
 mod fetcher;
+mod headers;
 mod http;
 mod internal;
 mod item;
