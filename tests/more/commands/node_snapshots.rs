@@ -1,0 +1,150 @@
+//! Runs the nodes' snapshot script with the image's shell and curl, against a bucket that
+//! misbehaves. `updates.rs` runs it with real etcd and a real S3 server.
+
+use crate::support::nodes::sandbox::Sandbox;
+use crate::support::run;
+use std::collections::BTreeSet;
+use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
+use std::os::unix::net::{UnixListener, UnixStream};
+use std::sync::{Arc, Mutex};
+
+const DIR: &str = "/var/snapshots";
+const ETCDCTL: &str = r#"
+case "$1" in
+    endpoint) echo '[{"Status":{"dbSize":1048576,"leader":1}}]' ;;
+    snapshot) head -c 1048576 /dev/zero >"$3" ;;
+esac
+"#;
+
+struct Bucket {
+    upload_status: u16,
+    objects: BTreeSet<String>,
+}
+
+fn serve(stream: &UnixStream, bucket: &Mutex<Bucket>) {
+    let mut reader = BufReader::new(stream);
+    let lines = reader.by_ref().lines().map(Result::unwrap);
+    let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
+    let length = head
+        .iter()
+        .find_map(|line| line.strip_prefix("Content-Length: "))
+        .map_or(0, |length| length.parse().unwrap());
+    io::copy(&mut reader.take(length), &mut io::sink()).unwrap();
+
+    let words: Vec<&str> = head[0].split(' ').collect();
+    let name = words[1].trim_start_matches('/');
+    let mut bucket = bucket.lock().unwrap();
+    let status = match (words[0], bucket.upload_status) {
+        ("DELETE", _) => {
+            bucket.objects.remove(name);
+            204
+        }
+        (_, 200) => {
+            bucket.objects.insert(name.to_owned());
+            200
+        }
+        (_, status) => status,
+    };
+    let mut stream = stream;
+    write!(stream, "HTTP/1.1 {status} X\r\nContent-Length: 0\r\n\r\n").unwrap();
+}
+
+struct Member {
+    node: Sandbox,
+    bucket: Arc<Mutex<Bucket>>,
+}
+
+impl Member {
+    /// Returns a member that keeps three snapshots, and has taken them in the years 2031 to 2033.
+    fn new() -> Self {
+        let node = Sandbox::empty();
+        node.stub("etcdctl", ETCDCTL);
+        node.sh(&format!(
+            "mkdir {DIR}; cp /usr/bin/date /opt/date; cp /overlays/etcd/snapshot /opt/"
+        ));
+        node.stub("date", r#"exec /opt/date -d "$YEAR-01-01Z" "$@""#);
+        node.write("/opt/s3", "unix-socket = /run/s3\nheader = Expect:\n");
+        let listener = UnixListener::bind(node.path("/run/s3")).unwrap();
+        let bucket = Arc::new(Mutex::new(Bucket {
+            upload_status: 200,
+            objects: BTreeSet::new(),
+        }));
+        let served = Arc::clone(&bucket);
+        std::thread::spawn(move || {
+            for stream in listener.incoming() {
+                serve(&stream.unwrap(), &served);
+            }
+        });
+        let member = Self { node, bucket };
+        for year in 2031..=2033 {
+            assert_eq!(member.snapshot(year), Ok(()));
+        }
+        member
+    }
+
+    fn snapshot(&self, year: u16) -> Result<(), String> {
+        let script = format!("YEAR={year} /opt/snapshot {DIR} 3 http://localhost");
+        let output = run(&mut self.node.script(&script));
+        if output.status.success() {
+            Ok(())
+        } else {
+            Err(String::from_utf8_lossy(&output.stderr).into_owned())
+        }
+    }
+
+    fn answer_uploads_with(&self, status: u16) {
+        self.bucket.lock().unwrap().upload_status = status;
+    }
+
+    fn local_years(&self) -> Vec<u16> {
+        years(self.node.sh(&format!("ls {DIR}")).lines())
+    }
+
+    fn remote_years(&self) -> Vec<u16> {
+        let bucket = self.bucket.lock().unwrap();
+        years(bucket.objects.iter().map(String::as_str))
+    }
+}
+
+fn years<'a>(names: impl Iterator<Item = &'a str>) -> Vec<u16> {
+    names.map(|name| name[..4].parse().unwrap()).collect()
+}
+
+#[test]
+fn failed_uploads_keep_the_old_copies_and_are_retried() {
+    for status in [301, 307, 403] {
+        let member = Member::new();
+        member.answer_uploads_with(status);
+        for year in 2034..=2037 {
+            let error = member.snapshot(year).unwrap_err();
+            assert!(error.contains(&status.to_string()), "{error}");
+            assert_eq!(member.remote_years(), [2031, 2032, 2033]);
+        }
+        member.answer_uploads_with(200);
+        assert_eq!(member.snapshot(2038), Ok(()));
+        assert_eq!(member.remote_years(), [2036, 2037, 2038]);
+        assert_eq!(member.local_years(), [2036, 2037, 2038]);
+    }
+}
+
+#[test]
+fn new_snapshot_is_kept_when_the_clock_is_behind() {
+    let member = Member::new();
+    assert_eq!(member.snapshot(2020), Ok(()));
+    assert_eq!(member.local_years(), [2020, 2032, 2033]);
+    assert_eq!(member.remote_years(), [2020, 2032, 2033]);
+}
+
+#[test]
+fn old_snapshots_make_space_but_the_last_one_stays() {
+    let member = Member::new();
+    member.node.sh("mount -o remount,size=3584k /var");
+    assert_eq!(member.snapshot(2034), Ok(()));
+    assert_eq!(member.local_years(), [2033, 2034]);
+
+    member.node.sh("mount -o remount,size=2560k /var");
+    let error = member.snapshot(2035).unwrap_err();
+    assert!(error.contains("not enough space"), "{error}");
+    assert_eq!(member.local_years(), [2033, 2034]);
+    assert_eq!(member.remote_years(), [2032, 2033, 2034]);
+}
