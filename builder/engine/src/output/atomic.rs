@@ -84,7 +84,7 @@ impl PendingFile {
 /// Who may read a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Readers {
-    /// The same users as before, or everyone if the file is new.
+    /// Keeps the existing mode. A new file is readable by everyone.
     Unchanged,
     Owner,
 }

@@ -252,7 +252,7 @@ fn no_marker_reaches_a_lock_a_release_a_cache_or_a_message() {
     ];
     assert_eq!(planted.search(&public), "");
 
-    // The same search finds the markers in the node layer, but not where other users can read.
+    // The search must find the markers in the node layer, but only in private files.
     let mut layers = files_below(&planted.at("images/layers")).into_iter();
     let own = layers.find(|file| file.to_str().unwrap().contains("/20-"));
     unsquash(&own.unwrap(), &planted.at("node"));
