@@ -2,7 +2,9 @@
 
 use crate::keys::RECIPE;
 use crate::language::{Section, Shape};
+use crate::resolved::Recipe;
 use crate::source_files::SourceLocation;
+use crate::values::{Var, Vars};
 use std::collections::BTreeMap;
 use toml::{Table, Value};
 
@@ -10,10 +12,16 @@ use toml::{Table, Value};
 pub type KeyLocations = BTreeMap<String, SourceLocation>;
 
 /// Prints the document. Each key in `places` gets a trailing comment with its source location.
-pub(crate) fn print(document: &Table, places: &KeyLocations) -> String {
+/// A [`Table`] is sorted, so the order of variables comes from the document's `recipe`.
+pub(crate) fn print(document: &Table, recipe: &Recipe, places: &KeyLocations) -> String {
+    let of_nodes = (recipe.nodes.iter().enumerate())
+        .map(|(index, node)| (format!("node[{index}].vars"), &node.system.vars));
     let mut printer = RecipePrinter {
         text: String::new(),
         places,
+        vars: of_nodes
+            .chain([("vars".to_owned(), &recipe.vars)])
+            .collect(),
     };
     printer.sections(&RECIPE, "", "", document);
     printer.text.trim_start().to_owned()
@@ -36,6 +44,8 @@ pub(crate) fn dotted(path: &str, name: &str) -> String {
 struct RecipePrinter<'p> {
     text: String,
     places: &'p KeyLocations,
+    /// By the path of their section.
+    vars: BTreeMap<String, &'p Vars>,
 }
 
 impl RecipePrinter<'_> {
@@ -53,8 +63,8 @@ impl RecipePrinter<'_> {
                 }
                 (Shape::Vars, Some(Value::Table(entries))) => {
                     self.text.push_str(&format!("\n[{header}]\n"));
-                    for (name, value) in entries {
-                        self.value(&path, &dotted("", name), value);
+                    if let Some(&order) = self.vars.get(&path) {
+                        self.variables(&path, "", entries, order);
                     }
                 }
                 (Shape::Tables(inner), Some(Value::Array(all))) => {
@@ -96,11 +106,51 @@ impl RecipePrinter<'_> {
         }
     }
 
+    /// Prints the variables below the dotted key `parent`.
+    fn variables(&mut self, path: &str, parent: &str, entries: &Table, order: &Vars) {
+        for (name, var) in order.iter() {
+            let key = dotted(parent, name);
+            match (entries.get(name), var) {
+                (Some(Value::Table(entries)), Var::Table(order)) if !entries.is_empty() => {
+                    self.variables(path, &key, entries, order);
+                }
+                (Some(value), _) => {
+                    self.line(
+                        &format!("{key} = {}", inline(value, var)),
+                        &format!("{path}.{key}"),
+                    );
+                }
+                (None, _) => {}
+            }
+        }
+    }
+
     fn line(&mut self, line: &str, path: &str) {
         self.text.push_str(line);
         if let Some(place) = self.places.get(path) {
             self.text.push_str(&format!("  # {place}"));
         }
         self.text.push('\n');
+    }
+}
+
+/// Formats a value with its tables in the same order as those in `order`.
+fn inline(value: &Value, order: &Var) -> String {
+    match (value, order) {
+        (Value::Array(items), Var::List(order)) => {
+            let items = items.iter().zip(order).map(|(item, var)| inline(item, var));
+            format!("[{}]", Vec::from_iter(items).join(", "))
+        }
+        (Value::Table(entries), Var::Table(order)) if !entries.is_empty() => {
+            let entries = order.iter().filter_map(|(name, var)| {
+                Some(format!(
+                    "{} = {}",
+                    dotted("", name),
+                    inline(entries.get(name)?, var)
+                ))
+            });
+            format!("{{ {} }}", Vec::from_iter(entries).join(", "))
+        }
+        _ => value.to_string(),
     }
 }

@@ -62,7 +62,7 @@ impl ExtendsChain {
                     return Some(place.get_or_init(|| ChainFile {
                         name: name.to_owned(),
                         start,
-                        padded: " ".repeat(start) + text,
+                        padded: " ".repeat(start) + &unix_lines(text),
                     }));
                 }
             }
@@ -94,6 +94,11 @@ impl ExtendsChain {
             line: 1 + before.iter().filter(|byte| **byte == b'\n').count(),
         })
     }
+}
+
+/// Converts Windows line endings, which the TOML parser would keep in multi-line strings.
+pub(crate) fn unix_lines(text: &str) -> String {
+    text.replace("\r\n", "\n")
 }
 
 /// A position in a source file.

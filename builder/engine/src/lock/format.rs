@@ -302,7 +302,7 @@ impl Lock {
 
     /// Checks that the lock matches `recipe`.
     pub fn check(&self, recipe: &Recipe) -> Result<(), LockError> {
-        match LockInputs::of(recipe).differences(&self.inputs) {
+        match LockInputs::of(recipe).conflicts(&self.inputs) {
             differences if differences.is_empty() => Ok(()),
             differences => Err(LockError::OtherRecipe(differences)),
         }

@@ -102,10 +102,13 @@ impl Resolver<'_> {
         };
         if old.etcds().eq(&etcds) && old.content == *self.content && old.check(self.recipe).is_ok()
         {
+            let mut lock = old.clone();
+            // The edition may have changed.
+            lock.inputs = imgbuild_recipe::LockInputs::of(self.recipe);
             return Ok(if self.renew {
-                old.clone().renewed(self.now)
+                lock.renewed(self.now)
             } else {
-                old.clone()
+                lock
             });
         }
         let lock = Lock::new(self.recipe, old.epoch, debian, etcds)

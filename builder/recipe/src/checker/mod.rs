@@ -20,7 +20,7 @@ use crate::error::Mistake;
 use crate::language::Section;
 use crate::language::old_names;
 use crate::lock::defaults::LockedDefaults;
-use crate::resolved::Warning;
+use crate::resolved::{Edition, Warning};
 use std::borrow::Cow;
 use std::cell::{OnceCell, RefCell};
 use std::ops::Range;
@@ -37,6 +37,9 @@ pub(crate) struct Checker {
     warnings: RefCell<Vec<Warning>>,
     extends: OnceCell<Extends>,
     defaults: LockedDefaults,
+    pub(crate) edition: Edition,
+    /// The offsets of the recipe's files. Each comes after its base and before its parts.
+    files: RefCell<Vec<Range<usize>>>,
 }
 
 /// Records that the recipe extends another file.
@@ -46,6 +49,23 @@ pub(crate) struct Extends {
 }
 
 impl Checker {
+    pub(crate) fn new(edition: Edition) -> Self {
+        Self {
+            edition,
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn add_file(&self, range: Range<usize>) {
+        self.files.borrow_mut().push(range);
+    }
+
+    /// Returns a key that sorts offsets in the order of the merged recipe.
+    pub(crate) fn position(&self, at: usize) -> (Option<usize>, usize) {
+        let files = self.files.borrow();
+        (files.iter().position(|file| file.contains(&at)), at)
+    }
+
     /// Uses the defaults pinned by the recipe's lock file.
     pub(crate) fn with_defaults(self, defaults: LockedDefaults) -> Self {
         Self { defaults, ..self }
@@ -64,7 +84,10 @@ impl Checker {
     }
 
     pub(crate) fn warn(&self, warning: Warning) {
-        self.warnings.borrow_mut().push(warning);
+        let mut warnings = self.warnings.borrow_mut();
+        if !warnings.contains(&warning) {
+            warnings.push(warning);
+        }
     }
 
     pub(crate) fn take_warnings(&self) -> Vec<Warning> {

@@ -2,6 +2,8 @@
 
 use crate::checker::{Checker, Reported, mistake, same};
 use crate::print::dotted;
+use crate::resolved::Warning;
+use crate::source_files::ExtendsChain;
 use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
@@ -12,6 +14,7 @@ const IDENTITY: [&str; 4] = ["name", "path", "drop_in", "nodes"];
 /// A file with an `include` key.
 pub(super) struct Includer<'i> {
     pub(super) checker: &'i Checker,
+    pub(super) chain: &'i ExtendsChain,
     /// The file's offsets in the chain. Its values take precedence over those of its parts.
     pub(super) range: Range<usize>,
 }
@@ -49,9 +52,7 @@ impl Includer<'_> {
         match (present.get_mut(), added.into_inner()) {
             (DeValue::Table(present), DeValue::Table(added)) => self.add(present, added, path),
             (DeValue::Array(present), DeValue::Array(added)) => {
-                let is_new = |item: &&Spanned<DeValue<'t>>| {
-                    !present.iter().any(|old| self.covers(old, item.get_ref()))
-                };
+                let is_new = |item: &&Spanned<DeValue<'t>>| self.is_new(item, present, path);
                 let new: Vec<_> = added.iter().filter(is_new).cloned().collect();
                 for item in new {
                     present.push(item);
@@ -72,11 +73,42 @@ impl Includer<'_> {
         }
     }
 
-    /// Whether `added` is unnecessary: it equals `present`, or the including file redefines it.
-    fn covers(&self, present: &Spanned<DeValue<'_>>, added: &DeValue<'_>) -> bool {
-        let is_own = self.range.contains(&present.span().start);
-        same(present.get_ref(), added) || is_own && same_subject(present.get_ref(), added)
+    /// Whether `item` belongs in the list at `path`, which already has the `present` entries.
+    fn is_new(
+        &self,
+        item: &Spanned<DeValue<'_>>,
+        present: &[Spanned<DeValue<'_>>],
+        path: &str,
+    ) -> bool {
+        let is_redefined = present.iter().any(|old| {
+            self.range.contains(&old.span().start) && same_subject(old.get_ref(), item.get_ref())
+        });
+        let is_included_twice = present.iter().any(|old| old.span() == item.span());
+        let is_repeated = present
+            .iter()
+            .any(|old| same(old.get_ref(), item.get_ref()));
+        if is_redefined || !is_repeated {
+            return !is_redefined;
+        }
+        // Only the lists of variables are not sets: they may be a program's arguments.
+        if is_included_twice || !is_variable(path) {
+            return false;
+        }
+        if self.checker.edition.warns()
+            && let Some(place) = self.chain.place(item.span().start)
+        {
+            self.checker.warn(Warning::DroppedEntry {
+                key: path.to_owned(),
+                place: place.to_string(),
+            });
+        }
+        !self.checker.edition.is_first()
     }
+}
+
+/// Whether the dotted key is in `[vars]` or `[node.vars]`.
+pub(super) fn is_variable(path: &str) -> bool {
+    path.starts_with("vars.") || path.starts_with("node.vars.")
 }
 
 /// Whether two repeated sections describe the same file, unit, user or the like.

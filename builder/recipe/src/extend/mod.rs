@@ -16,7 +16,7 @@ use crate::keys;
 use crate::print::dotted;
 use crate::resolved::Warning;
 use crate::source_files::{ChainFile, ExtendsChain, SourceLocation};
-use include::{Includer, same_subject};
+use include::{Includer, is_variable, same_subject};
 use node_part::NodePart;
 use reader::{Parsed, Reader, Relation};
 use std::collections::BTreeMap;
@@ -56,7 +56,12 @@ fn complete<'c>(
         merge(reader, table.get_mut(), base.into_inner(), "");
     }
     let parts = take(checker, table.get_mut(), &keys::INCLUDE)?;
-    let includer = Includer { checker, range };
+    checker.add_file(range.clone());
+    let includer = Includer {
+        checker,
+        chain: reader.chain,
+        range,
+    };
     let mut result = Ok(());
     for named in parts.iter().flat_map(|parts| &parts.value) {
         let part = reader.read(Relation::Includes, named, complete);
@@ -97,7 +102,11 @@ fn add_parts_of_node<'c>(
     let file = reader.chain.file_at(parts.span.start);
     let range = file.map_or(0..0, ChainFile::range);
     let mut target = NodePart {
-        includer: Includer { checker, range },
+        includer: Includer {
+            checker,
+            chain: reader.chain,
+            range,
+        },
         cluster,
         node,
     };
@@ -136,9 +145,15 @@ fn merge<'t>(reader: &Reader<'_, '_>, table: &mut DeTable<'t>, base: DeTable<'t>
         match (own.get_mut(), value.into_inner()) {
             (DeValue::Table(own), DeValue::Table(base)) => merge(reader, own, base, &path),
             (DeValue::Array(own), DeValue::Array(base)) => {
-                warn_if_dropped(reader, own, &base, path)
+                warn_if_dropped(reader, own, &base, path.clone());
             }
             _ => {}
+        }
+        // Variables are ordered by the offsets of their keys, and overriding one must not move it.
+        if is_variable(&path)
+            && let Some(own) = table.remove(&**name.get_ref())
+        {
+            table.insert(name, own);
         }
     }
 }
@@ -197,7 +212,7 @@ fn gather(
                 }
             }
             _ => {
-                let place = chain.place(name.span().start);
+                let place = chain.place(value.span().start);
                 places.extend(place.map(|place| (path, place)));
             }
         }

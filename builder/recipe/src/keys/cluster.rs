@@ -1,7 +1,7 @@
 //! Keys of `[cluster]`.
 
 use super::forms::{HOST, TOKEN as TOKEN_FORM};
-use crate::checker::{Flag, Key, Optional, Required};
+use crate::checker::{Between, Flag, Key, Optional, Required};
 use crate::language::Section;
 use crate::values::ClusterToken;
 use imgbuild_base::ClusterName;
@@ -10,7 +10,7 @@ pub(crate) static CLUSTER: Section = Section {
     name: "cluster",
     doc: "The cluster's identity.",
     overrides: None,
-    own: &[&NAME.spec, &TOKEN.spec, &ETCD.spec],
+    own: &[&NAME.spec, &TOKEN.spec, &ETCD.spec, &EDITION.spec],
 };
 
 pub(crate) static NAME: Key<ClusterName, Required> = Key::required(
@@ -36,3 +36,12 @@ pub(crate) static ETCD: Key<bool, Required> = Key::default(
      adds, and are built, deployed and renewed in the same way.",
 )
 .never_of_nodes("a node that only uses the cluster has `member = false`");
+
+pub(crate) static EDITION: Key<u8, Required> = Key::default(
+    "edition",
+    &Between(1, 2),
+    "2",
+    "The version of the rules for templates, variables and files. A lock that records no edition \
+     keeps the recipe at 1.",
+)
+.never_of_nodes("it applies to the whole recipe");

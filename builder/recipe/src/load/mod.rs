@@ -52,8 +52,10 @@ use crate::keys;
 use crate::lock::defaults::LockedDefaults;
 use crate::lock::inputs::LockInputs;
 use crate::print::{KeyLocations, print};
-use crate::resolved::{Cluster, ConsoleAccess, Encryption, Node, Recipe, Warning, majority};
-use crate::source_files::ExtendsChain;
+use crate::resolved::{
+    Cluster, ConsoleAccess, Edition, Encryption, Node, Recipe, Warning, majority,
+};
+use crate::source_files::{ExtendsChain, unix_lines};
 use imgbuild_base::{Arch, ByteSize, HostName};
 use serde::Deserialize as _;
 use toml::Spanned;
@@ -96,7 +98,7 @@ pub(crate) fn resolve(
         if !chain.is_extended() {
             return LoadedRecipe {
                 recipe,
-                text: written.text.to_owned(),
+                text: unix_lines(written.text),
                 places: KeyLocations::new(),
                 defaults,
             };
@@ -111,8 +113,8 @@ pub(crate) fn resolve(
             .map(|line| format!("{line}\n"))
             .collect();
         LoadedRecipe {
+            text: about + &print(&document, &recipe, &KeyLocations::new()),
             recipe,
-            text: format!("{about}{}", print(&document, &KeyLocations::new())),
             places,
             defaults,
         }
@@ -130,8 +132,16 @@ fn check<T>(
     lock: Option<&LockInputs>,
     make: impl FnOnce(&ExtendsChain, Recipe, Spanned<DeTable<'_>>) -> T,
 ) -> Result<T, RecipeErrors> {
-    let (checker, chain) = (Checker::default(), ExtendsChain::default());
-    let document = extend::document(&checker, &chain, written);
+    let (mut checker, chain) = (Checker::default(), ExtendsChain::default());
+    let mut document = extend::document(&checker, &chain, written);
+    // The edition decides how files are merged, but any of them may set it.
+    if let Ok(merged) = document.as_ref().map(Spanned::get_ref)
+        && let edition = defaults(merged, lock).edition(merged)
+        && edition != checker.edition
+    {
+        checker = Checker::new(edition);
+        document = extend::document(&checker, &chain, written);
+    }
     let locked = document
         .as_ref()
         .map(|document| defaults(document.get_ref(), lock));
@@ -149,7 +159,7 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
 
     let cluster_table = root.section(&keys::CLUSTER);
     let cluster_table = cluster_table.as_ref().map_err(|&reported| reported);
-    let cluster = cluster_table.and_then(read_cluster);
+    let cluster = cluster_table.and_then(|table| read_cluster(table, checker.edition));
     let has_etcd = cluster_table
         .and_then(|table| table.get(&keys::cluster::ETCD))
         .map_or(true, |found| found.value);
@@ -289,9 +299,10 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
     Ok(recipe)
 }
 
-fn read_cluster(table: &Table<'_>) -> Result<Cluster, Reported> {
+fn read_cluster(table: &Table<'_>, edition: Edition) -> Result<Cluster, Reported> {
     let name = table.get(&keys::cluster::NAME);
     let token = table.given(&keys::cluster::TOKEN);
+    table.get(&keys::cluster::EDITION)?;
     let name = name?.value;
     let token = match token? {
         Some(token) => token.value,
@@ -302,7 +313,11 @@ fn read_cluster(table: &Table<'_>) -> Result<Cluster, Reported> {
             .parse()
             .map_err(|why| table.refuse(&format!("{why}")))?,
     };
-    Ok(Cluster { name, token })
+    Ok(Cluster {
+        name,
+        token,
+        edition,
+    })
 }
 
 fn warnings(recipe: &Recipe) -> Vec<Warning> {

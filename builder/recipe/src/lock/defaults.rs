@@ -2,7 +2,7 @@
 
 use crate::lock::former_defaults::{FORMER, Former};
 use crate::lock::inputs::LockInputs;
-use crate::resolved::Board;
+use crate::resolved::{Board, Edition};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use toml::Value;
@@ -48,6 +48,17 @@ impl LockedDefaults {
         self.0.get(key).map(String::as_str)
     }
 
+    /// Returns the edition of `recipe`. It is needed before validation, to merge the recipe's files.
+    pub(crate) fn edition(&self, recipe: &DeTable<'_>) -> Edition {
+        match (find(recipe, Edition::KEY), self.get(Edition::KEY)) {
+            (Some(DeValue::Integer(number)), _) if number.as_str().parse() == Ok(1) => {
+                Edition::First
+            }
+            (None, Some("1")) => Edition::FirstByLock,
+            _ => Edition::Second,
+        }
+    }
+
     pub fn iter(&self) -> impl Iterator<Item = (&'static str, &str)> {
         self.0.iter().map(|(key, value)| (*key, value.as_str()))
     }
@@ -79,6 +90,7 @@ fn default(former: &Former, board: Board, recipe: &DeTable<'_>, lock: &LockInput
     match (locked.unwrap_or(before), before) {
         ("yes", _) => "true".to_owned(),
         ("no", "yes" | "no") => "false".to_owned(),
+        (number, _) if before.parse::<u8>().is_ok() => number.to_owned(),
         // Locks record `no` for a node that lacks a setting that others have.
         ("no", text) | (text, _) => Value::from(text).to_string(),
     }

@@ -9,20 +9,22 @@
 //!    value in that row.
 //! 3. Change the default in `keys/`. Recipes with older locks then get the row's value.
 
-use crate::resolved::Board;
+use crate::resolved::{Board, Edition};
 
 /// A key whose default has changed or will change.
 pub(crate) struct Former {
     /// The dotted key. Nodes may also set it in their section of the same name.
     pub(crate) key: &'static str,
-    /// The value implied by a lock that omits the key, in lock notation: `yes`, `no` or a string.
+    /// The value implied by a lock that omits the key, in lock notation: `yes`, `no`, a number or
+    /// a string.
     pub(crate) value: fn(Board) -> &'static str,
     /// Whether locks record the key once if any node has it, rather than per node.
     pub(crate) of_any_node: bool,
 }
 
 /// The authoritative list of keys with former defaults.
-pub(crate) static FORMER: [Former; 4] = [
+pub(crate) static FORMER: [Former; 5] = [
+    Former::new(Edition::KEY, |_| "1"),
     Former::new("image.essential", |_| "no"),
     Former::new("image.kernel", |board| match board {
         Board::Vm => "cloud",

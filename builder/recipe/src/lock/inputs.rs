@@ -1,7 +1,7 @@
 //! The part of a recipe that its lock depends on.
 
 use crate::lock::former_defaults::recorded;
-use crate::resolved::{BaseSpec, Board, EtcdSource, Firmware, Recipe, RunMode, Suite};
+use crate::resolved::{BaseSpec, Board, Edition, EtcdSource, Firmware, Recipe, RunMode, Suite};
 use imgbuild_base::{Digest, Hasher, credentials};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -59,6 +59,12 @@ impl LockInputs {
         .collect();
         let modules = image.kernel_modules.as_str().to_owned();
         inputs.extend(recorded("image.kernel_modules", modules, image.board));
+        let edition = if recipe.cluster.edition.is_first() {
+            "1"
+        } else {
+            "2"
+        };
+        inputs.extend(recorded(Edition::KEY, edition.to_owned(), image.board));
         // Rarely used settings are recorded only when enabled.
         if recipe.any_login() {
             inputs.insert("access.login".to_owned(), "yes".to_owned());
@@ -225,6 +231,13 @@ impl LockInputs {
                 lock: locked.0.get(key).cloned(),
             })
             .collect()
+    }
+
+    /// Returns the differences that need a new lock. The edition affects nothing that is pinned.
+    pub fn conflicts(&self, locked: &Self) -> Vec<InputDifference> {
+        let mut differences = self.differences(locked);
+        differences.retain(|difference| difference.key != Edition::KEY);
+        differences
     }
 
     /// Iterates over the keys and values, sorted by key.

@@ -8,6 +8,7 @@ mod artifact;
 mod base;
 mod bundle;
 mod directory;
+mod edition;
 mod etcd;
 mod file;
 mod firewall;
@@ -37,6 +38,7 @@ pub use base::BaseSpec;
 pub(crate) use base::TIME_ZONES;
 pub use bundle::{BondMode, BundleKind, InterfaceBundle};
 pub use directory::{Directory, Lifetime};
+pub use edition::Edition;
 pub use etcd::{
     Advertised, ConfigStyle, Etcd, EtcdSource, EtcdSourceKind, Listeners, LogLevel, RunMode, Tuning,
 };
@@ -249,4 +251,6 @@ pub struct Cluster {
     pub name: ClusterName,
     /// etcd's `initial-cluster-token`.
     pub token: ClusterToken,
+    #[serde(skip)]
+    pub edition: Edition,
 }

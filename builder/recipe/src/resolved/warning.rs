@@ -1,5 +1,6 @@
 //! Recipe warnings and quorum arithmetic.
 
+use super::edition::Edition;
 use crate::values::{ConfigLine, InterfaceName, PackageName, SubjectName, UnitName};
 use imgbuild_base::{ByteSize, ClusterName, HostName, NodeName};
 use serde::Serialize;
@@ -119,6 +120,18 @@ pub enum Warning {
         by: String,
         dropped: String,
     },
+    #[error(
+        "`{key}` lacks the repeated entry at {place}, which edition 2 keeps: {}",
+        Edition::ADVICE
+    )]
+    DroppedEntry { key: String, place: String },
+    #[error("{template}: in edition 2, {change}: {}", Edition::ADVICE)]
+    TemplateEdition { template: String, change: String },
+    #[error(
+        "{place} has a Jinja tag with `{name}`, which is copied as it is: only the file of a \
+         `template` is rendered, so move the tag there"
+    )]
+    UnrenderedTag { place: String, name: String },
     #[error("using {used}; to use {other}, give its path")]
     TwoRecipes { used: String, other: String },
     #[error("using {used} in this directory, not the built-in recipe {name}")]

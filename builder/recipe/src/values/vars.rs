@@ -1,14 +1,14 @@
 //! User-defined variables for templates.
 
+use indexmap::IndexMap;
 use serde::{Serialize, Serializer};
-use std::collections::BTreeMap;
 
 /// Replaces a secret in the output of `imgbuild show`.
 pub(crate) const HIDDEN: &str = "<hidden>";
 
 /// Variables by name. Serializing them hides the strings that look like passwords.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Vars(BTreeMap<String, Var>);
+pub struct Vars(IndexMap<String, Var>);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
@@ -30,23 +30,23 @@ impl Vars {
         self.0.get(name)
     }
 
-    /// Returns the variables, sorted by name.
+    /// Returns the variables in the recipe's order.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &Var)> {
         self.0.iter().map(|(name, value)| (name.as_str(), value))
     }
 
     /// Adds the `inherited` variables that are not set here. As with `extends`, tables are merged
-    /// key by key, and arrays are not.
-    pub(crate) fn over(mut self, inherited: &Self) -> Self {
-        for (name, inherited) in &inherited.0 {
-            let value = match (self.0.remove(name), inherited) {
-                (Some(Var::Table(own)), Var::Table(inherited)) => Var::Table(own.over(inherited)),
-                (Some(own), _) => own,
-                (None, _) => inherited.clone(),
+    /// key by key, and arrays are not. An overridden key keeps its position.
+    pub(crate) fn over(self, inherited: &Self) -> Self {
+        let mut merged = inherited.clone();
+        for (name, own) in self.0 {
+            let value = match (own, inherited.get(&name)) {
+                (Var::Table(own), Some(Var::Table(inherited))) => Var::Table(own.over(inherited)),
+                (own, _) => own,
             };
-            self.0.insert(name.clone(), value);
+            merged.0.insert(name, value);
         }
-        self
+        merged
     }
 }
 

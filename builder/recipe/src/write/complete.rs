@@ -24,20 +24,20 @@ pub fn complete(
     places: &KeyLocations,
     defaults: &LockedDefaults,
 ) -> Result<String, RecipeErrors> {
-    load(text, file_name)?;
+    let written = load(text, file_name)?;
     // The text was just loaded, so parsing cannot fail.
     let mut document: Table = text.parse().unwrap_or_default();
     for (key, value) in defaults.iter() {
         let (section, name) = key.split_once('.').unwrap_or(("", key));
         insert(&mut document, &[section], name, value);
     }
-    let recipe = load(&print(&document, &KeyLocations::new()), file_name)?;
+    let recipe = load(&print(&document, &written, &KeyLocations::new()), file_name)?;
     let same = |document: &Table| {
-        let again = load(&print(document, &KeyLocations::new()), file_name);
+        let again = load(&print(document, &written, &KeyLocations::new()), file_name);
         again.is_ok_and(|again| again == recipe)
     };
     fill(&mut document, &RECIPE, &mut Vec::new(), &same);
-    Ok(print(&document, places))
+    Ok(print(&document, &written, places))
 }
 
 /// Recursively inserts a section's defaults, keeping only those for which `same` confirms that the

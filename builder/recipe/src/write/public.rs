@@ -26,6 +26,7 @@ const EXPLANATION: &str = "\
 const PUBLIC_KEYS: &[&str] = &[
     "cluster.name",
     "cluster.etcd",
+    "cluster.edition",
     "image.board",
     "image.arch",
     "image.firmware",
@@ -100,7 +101,7 @@ pub fn public_recipe(text: &str, recipe: &Recipe) -> Result<String, toml::de::Er
     add_placeholders(&mut document, recipe);
     add_public_files(&mut document, recipe);
     remove_tokens(&mut document, recipe);
-    let body = credentials::without_login(&print(&document, &KeyLocations::new()));
+    let body = credentials::without_login(&print(&document, recipe, &KeyLocations::new()));
     Ok(format!("{MARKER}{EXPLANATION}\n{body}"))
 }
 

@@ -2,7 +2,9 @@
 
 use crate::common::{GOOD, rendered};
 use imgbuild_recipe::values::Var;
-use imgbuild_recipe::{KeyLocations, LockedDefaults, complete, load, masked_text};
+use imgbuild_recipe::{
+    KeyLocations, LoadedRecipe, LockedDefaults, complete, find, load, masked_text,
+};
 
 fn two_nodes(sections: &str) -> String {
     format!("{GOOD}\n[[node]]\nname = \"b\"\naddress = \"10.0.0.11\"\n{sections}")
@@ -84,4 +86,111 @@ path = "../a"
 template = "a.j2"
 "#
     )));
+}
+
+/// Loads `home.toml` from a directory with the given files.
+fn settle(files: &[(&str, &str)]) -> LoadedRecipe {
+    let dir = tempfile::tempdir().unwrap();
+    for (name, text) in files {
+        fs_err::write(dir.path().join(name), text).unwrap();
+    }
+    let path = dir.path().join("home.toml");
+    find(path.to_str().unwrap(), dir.path())
+        .unwrap()
+        .settle()
+        .unwrap()
+}
+
+#[test]
+fn tables_keep_their_order_when_merged_and_printed() {
+    let base =
+        two_nodes("vars.t = { b = 4, y = 4 }\n[vars.t]\nz = 1\ny = 1\nx = [{ q = 1, p = 1 }]");
+    let own = "extends = 'base.toml'\ninclude = ['part.toml']\n[vars]\nt.m = 2\nt.z = 2";
+    let loaded = settle(&[
+        ("home.toml", own),
+        ("base.toml", &base),
+        ("part.toml", "vars.t.c = 3"),
+    ]);
+    assert!(loaded.places["vars.t.z"].file.ends_with("home.toml"));
+    let shown = complete(&loaded.text, "home.toml", &loaded.places, &loaded.defaults).unwrap();
+    for recipe in [loaded.recipe, load(&shown, "home.toml").unwrap()] {
+        assert_eq!(
+            serde_json::to_string(&recipe.nodes[1].system.vars).unwrap(),
+            r#"{"t":{"z":2,"y":4,"x":[{"q":1,"p":1}],"m":2,"c":3,"b":4}}"#
+        );
+    }
+}
+
+#[test]
+fn include_keeps_repeated_entries_of_vars_in_edition_2() {
+    let old_lock = "[inputs]\n'image.board' = 'vm'\n";
+    let new_lock = &*format!("{old_lock}'cluster.edition' = '2'");
+    let (all, once) = (r#"["-l","a","-l","b"]"#, r#"["-l","a","b"]"#);
+    for (lock, setting, expected, warns) in [
+        ("", "", all, false),
+        (new_lock, "", all, false),
+        (old_lock, "", once, true),
+        (old_lock, "cluster.edition = 1", once, false),
+        (old_lock, "cluster.edition = 2", all, false),
+    ] {
+        let own = format!("include = ['part.toml', 'again.toml']\n{GOOD}\n[vars]\nx = ['-l', 'a']");
+        let LoadedRecipe { recipe, .. } = settle(&[
+            ("home.toml", &own),
+            ("home.lock", lock),
+            ("part.toml", "vars.x = ['-l', 'b']"),
+            ("again.toml", &format!("include = ['part.toml']\n{setting}")),
+        ]);
+        assert_eq!(
+            serde_json::to_string(&recipe.vars.get("x")).unwrap(),
+            expected
+        );
+        assert_eq!(recipe.warned().concat().contains("part.toml:1"), warns);
+    }
+}
+
+#[test]
+fn windows_line_endings_give_the_same_recipe() {
+    let own = format!("include = ['part.toml']\n{GOOD}\n[vars]\nx = \"\"\"\na\\r\nb\n\"\"\"\n");
+    let part = "[[file]]\npath = '/etc/x'\ncontent = \"\"\"\na\nb\n\"\"\"\n";
+    let [unix, windows] = ["\n", "\r\n"].map(|end| {
+        settle(&[
+            ("home.toml", &own.replace('\n', end)),
+            ("part.toml", &part.replace('\n', end)),
+        ])
+        .recipe
+    });
+    assert_eq!(windows, unix);
+    assert_eq!(
+        windows.vars.get("x"),
+        Some(&Var::Text("a\r\nb\n".to_owned()))
+    );
+}
+
+#[test]
+fn warns_of_tags_outside_templates() {
+    for (text, warns) in [
+        ("{{ node.address }}:80", true),
+        ("{{vars[0]}}", true),
+        ("{{ 1 + vars.port }}", true),
+        ("{% for peer in nodes %}", true),
+        (
+            "{{ $labels.node }} {{ $node.Name }} {{ .cluster.name }}",
+            false,
+        ),
+        (
+            "{{node}} node.name ${{ vars.NAME }} {{ range nodes }}",
+            false,
+        ),
+    ] {
+        for place in [
+            "vars.list = [{ a = 'TEXT' }]",
+            "[[file]]\npath = '/etc/x'\ncontent = 'TEXT'",
+            "[[admin.file]]\npath = 'x'\ncontent = 'TEXT'",
+            "[[unit]]\nname = 'etcd.service'\ndrop_in = 'x'\ncontent = \"[Unit]\\n# TEXT\"",
+        ] {
+            let recipe = load(&two_nodes(&place.replace("TEXT", text)), "home.toml").unwrap();
+            let count = recipe.warned().concat().matches("Jinja tag").count();
+            assert_eq!(count, usize::from(warns), "{text} in {place}");
+        }
+    }
 }

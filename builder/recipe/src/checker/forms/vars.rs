@@ -47,8 +47,10 @@ fn check_name(at: &At<'_>, name: &Spanned<impl AsRef<str>>) -> Result<(), Report
 }
 
 fn table(at: &At<'_>, entries: &DeTable<'_>) -> Result<Vars, Reported> {
+    let mut entries: Vec<_> = entries.iter().collect();
+    entries.sort_by_key(|(name, _)| at.checker.position(name.span().start));
     let all: Vec<_> = entries
-        .iter()
+        .into_iter()
         .map(|(name, value)| Ok((name.get_ref().to_string(), var(at, value)?)))
         .collect();
     all.into_iter().collect()

@@ -29,6 +29,7 @@ mod servers;
 mod sysctl;
 mod time;
 mod tokens;
+mod unrendered;
 
 use crate::checker::{Reported, Table};
 use crate::keys;
@@ -44,7 +45,7 @@ pub(super) fn check(root: &Table<'_>, recipe: &Recipe) -> Result<Vec<Warning>, R
         nodes: root.sections(&keys::NODE)?,
         reported: RefCell::default(),
     };
-    let mut warnings = Vec::new();
+    let mut warnings = unrendered::check(recipe);
     for (at, node) in recipe.nodes.iter().enumerate() {
         let one = OneNode {
             document: &document,
