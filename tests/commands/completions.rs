@@ -92,6 +92,9 @@ fn completes_nodes_of_the_given_recipe() {
         ],
         &["imgbuild", "node-layer", "vm-3node", "e"],
         &["imgbuild", "flash", "vm-3node", "e"],
+        &["imgbuild", "logs", "vm-3node", "e"],
+        &["imgbuild", "ssh", "vm-3node", "e"],
+        &["imgbuild", "run", "vm-3node", "--forward", "e"],
     ] {
         assert_eq!(completions_for(&repository(), line), etcds, "{line:?}");
     }

@@ -205,7 +205,7 @@ impl CliInvocation {
             .map(|(_, words)| words.clone())
             .collect();
         let mut positionals = command.get_positionals();
-        if positionals.any(clap::Arg::is_trailing_var_arg_set) {
+        if positionals.any(|it| it.is_trailing_var_arg_set() || it.is_last_set()) {
             // Trailing arguments belong to another program, so the options must come first.
             line.append(&mut places);
         }

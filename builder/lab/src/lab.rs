@@ -9,7 +9,7 @@ use crate::journal;
 use crate::machine::{Machine, MachineKind};
 use crate::process::ChildProcess;
 use crate::qemu::{Qemu, QemuExit};
-use crate::spec::{CLIENT_PORT, LabNode, LabSpec, SSH_PORT};
+use crate::spec::{LabNode, LabSpec};
 use crate::status::{ConsoleLog, NodeStatus, Phase, non_member_phase, phase};
 use crate::switch::{MAX_SOCKET_PATH, PortId, Switch, socket_path};
 use crate::unlock::{TPM_SOCKET, Unlock, start_tpm};
@@ -105,40 +105,17 @@ impl Lab {
         let accelerator = spec.accelerator.unwrap_or_else(choose);
         let switch = Switch::new(spec.rules);
         let hosts: Vec<Host> = spec.nodes.iter().map(LabNode::host).collect();
-        let members = spec
+        let forwards: Vec<Forward> = spec
             .nodes
             .iter()
-            .filter(|node| node.is_member)
-            .map(|node| node.loopback_port(CLIENT_PORT));
-        let servers = spec
-            .nodes
-            .iter()
-            .filter(|_| spec.ssh)
-            .map(|node| node.loopback_port(SSH_PORT));
-        let forwards: Vec<Forward> = members.chain(servers).collect();
+            .flat_map(|node| node.all_forwards(spec.ssh))
+            .collect();
         let gateway = Gateway::start(&switch, spec.subnet, &hosts, &forwards)
             .map_err(|error| error.while_doing("setting up the gateway to this machine"))?;
         let mut forwarded = gateway.ports().iter().copied();
-        let clients: Vec<Option<u16>> = spec
-            .nodes
-            .iter()
-            .map(|node| {
-                if node.is_member {
-                    forwarded.next()
-                } else {
-                    None
-                }
-            })
-            .collect();
-        let ports: Vec<Ports> = clients
-            .into_iter()
-            .map(|client| Ports {
-                client,
-                ssh: forwarded.next(),
-            })
-            .collect();
         let mut nodes = Vec::new();
-        for (node, ports) in spec.nodes.into_iter().zip(ports) {
+        for node in spec.nodes {
+            let ports = node.ports(spec.ssh, &mut forwarded);
             let scratch = spec.work.join(node.name.as_str());
             fs_err::create_dir_all(&scratch)?;
             let network = fresh_socket(socket_path(&spec.work, node.name.as_str()))?;
@@ -176,10 +153,10 @@ impl Lab {
                 node,
                 machine,
                 port,
-                ports,
                 qemu: None,
                 tpm: None,
                 watch: ports.client.map(|port| Watch::start(probe.clone(), port)),
+                ports,
                 said_before: 0,
                 asked: 0,
             });
@@ -287,7 +264,7 @@ impl Lab {
                     machine: node.node.machine_name,
                     phase: node.phase(&console),
                     cut: self.switch.is_cut(node.port),
-                    ports: node.ports,
+                    ports: node.ports.clone(),
                     report: console.report,
                     failed: console.failed,
                 }

@@ -1,7 +1,7 @@
 //! The specification of a lab.
 
 use crate::accel::Accelerator;
-use crate::gateway::{Forward, Host};
+use crate::gateway::{Forward, ForwardedPort, Host, Ports};
 use crate::machine::MachineKind;
 use crate::switch::{GuestAddress, NetworkRules};
 use crate::unlock::Unlock;
@@ -23,6 +23,8 @@ pub struct LabNode {
     pub router: Option<IpAddr>,
     /// A client address that the firewall allows, if it does not allow the whole subnet.
     pub client: Option<IpAddr>,
+    /// Ports to forward in addition to those of etcd and ssh.
+    pub forwards: Vec<Forward>,
     /// The node's image, which is never modified.
     pub image: PathBuf,
     /// Whether the image needs extra space to boot because it is built for a larger medium, as Pi
@@ -36,7 +38,7 @@ pub struct LabNode {
 }
 
 /// etcd's client port.
-pub(crate) const CLIENT_PORT: u16 = 2379;
+const CLIENT_PORT: u16 = 2379;
 
 pub(crate) const SSH_PORT: u16 = 22;
 
@@ -64,10 +66,36 @@ impl LabNode {
         }
     }
 
-    pub(crate) fn loopback_port(&self, port: u16) -> Forward {
-        Forward {
+    /// Returns all of the node's forwards: etcd's, the ssh server's, and the requested ones.
+    pub(crate) fn all_forwards(&self, has_ssh: bool) -> impl Iterator<Item = Forward> {
+        let ports = [
+            self.is_member.then_some(CLIENT_PORT),
+            has_ssh.then_some(SSH_PORT),
+        ];
+        let standard = ports.into_iter().flatten().map(|port| Forward {
             to: SocketAddr::new(self.address, port),
             from: self.client,
+            local: None,
+        });
+        standard.chain(self.forwards.iter().copied())
+    }
+
+    /// Takes one loopback port for each of [`Self::all_forwards`].
+    pub(crate) fn ports(&self, has_ssh: bool, loopback: &mut impl Iterator<Item = u16>) -> Ports {
+        let client = self.is_member.then(|| loopback.next()).flatten();
+        let ssh = has_ssh.then(|| loopback.next()).flatten();
+        let others = self
+            .forwards
+            .iter()
+            .zip(loopback)
+            .map(|(forward, loopback)| ForwardedPort {
+                loopback,
+                node: forward.to.port(),
+            });
+        Ports {
+            client,
+            ssh,
+            others: others.collect(),
         }
     }
 }

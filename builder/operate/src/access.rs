@@ -4,13 +4,14 @@ pub use crate::api::Credentials;
 
 use crate::node::{Logins, SshKeys};
 use imgbuild_base::{AnyError, Events};
-use imgbuild_cluster::{ComposeNodeError, Composer, RecipeFiles};
+use imgbuild_cluster::{ComposeNodeError, Composer, Issuance, RecipeFiles, sshd};
 use imgbuild_engine::project::Project;
 use imgbuild_engine::project::authority::{self, AuthorityFiles};
 use imgbuild_engine::project::epoch::Times;
 use imgbuild_engine::project::secret::{SecretFile, SecretOptions};
 use imgbuild_engine::project::secret_record::SecretRecord;
-use imgbuild_pki::Certificate;
+use imgbuild_pki::{Certificate, ClusterSecret};
+use std::path::Path;
 
 impl Credentials {
     /// Derives the credentials from the cluster secret or the user's CA, and the ssh keys if the
@@ -21,33 +22,13 @@ impl Credentials {
         authority: &AuthorityFiles,
         events: &Events,
     ) -> Result<(Self, Option<SshKeys>), AnyError> {
-        let lock = project.matching_lock()?;
-        let times = Times::checked(&project.recipe, &lock, events)?;
-        let issuance = times.issuance(&lock);
-        let record = SecretRecord::of_output(&project.out_path())
-            .or_else(|| SecretRecord::of_lock(project, &lock));
-        let secret = SecretFile::new(secret, project.secret_path());
-        let secret = secret.read(record, events).map_err(|error| {
-            AnyError::from(error).hint(
-                "it is needed for the administrator's certificate; on machines that must not have it, pass a \
-                 copy of a build's admin/ directory with --admin DIR",
-            )
-        })?;
-        // Certificates do not depend on the recipe's local files, but the ssh port may.
-        let recipe = &project.recipe;
-        let sources = if recipe
-            .nodes
-            .iter()
-            .any(imgbuild_cluster::sshd::may_be_configured)
-        {
-            project.sources().unwrap_or_default()
-        } else {
-            RecipeFiles::default()
-        };
-        let composer = authority::composer(project, authority, &secret, issuance, &sources)?;
-        let can_change = recipe.nodes.iter().any(|node| node.access.deploy);
-        let logins = Logins::new(&composer, recipe, &project.out_path()).into();
-        let keys = can_change.then(|| SshKeys::new(&secret, recipe, lock.keys().ssh, logins));
+        let hint = "it is needed for the administrator's certificate; on machines that must not have it, pass a \
+                    copy of a build's admin/ directory with --admin DIR";
+        let out = project.out_path();
+        let cluster = ClusterKeys::read(project, &out, secret, hint, events)?;
+        let composer = cluster.composer(authority)?;
+        let can_change = project.recipe.nodes.iter().any(|node| node.access.deploy);
+        let keys = can_change.then(|| cluster.ssh(&composer, &out));
         Ok((Self::of(&composer)?, keys.transpose()?))
     }
 
@@ -60,5 +41,59 @@ impl Credentials {
             certificate: client.pem().into_bytes(),
             key: client.key.expose().as_bytes().to_vec(),
         })
+    }
+}
+
+/// The inputs from which a running cluster's keys are derived.
+pub(crate) struct ClusterKeys<'a> {
+    project: &'a Project,
+    secret: ClusterSecret,
+    issuance: Issuance,
+    sources: RecipeFiles,
+}
+
+impl<'a> ClusterKeys<'a> {
+    /// Reads the lock and the secret. `hint` is shown if the secret cannot be used.
+    pub(crate) fn read(
+        project: &'a Project,
+        out: &Path,
+        secret: &SecretOptions,
+        hint: &str,
+        events: &Events,
+    ) -> Result<Self, AnyError> {
+        let lock = project.matching_lock()?;
+        let times = Times::checked(&project.recipe, &lock, events)?;
+        let record = SecretRecord::of_output(out).or_else(|| SecretRecord::of_lock(project, &lock));
+        let secret = SecretFile::new(secret, project.secret_path())
+            .read(record, events)
+            .map_err(|error| AnyError::from(error).hint(hint))?;
+        // Certificates do not depend on the recipe's local files, but the ssh port may.
+        let sources = if project.recipe.nodes.iter().any(sshd::may_be_configured) {
+            project.sources().unwrap_or_default()
+        } else {
+            RecipeFiles::default()
+        };
+        Ok(Self {
+            project,
+            secret,
+            issuance: times.issuance(&lock),
+            sources,
+        })
+    }
+
+    pub(crate) fn composer(&self, authority: &AuthorityFiles) -> Result<Composer<'_>, AnyError> {
+        authority::composer(
+            self.project,
+            authority,
+            &self.secret,
+            self.issuance,
+            &self.sources,
+        )
+    }
+
+    pub(crate) fn ssh(&self, composer: &Composer<'_>, out: &Path) -> Result<SshKeys, AnyError> {
+        let recipe = &self.project.recipe;
+        let logins = Logins::new(composer, recipe, out).into();
+        SshKeys::new(&self.secret, recipe, self.issuance.keys.ssh, logins)
     }
 }

@@ -17,6 +17,7 @@
 //!   [`advice`] derives problems and their remedies.
 //! - [`snapshot`] saves a cluster's data to a file, [`defrag`] reclaims the space of deleted keys.
 //! - [`node`] changes a node over ssh, [`updates`] shows and pauses the updates that nodes install on their own.
+//! - [`node_access`] reads a node's journal, and lets people log in.
 //! - [`maintenance_lock`] ensures that only one process takes members out of service.
 //!   [`unfinished`] and [`interrupted_restore`] track the state that an interrupted operation
 //!   leaves behind.
@@ -39,6 +40,7 @@ pub mod maintenance_lock;
 pub mod member;
 mod membership;
 pub mod node;
+pub mod node_access;
 mod patience;
 pub mod protection;
 pub mod renew;

@@ -75,6 +75,7 @@ const COMPILED_IN: &[(&str, &[u8])] = compiled_in![
     "base/usr/lib/imgbuild/agent.d/health",
     "base/usr/lib/imgbuild/agent.d/loader",
     "base/usr/lib/imgbuild/agent.d/locks",
+    "base/usr/lib/imgbuild/agent.d/logs",
     "base/usr/lib/imgbuild/agent.d/raspberry-pi",
     "base/usr/lib/imgbuild/agent.d/secure-boot",
     "base/usr/lib/imgbuild/agent.d/stage",

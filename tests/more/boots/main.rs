@@ -7,6 +7,7 @@ mod support;
 
 mod deploy;
 mod local_users;
+mod node_access;
 mod raspberry_pi;
 mod run;
 mod screen;

@@ -3,6 +3,7 @@
 //! doesn't differ.
 
 use crate::local_users::assert_keys_unreadable;
+use crate::node_access;
 use crate::support::fixtures::inputs::{assert_says, own_recipe};
 use crate::support::vm::bit_flips;
 use crate::support::vm::boot_slots;
@@ -25,9 +26,11 @@ fn recipe_settings_apply_to_the_running_node() {
     let recipe = own_recipe(dir.path(), "system");
     let damage = bit_flips::recipe_lines(&dir.path().join("files"));
     let text = fs_err::read_to_string(&recipe).unwrap();
-    fs_err::write(&recipe, text + &damage).unwrap();
+    let user = node_access::recipe_lines(recipe.parent().unwrap());
+    fs_err::write(&recipe, text + &damage + &user).unwrap();
     let recipe = recipe.to_str().unwrap();
-    let mut cluster = Cluster::start(recipe, out.path(), &["--memory", "256"]);
+    let options = ["--memory", "256", "--forward", node_access::FORWARD];
+    let mut cluster = Cluster::start(recipe, out.path(), &options);
     cluster.wait_healthy(&["alone"], 900);
     cluster.wait_clean(&["alone"], 300);
 
@@ -49,6 +52,7 @@ fn recipe_settings_apply_to_the_running_node() {
         }
     };
     await_users("etcdctl auth enable");
+    node_access::assert_reachable(&cluster, recipe, out.path());
 
     // The serial console requires root's password.
     let mut console = Console::login(
@@ -143,7 +147,7 @@ fn recipe_settings_apply_to_the_running_node() {
     assert!(less.starts_with("less "), "{less}");
     assert_eq!(console.run("systemctl is-active ssh.service"), "active");
     assert_eq!(
-        console.run("cut -d' ' -f3 /root/.ssh/authorized_keys"),
+        console.run("grep -v ^restrict, /root/.ssh/authorized_keys | cut -d' ' -f3"),
         "me"
     );
 

@@ -32,6 +32,7 @@ mod large_files;
 mod layers;
 mod mirrors;
 mod names;
+mod node_access;
 mod node_snapshots;
 mod operate;
 mod overrides;

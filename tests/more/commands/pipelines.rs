@@ -210,7 +210,16 @@ fn json_output_of_every_command_matches_the_schema() {
     let output = run(&mut of_recipe(&["flash"], &["etcd-0"]));
     assert_eq!(output.status.code(), Some(10));
     assert_eq!(kinds(&output), ["devices", "error"]);
-    let elsewhere = ["answer", "devices", "file", "node", "healthy", "reproduce"];
+    let elsewhere = [
+        "answer",
+        "devices",
+        "file",
+        "node",
+        "healthy",
+        "reproduce",
+        "log",
+        "ssh",
+    ];
     let of_running_clusters = [
         "status", "snapshot", "defrag", "updates", "deploy", "member", "restore",
     ];

@@ -34,6 +34,8 @@ pub struct NodeView {
     pub endpoint: String,
     /// The loopback port of its ssh server, if it has one.
     pub ssh_port: Option<u64>,
+    /// Its ports from `--forward`.
+    pub forwards: Value,
 }
 
 impl NodeView {
@@ -116,6 +118,7 @@ impl Cluster {
                         report: text("report"),
                         endpoint: text("endpoint"),
                         ssh_port: data["ssh_port"].as_u64(),
+                        forwards: data["forwards"].clone(),
                     };
                     seen.lock().unwrap().insert(text("node"), view);
                 }

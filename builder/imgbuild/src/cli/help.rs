@@ -26,8 +26,8 @@ const GROUPS: [(&str, &[&str]); 6] = [
     (
         "Run a cluster",
         &[
-            "status", "etcdctl", "snapshot", "updates", "defrag", "deploy", "upgrade", "renew",
-            "member", "restore",
+            "status", "logs", "ssh", "etcdctl", "snapshot", "updates", "defrag", "deploy",
+            "upgrade", "renew", "member", "restore",
         ],
     ),
     ("Keys", &["pki", "secret"]),

@@ -14,6 +14,7 @@ mod init;
 mod inspect;
 mod lock;
 mod manual;
+mod node;
 mod node_layer;
 mod operate;
 mod pki;
@@ -153,6 +154,8 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
         }
         CliCommand::Secret(command) => secret::secret(terminal, &command),
         CliCommand::Status(args) => status::status(terminal, &args),
+        CliCommand::Logs(args) => node::logs(terminal, &args),
+        CliCommand::Ssh(args) => node::ssh(terminal, &global, &args),
         CliCommand::Etcdctl(args) => etcdctl::etcdctl(terminal, &global, &args),
         CliCommand::Snapshot(args) => operate::snapshot(terminal, &args),
         CliCommand::Defrag(args) => operate::defrag(terminal, &args),

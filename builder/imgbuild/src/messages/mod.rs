@@ -16,6 +16,7 @@ pub(crate) mod deploy;
 pub(crate) mod explain;
 pub(crate) mod fleet;
 pub(crate) mod lock;
+pub(crate) mod node;
 pub(crate) mod operate;
 pub(crate) mod pki;
 pub(crate) mod program;
@@ -71,6 +72,10 @@ pub(crate) enum Message {
     Answer(program::TextAnswer),
     /// `imgbuild status`: the state of a running cluster. If something is urgent, an `error` follows.
     Status(operate::Status),
+    /// `imgbuild logs`: one line for each entry, the oldest first.
+    Log(node::JournalEntry),
+    /// `imgbuild ssh`: the command has ended. If its exit code is not 0, an `error` follows.
+    Ssh(node::RemoteCommand),
     /// `imgbuild snapshot`: a snapshot was written and checked.
     Snapshot(operate::Snapshot),
     /// `imgbuild defrag`: the members' databases were defragmented.

@@ -174,6 +174,11 @@ impl Terminal {
         }
     }
 
+    /// Whether results are being discarded, because standard output is closed or cannot be written.
+    pub(crate) fn has_stdout_failed(&self) -> bool {
+        self.unwritten.get().is_some()
+    }
+
     /// Whether standard output has been closed, for example by `| head -1`.
     pub(crate) fn is_stdout_closed(&self) -> bool {
         let closed = |error: &io::Error| error.kind() == io::ErrorKind::BrokenPipe;

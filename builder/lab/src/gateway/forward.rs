@@ -1,6 +1,7 @@
 //! Forwards connections from a loopback port to a node's port.
 
 use super::host::Forward;
+use imgbuild_base::{AnyError, Failure};
 use smoltcp::iface::{Interface, SocketHandle, SocketSet};
 use smoltcp::socket::tcp::{self, State};
 use smoltcp::time::Duration;
@@ -19,6 +20,21 @@ const NODE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Without these probes, [`NODE_TIMEOUT`] would also end connections that are merely idle.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(5);
 
+/// Allocates source ports. All listeners share it, since several may have the same destination.
+pub(super) struct SourcePorts(u16);
+
+impl SourcePorts {
+    pub(super) const fn new() -> Self {
+        Self(FIRST_PORT)
+    }
+
+    fn take(&mut self) -> u16 {
+        let port = self.0;
+        self.0 = port.checked_add(1).unwrap_or(FIRST_PORT);
+        port
+    }
+}
+
 /// A loopback listener and its open connections.
 pub(super) struct ForwardListener {
     forward: Forward,
@@ -26,7 +42,6 @@ pub(super) struct ForwardListener {
     pub(super) target: Arc<AtomicU16>,
     listener: TcpListener,
     port: u16,
-    next: u16,
     open: Vec<ForwardedConnection>,
 }
 
@@ -41,16 +56,19 @@ struct ForwardedConnection {
 }
 
 impl ForwardListener {
-    /// Listens on a free loopback port.
-    pub(super) fn new(forward: Forward) -> io::Result<Self> {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
+    pub(super) fn new(forward: Forward) -> Result<Self, AnyError> {
+        let local = forward.local.unwrap_or(0);
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, local)).map_err(|error| {
+            Failure::Cluster
+                .error(format!("cannot listen on 127.0.0.1:{local}: {error}"))
+                .hint("pass --forward with a different local port, or with none to get a free one")
+        })?;
         listener.set_nonblocking(true)?;
         Ok(Self {
             forward,
             target: Arc::new(forward.to.port().into()),
             port: listener.local_addr()?.port(),
             listener,
-            next: FIRST_PORT,
             open: Vec::new(),
         })
     }
@@ -60,7 +78,12 @@ impl ForwardListener {
     }
 
     /// Accepts new connections and opens the matching connections to the node.
-    pub(super) fn accept(&mut self, interface: &mut Interface, sockets: &mut SocketSet<'_>) {
+    pub(super) fn accept(
+        &mut self,
+        interface: &mut Interface,
+        sockets: &mut SocketSet<'_>,
+        ports: &mut SourcePorts,
+    ) {
         while let Ok((here, _)) = self.listener.accept() {
             let buffer = || tcp::SocketBuffer::new(vec![0; BUFFER]);
             let mut socket = tcp::Socket::new(buffer(), buffer());
@@ -69,7 +92,7 @@ impl ForwardListener {
             socket.set_keep_alive(Some(KEEP_ALIVE_INTERVAL));
             let from = IpListenEndpoint {
                 addr: self.forward.from.map(IpAddress::from),
-                port: self.next_port(),
+                port: ports.take(),
             };
             let ready = here.set_nonblocking(true).is_ok() && here.set_nodelay(true).is_ok();
             self.forward
@@ -87,14 +110,6 @@ impl ForwardListener {
                 });
             }
         }
-    }
-
-    /// Returns the next source port. Listeners have different destinations, so they may use the
-    /// same ports.
-    fn next_port(&mut self) -> u16 {
-        let port = self.next;
-        self.next = self.next.checked_add(1).unwrap_or(FIRST_PORT);
-        port
     }
 
     /// Transfers pending data in both directions.

@@ -16,4 +16,6 @@ pub struct Forward {
     pub to: SocketAddr,
     /// Source address for the connections, if a specific one is needed.
     pub from: Option<IpAddr>,
+    /// The loopback port, or `None` for any free one.
+    pub local: Option<u16>,
 }

@@ -16,14 +16,13 @@ pub use host::{Forward, Host};
 
 use crate::switch::Switch;
 use dhcp::Server;
-use forward::ForwardListener;
+use forward::{ForwardListener, SourcePorts};
 use imgbuild_base::{AnyError, Failure};
 use ipnet::IpNet;
 use link::SwitchLink;
 use smoltcp::iface::{Config, Interface, PollResult, SocketSet};
 use smoltcp::time::Instant;
 use smoltcp::wire::{EthernetAddress, HardwareAddress, IpCidr};
-use std::io;
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU16, Ordering};
@@ -42,12 +41,20 @@ const BUSY_POLL_INTERVAL: Duration = Duration::from_millis(5);
 const IDLE_AFTER: Duration = Duration::from_millis(100);
 
 /// The loopback ports forwarded to one node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ports {
     /// Forwarded to etcd's client port, if the node is a member.
     pub client: Option<u16>,
     /// Forwarded to the ssh server, if the node has one.
     pub ssh: Option<u16>,
+    /// The additional ports that were requested.
+    pub others: Vec<ForwardedPort>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ForwardedPort {
+    pub loopback: u16,
+    pub node: u16,
 }
 
 /// A running gateway. Stops when dropped.
@@ -92,7 +99,7 @@ impl Gateway {
         let mut listening = forwards
             .iter()
             .map(|forward| ForwardListener::new(*forward))
-            .collect::<io::Result<Vec<_>>>()?;
+            .collect::<Result<Vec<_>, _>>()?;
         let ports = listening.iter().map(ForwardListener::port).collect();
         let targets = listening.iter().map(|one| one.target.clone()).collect();
         let mut server = Server::new(own, subnet, hosts, rules, &mut sockets);
@@ -101,6 +108,7 @@ impl Gateway {
         let thread = std::thread::Builder::new()
             .name("gateway".to_owned())
             .spawn(move || {
+                let mut source_ports = SourcePorts::new();
                 let mut last_packet = std::time::Instant::now();
                 while !ended.load(Ordering::Relaxed) {
                     let busy = last_packet.elapsed() < IDLE_AFTER;
@@ -117,7 +125,7 @@ impl Gateway {
                         server.answer(&mut sockets);
                     }
                     for one in &mut listening {
-                        one.accept(&mut interface, &mut sockets);
+                        one.accept(&mut interface, &mut sockets, &mut source_ports);
                         one.pump(&mut sockets);
                     }
                     let sent = interface.poll(Instant::now(), &mut cable, &mut sockets);

@@ -57,6 +57,7 @@ fn echo(subnet: &str, address: &str, router: Option<&str>, from: Option<&str>) -
     let forward = Forward {
         to: SocketAddr::new(address, 2379),
         from: from.map(|from| from.parse().unwrap()),
+        local: None,
     };
     let hosts = [host(&address.to_string(), router)];
     let gateway = Gateway::start(&switch, subnet, &hosts, &[forward]).unwrap();
@@ -130,6 +131,47 @@ fn connects_from_the_allowed_client_address() {
         Some("10.9.0.1"),
     );
     assert_eq!(peer.to_string(), "10.9.0.1");
+}
+
+fn web_forward(local: Option<u16>) -> Forward {
+    Forward {
+        to: "10.0.0.10:80".parse().unwrap(),
+        from: None,
+        local,
+    }
+}
+
+#[test]
+fn reports_a_loopback_port_that_is_in_use() {
+    let first = ForwardListener::new(web_forward(None)).unwrap();
+    let second = ForwardListener::new(web_forward(Some(first.port())));
+    let error = second.err().unwrap().to_string();
+    assert!(
+        error.contains(&format!("127.0.0.1:{}", first.port())),
+        "{error}"
+    );
+}
+
+#[test]
+fn two_forwards_to_one_port_connect_at_the_same_time() {
+    let switch = Switch::new(NetworkRules::default());
+    let hosts = [host("10.0.0.10", None)];
+    let subnet = "10.0.0.0/24".parse().unwrap();
+    let gateway = Gateway::start(&switch, subnet, &hosts, &[web_forward(None); 2]).unwrap();
+    let mut sockets = SocketSet::new(Vec::new());
+    let connections = [0, 1].map(|at| {
+        let buffer = || tcp::SocketBuffer::new(vec![0; 64]);
+        let mut socket = tcp::Socket::new(buffer(), buffer());
+        socket.listen(80).unwrap();
+        let client = TcpStream::connect(("127.0.0.1", gateway.ports()[at])).unwrap();
+        (sockets.add(socket), client)
+    });
+    let cidr = IpCidr::new(hosts[0].address.into(), 24);
+    node(&switch, Some(cidr), &mut sockets, |_, sockets| {
+        connections
+            .iter()
+            .all(|(handle, _)| sockets.get::<tcp::Socket<'_>>(*handle).may_send())
+    });
 }
 
 /// Returns the DHCP lease that node 192.168.1.20 gets on a network with these rules.

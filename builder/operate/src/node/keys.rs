@@ -1,5 +1,6 @@
 //! The ssh credentials for a cluster's nodes: the deploy key and the host keys, all derived from
-//! the cluster secret. The user's own ssh configuration is neither read nor changed.
+//! the cluster secret. The user's own ssh configuration is never changed, and is read only for
+//! their own logins.
 
 use super::held::Held;
 use super::logins::Logins;
@@ -13,11 +14,17 @@ use imgbuild_pki::{ClusterSecret, SshAgent};
 use imgbuild_recipe::Recipe;
 use std::ffi::OsString;
 use std::io::{self, Write};
+use std::net::SocketAddr;
 use std::path::Path;
+use std::process::Command;
 use std::sync::Arc;
 
 /// Prefix of the temporary directories.
 const PREFIX: &str = "imgbuild-";
+
+/// A key exchange is slow on a small, busy board.
+const CONNECT_TIMEOUT: &str = "ConnectTimeout=45";
+const SHORT_CONNECT_TIMEOUT: &str = "ConnectTimeout=15";
 
 /// A temporary directory with the public keys, the signing agent's socket and ssh's control
 /// sockets. It is removed on drop or interruption; the next run cleans up after a killed one.
@@ -28,6 +35,7 @@ pub struct SshKeys {
     pub(crate) logins: Arc<Logins>,
     signer: SigningSocket,
     dir: Partial,
+    connect_timeout: &'static str,
 }
 
 impl SshKeys {
@@ -60,7 +68,37 @@ impl SshKeys {
             logins,
             signer: SigningSocket::start(agent, dir.path())?,
             dir,
+            connect_timeout: CONNECT_TIMEOUT,
         })
+    }
+
+    /// Gives up sooner on a node that does not answer, for commands that are cheap to repeat.
+    #[must_use]
+    pub fn failing_fast(mut self) -> Self {
+        self.connect_timeout = SHORT_CONNECT_TIMEOUT;
+        self
+    }
+
+    /// Returns an ssh command that accepts only this node's host key, and does not have the deploy
+    /// key. ssh also takes options after the destination, so the caller can add any.
+    pub(crate) fn personal_login(&self, node: &str, usual: SocketAddr, user: &str) -> Command {
+        let address = self.logins.current(node, usual).address;
+        let known = self.dir.path().join("known_hosts");
+        let mut ssh = Command::new("ssh");
+        for option in [
+            self.connect_timeout,
+            "StrictHostKeyChecking=yes",
+            "CheckHostIP=no",
+            "UpdateHostKeys=no",
+            "GlobalKnownHostsFile=/dev/null",
+            &format!("UserKnownHostsFile=\"{}\"", known.display()),
+            &format!("HostKeyAlias={node}"),
+        ] {
+            ssh.args(["-o", option]);
+        }
+        ssh.args(["-l", user, "-p", &address.port().to_string()]);
+        ssh.arg(address.ip().to_string());
+        ssh
     }
 
     /// Returns the ssh options (ssh_config(5)) that accept only this node's host key.
@@ -73,8 +111,7 @@ impl SshKeys {
             "BatchMode=yes",
             "IdentitiesOnly=yes",
             "StrictHostKeyChecking=yes",
-            // A key exchange is slow on a small, busy board.
-            "ConnectTimeout=45",
+            self.connect_timeout,
             "ServerAliveInterval=15",
             "LogLevel=ERROR",
         ] {

@@ -6,6 +6,7 @@ mod generation;
 mod held;
 mod keys;
 mod logins;
+mod logs;
 mod protection;
 mod protocol;
 mod signer;
@@ -17,6 +18,7 @@ pub use generation::{Generation, Loader};
 pub use imgbuild_formats::boot_partition::{BootAttempts, FileRole};
 pub use keys::SshKeys;
 pub(crate) use logins::Logins;
+pub use logs::{LogEntry, LogQuery, LogSink, LogSource};
 pub(crate) use protection::own_directory;
 pub use protection::{DbUpdate, Protection};
 pub use protocol::{PROTOCOL_VERSION, Refusal};
@@ -37,7 +39,7 @@ use std::process::{Command, Output, Stdio};
 use std::time::Duration;
 
 /// ssh's exit status when it fails to connect or authenticate (ssh(1)).
-const SSH_FAILURE: i32 = 255;
+pub const SSH_FAILURE: i32 = 255;
 
 /// Time allowed from a small board's first power-on until ssh works.
 pub const FIRST_BOOT_TIMEOUT: Duration = Duration::from_secs(300);
@@ -233,6 +235,19 @@ impl<'a> RemoteNode<'a> {
                 .map(|(name, version)| (name.to_owned(), version.to_owned()))
                 .collect(),
         ))
+    }
+
+    /// Passes entries of the node's journal to `sink` as they arrive.
+    pub fn logs(&self, query: &LogQuery<'_>, sink: &mut LogSink<'_>) -> Result<(), NodeError> {
+        // This finds the user name. A node that cannot report its state may still have logs.
+        if let Err(error @ NodeError::Unreachable { .. }) = self.boot_state() {
+            return Err(error);
+        }
+        let login = self.login();
+        let ssh = piped(self.ssh(login, &[]).arg(query.action())).spawn();
+        let ended = ssh.and_then(|ssh| query.stream(ssh, sink));
+        let output = ended.map_err(NodeError::NoSsh)?;
+        output.map_or(Ok(()), |output| self.judge(login, &output).map(drop))
     }
 
     /// Uploads a file to the boot partition.

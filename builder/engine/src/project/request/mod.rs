@@ -340,21 +340,17 @@ fn wanted(recipe: &Recipe, names: &[String]) -> Result<Vec<usize>, AnyError> {
     if names.is_empty() {
         return Ok((0..recipe.nodes.len()).collect());
     }
-    let nodes = &recipe.nodes;
-    names
-        .iter()
-        .map(|name| {
-            nodes
-                .iter()
-                .position(|node| node.name.as_str() == name)
-                .ok_or_else(|| {
-                    let known: Vec<&str> = nodes.iter().map(|node| node.name.as_str()).collect();
-                    Failure::Recipe
-                        .error(format!("the recipe has no node {name:?}"))
-                        .hint(format!("the nodes are {}", known.join(", ")))
-                })
-        })
-        .collect()
+    names.iter().map(|name| node_index(recipe, name)).collect()
+}
+
+/// Returns the position of the named node in the recipe, or an error that lists its nodes.
+pub fn node_index(recipe: &Recipe, name: &str) -> Result<usize, AnyError> {
+    let known: Vec<&str> = recipe.nodes.iter().map(|node| node.name.as_str()).collect();
+    known.iter().position(|node| *node == name).ok_or_else(|| {
+        Failure::Recipe
+            .error(format!("the recipe has no node {name:?}"))
+            .hint(format!("the nodes are {}", known.join(", ")))
+    })
 }
 
 /// Rejects a recipe taken from a release, since its nodes lack their real addresses, files and

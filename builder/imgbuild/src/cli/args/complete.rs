@@ -60,6 +60,27 @@ pub(super) fn nodes() -> ArgValueCompleter {
     ArgValueCompleter::new(offered_nodes)
 }
 
+/// Completes a node's name, optionally after `USER@`.
+pub(super) fn logins() -> ArgValueCompleter {
+    nodes_after('@')
+}
+
+/// Completes a node's name, optionally after `LOCAL:`.
+pub(super) fn forwards() -> ArgValueCompleter {
+    nodes_after(':')
+}
+
+fn nodes_after(separator: char) -> ArgValueCompleter {
+    ArgValueCompleter::new(move |current: &OsStr| {
+        let text = current.to_string_lossy();
+        let (prefix, node) = text.split_at(text.find(separator).map_or(0, |at| at + 1));
+        let nodes = offered_nodes(OsStr::new(node)).into_iter();
+        nodes
+            .map(|node| node.add_prefix(prefix))
+            .collect::<Vec<_>>()
+    })
+}
+
 /// Completes a machine kind for `run`, optionally after `NODE=`.
 pub(super) fn machines() -> ArgValueCompleter {
     ArgValueCompleter::new(|current: &OsStr| {

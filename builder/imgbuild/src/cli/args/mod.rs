@@ -8,6 +8,7 @@ mod fleet;
 mod graph;
 mod init;
 mod machine;
+mod node;
 mod operate;
 mod pki;
 mod release;
@@ -23,6 +24,7 @@ pub(crate) use fleet::{FleetBuildArgs, FleetCommand};
 pub(crate) use graph::{GraphArgs, GraphForm};
 pub(crate) use init::InitArgs;
 pub(crate) use machine::ImitatedMachine;
+pub(crate) use node::{LogsArgs, SshArgs};
 pub(crate) use operate::{
     ClusterArgs, DefragArgs, DeployArgs, EtcdctlArgs, MemberArgs, NodesArgs, RenewArgs,
     RestoreArgs, SnapshotArgs, StatusArgs, UpdatesArgs, UpdatesChange, UpgradeArgs,
@@ -195,6 +197,17 @@ pub(crate) enum CliCommand {
     ///
     /// For monitoring: the exit code is 9 if something is broken or will break within days.
     Status(StatusArgs),
+    /// Show the journal of a running node.
+    ///
+    /// It shows the current boot, with times in UTC and control characters escaped. It needs no
+    /// login, and also works during a deploy. The node must have been built with `deploy = true` in
+    /// [access].
+    Logs(LogsArgs),
+    /// Log in to a running node with your own ssh key.
+    ///
+    /// imgbuild gives ssh the node's address, port and host key. Your public key must be in the
+    /// recipe's `ssh_keys`. The exit code is that of the remote command, or 9 if ssh fails.
+    Ssh(SshArgs),
     /// Run etcdctl on a running cluster as its administrator.
     ///
     /// imgbuild sets the members' addresses and a client certificate. It uses the etcdctl that

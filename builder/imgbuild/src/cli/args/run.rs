@@ -6,6 +6,7 @@ use super::machine::{MachineChoice, MachineParser};
 use super::values::number;
 use clap::Args;
 use std::path::PathBuf;
+use std::str::FromStr;
 
 /// Options of `run`.
 #[derive(Args, Debug, Clone)]
@@ -17,7 +18,7 @@ pub(crate) struct RunArgs {
     #[command(flatten)]
     pub(crate) build: BuildArgs,
 
-    /// Serve a web page on this machine that shows the nodes and can switch them off and on.
+    /// Serve a local web page that shows and controls the nodes.
     #[arg(long)]
     pub(crate) web: bool,
 
@@ -28,9 +29,13 @@ pub(crate) struct RunArgs {
         value_name = "COMMAND",
         num_args = 1..,
         allow_hyphen_values = true,
-        conflicts_with_all = ["web", "until", "powered_off"]
+        conflicts_with_all = ["web", "until", "powered_off", "forward"]
     )]
     pub(crate) attach: Vec<String>,
+
+    /// Forward a TCP port of a node to 127.0.0.1; can be repeated.
+    #[arg(long, value_name = "[LOCAL:]NODE:PORT", add = complete::forwards())]
+    pub(crate) forward: Vec<ForwardArg>,
 
     /// Exit as soon as the cluster reaches this state. The exit code is 0 only if it did.
     #[arg(long, value_enum, value_name = "STATE")]
@@ -87,6 +92,36 @@ pub(crate) struct RunArgs {
     /// Keep the nodes' disks, consoles and sockets here [default: a temporary directory].
     #[arg(long, alias = "work", value_name = "DIR")]
     pub(crate) work_dir: Option<PathBuf>,
+}
+
+/// A value of `--forward`.
+#[derive(Clone, Debug)]
+pub(crate) struct ForwardArg {
+    /// `None` for any free port.
+    pub(crate) local: Option<u16>,
+    pub(crate) node: String,
+    pub(crate) port: u16,
+}
+
+impl FromStr for ForwardArg {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let number = |text: &str| {
+            let port = text.parse().ok().filter(|port: &u16| *port > 0);
+            port.ok_or_else(|| format!("{text:?} is not a port from 1 to 65535"))
+        };
+        let (local, node, port) = match text.split(':').collect::<Vec<_>>()[..] {
+            [node, port] => (None, node, port),
+            [local, node, port] => (Some(number(local)?), node, port),
+            _ => return Err("expected NODE:PORT or LOCAL:NODE:PORT".to_owned()),
+        };
+        Ok(Self {
+            local,
+            node: node.to_owned(),
+            port: number(port)?,
+        })
+    }
 }
 
 /// States `run` can wait for.

@@ -70,6 +70,11 @@ pub(super) const EXAMPLES: &[(&str, &str, &str)] = &[
         "Test them in a pipeline",
         "imgbuild run home --until healthy",
     ),
+    (
+        "run",
+        "Reach a node's web server at 127.0.0.1:8080",
+        "imgbuild run home --forward 8080:etcd-0:80",
+    ),
     ("pki", "See when certificates expire", "imgbuild pki home"),
     (
         "pki client",
@@ -226,6 +231,22 @@ pub(super) const EXAMPLES: &[(&str, &str, &str)] = &[
         "etcdctl",
         "Ask a running cluster's members for their state",
         "imgbuild etcdctl home endpoint status --cluster --write-out table",
+    ),
+    (
+        "logs",
+        "Follow a service's log",
+        "imgbuild logs home etcd-0 etcd --follow",
+    ),
+    (
+        "logs",
+        "See how the previous boot ended",
+        "imgbuild logs home etcd-0 --previous --lines 50",
+    ),
+    ("ssh", "Open a shell on a node", "imgbuild ssh home etcd-0"),
+    (
+        "ssh",
+        "Run a command as a user, with a particular key",
+        "imgbuild ssh home anna@etcd-0 -- -i ~/.ssh/home df /var",
     ),
     (
         "snapshot",

@@ -1,10 +1,12 @@
 //! Maps built images to the virtual machines that run them.
 
+use super::clients::{client_of, client_of_port};
 use crate::cli::args::{AcceleratorArg, FirmwareArg, ImitatedMachine, NetworkOptions, RunArgs};
 use crate::failure::Result;
 use imgbuild_base::{Failure, NodeName};
 use imgbuild_engine::built::Built;
 use imgbuild_engine::project::request::Request;
+use imgbuild_lab::gateway::Forward;
 use imgbuild_lab::switch::{NetworkRules, Reach};
 use imgbuild_lab::{self as lab, Accelerator, Emulation, FirmwareKeys, Hardware};
 use imgbuild_lab::{LabNode, LabSpec, MachineKind, Unlock};
@@ -12,7 +14,7 @@ use imgbuild_pki::state_key;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{Addressing, Board, DiskSize, Encryption, Firmware, Format, Node};
 use imgbuild_recipe::values::{MacAddress, VlanId};
-use std::net::IpAddr;
+use std::net::SocketAddr;
 use std::path::PathBuf;
 
 /// Returns the lab specification for the given options.
@@ -144,13 +146,15 @@ fn firmware(start: FirmwareArg) -> lab::MachineFirmware {
 /// Rejects configurations that cannot run, before anything is built.
 pub(in crate::cli) fn check(args: &RunArgs, request: &Request) -> Result<()> {
     let (recipe, nodes) = (&request.project.recipe, request.nodes());
-    let mut names = args
+    let machines = args
         .machine
         .iter()
-        .filter_map(|choice| choice.node.as_ref());
-    if let Some(name) = names.find(|name| !nodes.iter().any(|node| node.name.as_str() == *name)) {
+        .filter_map(|choice| Some(("--machine", choice.node.as_ref()?)));
+    let forwards = args.forward.iter().map(|it| ("--forward", &it.node));
+    let is_run = |name: &str| nodes.iter().any(|node| node.name.as_str() == name);
+    if let Some((option, name)) = machines.chain(forwards).find(|(_, name)| !is_run(name)) {
         let error = Failure::Cluster.error(format!(
-            "--machine names the node {name:?}, which is not one of those to be run"
+            "{option} names the node {name:?}, which is not one of those to be run"
         ));
         let nodes: Vec<&str> = nodes.iter().map(|node| node.name.as_str()).collect();
         return Err(error.hint(format!("pass one of {}", nodes.join(", "))));
@@ -220,6 +224,12 @@ fn lab_node(
     // A routed network always needs a router. It defaults to the subnet's first address.
     let first = || recipe.subnet.hosts().next();
     let router = router.or_else(|| (reach == Reach::Routed).then(first)?);
+    let requested = args.forward.iter().filter(|it| it.node == name.as_str());
+    let forwards = requested.map(|forward| Forward {
+        to: SocketAddr::new(node.address, forward.port),
+        from: client_of_port(recipe, node, routed, forward.port).unwrap_or(client),
+        local: forward.local,
+    });
     Ok(LabNode {
         name: node.name.clone(),
         is_member: node.member().is_some(),
@@ -228,6 +238,7 @@ fn lab_node(
         vlan: network.vlan.map(VlanId::get),
         router,
         client,
+        forwards: forwards.collect(),
         image,
         needs_larger_disk: recipe.image.board == Board::RaspberryPi
             || node.image.size == DiskSize::Fit,
@@ -246,34 +257,4 @@ fn unlock(request: &Request, node: &Node) -> Result<Option<Unlock>> {
             Some(Unlock::Key(state_key(&secret, &node.name).into()))
         }
     })
-}
-
-/// Picks a client address that the node's firewall admits: `Some(None)` if any address in the
-/// subnet works, otherwise the first host of the first allowed network that the node can reply to.
-fn client_of(recipe: &Recipe, node: &Node, routed: bool) -> Option<Option<IpAddr>> {
-    let Some(firewall) = &node.firewall else {
-        return Some(None);
-    };
-    let subnet = recipe.subnet;
-    // Non-members are reached only over ssh, and can also run without it.
-    let clients = match node.member() {
-        Some(_) => &firewall.clients,
-        None if firewall.ssh.is_empty() => return Some(None),
-        None => &firewall.ssh,
-    };
-    if clients.iter().any(|net| net.contains(&subnet)) {
-        return Some(None);
-    }
-    let taken = |address: &IpAddr| recipe.nodes.iter().any(|node| node.address == *address);
-    clients
-        .iter()
-        .filter(|net| net.addr().is_ipv4() == node.address.is_ipv4())
-        .filter(|net| routed || subnet.contains(*net))
-        .find_map(|net| {
-            // The first address of an IPv6 network is reserved for routers.
-            let router = |address: &IpAddr| net.prefix_len() < 127 && *address == net.network();
-            net.hosts()
-                .find(|address| !taken(address) && !router(address))
-        })
-        .map(Some)
 }

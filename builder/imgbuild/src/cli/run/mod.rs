@@ -1,6 +1,7 @@
 //! `imgbuild run`: boots the built images as a local cluster.
 
 mod actions;
+mod clients;
 mod control;
 mod machines;
 mod page;
@@ -59,6 +60,7 @@ pub(super) fn run(
     ));
     let mut view = View::new(terminal, built);
     view.print_ssh_commands(&lab.status());
+    view.print_forwards(&lab.status());
     let told = publish_addresses(built, &lab.status())?;
     let (sender, commands) = channel();
     control::read_input(sender.clone());

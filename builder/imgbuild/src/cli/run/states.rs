@@ -54,10 +54,18 @@ pub(super) fn message(node: &NodeStatus, seconds: f64) -> run::RunningNode {
         cut: node.cut,
         endpoint: endpoint(node).unwrap_or_default(),
         ssh_port: node.ports.ssh,
+        forwards: forwards(node).collect(),
         report: node.report.clone(),
         failed: node.failed.clone(),
         seconds,
     }
+}
+
+pub(super) fn forwards(node: &NodeStatus) -> impl Iterator<Item = run::PortForward> {
+    node.ports.others.iter().map(|port| run::PortForward {
+        port: port.node,
+        address: format!("127.0.0.1:{}", port.loopback),
+    })
 }
 
 /// Returns a member's client URL on this machine.
@@ -134,6 +142,7 @@ mod tests {
             ports: Ports {
                 client: Some(2379),
                 ssh: None,
+                others: Vec::new(),
             },
             report: None,
             failed: Vec::new(),

@@ -96,6 +96,16 @@ impl View {
         self.terminal.message(&Message::Healthy(healthy));
     }
 
+    /// Prints the address of each port from `--forward`, even with `--quiet`.
+    pub(super) fn print_forwards(&self, status: &[NodeStatus]) {
+        for node in status {
+            for messages::run::PortForward { port, address } in states::forwards(node) {
+                let text = format!("forwarding {address} to {}:{port}", node.name);
+                self.terminal.result(&text);
+            }
+        }
+    }
+
     /// Prints the ssh command for each node that has an ssh server. The admin bundle lists the host
     /// keys by node name.
     pub(super) fn print_ssh_commands(&self, status: &[NodeStatus]) {

@@ -1,0 +1,97 @@
+//! Options of `logs` and `ssh`.
+
+use super::complete;
+use super::operate::NodesArgs;
+use super::values::number;
+use clap::Args;
+use imgbuild_operate::node::{LogQuery, LogSource};
+use std::ffi::OsString;
+use std::str::FromStr;
+
+/// The default of `--lines` with `--follow`, as in journalctl(1).
+const FOLLOW_LINES: u32 = 10;
+
+/// Options of `logs`.
+#[derive(Args, Debug, Clone)]
+pub(crate) struct LogsArgs {
+    #[command(flatten)]
+    pub(crate) cluster: NodesArgs,
+
+    /// The node.
+    #[arg(add = complete::nodes())]
+    pub(crate) node: String,
+
+    /// Show only this unit, such as etcd or backup.timer, or those that match a pattern.
+    #[arg(value_parser = unit)]
+    unit: Option<String>,
+
+    /// Keep running and show new entries until Ctrl-C.
+    #[arg(long, short)]
+    follow: bool,
+
+    /// Show the previous boot, for example one that was rolled back.
+    #[arg(long, conflicts_with = "follow")]
+    previous: bool,
+
+    /// Show only the last N entries [default: all, or 10 with --follow].
+    #[arg(long, short = 'n', value_name = "N", value_parser = number::<u32>(0, 1_000_000))]
+    lines: Option<u32>,
+}
+
+impl LogsArgs {
+    pub(crate) fn query(&self) -> LogQuery<'_> {
+        LogQuery {
+            unit: self.unit.as_deref(),
+            source: match (self.follow, self.previous) {
+                (true, _) => LogSource::Follow,
+                (false, true) => LogSource::Previous,
+                (false, false) => LogSource::Current,
+            },
+            lines: self.lines.or(self.follow.then_some(FOLLOW_LINES)),
+        }
+    }
+}
+
+fn unit(text: &str) -> Result<String, &'static str> {
+    if text.is_empty() || !text.bytes().all(|byte| byte.is_ascii_graphic()) {
+        return Err("expected a unit's name, such as etcd.service");
+    }
+    Ok(text.to_owned())
+}
+
+/// Options of `ssh`.
+#[derive(Args, Debug, Clone)]
+pub(crate) struct SshArgs {
+    #[command(flatten)]
+    pub(crate) cluster: NodesArgs,
+
+    /// The node. The default user is root, or the first user with an ssh key if root has none.
+    #[arg(value_name = "[USER@]NODE", add = complete::logins())]
+    pub(crate) destination: SshDestination,
+
+    /// Options for ssh, and a command to run instead of a shell.
+    #[arg(value_name = "ARGS", last = true)]
+    pub(crate) words: Vec<OsString>,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct SshDestination {
+    pub(crate) user: Option<String>,
+    pub(crate) node: String,
+}
+
+impl FromStr for SshDestination {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let (user, node) = match text.rsplit_once('@') {
+            Some(("", _) | (_, "")) => return Err("expected NODE or USER@NODE"),
+            Some((user, node)) => (Some(user), node),
+            None => (None, text),
+        };
+        Ok(Self {
+            user: user.map(str::to_owned),
+            node: node.to_owned(),
+        })
+    }
+}

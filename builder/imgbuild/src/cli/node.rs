@@ -1,0 +1,128 @@
+//! `imgbuild logs` and `imgbuild ssh`: looking into a single running node.
+
+use super::args::{GlobalArgs, LogsArgs, NodesArgs, SshArgs};
+use crate::failure::Result;
+use crate::interrupt;
+use crate::messages::Message;
+use crate::messages::node::{JournalEntry, RemoteCommand};
+use crate::terminal::Terminal;
+use imgbuild_base::Failure;
+use imgbuild_engine::project::Project;
+use imgbuild_operate::node::{NodeError, SSH_FAILURE};
+use imgbuild_operate::node_access::NodeAccess;
+use rustix::process::{Pid, Signal, kill_process};
+use std::io;
+use std::ops::ControlFlow;
+use std::process::{Command, Output, Stdio};
+use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::time::Duration;
+
+const INTERRUPT_POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Runs `imgbuild logs`.
+pub(super) fn logs(terminal: &Terminal, args: &LogsArgs) -> Result<()> {
+    let project = Project::find(&args.cluster.name)?;
+    let node = find(terminal, &project, &args.cluster, &args.node)?;
+    let query = args.query();
+    let mut is_empty = true;
+    node.logs(&query, &mut |entry| {
+        is_empty = false;
+        terminal.result(&entry.to_string());
+        terminal.message(&Message::Log(JournalEntry {
+            node: args.node.clone(),
+            microseconds: entry.microseconds,
+            unit: entry.unit,
+            program: entry.program,
+            pid: entry.pid,
+            priority: entry.priority,
+            message: entry.message,
+        }));
+        if terminal.has_stdout_failed() {
+            return ControlFlow::Break(());
+        }
+        ControlFlow::Continue(())
+    })?;
+    if is_empty {
+        let subject = query.unit.unwrap_or(&args.node);
+        terminal.events().note(format!("no entries for {subject}"));
+    }
+    Ok(())
+}
+
+/// Runs `imgbuild ssh`, and exits with the code of the remote command.
+pub(super) fn ssh(terminal: &Terminal, global: &GlobalArgs, args: &SshArgs) -> Result<()> {
+    match log_in(terminal, global, args)? {
+        0 => Ok(()),
+        code => std::process::exit(code),
+    }
+}
+
+fn log_in(terminal: &Terminal, global: &GlobalArgs, args: &SshArgs) -> Result<i32> {
+    if global.json && args.words.is_empty() {
+        let error = Failure::Usage.error("a shell cannot be used with --json");
+        return Err(error.hint("pass a command after `--`"));
+    }
+    let project = Project::find(&args.cluster.name)?;
+    let name = &args.destination.node;
+    let node = find(terminal, &project, &args.cluster, name)?;
+    let user = args.destination.user.as_deref();
+    let user = user.unwrap_or_else(|| node.default_user());
+    let mut ssh = node.login(user)?;
+    if global.json {
+        ssh.args(["-o", "BatchMode=yes"]);
+        ssh.stdout(Stdio::piped()).stderr(Stdio::piped());
+    }
+    let output = run_until_interrupted(ssh.args(&args.words)).map_err(NodeError::NoSsh)?;
+    if interrupt::is_pending() {
+        return Ok(interrupt::EXIT_CODE);
+    }
+    let exit_code = output.status.code().unwrap_or(SSH_FAILURE);
+    terminal.message(&Message::Ssh(RemoteCommand {
+        node: name.clone(),
+        user: user.to_owned(),
+        exit_code,
+        stdout: String::from_utf8_lossy(&output.stdout).into_owned(),
+        stderr: String::from_utf8_lossy(&output.stderr).into_owned(),
+    }));
+    match exit_code {
+        SSH_FAILURE => Err(node.login_failed(user)),
+        1.. if global.json => {
+            Err(Failure::Cluster.error(format!("the command exited with {exit_code} on {name}")))
+        }
+        code => Ok(code),
+    }
+}
+
+/// Runs ssh and passes interrupts on to it, so that no tunnel outlives a `kill` of this process.
+fn run_until_interrupted(ssh: &mut Command) -> io::Result<Output> {
+    interrupt::defer_interrupts();
+    let child = ssh.spawn()?;
+    let pid = Pid::from_child(&child);
+    let (sender, ended) = channel();
+    std::thread::spawn(move || sender.send(child.wait_with_output()));
+    let mut is_signalled = false;
+    loop {
+        match ended.recv_timeout(INTERRUPT_POLL_INTERVAL) {
+            Ok(output) => return output,
+            Err(RecvTimeoutError::Timeout) if interrupt::is_pending() && !is_signalled => {
+                is_signalled = true;
+                // It may have just exited.
+                let _ = kill_process(pid, Signal::TERM);
+            }
+            Err(RecvTimeoutError::Timeout) => {}
+            Err(error) => return Err(io::Error::other(error)),
+        }
+    }
+}
+
+fn find<'a>(
+    terminal: &Terminal,
+    project: &'a Project,
+    args: &NodesArgs,
+    node: &str,
+) -> Result<NodeAccess<'a>> {
+    let out = args.out.clone().unwrap_or_else(|| project.out_path());
+    let secret = args.keys.opening.options(args.keys.secret.as_ref());
+    let authority = args.keys.authority.files();
+    NodeAccess::find(project, node, &out, &secret, &authority, &terminal.events())
+}

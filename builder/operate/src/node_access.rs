@@ -1,0 +1,149 @@
+//! Access to a single running node, for `imgbuild logs` and `imgbuild ssh`. It needs no build, no
+//! etcd and no lock on the node.
+
+use crate::access::ClusterKeys;
+use crate::addresses::{self, LocalCluster};
+use crate::node::{LogQuery, LogSink, LogSource, NodeError, Refusal, RemoteNode, SshKeys};
+use imgbuild_base::{AnyError, Events, Failure};
+use imgbuild_engine::project::Project;
+use imgbuild_engine::project::authority::AuthorityFiles;
+use imgbuild_engine::project::request::node_index;
+use imgbuild_engine::project::secret::SecretOptions;
+use imgbuild_recipe::resolved::Node;
+use std::net::SocketAddr;
+use std::path::Path;
+use std::process::Command;
+
+const ROOT: &str = "root";
+
+const ADD_A_KEY: &str = "add your public key to `ssh_keys` in [access] or in a [[user]]";
+
+#[derive(Debug)]
+pub struct NodeAccess<'a> {
+    node: &'a Node,
+    /// `None` under `imgbuild run`, if the recipe has no ssh server.
+    address: Option<SocketAddr>,
+    keys: SshKeys,
+}
+
+impl<'a> NodeAccess<'a> {
+    /// Locates a node in the cluster that `imgbuild run` has started from `out`, or else at the
+    /// recipe's address.
+    pub fn find(
+        project: &'a Project,
+        name: &str,
+        out: &Path,
+        secret: &SecretOptions,
+        authority: &AuthorityFiles,
+        events: &Events,
+    ) -> Result<Self, AnyError> {
+        let node = &project.recipe.nodes[node_index(&project.recipe, name)?];
+        let addresses = match LocalCluster::find(out) {
+            Some(running) => running,
+            None => addresses::of_recipe(&project.recipe)?,
+        };
+        if !addresses.nodes().any(|running| running == name) {
+            let error =
+                Failure::Cluster.error(format!("`imgbuild run` was started without {name}"));
+            return Err(error.hint("stop it, or start it again with this node"));
+        }
+        let hint = "pass it with --secret FILE. Without it, use ssh itself, with the host keys in a \
+                    build's admin/ssh_known_hosts";
+        let cluster = ClusterKeys::read(project, out, secret, hint, events)?;
+        let keys = cluster.ssh(&cluster.composer(authority)?, out)?;
+        Ok(Self {
+            node,
+            address: addresses.ssh(name),
+            keys: keys.failing_fast(),
+        })
+    }
+
+    /// Passes entries of the node's journal to `sink`, the oldest first.
+    pub fn logs(&self, query: &LogQuery<'_>, sink: &mut LogSink<'_>) -> Result<(), AnyError> {
+        let name = &self.node.name;
+        let by_hand = format!("`imgbuild ssh NAME {name} -- journalctl --boot`");
+        if !self.node.access.deploy {
+            let text =
+                format!("{name} was not built with `deploy = true`, so its logs cannot be read");
+            return Err(Failure::Recipe.error(text).hint(format!(
+                "if it has your ssh key, run {by_hand}; in QEMU, type `logs {name}` at the running cluster"
+            )));
+        }
+        let mut has_answered = false;
+        let result = self.remote()?.logs(query, &mut |entry| {
+            has_answered = true;
+            sink(entry)
+        });
+        result.map_err(|error| match error {
+            NodeError::Refused {
+                kind: Refusal::UnknownAction,
+                ..
+            } => Failure::Cluster
+                .error(format!(
+                    "{name} runs an older system, which cannot send its logs"
+                ))
+                .hint(format!(
+                    "update it with `imgbuild deploy NAME`, or run {by_hand}"
+                )),
+            NodeError::Unreachable { .. } if has_answered => Failure::Cluster
+                .error(format!("lost the connection to {name}"))
+                .hint("if it has rebooted, pass --previous to see its last entries"),
+            NodeError::Refused { .. } if query.source == LogSource::Previous => {
+                AnyError::from(error).hint("if this is its first boot, leave out --previous")
+            }
+            error => error.into(),
+        })
+    }
+
+    /// Returns root, or the first user with an ssh key if root has none.
+    pub fn default_user(&self) -> &'a str {
+        self.users_with_keys().next().unwrap_or(ROOT)
+    }
+
+    /// Returns an ssh command that logs in with the person's own keys and settings.
+    pub fn login(&self, user: &str) -> Result<Command, AnyError> {
+        let remote = self.remote()?;
+        Ok(self.keys.personal_login(remote.name, remote.address, user))
+    }
+
+    /// Returns the error for a login that ssh could not establish or keep.
+    pub fn login_failed(&self, user: &str) -> AnyError {
+        let name = &self.node.name;
+        let users: Vec<&str> = self.users_with_keys().collect();
+        let key = if users.contains(&user) {
+            "pass your private key with `-- -i FILE`".to_owned()
+        } else if users.is_empty() {
+            format!("{ADD_A_KEY}, and deploy")
+        } else {
+            format!(
+                "log in as {}, since the recipe has no key for {user}",
+                users.join(" or ")
+            )
+        };
+        let error = Failure::Cluster.error(format!("the ssh connection to {user}@{name} failed"));
+        error.hint(format!(
+            "check with `imgbuild status NAME` that the node is running. If permission was denied, {key}"
+        ))
+    }
+
+    fn users_with_keys(&self) -> impl Iterator<Item = &'a str> {
+        let root = self.node.access.ssh.iter().map(|ssh| (ROOT, &ssh.keys));
+        let accounts = self.node.system.accounts.iter();
+        root.chain(accounts.map(|account| (account.name.as_str(), &account.ssh_keys)))
+            .filter(|(_, keys)| !keys.is_empty())
+            .map(|(user, _)| user)
+    }
+
+    fn remote(&self) -> Result<RemoteNode<'_>, AnyError> {
+        let name = self.node.name.as_str();
+        let address = self.address.ok_or_else(|| {
+            let error = Failure::Recipe.error(format!("{name} has no ssh server"));
+            error.hint(format!("{ADD_A_KEY}, then lock and run the recipe again"))
+        })?;
+        Ok(RemoteNode {
+            name,
+            address,
+            keys: &self.keys,
+        })
+    }
+}
