@@ -1,7 +1,10 @@
 //! Switching a Raspberry Pi from wired networking to Wi-Fi.
 
+use crate::private_inputs::search::{assert_nothing_published, search};
 use crate::support::fixtures::inputs::{assert_says, packages, write_secret};
-use crate::support::{extract_layer, imgbuild, must, must_fail, repository, run, scratch, variant};
+use crate::support::{
+    extract_layer, imgbuild, must, must_fail, repository, run, scratch, tool, unsquash, variant,
+};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -94,14 +97,26 @@ fn enabling_wifi_adds_the_expected_packages_and_files() {
         .lines()
         .find(|line| line.ends_with("/wpa_supplicant-wlan0.conf"));
     assert!(config.unwrap().starts_with("-rw------- 0/0"), "{own}");
-    let record = fs_err::read_to_string(out.path().join("build.json")).unwrap();
-    assert!(!record.contains("correct horse"), "{record}");
+    assert_key_stays_private(dir.path(), out.path());
 
     // QEMU's generic stand-in for a Pi has no radio, which `run` reports.
     let mut run = imgbuild();
     run.arg("run").arg(&recipe).arg("--out").arg(out.path());
     let printed = must_fail(run.args(["--work"]).arg(dir.path().join("lab")), 9);
     assert_says(&printed, &["Wi-Fi, which QEMU does not have"]);
+}
+
+/// Neither the passphrase nor the key that is derived from it is in anything public.
+fn assert_key_stays_private(dir: &Path, out: &Path) {
+    let config = tool("wpa_passphrase", &["home", "correct horse battery"]);
+    let key = config
+        .lines()
+        .find_map(|line| line.trim().strip_prefix("psk="))
+        .unwrap();
+    fs_err::write(dir.join("markers"), format!("correct horse\n{key}\n")).unwrap();
+    unsquash(&extract_layer(out, "20-pi-0", dir), &dir.join("node"));
+    assert_says(&search(dir, &["node"]), &["wpa_supplicant-wlan0.conf"]);
+    assert_nothing_published(dir, "wifi", "");
 }
 
 /// The packages that Wi-Fi adds to `pi-3node`.

@@ -1,16 +1,18 @@
-//! Plants a marker in each kind of private input, and searches everything public for it.
+//! Plants a marker in each kind of private input, and searches everything public for it. Wi-Fi needs
+//! a Raspberry Pi, so its markers are in `wifi.rs`.
 
+use super::search::{assert_nothing_published, search, unpack};
+use crate::secure_boot;
 use crate::support::fixtures::inputs::{
-    assert_says, files_below, first_nodes, own_recipe, replace_in, scratch_beside_store, sha256,
+    assert_says, files_below, first_nodes, own_recipe, replace_in, scratch_beside_store,
 };
 use crate::support::fixtures::release_key::trust_new_key;
 use crate::support::servers::apt_repository::{Made, Repository};
 use crate::support::servers::cache_storage::{Service, nginx_with};
 use crate::support::servers::debian_archive::{Archive, now};
-use crate::support::{build, extract_boot, imgbuild, must, run, unsquash};
-use std::collections::BTreeSet;
-use std::io::Read as _;
-use std::path::{Path, PathBuf};
+use crate::support::vm::secured_node::shell_in;
+use crate::support::{build, imgbuild, must, run, unsquash};
+use std::path::PathBuf;
 use std::process::Command;
 
 /// The start of every marker, other than the lines of generated keys.
@@ -175,39 +177,6 @@ impl Planted {
         self.log.push('\n');
         text
     }
-
-    /// Unpacks the images, layers and compressed files below `dir` into a new directory.
-    fn unpack(&self, dir: &Path, seen: &mut BTreeSet<String>) {
-        for file in files_below(dir) {
-            let mut magic = Vec::new();
-            let start = fs_err::File::open(&file).unwrap();
-            start.take(4).read_to_end(&mut magic).unwrap();
-            let is_image = file.ends_with("updates-amd64.img");
-            let is_packed = matches!(&magic[..], b"hsqs" | b"\x28\xb5\x2f\xfd");
-            if !(is_image || is_packed && seen.insert(sha256(&file))) {
-                continue;
-            }
-            let to = tempfile::tempdir_in(self.at("unpacked")).unwrap().keep();
-            if magic == b"hsqs" {
-                unsquash(&file, &to.join("root"));
-            } else if is_packed {
-                let mut zstd = Command::new("zstd");
-                must(zstd.arg("-dq").arg(&file).arg("-o").arg(to.join("file")));
-            } else {
-                extract_boot(&file, &to);
-                self.unpack(&to, seen);
-            }
-        }
-    }
-
-    /// Returns the lines of `grep` for the markers in `paths`.
-    fn search(&self, paths: &[&str]) -> String {
-        let mut grep = Command::new("grep");
-        grep.current_dir(&self.dir).env("LC_ALL", "C");
-        let output = run(grep.args(["-raoFf", "markers"]).args(paths));
-        assert!(matches!(output.status.code(), Some(0 | 1)), "{output:?}");
-        String::from_utf8_lossy(&output.stdout).into_owned()
-    }
 }
 
 #[test]
@@ -226,12 +195,8 @@ fn no_marker_reaches_a_lock_a_release_a_cache_or_a_message() {
     planted.run("verify release --rebuild", 0);
 
     fs_err::write(planted.at("log"), &planted.log).unwrap();
-    fs_err::create_dir(planted.at("unpacked")).unwrap();
-    let mut seen = BTreeSet::new();
-    for dir in ["release", "server/data/cache"] {
-        planted.unpack(&planted.at(dir), &mut seen);
-    }
-    let unpacked = files_below(&planted.at("unpacked"));
+    let dir = planted.dir.path();
+    let unpacked = unpack(dir, &["release", "server/data/cache"]);
     assert!(planted.at("release/updates-amd64.img").exists());
     for path in [
         "etc/acme",
@@ -250,19 +215,47 @@ fn no_marker_reaches_a_lock_a_release_a_cache_or_a_message() {
         "server/data/cache",
         "unpacked",
     ];
-    assert_eq!(planted.search(&public), "");
+    assert_eq!(search(dir, &public), "");
 
     // The search must find the markers in the node layer, but only in private files.
     let mut layers = files_below(&planted.at("images/layers")).into_iter();
     let own = layers.find(|file| file.to_str().unwrap().contains("/20-"));
     unsquash(&own.unwrap(), &planted.at("node"));
-    let found = planted.search(&["node"]);
+    let found = search(dir, &["node"]);
     assert_says(&found, &["etc/token", "imgbuild/updates", "imgbuild/s3"]);
     for line in found.lines() {
         let file = planted.at(line.split(':').next().unwrap());
         let mode = must(Command::new("stat").args(["-c", "%a"]).arg(file));
         assert_eq!(mode, "600\n", "{line}");
     }
+}
+
+#[test]
+fn own_secure_boot_key_is_not_published() {
+    let keys = "boot_cert = 'boot.crt'\nboot_key = 'boot.key'";
+    let create = "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=own \
+                  -keyout recipes/boot.key -out recipes/boot.crt";
+    assert_boot_key_stays_private(keys, create, "");
+}
+
+#[test]
+fn derived_secure_boot_key_is_not_published() {
+    let export = "imgbuild secret boot-key secure-3node --out recipes/boot.key";
+    assert_boot_key_stays_private("", export, "--boot-key boot.key");
+}
+
+/// `script` writes the key to `recipes/boot.key`.
+fn assert_boot_key_stays_private(image_keys: &str, script: &str, release_options: &str) {
+    let project = secure_boot::project(image_keys);
+    shell_in(project.path(), script);
+    let dir = project.path().join("recipes");
+    // The start of an RSA key is public. Its end is not, in PEM or DER.
+    let plant = r"openssl pkey -in boot.key -outform der -out boot.der
+        openssl pkey -in boot.key | sed -n 20p >markers
+        tail -c 512 boot.der | LC_ALL=C grep -aoE '.{32}' | sed -n 1p >>markers";
+    shell_in(&dir, plant);
+    assert_says(&search(&dir, &["."]), &["boot.key:", "boot.der:"]);
+    assert_nothing_published(&dir, "secure-3node", release_options);
 }
 
 /// Provokes the errors that quote URLs.

@@ -2,6 +2,7 @@
 
 mod markers;
 mod refusals;
+pub(crate) mod search;
 mod warnings;
 
 use crate::support::fixtures::inputs::without_etcd;
