@@ -3,9 +3,15 @@
 use crate::support::repository;
 use jsonschema::Validator;
 use serde_json::Value;
+use std::sync::LazyLock;
 
 /// Returns a validator for `docs/output.schema.json` that also rejects unknown fields.
-pub fn output_schema() -> Validator {
+pub fn output_schema() -> &'static Validator {
+    static SCHEMA: LazyLock<Validator> = LazyLock::new(compile_schema);
+    &SCHEMA
+}
+
+fn compile_schema() -> Validator {
     let text = fs_err::read_to_string(repository().join("docs/output.schema.json")).unwrap();
     let mut schema: Value = serde_json::from_str(&text).unwrap();
     for definition in schema["$defs"].as_object_mut().unwrap().values_mut() {
