@@ -1,6 +1,6 @@
 //! Lists the packages that a deploy adds, removes or changes on a node.
 
-use crate::node::{FileRole, Generation, NodeError, RemoteNode};
+use crate::node::{FileRole, Generation, NodeError, NodeState, RemoteNode};
 use crate::stage::{PackageChange, PackageChangeKind};
 use bytes::Bytes;
 use imgbuild_base::{Digest, EtcdNote, Events, Kind};
@@ -51,6 +51,7 @@ impl<'a> Layer<'a> {
 
 pub(super) struct PackageComparison<'a> {
     pub(super) node: &'a RemoteNode<'a>,
+    pub(super) state: &'a NodeState,
     pub(super) resources: &'a Resources,
     pub(super) events: &'a Events,
     /// Whether an older node may hash its whole base layer, which takes minutes on a small board.
@@ -60,6 +61,22 @@ pub(super) struct PackageComparison<'a> {
 impl PackageComparison<'_> {
     /// Compares two lists of shared layers, each beginning with the base layer.
     pub(super) fn between(
+        &self,
+        old: &[Layer<'_>],
+        new: &[Layer<'_>],
+    ) -> Result<Vec<PackageChange>, NodeError> {
+        match self.compare(old, new) {
+            // The deploy may be what replaces the damaged layer.
+            Err(error) if error.is_unmountable() => {
+                self.events
+                    .warn(format!("{error}, so its packages are not listed"));
+                Ok(Vec::new())
+            }
+            changes => changes,
+        }
+    }
+
+    fn compare(
         &self,
         old: &[Layer<'_>],
         new: &[Layer<'_>],
@@ -99,7 +116,7 @@ impl PackageComparison<'_> {
                     layer_contents::files(bytes, |path| path.as_str() == EtcdNote::PATH)
                         .and_then(|tree| tree.file(EtcdNote::PATH).cloned())
                 }
-                Layer::OnNode(_, path) => self.node.origin(path)?.map(Bytes::from),
+                Layer::OnNode(_, path) => self.node.origin(path, self.state)?.map(Bytes::from),
             };
             let version = note.and_then(|note| {
                 let note: EtcdNote = serde_json::from_slice(&note).ok()?;
@@ -126,7 +143,7 @@ impl PackageComparison<'_> {
         if let (Layer::OnNode(_, path), Layer::Built(_, bytes), true) = (old, new, self.may_hash) {
             self.events.note(format!("{why}: comparing files instead"));
             match self.node.layer_digests(path) {
-                Err(error) if error.is_unmountable() => {}
+                Err(error) if error.is_layer_in_use(self.state) => {}
                 digests => return Ok(by_files(&digests?, bytes).unwrap_or_default()),
             }
         }

@@ -84,6 +84,7 @@ impl<'a> DeployPlanner<'a> {
             .map(Layer::of_generation);
         let comparison = PackageComparison {
             node,
+            state,
             resources: self.resources,
             events: self.events,
             may_hash: self.looks_only,
@@ -280,7 +281,7 @@ impl<'a> DeployPlanner<'a> {
             if running.contains(digest) {
                 continue;
             }
-            let note = node.origin(path)?;
+            let note = node.origin(path, state)?;
             if let (Some(answer), Some(to)) = (answer, note.as_deref().and_then(version)) {
                 versions::check(&answer.status, to)?;
             }

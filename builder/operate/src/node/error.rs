@@ -1,7 +1,7 @@
 //! Errors of requests to a node.
 
 use super::protocol::{NO_MESSAGE, Refusal};
-use super::state::StateError;
+use super::state::{NodeState, StateError};
 use imgbuild_base::{Classified, ErrorClass, Failure, Untrusted, with_causes};
 use std::io;
 use std::net::SocketAddr;
@@ -110,10 +110,15 @@ impl NodeError {
         )
     }
 
-    /// Whether the agent could not mount a layer. On signed nodes, older agents cannot mount the
-    /// shared layers that are in use.
+    /// Whether the agent could not mount a layer.
     pub(crate) fn is_unmountable(&self) -> bool {
         matches!(self, Self::Refused { message, .. } if message.ends_with("is not a layer"))
+    }
+
+    /// Whether a layer may be intact although it could not be mounted. On signed nodes, older
+    /// agents cannot mount the layers that are in use.
+    pub(crate) fn is_layer_in_use(&self, state: &NodeState) -> bool {
+        self.is_unmountable() && state.protocol < 2 && state.protection.signer.is_some()
     }
 
     /// Whether the node rejected the login, and so ran nothing.

@@ -216,17 +216,19 @@ impl<'a> RemoteNode<'a> {
 
     /// Returns the origin note of the etcd in a layer, or `None` if it has none or the agent is too
     /// old.
-    pub fn origin(&self, layer: &str) -> Result<Option<String>, NodeError> {
+    pub fn origin(&self, layer: &str, state: &NodeState) -> Result<Option<String>, NodeError> {
         match self.ask(&format!("origin {layer}")) {
-            Err(NodeError::Refused { .. }) => Ok(None),
-            answer => answer.map(Some),
+            Err(error) if error.is_unmountable() && !error.is_layer_in_use(state) => Err(error),
+            // Older agents fail if the layer has no note.
+            Err(NodeError::Refused { .. }) if state.protocol < 3 => Ok(None),
+            answer => Ok(Some(answer?).filter(|note| !note.is_empty())),
         }
     }
 
     /// Returns the versions of the packages in a base layer, or `None` if the agent is too old.
     pub fn packages(&self, layer: &str) -> Result<Option<BTreeMap<String, String>>, NodeError> {
         let list = match self.ask(&format!("packages {layer}")) {
-            Err(error) if error.is_unknown() || error.is_unmountable() => return Ok(None),
+            Err(error) if error.is_unknown() => return Ok(None),
             answer => answer?,
         };
         let pairs = list.lines().filter_map(|line| line.split_once(' '));
