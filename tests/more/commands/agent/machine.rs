@@ -1,6 +1,7 @@
 //! Minimal systems and releases for each boot loader, and sandboxed nodes that run them.
 
 use crate::support::nodes::sandbox::{Files, Sandbox};
+use crate::support::{must, scratch};
 use imgbuild_base::{Body, Digest, Epoch, Meta, Tree, TreePath};
 use imgbuild_engine::images::layout::LayerFile;
 use imgbuild_engine::images::node_disk::NodeSystem;
@@ -13,6 +14,7 @@ use imgbuild_operate::deploy::NewGeneration;
 use imgbuild_pki::{BootKeys, ClusterSecret};
 use imgbuild_recipe::resolved::Encryption;
 use std::collections::{BTreeMap, BTreeSet};
+use std::process::Command;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
@@ -209,4 +211,25 @@ pub(crate) fn upload(node: &Sandbox, system: &NodeSystem, number: u32) -> NewGen
         list,
     );
     generation
+}
+
+/// Stores a layer as `store/new`, with the files that `script` creates in its working directory.
+pub(crate) fn put_layer(node: &Sandbox, script: &str) {
+    let dir = scratch();
+    let script = format!(
+        "mkdir -p layer/usr/lib; cd layer; touch -d @0 usr/lib/clock-epoch
+        {script}
+        mksquashfs . ../new.squashfs -quiet -noappend"
+    );
+    must(Command::new("sh").current_dir(&dir).args(["-ec", &script]));
+    let layer = fs_err::read(dir.path().join("new.squashfs")).unwrap();
+    node.call(&format!("put store/new {}", Digest::of(&layer)), layer);
+}
+
+/// Asserts that a call of the agent fails, and returns its standard error.
+#[track_caller]
+pub(crate) fn refusal(node: &Sandbox, action: &str, input: &str) -> String {
+    let output = node.try_call(&[], action, input.as_bytes());
+    assert!(!output.status.success(), "{action}: {output:?}");
+    String::from_utf8(output.stderr).unwrap()
 }

@@ -1,10 +1,12 @@
 //! Tests the node agent without booting a node.
 
 mod before_restart;
+mod copy;
 mod format;
 pub(crate) mod machine;
 mod protocol;
 mod rollback;
+mod space;
 
 use crate::released::{kept, whole_agent};
 use crate::support::nodes::systems::Node;

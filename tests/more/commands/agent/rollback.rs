@@ -8,7 +8,7 @@ use imgbuild_engine::images::node_disk::NodeSystem;
 
 const MACHINES: [Machine; 3] = [Machine::Uefi, Machine::Bios, Machine::Pi];
 
-fn deploy(node: &Sandbox, system: &NodeSystem, number: u32) {
+pub(super) fn deploy(node: &Sandbox, system: &NodeSystem, number: u32) {
     let entry = upload(node, system, number).entry(number, TRIAL);
     node.call(&format!("try {number}"), &entry);
     node.write("/run/imgbuild/generation", &format!("{number}\n"));

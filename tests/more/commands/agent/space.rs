@@ -1,0 +1,97 @@
+//! Full boot partitions, and damaged files on them.
+
+use super::machine::{Machine, Release, refusal};
+use super::rollback::deploy;
+use crate::support::fixtures::inputs::{assert_says, first_nodes, recipe_copy};
+use crate::support::nodes::namespaces::Machines;
+use crate::support::nodes::sandbox::BOOT;
+use crate::support::{build, must, must_fail, run, scratch};
+use imgbuild_base::{Body, Digest};
+
+/// Returns a script that leaves one free block on the boot partition.
+fn fill() -> String {
+    format!("mount -o remount,nr_blocks=$(($(stat -f -c '%b - %f' {BOOT}) + 1)) {BOOT}")
+}
+
+#[test]
+fn damaged_list_keeps_its_files() {
+    let node = Machine::Uefi.node();
+    deploy(&node, &Machine::Uefi.system(1, 1), 1);
+    node.edit_boot("sed -i /^layer/d generations/1");
+    let before = node.files(BOOT);
+    assert_says(
+        &refusal(&node, "keep 1", ""),
+        &["the list of generation 1 is damaged"],
+    );
+    assert_eq!(node.files(BOOT), before);
+    node.call("keep 0", "");
+}
+
+#[test]
+fn file_with_a_temporary_name_is_not_reused() {
+    let node = Machine::Uefi.node();
+    node.edit_boot("mkdir store; printf 'base 1' >store/x.part");
+    let release = Release::of(&Machine::Uefi.system(0, 1));
+    assert!(node.call("stage", release.list).starts_with("missing "));
+}
+
+#[test]
+fn update_removes_the_rollback_generation_only_if_the_release_then_fits() {
+    let system = |kib: usize| {
+        let mut system = Machine::Uefi.system(0, 0);
+        system.layers[0].body = Body::new(vec![0; kib << 10]);
+        system
+    };
+    let node = Machine::Uefi.node();
+    deploy(&node, &system(300), 1);
+    deploy(&node, &system(1), 2);
+    node.sh(&fill());
+    let error = refusal(&node, "stage", &Release::of(&system(400)).list);
+    assert_says(&error, &["not enough space"]);
+    assert_eq!(node.state().fallback(2), Some(1));
+    Release::of(&system(200)).download(&node);
+    assert_eq!(node.state().fallback(2), None);
+}
+
+#[test]
+fn deploy_reports_a_full_partition_and_damaged_layers() {
+    let (dir, out) = (scratch(), scratch());
+    let recipe = recipe_copy(dir.path(), "vm-3node");
+    let text = fs_err::read_to_string(&recipe).unwrap();
+    let text = first_nodes(&text, 1).replace("[image]\n", "[image]\nzstd_level = 1\n");
+    let file = "[[file]]\npath = '/opt/data'\nsource = 'data'\npublic = true\n";
+    fs_err::write(&recipe, format!("{text}\n{file}")).unwrap();
+    // Digests compress to half of their text.
+    let write = |kib: u32| {
+        let digests = (0..kib * 32).map(|at| Digest::of(&at.to_le_bytes()).to_string());
+        fs_err::write(recipe.with_file_name("data"), digests.collect::<String>()).unwrap();
+    };
+    write(400);
+    build(recipe.to_str().unwrap(), out.path());
+    let nodes = Machines::start(&recipe, out.path(), 1);
+    let on_boot = |script: &str| {
+        let script = format!("set -e; mount -o remount,rw {BOOT}; cd {BOOT}; {script}");
+        must(&mut nodes.shell("etcd-0", "root", &script))
+    };
+    write(1);
+    must(&mut nodes.imgbuild("deploy --yes"));
+
+    on_boot(&fill());
+    write(800);
+    let error = must_fail(&mut nodes.imgbuild("deploy --yes"), 1);
+    assert_says(&error, &["free without its old generations"]);
+
+    on_boot("test -e loader/entries/0.conf; echo damage | dd conv=notrunc of=$(ls layers/15-*)");
+    let error = must_fail(&mut nodes.imgbuild("deploy --yes --rollback"), 9);
+    assert_says(&error, &["layers/15-", "is damaged"]);
+
+    // A deploy repairs a node that has lost one of its running layers.
+    on_boot("mv $(ls -Sr store/*.squashfs | head -n 1) lost");
+    write(200);
+    let output = run(&mut nodes.imgbuild("deploy --yes"));
+    assert!(output.status.success(), "{output:?}");
+    assert_says(
+        &String::from_utf8_lossy(&output.stderr),
+        &["is missing", "not listed"],
+    );
+}
