@@ -2,7 +2,7 @@
 
 use crate::api::{AlarmKind, MemberId, WRONG_CLUSTER_HINT, is_untrusted_certificate};
 use crate::kept_files;
-use crate::node::NodeState;
+use crate::node::{NodeState, Problem, ProblemKind};
 use crate::survey::{MemberStatus, Survey, SurveyedMember};
 use imgbuild_base::{ByteSize, Epoch};
 use std::collections::{BTreeMap, BTreeSet};
@@ -257,7 +257,33 @@ fn versions(survey: &Survey, expected: ExpectedCluster<'_>, all: &mut Vec<Advice
     }
 }
 
+/// Only a failed check is urgent: the recipe's checks decide which services are essential.
+fn problem(name: &str, problem: &Problem, recipe: &str) -> Advice {
+    let logs = format!("imgbuild logs {recipe} {name}");
+    let (finding, remedy) = if problem.kind.is_unit() {
+        let remedy = format!("check its log: `{logs} {}`", problem.subject);
+        (format!("{problem} on {name}"), remedy)
+    } else {
+        let remedy = match problem.kind {
+            ProblemKind::Unfinished => {
+                "the node retries on its own; until then, no other node is stopped".to_owned()
+            }
+            _ => format!("check the node's log: `{logs}`"),
+        };
+        (format!("{name}: {}", problem.with_output()), remedy)
+    };
+    Advice {
+        urgency: match problem.kind {
+            ProblemKind::Check => Urgency::Now,
+            _ => Urgency::Soon,
+        },
+        finding,
+        remedy,
+    }
+}
+
 fn node(name: &str, state: &NodeState, recipe: &str, all: &mut Vec<Advice>) {
+    all.extend(state.problems.iter().map(|it| problem(name, it, recipe)));
     let mut add = |finding, remedy| {
         all.push(Advice {
             urgency: Urgency::Soon,
@@ -278,12 +304,6 @@ fn node(name: &str, state: &NodeState, recipe: &str, all: &mut Vec<Advice>) {
             format!("generation {given_up} of {name} failed its trial and was rolled back"),
             "fix the recipe and deploy again; the journal of that boot shows what failed"
                 .to_owned(),
-        );
-    }
-    for unit in &state.failed {
-        add(
-            format!("{unit} has failed on {name}"),
-            format!("check its log over ssh: journalctl -u {unit}"),
         );
     }
     if let Some(finding) = kept_files::describe(name, state) {

@@ -3,7 +3,8 @@
 use crate::access::Credentials;
 use crate::addresses::{self, Addresses, LocalCluster};
 use crate::api::EtcdClient;
-use crate::node::{Logins, SshKeys};
+use crate::node::{Logins, NodeError, RemoteNode, SshKeys};
+use crate::rollout::{RolloutContext, RolloutOptions};
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_engine::output::ssh_addresses;
 use imgbuild_engine::project::request::Request;
@@ -48,5 +49,31 @@ impl ClusterAccess {
             },
             secret,
         })
+    }
+
+    /// Returns the request's nodes.
+    pub(crate) fn nodes<'a>(
+        &'a self,
+        request: &'a Request,
+    ) -> Result<Vec<RemoteNode<'a>>, NodeError> {
+        let nodes = request.nodes().into_iter();
+        nodes
+            .map(|node| RemoteNode::find(node.name.as_str(), &self.addresses, &self.keys))
+            .collect()
+    }
+
+    pub(crate) fn rollout<'a>(
+        &'a self,
+        request: &'a Request,
+        options: &'a RolloutOptions,
+    ) -> RolloutContext<'a> {
+        RolloutContext {
+            recipe: &request.project.recipe,
+            client: &self.client,
+            addresses: &self.addresses,
+            keys: &self.keys,
+            options,
+            events: &request.events,
+        }
     }
 }

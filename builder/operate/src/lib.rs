@@ -8,6 +8,7 @@
 //!   version.
 //! - [`member::run`] adds or removes a member; [`restore::run`] recreates the cluster from a
 //!   snapshot.
+//! - [`reboot::run`] and [`shutdown`] restart nodes or power them off.
 //!
 //! Building blocks for these and the other commands:
 //!
@@ -18,6 +19,7 @@
 //! - [`snapshot`] saves a cluster's data to a file, [`defrag`] reclaims the space of deleted keys.
 //! - [`node`] changes a node over ssh, [`updates`] shows and pauses the updates that nodes install on their own.
 //! - [`node_access`] reads a node's journal, and lets people log in.
+//! - [`rollout`] is the loop that changes one node at a time, and only while the others are healthy.
 //! - [`maintenance_lock`] ensures that only one process takes members out of service.
 //!   [`unfinished`] and [`interrupted_restore`] track the state that an interrupted operation
 //!   leaves behind.
@@ -43,8 +45,11 @@ pub mod node;
 pub mod node_access;
 mod patience;
 pub mod protection;
+pub mod reboot;
 pub mod renew;
 pub mod restore;
+pub mod rollout;
+pub mod shutdown;
 pub mod snapshot;
 pub mod stage;
 pub mod survey;

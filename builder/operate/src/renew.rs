@@ -3,6 +3,7 @@
 use crate::deploy::run::{DeployOutcome, change_nodes};
 use crate::deploy::{DeployGoal, DeployOptions};
 use crate::host_keys;
+use crate::rollout::RolloutOptions;
 use crate::stage::{Report, Stage};
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_cluster::{BootKeyGeneration, Exchange, KeyGenerations};
@@ -13,13 +14,12 @@ use imgbuild_engine::project::{boot_keys, epoch};
 use imgbuild_recipe::resolved::PkiAuthority;
 
 /// Options for replacing more than the certificates.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct RenewOptions {
     /// Whether members and clients get new keys.
     pub new_keys: bool,
     pub ca: Option<ReplaceCa>,
-    /// Whether the cluster may become unavailable if it has no member to spare.
-    pub may_interrupt: bool,
+    pub rollout: RolloutOptions,
 }
 
 /// The stage up to which a CA rotation proceeds.
@@ -62,13 +62,13 @@ pub fn run(
     }
     let certificates = DeployOptions {
         goal: DeployGoal::Certificates,
-        may_interrupt: options.may_interrupt,
+        rollout: options.rollout,
         ..DeployOptions::default()
     };
     let mut last = None;
     if options.ca.is_none() || options.new_keys || begun != Exchange::Settled {
         lock = lock.with_keys(keys);
-        last = Some(deploy(source, certificates, &lock, report)?);
+        last = Some(deploy(source, &certificates, &lock, report)?);
     }
     let goal = options.ca.map_or(begun, |ca| goal(ca, begun));
     while keys.exchange() != goal && last.as_ref().is_none_or(|(_, done)| done.is_complete()) {
@@ -85,7 +85,7 @@ pub fn run(
         if let Some((request, done)) = last.take() {
             done.finish(&request, report)?;
         }
-        last = Some(deploy(source, certificates, &lock, report)?);
+        last = Some(deploy(source, &certificates, &lock, report)?);
     }
     let Some((mut request, mut done)) = last else {
         return Ok(());
@@ -106,7 +106,7 @@ pub fn run(
 /// the rotation, so that an interrupted run can be resumed.
 pub fn boot_key(
     source: &RequestSource<'_>,
-    may_interrupt: bool,
+    rollout: RolloutOptions,
     report: Report<'_>,
 ) -> Result<(), AnyError> {
     let project = source.project()?;
@@ -127,11 +127,11 @@ pub fn boot_key(
         })
     };
     let options = DeployOptions {
-        may_interrupt,
+        rollout,
         ..DeployOptions::default()
     };
     for _ in 0..2 {
-        let (request, done) = deploy(source, options, &locked(true), report)?;
+        let (request, done) = deploy(source, &options, &locked(true), report)?;
         done.finish(&request, report)?;
     }
     put_text(&project.lock_path()?, &locked(false).to_text()?)?;
@@ -158,7 +158,7 @@ fn goal(ca: ReplaceCa, begun: Exchange) -> Exchange {
 /// earlier failure it still matches the nodes.
 fn deploy(
     source: &RequestSource<'_>,
-    options: DeployOptions,
+    options: &DeployOptions,
     lock: &Lock,
     report: Report<'_>,
 ) -> Result<(Request, DeployOutcome), AnyError> {

@@ -128,6 +128,10 @@ impl Survey {
         self.members.iter().find(|member| member.id() == Some(id))
     }
 
+    pub(crate) fn named(&self, node: &str) -> Option<&SurveyedMember> {
+        self.members.iter().find(|member| member.name == node)
+    }
+
     /// Returns the name of the member with this ID, or the ID itself if there is none.
     pub fn name_of(&self, id: MemberId) -> String {
         match self.member(id) {

@@ -4,8 +4,9 @@ use crate::addresses::{Addresses, check_members};
 use crate::backup;
 use crate::cluster_access::ClusterAccess;
 use crate::deploy::run::run_with_record;
-use crate::deploy::{ClientOrder, DeployOptions, VersionChangeError, check_versions};
+use crate::deploy::{DeployOptions, VersionChangeError, check_versions};
 use crate::downgrade;
+use crate::rollout::{ClientOrder, RolloutOptions};
 use crate::stage::{Report, Stage};
 use crate::survey::Survey;
 use imgbuild_base::{AnyError, Events};
@@ -23,8 +24,7 @@ pub struct UpgradeOptions {
     pub version: EtcdVersion,
     /// Whether the version may be one minor version older than the running one.
     pub may_downgrade: bool,
-    /// Whether the cluster may become unavailable if it has no member to spare.
-    pub may_interrupt: bool,
+    pub rollout: RolloutOptions,
     /// A keyring for verifying Debian's archive, instead of the built-in one.
     pub keyring: Option<PathBuf>,
     /// Whether to only show the lock's changes, without changing any node.
@@ -90,8 +90,10 @@ pub fn run(
         Ok(())
     };
     let deploy_options = DeployOptions {
-        may_interrupt: options.may_interrupt,
-        clients: ClientOrder::Last,
+        rollout: RolloutOptions {
+            clients: ClientOrder::Last,
+            ..options.rollout
+        },
         ..DeployOptions::default()
     };
     let done = run_with_record(&upgraded, deploy_options, &record, report);

@@ -49,6 +49,7 @@ mod releases;
 mod repositories;
 mod reproducible;
 mod rights;
+mod rollout;
 mod second_deploy;
 mod secret_encrypted;
 mod secrets;

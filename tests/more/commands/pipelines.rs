@@ -221,7 +221,8 @@ fn json_output_of_every_command_matches_the_schema() {
         "ssh",
     ];
     let of_running_clusters = [
-        "status", "snapshot", "defrag", "updates", "deploy", "member", "restore",
+        "status", "snapshot", "defrag", "updates", "deploy", "member", "restore", "reboot",
+        "shutdown",
     ];
     seen.extend(elsewhere.map(str::to_owned));
     seen.extend(of_running_clusters.map(str::to_owned));

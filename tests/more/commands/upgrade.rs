@@ -11,6 +11,7 @@ use imgbuild_base::Events;
 use imgbuild_engine::project::request::{BuildOptions, RequestSource};
 use imgbuild_engine::resources::ResourceOptions;
 use imgbuild_operate::deploy::{self, DeployGoal, DeployOptions};
+use imgbuild_operate::rollout::RolloutOptions;
 use imgbuild_operate::stage::Stage;
 use serde_json::Value;
 use std::cell::RefCell;
@@ -46,7 +47,10 @@ fn roll_back(recipe: &Path, out: &Path) {
     };
     let options = DeployOptions {
         goal: DeployGoal::Before,
-        may_interrupt: true,
+        rollout: RolloutOptions {
+            may_interrupt: true,
+            ..RolloutOptions::default()
+        },
         ..DeployOptions::default()
     };
     let stages = RefCell::new(Vec::new());

@@ -5,6 +5,7 @@
 #
 # What firmware, boot loader and initramfs do at a start is followed as systemd-boot(7) and
 # overlays/initramfs/init describe it. In place of systemd, a script starts and stops etcd and restarts nodes.
+# It reports the units in /etc/failed-units as failed.
 set -eu
 dir=$1
 router=$2
@@ -93,6 +94,12 @@ start() {
 runs() { [ -s /run/etcd.pid ] && readlink "/proc/$(cat /run/etcd.pid)/exe" >/dev/null; }
 case "$*" in
     *reboot) : >/run/reboot ;;
+    *poweroff) : >/run/poweroff ;;
+    "list-units --failed"*) [ ! -e /etc/failed-units ] || cat /etc/failed-units ;;
+    *"start imgbuild-rollout.service")
+        env -i SSH_ORIGINAL_COMMAND=watch setsid flock -n /run/watch.lock /usr/lib/imgbuild/agent \
+            </dev/null >>/var/rollout.log 2>&1 &
+        ;;
     is-system-running) echo running ;;
     *"is-enabled etcd.service") [ -e /etc/systemd/system/etcd.service ] || exit 4 ;;
     # The listener executes itself again. Connections stay, as with KillMode=process in Debian's ssh.service.
@@ -120,13 +127,22 @@ END
     done
     [ ! -e root/etc/systemd/system/etcd.service ] ||
         on "$1" chroot root /usr/bin/systemctl start etcd.service
+    on "$1" chroot root /usr/bin/systemctl start imgbuild-rollout.service
     on "$1" chroot root /usr/sbin/sshd -E /var/sshd.log
 }
 
 stop() {
-    for process in /proc/[0-9]*; do
-        # It may have ended meanwhile.
-        [ "$(readlink "$process/root")" != "$dir/$1/root" ] || kill -9 "${process#/proc/}" || :
+    # Repeat, because a process may start another one before it is killed.
+    killed=yes
+    while [ -n "$killed" ]; do
+        killed=
+        for process in /proc/[0-9]*; do
+            # shellcheck disable=SC3013 # dash has it.
+            [ "$process/root" -ef "$dir/$1/root" ] || continue
+            # It may have ended meanwhile.
+            kill -9 "${process#/proc/}" || :
+            killed=yes
+        done
     done
     cd "$dir/$1"
     umount -R -l root
@@ -150,6 +166,8 @@ while :; do
             [ ! -d "$dir/$name/root/run" ] || stop "$name"
         elif [ ! -d "$dir/$name/root/run" ]; then
             start "$name"
+        elif [ -e "$dir/$name/root/run/poweroff" ]; then
+            : >"$dir/$name/off"
         elif [ -e "$dir/$name/root/run/reboot" ]; then
             stop "$name"
             start "$name"

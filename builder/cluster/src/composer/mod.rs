@@ -250,7 +250,7 @@ impl<'a> Composer<'a> {
             let checks = node.checks.iter().map(|check| format!("{check}\n"));
             layer.text(CHECKS, checks.collect::<String>())?;
         }
-        crate::before_restart::add(&mut layer, &node.before_restart)?;
+        crate::hooks::add(&mut layer, node)?;
         if !node.system.config_txt.is_empty() {
             let lines = node
                 .system

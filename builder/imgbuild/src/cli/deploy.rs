@@ -38,7 +38,7 @@ pub(crate) fn renew(terminal: &Terminal, global: &GlobalArgs, args: &RenewArgs) 
     with_source(terminal, global, &args.nodes, |source| {
         let report: Report<'_> = &|done| stage::print(terminal, done);
         if args.boot_key {
-            renew::boot_key(source, args.yes, report)
+            renew::boot_key(source, args.options().rollout, report)
         } else {
             renew::run(source, args.options(), report)
         }

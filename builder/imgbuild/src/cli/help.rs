@@ -27,7 +27,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
         "Run a cluster",
         &[
             "status", "logs", "ssh", "etcdctl", "snapshot", "updates", "defrag", "deploy",
-            "upgrade", "renew", "member", "restore",
+            "upgrade", "renew", "member", "restore", "reboot", "shutdown",
         ],
     ),
     ("Keys", &["pki", "secret"]),

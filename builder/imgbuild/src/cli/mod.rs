@@ -18,6 +18,7 @@ mod node;
 mod node_layer;
 mod operate;
 mod pki;
+mod power;
 mod program;
 mod prompts;
 mod release;
@@ -165,6 +166,8 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
         CliCommand::Renew(args) => deploy::renew(terminal, &global, &args),
         CliCommand::Member(args) => deploy::member(terminal, &global, &args),
         CliCommand::Restore(args) => deploy::restore(terminal, &global, &args),
+        CliCommand::Reboot(args) => power::reboot(terminal, &global, &args),
+        CliCommand::Shutdown(args) => power::shutdown(terminal, &global, &args),
         CliCommand::Pki(args) => pki::pki(terminal, &args),
         CliCommand::NodeLayer(args) => node_layer::node_layer(terminal, &global, &args),
         CliCommand::Flash(args) => flash::flash(terminal, &global, &args),

@@ -20,29 +20,28 @@ use imgbuild_operate::survey::{MemberRole, Survey, SurveyedMember};
 use imgbuild_recipe::Recipe;
 use indicatif::{ProgressBar, ProgressStyle};
 use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// Polling interval for `--watch`.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
+/// Running the checks more often would keep a small board busy.
+const NODES_INTERVAL: Duration = Duration::from_secs(60);
 const DAY: u64 = 86_400;
 
 /// Runs `imgbuild status`.
 pub(crate) fn status(terminal: &Terminal, args: &StatusArgs) -> Result<()> {
     let cluster = ClusterConnection::new(terminal, &args.cluster)?;
-    // An ssh connection every two seconds would keep a small board busy.
-    let nodes = if args.watch {
-        BTreeMap::new()
-    } else {
-        cluster.nodes()
-    };
     let others: Vec<&str> = cluster.others().collect();
     let project = Project::find(&args.cluster.name)?;
     let out = args.cluster.out.clone();
     let restore = InterruptedRestore::of(&out.unwrap_or_else(|| project.out_path()));
     // A machine used only for monitoring may not have the lock.
     let lock = project.matching_lock().ok();
-    let look = || {
-        let mut now = check_status(&cluster.survey(), &nodes, &others, &args.cluster.name);
+    let look = |nodes: Option<&Answers>| {
+        let (is_asked, none) = (nodes.is_some(), Answers::new());
+        let nodes = nodes.unwrap_or(&none);
+        let mut now = check_status(&cluster.survey(), nodes, &others, &args.cluster.name);
         if let Some(file) = restore.snapshot()
             && now.members.iter().all(|member| member.answer.is_none())
         {
@@ -57,20 +56,35 @@ pub(crate) fn status(terminal: &Terminal, args: &StatusArgs) -> Result<()> {
             };
             now.to_do.insert(0, advice);
         }
-        unprotected(&project.recipe, &nodes, &args.cluster.name, &mut now);
+        if is_asked {
+            now.to_do.extend(unchecked(&project.recipe, nodes));
+        }
+        unprotected(&project.recipe, nodes, &args.cluster.name, &mut now);
         elsewhere(&project.recipe, lock.as_ref(), &args.cluster.name, &mut now);
         now
     };
     if args.watch {
-        watch(terminal, look);
+        let latest = Mutex::new(None);
+        let latest = || latest.lock().unwrap_or_else(PoisonError::into_inner);
+        // In a thread of their own, because a node that is down takes long to time out.
+        std::thread::scope(|scope| {
+            scope.spawn(|| {
+                loop {
+                    let nodes = cluster.nodes();
+                    *latest() = Some(nodes);
+                    std::thread::sleep(NODES_INTERVAL);
+                }
+            });
+            watch(terminal, || look(latest().as_ref()))
+        });
     }
-    let now = look();
+    let now = look(Some(&cluster.nodes()));
     terminal.result(&text(&now));
     let urgent: Vec<String> = now
         .to_do
         .iter()
         .filter(|advice| advice.urgent)
-        .map(|advice| advice.finding.clone())
+        .filter_map(|advice| advice.finding.lines().next().map(str::to_owned))
         .collect();
     terminal.message(&Message::Status(now));
     if urgent.is_empty() {
@@ -112,6 +126,20 @@ fn now() -> Epoch {
     let since = SystemTime::now().duration_since(UNIX_EPOCH);
     let seconds = since.map_or(0, |since| since.as_secs());
     Epoch::try_from(seconds).unwrap_or(Epoch::ZERO)
+}
+
+/// Returns a finding if the checks of some nodes were not run.
+fn unchecked(recipe: &Recipe, nodes: &Answers) -> Option<messages::ToDo> {
+    let with_checks = recipe.nodes.iter().filter(|node| !node.checks.is_empty());
+    let mut names: Vec<&str> = with_checks.map(|node| node.name.as_str()).collect();
+    names.retain(|name| !nodes.get(*name).is_some_and(Result::is_ok));
+    (!names.is_empty()).then(|| messages::ToDo {
+        urgent: false,
+        finding: format!("the checks of {} were not run", names.join(", ")),
+        remedy:
+            "they need the cluster's secret, `access.deploy`, and an ssh connection to the node"
+                .to_owned(),
+    })
 }
 
 /// Adds findings for nodes that have less protection than the recipe requires.
@@ -260,6 +288,11 @@ fn other(name: &str, nodes: &Answers) -> messages::OtherNode {
 
 fn node((name, answer): (&String, &Result<NodeState, String>)) -> Option<messages::NodeState> {
     let state = answer.as_ref().ok()?;
+    let problems = state.problems.iter().map(|problem| messages::NodeProblem {
+        kind: problem.kind.as_str(),
+        subject: problem.subject.clone(),
+        output: problem.output.clone(),
+    });
     Some(messages::NodeState {
         node: name.clone(),
         generation: state.running,
@@ -275,6 +308,7 @@ fn node((name, answer): (&String, &Result<NodeState, String>)) -> Option<message
         disk_free: state.state.1,
         written: state.written,
         failed: state.failed.iter().cloned().collect(),
+        problems: problems.collect(),
     })
 }
 

@@ -159,3 +159,10 @@ impl From<&admin::ClientCopies> for Copies {
         }
     }
 }
+
+/// Nodes that were rebooted or shut down.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct PoweredNodes {
+    /// Their names, in the order in which they went down.
+    pub(crate) nodes: Vec<String>,
+}

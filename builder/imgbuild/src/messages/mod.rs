@@ -88,6 +88,10 @@ pub(crate) enum Message {
     Member(deploy::Members),
     /// `imgbuild restore`: the cluster was restored from a snapshot.
     Restore(deploy::Restore),
+    /// `imgbuild reboot`: the nodes have rebooted and are healthy.
+    Reboot(deploy::PoweredNodes),
+    /// `imgbuild shutdown`: the nodes were shut down.
+    Shutdown(deploy::PoweredNodes),
     /// `imgbuild pki`: all certificates of a cluster.
     Pki(Vec<pki::Certificate>),
     /// `imgbuild pki NAME client`: a client certificate was issued.

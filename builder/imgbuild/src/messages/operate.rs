@@ -113,6 +113,20 @@ pub(crate) struct NodeState {
     pub(crate) written: u64,
     /// Units that have failed.
     pub(crate) failed: Vec<String>,
+    /// Everything that is wrong with the node.
+    pub(crate) problems: Vec<NodeProblem>,
+}
+
+/// A problem of a node.
+#[derive(Debug, PartialEq, Serialize, JsonSchema)]
+pub(crate) struct NodeProblem {
+    /// `failed` or `restarting` for a unit, `check`, `unchecked` if the checks could not run,
+    /// `users` for etcd's users, `unfinished` for a rollout, or `system`.
+    pub(crate) kind: &'static str,
+    /// The unit, the check's command, or a description.
+    pub(crate) subject: String,
+    /// The last lines of the unit's journal, or of the command's output.
+    pub(crate) output: Vec<String>,
 }
 
 /// An alarm that has stopped the cluster.

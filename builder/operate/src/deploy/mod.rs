@@ -1,15 +1,14 @@
 //! Deploys a build to the nodes of a running cluster, one at a time.
 //!
 //! Each node receives the missing files as a new generation ([`new_generation`]) next to the
-//! running one, and boots it on trial. The generation is kept only once the member is back and has
-//! caught up ([`rollout`]); a node that is not confirmed as healthy in time rolls back. A deploy
+//! running one, and boots it on trial. The generation is kept only once the node is healthy
+//! ([`crate::rollout`]); a node that is not confirmed in time rolls back. A deploy
 //! can therefore be interrupted at any point and resumed, even from another machine.
 
 mod accounts;
 mod boot_chain;
 mod changes;
 mod clocks;
-mod cluster_health;
 mod device_trees;
 mod gateway;
 mod generation_file;
@@ -31,6 +30,7 @@ pub use run::run;
 pub use versions::VersionChangeError;
 
 use crate::node::{NodeState, RemoteNode};
+use crate::rollout::RolloutOptions;
 use crate::stage::NodeReport;
 use crate::survey::{Survey, SurveyedMember};
 use boot_chain::BootChainUpdate;
@@ -39,7 +39,6 @@ use imgbuild_base::{AnyError, ByteSize, Failure};
 use imgbuild_engine::images::node_disk::NodeSystem;
 use imgbuild_recipe::resolved;
 use renewal::Renewal;
-use std::time::Duration;
 
 /// The state to deploy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,30 +50,15 @@ pub enum DeployGoal {
     Before,
 }
 
-/// When non-members are deployed, relative to the members.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ClientOrder {
-    /// Before the members: no data and no quorum depend on them.
-    First,
-    /// After the members, because their etcd clients follow the members' version.
-    Last,
-}
-
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct DeployOptions {
     pub goal: DeployGoal,
     /// Whether to plan only, without changing any node.
     pub dry_run: bool,
-    /// Whether the cluster may become unavailable if it has no member to spare.
-    pub may_interrupt: bool,
     /// Whether a Raspberry Pi may boot a new kernel. It cannot roll back from one that fails before
     /// the initramfs.
     pub may_change_kernel: bool,
-    /// Whether nodes restart without running their `before_restart` commands.
-    pub skip_before_restart: bool,
-    /// How long a node may take to boot and become healthy before it rolls back.
-    pub patience: Duration,
-    pub clients: ClientOrder,
+    pub rollout: RolloutOptions,
 }
 
 impl Default for DeployOptions {
@@ -82,11 +66,8 @@ impl Default for DeployOptions {
         Self {
             goal: DeployGoal::Built,
             dry_run: false,
-            may_interrupt: false,
             may_change_kernel: false,
-            skip_before_restart: false,
-            patience: Duration::from_secs(600),
-            clients: ClientOrder::First,
+            rollout: RolloutOptions::default(),
         }
     }
 }

@@ -3,7 +3,8 @@
 use imgbuild_base::{Kind, Tree};
 use imgbuild_cluster::access::HOST_KEY;
 use imgbuild_cluster::{
-    BEFORE_RESTART, CERTIFICATES_UNTIL, CLOCK_FLOOR, ETCD_USERS, LOCK_TIME, secrets, trust,
+    AFTER_RESTART, BEFORE_RESTART, CERTIFICATES_UNTIL, CLOCK_FLOOR, ETCD_USERS, LOCK_TIME, secrets,
+    trust,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,7 +39,10 @@ pub(super) fn is_stamp(path: &str) -> bool {
 /// unit watches, and the `before_restart` commands, which the agent reads each time.
 pub(super) fn is_live(path: &str, own: &Tree) -> bool {
     let is_users = path == ETCD_USERS && own.file(path).is_some();
-    is_users || path == BEFORE_RESTART || secrets::is_marker(path) || is_certificate(path, own)
+    is_users
+        || [BEFORE_RESTART, AFTER_RESTART].contains(&path)
+        || secrets::is_marker(path)
+        || is_certificate(path, own)
 }
 
 /// Whether a change of the file would change a secret, which only `deploy` may do.

@@ -5,7 +5,6 @@
 
 use super::boot_chain::{self, BootChainUpdate, SignerChange};
 use super::changes::UntrustedCa;
-use super::cluster_health::seen;
 use super::node_files::is_secret;
 use super::packages::{Layer, PackageComparison};
 use super::{
@@ -136,7 +135,7 @@ impl<'a> DeployPlanner<'a> {
     ) -> Result<(), AnyError> {
         let name = node.name;
         let runs_etcd = |path: &str| [config::UNIT, MANIFEST_PATH].contains(&path);
-        let member = seen(self.survey, name);
+        let member = self.survey.named(name);
         let is_listed = member.is_some_and(|member| member.listed.is_some());
         let will_run = system.own.iter().any(|(path, _)| runs_etcd(path.as_str()));
         let has_list = self.survey.leader.is_some();

@@ -3,11 +3,12 @@
 use super::boot_chain::SignerChange;
 use super::gateway::warn_of_first_users;
 use super::plan::DeployPlanner;
-use super::rollout::{DeployedNode, RolloutRecorder, roll};
+use super::rollout::{RolloutRecorder, refuse_new_pi_kernel, roll};
 use super::{DeployGoal, DeployOptions, NodePlan, check_versions};
 use crate::cluster_access::ClusterAccess;
 use crate::defrag;
 use crate::node::{FIRST_BOOT_TIMEOUT, NodeError};
+use crate::rollout::ChangedNode;
 use crate::stage::{DeployReport, NodeReport, Report, Stage};
 use crate::survey::Survey;
 use imgbuild_base::{AnyError, Failure};
@@ -32,7 +33,7 @@ pub(crate) fn run_with_record(
     record: RolloutRecorder<'_>,
     report: Report<'_>,
 ) -> Result<(), AnyError> {
-    let mut outcome = change_nodes(request, options, record, report)?;
+    let mut outcome = change_nodes(request, &options, record, report)?;
     // Every new lock reissues the certificates.
     if options.goal == DeployGoal::Built && !options.dry_run && request.out.join(ADMIN).is_dir() {
         outcome.renew_admin(request)?;
@@ -92,32 +93,33 @@ fn unreachable(nodes: &[String]) -> AnyError {
 /// node changes.
 pub(crate) fn change_nodes(
     request: &Request,
-    options: DeployOptions,
+    options: &DeployOptions,
     record: RolloutRecorder<'_>,
     report: Report<'_>,
 ) -> Result<DeployOutcome, AnyError> {
+    let access = ClusterAccess::find(request)?;
     let ClusterAccess {
         secret,
         keys,
         client,
         addresses,
-    } = ClusterAccess::find(request)?;
+    } = &access;
     let events = &request.events;
-    let survey = Survey::take(&client, &addresses.members);
+    let survey = Survey::take(client, &addresses.members);
     if options.goal == DeployGoal::Built {
         check_versions(&request.nodes(), &survey)?;
     }
     let systems = match options.goal {
         DeployGoal::Before => Vec::new(),
         DeployGoal::Built | DeployGoal::Certificates => {
-            build::systems(request, &secret, &JoinMode::Founds)?
+            build::systems(request, secret, &JoinMode::Founds)?
         }
     };
     let nodes = request.nodes();
     let planner = DeployPlanner {
         recipe: &request.project.recipe,
-        addresses: &addresses,
-        keys: &keys,
+        addresses,
+        keys,
         resources: &request.resources,
         survey: &survey,
         looks_only: options.dry_run,
@@ -174,8 +176,11 @@ pub(crate) fn change_nodes(
     let mut nodes: Vec<NodeReport> = planned.iter().map(NodePlan::report).collect();
     report(Stage::Planned(&nodes));
     if !options.dry_run {
-        let done = roll(planned, &client, &addresses, options, record, events)?;
-        for DeployedNode {
+        if !options.may_change_kernel {
+            refuse_new_pi_kernel(&planned)?;
+        }
+        let done = roll(planned, access.rollout(request, &options.rollout), record)?;
+        for ChangedNode {
             node,
             generation,
             took,
@@ -189,7 +194,7 @@ pub(crate) fn change_nodes(
         report(Stage::Updated(done.len()));
         if !survey.alarms.is_empty() {
             // A larger quota may have resolved NOSPACE alarms.
-            for alarm in defrag::disarm(&client, &addresses.members)? {
+            for alarm in defrag::disarm(client, &addresses.members)? {
                 events.note(format!(
                     "cleared the alarm {} of {}",
                     alarm.kind.as_str(),

@@ -27,15 +27,31 @@ pub enum NodeError {
         kind: Refusal,
         message: String,
     },
-    #[error("{node} was not restarted: {}{}", Untrusted(.message), indented(.output))]
-    BeforeRestart {
+    #[error("{node} {}: {}{}", .hook.consequence(), Untrusted(.message), indented(.output))]
+    Hook {
         node: String,
+        hook: Hook,
         message: String,
         /// The last lines that the command printed.
         output: String,
     },
     #[error("{node}: {source}")]
     Answer { node: String, source: StateError },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Hook {
+    BeforeRestart,
+    AfterRestart,
+}
+
+impl Hook {
+    const fn consequence(self) -> &'static str {
+        match self {
+            Self::BeforeRestart => "was not restarted",
+            Self::AfterRestart => "is not back in service",
+        }
+    }
 }
 
 fn indented(output: &str) -> String {
@@ -82,7 +98,17 @@ impl NodeError {
                 "wait for it to finish, then retry. If it has lost its connection, the node \
                  notices within a minute"
             }
-            Self::BeforeRestart { .. } => {
+            Self::Hook {
+                hook: Hook::AfterRestart,
+                ..
+            } => {
+                "the node retries every 30 s, and the remaining nodes were not changed. Fix the cause and run the \
+                 same command again, or deploy a corrected `after_restart`"
+            }
+            Self::Hook {
+                hook: Hook::BeforeRestart,
+                ..
+            } => {
                 "fix the cause and run the same command again. To restart nodes without these commands, run \
                  `imgbuild deploy NAME --skip-before-restart`"
             }

@@ -5,20 +5,26 @@ mod error;
 mod generation;
 mod held;
 mod keys;
+mod lifecycle;
 mod logins;
 mod logs;
+mod parallel;
+mod problem;
 mod protection;
 mod protocol;
 mod signer;
 mod state;
 
-pub use error::NodeError;
+pub use error::{Hook, NodeError};
 pub(crate) use generation::own_layers;
 pub use generation::{Generation, Loader};
 pub use imgbuild_formats::boot_partition::{BootAttempts, FileRole};
 pub use keys::SshKeys;
 pub(crate) use logins::Logins;
 pub use logs::{LogEntry, LogQuery, LogSink, LogSource};
+pub(crate) use parallel::ask_each;
+pub use parallel::healths;
+pub use problem::{Problem, ProblemKind};
 pub(crate) use protection::own_directory;
 pub use protection::{DbUpdate, Protection};
 pub use protocol::{PROTOCOL_VERSION, Refusal};
@@ -31,7 +37,7 @@ use imgbuild_base::event::Task;
 use imgbuild_base::{Digest, Epoch, Events, TreePath};
 use imgbuild_cluster::trust;
 use logins::Login;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io::{self, BufRead as _, BufReader, Read, Write};
 use std::net::SocketAddr;
 use std::os::unix::process::CommandExt as _;
@@ -43,9 +49,6 @@ pub const SSH_FAILURE: i32 = 255;
 
 /// Time allowed from a small board's first power-on until ssh works.
 pub const FIRST_BOOT_TIMEOUT: Duration = Duration::from_secs(300);
-
-/// The agent's output for a healthy node.
-const HEALTHY: &str = "well";
 
 /// Bytes sent between progress updates.
 const CHUNK_SIZE: usize = 256 << 10;
@@ -75,33 +78,6 @@ fn piped(command: &mut Command) -> &mut Command {
 fn join(dirs: &[&TreePath]) -> String {
     let dirs: Vec<&str> = dirs.iter().map(|dir| dir.as_str()).collect();
     dirs.join(" ")
-}
-
-/// Queries all nodes in parallel, and returns each one's state or the reason why it does not
-/// respond.
-pub fn healths(
-    addresses: &Addresses,
-    keys: &SshKeys,
-) -> BTreeMap<String, Result<NodeState, String>> {
-    std::thread::scope(|scope| {
-        let asked: Vec<_> = addresses
-            .nodes()
-            .map(|name| {
-                let ask = move || RemoteNode::find(name, addresses, keys)?.health();
-                (name, scope.spawn(ask))
-            })
-            .collect();
-        asked
-            .into_iter()
-            .map(|(name, asked)| {
-                let answer = match asked.join() {
-                    Ok(answer) => answer.map_err(|error| error.reason()),
-                    Err(_) => Err("the query failed".to_owned()),
-                };
-                (name.to_owned(), answer)
-            })
-            .collect()
-    })
 }
 
 impl<'a> RemoteNode<'a> {
@@ -159,25 +135,6 @@ impl<'a> RemoteNode<'a> {
     pub fn boot_state(&self) -> Result<BootState, NodeError> {
         let message = self.ask("running")?;
         BootState::parse(&message).map_err(|source| self.wrong(source))
-    }
-
-    /// Returns the reason why the node is unhealthy, if any: systemd is still starting, a unit not
-    /// in `before` has failed, etcd does not respond, or one of the recipe's checks fails. With an
-    /// older agent, only the failed units in `now` are considered.
-    pub fn unhealthy(
-        &self,
-        now: &BootState,
-        before: &BTreeSet<String>,
-    ) -> Result<Option<String>, NodeError> {
-        let units: String = before.iter().map(|unit| format!("{unit}\n")).collect();
-        match self.send("well", &mut units.as_bytes(), None) {
-            Ok(message) => Ok(Some(message.trim().to_owned()).filter(|why| why != HEALTHY)),
-            Err(error) if error.is_unknown() => {
-                let mut failed = now.failed.difference(before);
-                Ok(failed.next().map(|unit| format!("{unit} has failed")))
-            }
-            Err(error) => Err(error),
-        }
     }
 
     /// Returns the node's state, without its boot partition's files and its users.
@@ -344,31 +301,6 @@ impl<'a> RemoteNode<'a> {
         self.ask(&format!("begin {mark} {}", join(dirs))).map(drop)
     }
 
-    /// Runs the `before_restart` commands of the running system. Older agents have none.
-    pub fn before_restart(&self) -> Result<(), NodeError> {
-        let login = self.login();
-        let output = self.call(login, "before-restart", &mut io::empty(), None)?;
-        match self.judge(login, &output) {
-            Err(error) if error.is_unknown() => Ok(()),
-            Err(NodeError::Refused { node, message, .. }) => Err(NodeError::BeforeRestart {
-                node,
-                message,
-                output: String::from_utf8_lossy(&output.stdout).into_owned(),
-            }),
-            answer => answer.map(drop),
-        }
-    }
-
-    pub fn reboot(&self) -> Result<(), NodeError> {
-        self.ask("reboot")?;
-        self.keys.held.end(self.name);
-        // Requests over the shared connection would hang after the reboot.
-        let mut end = self.ssh(self.login(), &["-O", "exit"]);
-        let _ = end.stdout(Stdio::null()).stderr(Stdio::null()).status();
-        self.keys.logins.forget_address(self.name);
-        Ok(())
-    }
-
     fn login(&self) -> Login {
         self.keys.logins.current(self.name, self.address)
     }
@@ -397,7 +329,7 @@ impl<'a> RemoteNode<'a> {
         let send = || self.send(words, &mut io::empty(), None);
         // The running generation may differ from the recipe in which user name it accepts.
         // After a hang-up the action may have run, so only queries are repeated.
-        let is_query = matches!(words, "running" | "health" | "state");
+        let is_query = matches!(words, "running" | "health" | "state" | "problems");
         let is_refusal = |error: &NodeError| error.is_denied() || is_query && error.is_hang_up();
         let denied = match send() {
             Err(error) if is_refusal(&error) => error,

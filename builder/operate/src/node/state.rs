@@ -1,6 +1,7 @@
 //! Parses the output of a node's agent.
 
 use super::generation::{Generation, Loader};
+use super::problem::Problem;
 use super::protection::Protection;
 use imgbuild_base::{Digest, Epoch};
 use imgbuild_formats::boot_partition::systemd_boot::parse_entry_name;
@@ -37,6 +38,10 @@ pub struct NodeState {
     /// A generation whose files were only partly copied into the running system, or with which etcd
     /// has not been restarted yet.
     pub applying: Option<u32>,
+    /// Whether a rollout has begun on the node and not finished.
+    pub in_rollout: bool,
+    /// Only [`super::healths`] asks for them, because that runs the recipe's checks.
+    pub problems: Vec<Problem>,
     pub kernel: String,
     /// Free bytes on the boot partition.
     pub free: u64,
@@ -111,6 +116,7 @@ impl NodeState {
                 }
                 ["protocol", version] => state.protocol = version.parse().map_err(|_| wrong())?,
                 ["trial"] => state.on_trial = true,
+                ["rollout"] => state.in_rollout = true,
                 ["generation-0", word] => state.is_factory_removed = Some(word == "removed"),
                 ["applying", generation] => state.applying = generation.parse().ok(),
                 ["kernel", version] => version.clone_into(&mut state.kernel),

@@ -39,6 +39,7 @@ pub(crate) static NODE: Section = Section {
         &PACKAGES.spec,
         &CHECKS.spec,
         &BEFORE_RESTART.spec,
+        &AFTER_RESTART.spec,
         &ACCESS.spec,
         &KERNEL.spec,
         &PACKAGE.spec,
@@ -156,6 +157,14 @@ pub(crate) static BEFORE_RESTART: Key<Vec<Located<CheckCommand>>, Required> = Ke
     "Commands that run before this node restarts, after those of `updates.before_restart`.",
 )
 .aka(&["before_reboot", "pre_reboot", "pre_restart", "drain"]);
+
+pub(crate) static AFTER_RESTART: Key<Vec<Located<CheckCommand>>, Required> = Key::default(
+    "after_restart",
+    &ListOf(&COMMAND),
+    "[]",
+    "Commands that run once this node has restarted, after those of `updates.after_restart`.",
+)
+.aka(&["after_reboot", "post_reboot", "post_restart", "uncordon"]);
 
 pub(crate) static ACCESS: TableKey = TableKey::new(
     "access",

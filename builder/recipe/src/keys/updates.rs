@@ -20,6 +20,7 @@ pub(crate) static UPDATES: Section = Section {
         &WINDOW.spec,
         &CHECKS.spec,
         &BEFORE_RESTART.spec,
+        &AFTER_RESTART.spec,
         &BEFORE_RESTART_TIMEOUT.spec,
     ],
 };
@@ -56,7 +57,7 @@ pub(crate) static CHECKS: Key<Vec<Located<CheckCommand>>, Required> = Key::defau
     &ListOf(&COMMAND),
     "[]",
     "Commands that must succeed, in addition to a healthy etcd, before a node keeps an update or a \
-     deploy. They run as root, with sh.",
+     deploy. While one fails, `status` fails and no other node is stopped. They run as root, with sh.",
 )
 .aka(&["check", "tests", "health_checks"])
 .added_to_by("node.checks");
@@ -71,11 +72,22 @@ pub(crate) static BEFORE_RESTART: Key<Vec<Located<CheckCommand>>, Required> = Ke
 .aka(&["before_reboot", "pre_reboot", "pre_restart", "drain"])
 .added_to_by("node.before_restart");
 
+pub(crate) static AFTER_RESTART: Key<Vec<Located<CheckCommand>>, Required> = Key::default(
+    "after_restart",
+    &ListOf(&COMMAND),
+    "[]",
+    "Commands that undo `before_restart`. They run on the node after a restart, a rollback or an \
+     aborted attempt, and are repeated until they succeed. The next node waits for them.",
+)
+.aka(&["after_reboot", "post_reboot", "post_restart", "uncordon"])
+.added_to_by("node.after_restart");
+
 // The maximum is below the lifetime of the maintenance lock in `overlays/updates/update`.
 pub(crate) static BEFORE_RESTART_TIMEOUT: Key<u16, Required> = Key::default(
     "before_restart_timeout",
     &Between(1, 1200),
     "300",
-    "Seconds that a node's `before_restart` commands may take together.",
+    "Seconds that a node's `before_restart` commands may take together. `after_restart` has the \
+     same limit.",
 )
 .never_of_nodes(ONE_RULE);

@@ -220,10 +220,10 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
     let snapshots = root.section(&keys::SNAPSHOTS);
     let snapshots = snapshots.and_then(|table| snapshots::read(&table));
     let updates = root.section(&keys::UPDATES);
-    let before_restart = updates
+    let hooks = updates
         .as_ref()
         .map_err(|&reported| reported)
-        .and_then(updates::before_restart);
+        .and_then(updates::hooks);
     let updates = updates.and_then(|table| updates::read(&table));
     let admin_files = root
         .section(&keys::ADMIN)
@@ -253,7 +253,7 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
             sans: sans.as_deref().unwrap_or_default(),
             has_etcd,
             checks: updates.as_ref().map_or(&[], |(_, checks)| checks),
-            before_restart: before_restart.as_ref().map_err(|&reported| reported),
+            hooks: hooks.as_ref().map_err(|&reported| reported),
             system: &system,
         };
         nodes::read(&tables, &shared)

@@ -8,6 +8,7 @@ use super::network::{self, ClusterNetwork, NetworkContext, SeenAddresses, unusab
 use super::pki::{self, ClusterPki};
 use super::system::ClusterSystem;
 use super::tuning::{self, ClusterTuning, Defaults};
+use super::updates::extended;
 use super::without_etcd;
 use crate::checker::{KeyDeclaration, Located, Reported, Table, mistake};
 use crate::etcd_options::Series;
@@ -15,9 +16,7 @@ use crate::keys::etcd as etcd_keys;
 use crate::keys::node as keys;
 use crate::keys::texts::CertificateName;
 use crate::keys::texts::Ip;
-use crate::resolved::{
-    Addressing, BeforeRestart, ClusterRole, Etcd, MemberSettings, Node, Programs,
-};
+use crate::resolved::{Addressing, ClusterRole, Etcd, MemberSettings, Node, Programs, RestartHook};
 use crate::values::{AdvertisedUrl, CheckCommand, MacAddress, ModuleName, San};
 use imgbuild_base::{Arch, HostName, NodeName};
 use ipnet::IpNet;
@@ -37,7 +36,7 @@ pub(super) struct Inherited<'a> {
     pub(super) pki: Result<&'a ClusterPki, Reported>,
     pub(super) sans: &'a [Located<CertificateName>],
     pub(super) checks: &'a [CheckCommand],
-    pub(super) before_restart: Result<&'a BeforeRestart, Reported>,
+    pub(super) hooks: Result<&'a (RestartHook, RestartHook), Reported>,
     /// Whether the cluster runs etcd.
     pub(super) has_etcd: bool,
     pub(super) system: &'a ClusterSystem,
@@ -160,6 +159,7 @@ fn read_node(
     let own_sans = table.list(&keys::EXTRA_SANS);
     let own_checks = table.list(&keys::CHECKS);
     let own_before_restart = table.list(&keys::BEFORE_RESTART);
+    let own_after_restart = table.list(&keys::AFTER_RESTART);
     let is_member = without_etcd::is_member(table, shared.has_etcd);
     let network = table
         .section(&keys::NETWORK)
@@ -267,12 +267,8 @@ fn read_node(
                 let own = own_checks?.into_iter().map(|check| check.value);
                 shared.checks.iter().cloned().chain(own).collect()
             },
-            before_restart: {
-                let mut all = shared.before_restart?.clone();
-                let own = own_before_restart?.into_iter().map(|line| line.value);
-                all.commands.extend(own);
-                all
-            },
+            before_restart: extended(&shared.hooks?.0, own_before_restart?),
+            after_restart: extended(&shared.hooks?.1, own_after_restart?),
         })
     };
     (node(), mac)

@@ -1,9 +1,9 @@
 //! Reads `[updates]`.
 
 use super::disabled_section::DisabledSection;
-use crate::checker::{Reported, Table, mistake};
+use crate::checker::{Located, Reported, Table, mistake};
 use crate::keys::updates as keys;
-use crate::resolved::{BeforeRestart, UpdateSettings};
+use crate::resolved::{RestartHook, UpdateSettings};
 use crate::values::CheckCommand;
 
 /// Returns the automatic update settings (`None` if disabled) and the checks that must pass before
@@ -40,14 +40,22 @@ pub(super) fn read(
     Ok((Some(updates), checks))
 }
 
-/// Returns the commands that run before any node restarts.
-pub(super) fn before_restart(table: &Table<'_>) -> Result<BeforeRestart, Reported> {
-    let commands = table.list(&keys::BEFORE_RESTART);
-    let timeout = table.get(&keys::BEFORE_RESTART_TIMEOUT);
-    Ok(BeforeRestart {
-        commands: commands?.into_iter().map(|line| line.value).collect(),
-        timeout: timeout?.value,
-    })
+/// Returns the commands that run before and after any node restarts.
+pub(super) fn hooks(table: &Table<'_>) -> Result<(RestartHook, RestartHook), Reported> {
+    let before = table.list(&keys::BEFORE_RESTART);
+    let after = table.list(&keys::AFTER_RESTART);
+    let empty = RestartHook {
+        commands: Vec::new(),
+        timeout: table.get(&keys::BEFORE_RESTART_TIMEOUT)?.value,
+    };
+    Ok((extended(&empty, before?), extended(&empty, after?)))
+}
+
+pub(super) fn extended(hook: &RestartHook, commands: Vec<Located<CheckCommand>>) -> RestartHook {
+    let mut hook = hook.clone();
+    let commands = commands.into_iter().map(|line| line.value);
+    hook.commands.extend(commands);
+    hook
 }
 
 const OFF: DisabledSection = DisabledSection {
@@ -57,6 +65,7 @@ const OFF: DisabledSection = DisabledSection {
     except: &[
         &keys::CHECKS,
         &keys::BEFORE_RESTART,
+        &keys::AFTER_RESTART,
         &keys::BEFORE_RESTART_TIMEOUT,
     ],
     on: "\"https://...\"",

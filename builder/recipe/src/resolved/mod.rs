@@ -71,7 +71,7 @@ pub use snapshots::{Period, Snapshots, Upload};
 pub(crate) use system::FIRST_UID;
 pub use system::{Account, Group, KernelSettings, Start, System, UnitAction, UnitChange};
 pub use traffic::TrafficMatch;
-pub use updates::{BeforeRestart, UpdateSettings};
+pub use updates::{RestartHook, UpdateSettings};
 pub use warning::{Warning, majority};
 
 use crate::values::{ClusterToken, Vars};

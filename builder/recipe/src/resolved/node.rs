@@ -8,7 +8,7 @@ use super::network::Network;
 use super::part::{ClusterRole, MemberSettings};
 use super::pki::{FilePair, NodePki, PkiLayout};
 use super::system::System;
-use super::updates::BeforeRestart;
+use super::updates::RestartHook;
 use crate::values::{CheckCommand, San};
 use imgbuild_base::{HostName, NodeName, TreePath};
 use serde::Serialize;
@@ -38,8 +38,10 @@ pub struct Node {
     /// Checks that must pass before the node keeps a new system.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub checks: Vec<CheckCommand>,
-    #[serde(skip_serializing_if = "BeforeRestart::is_empty")]
-    pub before_restart: BeforeRestart,
+    #[serde(skip_serializing_if = "RestartHook::is_empty")]
+    pub before_restart: RestartHook,
+    #[serde(skip_serializing_if = "RestartHook::is_empty")]
+    pub after_restart: RestartHook,
 }
 
 impl Node {

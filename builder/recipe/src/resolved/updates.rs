@@ -15,15 +15,15 @@ pub struct UpdateSettings {
     pub checks: Vec<CheckCommand>,
 }
 
-/// Commands that run on a node before imgbuild restarts it.
+/// Commands that run on a node before or after imgbuild restarts it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct BeforeRestart {
+pub struct RestartHook {
     pub commands: Vec<CheckCommand>,
     /// In seconds, for all commands together.
     pub timeout: u16,
 }
 
-impl BeforeRestart {
+impl RestartHook {
     pub const fn is_empty(&self) -> bool {
         self.commands.is_empty()
     }

@@ -11,6 +11,7 @@ mod machine;
 mod node;
 mod operate;
 mod pki;
+mod power;
 mod release;
 mod run;
 mod secret;
@@ -30,6 +31,7 @@ pub(crate) use operate::{
     RestoreArgs, SnapshotArgs, StatusArgs, UpdatesArgs, UpdatesChange, UpgradeArgs,
 };
 pub(crate) use pki::{PkiArgs, PkiCommand};
+pub(crate) use power::{PowerArgs, ShutdownArgs};
 pub(crate) use release::{ReleaseArgs, VerifyArgs};
 pub(crate) use run::{AcceleratorArg, FirmwareArg, NetworkOptions, RunArgs, Until};
 pub(crate) use secret::{SecretArgs, SecretCommand, ShowSecretArgs};
@@ -257,6 +259,16 @@ pub(crate) enum CliCommand {
     /// All nodes in the recipe must be running, with or without data. Their old data stays on disk,
     /// but is no longer used.
     Restore(RestoreArgs),
+    /// Reboot a node, or all nodes one at a time.
+    ///
+    /// A node reboots only while the others are healthy. The recipe's `before_restart` and
+    /// `after_restart` commands run as in a deploy.
+    Reboot(PowerArgs),
+    /// Power off a node, or the whole cluster.
+    ///
+    /// A single node first runs `before_restart`, and only while the others are healthy. imgbuild
+    /// cannot power it on again.
+    Shutdown(ShutdownArgs),
     /// Show when certificates expire, or issue client certificates.
     ///
     /// All certificates are derived from the recipe, lock and secret: nothing is looked up or

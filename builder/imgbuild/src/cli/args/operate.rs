@@ -4,9 +4,10 @@ use super::common::{BuildArgs, KeyArgs};
 use super::complete;
 use super::values::number;
 use clap::{Args, ValueEnum};
-use imgbuild_operate::deploy::{ClientOrder, DeployGoal, DeployOptions};
+use imgbuild_operate::deploy::{DeployGoal, DeployOptions};
 use imgbuild_operate::member::MemberChange;
 use imgbuild_operate::renew::{RenewOptions, ReplaceCa};
+use imgbuild_operate::rollout::RolloutOptions;
 use imgbuild_operate::upgrade::UpgradeOptions;
 use imgbuild_recipe::values::EtcdVersion;
 use std::path::PathBuf;
@@ -43,7 +44,7 @@ pub(crate) struct StatusArgs {
     #[command(flatten)]
     pub(crate) cluster: ClusterArgs,
 
-    /// Keep running and show changes until Ctrl-C. It queries only etcd, not the nodes.
+    /// Keep running and show changes until Ctrl-C. The nodes' checks run once a minute.
     #[arg(long)]
     pub(crate) watch: bool,
 }
@@ -148,6 +149,24 @@ impl NodesArgs {
     }
 }
 
+/// Options of the commands that stop one node at a time.
+#[derive(Args, Debug, Clone)]
+pub(crate) struct UnhealthyArgs {
+    /// Stop other nodes even if this one fails its checks; can be repeated.
+    #[arg(long, value_name = "NODE", add = complete::nodes())]
+    ignore_unhealthy: Vec<String>,
+}
+
+impl UnhealthyArgs {
+    pub(crate) fn options(&self, may_interrupt: bool) -> RolloutOptions {
+        RolloutOptions {
+            may_interrupt,
+            ignore_unhealthy: self.ignore_unhealthy.clone(),
+            ..RolloutOptions::default()
+        }
+    }
+}
+
 /// Options of `deploy`.
 #[derive(Args, Debug, Clone)]
 pub(crate) struct DeployArgs {
@@ -183,19 +202,22 @@ pub(crate) struct DeployArgs {
     #[arg(long)]
     pub(crate) skip_before_restart: bool,
 
+    #[command(flatten)]
+    pub(crate) unhealthy: UnhealthyArgs,
+
     /// Roll a node back if its new system is not healthy after this many seconds.
     #[arg(
         long,
         alias = "patience",
         value_name = "SECONDS",
-        default_value_t = DeployOptions::default().patience.as_secs(),
+        default_value_t = RolloutOptions::default().patience.as_secs(),
         value_parser = number::<u64>(30, 86_400)
     )]
     pub(crate) rollback_after: u64,
 }
 
 impl DeployArgs {
-    pub(crate) const fn options(&self) -> DeployOptions {
+    pub(crate) fn options(&self) -> DeployOptions {
         DeployOptions {
             goal: if self.rollback {
                 DeployGoal::Before
@@ -203,11 +225,12 @@ impl DeployArgs {
                 DeployGoal::Built
             },
             dry_run: self.dry_run,
-            may_interrupt: self.yes,
             may_change_kernel: self.allow_kernel_change,
-            skip_before_restart: self.skip_before_restart,
-            patience: Duration::from_secs(self.rollback_after),
-            clients: ClientOrder::First,
+            rollout: RolloutOptions {
+                skip_before_restart: self.skip_before_restart,
+                patience: Duration::from_secs(self.rollback_after),
+                ..self.unhealthy.options(self.yes)
+            },
         }
     }
 }
@@ -232,14 +255,17 @@ pub(crate) struct UpgradeArgs {
     /// Proceed even if the cluster cannot accept writes while a node restarts (one or two members).
     #[arg(long)]
     pub(crate) yes: bool,
+
+    #[command(flatten)]
+    pub(crate) unhealthy: UnhealthyArgs,
 }
 
 impl UpgradeArgs {
-    pub(crate) const fn options(&self, keyring: Option<PathBuf>) -> UpgradeOptions {
+    pub(crate) fn options(&self, keyring: Option<PathBuf>) -> UpgradeOptions {
         UpgradeOptions {
             version: self.version,
             may_downgrade: self.downgrade,
-            may_interrupt: self.yes,
+            rollout: self.unhealthy.options(self.yes),
             keyring,
             dry_run: self.dry_run,
         }
@@ -280,6 +306,9 @@ pub(crate) struct RenewArgs {
     /// members).
     #[arg(long, requires = "restarts")]
     pub(crate) yes: bool,
+
+    #[command(flatten)]
+    pub(crate) unhealthy: UnhealthyArgs,
 }
 
 impl RenewArgs {
@@ -292,7 +321,7 @@ impl RenewArgs {
         RenewOptions {
             new_keys: self.exchange_keys,
             ca: self.ca.then_some(ca),
-            may_interrupt: self.yes,
+            rollout: self.unhealthy.options(self.yes),
         }
     }
 }

@@ -254,6 +254,16 @@ pub(super) const EXAMPLES: &[(&str, &str, &str)] = &[
         "imgbuild snapshot home backup.db",
     ),
     (
+        "reboot",
+        "Reboot all nodes, one at a time",
+        "imgbuild reboot home",
+    ),
+    (
+        "shutdown",
+        "Power off a node for maintenance",
+        "imgbuild shutdown home etcd-1",
+    ),
+    (
         "defrag",
         "Reclaim the space of deleted keys",
         "imgbuild defrag home --compact",

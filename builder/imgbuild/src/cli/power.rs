@@ -1,0 +1,72 @@
+//! `imgbuild reboot` and `imgbuild shutdown`.
+
+use super::args::{GlobalArgs, PowerArgs, ShutdownArgs};
+use super::request::request;
+use crate::failure::{PrintError, Result};
+use crate::messages::{Message, deploy::PoweredNodes};
+use crate::terminal::Terminal;
+use imgbuild_base::Failure;
+use imgbuild_engine::project::request::Request;
+use imgbuild_operate::{reboot, shutdown};
+
+pub(crate) fn reboot(terminal: &Terminal, global: &GlobalArgs, args: &PowerArgs) -> Result<()> {
+    let request = select_nodes(terminal, global, args)?;
+    let which = args.node.as_deref().unwrap_or("all nodes, one at a time");
+    confirm(terminal, args, &format!("reboot {which}"))?;
+    let nodes = reboot::run(&request, &args.options())?;
+    terminal.summary(&format!("rebooted {}", nodes.join(", ")));
+    terminal.message(&Message::Reboot(PoweredNodes { nodes }));
+    Ok(())
+}
+
+pub(crate) fn shutdown(
+    terminal: &Terminal,
+    global: &GlobalArgs,
+    args: &ShutdownArgs,
+) -> Result<()> {
+    let request = select_nodes(terminal, global, &args.power)?;
+    let nodes = if let Some(node) = &args.power.node {
+        confirm(terminal, &args.power, &format!("power off {node}"))?;
+        shutdown::node(&request, &args.power.options())?
+    } else {
+        confirm_name(terminal, args, request.project.recipe.cluster.name.as_str())?;
+        shutdown::cluster(&request)?
+    };
+    terminal.summary(&format!("shut down {}", nodes.join(", ")));
+    terminal.message(&Message::Shutdown(PoweredNodes { nodes }));
+    Ok(())
+}
+
+fn select_nodes(terminal: &Terminal, global: &GlobalArgs, args: &PowerArgs) -> Result<Request> {
+    let build = args.nodes.build(args.node.iter().cloned().collect());
+    request(terminal, global, &args.nodes.name, &build)
+}
+
+fn confirm(terminal: &Terminal, args: &PowerArgs, action: &str) -> Result<()> {
+    let question = format!("This will {action}. Continue? [y/N] ");
+    if args.yes || matches!(&*ask(terminal, &question)?.to_lowercase(), "y" | "yes") {
+        return Ok(());
+    }
+    let error = Failure::Usage.error(format!("this would {action}"));
+    Err(error.hint("to confirm, pass --yes"))
+}
+
+fn confirm_name(terminal: &Terminal, args: &ShutdownArgs, name: &str) -> Result<()> {
+    let question =
+        format!("This powers off all nodes. To continue, type the cluster's name ({name}): ");
+    let answer = args.confirm.clone();
+    if answer.map_or_else(|| ask(terminal, &question), Ok)? == name {
+        return Ok(());
+    }
+    let error = Failure::Usage.error(format!("this would power off all nodes of {name}"));
+    Err(error.hint(format!("to confirm, pass --confirm {name}")))
+}
+
+/// The answer is empty without a terminal.
+fn ask(terminal: &Terminal, question: &str) -> Result<String> {
+    if !terminal.can_ask() {
+        return Ok(String::new());
+    }
+    let answer = terminal.ask(question).map_err(PrintError::Ask)?;
+    Ok(answer.unwrap_or_default())
+}

@@ -1,0 +1,145 @@
+//! Requests about a node's health, and those around a restart.
+
+use super::RemoteNode;
+use super::error::{Hook, NodeError};
+use super::problem::{Problem, ProblemKind};
+use std::io::{self, Read as _};
+use std::net::TcpStream;
+use std::process::Stdio;
+use std::time::Duration;
+
+const PROBE_CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+const PROBE_GREETING_TIMEOUT: Duration = Duration::from_secs(20);
+
+impl RemoteNode<'_> {
+    /// Checks that an ssh server responds. For a node that is down, this fails sooner than a login.
+    pub(crate) fn probe(&self) -> Result<(), NodeError> {
+        let address = self.login().address;
+        let greet = || {
+            let mut stream = TcpStream::connect_timeout(&address, PROBE_CONNECT_TIMEOUT)?;
+            stream.set_read_timeout(Some(PROBE_GREETING_TIMEOUT))?;
+            stream.read_exact(&mut [0])
+        };
+        greet().map_err(|error| NodeError::Unreachable {
+            node: self.name.to_owned(),
+            address,
+            message: match error.kind() {
+                io::ErrorKind::WouldBlock | io::ErrorKind::UnexpectedEof => {
+                    "no response".to_owned()
+                }
+                kind => kind.to_string(),
+            },
+        })
+    }
+
+    /// Returns everything that is wrong with the node. This runs the recipe's checks.
+    pub fn problems(&self) -> Result<Vec<Problem>, NodeError> {
+        match self.ask("problems") {
+            Err(error) if error.is_unknown() => self.legacy_problems(),
+            answer => Ok(Problem::parse_list(&answer?)),
+        }
+    }
+
+    /// Before protocol 3, an agent reports its failed units, and only the first other problem.
+    fn legacy_problems(&self) -> Result<Vec<Problem>, NodeError> {
+        let failed = self.boot_state()?.failed;
+        let ignored: String = failed.iter().map(|unit| format!("{unit}\n")).collect();
+        let first = match self.send("well", &mut ignored.as_bytes(), None) {
+            Err(error) if error.is_unknown() => None,
+            answer => match answer?.trim() {
+                "well" => None,
+                why => Some(match why.strip_prefix("check failed: ") {
+                    Some(check) => Problem::new(ProblemKind::Check, check),
+                    None => Problem::new(ProblemKind::Unchecked, why),
+                }),
+            },
+        };
+        let units = failed.into_iter();
+        let units = units.map(|unit| Problem::new(ProblemKind::FailedUnit, unit));
+        Ok(units.chain(first).collect())
+    }
+
+    /// Like [`Self::problems`], but a failed query is a problem.
+    pub(crate) fn problems_or_failure(&self) -> Vec<Problem> {
+        self.problems().unwrap_or_else(|error| {
+            let why = format!("cannot query its health: {}", error.reason());
+            vec![Problem::new(ProblemKind::Unchecked, why)]
+        })
+    }
+
+    /// Records the problems that the node has before a change. Returns the record, which may be
+    /// that of an interrupted rollout, or `None` if the agent is too old to keep one.
+    pub(crate) fn record(&self, problems: &[Problem]) -> Result<Option<Vec<Problem>>, NodeError> {
+        let line = |problem: &Problem| format!("{} {}\n", problem.kind.as_str(), problem.subject);
+        let lines: String = problems.iter().map(line).collect();
+        match self.send("record", &mut lines.as_bytes(), None) {
+            Err(error) if error.is_unknown() => Ok(None),
+            answer => Ok(Some(Problem::parse_list(&answer?))),
+        }
+    }
+
+    /// Runs the `before_restart` commands of the running system, and schedules `after_restart`.
+    pub fn before_restart(&self) -> Result<(), NodeError> {
+        self.run_hook("before-restart", Hook::BeforeRestart)
+    }
+
+    pub(crate) fn schedule_after_restart(&self) -> Result<(), NodeError> {
+        match self.ask("before-restart skip") {
+            Err(error) if error.is_unknown() => Ok(()),
+            answer => answer.map(drop),
+        }
+    }
+
+    /// Removes the record, and runs `after_restart` if it is scheduled.
+    pub(crate) fn finish_rollout(&self) -> Result<(), NodeError> {
+        self.run_hook("finish", Hook::AfterRestart)
+    }
+
+    /// Does nothing with an agent that predates the hook.
+    fn run_hook(&self, action: &str, hook: Hook) -> Result<(), NodeError> {
+        let login = self.login();
+        let output = self.call(login, action, &mut io::empty(), None)?;
+        match self.judge(login, &output) {
+            Err(error) if error.is_unknown() => Ok(()),
+            Err(NodeError::Refused { node, message, .. }) => Err(NodeError::Hook {
+                node,
+                hook,
+                message,
+                output: String::from_utf8_lossy(&output.stdout).into_owned(),
+            }),
+            answer => answer.map(drop),
+        }
+    }
+
+    pub fn reboot(&self) -> Result<(), NodeError> {
+        self.go_down("reboot")
+    }
+
+    pub(crate) fn power_off(&self) -> Result<(), NodeError> {
+        self.go_down("poweroff")
+    }
+
+    fn go_down(&self, action: &str) -> Result<(), NodeError> {
+        match self.ask(action) {
+            // The node may close the connection first. The caller checks what became of it.
+            Err(error) if error.is_hang_up() || error.reason().contains("closed by remote") => {}
+            answer => drop(answer?),
+        }
+        self.keys.held.end(self.name);
+        // Requests over the shared connection would hang.
+        self.control_connection("exit");
+        Ok(())
+    }
+
+    /// Makes the next request log in again. The node stays locked.
+    pub(crate) fn reconnect(&self) {
+        self.control_connection("stop");
+    }
+
+    fn control_connection(&self, command: &str) {
+        let mut ssh = self.ssh(self.login(), &["-O", command]);
+        // It fails if no connection is open.
+        let _ = ssh.stdout(Stdio::null()).stderr(Stdio::null()).status();
+        self.keys.logins.forget_address(self.name);
+    }
+}

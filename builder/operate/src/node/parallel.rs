@@ -1,0 +1,33 @@
+//! Queries several nodes at once.
+
+use super::{NodeError, NodeState, RemoteNode, SshKeys};
+use crate::addresses::Addresses;
+use std::collections::BTreeMap;
+use std::panic::resume_unwind;
+
+/// Returns the answers in the order of `nodes`.
+pub(crate) fn ask_each<N: Sync, T: Send>(nodes: &[N], ask: impl Fn(&N) -> T + Sync) -> Vec<T> {
+    std::thread::scope(|scope| {
+        let threads: Vec<_> = nodes.iter().map(|it| scope.spawn(|| ask(it))).collect();
+        let answers = threads.into_iter().map(|thread| thread.join());
+        answers
+            .map(|answer| answer.unwrap_or_else(|panic| resume_unwind(panic)))
+            .collect()
+    })
+}
+
+/// Returns each node's state with its problems, or the reason why it does not respond.
+pub fn healths(
+    addresses: &Addresses,
+    keys: &SshKeys,
+) -> BTreeMap<String, Result<NodeState, String>> {
+    let health = |name: &str| -> Result<NodeState, NodeError> {
+        let node = RemoteNode::find(name, addresses, keys)?;
+        let mut state = node.health()?;
+        state.problems = node.problems_or_failure();
+        Ok(state)
+    };
+    let names: Vec<String> = addresses.nodes().map(str::to_owned).collect();
+    let answers = ask_each(&names, |name| health(name).map_err(|error| error.reason()));
+    names.into_iter().zip(answers).collect()
+}

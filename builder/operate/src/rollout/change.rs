@@ -1,0 +1,118 @@
+//! The interface between the rollout loop and the commands that use it.
+
+use crate::addresses::{Addresses, MemberAddress};
+use crate::api::{EndpointStatus, EtcdClient};
+use crate::node::{RemoteNode, SshKeys};
+use imgbuild_base::{AnyError, Events};
+use imgbuild_recipe::Recipe;
+use std::time::Duration;
+
+/// When non-members are changed, relative to the members.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClientOrder {
+    /// Before the members: no data and no quorum depend on them.
+    First,
+    /// After the members, because their etcd clients follow the members' version.
+    Last,
+}
+
+#[derive(Clone, Debug)]
+pub struct RolloutOptions {
+    /// Whether the cluster may become unavailable if it has no member to spare.
+    pub may_interrupt: bool,
+    /// Nodes whose failed checks do not keep others from stopping.
+    pub ignore_unhealthy: Vec<String>,
+    /// Whether nodes restart without running their `before_restart` commands.
+    pub skip_before_restart: bool,
+    /// How long a node may take to boot and become healthy.
+    pub patience: Duration,
+    pub clients: ClientOrder,
+}
+
+impl Default for RolloutOptions {
+    fn default() -> Self {
+        Self {
+            may_interrupt: false,
+            ignore_unhealthy: Vec::new(),
+            skip_before_restart: false,
+            patience: Duration::from_secs(600),
+            clients: ClientOrder::First,
+        }
+    }
+}
+
+/// The cluster in which a rollout runs.
+#[derive(Clone, Copy)]
+pub(crate) struct RolloutContext<'a> {
+    pub(crate) recipe: &'a Recipe,
+    pub(crate) client: &'a EtcdClient,
+    pub(crate) addresses: &'a Addresses,
+    pub(crate) keys: &'a SshKeys,
+    pub(crate) options: &'a RolloutOptions,
+    pub(crate) events: &'a Events,
+}
+
+impl RolloutContext<'_> {
+    /// Returns `None` for a node that is not a member.
+    pub(super) fn member(&self, node: &str) -> Option<&MemberAddress> {
+        let mut members = self.addresses.members.iter();
+        members.find(|address| address.node.as_deref() == Some(node))
+    }
+
+    pub(super) fn member_status(&self, node: &str) -> Option<EndpointStatus> {
+        let (status, _) = self.client.status(&self.member(node)?.endpoint).ok()?;
+        Some(status)
+    }
+}
+
+/// The properties of a change that decide which steps it needs.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Impact {
+    pub(crate) stops_etcd: bool,
+    /// Whether a service other than etcd stops, so that the recipe's hooks run.
+    pub(crate) stops_services: bool,
+    pub(crate) reboots: bool,
+    pub(crate) changes_etcd_users: bool,
+    /// Whether the node rolls back unless the change is confirmed.
+    pub(crate) is_trial: bool,
+    /// Whether an interrupted run has already made the change.
+    pub(crate) is_resumed: bool,
+}
+
+impl Impact {
+    pub(crate) fn reboot() -> Self {
+        Self {
+            stops_etcd: true,
+            stops_services: true,
+            reboots: true,
+            ..Self::default()
+        }
+    }
+
+    /// Whether the change only replaces files, such as certificates. That has to work in a cluster
+    /// that is down because the old ones have expired.
+    pub(super) const fn only_replaces_files(self) -> bool {
+        !self.is_trial && !self.reboots
+    }
+}
+
+/// A change to one node.
+pub(crate) trait Change {
+    type Prepared;
+
+    fn node(&self) -> RemoteNode<'_>;
+
+    fn impact(&self) -> Impact;
+
+    /// The progress message, such as "restarting NODE".
+    fn activity(&self) -> String;
+
+    /// Does the work that leaves the running system as it is.
+    fn prepare(&self) -> Result<Self::Prepared, AnyError>;
+
+    /// Makes the change, and returns the generation that the node will run.
+    fn apply(&self, prepared: &Self::Prepared) -> Result<u32, AnyError>;
+
+    /// Makes the change permanent.
+    fn confirm(&self, prepared: &Self::Prepared, generation: u32) -> Result<(), AnyError>;
+}

@@ -1,0 +1,320 @@
+//! The loop with which `deploy`, `upgrade`, `renew` and `reboot` change one node at a time.
+//! Automatic updates take the same steps on the node (`overlays/updates/update`).
+
+mod change;
+mod spare;
+mod wait;
+
+pub(crate) use change::{Change, Impact, RolloutContext};
+pub use change::{ClientOrder, RolloutOptions};
+
+use crate::leadership::move_leader;
+use crate::maintenance_lock::{MaintenanceLock, MaintenanceLockError};
+use crate::node::{NodeError, Problem, ProblemKind, RemoteNode, ask_each};
+use crate::patience::with_progress;
+use crate::survey::{Survey, SurveyedMember};
+use crate::unfinished::Unfinished;
+use imgbuild_base::{AnyError, Failure, event::Unit, with_causes};
+use std::time::{Duration, Instant};
+use wait::{Baseline, Verdict};
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct ChangedNode {
+    pub(crate) node: String,
+    pub(crate) generation: u32,
+    pub(crate) took: Duration,
+}
+
+/// A rollout in progress. It holds the maintenance lock until it is dropped.
+pub(crate) struct Rollout<'a> {
+    cx: RolloutContext<'a>,
+    /// The members at the start.
+    pub(crate) survey: Survey,
+    lock: Option<MaintenanceLock>,
+    unfinished: Unfinished,
+}
+
+impl<'a> Rollout<'a> {
+    /// Takes the maintenance lock in the name of `command`.
+    pub(crate) fn begin(cx: RolloutContext<'a>, command: &str) -> Result<Self, AnyError> {
+        check_ignored_nodes(cx)?;
+        let unfinished = Unfinished::begin();
+        let survey = Survey::take(cx.client, &cx.addresses.members);
+        let lock = acquire_lock(cx, &survey, command)?;
+        Ok(Self {
+            cx,
+            survey,
+            lock,
+            unfinished,
+        })
+    }
+
+    /// Makes the changes, and stops at the first failure. Finished nodes stay finished.
+    pub(crate) fn run(&self, changes: &[impl Change]) -> Result<Vec<ChangedNode>, AnyError> {
+        let mut done = Vec::new();
+        for change in self.order(changes) {
+            let (node, started) = (change.node(), Instant::now());
+            let generation = self.roll(change)?;
+            self.unfinished.done(node.name);
+            done.push(ChangedNode {
+                node: node.name.to_owned(),
+                generation,
+                took: started.elapsed(),
+            });
+        }
+        Ok(done)
+    }
+
+    fn roll(&self, change: &impl Change) -> Result<u32, AnyError> {
+        let (node, impact) = (change.node(), change.impact());
+        let problems = self.check_spare(&node, impact)?;
+        let prepared = change.prepare()?;
+        let record = self.record(&node, impact, problems)?;
+        let generation = self.finish_on_error(&node, || {
+            self.hand_over(&node, impact, &record.current)?;
+            self.note_changing(node.name, impact);
+            let task = self.cx.events.start(change.activity(), None, Unit::Items);
+            let generation = change.apply(&prepared)?;
+            let verdict = self.wait(&node, generation, impact, &record.baseline);
+            if matches!(verdict, Verdict::Healthy | Verdict::Irreversible(_)) {
+                self.reclaim(&node, impact, &record)?;
+                change.confirm(&prepared, generation)?;
+            }
+            verdict.into_result(node.name, impact)?;
+            task.done();
+            Ok(generation)
+        })?;
+        self.finish(&node)?;
+        Ok(generation)
+    }
+
+    /// Takes the steps up to the hand-over, and powers the node off. It takes the last one itself,
+    /// after its next boot.
+    pub(crate) fn shut_down(&self, node: &RemoteNode<'_>) -> Result<(), AnyError> {
+        let impact = Impact::reboot();
+        let problems = self.check_spare(node, impact)?;
+        let record = self.record(node, impact, problems)?;
+        self.finish_on_error(node, || {
+            self.hand_over(node, impact, &record.current)?;
+            Ok(node.power_off()?)
+        })
+    }
+
+    /// Orders the changes: interrupted ones, unhealthy nodes, non-members, and the leader last.
+    fn order<'c, C: Change>(&self, changes: &'c [C]) -> Vec<&'c C> {
+        if let [only] = changes {
+            return vec![only];
+        }
+        let nodes: Vec<_> = changes.iter().map(Change::node).collect();
+        let problems = with_progress("checking the nodes", self.cx.events, || {
+            ask_each(&nodes, RemoteNode::problems_or_failure)
+        });
+        let mut ordered: Vec<_> = changes.iter().zip(problems).collect();
+        ordered.sort_by_key(|(change, problems)| {
+            let name = change.node().name;
+            let member = self.survey.named(name);
+            let is_down = member.is_some_and(|member| !member.serves());
+            let is_unhealthy = problems.iter().any(spare::blocks_others);
+            let is_late = match self.cx.options.clients {
+                ClientOrder::First => self.cx.member(name).is_some(),
+                ClientOrder::Last => self.cx.member(name).is_none(),
+            };
+            let leader = self.survey.leader;
+            let leads = leader.is_some() && member.and_then(SurveyedMember::id) == leader;
+            let is_new = !change.impact().is_resumed;
+            (is_new, !is_down, !is_unhealthy, is_late, leads)
+        });
+        ordered.into_iter().map(|(change, _)| change).collect()
+    }
+
+    /// Fails unless the cluster can spare the node. Returns the node's problems.
+    fn check_spare(&self, node: &RemoteNode<'_>, impact: Impact) -> Result<Vec<Problem>, AnyError> {
+        spare::check_etcd(self.cx, node.name, impact)?;
+        let what = format!("checking {}", node.name);
+        let problems = with_progress(&what, self.cx.events, || wait::problems(self.cx, node));
+        let problems = self.warn_if_refused(problems)?.unwrap_or_default();
+        spare::check_peers(self.cx, node.name, impact, &problems)?;
+        Ok(problems)
+    }
+
+    /// Stores the node's problems on the node, for a run that has to resume this one.
+    fn record(
+        &self,
+        node: &RemoteNode<'_>,
+        impact: Impact,
+        current: Vec<Problem>,
+    ) -> Result<Record, AnyError> {
+        let is_resumed_trial = impact.is_trial && impact.is_resumed;
+        // The generation on trial may have caused the current problems.
+        let before: &[Problem] = if is_resumed_trial { &[] } else { &current };
+        let stored = self.warn_if_refused(node.record(before))?.flatten();
+        let had_record = current.iter().any(|it| it.kind == ProblemKind::Unfinished);
+        let status = self.cx.member_status(node.name);
+        Ok(Record {
+            is_missing: stored.is_none() || is_resumed_trial && !had_record,
+            baseline: Baseline {
+                boot_id: node.boot_state()?.id,
+                problems: stored.unwrap_or_else(|| before.to_vec()),
+                storage: status.and_then(|status| status.stored_as()),
+            },
+            current,
+        })
+    }
+
+    /// A node with a full disk or a broken system must still be able to get its repair.
+    fn warn_if_refused<T>(&self, answer: Result<T, NodeError>) -> Result<Option<T>, NodeError> {
+        match answer {
+            Err(error @ NodeError::Refused { .. }) => {
+                self.cx.events.warn(error.to_string());
+                Ok(None)
+            }
+            answer => answer.map(Some),
+        }
+    }
+
+    /// Moves the node's work and etcd's leadership to other nodes.
+    fn hand_over(
+        &self,
+        node: &RemoteNode<'_>,
+        impact: Impact,
+        problems: &[Problem],
+    ) -> Result<(), AnyError> {
+        let (cx, name) = (self.cx, node.name);
+        // The upload and the hook take time, in which other nodes may have failed.
+        let check_again = || {
+            let held = self.lock.as_ref().map_or(Ok(()), MaintenanceLock::check);
+            held.map_err(|error| lock_error(&error))?;
+            spare::check_etcd(cx, name, impact)?;
+            spare::check_peers(cx, name, impact, problems)
+        };
+        check_again()?;
+        if impact.stops_services && cx.options.skip_before_restart {
+            self.warn_if_refused(node.schedule_after_restart())?;
+        } else if impact.stops_services {
+            let what = format!("running before_restart on {name}");
+            with_progress(&what, cx.events, || node.before_restart())?;
+            check_again()?;
+        }
+        let members = &cx.addresses.members;
+        if impact.stops_etcd
+            && members.len() > 1
+            && let Some((member, status)) = cx.member(name).zip(cx.member_status(name))
+        {
+            move_leader(cx.client, members, name, status.id(), &member.endpoint)?;
+        }
+        Ok(())
+    }
+
+    /// Sets the message that an interruption prints.
+    fn note_changing(&self, node: &str, impact: Impact) {
+        let minutes = self.cx.options.patience.as_secs().div_ceil(60);
+        self.unfinished.now(if impact.is_trial {
+            format!(
+                "{node} is running its new generation on trial, and rolls back in {minutes} min \
+                 unless this command is run again"
+            )
+        } else if impact.reboots {
+            format!("{node} is rebooting")
+        } else {
+            format!("{node} may have only some of its new files")
+        });
+    }
+
+    /// Waits for the change. After a rollback, also waits for the old generation, whose services
+    /// `after_restart` may need.
+    fn wait(
+        &self,
+        node: &RemoteNode<'_>,
+        generation: u32,
+        impact: Impact,
+        baseline: &Baseline,
+    ) -> Verdict {
+        let mut verdict = wait::until_healthy(self.cx, node, generation, impact, baseline);
+        if let Verdict::RolledBack(old, ref mut problems) = verdict {
+            if problems.is_empty() {
+                problems.extend(wait::previous_boot(node));
+            }
+            self.unfinished.now(format!("{} rolled back", node.name));
+            wait::until_healthy(self.cx, node, old, Impact::default(), baseline);
+        }
+        verdict
+    }
+
+    /// Restores what a reboot has lost: the node's lock, and the record if the previous system's
+    /// agent could not keep it.
+    fn reclaim(
+        &self,
+        node: &RemoteNode<'_>,
+        impact: Impact,
+        record: &Record,
+    ) -> Result<(), NodeError> {
+        node.hold()?;
+        if record.is_missing && (impact.stops_services || impact.is_resumed) {
+            node.schedule_after_restart()?;
+        }
+        Ok(())
+    }
+
+    fn finish(&self, node: &RemoteNode<'_>) -> Result<(), NodeError> {
+        let what = format!("running after_restart on {}", node.name);
+        with_progress(&what, self.cx.events, || node.finish_rollout())
+    }
+
+    fn finish_on_error<T>(
+        &self,
+        node: &RemoteNode<'_>,
+        steps: impl FnOnce() -> Result<T, AnyError>,
+    ) -> Result<T, AnyError> {
+        steps().inspect_err(|_| {
+            // A node that is unreachable or still on trial finishes on its own.
+            let is_ready = node.health().is_ok_and(|state| !state.on_trial);
+            if is_ready && let Err(error) = self.finish(node) {
+                self.cx.events.warn(error.to_string());
+            }
+        })
+    }
+}
+
+/// The state of a node when its turn begins.
+struct Record {
+    baseline: Baseline,
+    /// They differ from those of the baseline if the rollout is resumed.
+    current: Vec<Problem>,
+    /// Whether the node does not know that it is in a rollout.
+    is_missing: bool,
+}
+
+fn check_ignored_nodes(cx: RolloutContext<'_>) -> Result<(), AnyError> {
+    let names: Vec<&str> = cx.recipe.nodes.iter().map(|it| it.name.as_str()).collect();
+    let mut ignored = cx.options.ignore_unhealthy.iter();
+    let Some(unknown) = ignored.find(|name| !names.contains(&name.as_str())) else {
+        return Ok(());
+    };
+    let error = Failure::Usage.error(format!("the recipe has no node {unknown}"));
+    Err(error.hint(format!(
+        "pass one of these to --ignore-unhealthy: {}",
+        names.join(", ")
+    )))
+}
+
+/// There is no lock without a quorum, when no other process can take it either, and none with
+/// etcd's own authentication, when nodes do not update themselves.
+fn acquire_lock(
+    cx: RolloutContext<'_>,
+    survey: &Survey,
+    command: &str,
+) -> Result<Option<MaintenanceLock>, AnyError> {
+    if survey.spare().is_none() {
+        return Ok(None);
+    }
+    match MaintenanceLock::acquire(cx.client, &cx.addresses.members, command, cx.events) {
+        Err(MaintenanceLockError::Api(error)) if error.is_denial() => Ok(None),
+        Ok(taken) => Ok(Some(taken)),
+        Err(error) => Err(lock_error(&error)),
+    }
+}
+
+fn lock_error(error: &MaintenanceLockError) -> AnyError {
+    let error = Failure::Cluster.error(with_causes(error));
+    error.hint("wait until it has finished, then run the same command again")
+}

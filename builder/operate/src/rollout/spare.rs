@@ -1,0 +1,135 @@
+//! Decides whether the cluster can do without a node for a while.
+
+use super::change::{Impact, RolloutContext};
+use crate::api::AlarmKind;
+use crate::node::{Problem, ProblemKind, RemoteNode, ask_each};
+use crate::patience::{Waited, wait_for};
+use crate::survey::{Survey, SurveyedMember};
+use imgbuild_base::{AnyError, Failure};
+use std::time::Duration;
+
+/// How long to wait for an unhealthy cluster to recover. Busy members occasionally miss a request,
+/// and restarted ones need a moment.
+pub(super) const UNHEALTHY_GRACE: Duration = Duration::from_secs(30);
+
+/// Fails unless etcd keeps its quorum during the change.
+pub(super) fn check_etcd(
+    cx: RolloutContext<'_>,
+    node: &str,
+    impact: Impact,
+) -> Result<(), AnyError> {
+    if !impact.stops_etcd || cx.member(node).is_none() {
+        return Ok(());
+    }
+    let is_needed = wait_for("waiting for etcd", UNHEALTHY_GRACE, cx.events, || {
+        let survey = Survey::take(cx.client, &cx.addresses.members);
+        // Restarting a member that is already down does no harm, and may repair it.
+        if survey.named(node).is_some_and(|own| own.answer.is_err()) {
+            return Waited::Done(false);
+        }
+        etcd_trouble(&survey).map_or(Waited::Done(survey.spare() == Some(0)), Waited::NotYet)
+    })
+    .map_err(|why| {
+        let error = Failure::Cluster.error(format!("the cluster is not healthy: {why}"));
+        error.hint("`imgbuild status` shows how to fix it")
+    })?;
+    if is_needed && !cx.options.may_interrupt {
+        let error = Failure::Cluster.error(format!(
+            "the cluster cannot accept writes while {node} restarts: every healthy member is needed"
+        ));
+        return Err(error.hint("pass --yes to accept that writes fail until it is back"));
+    }
+    Ok(())
+}
+
+/// Fails unless the other nodes can take over the services. Problems that this node has too, which
+/// are `own`, do not count: otherwise a fault on all nodes could never be repaired.
+pub(super) fn check_peers(
+    cx: RolloutContext<'_>,
+    node: &str,
+    impact: Impact,
+    own: &[Problem],
+) -> Result<(), AnyError> {
+    if impact.is_resumed {
+        return Ok(());
+    }
+    let peers = peers(cx, node)?;
+    let find_unhealthy = || {
+        let answers = ask_each(&peers, RemoteNode::problems_or_failure);
+        peers.iter().zip(answers).find_map(|(peer, problems)| {
+            let mut problems = problems.into_iter();
+            let problem = problems.find(|it| blocks_others(it) && !it.is_among(own))?;
+            Some((peer.name, problem))
+        })
+    };
+    if impact.only_replaces_files() {
+        if let Some((peer, problem)) = find_unhealthy() {
+            cx.events
+                .warn_once(format!("{peer} is not healthy: {problem}"));
+        }
+        return Ok(());
+    }
+    let look = || find_unhealthy().map_or(Waited::Done(()), Waited::NotYet);
+    wait_for("checking the other nodes", UNHEALTHY_GRACE, cx.events, look).map_err(
+        |(peer, problem)| {
+            let error = Failure::Cluster.error(format!(
+                "{node} was not changed, because {peer} is not healthy: {}",
+                problem.with_output()
+            ));
+            error.hint(format!(
+                "repair {peer} first, or pass --ignore-unhealthy {peer} to risk an outage"
+            ))
+        },
+    )
+}
+
+/// Whether a node with this problem keeps the others from stopping.
+pub(super) const fn blocks_others(problem: &Problem) -> bool {
+    matches!(
+        problem.kind,
+        ProblemKind::Check | ProblemKind::Unchecked | ProblemKind::Unfinished
+    )
+}
+
+/// Returns the other nodes that have checks or hooks to wait for.
+fn peers<'a>(cx: RolloutContext<'a>, node: &str) -> Result<Vec<RemoteNode<'a>>, AnyError> {
+    let mut peers = Vec::new();
+    for peer in &cx.recipe.nodes {
+        let name = peer.name.as_str();
+        let is_ignored = cx.options.ignore_unhealthy.iter().any(|it| it == name);
+        if name == node || is_ignored || peer.checks.is_empty() && peer.after_restart.is_empty() {
+            continue;
+        }
+        // `imgbuild run --node` starts only some nodes.
+        if peer.access.deploy && cx.addresses.ssh(name).is_some() {
+            peers.push(RemoteNode::find(name, cx.addresses, cx.keys)?);
+        } else {
+            cx.events.warn_once(format!(
+                "cannot run the checks of {name}: it needs `access.deploy` and a known address"
+            ));
+        }
+    }
+    Ok(peers)
+}
+
+/// Returns the reason why no member may be stopped now, if any.
+fn etcd_trouble(survey: &Survey) -> Option<String> {
+    // Ignore NOSPACE: a full database accepts no writes anyway, and the deploy may be raising its
+    // quota.
+    let is_corrupt = |kind| kind == AlarmKind::Corrupt;
+    if survey.alarms.iter().any(|alarm| is_corrupt(alarm.kind)) {
+        return Some("the data of a member differs from that of the others".to_owned());
+    }
+    if let Some(silent) = survey.members.iter().find(|member| member.answer.is_err()) {
+        return Some(format!("{} does not respond", silent.name));
+    }
+    let is_learner = |member: &&SurveyedMember| {
+        let listed = member.listed.as_ref();
+        listed.is_some_and(|listed| listed.is_learner)
+    };
+    if let Some(learner) = survey.members.iter().find(is_learner) {
+        return Some(format!("{} is a learner", learner.name));
+    }
+    let has_quorum = survey.spare().is_some();
+    (!has_quorum).then(|| "there is no quorum".to_owned())
+}

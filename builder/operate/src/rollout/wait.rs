@@ -1,0 +1,199 @@
+//! Waits until a changed node is healthy.
+
+use super::change::{Impact, RolloutContext};
+use super::spare::UNHEALTHY_GRACE;
+use crate::node::{LogQuery, LogSource, NodeError, Problem, ProblemKind, RemoteNode};
+use imgbuild_base::{AnyError, Failure};
+use imgbuild_recipe::values::EtcdVersion;
+use std::ops::ControlFlow;
+use std::time::{Duration, Instant};
+
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// Maximum polling interval for a node that stays unhealthy. Each query costs a small board a
+/// second.
+const MAX_POLL_INTERVAL: Duration = Duration::from_secs(10);
+/// Time between the two good answers that a node must give. A service that crashes soon after its
+/// start passes only one.
+const SETTLE_TIME: Duration = Duration::from_secs(15);
+/// Extra time on top of the trial: for the boot up to the initramfs, where the trial starts, and
+/// for ssh to return after a rollback.
+const REBOOT_MARGIN: Duration = Duration::from_secs(300);
+
+/// A node's state before a change.
+pub(super) struct Baseline {
+    pub(super) boot_id: String,
+    pub(super) problems: Vec<Problem>,
+    /// The version of etcd's storage schema.
+    pub(super) storage: Option<EtcdVersion>,
+}
+
+impl Baseline {
+    /// A trial excuses only units that were already failing. A change that cannot be undone is
+    /// judged by the problems that it adds.
+    fn excuses(&self, problem: &Problem, impact: Impact) -> bool {
+        match problem.kind {
+            ProblemKind::Unfinished => true,
+            ProblemKind::Users if impact.changes_etcd_users => false,
+            kind if impact.is_trial && !kind.is_unit() => false,
+            _ => problem.is_among(&self.problems),
+        }
+    }
+}
+
+/// The end of a wait. Each variant but the first has the problems that were last seen.
+pub(super) enum Verdict {
+    Healthy,
+    /// The node is back on this generation.
+    RolledBack(u32, Vec<Problem>),
+    /// The previous etcd could no longer read the data, so the generation must be kept.
+    Irreversible(Vec<Problem>),
+    Unhealthy(Vec<Problem>),
+}
+
+impl Verdict {
+    pub(super) fn into_result(self, node: &str, impact: Impact) -> Result<(), AnyError> {
+        let (what, problems, boot) = match self {
+            Self::Healthy => return Ok(()),
+            Self::RolledBack(to, problems) => {
+                let what = format!("rolled back to generation {to}");
+                (what, problems, " --previous")
+            }
+            Self::Irreversible(problems) => {
+                let what =
+                    "is not healthy, and cannot roll back because etcd has upgraded its data";
+                (what.to_owned(), problems, "")
+            }
+            Self::Unhealthy(problems) if impact.is_trial => {
+                let what = "is not healthy with its new generation";
+                (what.to_owned(), problems, "")
+            }
+            Self::Unhealthy(problems) => ("is not healthy".to_owned(), problems, ""),
+        };
+        let mut reasons: Vec<String> = problems.iter().map(Problem::with_output).collect();
+        if reasons.is_empty() {
+            reasons.push("it did not respond in time".to_owned());
+        }
+        let error = Failure::Cluster.error(format!("{node} {what}: {}", reasons.join("\n")));
+        Err(error.hint(format!(
+            "the remaining nodes were not changed. For details, run `imgbuild logs NAME {node}{boot}`"
+        )))
+    }
+}
+
+/// Returns the node's own problems, and that of its member as a client sees it.
+pub(super) fn problems(
+    cx: RolloutContext<'_>,
+    node: &RemoteNode<'_>,
+) -> Result<Vec<Problem>, NodeError> {
+    let mut problems = node.problems()?;
+    if let Some(member) = cx.member(node.name)
+        && let Err(error) = cx.client.serves(&member.endpoint)
+    {
+        problems.push(Problem::new(ProblemKind::Member, error.reason()));
+    }
+    Ok(problems)
+}
+
+/// Waits until the node runs `generation` without any problem that `baseline` does not excuse.
+pub(super) fn until_healthy(
+    cx: RolloutContext<'_>,
+    node: &RemoteNode<'_>,
+    generation: u32,
+    impact: Impact,
+    baseline: &Baseline,
+) -> Verdict {
+    let mut deadline = Instant::now() + cx.options.patience;
+    if !impact.only_replaces_files() {
+        deadline += REBOOT_MARGIN;
+    }
+    if impact.reboots {
+        // A connection to the system that is going down would hang.
+        std::thread::sleep(2 * POLL_INTERVAL);
+    }
+    let (mut seen, mut pause) = (Vec::new(), Duration::ZERO);
+    let (mut back_since, mut upgraded_since, mut was_healthy) = (None, None, false);
+    while was_healthy || Instant::now() < deadline {
+        std::thread::sleep(std::mem::replace(&mut pause, POLL_INTERVAL));
+        let is_second_answer = std::mem::take(&mut was_healthy);
+        let Ok(now) = node.boot_state() else {
+            continue;
+        };
+        let has_rebooted = now.id != baseline.boot_id;
+        if has_rebooted && now.generation != generation {
+            return Verdict::RolledBack(now.generation, seen);
+        }
+        if impact.reboots && !has_rebooted {
+            continue;
+        }
+        let Ok(mut new) = problems(cx, node) else {
+            continue;
+        };
+        new.retain(|problem| !baseline.excuses(problem, impact));
+        if new.is_empty() && now.generation == generation {
+            if is_second_answer || !affects_services(cx, node.name, impact) {
+                return Verdict::Healthy;
+            }
+            // The second answer also proves that a later run can still log in.
+            node.reconnect();
+            (was_healthy, pause) = (true, SETTLE_TIME);
+            continue;
+        }
+        let has_failed_unit = new.iter().any(|it| it.kind == ProblemKind::FailedUnit);
+        remember(&mut seen, new);
+        let waited = back_since.get_or_insert_with(Instant::now).elapsed();
+        let is_overdue = !impact.is_trial && waited > cx.options.patience;
+        if is_overdue || impact.only_replaces_files() && has_failed_unit {
+            break;
+        }
+        pause = (waited / 5).clamp(POLL_INTERVAL, MAX_POLL_INTERVAL);
+        if has_upgraded_storage(cx, node.name, baseline)
+            && upgraded_since.get_or_insert_with(Instant::now).elapsed() > UNHEALTHY_GRACE
+        {
+            return Verdict::Irreversible(seen);
+        }
+    }
+    Verdict::Unhealthy(seen)
+}
+
+/// Explains a rollback that happened before the node had reported a problem.
+pub(super) fn previous_boot(node: &RemoteNode<'_>) -> Option<Problem> {
+    let query = LogQuery {
+        unit: None,
+        source: LogSource::Previous,
+        lines: Some(20),
+    };
+    let text = "it was not confirmed in time. The previous boot's journal ends with:";
+    let mut problem = Problem::new(ProblemKind::System, text);
+    let read = node.logs(&query, &mut |entry| {
+        problem.output.push(entry.to_string());
+        ControlFlow::Continue(())
+    });
+    (read.is_ok() && !problem.output.is_empty()).then_some(problem)
+}
+
+/// Keeps the latest problems. A node stops its units in order to roll back, and then no longer
+/// reports the one that failed, so units stay until others are reported.
+fn remember(seen: &mut Vec<Problem>, new: Vec<Problem>) {
+    let has_units = new.iter().any(|problem| problem.kind.is_unit());
+    seen.retain(|problem| problem.kind.is_unit() && !has_units);
+    seen.extend(new);
+}
+
+/// Whether a service may fail some time after the change.
+fn affects_services(cx: RolloutContext<'_>, name: &str, impact: Impact) -> bool {
+    let mut nodes = cx.recipe.nodes.iter();
+    let node = nodes.find(|node| node.name.as_str() == name);
+    !impact.only_replaces_files()
+        || node.is_none_or(|node| {
+            let mut pairs = cx.recipe.pki.pairs_of(&node.name);
+            pairs.any(|pair| !pair.reload.is_empty())
+        })
+}
+
+fn has_upgraded_storage(cx: RolloutContext<'_>, node: &str, baseline: &Baseline) -> bool {
+    let now = cx.member_status(node);
+    let now = now.filter(|now| now.storage_version.is_some());
+    let now = now.and_then(|now| now.stored_as());
+    let versions = baseline.storage.zip(now);
+    versions.is_some_and(|(before, now)| now.minor > before.minor)
+}

@@ -1,0 +1,86 @@
+//! Powers off one node, or the whole cluster.
+
+use crate::cluster_access::ClusterAccess;
+use crate::node::{RemoteNode, ask_each};
+use crate::patience::{Waited, wait_for};
+use crate::reboot;
+use crate::rollout::{Rollout, RolloutOptions};
+use imgbuild_base::{AnyError, Events, Failure};
+use imgbuild_engine::project::request::Request;
+use std::time::Duration;
+
+/// The first version of the agent's protocol with the action `poweroff`.
+const MIN_PROTOCOL: u32 = 3;
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// Powers off the request's node, once the others have taken over its work. Returns its name.
+pub fn node(request: &Request, options: &RolloutOptions) -> Result<Vec<String>, AnyError> {
+    let access = ClusterAccess::find(request)?;
+    let nodes = access.nodes(request)?;
+    for node in &nodes {
+        claim(node)?;
+        let rollout = Rollout::begin(access.rollout(request, options), "imgbuild shutdown")?;
+        rollout.shut_down(node)?;
+        wait_until_down(node, &request.events)?;
+    }
+    Ok(names(&nodes))
+}
+
+/// Powers off all nodes that respond: the members last, because the others may need etcd in order
+/// to stop. Returns their names in that order.
+pub fn cluster(request: &Request) -> Result<Vec<String>, AnyError> {
+    let access = ClusterAccess::find(request)?;
+    let all = access.nodes(request)?;
+    let (mut members, mut others, mut silent) = (Vec::new(), Vec::new(), Vec::new());
+    for (node, answer) in all.iter().zip(ask_each(&all, RemoteNode::probe)) {
+        let mut recipe_members = request.project.recipe.members();
+        match answer {
+            Err(_) => silent.push(node.name),
+            Ok(()) if recipe_members.any(|it| it.name.as_str() == node.name) => members.push(*node),
+            Ok(()) => others.push(*node),
+        }
+    }
+    others.iter().chain(&members).try_for_each(claim)?;
+    for group in [&others, &members] {
+        group.iter().try_for_each(RemoteNode::power_off)?;
+        for node in group {
+            wait_until_down(node, &request.events)?;
+        }
+    }
+    if !silent.is_empty() {
+        let silent = silent.join(", ");
+        let error = Failure::Cluster.error(format!("cannot reach {silent} over ssh"));
+        return Err(error.hint(
+            "all nodes that responded were shut down. Check the consoles of the rest: they may already be off",
+        ));
+    }
+    Ok(names(&[others, members].concat()))
+}
+
+fn claim(node: &RemoteNode<'_>) -> Result<(), AnyError> {
+    if reboot::claim(node)?.protocol >= MIN_PROTOCOL {
+        return Ok(());
+    }
+    let text = format!("the agent on {} is too old to power it off", node.name);
+    let error = Failure::Cluster.error(text);
+    Err(error.hint("update it with `imgbuild deploy NAME`"))
+}
+
+fn wait_until_down(node: &RemoteNode<'_>, events: &Events) -> Result<(), AnyError> {
+    let name = node.name;
+    let look = || node.probe().map_or(Waited::Done(()), Waited::NotYet);
+    wait_for(
+        &format!("shutting down {name}"),
+        SHUTDOWN_TIMEOUT,
+        events,
+        look,
+    )
+    .map_err(|()| {
+        let error = Failure::Cluster.error(format!("{name} has not shut down"));
+        error.hint(format!("for the reason, run `imgbuild logs NAME {name}`"))
+    })
+}
+
+fn names(nodes: &[RemoteNode<'_>]) -> Vec<String> {
+    nodes.iter().map(|node| node.name.to_owned()).collect()
+}
