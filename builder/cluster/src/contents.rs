@@ -2,7 +2,7 @@
 
 use crate::render::context::{self, Scope};
 use crate::render::credentials::SecretRef;
-use crate::render::{Reveal, placeholder, render};
+use crate::render::{Reveal, Settings, placeholder, render};
 use crate::{ComposeNodeError, RecipeFiles};
 use bytes::Bytes;
 use imgbuild_base::{Body, Kind, TreePath};
@@ -118,7 +118,13 @@ impl<'a> Contents<'a> {
             ContentSource::Secret(name) => (self.secret(name)?, true, true),
             ContentSource::Template(path) => {
                 let context = context::of(self.recipe, self.scope, at);
-                let rendered = render(&path.to_string(), &read(path)?, &context, self.reveal)?;
+                let rendered = render(
+                    &path.to_string(),
+                    &read(path)?,
+                    &context,
+                    Settings::of(self.recipe),
+                    self.reveal,
+                )?;
                 (
                     rendered.text.into(),
                     rendered.uses_secrets,

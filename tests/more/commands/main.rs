@@ -7,6 +7,7 @@
 mod support;
 
 mod agent;
+mod ansible;
 mod authority;
 mod base_layer;
 mod before_restart;

@@ -95,7 +95,7 @@ pub(super) fn pki(recipe: &Recipe, node: Option<&Node>) -> Item {
         Some(node) => on_node(recipe, node),
         None => in_bundle(recipe),
     });
-    Item::Map(items)
+    Item::map(items)
 }
 
 fn on_node(recipe: &Recipe, node: &Node) -> BTreeMap<String, Item> {

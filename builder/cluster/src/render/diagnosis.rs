@@ -2,11 +2,12 @@
 
 use super::filters;
 use super::limits;
-use super::operators::Measured;
 use super::session::{Miss, MissReason, Session};
+use super::source::Prepared;
 use imgbuild_recipe::{RecipeErrors, nearest};
 use minijinja::{Error, ErrorKind};
 use std::ops::Range;
+use std::sync::Arc;
 
 /// Checks that a template is text of acceptable size, and removes its byte order mark.
 pub(super) fn text<'a>(name: &str, source: &'a [u8]) -> Result<&'a str, RecipeErrors> {
@@ -37,7 +38,7 @@ pub(super) fn explain(
     source: &str,
     span: Range<usize>,
     error: Option<&Error>,
-    session: &Session,
+    session: &Arc<Session>,
 ) -> RecipeErrors {
     let miss = session.fatal_miss().or_else(|| {
         let error = error?;
@@ -54,7 +55,8 @@ pub(super) fn explain(
             (word.unwrap_or(span), describe_miss(&miss))
         }
         (None, Some(error)) => {
-            let texts = describe_error(error, source.get(span.clone()).unwrap_or_default());
+            let texts =
+                describe_error(error, source.get(span.clone()).unwrap_or_default(), session);
             (span, texts)
         }
         (None, None) => return without_details(name, source, span),
@@ -70,17 +72,18 @@ fn is_about_undefined(error: &Error) -> bool {
 }
 
 /// Returns the range of an error, its line if it has none, or else the start of the template.
-pub(super) fn span(source: &str, measured: &Measured, error: Option<&Error>) -> Range<usize> {
+pub(super) fn span(source: &str, prepared: &Prepared, error: Option<&Error>) -> Range<usize> {
     let line = || {
-        let before = source
+        let before = prepared
+            .text
             .split_inclusive('\n')
             .take(error?.line()?.saturating_sub(1));
         let start = before.map(str::len).sum();
-        Some(lines_of(source, &(start..start)))
+        Some(lines_of(source, &prepared.original(start..start)))
     };
     let range = error
         .and_then(Error::range)
-        .map(|range| measured.original(range));
+        .map(|range| prepared.original(range));
     let range = range.filter(|range| !range.is_empty() && source.get(range.clone()).is_some());
     range.or_else(line).unwrap_or(0..0)
 }
@@ -151,7 +154,7 @@ fn describe_miss(
 }
 
 /// Returns the message, the label and the hint. `code` is the underlined text.
-fn describe_error(error: &Error, code: &str) -> [String; 3] {
+fn describe_error(error: &Error, code: &str, session: &Arc<Session>) -> [String; 3] {
     let message = match error.detail() {
         Some(detail) => format!("{}: {detail}", error.kind()),
         None => error.kind().to_string(),
@@ -179,7 +182,7 @@ fn describe_error(error: &Error, code: &str) -> [String; 3] {
         ),
         ErrorKind::UnknownFilter => {
             let name = code.split(['(', ' ']).next().unwrap_or(code);
-            let names = filters::names();
+            let names = filters::names(session);
             let help = match nearest(name, names.iter().copied()) {
                 Some(near) => format!("did you mean `{near}`?"),
                 None => format!("the filters are {}", names.join(", ")),

@@ -1,6 +1,7 @@
 //! The tree of values that a template can read, and its conversion to minijinja's values.
 
 use super::session::{Miss, MissReason, Session, placeholder};
+use indexmap::IndexMap;
 use minijinja::value::{Enumerator, Object};
 use minijinja::{Error, ErrorKind, Value};
 use std::collections::BTreeMap;
@@ -11,9 +12,9 @@ pub(crate) enum Item<S> {
     Value(Value),
     List(Vec<Self>),
     /// A map with fixed names: any other name is an error.
-    Map(BTreeMap<String, Self>),
+    Map(IndexMap<String, Self>),
     /// A map with user-defined names: any other name is undefined.
-    OpenMap(BTreeMap<String, Self>),
+    OpenMap(IndexMap<String, Self>),
     /// A known name without a value, which `default` and `is defined` can handle.
     Absent,
     /// A name that cannot be used here, with a hint.
@@ -103,9 +104,14 @@ impl<S> Item<S> {
                     let slot = item.slot(dotted(&path, name), session, revealed);
                     (name.clone(), slot)
                 });
+                let mut slots: IndexMap<_, _> = slots.collect();
+                let is_open = matches!(self, Self::OpenMap(_));
+                if !is_open || session.edition.is_first() {
+                    slots.sort_keys();
+                }
                 Slot::Value(Value::from_object(WatchedMap {
-                    slots: slots.collect(),
-                    is_open: matches!(self, Self::OpenMap(_)),
+                    slots,
+                    is_open,
                     path,
                     session: Arc::clone(session),
                 }))
@@ -145,7 +151,7 @@ impl Slot {
 /// A map that reports its lookups to the session.
 struct WatchedMap {
     path: String,
-    slots: BTreeMap<String, Slot>,
+    slots: IndexMap<String, Slot>,
     is_open: bool,
     session: Arc<Session>,
 }

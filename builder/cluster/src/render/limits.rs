@@ -9,8 +9,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 pub(super) const SOURCE: usize = 1 << 20;
 /// The size of the rendered text, and of any string on the way, in bytes.
 pub(super) const OUTPUT: usize = 16 << 20;
-/// The number of instructions that a template may execute.
-pub(super) const STEPS: u64 = 1_000_000;
+/// The number of instructions that a template may execute, including those that imgbuild adds.
+pub(super) const STEPS: u64 = 4_000_000;
 /// In minijinja's units; a macro call costs several.
 pub(super) const RECURSION: usize = 150;
 /// The nesting depth of lists and maps.
@@ -38,6 +38,14 @@ impl Budget {
         self.walk(value, check, DEPTH)
     }
 
+    /// Charges for work that is comparable to handling `size` bytes.
+    pub(super) fn spend(&self, size: usize) -> Result<(), Error> {
+        if size > DATA || self.0.fetch_add(size, Ordering::Relaxed) > DATA {
+            return Err(exceeded());
+        }
+        Ok(())
+    }
+
     fn walk(
         &self,
         value: &Value,
@@ -45,8 +53,8 @@ impl Budget {
         depth: usize,
     ) -> Result<(), Error> {
         let size = value.as_bytes().map_or(0, <[u8]>::len);
-        let used = self.0.fetch_add(VALUE + size, Ordering::Relaxed);
-        if size > OUTPUT || used > DATA || depth == 0 {
+        self.spend(VALUE + size)?;
+        if size > OUTPUT || depth == 0 {
             return Err(exceeded());
         }
         check(value)?;

@@ -3,6 +3,9 @@
 //! A template sees only its [`context`]: there is no clock, environment, randomness or file access.
 //! Its work and its output are limited, and an unknown name is an error.
 //!
+//! In edition 2, a template gives the same text as in Ansible, except where the manual lists a
+//! difference. [`source`], [`operators`], [`filters`] and [`predicates`] adapt minijinja to that.
+//!
 //! Secrets are placeholders at first. If a template reads any, those are derived, and it is
 //! rendered again. An error in such a pass has no details, since they could quote a secret.
 
@@ -12,17 +15,22 @@ mod diagnosis;
 mod filters;
 mod items;
 mod limits;
+mod methods;
 mod operators;
+mod predicates;
+mod program;
 mod session;
+mod source;
 #[cfg(test)]
 mod tests;
+mod values;
 
 use crate::ComposeNodeError;
 use items::Item;
 use minijinja::{AutoEscape, Environment, UndefinedBehavior, Value};
-use operators::Measured;
 use session::Session;
-pub(crate) use session::placeholder;
+pub(crate) use session::{Settings, placeholder};
+use source::Prepared;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -43,19 +51,18 @@ pub(crate) fn render<S>(
     name: &str,
     source: &[u8],
     context: &Item<S>,
+    settings: Settings<'_>,
     reveal: Option<Reveal<'_, S>>,
 ) -> Result<Rendered, ComposeNodeError> {
     let source = diagnosis::text(name, source).map_err(ComposeNodeError::Render)?;
-    let measured = Measured::new(source);
+    let source = &*source::line_endings(source, settings.edition);
+    let prepared =
+        Prepared::new(name, source, settings.edition).map_err(ComposeNodeError::Render)?;
     let secrets = context.secrets();
     let mut revealed = BTreeMap::new();
     loop {
-        let session = Arc::new(Session::new(source));
-        let result = render_once(
-            &measured.text,
-            context.to_value(&session, &revealed),
-            &session,
-        );
+        let session = Arc::new(Session::new(source, settings));
+        let result = render_once(&prepared, context.to_value(&session, &revealed), &session);
         let masked = session.masked();
         if let Some(reveal) = reveal
             && !masked.is_empty()
@@ -77,7 +84,7 @@ pub(crate) fn render<S>(
             }),
             result => {
                 let error = result.err();
-                let span = diagnosis::span(source, &measured, error.as_ref());
+                let span = diagnosis::span(source, &prepared, error.as_ref());
                 Err(ComposeNodeError::Render(if revealed.is_empty() {
                     diagnosis::explain(name, source, span, error.as_ref(), &session)
                 } else {
@@ -89,26 +96,27 @@ pub(crate) fn render<S>(
 }
 
 fn render_once(
-    source: &str,
+    source: &Prepared,
     context: Value,
     session: &Arc<Session>,
 ) -> Result<String, minijinja::Error> {
     let mut environment = Environment::new();
     environment.set_undefined_behavior(UndefinedBehavior::Strict);
     environment.set_auto_escape_callback(|_| AutoEscape::None);
-    environment.set_keep_trailing_newline(true);
-    environment.set_trim_blocks(true);
-    environment.set_lstrip_blocks(true);
     // Debug information would copy variables, and thus secrets, into errors.
     environment.set_debug(false);
     environment.remove_global("debug");
     environment.set_fuel(Some(limits::STEPS));
     environment.set_recursion_limit(limits::RECURSION);
     filters::register(&mut environment, session);
+    methods::register(&mut environment, session.edition);
+    operators::register(&mut environment, session);
+    predicates::register(&mut environment, session);
 
-    let mut output = limits::Output::default();
-    environment
-        .template_from_str(source)?
-        .render_captured_to(context, &mut output)?;
-    Ok(output.into_text())
+    let text = program::run(&environment, source, context, session.edition)?;
+    Ok(if session.has_output() {
+        source.finish(text)
+    } else {
+        text
+    })
 }

@@ -1,103 +1,203 @@
-//! Makes the operators that build larger values count against a template's budget.
-//!
-//! minijinja has no hook for `~`, `+` and `*`, so a template that doubles a string forty times would
-//! exhaust the memory within its limit of steps. A filter binds more tightly than these operators:
-//! inserting one after their left operand measures the value without changing the expression.
+//! Gives operators the meaning that they have in Ansible, and counts their work against the budget.
 
-use std::ops::Range;
+use super::session::Session;
+use super::source::UNFOLDED;
+use super::values::{self, invalid, printable};
+use imgbuild_recipe::resolved::Edition;
+use minijinja::machinery::Instruction;
+use minijinja::value::{Kwargs, ValueKind};
+use minijinja::{Environment, Error, State, Value, context, escape_formatter, functions};
+use std::sync::Arc;
 
-/// The name of the filter, which returns its input.
-pub(super) const FILTER: &str = "__measured";
+/// Checks or converts the two operands of an operator.
+type Operands = fn(&Session, [Value; 2]) -> Result<[Value; 2], Error>;
 
-/// A template with the filter inserted.
-pub(super) struct Measured {
-    pub(super) text: String,
-    /// The inserted parts of `text`, in order.
-    insertions: Vec<Range<usize>>,
+/// Returns the instructions to run instead of `instruction`, if it needs to change.
+pub(super) fn adapt<'s>(
+    instruction: &Instruction<'s>,
+    edition: Edition,
+) -> Option<Vec<Instruction<'s>>> {
+    use Instruction as I;
+    // The last value turns off minijinja's cache of filters.
+    let filter = |name, count| I::ApplyFilter(name, Some(count), u8::MAX);
+    let after = |operands| vec![filter(operands, 2), I::UnpackList(2), instruction.clone()];
+    Some(match instruction {
+        I::Add | I::Mul => after("__measured"),
+        I::StringConcat => after("__texts"),
+        I::Lt | I::Lte | I::Gt | I::Gte => after("__ordered"),
+        // A link of a chain such as `a < b < c`. The type of its operator is private.
+        I::CompareAndPreserve(operator) if format!("{operator:?}").starts_with(['L', 'G']) => {
+            after("__ordered")
+        }
+        I::Div | I::IntDiv if !edition.is_first() => after("__divisible"),
+        I::Rem if !edition.is_first() => vec![filter("__remainder", 2)],
+        I::In if !edition.is_first() => after("__searchable"),
+        I::Slice => vec![filter("__forwards", 4), I::UnpackList(4), I::Slice],
+        I::GetAttr(_) => vec![filter("__or_empty", 1), instruction.clone()],
+        I::GetItem => vec![I::Swap, filter("__or_empty", 1), I::Swap, I::GetItem],
+        I::BuildMap(_) if edition.is_first() => vec![instruction.clone(), filter("__sorted", 1)],
+        I::EmitRaw(text) => vec![
+            I::LoadConst(Value::from_safe_string((*text).to_owned())),
+            I::Emit,
+        ],
+        _ => return None,
+    })
 }
 
-impl Measured {
-    pub(super) fn new(source: &str) -> Self {
-        let (mut text, mut insertions, mut copied) = (String::new(), Vec::new(), 0);
-        for at in operators(source) {
-            text.push_str(&source[copied..at]);
-            let start = text.len();
-            text.extend(["|", FILTER]);
-            insertions.push(start..text.len());
-            copied = at;
-        }
-        text.push_str(&source[copied..]);
-        Self { text, insertions }
+/// Adds the filters that [`adapt`] uses, and the way values are printed.
+pub(super) fn register(environment: &mut Environment<'_>, session: &Arc<Session>) {
+    let all: [(&str, Operands); 5] = [
+        ("__measured", left_measured),
+        ("__texts", texts),
+        ("__ordered", ordered),
+        ("__divisible", divisible),
+        ("__searchable", searchable),
+    ];
+    for (name, operands) in all {
+        let session = Arc::clone(session);
+        environment.add_filter(name, move |left: Value, right: Value| {
+            // Unpacking leaves the first item on top of the stack.
+            operands(&session, [left, right]).map(|[left, right]| vec![right, left])
+        });
+    }
+    environment.add_filter(UNFOLDED.trim_matches(['|', ' ']), |value: Value| value);
+    environment.add_filter("__forwards", forwards);
+    environment.add_filter("__remainder", remainder);
+    environment.add_filter("__or_empty", or_empty);
+    if session.edition.is_first() {
+        environment.add_filter("__sorted", values::sorted);
+        environment.add_function("dict", |map: Option<Value>, more: Kwargs| {
+            values::sorted(&functions::dict(map, more)?)
+        });
     }
 
-    /// Converts a range in `text` to one in the original template.
-    pub(super) fn original(&self, range: Range<usize>) -> Range<usize> {
-        let offset = |at: usize| {
-            let before = self.insertions.iter().filter(|part| part.start < at);
-            at - before
-                .map(|part| part.end.min(at) - part.start)
-                .sum::<usize>()
+    let session = Arc::clone(session);
+    environment.set_formatter(move |output, state, value| {
+        // Only an `if` expression without `else` gets here with an undefined value.
+        if value.is_undefined() || value.is_none() && !session.edition.is_first() {
+            return Ok(());
+        }
+        session.record_output();
+        session.budget.charge(value, &printable)?;
+        escape_formatter(output, state, &values::text(value, session.edition))
+    });
+}
+
+/// Lets `a.b.c | default(1)` work without `a.b`.
+fn or_empty(value: Value) -> Value {
+    if value.is_undefined() {
+        context! {}
+    } else {
+        value
+    }
+}
+
+/// Without this, doubling a string forty times would exhaust the memory in a few steps.
+/// Looking into the right operand too would count as reading all that is appended to a list.
+fn left_measured(session: &Session, operands: [Value; 2]) -> Result<[Value; 2], Error> {
+    session.budget.charge(&operands[0], &|_| Ok(()))?;
+    Ok(operands)
+}
+
+fn measured(session: &Session, operands: [Value; 2]) -> Result<[Value; 2], Error> {
+    for operand in &operands {
+        session.budget.charge(operand, &|_| Ok(()))?;
+    }
+    Ok(operands)
+}
+
+fn texts(session: &Session, operands: [Value; 2]) -> Result<[Value; 2], Error> {
+    Ok(measured(session, operands)?.map(|value| values::text(&value, session.edition)))
+}
+
+pub(super) fn ordered(session: &Session, operands: [Value; 2]) -> Result<[Value; 2], Error> {
+    // Booleans, slices and sums of lists have their own types, which would decide the order.
+    let operands = measured(session, operands)?.map(|value| match value.kind() {
+        ValueKind::Bool => u8::from(value.is_true()).into(),
+        ValueKind::Iterable => value.try_iter().into_iter().flatten().collect(),
+        _ => value,
+    });
+    // `secret.pin | int` is still text while the secret is masked.
+    let mut texts = operands.iter().filter_map(Value::as_str);
+    if !texts.any(|text| session.placeholder_in(text).is_some()) {
+        values::check_order(&operands[0], &operands[1])?;
+    }
+    Ok(operands)
+}
+
+/// minijinja would find the number 80 in "8080".
+fn searchable(_: &Session, [item, container]: [Value; 2]) -> Result<[Value; 2], Error> {
+    if container.kind() == ValueKind::String && item.kind() != ValueKind::String {
+        return Err(invalid(format!(
+            "cannot look for {} in a string",
+            item.kind()
+        )));
+    }
+    Ok([item, container])
+}
+
+/// Turns a backward slice, whose bounds minijinja gets wrong, into one of the reversed value.
+/// Returns the operands last to first.
+fn forwards(value: Value, start: Value, stop: Value, step: Value) -> Result<Vec<Value>, Error> {
+    let Some(step @ ..0) = step.as_i64() else {
+        return Ok(vec![step, stop, start, value]);
+    };
+    let mirror = |index: Value| {
+        index
+            .as_i64()
+            .map_or(index, |index| Value::from(-1 - index))
+    };
+    Ok(vec![
+        step.unsigned_abs().into(),
+        mirror(stop),
+        mirror(start),
+        value.reverse()?,
+    ])
+}
+
+/// Makes the divisor positive, because only then does minijinja round down.
+fn divisible(_: &Session, operands: [Value; 2]) -> Result<[Value; 2], Error> {
+    let negate = |value: Value| match values::number(&value) {
+        Some(number) if !value.is_integer() => Value::from(-number),
+        _ => value
+            .as_i64()
+            .map_or(value, |number| Value::from(-i128::from(number))),
+    };
+    match values::number(&operands[1]) {
+        Some(0.0) => Err(invalid("division by zero")),
+        Some(..0.0) => Ok(operands.map(negate)),
+        _ => Ok(operands),
+    }
+}
+
+/// Python's `%`: formats text, or gives a remainder with the sign of the divisor.
+fn remainder(state: &State<'_, '_>, left: Value, right: Value) -> Result<Value, Error> {
+    if left.kind() == ValueKind::String {
+        let arguments = if values::is_list(&right) {
+            right.try_iter()?.collect()
+        } else {
+            vec![right]
         };
-        offset(range.start)..offset(range.end)
+        return state.apply_filter("format", &[vec![left], arguments].concat());
     }
-}
-
-/// Returns the offsets of the binary operators in a template's tags.
-fn operators(source: &str) -> Vec<usize> {
-    let (mut found, mut at) = (Vec::new(), 0);
-    while let Some(brace) = source[at..].find('{') {
-        let start = at + brace;
-        let rest = &source[start..];
-        at = start
-            + if rest.starts_with("{#") {
-                rest.find("#}").unwrap_or(rest.len())
-            } else if let Some(length) = keyword_tag(rest, "raw") {
-                let mut tags = rest.match_indices("{%").map(|(at, _)| at);
-                let end =
-                    tags.find(|&at| at >= length && keyword_tag(&rest[at..], "endraw").is_some());
-                end.unwrap_or(rest.len())
-            } else if rest.starts_with("{{") || rest.starts_with("{%") {
-                scan_tag(rest.as_bytes(), |operator| found.push(start + operator))
+    match (values::number(&left), values::number(&right)) {
+        (_, Some(0.0)) => Err(invalid("division by zero")),
+        _ if left.is_integer() && right.is_integer() => {
+            let (left, right) = (i128::try_from(left)?, i128::try_from(right)?);
+            let rest = left.wrapping_rem_euclid(right);
+            Ok(Value::from(if right < 0 && rest != 0 {
+                rest + right
             } else {
-                1
-            };
-    }
-    found
-}
-
-/// Returns the length of the tag that `text` starts with, if it contains only `keyword`.
-fn keyword_tag(text: &str, keyword: &str) -> Option<usize> {
-    let is_padding = |c: char| c.is_whitespace() || matches!(c, '-' | '+');
-    let rest = text.strip_prefix("{%")?.trim_start_matches(is_padding);
-    let rest = rest.strip_prefix(keyword)?.trim_start_matches(is_padding);
-    Some(text.len() - rest.strip_prefix("%}")?.len())
-}
-
-/// Reports the operators in the tag that `tag` starts with, and returns its length.
-fn scan_tag(tag: &[u8], mut report: impl FnMut(usize)) -> usize {
-    let end: &[u8] = if tag.starts_with(b"{{") { b"}}" } else { b"%}" };
-    let (mut quote, mut depth, mut after_operand) = (None, 0_usize, false);
-    let mut bytes = tag.iter().copied().enumerate().skip(2);
-    while let Some((at, byte)) = bytes.next() {
-        match (quote, byte) {
-            (Some(_), b'\\') => drop(bytes.next()),
-            (Some(open), _) if byte == open => quote = None,
-            (Some(_), _) => {}
-            (None, _) if depth == 0 && tag[at..].starts_with(end) => return at + end.len(),
-            (None, b'"' | b'\'') => quote = Some(byte),
-            (None, b'{') => depth += 1,
-            (None, b'}') => depth = depth.saturating_sub(1),
-            (None, b'~' | b'+' | b'*') => {
-                let is_exponent = matches!(tag[..=at], [.., b'0'..=b'9', b'e' | b'E', b'+']);
-                if after_operand && !is_exponent && !tag[at + 1..].starts_with(end) {
-                    report(at);
-                }
-            }
-            (None, _) => {}
+                rest
+            }))
         }
-        if !byte.is_ascii_whitespace() {
-            after_operand = byte.is_ascii_alphanumeric() || b"_)]}\"'".contains(&byte);
-        }
+        (Some(left), Some(right)) => Ok(Value::from(
+            (left * right.signum()).rem_euclid(right).copysign(right),
+        )),
+        _ => Err(invalid(format!(
+            "cannot use % with {} and {}",
+            left.kind(),
+            right.kind()
+        ))),
     }
-    tag.len()
 }

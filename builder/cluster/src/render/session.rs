@@ -1,6 +1,8 @@
 //! Records what a template reads while it is rendered.
 
 use super::limits::Budget;
+use imgbuild_recipe::Recipe;
+use imgbuild_recipe::resolved::Edition;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -8,6 +10,23 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 const BUILT_IN: [&str; 5] = ["range", "dict", "namespace", "loop", "caller"];
 /// The number of failed lookups kept for explaining an error.
 const RECENT: usize = 16;
+
+/// The parts of a recipe that affect rendering without being variables.
+#[derive(Clone, Copy)]
+pub(crate) struct Settings<'a> {
+    pub(crate) edition: Edition,
+    /// The cluster's name, from which password hashes get their default salt.
+    pub(crate) cluster: &'a str,
+}
+
+impl<'a> Settings<'a> {
+    pub(crate) fn of(recipe: &'a Recipe) -> Self {
+        Self {
+            edition: recipe.cluster.edition,
+            cluster: recipe.cluster.name.as_str(),
+        }
+    }
+}
 
 /// A lookup that found no value.
 #[derive(Clone, Debug)]
@@ -28,6 +47,8 @@ pub(super) enum MissReason {
 
 #[derive(Debug)]
 pub(super) struct Session {
+    pub(super) edition: Edition,
+    pub(super) cluster: String,
     pub(super) budget: Budget,
     /// The variables and macros of the template, which may be looked up before they are set.
     locals: BTreeSet<String>,
@@ -37,6 +58,7 @@ pub(super) struct Session {
 #[derive(Debug, Default)]
 struct Log {
     masked: BTreeSet<String>,
+    has_output: bool,
     fatal: Option<Miss>,
     recent: VecDeque<Miss>,
 }
@@ -47,7 +69,7 @@ pub(crate) fn placeholder(path: &str) -> String {
 }
 
 impl Session {
-    pub(super) fn new(source: &str) -> Self {
+    pub(super) fn new(source: &str, settings: Settings<'_>) -> Self {
         let words = source
             .split(|c: char| !c.is_alphanumeric() && c != '_')
             .filter(|word| !word.is_empty());
@@ -55,6 +77,8 @@ impl Session {
             .filter(|(keyword, _)| matches!(*keyword, "set" | "macro"))
             .map(|(_, name)| name.to_owned());
         Self {
+            edition: settings.edition,
+            cluster: settings.cluster.to_owned(),
             budget: Budget::default(),
             locals: locals.collect(),
             log: Mutex::default(),
@@ -68,6 +92,15 @@ impl Session {
     /// Whether `name` belongs to Jinja or to the template, rather than to the context.
     pub(super) fn is_local(&self, name: &str) -> bool {
         BUILT_IN.contains(&name) || self.locals.contains(name)
+    }
+
+    pub(super) fn record_output(&self) {
+        self.log().has_output = true;
+    }
+
+    /// Whether the template printed anything, if only an empty string.
+    pub(super) fn has_output(&self) -> bool {
+        self.log().has_output
     }
 
     pub(super) fn record_masked(&self, path: &str) {

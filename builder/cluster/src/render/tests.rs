@@ -1,8 +1,13 @@
 use super::*;
+use imgbuild_recipe::resolved::Edition;
 use std::cell::RefCell;
 use std::process::Command;
 
 const PASSWORD: &str = "s3cr3t";
+const SETTINGS: Settings<'_> = Settings {
+    edition: Edition::Second,
+    cluster: "home",
+};
 
 fn context(text: &str) -> Item<&'static str> {
     let node = |name: &str| Item::map([("name", Item::text(name)), ("gateway", Item::Absent)]);
@@ -25,7 +30,7 @@ fn context(text: &str) -> Item<&'static str> {
 }
 
 fn masked(source: &str) -> Result<Rendered, ComposeNodeError> {
-    render("t.j2", source.as_bytes(), &context(""), None)
+    render("t.j2", source.as_bytes(), &context(""), SETTINGS, None)
 }
 
 /// Returns the underlined text, the message and the hint.
@@ -67,7 +72,7 @@ fn renders_jinja() {
             "{% set ns = namespace(n=0) %}{% for i in range(3) %}{% set ns.n = ns.n + i %}{% endfor %}{{ ns.n }}",
             "3",
         ),
-        ("{{ nodes | to_json }}", r#"[{"name":"a"},{"name":"b"}]"#),
+        ("{{ nodes | to_json }}", r#"[{"name": "a"}, {"name": "b"}]"#),
         (
             "{{ 2 ** 3 + -1 * 1e+1 }}{%+ if 1 +%}{{ 'a+\\'~' ~ ({'b': {'c': 1}}.b.c+1) }}{% endif %}",
             "-2.0a+'~2",
@@ -104,6 +109,7 @@ fn shell_reads_quoted_text_unchanged() {
             "t",
             b"printf '<%s>' {{ vars.text | quote }}",
             &context(text),
+            SETTINGS,
             None,
         );
         let output = Command::new("sh")
@@ -140,6 +146,23 @@ fn underlines_errors() {
             "\n{{ nodes | selectattr('nmae') | length }}",
             "nmae",
             "unknown name",
+        ),
+        ("{{ vars.tls.port }}", "tls", "unknown name `vars.tls`"),
+        (
+            "{{ [vars] | selectattr('prot', 'eq', 1) }}",
+            "prot",
+            "did you mean `vars.port`?",
+        ),
+        (
+            "#jinja2: trim_blocks: True\n  {% if 1 < 2 %}\n{{ 'ä\\/' ~ 1 | qoute }}{% endif %}",
+            "qoute",
+            "did you mean",
+        ),
+        ("#jinja2: a: 1\n", "#jinja2: a: 1", "unsupported option"),
+        (
+            "{{ secret.unused | password_hash('md5') }}",
+            "password_hash('md5')",
+            "sha512, sha256 or bcrypt",
         ),
         ("{{ node.gateway }}", "gateway", "has no value here"),
         (
@@ -190,6 +213,10 @@ fn limits_work_and_output() {
             "{% set ns = namespace(s='x') %}{% for a in range(60) %}{% set ns.s = ns.s ~ ns.s %}{% endfor %}",
             "too much work",
         ),
+        (
+            "{{ ('a' * 9999) | regex_replace('a', 'b' * 9999) }}",
+            "too much work",
+        ),
         ("{{ 'a' | indent(999999999999) }}", "too much work"),
         (
             "{{ ('a' * 999999) | replace('a', 'b' * 999999) }}",
@@ -224,7 +251,14 @@ fn derives_only_the_secrets_that_are_read() {
         derived.borrow_mut().push(*name);
         Ok(Value::from(PASSWORD))
     };
-    let real = render("t", source.as_bytes(), &context(""), Some(&reveal)).unwrap();
+    let real = render(
+        "t",
+        source.as_bytes(),
+        &context(""),
+        SETTINGS,
+        Some(&reveal),
+    )
+    .unwrap();
     assert_eq!(real.text, "s3cr3t czNjcjN0");
     assert!(hidden.uses_secrets && real.uses_secrets);
     assert_eq!(*derived.borrow(), ["db-admin"]);
@@ -238,7 +272,82 @@ fn errors_contain_no_secret() {
         "{{ node[secret.db_admin] }}",
         "{{ [1] | map(secret.db_admin) | list }}",
     ] {
-        let error = render("t", source.as_bytes(), &context(""), Some(&reveal)).unwrap_err();
+        let error = render(
+            "t",
+            source.as_bytes(),
+            &context(""),
+            SETTINGS,
+            Some(&reveal),
+        )
+        .unwrap_err();
         assert!(!format!("{error:?}").contains(PASSWORD), "{error:?}");
+    }
+}
+
+#[test]
+fn password_hash_is_masked_and_depends_only_on_the_password_and_the_cluster() {
+    let source = "{{ secret.db_admin | password_hash(rounds=5000) }}";
+    assert_eq!(masked(source).unwrap().text, "<hidden:secret.db-admin>");
+    let reveal = |_: &&'static str| Ok(Value::from(PASSWORD));
+    let [home, work] = ["home", "work"].map(|cluster| {
+        render(
+            "t",
+            source.as_bytes(),
+            &context(""),
+            Settings {
+                cluster,
+                ..SETTINGS
+            },
+            Some(&reveal),
+        )
+        .unwrap()
+    });
+    let openssl = Command::new("openssl")
+        .args(["passwd", "-6", "-salt", "jJBMGIkTbIgQ04zY", PASSWORD])
+        .output();
+    assert_eq!(
+        home.text,
+        String::from_utf8(openssl.unwrap().stdout).unwrap().trim()
+    );
+    assert!(home.uses_secrets && home.text != work.text);
+}
+
+#[test]
+fn masked_secret_can_be_compared_with_a_number() {
+    masked("{{ secret.db_admin | int > 5 }} {{ secret.db_admin | int is odd }}").unwrap();
+}
+
+#[test]
+fn edition_1_keeps_its_results_unless_they_were_wrong() {
+    for (source, expected) in [
+        (
+            "{{ vars | list }} {{ {'b': 1, 'a': 2} | to_json }} {{ dict(b=1, a=2) | first }}",
+            Some(r#"["on", "port", "text"] {"a":2,"b":1} a"#),
+        ),
+        ("a\r\n  {% if 1 %}b{% endif %}\r\n", Some("a\r\nb")),
+        (
+            "{{ 2.5 | round }} {{ 'a\\n' | indent }} {{ 'text' | bool }}",
+            Some("3.0 a true"),
+        ),
+        (
+            "{{ [vars] | selectattr('nope') }} {{ vars.nope is true }}",
+            Some("[] false"),
+        ),
+        (
+            "#jinja2: trim_blocks: True\n{{ 'no' | bool }} {{ 'a' ~ vars.on }} {{ vars.a.b | default(1) }}",
+            Some("false atrue 1"),
+        ),
+        ("{{ '15' >= 17 }}", None),
+    ] {
+        let settings = Settings {
+            edition: Edition::First,
+            ..SETTINGS
+        };
+        let result = render("t", source.as_bytes(), &context(""), settings, None);
+        assert_eq!(
+            result.ok().map(|it| it.text).as_deref(),
+            expected,
+            "{source}"
+        );
     }
 }

@@ -128,6 +128,10 @@ impl Project {
         let ambiguity_warning =
             imgbuild_recipe::ambiguity_warning(given, Path::new(""), &project.source);
         project.recipe.warnings.extend(ambiguity_warning);
+        let of_edition = imgbuild_cluster::edition_warnings(&project.recipe, &|path| {
+            read_source(&path.below(project.source_dir()?)).ok()
+        });
+        project.recipe.warnings.extend(of_edition);
         // Commands that need the lock report its errors.
         if let Ok(Some(lock)) = project.lock() {
             lock.ids.apply(&mut project.recipe);

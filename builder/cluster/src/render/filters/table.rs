@@ -1,0 +1,94 @@
+//! The list of filters. Their names and parameters are those of Jinja and Ansible.
+
+use super::{addresses, collections, json, password, regex, scalars, strings, yaml};
+use crate::render::session::Session;
+use minijinja::value::Rest;
+use minijinja::{Value, filters};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+pub(super) struct Filter {
+    pub(super) function: Value,
+    /// The parameters after the input. If there are any, the function gets them by position.
+    pub(super) parameters: &'static [&'static str],
+}
+
+/// A name without a function stands for minijinja's filter.
+macro_rules! table {
+    ($($name:ident $(($($parameter:ident)*))? $(=> $function:expr)?,)*) => {
+        [$((stringify!($name), Filter {
+            function: Value::from_function(table!(@ $name $($function)?)),
+            parameters: &[$($(stringify!($parameter)),*)?],
+        })),*]
+    };
+    (@ $name:ident) => { filters::$name };
+    (@ $name:ident $function:expr) => { $function };
+}
+
+pub(super) fn all(session: &Arc<Session>) -> BTreeMap<&'static str, Filter> {
+    let (edition, session) = (session.edition, Arc::clone(session));
+    let mut all = BTreeMap::from(table! {
+        abs, attr, capitalize, chain, first, float, format, int, items, last, length, lines, list,
+        lower, pprint, reverse, safe, string, upper, zip,
+        b64decode => strings::b64decode,
+        b64encode => strings::b64encode,
+        batch(linecount fill_with),
+        bool => move |value: &Value| scalars::bool(value, edition),
+        combine => collections::combine,
+        count => filters::length,
+        d(default_value boolean) => filters::default,
+        default(default_value boolean),
+        ipsubnet => addresses::ipsubnet,
+        join(d attribute) => move |items: &Value, separator: Option<String>, path: Option<String>| {
+            collections::join(items, separator, path, edition)
+        },
+        map => collections::map,
+        nthhost => addresses::nthhost,
+        password_hash(hashtype salt salt_size rounds ident) => move |args: Rest<Value>| {
+            password::hash(&args, &session)
+        },
+        quote => move |value: &Value| strings::quote(value, edition),
+        regex_replace(pattern replacement ignorecase multiline count mandatory_count) => regex::replace,
+        slice(slices fill_with),
+        split(sep maxsplit),
+        ternary(true_val false_val none_val) => scalars::ternary,
+        to_nice_json(indent sort_keys ensure_ascii) => json::to_nice_json,
+        to_nice_yaml(indent width sort_keys explicit_start) => yaml::to_nice_yaml,
+        to_yaml => json::to_yaml,
+        trim(chars),
+        with_port => addresses::with_port,
+    });
+    all.extend(if edition.is_first() {
+        table! {
+            dictsort, escape, groupby, indent, max, min, reject, rejectattr, replace, round, select,
+            selectattr, sort, sum, title, unique, urlencode,
+            e => filters::escape,
+            to_json(indent) => json::compact,
+            tojson(indent) => json::compact,
+        }
+    } else {
+        table! {
+            dictsort(case_sensitive by reverse) => collections::dictsort,
+            e => strings::escape,
+            escape => strings::escape,
+            groupby(attribute default case_sensitive) => collections::groupby,
+            indent(width first blank) => strings::indent,
+            max(case_sensitive attribute) => collections::extreme::<true>,
+            min(case_sensitive attribute) => collections::extreme::<false>,
+            reject => collections::select::<false>,
+            rejectattr => collections::selectattr::<false>,
+            replace(old new count) => strings::replace,
+            round(precision method) => scalars::round,
+            select => collections::select::<true>,
+            selectattr => collections::selectattr::<true>,
+            sort(reverse case_sensitive attribute) => collections::sort,
+            sum(attribute start) => collections::sum,
+            title => strings::title,
+            to_json(indent sort_keys ensure_ascii) => json::to_json,
+            tojson(indent) => json::tojson,
+            unique(case_sensitive attribute) => collections::unique,
+            urlencode => strings::urlencode,
+        }
+    });
+    all
+}

@@ -1,0 +1,67 @@
+//! Jinja's tests, as in `value is string`.
+
+use super::operators;
+use super::session::Session;
+use super::values::{self, defined, invalid};
+use minijinja::value::{Rest, ValueKind};
+use minijinja::{Environment, Error, Value};
+use std::sync::{Arc, LazyLock};
+
+const ORDERING: &str = "lt lessthan < le <= gt greaterthan > ge >=";
+const NUMERIC: &str = "odd even divisibleby";
+/// The remaining tests that need a defined value.
+const OTHER: &str = "eq equalto == ne != in sameas none true false boolean number integer int float \
+                     string sequence iterable mapping lower upper";
+
+/// Has minijinja's own tests.
+static ORIGINAL: LazyLock<Environment<'static>> = LazyLock::new(Environment::new);
+
+pub(super) fn register(environment: &mut Environment<'_>, session: &Arc<Session>) {
+    for group in [ORDERING, NUMERIC, OTHER] {
+        for name in group.split(' ') {
+            let session = Arc::clone(session);
+            environment.add_test(name, move |args: Rest<Value>| {
+                let args = checked(group, args.0, &session)?;
+                match args.first().and_then(|value| as_in_python(name, value)) {
+                    Some(result) if !session.edition.is_first() => Ok(result),
+                    _ => ORIGINAL.empty_state().perform_test(name, &args),
+                }
+            });
+        }
+    }
+}
+
+fn checked(group: &str, args: Vec<Value>, session: &Session) -> Result<Vec<Value>, Error> {
+    let is_number = |arg: &Value| match arg.as_str() {
+        Some(text) => session.placeholder_in(text).is_some(),
+        None => arg.is_number(),
+    };
+    let is_strict = !session.edition.is_first();
+    if is_strict {
+        args.iter().try_for_each(defined)?;
+    }
+    match (group, &args[..]) {
+        (ORDERING, [left, right]) => {
+            operators::ordered(session, [left.clone(), right.clone()]).map(Vec::from)
+        }
+        (NUMERIC, [_, divisor]) if !divisor.is_true() => Err(invalid("division by zero")),
+        (NUMERIC, _) if is_strict && !args.iter().all(is_number) => {
+            Err(invalid("expected a number; convert the value with `| int`"))
+        }
+        _ => Ok(args),
+    }
+}
+
+/// Performs the tests that minijinja defines differently.
+fn as_in_python(name: &str, value: &Value) -> Option<bool> {
+    let has = |case: fn(char) -> bool| value.as_str().map(|text| text.contains(case));
+    Some(match name {
+        "number" => matches!(value.kind(), ValueKind::Number | ValueKind::Bool),
+        "sequence" | "iterable" => {
+            values::is_list(value) || matches!(value.kind(), ValueKind::String | ValueKind::Map)
+        }
+        "lower" => has(char::is_lowercase)? && !has(char::is_uppercase)?,
+        "upper" => has(char::is_uppercase)? && !has(char::is_lowercase)?,
+        _ => return None,
+    })
+}

@@ -1,0 +1,62 @@
+//! Compiles and runs a template.
+//!
+//! minijinja has no hooks for operators, so their instructions are replaced by those of
+//! [`operators::adapt`]. The replacements go to the end of the program, so that all jumps stay valid.
+
+use super::source::Prepared;
+use super::{limits, operators};
+use imgbuild_recipe::resolved::Edition;
+use minijinja::machinery::{
+    CodeGenerator, Instruction, Instructions, Vm, make_string_output, parse,
+};
+use minijinja::syntax::SyntaxConfig;
+use minijinja::{AutoEscape, Environment, Error, ErrorKind, Value};
+
+const NAME: &str = "<template>";
+
+pub(super) fn run(
+    environment: &Environment<'_>,
+    source: &Prepared,
+    context: Value,
+    edition: Edition,
+) -> Result<String, Error> {
+    let mut generator = CodeGenerator::new(NAME, &source.text);
+    generator.compile_stmt(&parse(&source.text, NAME, SyntaxConfig, source.whitespace)?);
+    let (mut main, mut blocks) = generator.finish();
+    for code in blocks.values_mut().chain([&mut main]) {
+        adapt(code, edition);
+    }
+
+    // The budget limits the size of the text while it grows.
+    let mut text = String::new();
+    let result = Vm::new(environment).eval(
+        &main,
+        context,
+        &blocks,
+        &mut make_string_output(&mut text),
+        AutoEscape::None,
+    );
+    if text.len() > limits::OUTPUT {
+        return Err(ErrorKind::WriteFailure.into());
+    }
+    result.map(|_| text)
+}
+
+fn adapt(code: &mut Instructions<'_>, edition: Edition) {
+    let end = code.add(Instruction::Jump(u32::MAX));
+    let mut last = end;
+    for at in 0..end {
+        let (span, line) = (code.get_span(at), code.get_line(at).unwrap_or_default());
+        if let Some(instruction) = code.get_mut(at)
+            && let Some(replacement) = operators::adapt(instruction, edition)
+        {
+            *instruction = Instruction::Jump(last + 1);
+            for instruction in replacement.into_iter().chain([Instruction::Jump(at + 1)]) {
+                last = match span {
+                    Some(span) => code.add_with_span(instruction, span),
+                    None => code.add_with_line(instruction, line.try_into().unwrap_or(u16::MAX)),
+                };
+            }
+        }
+    }
+}
