@@ -23,7 +23,13 @@ pub(crate) fn assert_nothing_published(dir: &Path, stem: &str, options: &str) {
         logged release --compression raw --out release {options}"#
     );
     shell_in(dir, &script);
-    assert!(files_below(&dir.join("cache")).len() > 10);
+    // At least the base layer must have been uploaded.
+    let cached = files_below(&dir.join("cache"));
+    assert!(
+        cached
+            .iter()
+            .any(|file| fs_err::metadata(file).unwrap().len() > 5 << 20)
+    );
     let unpacked = unpack(dir, &["release", "cache"]);
     assert!(unpacked.iter().any(|file| file.ends_with("etc/passwd")));
     let lock = format!("{stem}.lock");
