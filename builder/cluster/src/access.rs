@@ -203,8 +203,10 @@ fn add_host_key(
     issuing: &IssueContext<'_>,
 ) -> Result<(), ComposeNodeError> {
     let key = host_key(issuing.secret, node, issuing.issuance.keys.ssh.current)?;
-    layer.key(HOST_KEY, Owner::ROOT, key.private())?;
-    layer.text(&format!("{HOST_KEY}.pub"), format!("{}\n", key.public()))
+    layer.add_issued(|layer| {
+        layer.key(HOST_KEY, Owner::ROOT, key.private())?;
+        layer.text(&format!("{HOST_KEY}.pub"), format!("{}\n", key.public()))
+    })
 }
 
 fn add_ssh(

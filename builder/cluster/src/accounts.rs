@@ -12,7 +12,7 @@ use std::fmt::Write as _;
 
 /// Directory of the recipe's authorized keys. The ssh server also reads those in users' home
 /// directories.
-const KEYS: &str = "etc/ssh/authorized_keys.d";
+pub(crate) const KEYS: &str = "etc/ssh/authorized_keys.d";
 const SSHD: &str = "# Keys from the recipe's [[user]] sections, and those that users add themselves.\n\
                     AuthorizedKeysFile .ssh/authorized_keys /etc/ssh/authorized_keys.d/%u\n";
 

@@ -22,10 +22,13 @@ pub struct SystemIds {
 }
 
 /// A tree under construction. Every entry's mtime is the start of certificate validity.
+#[derive(Clone)]
 pub(crate) struct LayerTree {
     tree: Tree,
     /// Directories with a chosen owner and mode, as opposed to mere parents of other entries.
     explicit: BTreeSet<TreePath>,
+    /// The certificates and keys that imgbuild has issued.
+    issued: BTreeSet<TreePath>,
     epoch: Epoch,
 }
 
@@ -34,6 +37,7 @@ impl LayerTree {
         Self {
             tree: Tree::new(),
             explicit: BTreeSet::new(),
+            issued: BTreeSet::new(),
             epoch,
         }
     }
@@ -84,6 +88,25 @@ impl LayerTree {
         certificates: &[Certificate],
     ) -> Result<(), ComposeNodeError> {
         self.text(path, certificates.iter().map(Certificate::pem).collect())
+    }
+
+    /// Records the files that `add` creates as certificates and keys, which `renew` replaces.
+    pub(crate) fn add_issued(
+        &mut self,
+        add: impl FnOnce(&mut Self) -> Result<(), ComposeNodeError>,
+    ) -> Result<(), ComposeNodeError> {
+        let before = self.tree.clone();
+        add(self)?;
+        for (path, entry) in self.tree.iter() {
+            if entry.kind != Kind::Directory && before.get(path).is_none() {
+                self.issued.insert(path.clone());
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) const fn issued(&self) -> &BTreeSet<TreePath> {
+        &self.issued
     }
 
     /// Adds a private key that only its owner can read.

@@ -249,7 +249,19 @@ pub(crate) fn add(
     issuing: &IssueContext<'_>,
     owners: KeyOwners<'_>,
 ) -> Result<(), ComposeNodeError> {
-    let ids = owners.ids();
+    layer.add_issued(|layer| {
+        add_for_etcd(layer, recipe, node, issuing, owners.ids())?;
+        add_for_services(layer, recipe, node, issuing, owners)
+    })
+}
+
+fn add_for_etcd(
+    layer: &mut LayerTree,
+    recipe: &Recipe,
+    node: &Node,
+    issuing: &IssueContext<'_>,
+    ids: SystemIds,
+) -> Result<(), ComposeNodeError> {
     let (dir, files) = (node.pki.layout.dir(), &node.pki.files);
     let ca = format!("{dir}/{}", files.ca);
     layer.certificates(&ca, issuing.trusted)?;
@@ -285,7 +297,7 @@ pub(crate) fn add(
             &issued.key,
         )?;
     }
-    add_for_services(layer, recipe, node, issuing, owners)
+    Ok(())
 }
 
 /// Adds the files of `[[pki.authority]]`, `[[pki.client]]` and `[[pki.server]]`.

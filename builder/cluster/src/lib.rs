@@ -15,6 +15,7 @@
 //! - [`etcdctl`], [`network`], [`identity`], [`access`]: the other files of a layer. The recipe's
 //!   own additions come last: users, files ([`RecipeFiles`]), directories, units and kernel
 //!   settings. They are validated against the [`LowerLayers`]. [`Contents`] renders their templates.
+//! - [`live`]: the record of how each file can change without a reboot.
 //! - [`overlay`]: the subset of a node's files for a machine that already has an operating system.
 //! - [`check_clock`]: checks that a node's clock cannot start before its certificates are valid.
 //!
@@ -43,6 +44,7 @@ mod issuance;
 mod kernel;
 mod layer;
 pub mod layout;
+pub mod live;
 mod logins;
 mod lower_layers;
 pub mod network;

@@ -3,7 +3,6 @@
 
 use crate::ComposeNodeError;
 use crate::layer::LayerTree;
-use imgbuild_base::Tree;
 use imgbuild_pki::Certificate;
 use std::collections::BTreeSet;
 
@@ -22,9 +21,4 @@ pub fn of<'a>(paths: impl Iterator<Item = &'a str>) -> BTreeSet<&'a str> {
     paths
         .filter_map(|path| path.strip_prefix(DIR)?.strip_prefix('/'))
         .collect()
-}
-
-/// Returns the CAs that a node with this layer trusts.
-pub fn of_layer(layer: &Tree) -> BTreeSet<&str> {
-    of(layer.iter().map(|(path, _)| path.as_str()))
 }

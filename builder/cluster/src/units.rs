@@ -104,6 +104,19 @@ pub(crate) fn check_named<'a>(
     named.into_iter().try_for_each(|name| units.wanted(name))
 }
 
+/// Returns the unit files of a layer on top of those `below`.
+pub(crate) fn files<'a>(
+    layer: &'a mut LayerTree,
+    below: &'a LowerLayers,
+    contents: &'a Contents<'a>,
+) -> impl UnitFiles {
+    NodeUnits {
+        layer,
+        below,
+        contents,
+    }
+}
+
 struct NodeUnits<'a> {
     layer: &'a mut LayerTree,
     below: &'a LowerLayers,

@@ -17,7 +17,7 @@ const JUDGE: Template = overlay!("updates/judge.service");
 /// Root-relative path of the script.
 pub const PROGRAM: &str = "usr/local/lib/imgbuild/update";
 /// The script's settings file, with one key and value per line.
-const SETTINGS: &str = "usr/local/lib/imgbuild/updates";
+pub(crate) const SETTINGS: &str = "usr/local/lib/imgbuild/updates";
 
 /// The file with the lock's timestamp, in seconds since the Unix epoch. The agent rejects releases
 /// built from older locks.

@@ -6,6 +6,7 @@ use imgbuild_cluster::Exchange;
 use imgbuild_cluster::admin::ClientCopies;
 use imgbuild_engine::locking::create::LockReport;
 use imgbuild_engine::project::request::Request;
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
@@ -45,6 +46,10 @@ pub struct NodeReport {
     /// The changed items: `kernel`, shared layers (`operating system`, `kernel modules`, `etcd`),
     /// and paths of files in the node layer.
     pub changes: Vec<String>,
+    /// Empty if the node reboots.
+    pub units: BTreeMap<String, UnitAction>,
+    /// Empty unless the node reboots.
+    pub reboot_causes: Vec<RebootCause>,
     /// Sorted by name.
     pub packages: Vec<PackageChange>,
     /// Bytes to upload.
@@ -64,9 +69,100 @@ pub enum Effect {
     /// for new connections.
     Certificates,
     Etcd,
+    /// Files are replaced on trial, and the units that read them restart or reload.
+    Live,
     Restart,
     /// An interrupted run has already changed the node, which now waits to be confirmed as healthy.
     AwaitConfirmation,
+}
+
+/// What a live change does to a unit. If several apply, the greatest wins.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum UnitAction {
+    Reload,
+    Restart,
+    Start,
+    Stop,
+}
+
+impl UnitAction {
+    pub const fn verb(self) -> &'static str {
+        match self {
+            Self::Reload => "reload",
+            Self::Restart => "restart",
+            Self::Start => "start",
+            Self::Stop => "stop",
+        }
+    }
+}
+
+/// A change that cannot be applied to the running system.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct RebootCause {
+    pub reason: RebootReason,
+    /// One of [`NodeReport::changes`], or `None` if the reason applies to them all.
+    pub change: Option<String>,
+}
+
+/// The reasons that the recipe cannot avoid come first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum RebootReason {
+    Requested,
+    Rollback,
+    /// The kernel, the boot loader or a shared layer.
+    Image,
+    OlderNode,
+    /// A file that imgbuild generates, or a `[[directory]]`.
+    System,
+    FileType,
+    UnitType,
+    EarlyUnit,
+    TooLarge,
+    PersistentFile,
+    OneshotUnit,
+    UndeclaredFile,
+}
+
+impl RebootReason {
+    pub const fn explanation(self) -> &'static str {
+        match self {
+            Self::Requested => "--reboot was passed",
+            Self::Rollback => "a rollback always reboots",
+            Self::Image => "boot files and shared layers are loaded only at boot",
+            Self::OlderNode => "the running system is too old for changes without a reboot",
+            Self::System => "system settings take effect only at boot",
+            Self::FileType => "the type of a path, and `remove`, change only at boot",
+            Self::UnitType => {
+                "only services, timers and paths that are not templates can be restarted"
+            }
+            Self::EarlyUnit => "the unit starts early in the boot, or refuses to be restarted",
+            Self::TooLarge => {
+                "the changed files exceed 16 MiB, or the memory that is left for them"
+            }
+            Self::PersistentFile => {
+                "/var, /home and persistent directories are updated only at boot"
+            }
+            Self::OneshotUnit => "the work of a oneshot service cannot be undone",
+            Self::UndeclaredFile => "the recipe does not name the units that read the file",
+        }
+    }
+
+    /// Returns how to avoid the reboot, if the recipe can.
+    pub const fn hint(self) -> Option<&'static str> {
+        match self {
+            Self::UndeclaredFile => Some(
+                "set `restart = [\"NAME.service\"]` or `reload` in its [[file]], or `restart = []` if no unit \
+                 needs either",
+            ),
+            Self::OneshotUnit => {
+                Some("for later changes, give it `RemainAfterExit=yes` and an `ExecStop=`")
+            }
+            Self::PersistentFile => {
+                Some("keep files that the node never changes elsewhere, such as in /etc")
+            }
+            _ => None,
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

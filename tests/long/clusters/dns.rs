@@ -85,7 +85,7 @@ fn dns_servers_answer_over_tls_and_roll_back_a_broken_config() {
     fs_err::write(&recipe, broken).unwrap();
     let error = must_fail(change("deploy").args(["--rollback-after", "240"]), 9);
     assert_says(&error, &["ns1 rolled back to generation 1"]);
-    assert!(!error.contains("restarting ns2"), "{error}");
+    assert!(!error.contains("sending to ns2"), "{error}");
     let asks =
         "until dig +short +tls @127.0.0.1 router.home.arpa | grep -qx 10.40.0.1; do sleep 1; done";
     on("ns1").run(&format!("timeout 300 sh -c '{asks}'"));

@@ -163,7 +163,7 @@ fn no_acknowledged_row_is_lost_in_a_power_cut_a_deploy_and_a_renewal() {
     .unwrap();
     let patience = PATIENCE.to_string();
     let mut deploy = command("deploy", &recipe, out.path());
-    deploy.args(["--rollback-after", &patience]);
+    deploy.args(["--reboot", "--rollback-after", &patience]);
     must_within(&mut deploy, Duration::from_secs(3 * PATIENCE));
     let third = nodes.await_primary_with_replicas(2, None);
     for node in 0..NODES.len() {

@@ -1,11 +1,13 @@
 //! Deploys to a running node, which rolls back if the new generation is unhealthy. etcd upgrades
 //! are covered in `tests/long`.
 
-use crate::support::fixtures::inputs::{assert_says, first_nodes, recipe_copy};
+use crate::live_changes;
+use crate::support::fixtures::inputs::{assert_says, recipe_copy};
 use crate::support::nodes::first_year::{Year, done, etcd_started};
 use crate::support::program::paused::Halted;
 use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
+use crate::support::vm::console::Console;
 use crate::support::{must, must_fail, scratch};
 use std::process::Command;
 
@@ -24,8 +26,8 @@ fn deploy_updates_a_running_node_and_rolls_back_on_failure() {
     let _turn = boot_slots::machine();
     let (dir, out) = (scratch(), scratch());
     let recipe = recipe_copy(dir.path(), "vm-3node");
-    let text = fs_err::read_to_string(&recipe).unwrap();
-    let text = first_nodes(&text, 1).to_owned();
+    let text = live_changes::add_services(&recipe)
+        .replace("[access]\n", "[access]\nconsole = \"shell\"\n");
     fs_err::write(&recipe, &text).unwrap();
     // Leave space for two copies of the member's data.
     let options = [
@@ -73,6 +75,16 @@ fn deploy_updates_a_running_node_and_rolls_back_on_failure() {
     });
     cluster.wait_healthy(&[NODE], 300);
     fs_err::write(&recipe, &text).unwrap();
+
+    // Files and units change while the node runs. The reboot of a later rollback finds them the same.
+    let connect = |cluster: &Cluster| Console::connect(&cluster.console_socket(NODE), 120);
+    live_changes::assert_applied(&recipe, &mut deploy(), &mut connect(&cluster));
+    let files = live_changes::FILES;
+    connect(&cluster).run(&format!("{files} >/var/files"));
+    live_changes::assert_crash_loop_rolls_back(&recipe, &mut deploy());
+    cluster.wait_healthy(&[NODE], 300);
+    connect(&cluster).run(&format!("{files} -c /var/files"));
+    let text = fs_err::read_to_string(&recipe).unwrap();
 
     // etcd serves renewed certificates without restarting.
     let before = etcd_started(&cluster, NODE);

@@ -1,6 +1,7 @@
 //! Boot tests for the `secure-3node` recipe. `tests/long/secured` covers more attacks, power cuts
 //! and the cluster lifecycle.
 
+use crate::live_changes;
 use crate::local_users::assert_private;
 use crate::support::fixtures::inputs::{assert_says, recipe_copy};
 use crate::support::nodes::first_year::done;
@@ -18,6 +19,7 @@ fn enrols_keys_encrypts_the_disk_and_survives_a_new_tpm() {
     let _turn = boot_slots::machine();
     let dir = scratch();
     let recipe = recipe_copy(&dir.path().join("recipes"), "secure-3node");
+    live_changes::add_services(&recipe);
     let mut node = SecuredNode::start_with_swapped_files(dir, recipe, imgbuild);
     node.fill();
     assert_says(
@@ -28,6 +30,8 @@ fn enrols_keys_encrypts_the_disk_and_survives_a_new_tpm() {
     keys_are_out_of_reach(&mut console);
     agent_reads_layers_in_use(&mut console);
     changed_files_are_not_approved(&node, &mut console);
+    live_changes::assert_applied(&node.recipe, &mut node.imgbuild("deploy"), &mut console);
+    assert!(!console.run("dmsetup ls").contains("switch"));
     drop(console);
     let status = node.status();
     assert_eq!(status["nodes"][0]["secure_boot"], "own", "{status}");
@@ -74,7 +78,7 @@ fn enrols_keys_encrypts_the_disk_and_survives_a_new_tpm() {
     assert_says(
         &node.boot(SYSTEMD),
         &[
-            "generation 1",
+            "generation 2",
             SEALING,
             "erasing the unused layer 20-etcd-1-",
         ],
@@ -144,7 +148,7 @@ fn changed_files_are_not_approved(node: &SecuredNode, console: &mut Console) {
 /// Checks that a boot entry cannot add an initramfs. Only systemd-stub prevents this: see
 /// `NEWEST_STUB`.
 fn an_entry_cannot_add_an_initramfs(node: &mut SecuredNode) {
-    const ENTRY: &str = "loader/entries/1.conf";
+    const ENTRY: &str = "loader/entries/2.conf";
     let mut original = Vec::new();
     node.edit_file(ENTRY, |entry| {
         original.clone_from(entry);
@@ -172,7 +176,7 @@ fn the_tpm_needs_secure_boot(node: &mut SecuredNode) {
 /// selects the node's layers, so the node keeps its renewed certificates.
 fn list_the_other_nodes_layer(node: &SecuredNode) {
     let layer = node.shell("cd other; ls layers/20-*");
-    node.edit_file("generations/1", |list| {
+    node.edit_file("generations/2", |list| {
         let text = String::from_utf8_lossy(list);
         let (shared, _) = text.split_once("private/").unwrap();
         let body = format!("{shared}{}\n", layer.trim());

@@ -31,6 +31,7 @@ mod judges;
 mod kubeadm;
 mod large_files;
 mod layers;
+mod live;
 mod mirrors;
 mod names;
 mod node_access;

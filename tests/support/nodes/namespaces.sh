@@ -87,7 +87,13 @@ start() {
     mount -o remount,ro,bind root/run/initramfs/boot
     echo "$number" >root/run/imgbuild/generation
     [ -z "$trial" ] || : >root/run/imgbuild/trial
-    printf '#!/bin/sh\n' >changes/systemd-run
+    cat >changes/systemd-run <<'END'
+#!/bin/sh
+# Timers never fire.
+case "$*" in *--on-active=*) exit ;; esac
+while [ "${1#-}" != "$1" ]; do shift; done
+env -i setsid "$@" </dev/null >>/var/transient.log 2>&1 &
+END
     cat >changes/systemctl <<'END'
 #!/bin/sh
 # etcd that was started here is no child of this shell, and a dead one has no program.

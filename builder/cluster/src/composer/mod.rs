@@ -5,6 +5,7 @@ use crate::config::JoinMode;
 use crate::contents::Contents;
 use crate::layer::LayerTree;
 use crate::layout::{self, IssueContext};
+use crate::live::record::{CHECKS, Recorder};
 use crate::lower_layers::KeyOwners;
 use crate::network::Passphrases;
 use crate::render::context::Scope;
@@ -55,9 +56,6 @@ pub const CERTIFICATES_UNTIL: &str = "usr/lib/imgbuild/certificates-until";
 /// certificate.
 const LAYER_REVISION: u32 = 1;
 const REVISION_FILE: &str = "usr/lib/imgbuild/layer-revision";
-
-/// File with the node's health check commands, one per line, which the agent runs.
-const CHECKS: &str = "usr/local/lib/imgbuild/checks";
 
 /// Copy of the recipe's Raspberry Pi config.txt lines that the node's card was written with.
 /// Deploys never change them.
@@ -269,7 +267,9 @@ impl<'a> Composer<'a> {
         };
         let system = &node.system;
         kernel::add(&mut layer, &system.kernel)?;
+        let mut recorder = Recorder::new(&layer, system, below, &contents);
         units::add(&mut layer, &system.units, below, &contents)?;
+        recorder.note_unit_files(&layer);
         units::check_named(
             &mut layer,
             reload::units(self.recipe, node),
@@ -294,6 +294,7 @@ impl<'a> Composer<'a> {
         layer.inherit_directories(|dir| below.directory(dir));
         logins::add(&mut layer, node, below)?;
         state::add(&mut layer, system, below, &generated)?;
+        recorder.finish(&mut layer)?;
         Ok(layer.into_tree())
     }
 

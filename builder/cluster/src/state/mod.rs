@@ -20,7 +20,7 @@ use std::fmt::Write as _;
 
 /// Describes the recipe's files that are copied at boot. Nothing reads it: it makes `deploy`
 /// restart the node for any change to them, even of a mode or a certificate.
-const INVENTORY: &str = "usr/lib/imgbuild/state-files";
+pub(crate) const INVENTORY: &str = "usr/lib/imgbuild/state-files";
 
 /// Adds directories, home directories and mounts. Must run after the recipe's files have been
 /// added; `generated` has the paths that the layer had before.
@@ -38,9 +38,7 @@ pub(crate) fn add(
 
     let mut inventory = String::new();
     for (path, entry) in layer.entries() {
-        let is_copied =
-            path.is_within("var") || mounts.iter().any(|dir| path.is_within(dir.as_str()));
-        if is_copied && !generated.contains(path) {
+        if system.is_persistent(path) && !generated.contains(path) {
             let Meta { mode, uid, gid, .. } = entry.meta;
             let content = match &entry.kind {
                 Kind::File(body) => body.digest().to_string(),

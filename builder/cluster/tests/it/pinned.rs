@@ -25,11 +25,11 @@ fn layers_are_pinned() {
     assert_eq!(
         found,
         [
-            "n1 68edd7ca",
-            "n2 47090995",
-            "n3 b285cdf2",
-            "controller-0 3173b6bf",
-            "controller-1 a4a82b7c"
+            "n1 75c30108",
+            "n2 6234a19b",
+            "n3 9209011a",
+            "controller-0 9059a829",
+            "controller-1 19c904ef"
         ],
         "this changes every node's layer"
     );

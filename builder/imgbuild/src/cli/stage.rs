@@ -19,7 +19,9 @@ pub(super) fn print(terminal: &Terminal, stage: Stage<'_>) {
     match stage {
         Stage::Saved(file, snapshot) => saved(terminal, file, snapshot, INSPECT),
         Stage::Locked(report) => locked(terminal, report),
-        Stage::Planned(nodes) => terminal.summary(&(planned(nodes) + &packages(nodes))),
+        Stage::Planned(nodes) => {
+            terminal.summary(&(planned(nodes) + &consequences(nodes) + &packages(nodes)))
+        }
         Stage::Updated(0) => terminal.summary("all nodes are up to date"),
         Stage::Updated(some) => terminal.summary(&format!("{} updated", counted(some, "node"))),
         Stage::Deployed(request, report) => deployed(terminal, request, report),
@@ -78,34 +80,88 @@ fn locked(terminal: &Terminal, report: &LockReport) {
 
 /// Formats the planned changes to each node.
 fn planned(nodes: &[NodeReport]) -> String {
-    /// Maximum number of paths listed per node.
-    const SHOWN: usize = 4;
     let rows = nodes.iter().map(|node| {
         let effect = match node.effect {
             Effect::Nothing => "nothing",
             Effect::Certificates => "updated without a restart",
             Effect::Etcd => "etcd restarts",
-            Effect::Restart => "restarts",
+            Effect::Live => "updated without a reboot",
+            Effect::Restart => "reboots",
             Effect::AwaitConfirmation => "waiting for confirmation that it is healthy",
         };
-        let mut changes = node.changes.clone();
-        let more = changes.len().saturating_sub(SHOWN);
-        changes.truncate(SHOWN);
-        if more > 0 {
-            changes.push(format!("{more} more"));
-        }
         vec![
             node.node.clone(),
             node.generation.to_string(),
             effect.to_owned(),
             node.size.to_string(),
-            changes.join(", "),
+            abridged(&node.changes),
         ]
     });
     table(
         &["node", "generation", "effect", "to send", "changes"],
         &rows.collect::<Vec<_>>(),
     )
+}
+
+/// Lists the first few changes, and counts the rest.
+fn abridged(changes: &[String]) -> String {
+    const SHOWN: usize = 4;
+    let shown = changes
+        .iter()
+        .take(SHOWN)
+        .map(|change| Untrusted(change.as_str()).to_string());
+    let more = (changes.len() > SHOWN).then(|| format!("{} more", changes.len() - SHOWN));
+    shown.chain(more).collect::<Vec<_>>().join(", ")
+}
+
+/// Formats the affected units or the causes of the reboot, once for all nodes that share them.
+fn consequences(nodes: &[NodeReport]) -> String {
+    let mut groups: Vec<((&str, String), Vec<&str>)> = Vec::new();
+    for node in nodes {
+        let section = match node.effect {
+            Effect::Live => ("units on", unit_actions(node)),
+            _ => ("reasons to reboot", reboot_causes(node)),
+        };
+        match groups.iter_mut().find(|(same, _)| *same == section) {
+            Some((_, names)) => names.push(&node.node),
+            None => groups.push((section, vec![&node.node])),
+        }
+    }
+    groups
+        .into_iter()
+        .filter(|((_, lines), _)| !lines.is_empty())
+        .map(|((title, lines), names)| format!("\n\n{title} {}:{lines}", names.join(", ")))
+        .collect()
+}
+
+fn unit_actions(node: &NodeReport) -> String {
+    node.units
+        .iter()
+        .map(|(unit, action)| format!("\n  {} {}", action.verb(), Untrusted(unit.as_str())))
+        .collect()
+}
+
+fn reboot_causes(node: &NodeReport) -> String {
+    let mut lines = Vec::new();
+    for causes in node.reboot_causes.chunk_by(|a, b| a.reason == b.reason) {
+        let reason = causes[0].reason;
+        let changes: Vec<String> = causes
+            .iter()
+            .filter_map(|cause| cause.change.clone())
+            .collect();
+        let colon = if changes.is_empty() { "" } else { ": " };
+        lines.push(format!(
+            "\n  {}{colon}{}",
+            abridged(&changes),
+            reason.explanation()
+        ));
+        lines.extend(
+            reason
+                .hint()
+                .map(|hint| format!("\n    to avoid this: {hint}")),
+        );
+    }
+    lines.concat()
 }
 
 /// Formats the changed packages, once for all nodes with the same changes.

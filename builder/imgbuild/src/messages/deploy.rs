@@ -35,6 +35,12 @@ pub(crate) struct Node {
     pub(crate) node: String,
     /// The action that the change requires.
     pub(crate) effect: Effect,
+    /// Whether the node reboots.
+    pub(crate) reboots: bool,
+    /// The changes that need the reboot.
+    pub(crate) reboot_causes: Vec<RebootCause>,
+    /// The units that are affected instead of a reboot, sorted by name.
+    pub(crate) units: Vec<UnitChange>,
     /// The parts that change: `kernel`, shared layers (`operating system`, `kernel modules`,
     /// `etcd`), and paths of the node's own files.
     pub(crate) changes: Vec<String>,
@@ -46,6 +52,40 @@ pub(crate) struct Node {
     pub(crate) generation: u32,
     /// Duration in seconds; null if nothing was done.
     pub(crate) seconds: Option<f64>,
+}
+
+/// A reason why a node reboots.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct RebootCause {
+    /// One of the node's `changes`; null if the reason applies to them all.
+    pub(crate) change: Option<String>,
+    /// The reason, in words.
+    pub(crate) reason: String,
+    /// How to avoid the reboot; null if the recipe cannot.
+    pub(crate) hint: Option<String>,
+}
+
+/// A unit that a deploy affects without a reboot.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct UnitChange {
+    /// The unit's name.
+    pub(crate) name: String,
+    /// The action on it.
+    pub(crate) action: UnitAction,
+}
+
+/// What happens to a unit.
+#[derive(Debug, Clone, Copy, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum UnitAction {
+    /// It reloads its files.
+    Reload,
+    /// It restarts, if it is running or enabled.
+    Restart,
+    /// It is newly enabled.
+    Start,
+    /// It is removed, disabled or masked.
+    Stop,
 }
 
 /// A difference between the packages that a node runs and those that it gets.
@@ -83,7 +123,7 @@ pub(crate) enum Effect {
     Certificates,
     /// Only etcd restarts.
     Etcd,
-    /// The node restarts.
+    /// The node restarts. If `reboots` is false, its files are replaced and only its `units` do.
     Restart,
     /// The node was changed by an interrupted run, and is waiting to be confirmed as healthy.
     Judge,
@@ -123,14 +163,41 @@ impl From<&stage::NodeReport> for Node {
                 deploy::Effect::Nothing => Effect::Nothing,
                 deploy::Effect::Certificates => Effect::Certificates,
                 deploy::Effect::Etcd => Effect::Etcd,
-                deploy::Effect::Restart => Effect::Restart,
+                deploy::Effect::Live | deploy::Effect::Restart => Effect::Restart,
                 deploy::Effect::AwaitConfirmation => Effect::Judge,
             },
+            reboots: report.effect == deploy::Effect::Restart,
+            reboot_causes: report.reboot_causes.iter().map(Into::into).collect(),
+            units: report.units.iter().map(Into::into).collect(),
             changes: report.changes.clone(),
             packages: report.packages.iter().map(Into::into).collect(),
             size: report.size.get(),
             generation: report.generation,
             seconds: report.took.map(|took| took.as_secs_f64()),
+        }
+    }
+}
+
+impl From<&stage::RebootCause> for RebootCause {
+    fn from(cause: &stage::RebootCause) -> Self {
+        Self {
+            change: cause.change.clone(),
+            reason: cause.reason.explanation().to_owned(),
+            hint: cause.reason.hint().map(str::to_owned),
+        }
+    }
+}
+
+impl From<(&String, &stage::UnitAction)> for UnitChange {
+    fn from((name, action): (&String, &stage::UnitAction)) -> Self {
+        Self {
+            name: name.clone(),
+            action: match action {
+                stage::UnitAction::Reload => UnitAction::Reload,
+                stage::UnitAction::Restart => UnitAction::Restart,
+                stage::UnitAction::Start => UnitAction::Start,
+                stage::UnitAction::Stop => UnitAction::Stop,
+            },
         }
     }
 }

@@ -1,13 +1,19 @@
 //! Determines what a deploy changes on a node, and whether that needs a restart.
 
 use super::new_generation::NewGeneration;
-use super::node_files::{differing, is_certificate, is_live, is_stamp};
+use super::node_files::{Activation, LayerComparison, is_metadata};
 use crate::node::{FileRole, Generation};
-use crate::stage::Effect;
-use imgbuild_base::{Digest, Tree};
-use imgbuild_cluster::{secrets, trust};
+use crate::stage::{Effect, RebootCause, RebootReason, UnitAction};
+use imgbuild_base::Digest;
+use imgbuild_cluster::trust;
 use imgbuild_engine::images::layout::LayerFile;
 use std::collections::{BTreeMap, BTreeSet};
+
+const ETCD_UNIT: &str = "etcd.service";
+/// Copies stay in the node's memory until it reboots.
+const MAX_LIVE_BYTES: u64 = 16 << 20;
+/// tmpfs allocates whole pages, which are at most this large on the supported boards.
+const PAGE_SIZE: u64 = 16 << 10;
 
 /// The changes that a deploy makes on one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,6 +26,12 @@ pub struct Changes {
     pub(super) other_kernel: bool,
     /// Changed files in the node layer.
     pub(super) files: BTreeSet<String>,
+    /// Directories that are created or removed with them.
+    parents: BTreeSet<String>,
+    units: BTreeMap<String, UnitAction>,
+    pub(super) reboot_causes: BTreeSet<RebootCause>,
+    /// Whether some of the changes are not for `renew` to make.
+    pub(super) has_edits: bool,
 }
 
 impl Changes {
@@ -29,84 +41,185 @@ impl Changes {
             effect,
             other_kernel: false,
             files: BTreeSet::new(),
+            parents: BTreeSet::new(),
+            units: BTreeMap::new(),
+            reboot_causes: BTreeSet::new(),
+            has_edits: false,
         }
     }
 
-    /// Merges `other` into these changes, keeping the more disruptive effect.
-    pub(super) fn include(&mut self, other: Self) {
-        let rank = |effect: &Effect| match effect {
-            Effect::Nothing => 0,
-            Effect::AwaitConfirmation => 1,
-            Effect::Certificates => 2,
-            Effect::Etcd => 3,
-            Effect::Restart => 4,
-        };
-        if rank(&other.effect) > rank(&self.effect) {
-            self.effect = other.effect;
+    /// Compares the running generation with the target. `built` supplies the labels of the
+    /// target's layers.
+    pub(super) fn between(
+        running: &Generation,
+        target: &NewGeneration,
+        built: &[LayerFile],
+        layers: &LayerComparison<'_>,
+    ) -> Result<Self, UntrustedCa> {
+        let mut changes = Self::new(Effect::Certificates);
+        changes.add_shared_files(running, target, built);
+        changes.add_trust(layers)?;
+        for path in layers.changed() {
+            if !target.is_renewal || layers.is_certificate(path) {
+                changes.add_path(path, layers);
+            }
         }
+        if layers.old.rules.is_none() && !target.is_renewal {
+            // Its changes are not known in full, so advice on single files would mislead.
+            changes
+                .reboot_causes
+                .retain(|cause| cause.reason == RebootReason::Image);
+            changes.require_reboot(RebootReason::OlderNode, None);
+        }
+        if changes.effect == Effect::Live && !changes.fit_in_memory(layers) {
+            changes.require_reboot(RebootReason::TooLarge, None);
+        }
+        Ok(changes)
+    }
+
+    /// Merges `other` into these changes.
+    pub(super) fn include(&mut self, other: Self) {
+        self.raise(other.effect);
         for what in other.what {
             if !self.what.contains(&what) {
                 self.what.push(what);
             }
         }
+        for (unit, action) in other.units {
+            self.add_unit(unit, action);
+        }
         self.other_kernel |= other.other_kernel;
+        self.has_edits |= other.has_edits;
         self.files.extend(other.files);
+        self.parents.extend(other.parents);
+        self.reboot_causes.extend(other.reboot_causes);
     }
 
-    /// Compares the running generation with the target. `before` lists the files in the running
-    /// node layer, and `own` is the new node layer. `settings` lists the files in it that only etcd
-    /// reads, at startup; it is empty for non-members. `built` supplies the labels of the target's
-    /// layers.
-    pub(super) fn between(
+    pub(super) fn require_reboot(&mut self, reason: RebootReason, change: Option<String>) {
+        self.raise(Effect::Restart);
+        self.what.extend(change.clone());
+        self.reboot_causes.insert(RebootCause { reason, change });
+    }
+
+    /// Returns the units that are affected without a reboot.
+    pub(super) fn units(&self) -> BTreeMap<String, UnitAction> {
+        match self.effect {
+            Effect::Live => self.units.clone(),
+            Effect::Etcd => [(ETCD_UNIT.to_owned(), UnitAction::Restart)].into(),
+            _ => BTreeMap::new(),
+        }
+    }
+
+    pub(super) fn stops_etcd(&self) -> bool {
+        self.units().contains_key(ETCD_UNIT)
+    }
+
+    /// Whether a service other than etcd stops without a reboot.
+    pub(super) fn stops_services(&self) -> bool {
+        let stops = |(unit, action): (String, UnitAction)| {
+            matches!(action, UnitAction::Restart | UnitAction::Stop)
+                && unit != ETCD_UNIT
+                && !matches!(unit.rsplit('.').next(), Some("timer" | "path"))
+        };
+        self.units().into_iter().any(stops)
+    }
+
+    /// Returns the input of the agent's `switch`.
+    pub(super) fn orders(&self) -> String {
+        let paths = self
+            .files
+            .union(&self.parents)
+            .map(|path| format!("path {path}\n"));
+        let units = self
+            .units
+            .iter()
+            .map(|(unit, action)| format!("{} {unit}\n", action.verb()));
+        paths.chain(units).chain(["end\n".to_owned()]).collect()
+    }
+
+    /// Keeps the more disruptive effect.
+    fn raise(&mut self, effect: Effect) {
+        self.effect = std::cmp::max_by_key(self.effect, effect, |effect| match effect {
+            Effect::Nothing => 0,
+            Effect::AwaitConfirmation => 1,
+            Effect::Certificates => 2,
+            Effect::Etcd => 3,
+            Effect::Live => 4,
+            Effect::Restart => 5,
+        });
+    }
+
+    fn add_unit(&mut self, unit: String, action: UnitAction) {
+        let known = self.units.entry(unit).or_insert(action);
+        *known = action.max(*known);
+    }
+
+    fn restart_etcd(&mut self) {
+        self.raise(Effect::Etcd);
+        self.add_unit(ETCD_UNIT.to_owned(), UnitAction::Restart);
+    }
+
+    fn add_shared_files(
+        &mut self,
         running: &Generation,
         target: &NewGeneration,
         built: &[LayerFile],
-        before: &BTreeMap<String, String>,
-        own: &Tree,
-        settings: &BTreeSet<String>,
-    ) -> Result<Self, UntrustedCa> {
-        let mut files = differing(before, own);
-        if target.is_renewal {
-            files.retain(|path| is_certificate(path, own));
-        }
-        let mut what = Vec::new();
+    ) {
         let is_other = |role| running.digests(role) != target.digests(role);
         // If the boot loader cannot select a kernel, the kernel is not part of the generation.
         let has_kernel = !target.digests(FileRole::Kernel).is_empty();
-        let other_kernel = has_kernel && KERNEL.into_iter().any(is_other);
-        if other_kernel {
-            what.push("kernel".to_owned());
+        self.other_kernel = has_kernel && KERNEL.into_iter().any(is_other);
+        let kernel = self.other_kernel.then(|| "kernel".to_owned());
+        let layers = changed_layers(&running.shared_layers(), &target.shared_layers(), built);
+        for change in kernel.into_iter().chain(layers) {
+            self.require_reboot(RebootReason::Image, Some(change));
         }
-        let (old, new) = (running.shared_layers(), target.shared_layers());
-        what.extend(changed_layers(&old, &new, built));
-        let trusted = trust::of(before.keys().map(String::as_str));
-        let trusts = trust::of_layer(own);
-        let is_member = !settings.is_empty();
-        if is_member && !trusted.is_empty() && trusted.is_disjoint(&trusts) {
+    }
+
+    /// etcd reads its trusted CAs only at startup.
+    fn add_trust(&mut self, layers: &LayerComparison<'_>) -> Result<(), UntrustedCa> {
+        let [old, new] = [layers.old, &layers.new]
+            .map(|layer| trust::of(layer.paths.keys().map(String::as_str)));
+        if !layers.is_member() || old == new {
+            return Ok(());
+        }
+        if !old.is_empty() && old.is_disjoint(&new) {
             return Err(UntrustedCa);
         }
-        let is_setting = |path: &String| settings.contains(path) && before.contains_key(path);
-        let effect = if !what.is_empty() {
-            Effect::Restart
-        } else if files.iter().all(|path| is_live(path, own)) && (!is_member || trusted == trusts) {
-            Effect::Certificates
-        } else if files
-            .iter()
-            .all(|path| is_live(path, own) || is_setting(path))
-        {
-            // etcd reads its trusted CAs only at startup.
-            Effect::Etcd
-        } else {
-            Effect::Restart
-        };
-        let is_shown = |path: &&String| !is_stamp(path) && !secrets::is_marker(path);
-        what.extend(files.iter().filter(is_shown).cloned());
-        Ok(Self {
-            what,
-            effect,
-            other_kernel,
-            files,
-        })
+        self.restart_etcd();
+        Ok(())
+    }
+
+    fn add_path(&mut self, path: &str, layers: &LayerComparison<'_>) {
+        self.has_edits |= !layers.is_renewable(path);
+        match layers.activation(path) {
+            Activation::Parent => {
+                self.parents.insert(path.to_owned());
+                return;
+            }
+            Activation::Replace => {}
+            Activation::Etcd => self.restart_etcd(),
+            Activation::Live(units) => {
+                self.raise(Effect::Live);
+                for (unit, action) in units {
+                    self.add_unit(unit, action);
+                }
+            }
+            Activation::Reboot(reason) => {
+                self.raise(Effect::Restart);
+                let change = Some(path.to_owned());
+                self.reboot_causes.insert(RebootCause { reason, change });
+            }
+        }
+        self.files.insert(path.to_owned());
+        if !is_metadata(path) {
+            self.what.push(path.to_owned());
+        }
+    }
+
+    fn fit_in_memory(&self, layers: &LayerComparison<'_>) -> bool {
+        let bytes: u64 = self.files.iter().map(|path| layers.size(path)).sum();
+        bytes <= MAX_LIVE_BYTES && bytes + PAGE_SIZE * self.files.len() as u64 <= layers.old.free
     }
 }
 
@@ -143,14 +256,18 @@ pub(super) struct UntrustedCa;
 mod tests {
     use super::*;
     use crate::deploy::generation_file::GenerationFile;
-    use imgbuild_base::{Body, Epoch, Kind, Meta, TreePath};
+    use crate::node::LayerEntries;
+    use imgbuild_base::{Body, Epoch, Meta, Tree, TreePath};
     use imgbuild_cluster::ETCD_USERS;
+    use imgbuild_cluster::live::LIVE_RULES;
 
     const UNIT: &str = "etc/systemd/system/etcd.service";
 
     fn own(files: &[(&str, &str)]) -> Tree {
         let mut tree = Tree::new();
-        for (path, text) in files {
+        let rules =
+            r#"{"paths": {"etc/kubernetes/pki/etcd/server.crt": "certificate"}, "units": {}}"#;
+        for (path, text) in files.iter().chain(&[(LIVE_RULES, rules)]) {
             let path = TreePath::new(path).unwrap();
             tree.put_file(path, Meta::root(0o644, Epoch::ZERO), (*text).to_owned());
         }
@@ -193,20 +310,10 @@ mod tests {
             GenerationFile::for_tests(FileRole::Layer, digest("layer")),
             GenerationFile::for_tests(FileRole::Layer, digest("own")),
         ]);
-        let before = own(before);
-        let sums = before.iter().filter_map(|(path, entry)| match &entry.kind {
-            Kind::File(body) => Some((path.to_string(), body.digest().to_string())),
-            _ => None,
-        });
+        let (before, after) = (LayerEntries::of_tree(&own(before)), own(after));
         let settings = settings.iter().map(ToString::to_string).collect();
-        Changes::between(
-            &running,
-            &target,
-            &[],
-            &sums.collect(),
-            &own(after),
-            &settings,
-        )
+        let layers = LayerComparison::new(&before, &after, &settings);
+        Changes::between(&running, &target, &[], &layers)
     }
 
     /// Compares two systems that differ only in their shared layers. Each string serves as both a
@@ -242,8 +349,10 @@ mod tests {
                 body: Body::new(text),
             })
             .collect();
-        let (before, own, settings) = (BTreeMap::new(), Tree::new(), BTreeSet::new());
-        let found = Changes::between(&running, &target, &built, &before, &own, &settings).unwrap();
+        let (own, settings) = (own(&[]), BTreeSet::new());
+        let before = LayerEntries::of_tree(&own);
+        let layers = LayerComparison::new(&before, &own, &settings);
+        let found = Changes::between(&running, &target, &built, &layers).unwrap();
         (found.effect, found.what)
     }
 
@@ -282,6 +391,7 @@ mod tests {
             ("etc/hostname", "a"),
             (UNIT, "ExecStart=etcd"),
             (certificate, old),
+            ("etc/own.pem", old),
             (ETCD_USERS, "role a"),
             (&first, ""),
         ];
@@ -306,10 +416,7 @@ mod tests {
             effect("kernel", &with(ETCD_USERS, "role b")),
             Effect::Certificates
         );
-        assert_eq!(
-            effect("kernel", &with(certificate, "no certificate")),
-            Effect::Restart
-        );
+        assert_eq!(effect("kernel", &with("etc/own.pem", new)), Effect::Restart);
         assert_eq!(
             effect("kernel", &with(UNIT, "ExecStart=etcd --x")),
             Effect::Etcd

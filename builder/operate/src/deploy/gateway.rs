@@ -21,7 +21,7 @@ pub(super) fn warn_of_first_users(
     let Some(running) = plan.state.generations.get(&plan.state.running) else {
         return Ok(());
     };
-    if !plan.node.own_files(running)?.contains_key(ETCD_USERS) {
+    if !plan.node.own_files(running)?.contains(ETCD_USERS) {
         events.warn(
             "this deploy turns on etcd's authentication. Its JSON gateway (/v3/..., which Patroni, APISIX and \
              curl use) then refuses every certificate with a common name. Such a client needs a \

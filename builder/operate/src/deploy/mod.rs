@@ -55,6 +55,8 @@ pub struct DeployOptions {
     pub goal: DeployGoal,
     /// Whether to plan only, without changing any node.
     pub dry_run: bool,
+    /// Whether nodes reboot even for changes that could be applied while they run.
+    pub always_reboot: bool,
     /// Whether a Raspberry Pi may boot a new kernel. It cannot roll back from one that fails before
     /// the initramfs.
     pub may_change_kernel: bool,
@@ -66,6 +68,7 @@ impl Default for DeployOptions {
         Self {
             goal: DeployGoal::Built,
             dry_run: false,
+            always_reboot: false,
             may_change_kernel: false,
             rollout: RolloutOptions::default(),
         }
@@ -121,6 +124,8 @@ impl NodePlan<'_> {
             node: self.name().to_owned(),
             effect: self.changes.effect,
             changes: self.changes.what.clone(),
+            units: self.changes.units(),
+            reboot_causes: self.changes.reboot_causes.iter().cloned().collect(),
             packages: self.packages.clone(),
             size: self.size,
             generation: self.state.running,

@@ -1,66 +1,178 @@
-//! Compares node layers, and classifies the files that can be replaced on a running system.
+//! Compares two node layers, and finds out how each changed path can take effect.
 
+use crate::node::{Content, LayerEntries};
+use crate::stage::{RebootReason, UnitAction};
 use imgbuild_base::{Kind, Tree};
-use imgbuild_cluster::access::HOST_KEY;
+use imgbuild_cluster::live::{LIVE_RULES, LiveRules, PathRule, UnitKind, UnitState};
 use imgbuild_cluster::{
     AFTER_RESTART, BEFORE_RESTART, CERTIFICATES_UNTIL, CLOCK_FLOOR, ETCD_USERS, LOCK_TIME, secrets,
     trust,
 };
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+use std::mem::discriminant;
 
-/// Returns the paths of changed, added and removed files.
-pub(super) fn differing(before: &BTreeMap<String, String>, own: &Tree) -> BTreeSet<String> {
-    let after: BTreeMap<String, String> = own
-        .iter()
-        .filter_map(|(path, entry)| {
-            let what = match &entry.kind {
-                Kind::File(body) => body.digest().to_string(),
-                Kind::Symlink(target) => format!("-> {target}"),
-                Kind::Directory | Kind::CharDevice { .. } => return None,
-            };
-            Some((path.to_string(), what))
-        })
-        .collect();
-    before
-        .keys()
-        .chain(after.keys())
-        .filter(|path| before.get(*path) != after.get(*path))
-        .cloned()
-        .collect()
+/// The way in which a changed path takes effect.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Activation {
+    /// Replacing it is enough, and needs no trial.
+    Replace,
+    /// It is a parent of other changed paths, and is created or removed with them.
+    Parent,
+    /// etcd reads it when it starts.
+    Etcd,
+    /// It is replaced on trial, with these actions.
+    Live(Vec<(String, UnitAction)>),
+    Reboot(RebootReason),
+}
+
+/// The running node layer and the new one.
+pub(super) struct LayerComparison<'a> {
+    pub(super) old: &'a LayerEntries,
+    pub(super) new: LayerEntries,
+    tree: &'a Tree,
+    /// The files that only etcd reads, at startup. Empty for non-members.
+    settings: &'a BTreeSet<String>,
 }
 
 /// Whether the file is certificate metadata: issue time, expiry or trusted CAs.
-pub(super) fn is_stamp(path: &str) -> bool {
+fn is_stamp(path: &str) -> bool {
     let stamps = [CLOCK_FLOOR, CERTIFICATES_UNTIL, LOCK_TIME, "etc/.updated"];
     stamps.contains(&path) || path.starts_with(trust::DIR)
 }
 
-/// Whether the file can be replaced on a running system. This includes etcd's users, which a path
-/// unit watches, and the `before_restart` commands, which the agent reads each time.
-pub(super) fn is_live(path: &str, own: &Tree) -> bool {
-    let is_users = path == ETCD_USERS && own.file(path).is_some();
-    is_users
-        || [BEFORE_RESTART, AFTER_RESTART].contains(&path)
-        || secrets::is_marker(path)
-        || is_certificate(path, own)
+/// Whether the file only describes other files.
+pub(super) fn is_metadata(path: &str) -> bool {
+    is_stamp(path) || secrets::is_marker(path) || path == LIVE_RULES
 }
 
-/// Whether a change of the file would change a secret, which only `deploy` may do.
-pub(super) fn is_secret(path: &str, own: &Tree) -> bool {
-    secrets::is_marker(path) || secrets::holds_secret(own, path)
+fn rule<'l>(layer: &'l LayerEntries, path: &str) -> Option<&'l PathRule> {
+    layer.rules.as_ref()?.paths.get(path)
 }
 
-/// Whether a file is a certificate, a key, or related metadata. Programs reread these in full
-/// whenever they need them, except for the ssh server, which the agent restarts.
-pub(super) fn is_certificate(path: &str, own: &Tree) -> bool {
-    let is_pem = |bytes: &bytes::Bytes| bytes.starts_with(b"-----BEGIN ");
-    let is_host_key = matches!(path.strip_prefix(HOST_KEY), Some("" | ".pub"));
-    // Files in /var are copied at boot, unless the node has changed them.
-    let is_copied = path.starts_with("var/");
-    is_stamp(path)
-        || is_host_key && own.file(path).is_some()
-        || own.file(path).is_some_and(is_pem)
-            && !path.starts_with("etc/ssh/")
-            && !is_secret(path, own)
-            && !is_copied
+impl<'a> LayerComparison<'a> {
+    pub(super) fn new(
+        old: &'a LayerEntries,
+        tree: &'a Tree,
+        settings: &'a BTreeSet<String>,
+    ) -> Self {
+        Self {
+            old,
+            new: LayerEntries::of_tree(tree),
+            tree,
+            settings,
+        }
+    }
+
+    pub(super) fn changed(&self) -> Vec<&str> {
+        self.old.changed_in(&self.new)
+    }
+
+    pub(super) fn is_member(&self) -> bool {
+        !self.settings.is_empty()
+    }
+
+    /// Returns the size of a new file in bytes, or 0 for other paths.
+    pub(super) fn size(&self, path: &str) -> u64 {
+        match self.tree.at(path).map(|entry| &entry.kind) {
+            Some(Kind::File(body)) => body.bytes().len() as u64,
+            _ => 0,
+        }
+    }
+
+    /// Whether imgbuild has issued the file as a certificate or key, or it is their metadata.
+    pub(super) fn is_certificate(&self, path: &str) -> bool {
+        is_stamp(path) || rule(&self.new, path) == Some(&PathRule::Certificate)
+    }
+
+    /// Whether `renew` may change the path. etcd's users and settings go with the certificates,
+    /// because they contain their names and paths.
+    pub(super) fn is_renewable(&self, path: &str) -> bool {
+        let is_secret = secrets::is_marker(path) || secrets::holds_secret(self.tree, path);
+        match self.activation(path) {
+            Activation::Replace => !is_secret && !is_hook(path),
+            Activation::Parent | Activation::Etcd => true,
+            Activation::Live(_) | Activation::Reboot(_) => false,
+        }
+    }
+
+    pub(super) fn activation(&self, path: &str) -> Activation {
+        let [old, new] = [self.old, &self.new].map(|layer| Some(&layer.paths.get(path)?.content));
+        let changes_type = old
+            .zip(new)
+            .is_some_and(|(old, new)| discriminant(old) != discriminant(new));
+        let is_file = new.or(old) != Some(&Content::Directory);
+        // A path unit watches etcd's users.
+        let is_users = path == ETCD_USERS && new.is_some();
+        if changes_type || [old, new].contains(&Some(&Content::Device)) {
+            return Activation::Reboot(RebootReason::FileType);
+        } else if path.contains('\n') {
+            // Agents read one path per line.
+            return Activation::Reboot(RebootReason::System);
+        } else if is_file
+            && (self.is_certificate(path) || is_metadata(path) || is_users || is_hook(path))
+        {
+            return Activation::Replace;
+        } else if self.settings.contains(path) && old.is_some() {
+            return Activation::Etcd;
+        }
+        let owner = if new.is_some() { &self.new } else { self.old };
+        match rule(owner, path) {
+            Some(PathRule::Readers { restart, reload }) => {
+                let restart = restart
+                    .iter()
+                    .map(|unit| (unit.clone(), UnitAction::Restart));
+                let reload = reload.iter().map(|unit| (unit.clone(), UnitAction::Reload));
+                Activation::Live(restart.chain(reload).collect())
+            }
+            Some(PathRule::Unit(unit)) => self.unit_activation(unit),
+            Some(PathRule::Undeclared) => Activation::Reboot(RebootReason::UndeclaredFile),
+            Some(PathRule::Persistent) => Activation::Reboot(RebootReason::PersistentFile),
+            None if old.xor(new).is_some() && has_children(owner, path) => Activation::Parent,
+            // The users of a removed certificate are unknown.
+            Some(PathRule::Certificate) | None => Activation::Reboot(RebootReason::System),
+        }
+    }
+
+    fn unit_activation(&self, unit: &str) -> Activation {
+        let states = |rules: &Option<LiveRules>| rules.as_ref()?.units.get(unit).copied();
+        let (old, new) = match (states(&self.old.rules), states(&self.new.rules)) {
+            (Some(old), Some(new)) => (old.with, new.with),
+            (Some(old), None) => (old.with, old.without),
+            (None, Some(new)) => (new.without, new.with),
+            (None, None) => return Activation::Reboot(RebootReason::System),
+        };
+        match unit_action(old, new) {
+            Ok(None) => Activation::Live(Vec::new()),
+            Ok(Some(action)) => Activation::Live(vec![(unit.to_owned(), action)]),
+            Err(reason) => Activation::Reboot(reason),
+        }
+    }
+}
+
+/// The agent reads these each time. They get no trial, so that a deploy can always repair them.
+fn is_hook(path: &str) -> bool {
+    [BEFORE_RESTART, AFTER_RESTART].contains(&path)
+}
+
+fn has_children(layer: &LayerEntries, dir: &str) -> bool {
+    let prefix = format!("{dir}/");
+    let mut later = layer.paths.range(prefix.clone()..);
+    later
+        .next()
+        .is_some_and(|(path, _)| path.starts_with(&prefix))
+}
+
+/// Decides what happens to a unit whose files have changed.
+const fn unit_action(old: UnitState, new: UnitState) -> Result<Option<UnitAction>, RebootReason> {
+    use UnitKind::{Early, Job, Masked, Missing, Oneshot, Other, Restartable, Template};
+    Ok(match (old.kind, new.kind) {
+        (Other | Template, _) | (_, Other | Template) => return Err(RebootReason::UnitType),
+        (Early, _) | (_, Early) => return Err(RebootReason::EarlyUnit),
+        (Oneshot, _) => return Err(RebootReason::OneshotUnit),
+        _ if new.enabled && !old.enabled => Some(UnitAction::Start),
+        (Job, _) | (Masked, Job) | (Missing, Job | Oneshot | Restartable) => None,
+        (_, Masked) | (Restartable, Missing | Job) => Some(UnitAction::Stop),
+        _ if old.enabled && !new.enabled => Some(UnitAction::Stop),
+        _ => Some(UnitAction::Restart),
+    })
 }

@@ -5,7 +5,7 @@
 
 use super::boot_chain::{self, BootChainUpdate, SignerChange};
 use super::changes::UntrustedCa;
-use super::node_files::is_secret;
+use super::node_files::LayerComparison;
 use super::packages::{Layer, PackageComparison};
 use super::{
     Changes, DeploySource, Effect, NewGeneration, NodePlan, Renewal, accounts,
@@ -14,7 +14,7 @@ use super::{
 use crate::addresses::Addresses;
 use crate::node::{BootAttempts, FileRole, NodeError, NodeState, RemoteNode, SshKeys};
 use crate::patience::with_progress;
-use crate::stage::PackageChange;
+use crate::stage::{PackageChange, RebootReason};
 use crate::survey::{Survey, SurveyedMember};
 use imgbuild_base::{AnyError, ByteSize, EtcdNote, Events, Failure, event::Unit};
 use imgbuild_cluster::layout::withheld_files;
@@ -30,7 +30,8 @@ use std::time::Duration;
 /// How long to wait for ssh on a node whose member already responds. The two start together.
 const SSH_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Inspects nodes and plans their deploys.
+/// Inspects nodes and plans their deploys. Agents hash their files at a low priority, so all nodes
+/// can be inspected at once.
 #[derive(Clone, Copy)]
 pub(super) struct DeployPlanner<'a> {
     pub(super) recipe: &'a Recipe,
@@ -43,13 +44,14 @@ pub(super) struct DeployPlanner<'a> {
     pub(super) looks_only: bool,
     /// How long to wait for an unresponsive node, which may be booting.
     pub(super) patience: Duration,
+    /// Whether changed nodes reboot even if they need not.
+    pub(super) always_reboots: bool,
     pub(super) signer_change: SignerChange,
     pub(super) events: &'a Events,
 }
 
 impl<'a> DeployPlanner<'a> {
-    /// Inspects a node and plans its deploy. Nodes are inspected one at a time, because hashing
-    /// their files loads them and the cluster must stay available.
+    /// Inspects a node and plans its deploy.
     pub(super) fn plan(&self, system: &'a NodeSystem) -> Result<NodePlan<'a>, AnyError> {
         let (node, state) = self.inspect_node(system.node.as_str())?;
         self.check_membership(&node, &state, system)?;
@@ -63,8 +65,16 @@ impl<'a> DeployPlanner<'a> {
         }
         for change in plan.boot_chain.changes() {
             // Only a reboot proves that the machine still boots.
-            plan.changes.effect = Effect::Restart;
-            plan.changes.what.push(change);
+            plan.changes
+                .require_reboot(RebootReason::Image, Some(change));
+        }
+        if self.always_reboots
+            && matches!(
+                plan.changes.effect,
+                Effect::Certificates | Effect::Etcd | Effect::Live
+            )
+        {
+            plan.changes.require_reboot(RebootReason::Requested, None);
         }
         plan.packages = self.packages(&plan.node, &plan.state, &Layer::of_system(system))?;
         Ok(plan)
@@ -112,8 +122,7 @@ impl<'a> DeployPlanner<'a> {
             return Ok(Vec::new());
         };
         // The recipe may install a [[pki.client]] certificate at the same path.
-        if system.own.at(&certificate).is_some()
-            || !node.own_files(running)?.contains_key(&certificate)
+        if system.own.at(&certificate).is_some() || !node.own_files(running)?.contains(&certificate)
         {
             return Ok(Vec::new());
         }
@@ -150,7 +159,11 @@ impl<'a> DeployPlanner<'a> {
         let Some(running) = state.generations.get(&state.running) else {
             return Ok(());
         };
-        let runs = node.own_files(running)?.keys().any(|path| runs_etcd(path));
+        let runs = node
+            .own_files(running)?
+            .paths
+            .keys()
+            .any(|path| runs_etcd(path));
         if runs == will_run {
             return Ok(());
         }
@@ -183,17 +196,34 @@ impl<'a> DeployPlanner<'a> {
         let (node, state) = self.inspect_node(system.node.as_str())?;
         boot_chain::check(system, &state.protection, SignerChange::Refuse)?;
         let withheld = self.warn_of_withheld(&node, &state, system, "`renew` does not renew")?;
-        let is_enough = |changes: &Changes| {
-            let mut files = changes.files.iter();
-            changes.effect != Effect::Restart && !files.any(|path| is_secret(path, &system.own))
-        };
+        let is_enough = |changes: &Changes| changes.effect != Effect::Restart && !changes.has_edits;
         match planned(node, state.clone(), DeploySource::Built(system), system) {
             Ok(planned) if is_enough(&planned.changes) => return Ok(planned),
+            // Renewing would confirm the edits, or cancel their rollback.
+            Ok(planned)
+                if state.on_trial
+                    && planned.changes.effect == Effect::Live
+                    && is_deploying(&state) =>
+            {
+                let error =
+                    Failure::Cluster.error(format!("a deploy to {} has not finished", node.name));
+                return Err(error.hint(
+                    "run `imgbuild deploy NAME` again, or wait until the node has rolled back",
+                ));
+            }
             Err(error) if error.downcast_ref::<NodeError>().is_some() => return Err(error),
             // The running system was built by a different version or recipe.
             _ => {}
         }
         let renewal = Renewal::new(&node, &state, system, &withheld)?;
+        if !renewal.skipped.is_empty() {
+            self.events.warn(format!(
+                "{}: `renew` does not replace the recipe's own files. To apply the changes to {}, run \
+                 `imgbuild deploy`",
+                node.name,
+                renewal.skipped.join(", ")
+            ));
+        }
         planned(node, state, DeploySource::Renewed(system, renewal), system)
     }
 
@@ -216,6 +246,7 @@ impl<'a> DeployPlanner<'a> {
             self.check_version(&node, &state, before)?;
             let mut changes = Changes::new(Effect::Restart);
             changes.what.push(format!("back to generation {before}"));
+            changes.require_reboot(RebootReason::Rollback, None);
             (before, changes)
         };
         let target = state.generations.get(&number).map(Layer::of_generation);
@@ -306,7 +337,7 @@ fn planned<'a>(
     let changes = changes(&node, &state, &target, system)?;
     let size = match changes.effect {
         Effect::Nothing | Effect::AwaitConfirmation => ByteSize::bytes(0),
-        Effect::Certificates | Effect::Etcd | Effect::Restart => target.size(),
+        Effect::Certificates | Effect::Etcd | Effect::Live | Effect::Restart => target.size(),
     };
     Ok(NodePlan {
         node,
@@ -365,7 +396,8 @@ fn changes(
             continue;
         }
         let before = node.own_files(left)?;
-        let more = Changes::between(left, target, &system.layers, &before, own, settings)
+        let layers = LayerComparison::new(&before, own, settings);
+        let more = Changes::between(left, target, &system.layers, &layers)
             .map_err(|UntrustedCa| untrusted_ca(node.name))?;
         if more.files.contains(CONFIG_TXT) {
             return Err(config_txt_changed(node.name));
@@ -385,6 +417,14 @@ fn changes(
         changes.what.push("what it starts next".to_owned());
     }
     Ok(changes)
+}
+
+/// Whether the generation that is being applied is more than a layer of renewed certificates.
+fn is_deploying(state: &NodeState) -> bool {
+    let applying = state
+        .applying
+        .and_then(|number| state.generations.get(&number));
+    applying.is_some_and(|generation| generation.split().1.len() == 1)
 }
 
 fn untrusted_ca(node: &str) -> AnyError {

@@ -5,9 +5,10 @@
 //! its node layer, and a small layer with only the certificates is stacked on top. The next deploy
 //! replaces both.
 
-use super::node_files::{differing, is_certificate, is_live, is_secret};
+use super::node_files::{Activation, LayerComparison};
 use crate::node::{Generation, NodeState, RemoteNode};
-use imgbuild_base::{AnyError, Body, Epoch, Failure, Tree, TreePath, with_causes};
+use imgbuild_base::{AnyError, Body, Epoch, Failure, Kind, Tree, TreePath, with_causes};
+use imgbuild_cluster::live::PathRule;
 use imgbuild_cluster::{CLOCK_FLOOR, UPDATE_PROGRAM};
 use imgbuild_engine::images::node_disk::NodeSystem;
 use imgbuild_formats::squashfs;
@@ -21,6 +22,8 @@ pub(super) struct Renewal {
     pub(super) layer: Body,
     /// Whether this is a complete node layer.
     pub(super) is_whole: bool,
+    /// The recipe's own PEM files that have changed. They are left to `deploy`.
+    pub(super) skipped: Vec<String>,
 }
 
 /// Returns the generation that a node is running.
@@ -61,9 +64,11 @@ impl Renewal {
     ) -> Result<Self, AnyError> {
         let name = &system.node;
         let own = &system.own;
+        let before = node.own_files(running(system, state)?)?;
+        let layers = LayerComparison::new(&before, own, &system.settings);
         let keys = own
             .iter()
-            .filter(|(path, _)| is_certificate(path.as_str(), own));
+            .filter(|(path, _)| layers.is_certificate(path.as_str()));
         let owners: BTreeSet<u32> = keys.map(|(_, entry)| entry.meta.uid).collect();
         let other = system.users.iter().find(|(user, uid)| {
             owners.contains(uid) && state.users.get(user.as_str()) != Some(*uid)
@@ -74,21 +79,23 @@ impl Renewal {
                 "the user {user} has another UID on {name} than in the new system"
             )));
         }
-        let before = node.own_files(running(system, state)?)?;
-        let changed = differing(&before, own);
-        if let (Some(layer), true) = (
-            system.layers.last(),
-            changed
-                .iter()
-                .all(|path| is_live(path, own) && !is_secret(path, own)),
-        ) {
+        let changed = layers.changed();
+        // The settings of etcd may be those for a different version.
+        let is_renewed =
+            |path: &&str| layers.is_renewable(path) && layers.activation(path) != Activation::Etcd;
+        // Older nodes do not report modes and owners, so an edit of those would go unnoticed.
+        if let Some(layer) = system.layers.last()
+            && before.rules.is_some()
+            && changed.iter().all(is_renewed)
+        {
             return Ok(Self {
                 layer: layer.body.clone(),
                 is_whole: true,
+                skipped: Vec::new(),
             });
         }
-        if before.contains_key(UPDATE_PROGRAM) {
-            // The old update script supports only a single node layer.
+        if state.protocol == 0 && before.contains(UPDATE_PROGRAM) {
+            // The first update script supports only a single node layer.
             return Err(needs_full_deploy(format!(
                 "{name} runs an older system and installs releases automatically, which would remove \
                  certificates that were renewed alone"
@@ -98,7 +105,10 @@ impl Renewal {
             let is_named_so = [".crt", ".key", ".pem"]
                 .iter()
                 .any(|end| path.ends_with(end));
-            is_named_so && own.at(path).is_none() && !withheld.contains(path)
+            let was_issued = before.rules.as_ref().map_or(is_named_so, |rules| {
+                rules.paths.get(**path) == Some(&PathRule::Certificate)
+            });
+            was_issued && own.at(path).is_none() && !withheld.iter().any(|other| other == **path)
         });
         if let Some(path) = gone {
             // The old file would stay in place and expire.
@@ -106,23 +116,38 @@ impl Renewal {
                 "{name} uses certificates in other files than the recipe now has, such as /{path}"
             )));
         }
-        let layer = certificates(own).map_err(|error| Failure::Other.error(with_causes(&error)))?;
+        let is_own_pem = |path: &&str| {
+            !layers.is_certificate(path)
+                && own
+                    .file(path)
+                    .is_some_and(|bytes| bytes.starts_with(b"-----BEGIN "))
+        };
+        let skipped = changed
+            .into_iter()
+            .filter(is_own_pem)
+            .map(|path| format!("/{path}"));
+        let layer = certificates(own, &layers)
+            .map_err(|error| Failure::Other.error(with_causes(&error)))?;
         Ok(Self {
             layer: match &system.boot_keys {
                 Some(keys) => Body::new(signed::layer(layer.bytes().to_vec(), keys)?),
                 None => layer,
             },
             is_whole: false,
+            skipped: skipped.collect(),
         })
     }
 }
 
 /// Builds a layer with only the certificates and their parent directories.
-fn certificates(own: &Tree) -> Result<Body, squashfs::SquashWriteError> {
+fn certificates(
+    own: &Tree,
+    layers: &LayerComparison<'_>,
+) -> Result<Body, squashfs::SquashWriteError> {
     let files: Vec<&TreePath> = own
         .iter()
         .map(|(path, _)| path)
-        .filter(|path| is_certificate(path.as_str(), own))
+        .filter(|path| layers.is_certificate(path.as_str()))
         .collect();
     let mut kept = BTreeSet::new();
     for file in files {
@@ -131,6 +156,15 @@ fn certificates(own: &Tree) -> Result<Body, squashfs::SquashWriteError> {
     }
     let mut tree = own.clone();
     tree.retain(|path, _| kept.contains(path));
+    // These directories hide those of the node layer, and must not bring pending edits along.
+    for (path, entry) in tree.iter_mut() {
+        let old = layers.old.paths.get(path.as_str());
+        if let (Kind::Directory, Some(permissions)) =
+            (&entry.kind, old.and_then(|old| old.permissions))
+        {
+            (entry.meta.mode, entry.meta.uid, entry.meta.gid) = permissions;
+        }
+    }
     let floor = tree.at(CLOCK_FLOOR).map(|floor| floor.meta.mtime);
     let options = squashfs::SquashOptions::new(floor.unwrap_or(Epoch::ZERO));
     let mut bytes = Cursor::new(Vec::new());
@@ -142,8 +176,9 @@ fn certificates(own: &Tree) -> Result<Body, squashfs::SquashWriteError> {
 mod tests {
     use super::super::new_generation::NewGeneration;
     use super::*;
-    use crate::node::{BootAttempts, FileRole, Loader};
-    use imgbuild_base::{Kind, Meta};
+    use crate::node::{BootAttempts, FileRole, LayerEntries, Loader};
+    use imgbuild_base::Meta;
+    use imgbuild_cluster::live::LIVE_RULES;
 
     /// Returns the generation as the node would report it after the deploy.
     fn stored(target: &NewGeneration) -> Generation {
@@ -188,7 +223,15 @@ mod tests {
         };
         let renew = |running: &Generation, text: &'static str, is_whole| {
             let layer = Body::new(text);
-            let target = NewGeneration::renewed(running, &Renewal { layer, is_whole }, &state);
+            let target = NewGeneration::renewed(
+                running,
+                &Renewal {
+                    layer,
+                    is_whole,
+                    skipped: Vec::new(),
+                },
+                &state,
+            );
             assert!(target.has_same_system(running) && !target.is(running));
             stored(&target)
         };
@@ -230,12 +273,18 @@ mod tests {
             ("etc/hostname", "a"),
             ("etc/pki/a.crt", "-----BEGIN CERTIFICATE-----\n"),
             ("etc/ssh/key", "-----BEGIN OPENSSH PRIVATE KEY-----\n"),
+            ("etc/pki/own.crt", "-----BEGIN CERTIFICATE-----\n"),
+            (
+                LIVE_RULES,
+                r#"{"paths": {"etc/pki/a.crt": "certificate"}, "units": {}}"#,
+            ),
             (CLOCK_FLOOR, ""),
         ] {
             let path = TreePath::new(path).unwrap();
             own.put_file(path, Meta::root(0o644, Epoch::ZERO), text);
         }
-        let layer = certificates(&own).unwrap();
+        let (old, settings) = (LayerEntries::default(), BTreeSet::new());
+        let layer = certificates(&own, &LayerComparison::new(&old, &own, &settings)).unwrap();
         let tree = squashfs::read(layer.bytes()).unwrap();
         let files: Vec<&str> = tree
             .iter()

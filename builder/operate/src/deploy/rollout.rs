@@ -77,6 +77,10 @@ impl Change for NodeDeploy<'_> {
             Effect::Nothing | Effect::AwaitConfirmation => impact.is_resumed = true,
             Effect::Certificates => impact.changes_etcd_users = changes.files.contains(ETCD_USERS),
             Effect::Etcd => impact.stops_etcd = true,
+            Effect::Live => {
+                impact.stops_etcd = changes.stops_etcd();
+                impact.stops_services = changes.stops_services();
+            }
             Effect::Restart => impact = Impact::reboot(),
         }
         impact.is_trial = !matches!(changes.effect, Effect::Nothing | Effect::Certificates);
@@ -88,6 +92,7 @@ impl Change for NodeDeploy<'_> {
             Effect::Nothing | Effect::AwaitConfirmation => "waiting for",
             Effect::Certificates => "replacing certificates on",
             Effect::Etcd => "restarting etcd on",
+            Effect::Live => "updating",
             Effect::Restart => "restarting",
         };
         format!("{doing} {}", self.plan.name())
@@ -118,6 +123,11 @@ impl Change for NodeDeploy<'_> {
                 self.copy_files(target, number)?;
                 node.restart_etcd(self.cx.options.patience)?;
             }
+            Effect::Live => node.switch(
+                number,
+                self.cx.options.patience,
+                &self.plan.changes.orders(),
+            )?,
             Effect::Restart => {
                 self.plan.boot_chain.apply(node, [state.running, number])?;
                 self.select(target, number, BootAttempts::Some(1))?;

@@ -7,7 +7,7 @@ use super::rollout::{RolloutRecorder, refuse_new_pi_kernel, roll};
 use super::{DeployGoal, DeployOptions, NodePlan, check_versions};
 use crate::cluster_access::ClusterAccess;
 use crate::defrag;
-use crate::node::{FIRST_BOOT_TIMEOUT, NodeError};
+use crate::node::{FIRST_BOOT_TIMEOUT, NodeError, ask_each};
 use crate::rollout::ChangedNode;
 use crate::stage::{DeployReport, NodeReport, Report, Stage};
 use crate::survey::Survey;
@@ -123,6 +123,7 @@ pub(crate) fn change_nodes(
         resources: &request.resources,
         survey: &survey,
         looks_only: options.dry_run,
+        always_reboots: options.always_reboot,
         patience: match options.goal {
             DeployGoal::Certificates => RENEW_SSH_TIMEOUT,
             DeployGoal::Built | DeployGoal::Before => FIRST_BOOT_TIMEOUT,
@@ -135,18 +136,16 @@ pub(crate) fn change_nodes(
     };
     let mut away = Vec::new();
     let planned: Vec<NodePlan<'_>> = match options.goal {
-        DeployGoal::Before => nodes
-            .iter()
-            .map(|node| planner.plan_rollback(node.name.as_str()))
+        DeployGoal::Before => ask_each(&nodes, |node| planner.plan_rollback(node.name.as_str()))
+            .into_iter()
             .collect::<Result<_, _>>()?,
-        DeployGoal::Built => systems
-            .iter()
-            .map(|system| planner.plan(system))
+        DeployGoal::Built => ask_each(&systems, |system| planner.plan(system))
+            .into_iter()
             .collect::<Result<_, _>>()?,
         DeployGoal::Certificates => {
             let mut planned = Vec::new();
-            for system in &systems {
-                match planner.plan_certificates(system) {
+            for plan in ask_each(&systems, |system| planner.plan_certificates(system)) {
+                match plan {
                     Ok(plan) => planned.push(plan),
                     Err(error) => match error.downcast_ref() {
                         Some(NodeError::Unreachable { node, .. }) => away.push(node.clone()),

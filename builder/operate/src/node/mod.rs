@@ -1,6 +1,7 @@
 //! The client for a node's agent (`overlays/base/usr/lib/imgbuild/agent`), which is the deploy
 //! key's forced ssh command.
 
+mod entries;
 mod error;
 mod generation;
 mod held;
@@ -14,7 +15,10 @@ mod protection;
 mod protocol;
 mod signer;
 mod state;
+mod switch;
 
+pub(crate) use entries::Content;
+pub use entries::LayerEntries;
 pub use error::{Hook, NodeError};
 pub(crate) use generation::own_layers;
 pub use generation::{Generation, Loader};
@@ -31,18 +35,17 @@ pub use protocol::{PROTOCOL_VERSION, Refusal};
 pub use state::{BootState, NodeState, StateError, StoredFile};
 
 use crate::addresses::Addresses;
-use crate::patience::{Waited, wait_for};
+use crate::patience::{Waited, wait_for, with_progress};
 use held::Holding;
 use imgbuild_base::event::Task;
 use imgbuild_base::{Digest, Epoch, Events, TreePath};
-use imgbuild_cluster::trust;
 use logins::Login;
 use std::collections::BTreeMap;
 use std::io::{self, BufRead as _, BufReader, Read, Write};
 use std::net::SocketAddr;
 use std::os::unix::process::CommandExt as _;
 use std::process::{Command, Output, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// ssh's exit status when it fails to connect or authenticate (ssh(1)).
 pub const SSH_FAILURE: i32 = 255;
@@ -99,10 +102,18 @@ impl<'a> RemoteNode<'a> {
     /// Waits up to `patience` for the agent to respond, as the node may have just been switched on.
     pub fn wait(&self, patience: Duration, events: &Events) -> Result<BootState, NodeError> {
         let what = format!("waiting for {}, which does not answer over ssh", self.name);
-        wait_for(&what, patience, events, || match self.boot_state() {
+        let look = || match self.boot_state() {
             Err(error) if error.is_transient() => Waited::NotYet(error),
             answer => Waited::Done(answer),
-        })?
+        };
+        // A busy node answers slowly, so only a failed attempt counts as no answer.
+        let started = Instant::now();
+        let first = with_progress(&format!("connecting to {}", self.name), events, look);
+        match (first, patience.checked_sub(started.elapsed())) {
+            (Waited::Done(answer), _) => answer,
+            (Waited::NotYet(error), None) => Err(error),
+            (Waited::NotYet(_), Some(left)) => wait_for(&what, left, events, look)?,
+        }
     }
 
     /// Locks the node against other runs of imgbuild until the keys are dropped or it reboots. Does
@@ -154,21 +165,6 @@ impl<'a> RemoteNode<'a> {
     /// targets.
     pub fn layer_digests(&self, layer: &str) -> Result<BTreeMap<String, String>, NodeError> {
         Ok(state::sums(&self.ask(&format!("sums {layer}"))?))
-    }
-
-    /// Lists the files of a generation's node layers, in the format of [`Self::layer_digests`].
-    pub(crate) fn own_files(
-        &self,
-        generation: &Generation,
-    ) -> Result<BTreeMap<String, String>, NodeError> {
-        let mut files = BTreeMap::new();
-        let (_, own) = generation.split();
-        for (.., path) in own {
-            // A certificates-only layer lists all trusted CAs, replacing those of the layer below.
-            files.retain(|path: &String, _| !path.starts_with(trust::DIR));
-            files.extend(self.layer_digests(path)?);
-        }
-        Ok(files)
     }
 
     /// Returns the origin note of the etcd in a layer, or `None` if it has none or the agent is too

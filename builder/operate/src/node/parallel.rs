@@ -6,7 +6,10 @@ use std::collections::BTreeMap;
 use std::panic::resume_unwind;
 
 /// Returns the answers in the order of `nodes`.
-pub(crate) fn ask_each<N: Sync, T: Send>(nodes: &[N], ask: impl Fn(&N) -> T + Sync) -> Vec<T> {
+pub(crate) fn ask_each<'a, N: Sync, T: Send>(
+    nodes: &'a [N],
+    ask: impl Fn(&'a N) -> T + Sync,
+) -> Vec<T> {
     std::thread::scope(|scope| {
         let threads: Vec<_> = nodes.iter().map(|it| scope.spawn(|| ask(it))).collect();
         let answers = threads.into_iter().map(|thread| thread.join());

@@ -76,7 +76,7 @@ pub struct NodeState {
 /// A reply that cannot be parsed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the node sent a line that cannot be parsed: {0:?}")]
-pub struct StateError(String);
+pub struct StateError(pub(super) String);
 
 impl BootState {
     /// Parses the output of the `running` command.

@@ -18,7 +18,9 @@ pub(super) fn check_etcd(
     node: &str,
     impact: Impact,
 ) -> Result<(), AnyError> {
-    if !impact.stops_etcd || cx.member(node).is_none() {
+    // Any trial may end in a reboot.
+    let may_stop = impact.stops_etcd || impact.is_trial && !impact.is_resumed;
+    if !may_stop || cx.member(node).is_none() {
         return Ok(());
     }
     let is_needed = wait_for("waiting for etcd", UNHEALTHY_GRACE, cx.events, || {
@@ -33,7 +35,7 @@ pub(super) fn check_etcd(
         let error = Failure::Cluster.error(format!("the cluster is not healthy: {why}"));
         error.hint("`imgbuild status` shows how to fix it")
     })?;
-    if is_needed && !cx.options.may_interrupt {
+    if is_needed && impact.stops_etcd && !cx.options.may_interrupt {
         let error = Failure::Cluster.error(format!(
             "the cluster cannot accept writes while {node} restarts: every healthy member is needed"
         ));

@@ -2,12 +2,14 @@
 
 use super::forms::{
     ACCOUNT, CONTENT as CONTENT_FORM, FILE_PATH, HOST, LINK as LINK_FORM, MODE as MODE_FORM,
-    SECRET as SECRET_FORM, SOURCE as SOURCE_FORM,
+    SECRET as SECRET_FORM, SOURCE as SOURCE_FORM, UNIT,
 };
 use crate::checker::{Flag, Key, ListOf, Located, Optional, Required};
 use crate::keys::texts::{FileOrTree, FilePath};
 use crate::language::Section;
-use crate::values::{AccountName, FileMode, FileText, LinkTarget, SecretName, SourcePath};
+use crate::values::{
+    AccountName, FileMode, FileText, LinkTarget, SecretName, SourcePath, UnitName,
+};
 use imgbuild_base::NodeName;
 
 pub(crate) static FILE: Section = Section {
@@ -29,6 +31,8 @@ pub(crate) static FILE: Section = Section {
         &GROUP.spec,
         &REPLACE.spec,
         &PUBLIC.spec,
+        &RESTART.spec,
+        &RELOAD.spec,
         &NODES.spec,
     ],
 };
@@ -49,6 +53,8 @@ pub(crate) static NODE_FILE: Section = Section {
         &GROUP.spec,
         &REPLACE.spec,
         &PUBLIC.spec,
+        &RESTART.spec,
+        &RELOAD.spec,
     ],
 };
 
@@ -141,3 +147,20 @@ pub(crate) static PUBLIC: Key<bool, Required> = Key::default(
      then belongs to root, is readable by all users, and cannot contain a secret or a node's value.",
 )
 .aka(&["shared", "publish", "release"]);
+
+pub(crate) static RESTART: Key<Vec<Located<UnitName>>, Optional> = Key::optional(
+    "restart",
+    &ListOf(&UNIT),
+    "the node reboots, unless `reload` is set",
+    "Units that `imgbuild deploy` restarts when the file changes, instead of rebooting the node. With \
+     an empty list, it only replaces the file.",
+)
+.aka(&["notify", "restart_units", "units", "services"]);
+
+pub(crate) static RELOAD: Key<Vec<Located<UnitName>>, Optional> = Key::optional(
+    "reload",
+    &ListOf(&UNIT),
+    "none",
+    "Like `restart`, but the units reload. A unit that cannot reload restarts.",
+)
+.aka(&["reload_units"]);

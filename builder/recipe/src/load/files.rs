@@ -7,7 +7,8 @@ use crate::content;
 use crate::keys::file as keys;
 use crate::keys::texts::{FileOrTree, FilePath};
 use crate::keys::unit;
-use crate::resolved::{ContentSource, FileContent, UserFile};
+use crate::resolved::{ContentSource, FileContent, FileReaders, UserFile};
+use crate::values::UnitName;
 use imgbuild_base::{NodeName, TreePath};
 use std::ops::Range;
 
@@ -87,6 +88,7 @@ fn read_one(
     let group = table.get(&keys::GROUP);
     let replace = table.get(&keys::REPLACE);
     let public = table.get(&keys::PUBLIC);
+    let readers = read_readers(table);
     let path = path.map_err(|&reported| reported);
     let (path, content) = (path?, content?);
     let file = UserFile {
@@ -97,10 +99,43 @@ fn read_one(
         group: group?.value,
         replace: replace?.value,
         public: public?.value,
+        readers: readers?,
     };
     check_public(table, &file)?;
     check_content(table, &file, &path.span, &content.span)?;
     Ok(file)
+}
+
+fn read_readers(table: &Table<'_>) -> Result<Option<FileReaders>, Reported> {
+    let [restart, reload] = [&keys::RESTART, &keys::RELOAD].map(|key| {
+        let check = |unit: Located<UnitName>| {
+            if !unit.value.is_template() {
+                return Ok(unit.value);
+            }
+            let message = format!("`{}`: {} is a template", table.path(key), unit.value);
+            let example = unit.value.as_str().replace("@.", "@NAME.");
+            let error = mistake(unit.span, message).label("cannot run");
+            let help = format!("list its instances, as in \"{example}\"");
+            Err(table.checker().report(error.help(help)))
+        };
+        table
+            .given(key)?
+            .map(|units| {
+                units
+                    .value
+                    .into_iter()
+                    .map(check)
+                    .collect::<Result<Vec<_>, _>>()
+            })
+            .transpose()
+    });
+    Ok(match (restart?, reload?) {
+        (None, None) => None,
+        (restart, reload) => Some(FileReaders {
+            restart: restart.unwrap_or_default(),
+            reload: reload.unwrap_or_default(),
+        }),
+    })
 }
 
 /// Rejects restrictions on a file that a release would show to anyone.

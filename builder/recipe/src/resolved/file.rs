@@ -1,6 +1,6 @@
 //! The recipe's own files, and where their content comes from.
 
-use crate::values::{AccountName, FileMode, LinkTarget, SecretName, SourcePath};
+use crate::values::{AccountName, FileMode, LinkTarget, SecretName, SourcePath, UnitName};
 use imgbuild_base::{Digest, TreePath};
 use serde::ser::SerializeStruct as _;
 use serde::{Serialize, Serializer};
@@ -19,6 +19,15 @@ pub struct UserFile {
     pub replace: bool,
     /// Whether it is in a shared layer.
     pub public: bool,
+    /// `None` if the recipe does not name them, so that a change needs a reboot.
+    pub readers: Option<FileReaders>,
+}
+
+/// The units that a deploy restarts or reloads when a file changes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FileReaders {
+    pub restart: Vec<UnitName>,
+    pub reload: Vec<UnitName>,
 }
 
 impl UserFile {
@@ -68,6 +77,10 @@ impl Serialize for UserFile {
         fields.serialize_field("replace", &self.replace)?;
         if self.public {
             fields.serialize_field("public", &true)?;
+        }
+        if let Some(readers) = &self.readers {
+            fields.serialize_field("restart", &readers.restart)?;
+            fields.serialize_field("reload", &readers.reload)?;
         }
         fields.end()
     }

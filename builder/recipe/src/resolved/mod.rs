@@ -42,7 +42,7 @@ pub use edition::Edition;
 pub use etcd::{
     Advertised, ConfigStyle, Etcd, EtcdSource, EtcdSourceKind, Listeners, LogLevel, RunMode, Tuning,
 };
-pub use file::{AdminFile, ContentSource, FileContent, UserFile};
+pub use file::{AdminFile, ContentSource, FileContent, FileReaders, UserFile};
 pub use firewall::{Firewall, FirewallRule};
 pub use image::{
     ArchiveComponent, Board, DiskSize, Firmware, Format, ImageSpec, ModuleSet, NodeImage, Suite,

@@ -1,7 +1,7 @@
 //! Customizations of a node's operating system: packages, files, units and kernel settings.
 
 use super::artifact::Artifact;
-use super::{BaseSpec, ContentSource, Directory, FileContent, UserFile};
+use super::{BaseSpec, ContentSource, Directory, FileContent, Lifetime, UserFile};
 use crate::values::{
     AccountName, ConfigLine, DropInName, KernelArg, ModuleName, PasswordHash, SourcePath, SshKey,
     SysctlName, SysctlValue, UnitName, Vars,
@@ -49,6 +49,14 @@ pub struct System {
 pub(crate) const FIRST_UID: u32 = 1000;
 
 impl System {
+    /// Whether `path` is on the state partition: in /var, or in a persistent directory.
+    pub fn is_persistent(&self, path: &TreePath) -> bool {
+        let contains = |dir: &Directory| {
+            dir.lifetime == Lifetime::Persistent && path.is_within(dir.path.as_str())
+        };
+        path.is_within("var") || self.directories.iter().any(contains)
+    }
+
     /// Whether any file or unit is in a shared layer.
     pub fn has_public(&self) -> bool {
         self.files.iter().any(|file| file.public) || self.units.iter().any(|unit| unit.public)

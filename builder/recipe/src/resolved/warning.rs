@@ -268,6 +268,14 @@ pub enum Warning {
         directory: String,
     },
     #[error(
+        "{node}: `restart` and `reload` have no effect on {path}: a change to {category} always reboots the node"
+    )]
+    AlwaysReboots {
+        node: NodeName,
+        path: String,
+        category: &'static str,
+    },
+    #[error(
         "{node}: nothing starts {unit}: add `enable = true` to its [[unit]], or `enable = false` where \
          it is started by hand"
     )]

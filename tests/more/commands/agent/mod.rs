@@ -7,6 +7,7 @@ pub(crate) mod machine;
 mod protocol;
 mod rollback;
 mod space;
+pub(crate) mod switch;
 
 use crate::released::{kept, whole_agent};
 use crate::support::nodes::systems::Node;

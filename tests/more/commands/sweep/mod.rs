@@ -4,3 +4,4 @@
 mod agent;
 mod harness;
 mod rollout;
+mod switch;

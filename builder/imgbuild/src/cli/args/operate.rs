@@ -185,6 +185,10 @@ pub(crate) struct DeployArgs {
     #[arg(long, alias = "roll-back")]
     pub(crate) rollback: bool,
 
+    /// Reboot each changed node, even if restarting its units would be enough.
+    #[arg(long)]
+    pub(crate) reboot: bool,
+
     /// Proceed even if the cluster cannot accept writes while a node restarts (one or two members).
     #[arg(long)]
     pub(crate) yes: bool,
@@ -224,6 +228,7 @@ impl DeployArgs {
             } else {
                 DeployGoal::Built
             },
+            always_reboot: self.reboot,
             dry_run: self.dry_run,
             may_change_kernel: self.allow_kernel_change,
             rollout: RolloutOptions {

@@ -23,6 +23,7 @@ mod options;
 mod packages;
 mod persistence;
 mod places;
+mod readers;
 mod rights;
 mod routes;
 mod servers;
@@ -76,6 +77,7 @@ pub(super) fn check(root: &Table<'_>, recipe: &Recipe) -> Result<Vec<Warning>, R
         packages::check(&one, &mut warnings);
         container_images::check(&one, &mut warnings);
         persistence::check(&one, &mut warnings);
+        readers::check(&one, &mut warnings);
         device_trees::check(&one, &mut warnings);
         idle_units::check(&one, &mut warnings);
     }

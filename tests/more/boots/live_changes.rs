@@ -1,0 +1,107 @@
+//! Deploys without a reboot, as a part of other boots.
+
+use crate::support::fixtures::inputs::{assert_says, first_nodes, keep_few_modules, replace_in};
+use crate::support::must_fail;
+use crate::support::nodes::first_year::done;
+use crate::support::vm::console::Console;
+use std::path::Path;
+use std::process::Command;
+
+/// Each service logs what it has read, and when it stops.
+const SERVICES: &str = r#"
+[[file]]
+path = "/etc/app/conf"
+content = "echo line-1\n"
+restart = ["app.service"]
+
+[[file]]
+path = "/etc/app/private"
+content = "unchanged"
+mode = "0644"
+restart = []
+
+[[file]]
+path = "/etc/app/own.pem"
+content = "-----BEGIN PUBLIC KEY-----\npem-1\n"
+reload = ["tls.service"]
+
+[[unit]]
+name = "app.service"
+wanted_by = ["multi-user.target"]
+content = """
+[Service]
+ExecStart=sh -c '. /etc/app/conf >>/run/log.app; exec sleep infinity'
+Restart=always
+RestartSec=5
+"""
+
+[[unit]]
+name = "client.service"
+wanted_by = ["multi-user.target"]
+content = """
+[Unit]
+Requires=app.service
+[Service]
+ExecStart=sh -c 'echo client >>/run/log.client; exec sleep infinity'
+"""
+
+[[unit]]
+name = "tls.service"
+wanted_by = ["multi-user.target"]
+content = """
+[Service]
+ExecStart=sleep infinity
+ExecReload=sh -c 'tail -n 1 /etc/app/own.pem >>/run/log.tls'
+"""
+
+[[unit]]
+name = "worker-1.service"
+wanted_by = ["multi-user.target"]
+content = """
+[Service]
+ExecStart=sh -c 'echo +%N >>/run/log.worker; exec sleep infinity'
+ExecStop=sh -c 'echo -%N >>/run/log.worker'
+"""
+"#;
+
+/// Prints a checksum of the files that [`assert_applied`] changes.
+pub(crate) const FILES: &str = "set -- /etc/app/* /etc/systemd/system/worker* /etc/systemd/system/*/worker*; \
+                                { stat -c '%N %f %u %g' $@; cat $@; } | md5sum";
+
+/// Reduces a built-in recipe to its first node, and adds [`SERVICES`]. Returns the new text.
+pub(crate) fn add_services(recipe: &Path) -> String {
+    keep_few_modules(recipe);
+    let text = fs_err::read_to_string(recipe).unwrap();
+    let text = format!("{}{SERVICES}", first_nodes(&text, 1));
+    fs_err::write(recipe, &text).unwrap();
+    text
+}
+
+/// Changes a line, a mode and a PEM file of [`SERVICES`], and replaces a unit.
+pub(crate) fn assert_applied(recipe: &Path, deploy: &mut Command, console: &mut Console) {
+    console.run("boot=$(cat /proc/sys/kernel/random/boot_id)");
+    for (old, new) in [
+        ("line-1", "line-2"),
+        ("0644", "0600"),
+        ("pem-1", "pem-2"),
+        ("worker-1", "worker-2"),
+    ] {
+        replace_in(recipe, old, new);
+    }
+    let node = done(deploy);
+    assert_eq!(node["reboots"], false, "{node}");
+    console.run("[ $boot = $(cat /proc/sys/kernel/random/boot_id) ]");
+    assert_says(
+        &console.run("echo $(stat -c %a /etc/app/private; cat /run/log.*)."),
+        &["600 line-1 line-2 client client pem-2 +worker-1 -worker-1 +worker-2."],
+    );
+}
+
+/// Deploys a line with which the service crashes, and then restores the recipe.
+pub(crate) fn assert_crash_loop_rolls_back(recipe: &Path, deploy: &mut Command) {
+    let crash = "echo unknown setting >&2; exit 1";
+    replace_in(recipe, "echo line-2", crash);
+    let error = must_fail(deploy.args(["--rollback-after", "90"]), 9);
+    assert_says(&error, &["rolled back", "app.service", "unknown setting"]);
+    replace_in(recipe, crash, "echo line-2");
+}
