@@ -9,13 +9,11 @@ use imgbuild_formats::cpio::{self, CpioError};
 use std::collections::BTreeMap;
 
 /// The busybox commands that the script uses.
-const COMMANDS: [&str; 30] = [
-    "basename",
+const COMMANDS: [&str; 28] = [
     "cat",
     "chroot",
     "cmp",
     "dd",
-    "dirname",
     "hexdump",
     "insmod",
     "ln",
@@ -43,7 +41,7 @@ const COMMANDS: [&str; 30] = [
 ];
 
 /// The files that `init` sources in every image.
-const COMMON_PARTS: [&str; 8] = [
+const COMMON_PARTS: [&str; 9] = [
     "board",
     "boot-partition",
     "console",
@@ -51,6 +49,7 @@ const COMMON_PARTS: [&str; 8] = [
     "layers",
     "raspberry-pi",
     "state",
+    "state-content",
     "state-device",
 ];
 

@@ -110,6 +110,7 @@ const COMPILED_IN: &[(&str, &[u8])] = compiled_in![
     "initramfs/protected",
     "initramfs/raspberry-pi",
     "initramfs/state",
+    "initramfs/state-content",
     "initramfs/state-device",
     "initramfs/unlock",
     "initramfs/verified",
