@@ -1,12 +1,13 @@
 //! The script that makes a node's /var follow its image. The scenarios are in `sync_state.sh`.
 
+use crate::support::nodes::programs;
 use std::process::Command;
 
 fn scenario(name: &str) {
-    let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
     let output = Command::new("unshare")
         .args(["--mount", "bash", "-c", include_str!("sync_state.sh"), "-"])
-        .arg(format!("{root}/overlays/base/usr/lib/imgbuild/sync-state"))
+        .arg(programs::overlays().join("base/usr/lib/imgbuild/sync-state"))
+        .env("NODE_SHELL", programs::shell())
         .arg(name)
         .output()
         .unwrap();

@@ -1,6 +1,9 @@
 #!/bin/bash
 # Runs a scenario ($2) with the nodes' sync-state script ($1), in a mount namespace with its own /var and /run.
 set -euo pipefail
+# The directory of the nodes' shell may be below one that is about to be hidden.
+exec 9<"${NODE_SHELL%/*}"
+NODE_SHELL=/proc/$$/fd/9/sh
 for dir in /run /sys/block /mnt /usr/local; do mount -t tmpfs -o mode=0755 test "$dir"; done
 cp -r "$1" "$1.d" /mnt/
 cd /
@@ -35,7 +38,7 @@ boot() {
   mount --bind "/mnt/$1" /run/initramfs/var
   echo "/layers/$1" >/sys/block/loop0/loop/backing_file
   rm -rf /run/imgbuild/sync
-  dash /mnt/sync-state var
+  "$NODE_SHELL" /mnt/sync-state var
 }
 
 same() {
@@ -76,14 +79,14 @@ keeps_changes() {
   same "$(cat /var/www/{edited,same,only-1,only-2} /var/tree-1/deep/* /var/two/* | uniq)" mine
   [ ! -e /var/www/deleted ]
   same "$(cat /var/www/index)" 2
-  dash /mnt/sync-state reset /var/www/deleted
-  dash /mnt/sync-state keep /var/www/owner
+  "$NODE_SHELL" /mnt/sync-state reset /var/www/deleted
+  "$NODE_SHELL" /mnt/sync-state keep /var/www/owner
   boot 2
   same "$(cat /var/www/deleted)" 2
   same "$(kept)" './two ./www/edited ./www/only-2'
   boot 1
   same "$(cat /var/www/edited /var/www/index)" $'mine\n1'
-  dash /mnt/sync-state reset /var/www/
+  "$NODE_SHELL" /mnt/sync-state reset /var/www/
   boot 1
   same "$(cat /var/www/edited /var/www/same)" $'1\nsame'
 }
@@ -153,10 +156,10 @@ legacy() {
   same "$(cat /var/www/index /var/www/edited)" $'2\nmine'
   # A rollback finds the old file.
   same "$(unshare -m sh -c 'umount /var/www/index && cat /var/www/index')" 1
-  dash /mnt/sync-state commit
+  "$NODE_SHELL" /mnt/sync-state commit
   same "$(findmnt -Rno TARGET /var)" /var
   same "$(kept)" ./www/edited
-  dash /mnt/sync-state reset /var/www/edited
+  "$NODE_SHELL" /mnt/sync-state reset /var/www/edited
   boot_as 2
   boot_as 3
 }

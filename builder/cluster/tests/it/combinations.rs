@@ -132,7 +132,7 @@ const MACHINES: &str = r#"
             mkdir -p /sys/class/net/eth$n
             echo 52:54:00:00:00:1$n >/sys/class/net/eth$n/address
         done
-        [ ! -e "$name.cards" ] || while read -r cards; do sh card-address $cards; done <"$name.cards"
+        [ ! -e "$name.cards" ] || while read -r cards; do bash card-address $cards; done <"$name.cards"
         rm -r /sys/class
         mount -o remount,ro /sys
         : >"$name.log"
@@ -275,8 +275,8 @@ fn node_reports_whether_it_has_its_address() {
         .unwrap();
         let script = format!(
             "ip link add eth0 type veth peer name far; for link in lo eth0 far; do ip link set $link up; done\n\
-             ip address add {other} dev eth0; if sh has-address; then exit 1; fi\n\
-             ip address add {address} dev eth0; sh has-address"
+             ip address add {other} dev eth0; if bash has-address; then exit 1; fi\n\
+             ip address add {address} dev eth0; bash has-address"
         );
         let output = ok(dir.path(), "unshare", &["-rn", "sh", "-euc", &script]);
         let address = recipe.nodes[0].address;
