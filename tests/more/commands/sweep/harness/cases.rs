@@ -163,6 +163,9 @@ impl Judge<'_> {
                 wrong.push(format!("it succeeds with a wrong result:{difference}"));
             }
         }
+        if scenario.reboots && fault != Fault::PowerCut {
+            self.storage.lose_memory();
+        }
         wrong.extend(self.recover());
         wrong
     }
@@ -203,7 +206,12 @@ pub(super) fn sweep(scenario: &Scenario<'_>) -> String {
         // From the end, because the first steps rarely change anything.
         for (at, step) in steps.iter().enumerate().rev().step_by(stride) {
             let case = format!("{name}: {fault:?} at step {}, `{step}`", at + 1);
-            if !case.contains(&filter) {
+            // Until a block is allocated or freed, it makes no difference when the disks fill up.
+            let usage = undisturbed.usage.get(at..=at + stride);
+            let is_repeat = fault == Fault::FullDisk
+                && at >= stride
+                && usage.is_some_and(|usage| usage.iter().all(|it| *it == usage[0]));
+            if is_repeat || !case.contains(&filter) {
                 continue;
             }
             let name = program(step);

@@ -13,6 +13,7 @@ mod storage;
 
 use crate::support::nodes::programs::BUSYBOX;
 use crate::support::nodes::sandbox::{BOOT, Sandbox};
+use std::sync::OnceLock;
 use storage::Medium;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,6 +58,7 @@ pub(super) struct Scenario<'a> {
     dirs: Vec<(String, Medium)>,
     reset: String,
     boot: String,
+    reboots: bool,
     markers: Vec<String>,
     backups: Option<String>,
     invariants: Vec<(String, String)>,
@@ -72,6 +74,21 @@ pub(super) struct Scenario<'a> {
 
 fn words(words: &[&str]) -> Vec<String> {
     words.iter().map(|word| (*word).to_owned()).collect()
+}
+
+/// Returns the words that run a command in the initramfs's shell, in a private mount namespace.
+/// busybox runs its applets without starting a program, so a function for each hands it to dash.
+pub(super) fn initramfs_command(node: &Sandbox, command: &str) -> Vec<String> {
+    static FUNCTIONS: OnceLock<String> = OnceLock::new();
+    let functions = FUNCTIONS.get_or_init(|| node.sh(&format!(
+            r#"{BUSYBOX}/sh -c 'for name in $({BUSYBOX}/busybox --list); do
+                case $name in *[!a-z0-9_]*) continue ;; esac
+                case $(type $name) in *builtin* | *keyword*) continue ;; esac
+                echo "$name() {{ /usr/bin/dash -c \"exec \\\"\\\$@\\\"\" sh {BUSYBOX}/$name \"\$@\"; }}"
+            done'"#
+        )));
+    let (shell, command) = (format!("{BUSYBOX}/sh"), format!("{functions}{command}"));
+    words(&["unshare", "--mount", &shell, "-c", &command])
 }
 
 impl<'a> Scenario<'a> {
@@ -94,6 +111,7 @@ impl<'a> Scenario<'a> {
             dirs: dirs.map(|(dir, medium)| (dir.to_owned(), medium)).into(),
             reset: String::new(),
             boot: String::new(),
+            reboots: false,
             markers: Vec::new(),
             backups: None,
             invariants: Vec::new(),
@@ -117,19 +135,10 @@ impl<'a> Scenario<'a> {
         }
     }
 
-    /// Sweeps a command in the initramfs's shell, in a private mount namespace. busybox runs its
-    /// applets without starting a program, so a function for each hands it to dash.
+    /// Sweeps a command in the initramfs's shell.
     pub(super) fn initramfs(node: &'a Sandbox, script: &str, command: &str) -> Self {
-        let functions = node.sh(&format!(
-            r#"{BUSYBOX}/sh -c 'for name in $({BUSYBOX}/busybox --list); do
-                case $name in *[!a-z0-9_]*) continue ;; esac
-                case $(type $name) in *builtin* | *keyword*) continue ;; esac
-                echo "$name() {{ /usr/bin/dash -c \"exec \\\"\\\$@\\\"\" sh {BUSYBOX}/$name \"\$@\"; }}"
-            done'"#
-        ));
-        let (shell, command) = (format!("{BUSYBOX}/sh"), format!("{functions}{command}"));
         Self {
-            command: words(&["unshare", "--mount", &shell, "-c", &command]),
+            command: initramfs_command(node, command),
             ..Self::new(node, script, "")
         }
     }
@@ -176,6 +185,12 @@ impl<'a> Scenario<'a> {
     /// Sets the script that runs after a power cut.
     pub(super) fn boot(mut self, script: &str) -> Self {
         script.clone_into(&mut self.boot);
+        self
+    }
+
+    /// Also loses the memory after a failure, for a script that runs only once in each boot.
+    pub(super) const fn reboots(mut self) -> Self {
+        self.reboots = true;
         self
     }
 

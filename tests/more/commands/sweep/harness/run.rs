@@ -47,6 +47,8 @@ pub(super) struct Run {
     pub(super) stderr: String,
     /// The command line of each step.
     pub(super) steps: Vec<String>,
+    /// A digest of the disks' free space at the start of each step.
+    pub(super) usage: Vec<String>,
     /// The command line of the disturbed step, if it was reached.
     pub(super) disturbed: Option<String>,
 }
@@ -77,9 +79,10 @@ pub(super) fn execute(
     let mut command = node.command();
     command.args(["sh", "-c", start, "sh"]).args(words);
     command.process_group(0).env("SWEEP_WHOLE", &scenario.whole);
+    let disks: String = storage.disks().flat_map(|dir| [dir, ":"]).collect();
+    command.env("SWEEP_DISKS", disks);
     if let Some(Disturbance { fault, name, count }) = disturbance {
-        let disks: String = storage.disks().flat_map(|dir| [dir, ":"]).collect();
-        command.env("SWEEP_NAME", name).env("SWEEP_DISKS", disks);
+        command.env("SWEEP_NAME", name);
         command.env("SWEEP_COUNT", count.to_string());
         command.env("SWEEP_FAULT", fault.word());
         if let Fault::Signal(signal) = fault {
@@ -94,6 +97,11 @@ pub(super) fn execute(
         log.lines().map(str::to_owned).collect()
     };
     let (status, stdout) = (output.status, text(&output.stdout));
+    let (usage, steps) = lines("/sweep/steps")
+        .iter()
+        .filter_map(|line| line.split_once(' '))
+        .map(|(usage, step)| (usage.to_owned(), step.to_owned()))
+        .unzip();
     Run {
         status: status
             .code()
@@ -101,7 +109,8 @@ pub(super) fn execute(
         succeeded: status.success() && (scenario.is_success)(&stdout),
         stdout,
         stderr: text(&output.stderr),
-        steps: lines("/sweep/steps"),
+        steps,
+        usage,
         disturbed: lines("/sweep/disturbed").pop(),
     }
 }

@@ -76,6 +76,20 @@ static void fill_disks(void) {
     }
 }
 
+/* Returns a number that changes whenever a disk gains or loses a free block. */
+static unsigned long disk_usage(void) {
+    unsigned long usage = 0;
+    const char *rest = order("SWEEP_DISKS");
+    for (const char *end; (end = strchr(rest, ':')); rest = end + 1) {
+        char dir[256];
+        struct statvfs disk;
+        snprintf(dir, sizeof dir, "%.*s", (int)(end - rest), rest);
+        if (statvfs(dir, &disk) == 0)
+            usage = usage * 1000003 + disk.f_bfree;
+    }
+    return usage;
+}
+
 static void disturb(void) {
     const char *fault = order("SWEEP_FAULT");
     if (!strcmp(fault, "fail"))
@@ -87,6 +101,9 @@ static void disturb(void) {
     else
         kill(leader(), atoi(order("SWEEP_SIGNAL")));
 }
+
+/* All disks are in memory, and the real call would wait for those of the host. */
+void sync(void) {}
 
 static int is_preload(const char *variable) {
     return !strncmp(variable, "LD_PRELOAD=", strlen("LD_PRELOAD="));
@@ -109,7 +126,9 @@ int execve(const char *path, char *const arguments[], char *const environment[])
     for (char *newline; (newline = strchr(line, '\n'));)
         *newline = ' ';
     strcat(line, "\n");
-    if (append("/sweep/steps", line) > MAX_LOG_BYTES)
+    char entry[sizeof line + 20];
+    snprintf(entry, sizeof entry, "%lx %s", disk_usage(), line);
+    if (append("/sweep/steps", entry) > MAX_LOG_BYTES)
         cut_power();
     if (!strcmp(name, order("SWEEP_NAME")) && append("/sweep/count", ".") == atoi(order("SWEEP_COUNT"))) {
         append("/sweep/disturbed", line);
