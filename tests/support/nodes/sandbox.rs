@@ -90,6 +90,23 @@ impl Sandbox {
         fs_err::set_permissions(self.path(&path), std::fs::Permissions::from_mode(0o755)).unwrap();
     }
 
+    /// Copies one of the host's programs with its libraries, and returns the command that runs it.
+    pub fn import_program(&self, path: &str) -> String {
+        fs_err::create_dir_all(self.path("/opt/host")).unwrap();
+        let copy = |file: &str| {
+            let target = format!("/opt/host/{}", file.rsplit('/').next().unwrap());
+            fs_err::copy(file, self.path(&target)).unwrap();
+            target
+        };
+        for word in must(Command::new("ldd").arg(path)).split_whitespace() {
+            if word.starts_with('/') {
+                copy(word);
+            }
+        }
+        let program = copy(path);
+        format!("/opt/host/ld-linux-x86-64.so.2 --library-path /opt/host {program}")
+    }
+
     fn root(&self) -> PathBuf {
         self.dir.path().join("node/root")
     }

@@ -2,6 +2,10 @@
 //! is cut off, or meets a full disk. See `harness` for what must hold then.
 
 mod agent;
+mod consoles;
+mod files;
 mod harness;
+mod images;
+mod initramfs;
 mod rollout;
 mod switch;

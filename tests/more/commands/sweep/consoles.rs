@@ -1,0 +1,56 @@
+//! The scripts that report on a broken node. They must do so even if their queries fail.
+
+use crate::support::fixtures::inputs::assert_says;
+use crate::support::nodes::sandbox::Sandbox;
+
+/// Returns a node whose serial console and screen do not work.
+fn node() -> Sandbox {
+    let node = Sandbox::empty();
+    node.sh(
+        "set -e; mkdir /srv/dev; cd /srv/dev; cp -a /dev/null /dev/full .
+        ln -s full ttyS0; ln -s full tty1; mount --bind . /dev",
+    );
+    for (path, text) in [
+        ("/sys/class/tty/console/active", "ttyS0\n"),
+        ("/etc/machine-id", "1\n"),
+        ("/etc/imgbuild-node.json", r#"{"cluster":"c","node":"a"}"#),
+        ("/usr/lib/imgbuild/certificates-until", "0\n"),
+        (
+            "/etc/systemd/system/etcd.service",
+            "--initial-cluster=a=https://a:2380,b=https://[fd00::2]:2380,c=https://c:2380\n",
+        ),
+    ] {
+        node.write(path, text);
+    }
+    node.stub("journalctl", "exit 1");
+    node
+}
+
+#[test]
+fn report_outlives_failing_queries() {
+    let node = node();
+    node.stub("/usr/lib/imgbuild/has-address", "exit 1");
+    node.stub("sleep", "cat /run/imgbuild/page; kill $PPID");
+    for (etcd, expected) in [
+        ("exit 1", "etcd          unknown"),
+        ("echo ActiveState=activating", "waiting for b"),
+        ("echo ActiveState=active", "not healthy"),
+        ("echo ActiveState=activating NRestarts=5", "does not start"),
+    ] {
+        let script =
+            format!("case $1 in show) {etcd} ;; is-*) echo degraded; exit 1 ;; *) exit 1 ;; esac");
+        node.stub("systemctl", &script);
+        let page = node.sh("/usr/lib/imgbuild/report");
+        assert_says(&page, &[expected, "cannot read the journal", "expired"]);
+    }
+}
+
+#[test]
+fn emergency_outlives_failing_queries() {
+    let node = node();
+    node.stub("systemctl", "exit 1");
+    let page = node.sh("/usr/lib/imgbuild/emergency; cat /run/imgbuild/page");
+    for text in [page, node.boot_file("boot-error.txt")] {
+        assert_says(&text, &["emergency mode", "cannot list the failed units"]);
+    }
+}
