@@ -64,9 +64,9 @@
 pub mod build;
 pub mod built;
 pub mod checks;
-pub mod etcdctl;
 pub mod fleet;
 pub mod graph;
+pub mod host_etcd;
 mod identity;
 pub mod images;
 pub mod install_check;

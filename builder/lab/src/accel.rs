@@ -8,8 +8,8 @@
 //! skips this probe.
 
 use crate::firmware;
-use crate::process::ChildProcess;
 use imgbuild_base::Arch;
+use imgbuild_operate::process::ChildProcess;
 use std::io;
 use std::path::Path;
 use std::process::{Command, Stdio};

@@ -17,7 +17,6 @@ pub mod health;
 mod journal;
 mod lab;
 pub mod machine;
-mod process;
 pub mod profile;
 mod qemu;
 mod spec;

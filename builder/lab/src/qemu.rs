@@ -5,7 +5,7 @@
 //! after a cold start. A reboot and a power-off have the same exit status, so we distinguish them
 //! by the `SHUTDOWN` event of the QEMU Machine Protocol (QMP).
 
-use crate::process::ChildProcess;
+use imgbuild_operate::process::ChildProcess;
 use serde::Deserialize;
 use serde_json::json;
 use std::ffi::OsString;

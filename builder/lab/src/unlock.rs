@@ -1,10 +1,10 @@
 //! Provides a machine with a TPM or a key to unlock its encrypted state.
 
-use crate::process::ChildProcess;
 use fs_err::os::unix::fs::OpenOptionsExt as _;
 use imgbuild_base::{AnyError, Epoch, Failure, Meta, Tree, TreePath};
 use imgbuild_formats::disk::DiskImage;
 use imgbuild_formats::fat;
+use imgbuild_operate::process::ChildProcess;
 use imgbuild_pki::PrivateText;
 use std::error::Error;
 use std::io::{self, Write as _};

@@ -309,6 +309,15 @@ fn node(name: &str, state: &NodeState, recipe: &str, all: &mut Vec<Advice>) {
     if let Some(finding) = kept_files::describe(name, state) {
         add(finding, kept_files::REMEDY.to_owned());
     }
+    let snapshots = &state.snapshots;
+    for (place, last) in [("local", snapshots.local), ("off-site", snapshots.off_site)] {
+        if last.is_some_and(|last| snapshots.is_overdue(last, state.uptime)) {
+            add(
+                format!("the {place} snapshot of {name} is overdue"),
+                format!("check its log: `imgbuild logs {recipe} {name} etcd-snapshot`"),
+            );
+        }
+    }
     let (size, free) = state.state;
     if free < size / 10 {
         add(

@@ -19,15 +19,20 @@ pub(crate) fn save(
     name: &str,
     report: Report<'_>,
 ) -> Result<(PathBuf, String), AnyError> {
-    let (dir, events) = (&request.out, &request.events);
-    if !dir.exists() {
-        make_private_dir(dir)?;
-        keep_out_of_git(PrivateFile::Directory(dir), events);
-    }
-    let file = unused(dir, name);
-    let saved = snapshot::save(client, survey, &file, None, events)?;
+    let file = unused(output_dir(request)?, name);
+    let saved = snapshot::save(client, survey, &file, None, &request.events)?;
     report(Stage::Saved(&file, &saved));
     Ok((file, saved.member))
+}
+
+/// Returns the output directory, after creating it if necessary.
+pub(crate) fn output_dir(request: &Request) -> Result<&Path, AnyError> {
+    let dir = &request.out;
+    if !dir.exists() {
+        make_private_dir(dir)?;
+        keep_out_of_git(PrivateFile::Directory(dir), &request.events);
+    }
+    Ok(dir)
 }
 
 /// Returns `NAME.db`, or `NAME-2.db` and so on if that exists, so that an older snapshot is never

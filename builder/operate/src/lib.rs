@@ -44,6 +44,7 @@ mod membership;
 pub mod node;
 pub mod node_access;
 mod patience;
+pub mod process;
 pub mod protection;
 pub mod reboot;
 pub mod renew;

@@ -8,7 +8,6 @@ use crate::protection;
 use imgbuild_base::{AnyError, Failure, NodeName};
 use imgbuild_cluster::config::JoinMode;
 use imgbuild_engine::build;
-use imgbuild_engine::project::epoch;
 use imgbuild_engine::project::request::Request;
 use std::collections::BTreeSet;
 
@@ -75,7 +74,7 @@ pub fn run(request: &Request, change: MemberChange) -> Result<BTreeSet<NodeName>
             system,
             founding: &founding.own,
         };
-        membership.add(newcomer, epoch::now(&request.events)?, &request.events)?;
+        membership.add(newcomer, &request.events)?;
     }
     membership.members(nodes)
 }

@@ -7,10 +7,10 @@ use crate::addresses::MemberAddress;
 use crate::api::{Endpoint, EtcdClient, Member, MemberId};
 use crate::defrag::disarm;
 use crate::leadership::{SETTLE_TIMEOUT, move_leader, retry_until_settled};
-use crate::node::{NodeError, RemoteNode, own_directory};
+use crate::node::{Mark, NodeError, RemoteNode, own_directory};
 use crate::survey::{MemberRole, Survey};
 use imgbuild_base::event::Unit;
-use imgbuild_base::{AnyError, Epoch, Events, Failure, Kind, NodeName, Tree, TreePath};
+use imgbuild_base::{AnyError, Events, Failure, Kind, NodeName, Tree, TreePath};
 use imgbuild_cluster::config::peer_urls;
 use imgbuild_cluster::{Quorum, directories};
 use imgbuild_engine::images::node_disk::NodeSystem;
@@ -96,14 +96,8 @@ impl Membership<'_> {
         Ok(())
     }
 
-    /// Adds a node and waits until it is a voting member. Its existing data is moved aside, to a
-    /// name that contains `now`.
-    pub(crate) fn add(
-        &self,
-        newcomer: JoiningNode<'_>,
-        now: Epoch,
-        events: &Events,
-    ) -> Result<(), AnyError> {
+    /// Adds a node and waits until it is a voting member. Its existing data is moved aside.
+    pub(crate) fn add(&self, newcomer: JoiningNode<'_>, events: &Events) -> Result<(), AnyError> {
         let JoiningNode { node, reached, .. } = newcomer;
         let at = self.leader_endpoint()?;
         let urls: Vec<String> = peer_urls(node).collect();
@@ -128,7 +122,7 @@ impl Membership<'_> {
         configure(&newcomer, state.running, events)?;
         retry_until_settled(|| self.client.add_learner(&at, &urls))?;
         let dirs: Vec<&TreePath> = directories(node.etcd).collect();
-        reached.start_restored_etcd(now.seconds_u32(), &dirs)?;
+        reached.start_empty_etcd(Mark::now(), &dirs)?;
         let listed = self.client.members(&at)?;
         let learner = find(&listed, &node).ok_or_else(|| no_member(&node.name))?;
         self.promote(&at, &node, learner.id, events)?;

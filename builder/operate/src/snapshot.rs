@@ -4,7 +4,7 @@
 //! so only its owner may read it. It gets its final name only once it is complete.
 
 use crate::api::{Endpoint, EtcdClient};
-use crate::survey::{MemberRole, Survey};
+use crate::survey::{MemberRole, Survey, SurveyedMember};
 use imgbuild_base::{AnyError, Digest, Events, Failure, Hashed, Hasher, event::Unit, with_causes};
 use imgbuild_engine::output::PendingFile;
 use imgbuild_pki::{AskPassphrase, IdentityFile, OpenSecretError, Recipients, is_sealed};
@@ -44,6 +44,13 @@ pub fn save(
         return Err(error.hint("snapshots are never overwritten: use another name"));
     }
     let (member, at) = source(survey)?;
+    if survey.is_corrupt(member) {
+        events.warn(format!(
+            "the snapshot may be corrupt: the data of {} differs from that of the other members",
+            member.name
+        ));
+    }
+    let member = member.name.as_str();
     let revision = match client.catch_up(at) {
         Ok(revision) => Some(revision),
         Err(error) => {
@@ -90,8 +97,8 @@ pub fn save(
 }
 
 /// Picks the member to take the snapshot from: preferably a follower, then the leader, then one
-/// without a leader. Ties go to the highest raft index.
-fn source(survey: &Survey) -> Result<(&str, &Endpoint), AnyError> {
+/// without a leader. Ties go to the highest raft index. A corrupt member comes last.
+fn source(survey: &Survey) -> Result<(&SurveyedMember, &Endpoint), AnyError> {
     let rank = |role| match role {
         MemberRole::Follower => 0,
         MemberRole::Leader => 1,
@@ -103,9 +110,16 @@ fn source(survey: &Survey) -> Result<(&str, &Endpoint), AnyError> {
         .members
         .iter()
         .filter_map(|member| {
-            let place = (member.name.as_str(), member.endpoint.as_ref()?);
+            let place = (member, member.endpoint.as_ref()?);
             let index = member.answer.as_ref().ok()?.status.index;
-            Some(((rank(member.role()?), Reverse(index)), place))
+            Some((
+                (
+                    survey.is_corrupt(member),
+                    rank(member.role()?),
+                    Reverse(index),
+                ),
+                place,
+            ))
         })
         .min_by_key(|(rank, _)| *rank);
     best.map(|(_, place)| place).ok_or_else(|| {
@@ -121,7 +135,7 @@ fn source(survey: &Survey) -> Result<(&str, &Endpoint), AnyError> {
     })
 }
 
-fn receive(
+pub(crate) fn receive(
     client: &EtcdClient,
     at: &Endpoint,
     file: &mut impl Write,
@@ -239,8 +253,26 @@ impl OpenSnapshot {
                 imgbuild_pki::open(BufReader::new(file), "the snapshot", identities, ask)
                     .map_err(sealed)?;
             let beside = path.parent().filter(|dir| !dir.as_os_str().is_empty());
-            let mut content = tempfile::tempfile_in(beside.unwrap_or(Path::new(".")))?;
-            io::copy(&mut plain, &mut content).map_err(|_| sealed(OpenSecretError::Damaged))?;
+            let dir = beside.unwrap_or(Path::new("."));
+            let unwritable = |error: io::Error| {
+                AnyError::from(error)
+                    .while_doing(format!("decrypting the snapshot into {}", dir.display()))
+                    .hint("move the snapshot to a writable directory with space for a second copy")
+            };
+            let mut content = tempfile::tempfile_in(dir).map_err(unwritable)?;
+            let mut chunk = vec![0; 64 << 10];
+            loop {
+                let length = plain.read(&mut chunk).map_err(|error| match error.kind() {
+                    io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof => {
+                        sealed(OpenSecretError::Damaged)
+                    }
+                    _ => error.into(),
+                })?;
+                if length == 0 {
+                    break;
+                }
+                content.write_all(&chunk[..length]).map_err(unwritable)?;
+            }
             content.rewind()?;
             content
         } else {
@@ -256,6 +288,33 @@ impl OpenSnapshot {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::{ConnectionInfo, EndpointStatus, MemberId};
+    use crate::survey::MemberStatus;
+
+    #[test]
+    fn corrupt_member_is_the_last_choice() {
+        let member = |id: u64| SurveyedMember {
+            name: id.to_string(),
+            endpoint: Some(Endpoint::loopback(1)),
+            listed: None,
+            answer: Ok(MemberStatus {
+                status: EndpointStatus::of_member(MemberId(id)),
+                connection: ConnectionInfo::default(),
+                clock_ahead: None,
+            }),
+        };
+        let mut survey = Survey {
+            members: vec![member(7), member(8)],
+            ..Survey::default()
+        };
+        assert_eq!(source(&survey).unwrap().0.name, "7");
+        let mut status = EndpointStatus::of_member(MemberId(8));
+        status.errors.push("memberID:7 alarm:CORRUPT ".to_owned());
+        survey.alarms.extend(status.alarms());
+        assert_eq!(source(&survey).unwrap().0.name, "8");
+        survey.members.pop();
+        assert_eq!(source(&survey).unwrap().0.name, "7");
+    }
 
     #[test]
     fn verifies_a_snapshot_while_streaming() {

@@ -2,7 +2,8 @@
 
 use crate::addresses::MemberAddress;
 use crate::api::{
-    Alarm, ApiError, ConnectionInfo, Endpoint, EndpointStatus, EtcdClient, Member, MemberId,
+    Alarm, AlarmKind, ApiError, ConnectionInfo, Endpoint, EndpointStatus, EtcdClient, Member,
+    MemberId,
 };
 use imgbuild_cluster::Quorum;
 
@@ -109,11 +110,12 @@ impl Survey {
         let (list, alarms) = match preferred_endpoint(addresses, &answers, leader) {
             None => Default::default(),
             Some(at) => (
+                // Without the list, there are no voters, and so no quorum.
                 client.members(at).unwrap_or_default(),
                 // Listing alarms needs a leader.
                 leader
                     .and_then(|_| client.alarms(at).ok())
-                    .unwrap_or_default(),
+                    .unwrap_or_else(|| reported_alarms(answers.iter().flatten())),
             ),
         };
         Self {
@@ -139,6 +141,18 @@ impl Survey {
             None if id == MemberId::UNKNOWN => "unknown".to_owned(),
             None => id.to_string(),
         }
+    }
+
+    /// Whether etcd has found that this member's data differs from that of the others.
+    pub(crate) fn is_corrupt(&self, member: &SurveyedMember) -> bool {
+        let mut alarms = self.alarms.iter();
+        alarms.any(|alarm| alarm.kind == AlarmKind::Corrupt && Some(alarm.member) == member.id())
+    }
+
+    /// Returns the members that have responded, each with its status.
+    pub(crate) fn responding(&self) -> impl Iterator<Item = (&SurveyedMember, &EndpointStatus)> {
+        let members = self.members.iter();
+        members.filter_map(|member| Some((member, &member.answer.as_ref().ok()?.status)))
     }
 
     /// Returns the voting members.
@@ -168,6 +182,14 @@ fn ask(client: &EtcdClient, address: &MemberAddress) -> Result<MemberStatus, Str
         }),
         Err(error) => Err(ApiError::reason(&error)),
     }
+}
+
+/// Returns the alarms in the members' statuses. A member that lags may report one that was cleared.
+fn reported_alarms<'a>(answers: impl Iterator<Item = &'a MemberStatus>) -> Vec<Alarm> {
+    let mut alarms: Vec<Alarm> = answers.flat_map(|answer| answer.status.alarms()).collect();
+    alarms.sort_by_key(|alarm| (alarm.member, alarm.kind));
+    alarms.dedup();
+    alarms
 }
 
 /// The leader of the latest term that any member reports.

@@ -81,6 +81,7 @@ const COMPILED_IN: &[(&str, &[u8])] = compiled_in![
     "base/usr/lib/imgbuild/agent.d/raspberry-pi",
     "base/usr/lib/imgbuild/agent.d/rollout",
     "base/usr/lib/imgbuild/agent.d/secure-boot",
+    "base/usr/lib/imgbuild/agent.d/snapshots",
     "base/usr/lib/imgbuild/agent.d/stage",
     "base/usr/lib/imgbuild/agent.d/store",
     "base/usr/lib/imgbuild/agent.d/switch",

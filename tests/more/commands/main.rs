@@ -50,6 +50,7 @@ mod released;
 mod releases;
 mod repositories;
 mod reproducible;
+mod restore;
 mod rights;
 mod rollout;
 mod second_deploy;

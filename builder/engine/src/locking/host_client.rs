@@ -19,8 +19,8 @@ use imgbuild_store::{StepKey, StepKind, StepResult};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// Debian's client, and the C library that it is linked against.
-const PACKAGES: [&str; 2] = ["etcd-client", "libc6"];
+/// The C library that Debian's programs are linked against.
+const LIBC: &str = "libc6";
 
 /// Name of the value that holds a remembered pin, as JSON.
 const PIN: &str = "pin";
@@ -28,6 +28,8 @@ const PIN: &str = "pin";
 /// Looks up the client for one architecture.
 pub(crate) struct HostClient<'a> {
     pub(crate) arch: Arch,
+    /// Debian's packages with the programs.
+    pub(crate) packages: &'a [&'a str],
     pub(crate) recipe: &'a Recipe,
     pub(crate) resources: &'a Resources,
     /// The time at which signatures must be valid.
@@ -59,7 +61,7 @@ impl HostClient<'_> {
 
     /// Returns Debian's packages of the client and its C library.
     pub(crate) fn packages(&self, lock: &Lock) -> Result<Vec<LockedPackage>, AnyError> {
-        let locked = client_packages(&lock.debian.packages);
+        let locked = self.needed(&lock.debian.packages);
         if self.arch == self.recipe.image.arch {
             return Ok(locked);
         }
@@ -81,10 +83,14 @@ impl HostClient<'_> {
         source: &IndexSource<'_>,
     ) -> Result<Vec<LockedPackage>, LockingError> {
         let indexes = source.indexes_for(self.arch, &[ArchiveComponent::Main])?;
-        let client: PackageName = PACKAGES[0].parse().map_err(LockingError::Wanted)?;
+        let mut wanted = Vec::new();
+        for name in self.packages {
+            let name: PackageName = name.parse().map_err(LockingError::Wanted)?;
+            wanted.push(Dependency::from(&name));
+        }
         let options = ResolveOptions::new(self.arch);
-        let found = resolve(&indexes.parse()?, &[Dependency::from(&client)], &options)?;
-        Ok(client_packages(&found.packages))
+        let found = resolve(&indexes.parse()?, &wanted, &options)?;
+        Ok(self.needed(&found.packages))
     }
 
     /// Returns the pin that was found earlier for what is `locked`, or else runs `find`.
@@ -109,9 +115,10 @@ impl HostClient<'_> {
         let pin = result.into_result().values.remove(PIN).unwrap_or_default();
         serde_json::from_str(&pin).map_err(invalid)
     }
-}
 
-fn client_packages(all: &[LockedPackage]) -> Vec<LockedPackage> {
-    let is_needed = |package: &&LockedPackage| PACKAGES.contains(&package.name.as_str());
-    all.iter().filter(is_needed).cloned().collect()
+    fn needed(&self, all: &[LockedPackage]) -> Vec<LockedPackage> {
+        let is_needed = |name: &str| name == LIBC || self.packages.contains(&name);
+        let needed = all.iter().filter(|it| is_needed(it.name.as_str()));
+        needed.cloned().collect()
+    }
 }

@@ -8,7 +8,7 @@ use super::{cache, stage};
 use crate::failure::{PrintError, Result};
 use crate::messages::{self, Message};
 use crate::terminal::{Terminal, ask_passphrase};
-use imgbuild_base::{Failure, counted};
+use imgbuild_base::{Failure, Untrusted, counted};
 use imgbuild_engine::project::request::RequestSource;
 use imgbuild_engine::project::secret::identities;
 use imgbuild_operate::addresses::check_members;
@@ -91,15 +91,50 @@ pub(crate) fn restore(terminal: &Terminal, global: &GlobalArgs, args: &RestoreAr
         None => RestoreSource::Survivor(&open),
     };
     let recipe = &request.project.recipe;
+    let without = recipe.restore_without.as_deref().filter(|_| !args.keep_all);
+    if without.is_none() && !args.keep_all {
+        request.events.note(
+            "the snapshot's locks and leader keys will be valid again; to leave them out, set \
+             `snapshots.restore_without` in the recipe",
+        );
+    }
     confirm(terminal, args, recipe.cluster.name.as_str())?;
-    restore::run(&request, source, &|done| stage::print(terminal, done))?;
+    let dropped = restore::run(&request, source, without, &|done| {
+        stage::print(terminal, done)
+    })?;
+    let keys = dropped.keys.iter();
+    let dropped_keys: Vec<String> = keys
+        .map(|key| String::from_utf8_lossy(key).into())
+        .collect();
+    if without.is_some() {
+        terminal.result(&describe_dropped(dropped.leases, &dropped_keys));
+    }
     let members: Vec<String> = recipe.members().map(|node| node.name.to_string()).collect();
     terminal.summary(&format!(
         "restored the snapshot on {}",
         counted(members.len(), "member")
     ));
-    terminal.message(&Message::Restore(messages::deploy::Restore { members }));
+    terminal.message(&Message::Restore(messages::deploy::Restore {
+        members,
+        dropped_leases: dropped.leases,
+        dropped_keys,
+    }));
     Ok(())
+}
+
+fn describe_dropped(leases: usize, keys: &[String]) -> String {
+    const LISTED: usize = 20;
+    let (leases, count) = (counted(leases, "lease"), counted(keys.len(), "key"));
+    let mut lines = vec![format!("left out {leases} and {count}")];
+    lines.extend(
+        keys.iter()
+            .take(LISTED)
+            .map(|key| Untrusted(key).to_string()),
+    );
+    if keys.len() > LISTED {
+        lines.push(format!("and {} more", keys.len() - LISTED));
+    }
+    lines.join("\n  ")
 }
 
 /// Requires the cluster's name as confirmation, either at a prompt or with `--confirm`.

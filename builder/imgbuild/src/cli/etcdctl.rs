@@ -8,7 +8,7 @@ use crate::failure::Result;
 use crate::terminal::Terminal;
 use fs_err::os::unix::fs::OpenOptionsExt as _;
 use imgbuild_base::Failure;
-use imgbuild_engine::etcdctl;
+use imgbuild_engine::host_etcd;
 use imgbuild_engine::project::Project;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -58,7 +58,7 @@ fn program(
     let project = Project::find(&args.cluster.name)?;
     let lock = project.matching_lock()?;
     let resources = cache::resources(terminal, global)?;
-    match etcdctl::command(&project.recipe, &lock, &resources, &events, dir) {
+    match host_etcd::etcdctl(&project.recipe, &lock, &resources, &events, dir) {
         Ok(program) => Ok(program),
         Err(error) => match installed() {
             Some(program) => Ok(Command::new(program)),

@@ -14,7 +14,7 @@ use imgbuild_engine::project::Project;
 use imgbuild_operate::advice::{ExpectedCluster, Urgency, advice};
 use imgbuild_operate::flaws;
 use imgbuild_operate::interrupted_restore::InterruptedRestore;
-use imgbuild_operate::node::NodeState;
+use imgbuild_operate::node::{LastSnapshot, NodeState};
 use imgbuild_operate::protection;
 use imgbuild_operate::survey::{MemberRole, Survey, SurveyedMember};
 use imgbuild_recipe::Recipe;
@@ -49,7 +49,7 @@ pub(crate) fn status(terminal: &Terminal, args: &StatusArgs) -> Result<()> {
                 urgent: true,
                 finding: "a restore was interrupted after it had stopped the members".to_owned(),
                 remedy: format!(
-                    "go on with the same data: `imgbuild restore {} {}`",
+                    "resume it: `imgbuild restore {} {}`",
                     args.cluster.name,
                     file.display()
                 ),
@@ -293,6 +293,10 @@ fn node((name, answer): (&String, &Result<NodeState, String>)) -> Option<message
         subject: problem.subject.clone(),
         output: problem.output.clone(),
     });
+    let snapshot = |last: LastSnapshot| messages::LastSnapshot {
+        age: last.age,
+        overdue: state.snapshots.is_overdue(last, state.uptime),
+    };
     Some(messages::NodeState {
         node: name.clone(),
         generation: state.running,
@@ -307,6 +311,8 @@ fn node((name, answer): (&String, &Result<NodeState, String>)) -> Option<message
         disk: state.state.0,
         disk_free: state.state.1,
         written: state.written,
+        local_snapshot: state.snapshots.local.map(snapshot),
+        off_site_snapshot: state.snapshots.off_site.map(snapshot),
         failed: state.failed.iter().cloned().collect(),
         problems: problems.collect(),
     })
@@ -365,6 +371,7 @@ fn text(status: &messages::Status) -> String {
     if !status.nodes.is_empty() {
         tables.push(nodes(&status.nodes));
     }
+    tables.extend(snapshots(&status.nodes));
     let mut text = tables.join("\n\n");
     text.push_str(&match status.may_fail {
         None if rows.is_empty() => String::new(),
@@ -428,4 +435,21 @@ fn nodes(nodes: &[messages::NodeState]) -> String {
         "encrypted",
     ];
     table(&head, &rows)
+}
+
+/// Formats the ages of the last snapshots, if any node takes some.
+fn snapshots(nodes: &[messages::NodeState]) -> Option<String> {
+    let age = |last: &messages::LastSnapshot| match last.age {
+        None => "none".to_owned(),
+        Some(age @ ..7200) => format!("{} min ago", age / 60),
+        Some(age) if age < 2 * DAY => format!("{} h ago", age / 3600),
+        Some(age) => format!("{} days ago", age / DAY),
+    };
+    let row = |node: &messages::NodeState| {
+        let local = age(node.local_snapshot.as_ref()?);
+        let off_site = node.off_site_snapshot.as_ref().map_or("-".to_owned(), age);
+        Some(vec![node.node.clone(), local, off_site])
+    };
+    let rows: Vec<Vec<String>> = nodes.iter().filter_map(row).collect();
+    (!rows.is_empty()).then(|| table(&["node", "last snapshot", "off-site"], &rows))
 }

@@ -68,6 +68,9 @@ struct ShownRecipe {
     rights: Option<serde_json::Map<String, serde_json::Value>>,
     /// Automatic snapshots on each node; null if there are none.
     snapshots: Option<serde_json::Map<String, serde_json::Value>>,
+    /// `snapshots.restore_without`; absent if it is not set.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    restore_without: Option<Vec<String>>,
     /// Automatic updates; null if there are none.
     updates: Option<serde_json::Map<String, serde_json::Value>>,
     /// The definitions of secrets, without their values; absent if there are none.

@@ -111,6 +111,11 @@ pub(crate) struct NodeState {
     pub(crate) disk_free: u64,
     /// Bytes written to /var over its lifetime.
     pub(crate) written: u64,
+    /// Its last automatic snapshot; null if it takes none, or is too old to report it.
+    pub(crate) local_snapshot: Option<LastSnapshot>,
+    /// The last one that `snapshots.url` has confirmed; null if it uploads none, or is too old to
+    /// report it.
+    pub(crate) off_site_snapshot: Option<LastSnapshot>,
     /// Units that have failed.
     pub(crate) failed: Vec<String>,
     /// Everything that is wrong with the node.
@@ -127,6 +132,15 @@ pub(crate) struct NodeProblem {
     pub(crate) subject: String,
     /// The last lines of the unit's journal, or of the command's output.
     pub(crate) output: Vec<String>,
+}
+
+/// A member's last good snapshot.
+#[derive(Debug, PartialEq, Serialize, JsonSchema)]
+pub(crate) struct LastSnapshot {
+    /// In seconds; null if there is none yet.
+    pub(crate) age: Option<u64>,
+    /// Whether the next one is more than an hour late.
+    pub(crate) overdue: bool,
 }
 
 /// An alarm that has stopped the cluster.

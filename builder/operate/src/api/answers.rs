@@ -41,6 +41,8 @@ pub struct EndpointStatus {
     pub term: u64,
     /// The index of its last raft log entry.
     pub index: u64,
+    /// The revision of its keys.
+    pub revision: u64,
     /// Size of the database file, in bytes.
     pub size: u64,
     /// Bytes of the database file that are in use.
@@ -67,6 +69,7 @@ impl From<proto::StatusResponse> for EndpointStatus {
             leader: MemberId(status.leader),
             term: status.raft_term,
             index: status.raft_index,
+            revision: header.revision,
             size: status.db_size,
             in_use: status.db_size_in_use,
             quota: status.db_size_quota,
@@ -78,6 +81,14 @@ impl From<proto::StatusResponse> for EndpointStatus {
 }
 
 impl EndpointStatus {
+    #[cfg(test)]
+    pub(crate) fn of_member(id: MemberId) -> Self {
+        Self {
+            id,
+            ..Self::default()
+        }
+    }
+
     pub const fn id(&self) -> MemberId {
         self.id
     }
@@ -85,6 +96,19 @@ impl EndpointStatus {
     /// Returns the cluster ID.
     pub const fn cluster(&self) -> u64 {
         self.cluster
+    }
+
+    /// Returns the alarms among the errors, which look like `memberID:7 alarm:CORRUPT`.
+    pub(crate) fn alarms(&self) -> impl Iterator<Item = Alarm> {
+        self.errors.iter().filter_map(|error| {
+            let field = |name: &str| error.split(' ').find_map(|word| word.strip_prefix(name));
+            let mut kinds = [AlarmKind::NoSpace, AlarmKind::Corrupt].into_iter();
+            let member = field("memberID:").and_then(|id| id.parse().ok());
+            Some(Alarm {
+                kind: kinds.find(|kind| field("alarm:") == Some(kind.as_str()))?,
+                member: member.map_or(MemberId::UNKNOWN, MemberId),
+            })
+        })
     }
 
     /// Returns the version of the storage schema, or `None` if it is not a release version.

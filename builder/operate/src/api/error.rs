@@ -68,6 +68,11 @@ impl ApiError {
         matches!(self, Self::Refused { why, .. } if why.contains("database space exceeded"))
     }
 
+    /// Whether the lease has expired or was revoked.
+    pub(crate) fn is_unknown_lease(&self) -> bool {
+        matches!(self, Self::Refused { why, .. } if why.contains("lease not found"))
+    }
+
     /// Whether the role does not exist.
     pub(super) fn is_unknown_role(&self) -> bool {
         matches!(self, Self::Refused { why, .. } if why.contains("role name not found"))

@@ -1,4 +1,4 @@
-//! Key and lease operations, for the few keys that imgbuild stores in a cluster.
+//! Key and lease operations.
 
 use super::client::EtcdClient;
 use super::endpoint::Endpoint;
@@ -15,7 +15,7 @@ pub struct Lease(u64);
 fn all(prefix: &str) -> proto::RangeRequest {
     let mut end = prefix.as_bytes().to_vec();
     if let Some(last) = end.last_mut() {
-        // The keys are ASCII.
+        // UTF-8 has no byte 0xff.
         *last += 1;
     }
     proto::RangeRequest {
@@ -49,6 +49,34 @@ impl EtcdClient {
                 (key, value)
             })
             .collect())
+    }
+
+    /// Lists the keys that begin with `prefix`.
+    pub(crate) fn keys(&self, at: &Endpoint, prefix: &str) -> Result<Vec<Vec<u8>>, ApiError> {
+        const PAGE: u64 = 2000;
+        let (mut key, range_end) = match prefix {
+            "" => (vec![0], vec![0]),
+            _ => (prefix.into(), all(prefix).range_end),
+        };
+        let mut keys = Vec::new();
+        loop {
+            let request = proto::KeysRequest {
+                key,
+                range_end: range_end.clone(),
+                limit: PAGE,
+                keys_only: true,
+            };
+            let proto::KeysResponse { kvs } = self.ask(at, "KV/Range", request)?;
+            let Some(last) = kvs.last() else {
+                return Ok(keys);
+            };
+            key = [&last.key[..], &[0]].concat();
+            keys.extend(kvs.into_iter().map(|entry| entry.key));
+        }
+    }
+
+    pub(crate) fn delete_key(&self, at: &Endpoint, key: &[u8]) -> Result<(), ApiError> {
+        self.ask(at, "KV/DeleteRange", proto::Key { key: key.into() })
     }
 
     pub fn put(&self, at: &Endpoint, key: &str, value: &str) -> Result<(), ApiError> {
@@ -93,6 +121,26 @@ impl EtcdClient {
         };
         let proto::LeaseResponse { id, .. } = self.ask(at, "Lease/LeaseGrant", question)?;
         Ok(Lease(id))
+    }
+
+    pub(crate) fn leases(&self, at: &Endpoint) -> Result<Vec<Lease>, ApiError> {
+        let proto::LeaseLeasesResponse { leases } = self.ask(at, "Lease/LeaseLeases", ())?;
+        Ok(leases.iter().map(|lease| Lease(lease.id)).collect())
+    }
+
+    /// Returns the TTL that a lease was granted with, and its keys. An expired lease has neither.
+    pub(crate) fn lease_details(
+        &self,
+        at: &Endpoint,
+        lease: Lease,
+    ) -> Result<(Duration, Vec<Vec<u8>>), ApiError> {
+        let request = proto::LeaseTimeToLiveRequest {
+            id: lease.0,
+            keys: true,
+        };
+        let proto::LeaseTimeToLiveResponse { granted_ttl, keys } =
+            self.ask(at, "Lease/LeaseTimeToLive", request)?;
+        Ok((Duration::from_secs(granted_ttl), keys))
     }
 
     /// Renews a lease. Returns false if it has expired, which etcd does not treat as an error.

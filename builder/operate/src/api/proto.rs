@@ -175,6 +175,32 @@ pub(super) struct RangeResponse {
     pub(super) kvs: Vec<KeyValue>,
 }
 
+/// A `RangeRequest` for a page of keys.
+#[derive(Message)]
+pub(super) struct KeysRequest {
+    #[prost(bytes, tag = "1")]
+    pub(super) key: Vec<u8>,
+    #[prost(bytes, tag = "2")]
+    pub(super) range_end: Vec<u8>,
+    #[prost(uint64, tag = "3")]
+    pub(super) limit: u64,
+    #[prost(bool, tag = "8")]
+    pub(super) keys_only: bool,
+}
+
+/// A `KeyValue` with a key that need not be text. As a `DeleteRangeRequest`, it names a single key.
+#[derive(Message)]
+pub(super) struct Key {
+    #[prost(bytes, tag = "1")]
+    pub(super) key: Vec<u8>,
+}
+
+#[derive(Message)]
+pub(super) struct KeysResponse {
+    #[prost(message, repeated, tag = "2")]
+    pub(super) kvs: Vec<Key>,
+}
+
 #[derive(Message)]
 pub(super) struct PutRequest {
     #[prost(string, tag = "1")]
@@ -228,6 +254,28 @@ pub(super) struct LeaseResponse {
     pub(super) id: u64,
     #[prost(uint64, tag = "3")]
     pub(super) ttl: u64,
+}
+
+#[derive(Message)]
+pub(super) struct LeaseLeasesResponse {
+    #[prost(message, repeated, tag = "2")]
+    pub(super) leases: Vec<IdRequest>,
+}
+
+#[derive(Message)]
+pub(super) struct LeaseTimeToLiveRequest {
+    #[prost(uint64, tag = "1")]
+    pub(super) id: u64,
+    #[prost(bool, tag = "2")]
+    pub(super) keys: bool,
+}
+
+#[derive(Message)]
+pub(super) struct LeaseTimeToLiveResponse {
+    #[prost(uint64, tag = "4")]
+    pub(super) granted_ttl: u64,
+    #[prost(bytes, repeated, tag = "5")]
+    pub(super) keys: Vec<Vec<u8>>,
 }
 
 /// Request message for `RoleAdd`, `RoleDelete` and `RoleGet`.

@@ -9,11 +9,13 @@ mod keys;
 mod lifecycle;
 mod logins;
 mod logs;
+mod mark;
 mod parallel;
 mod problem;
 mod protection;
 mod protocol;
 mod signer;
+mod snapshots;
 mod state;
 mod switch;
 
@@ -26,12 +28,14 @@ pub use imgbuild_formats::boot_partition::{BootAttempts, FileRole};
 pub use keys::SshKeys;
 pub(crate) use logins::Logins;
 pub use logs::{LogEntry, LogQuery, LogSink, LogSource};
+pub use mark::Mark;
 pub(crate) use parallel::ask_each;
 pub use parallel::healths;
 pub use problem::{Problem, ProblemKind};
 pub(crate) use protection::own_directory;
 pub use protection::{DbUpdate, Protection};
 pub use protocol::{PROTOCOL_VERSION, Refusal};
+pub use snapshots::{LastSnapshot, NodeSnapshots};
 pub use state::{BootState, NodeState, StateError, StoredFile};
 
 use crate::addresses::Addresses;
@@ -66,8 +70,7 @@ pub struct RemoteNode<'a> {
 /// Parameters for restoring a member's data from a snapshot.
 #[derive(Clone, Copy, Debug)]
 pub struct RestoreSpec<'a> {
-    /// Identifies this restore.
-    pub mark: u32,
+    pub mark: Mark,
     /// The snapshot's size in bytes.
     pub size: u64,
     pub dirs: &'a [&'a TreePath],
@@ -291,10 +294,23 @@ impl<'a> RemoteNode<'a> {
         self.ask("stop").map(drop)
     }
 
-    /// Starts the member with the restored data, or with none. The previous data is moved to
-    /// `before-MARK` in its directories.
-    pub fn start_restored_etcd(&self, mark: u32, dirs: &[&TreePath]) -> Result<(), NodeError> {
-        self.ask(&format!("begin {mark} {}", join(dirs))).map(drop)
+    /// Starts the member with the restored data. The previous data is moved to `before-MARK` in its
+    /// directories.
+    pub fn start_restored_etcd(&self, mark: Mark, dirs: &[&TreePath]) -> Result<(), NodeError> {
+        self.begin("begin-restored", mark, dirs)
+    }
+
+    /// Like [`Self::start_restored_etcd`], without any data.
+    pub fn start_empty_etcd(&self, mark: Mark, dirs: &[&TreePath]) -> Result<(), NodeError> {
+        self.begin("begin-empty", mark, dirs)
+    }
+
+    fn begin(&self, action: &str, mark: Mark, dirs: &[&TreePath]) -> Result<(), NodeError> {
+        let ask = |action| self.ask(&format!("{action} {mark} {}", join(dirs)));
+        match ask(action) {
+            Err(error) if error.is_unknown() => ask("begin").map(drop),
+            answer => answer.map(drop),
+        }
     }
 
     fn login(&self) -> Login {

@@ -3,6 +3,7 @@
 use super::generation::{Generation, Loader};
 use super::problem::Problem;
 use super::protection::Protection;
+use super::snapshots::NodeSnapshots;
 use imgbuild_base::{Digest, Epoch};
 use imgbuild_formats::boot_partition::systemd_boot::parse_entry_name;
 use imgbuild_formats::boot_partition::{
@@ -67,6 +68,7 @@ pub struct NodeState {
     pub state: (u64, u64),
     /// Bytes written to /var's file system since it was created.
     pub written: u64,
+    pub snapshots: NodeSnapshots,
     /// Files that do not follow the image, because the node has changed or removed them.
     pub kept: BTreeSet<String>,
     /// Units that have failed.
@@ -168,6 +170,7 @@ impl NodeState {
                     state.groups.insert(name.to_owned(), gid);
                 }
                 ["time", _] => state.time = number(1).and_then(|time| Epoch::try_from(time).ok()),
+                ["snapshot", key, value] => state.snapshots.read(key, value),
                 ["uptime", _] => state.uptime = number(1).unwrap_or(0),
                 ["MemTotal", _] => state.memory.0 = number(1).unwrap_or(0),
                 ["MemAvailable", _] => state.memory.1 = number(1).unwrap_or(0),

@@ -196,6 +196,12 @@ pub(super) static KEYS: TextForm = TextForm {
     example: "/app/*",
     mend: suggest::keys,
 };
+pub(super) static KEY_GLOB: TextForm = TextForm {
+    what: "key pattern",
+    pattern: "^\\**[^*\\u0000-\\u001f\\u007f][^\\u0000-\\u001f\\u007f]*$",
+    example: "/service/*/sync",
+    mend: suggest::nothing,
+};
 pub(super) static FILE: TextForm = TextForm {
     what: "file name or path below the directory",
     pattern: "^[A-Za-z0-9_+-][A-Za-z0-9._/+-]*$",

@@ -1,11 +1,11 @@
 //! Keys of `[snapshots]`.
 
-use super::forms::{BUCKET, PATH, REGION as REGION_FORM, SOURCE};
-use crate::checker::{Between, Key, OneOf, Required};
+use super::forms::{BUCKET, KEY_GLOB, PATH, REGION as REGION_FORM, SOURCE};
+use crate::checker::{Between, Key, ListOf, Located, OneOf, Required};
 use crate::keys::texts::AbsolutePath;
 use crate::language::Section;
 use crate::resolved::Period;
-use crate::values::{DirectoryUrl, Region, SourcePath};
+use crate::values::{DirectoryUrl, KeyGlob, Region, SourcePath};
 
 const SAME_DATA: &str = "all members have the same data; each node keeps its own copies";
 
@@ -21,6 +21,7 @@ pub(crate) static SNAPSHOTS: Section = Section {
         &URL.spec,
         &REGION.spec,
         &CREDENTIALS.spec,
+        &RESTORE_WITHOUT.spec,
     ],
 };
 
@@ -78,3 +79,12 @@ pub(crate) static CREDENTIALS: Key<SourcePath> = Key::optional(
 )
 .aka(&["keys", "key_file"])
 .never_of_nodes(SAME_DATA);
+
+pub(crate) static RESTORE_WITHOUT: Key<Vec<Located<KeyGlob>>> = Key::optional(
+    "restore_without",
+    &ListOf(&KEY_GLOB),
+    "everything is restored",
+    "Keys that `imgbuild restore` leaves out; `*` matches any text. If this is set, even to `[]`, it also leaves \
+     out leases of up to five minutes with their keys, such as locks and leader keys. It does not need `every`.",
+)
+.never_of_nodes("all members have the same data");

@@ -218,6 +218,10 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
         .section(&keys::FIREWALL)
         .and_then(|table| firewall::read(&table, context.subnet));
     let snapshots = root.section(&keys::SNAPSHOTS);
+    let restore_without = snapshots
+        .as_ref()
+        .map_err(|&reported| reported)
+        .and_then(snapshots::restore_without);
     let snapshots = snapshots.and_then(|table| snapshots::read(&table));
     let updates = root.section(&keys::UPDATES);
     let hooks = updates
@@ -281,6 +285,7 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
         rights: rights?,
         secrets: secrets?,
         snapshots: snapshots?,
+        restore_without: restore_without?,
         updates: updates?.0,
         repositories: system.repositories()?.to_vec(),
         vars: system.vars()?.clone(),

@@ -5,6 +5,7 @@ use super::paths::below_var;
 use crate::checker::{KeyDeclaration, Reported, Table, mistake};
 use crate::keys::snapshots as keys;
 use crate::resolved::{Period, Snapshots, Upload};
+use crate::values::KeyGlob;
 
 /// Returns the snapshot settings, or `None` if snapshots are disabled.
 pub(super) fn read(table: &Table<'_>) -> Result<Option<Snapshots>, Reported> {
@@ -23,6 +24,11 @@ pub(super) fn read(table: &Table<'_>) -> Result<Option<Snapshots>, Reported> {
         dir,
         upload: upload?,
     }))
+}
+
+pub(super) fn restore_without(table: &Table<'_>) -> Result<Option<Vec<KeyGlob>>, Reported> {
+    let globs = table.given(&keys::RESTORE_WITHOUT)?;
+    Ok(globs.map(|globs| globs.value.into_iter().map(|glob| glob.value).collect()))
 }
 
 /// Reads the settings for uploading snapshots to object storage.
@@ -64,6 +70,6 @@ const OFF: DisabledSection = DisabledSection {
     by: &keys::EVERY,
     why: "snapshots are off",
     only: "needs snapshots",
-    except: &[],
+    except: &[&keys::RESTORE_WITHOUT],
     on: "\"daily\"",
 };

@@ -74,7 +74,7 @@ pub use traffic::TrafficMatch;
 pub use updates::{RestartHook, UpdateSettings};
 pub use warning::{Warning, majority};
 
-use crate::values::{ClusterToken, Vars};
+use crate::values::{ClusterToken, KeyGlob, Vars};
 use imgbuild_base::ClusterName;
 use ipnet::IpNet;
 use serde::Serialize;
@@ -94,6 +94,9 @@ pub struct Recipe {
     pub secrets: Vec<Secret>,
     /// Automatic snapshot settings, if enabled.
     pub snapshots: Option<Snapshots>,
+    /// Keys that a restore leaves out, in addition to short leases. If `None`, it keeps everything.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub restore_without: Option<Vec<KeyGlob>>,
     /// Automatic update settings, if enabled.
     pub updates: Option<UpdateSettings>,
     /// Third-party apt repositories.

@@ -54,7 +54,7 @@ pub(crate) use program::{
 };
 pub use program::{GoSource, ModuleDirectory};
 pub use repository::{RepositoryComponent, RepositoryName, RepositorySuite, SigningKeyPath};
-pub use rights::{KeyPattern, RoleName};
+pub use rights::{KeyGlob, KeyPattern, RoleName};
 pub use secret::SecretName;
 pub use timezone::TimeZone;
 pub use traffic::{OpenPort, Protocol, TrafficEnd};

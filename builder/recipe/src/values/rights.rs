@@ -3,7 +3,7 @@
 use super::{ValueError, serialize_as_text, wrong};
 use std::str::FromStr;
 
-serialize_as_text!(RoleName, KeyPattern);
+serialize_as_text!(RoleName, KeyPattern, KeyGlob);
 
 /// The name of a role: 1 to 64 letters, digits, '-', '_' and '.'.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
@@ -65,10 +65,70 @@ impl FromStr for KeyPattern {
     }
 }
 
+/// A pattern for etcd keys, in which each `*` matches any text.
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
+pub struct KeyGlob(String);
+
+impl KeyGlob {
+    /// Returns the text before the first `*`.
+    pub fn prefix(&self) -> &str {
+        self.0.split('*').next().unwrap_or_default()
+    }
+
+    pub fn matches(&self, key: &[u8]) -> bool {
+        let mut parts = self.0.split('*').skip(1).map(str::as_bytes);
+        let Some(last) = self.0.rsplit_once('*').map(|(_, last)| last.as_bytes()) else {
+            return key == self.0.as_bytes();
+        };
+        let rest = key.strip_prefix(self.prefix().as_bytes());
+        let rest = rest.and_then(|rest| {
+            parts.try_fold(rest, |rest, part| {
+                (0..=rest.len()).find_map(|at| rest[at..].strip_prefix(part))
+            })
+        });
+        rest.is_some() && key.ends_with(last)
+    }
+}
+
+impl FromStr for KeyGlob {
+    type Err = ValueError;
+
+    fn from_str(text: &str) -> Result<Self, ValueError> {
+        if text.chars().any(|c| c.is_ascii_control()) {
+            Err(wrong(text, "a key pattern without control characters"))
+        } else if text.chars().all(|c| c == '*') {
+            Err(wrong(
+                text,
+                "a pattern for some keys, such as /app/*/leader",
+            ))
+        } else {
+            Ok(Self(text.to_owned()))
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::super::testing::{bad, good};
     use super::*;
+
+    #[test]
+    fn glob_matches_whole_keys() {
+        assert!(bad::<KeyGlob>(&["", "*", "**", "a\n"]));
+        for (glob, key, expected) in [
+            ("/a", &b"/a"[..], true),
+            ("/a", b"/ab", false),
+            ("/a/*/x", b"/a/b/x/\xff/x", true),
+            ("/a/*/x", b"/a/x", false),
+            ("/a/*/x", b"/a/b/xy", false),
+            ("*b*c*", b"bc", true),
+            ("*b*c*", b"cb", false),
+            ("a?", b"ab", false),
+        ] {
+            let glob: KeyGlob = glob.parse().unwrap();
+            assert_eq!(glob.matches(key), expected, "{glob} {key:?}");
+        }
+    }
 
     #[test]
     fn validates_role_names() {

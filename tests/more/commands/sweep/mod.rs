@@ -3,6 +3,8 @@
 
 mod agent;
 mod consoles;
+mod etcd_data;
+mod etcd_upkeep;
 mod files;
 mod harness;
 mod images;

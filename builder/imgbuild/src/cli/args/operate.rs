@@ -387,6 +387,10 @@ pub(crate) struct RestoreArgs {
     #[arg(long, conflicts_with = "file")]
     pub(crate) from_survivor: bool,
 
+    /// Restore all keys and leases, even if the recipe sets `snapshots.restore_without`.
+    #[arg(long)]
+    pub(crate) keep_all: bool,
+
     /// The cluster's name, to confirm without being prompted.
     #[arg(long, value_name = "NAME")]
     pub(crate) confirm: Option<String>,

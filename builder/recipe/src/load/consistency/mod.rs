@@ -27,6 +27,7 @@ mod readers;
 mod rights;
 mod routes;
 mod servers;
+mod snapshots;
 mod sysctl;
 mod time;
 mod tokens;
@@ -62,6 +63,7 @@ pub(super) fn check(root: &Table<'_>, recipe: &Recipe) -> Result<Vec<Warning>, R
             options::check(member, &mut warnings);
             tokens::check(member, &mut warnings);
             logging::check(member, &mut warnings);
+            warnings.extend(snapshots::check_space(recipe, member.node));
         }
         places::check(&one);
         if let Some(member) = &member {

@@ -1,17 +1,17 @@
-//! Child processes that cannot outlive the lab.
+//! Child processes that cannot outlive imgbuild.
 
 use std::io::{self, Write};
 use std::os::unix::process::CommandExt;
-use std::process::{Child, Command};
+use std::process::{Child, Command, ExitStatus};
 
 /// A running child process that is killed and reaped on drop.
 #[derive(Debug)]
-pub(crate) struct ChildProcess(Child);
+pub struct ChildProcess(Child);
 
 impl ChildProcess {
     /// Spawns a command that dies with this process. It gets its own process group, so Ctrl-C only
-    /// reaches the lab.
-    pub(crate) fn start(command: &mut Command) -> io::Result<Self> {
+    /// reaches imgbuild.
+    pub fn start(command: &mut Command) -> io::Result<Self> {
         command.process_group(0);
         die_with_parent(command);
         command.spawn().map(Self).map_err(|error| {
@@ -21,7 +21,7 @@ impl ChildProcess {
     }
 
     /// Writes to the child's standard input, which must be a pipe, and keeps it open.
-    pub(crate) fn tell(&mut self, text: &[u8]) -> io::Result<()> {
+    pub fn tell(&mut self, text: &[u8]) -> io::Result<()> {
         match &mut self.0.stdin {
             Some(input) => input.write_all(text),
             None => Err(io::ErrorKind::BrokenPipe.into()),
@@ -29,12 +29,16 @@ impl ChildProcess {
     }
 
     /// Whether the child is still running.
-    pub(crate) fn is_running(&mut self) -> bool {
+    pub fn is_running(&mut self) -> bool {
         matches!(self.0.try_wait(), Ok(None))
     }
 
+    pub(crate) fn wait(&mut self) -> io::Result<ExitStatus> {
+        self.0.wait()
+    }
+
     /// Kills the child immediately, like a power cut.
-    pub(crate) fn kill(&mut self) {
+    pub fn kill(&mut self) {
         // Ignore errors, since the child may have already exited.
         let _ = self.0.kill();
         let _ = self.0.wait();

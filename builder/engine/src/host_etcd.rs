@@ -1,4 +1,4 @@
-//! Provides an `etcdctl` for the host in the version that the cluster runs, regardless of the
+//! Provides etcd's programs for the host in the version that the cluster runs, regardless of the
 //! nodes' architecture.
 
 use crate::graph::StepGraph;
@@ -6,6 +6,7 @@ use crate::lock::{EtcdLock, Lock};
 use crate::locking::host_client::HostClient;
 use crate::plan::programs;
 use crate::project::epoch;
+use crate::project::request::Request;
 use crate::realise::Realisation;
 use crate::resources::{ResourceOptions, Resources};
 use crate::steps::fetch::FetchPackage;
@@ -13,6 +14,7 @@ use crate::steps::unpack::UnpackPackage;
 use imgbuild_base::{AnyError, Events, Failure, Kind};
 use imgbuild_golang::HostPlatform;
 use imgbuild_recipe::Recipe;
+use imgbuild_recipe::resolved::EtcdSource;
 use imgbuild_system::Overlays;
 use imgbuild_system::prune::{Keep, PruneOptions};
 use std::error::Error;
@@ -22,34 +24,61 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 
-/// File name of the client binary.
-const ETCDCTL: &str = "etcdctl";
-
 /// Writes `etcdctl` to `dir` and returns the command that runs it. It is fetched or compiled if it
 /// is not in the store.
-pub fn command(
+pub fn etcdctl(
     recipe: &Recipe,
     lock: &Lock,
     options: &ResourceOptions,
     events: &Events,
     dir: &Path,
 ) -> Result<Command, AnyError> {
-    let host = HostPlatform::current()
-        .ok_or_else(|| unavailable("etcdctl is not available for this architecture"))?;
-    let sources = recipe.etcd_sources();
-    let source = *sources
-        .first()
-        .ok_or_else(|| unavailable("the recipe has no etcd"))?;
     let resources = Resources::of_lock(options, recipe, lock, events)?;
-    let client = HostClient {
+    let host = host(recipe, &resources, &["etcd-client"], events)?;
+    let source = recipe.etcd_sources().first().copied();
+    let [etcdctl] = provide(&host, lock, source, ["etcdctl"], dir)?;
+    Ok(etcdctl)
+}
+
+/// Like [`etcdctl`], for `etcd` and `etcdutl`. They have the oldest version among the members, so
+/// that all can read their data.
+pub fn etcd_and_etcdutl(request: &Request, dir: &Path) -> Result<[Command; 2], AnyError> {
+    let recipe = &request.project.recipe;
+    let packages = &["etcd-client", "etcd-server"];
+    let host = host(recipe, &request.resources, packages, &request.events)?;
+    let oldest = recipe.members().min_by_key(|node| node.etcd.series());
+    let source = oldest.map(|node| node.etcd.source);
+    provide(&host, &request.lock, source, ["etcd", "etcdutl"], dir)
+}
+
+fn host<'a>(
+    recipe: &'a Recipe,
+    resources: &'a Resources,
+    packages: &'a [&'a str],
+    events: &'a Events,
+) -> Result<HostClient<'a>, AnyError> {
+    let host = HostPlatform::current()
+        .ok_or_else(|| unavailable("etcd's programs are not available for this architecture"))?;
+    Ok(HostClient {
         arch: host.arch(),
+        packages,
         recipe,
-        resources: &resources,
+        resources,
         now: epoch::now(events)?,
         events,
-    };
+    })
+}
+
+fn provide<const N: usize>(
+    client: &HostClient<'_>,
+    lock: &Lock,
+    source: Option<EtcdSource>,
+    names: [&'static str; N],
+    dir: &Path,
+) -> Result<[Command; N], AnyError> {
+    let source = source.ok_or_else(|| unavailable("the recipe has no etcd"))?;
     let etcd = match lock.etcd(source).map_err(unavailable)? {
-        None => return packaged(&client, lock, dir),
+        None => return packaged(client, lock, names, dir),
         Some(EtcdLock::Release(locked)) => EtcdLock::Release(client.release(locked)?),
         Some(compiled @ EtcdLock::Build(_)) => compiled.clone(),
     };
@@ -57,15 +86,22 @@ pub fn command(
     let programs = programs::provide(&mut graph, &etcd, client.arch).map_err(unavailable)?;
     let subject = format!("{}-{}", source.as_str(), client.arch.debian());
     let programs = graph.add(subject, 1, programs);
-    let run = Realisation::new(&resources, events);
+    let run = Realisation::new(client.resources, client.events);
     run.realise(&graph, &[programs.key().clone()].into())?;
-    let program = run.program(&programs, ETCDCTL)?;
-    Ok(Command::new(install(dir, ETCDCTL, program.bytes())?))
+    for name in names {
+        install(dir, name, run.program(&programs, name)?.bytes())?;
+    }
+    Ok(names.map(|name| Command::new(dir.join(name))))
 }
 
-/// Writes Debian's client to `dir` together with Debian's C library, since the host's may be older
+/// Writes Debian's programs to `dir` together with Debian's C library, since the host's may be older
 /// or not glibc at all.
-fn packaged(client: &HostClient<'_>, lock: &Lock, dir: &Path) -> Result<Command, AnyError> {
+fn packaged<const N: usize>(
+    client: &HostClient<'_>,
+    lock: &Lock,
+    names: [&str; N],
+    dir: &Path,
+) -> Result<[Command; N], AnyError> {
     let options = PruneOptions {
         docs: false,
         modules: false,
@@ -93,7 +129,7 @@ fn packaged(client: &HostClient<'_>, lock: &Lock, dir: &Path) -> Result<Command,
         for (path, entry) in package.tree().iter() {
             let (parent, name) = path.as_str().rsplit_once('/').unwrap_or_default();
             if let Kind::File(body) = &entry.kind
-                && (parent.ends_with(&libraries) || (parent, name) == ("usr/bin", ETCDCTL))
+                && (parent.ends_with(&libraries) || parent == "usr/bin" && names.contains(&name))
             {
                 let file = install(dir, name, body.bytes())?;
                 if name.starts_with("ld-linux") {
@@ -103,12 +139,11 @@ fn packaged(client: &HostClient<'_>, lock: &Lock, dir: &Path) -> Result<Command,
         }
     }
     let loader = loader.ok_or_else(|| unavailable("Debian's libc6 contains no dynamic loader"))?;
-    let mut command = Command::new(loader);
-    command
-        .arg("--library-path")
-        .arg(dir)
-        .arg(dir.join(ETCDCTL));
-    Ok(command)
+    Ok(names.map(|name| {
+        let mut command = Command::new(&loader);
+        command.arg("--library-path").arg(dir).arg(dir.join(name));
+        command
+    }))
 }
 
 fn install(dir: &Path, name: &str, bytes: &[u8]) -> Result<PathBuf, AnyError> {

@@ -1,0 +1,256 @@
+//! `restore`, and the snapshots in `status`, on nodes in namespaces with real etcd.
+
+use crate::support::fixtures::inputs::{assert_says, first_nodes, recipe_copy, replace_in};
+use crate::support::nodes::namespaces::Machines;
+use crate::support::program::json_output::message;
+use crate::support::{build, must, must_fail, repository, run, scratch};
+use serde_json::{Value, json};
+use std::path::Path;
+use std::process::Command;
+use std::time::{Duration, Instant, UNIX_EPOCH};
+
+const LIB: &str = "/usr/local/lib/imgbuild";
+
+fn start(recipe: &Path, out: &Path, count: usize) -> Machines {
+    replace_in(recipe, "[image]\n", "[image]\nzstd_level = 1\n");
+    build(recipe.to_str().unwrap(), out);
+    Machines::start(recipe, out, count)
+}
+
+#[track_caller]
+fn on(nodes: &Machines, number: u8, script: &str) -> String {
+    let script =
+        format!("set -e; export ETCDCTL_DIAL_TIMEOUT=30s ETCDCTL_COMMAND_TIMEOUT=30s; {script}");
+    must(&mut nodes.shell(&format!("etcd-{number}"), "root", &script))
+}
+
+fn status(nodes: &Machines) -> Value {
+    let output = run(&mut nodes.imgbuild("status --json"));
+    let printed = String::from_utf8(output.stdout).unwrap();
+    message(printed.lines().next().unwrap())["data"].take()
+}
+
+#[track_caller]
+fn status_when(nodes: &Machines, is_reached: impl Fn(&Value) -> bool) -> Value {
+    let deadline = Instant::now() + Duration::from_secs(180);
+    loop {
+        let status = status(nodes);
+        if is_reached(&status) {
+            return status;
+        }
+        assert!(Instant::now() < deadline, "{status}");
+        std::thread::sleep(Duration::from_secs(2));
+    }
+}
+
+#[test]
+fn interrupted_restore_keeps_the_survivors_data() {
+    let (dir, out) = (scratch(), scratch());
+    let recipe = recipe_copy(dir.path(), "vm-3node");
+    replace_in(&recipe, "[etcd]\n", "[etcd]\nquota = '16M'\n");
+    let nodes = start(&recipe, out.path(), 3);
+    on(
+        &nodes,
+        1,
+        "etcdctl put kept everywhere; etcdctl put stale yes",
+    );
+    nodes.fill();
+    for lost in [0, 2] {
+        on(
+            &nodes,
+            lost,
+            "kill -9 $(cat /run/etcd.pid); systemctl stop etcd.service; rm -r /var/lib/etcd",
+        );
+    }
+    let alone = status_when(&nodes, |status| status["leader"].is_null());
+    assert_eq!(alone["alarms"][0]["kind"], "NOSPACE", "{alone}");
+    assert_ne!(alone["alarms"][0]["node"], "unknown");
+
+    // The survivor stops last, so the second run finds it again.
+    let restore = || nodes.imgbuild("restore --from-survivor --confirm vm-3node");
+    let stop_at = |node: u8| {
+        let agent = nodes
+            .root(&format!("etcd-{node}"))
+            .join("usr/lib/imgbuild/agent");
+        let failing = "\ncase $SSH_ORIGINAL_COMMAND in *' stop') exit 1 ;; esac\nmain\n";
+        replace_in(&agent, "\nmain\n", failing);
+        assert_says(&must_fail(&mut restore(), 9), &["fix the cause"]);
+        replace_in(&agent, failing, "\nmain\n");
+    };
+    stop_at(0);
+    stop_at(1);
+    assert!(out.path().join("survivor-2.db").exists());
+
+    // Without it, the blank members form an empty cluster.
+    on(&nodes, 1, "systemctl stop etcd.service");
+    let blank =
+        |verb: &str| [0, 2].map(|node| on(&nodes, node, &format!("systemctl {verb} etcd.service")));
+    blank("start");
+    status_when(&nodes, |status| status["leader"].is_string());
+    let error = must_fail(&mut restore(), 9);
+    assert_says(&error, &["was interrupted", "survivor-2.db", ".restoring"]);
+
+    blank("stop");
+    assert_says(
+        &status(&nodes)["to_do"].to_string(),
+        &["a restore was interrupted", "survivor-2.db`"],
+    );
+    replace_in(
+        &recipe,
+        "[etcd]\n",
+        "[snapshots]\nrestore_without = ['*ale']\n[etcd]\n",
+    );
+    assert_says(&must(&mut restore()), &["0 leases and 1 key", "stale"]);
+    let values = "etcdctl get --print-value-only kept; etcdctl get stale";
+    assert_eq!(on(&nodes, 2, values), "everywhere\n");
+    assert!(!out.path().join(".restoring").exists());
+
+    // A member that joins starts without data, also after a restore.
+    must(&mut nodes.imgbuild("member replace etcd-2 --yes"));
+    assert_eq!(on(&nodes, 2, values), "everywhere\n");
+}
+
+/// Has Debian's etcd, with authentication.
+#[test]
+fn single_member_of_postgres() {
+    let (dir, out) = (scratch(), scratch());
+    let recipe = recipe_copy(dir.path(), "postgres-3node");
+    let files = repository().join("recipes/postgres-3node");
+    must(Command::new("cp").arg("-R").arg(files).arg(dir.path()));
+    let text = fs_err::read_to_string(&recipe).unwrap();
+    let snapshots = "[snapshots]\nevery = 'daily'\n";
+    let node = "[[node]]\nname = 'etcd-0'\naddress = '10.40.0.10'\n";
+    // Only etcd runs in the namespaces.
+    let text = first_nodes(&text, 0).replace("\nchecks =", "\n# checks =");
+    fs_err::write(&recipe, text.replace("[snapshots]\n", snapshots) + node).unwrap();
+    let nodes = start(&recipe, out.path(), 1);
+    let mark = "/var/lib/etcd/member/imgbuild-users";
+    on(
+        &nodes,
+        0,
+        &format!("{LIB}/etcd-users {LIB}/etcd-users.txt {mark}"),
+    );
+
+    status_shows_snapshot_ages(&nodes);
+    restore_leaves_out_stale_keys(&nodes, out.path());
+    restore_checks_a_released_agent(&nodes);
+}
+
+fn status_shows_snapshot_ages(nodes: &Machines) {
+    assert_eq!(
+        status(nodes)["nodes"][0]["local_snapshot"].get("age"),
+        Some(&Value::Null)
+    );
+    let script = format!(
+        "{LIB}/etcd-snapshot /var/lib/etcd-snapshots 7; mkdir /var/lib/etcd-snapshots/.uploaded-0
+        cd /var/lib/etcd-snapshots/.uploaded-0; name() {{ date -u -d $1hours +%Y-%m-%dT%H%M%SZ.db; }}
+        touch $(name -50) $(name -26) $(name -1).unconfirmed $(name +5)"
+    );
+    on(nodes, 0, &script);
+    assert!(status(nodes)["nodes"][0]["off_site_snapshot"].is_null());
+    // `snapshots.url` would need a different lock.
+    let unit = nodes
+        .root("etcd-0")
+        .join("etc/systemd/system/etcd-snapshot.service");
+    replace_in(&unit, "snapshots 7", "snapshots 7 http://localhost/etcd-0");
+    let node = &status(nodes)["nodes"][0];
+    assert!(node["local_snapshot"]["age"].as_u64().unwrap() < 3600);
+    assert_eq!(node["local_snapshot"]["overdue"], false);
+    assert_eq!(node["off_site_snapshot"]["overdue"], true);
+    let expected = [
+        "min ago",
+        "26 h ago",
+        "soon: the off-site snapshot of etcd-0 is overdue",
+    ];
+    assert_says(&must(&mut nodes.imgbuild("status")), &expected);
+}
+
+fn restore(nodes: &Machines, flags: &str) -> Command {
+    nodes.imgbuild(&format!(
+        "restore saved.db --confirm postgres-3node {flags}"
+    ))
+}
+
+fn keys(nodes: &Machines) -> Vec<String> {
+    let keys = on(nodes, 0, "etcdctl get --prefix '' --keys-only");
+    keys.split_whitespace().map(str::to_owned).collect()
+}
+
+fn restore_leaves_out_stale_keys(nodes: &Machines, out: &Path) {
+    let script = "leased() { set -- $2 $(etcdctl lease grant $1); etcdctl put --lease $3 $1 a; }
+        for key in config sync sync/x; do etcdctl put /service/db/$key a; done
+        leased 3000 /subnet; leased 3000 imgbuild/updates/turn; leased 300 /service/db/leader";
+    on(nodes, 0, script);
+    must(&mut nodes.imgbuild("snapshot saved.db"));
+    let all = keys(nodes);
+
+    let output = run(&mut restore(nodes, "--offline --store empty-store"));
+    assert!(!output.status.success());
+    assert_says(&String::from_utf8_lossy(&output.stderr), &["--keep-all"]);
+
+    // The restores must get different marks despite this.
+    let epoch = [(
+        "SOURCE_DATE_EPOCH",
+        UNIX_EPOCH.elapsed().unwrap().as_secs().to_string(),
+    )];
+    let printed = must(restore(nodes, "--json").envs(epoch.clone()));
+    let dropped = [
+        "/service/db/leader",
+        "/service/db/sync",
+        "imgbuild/updates/turn",
+    ];
+    assert_eq!(message(&printed)["data"]["dropped_keys"], json!(dropped));
+    assert_eq!(
+        keys(nodes),
+        ["/service/db/config", "/service/db/sync/x", "/subnet"]
+    );
+    let rest = on(nodes, 0, "etcdctl auth status; etcdctl lease list");
+    assert_says(&rest, &["Status: true", "found 2 leases"]);
+    assert!(!out.join(".imgbuild-restore").exists());
+
+    must(restore(nodes, "--keep-all").envs(epoch));
+    assert_eq!(keys(nodes), all);
+}
+
+fn restore_checks_a_released_agent(nodes: &Machines) {
+    let released = repository().join("tests/released/5ac7da5f/node/.");
+    let lib = nodes.root("etcd-0").join("usr/lib/imgbuild");
+    must(Command::new("cp").arg("-RL").arg(released).arg(lib));
+    // It ignores that the old data, or the restored data, could not be moved.
+    for stuck in ["before-", "restored-"] {
+        let script = format!(
+            r#"printf '#!/bin/sh\ncase $* in *{stuck}*) exit 1 ;; esac; exec /usr/bin/mv "$@"' >/usr/sbin/mv
+            chmod +x /usr/sbin/mv"#
+        );
+        on(nodes, 0, &script);
+        let error = must_fail(&mut restore(nodes, "--keep-all"), 9);
+        assert_says(&error, &["etcd-0 has started without the restored data"]);
+    }
+    on(nodes, 0, "rm /usr/sbin/mv");
+    must(&mut restore(nodes, ""));
+    assert_eq!(keys(nodes).len(), 3);
+}
+
+#[test]
+fn full_disk_is_not_reported_as_a_damaged_snapshot() {
+    let dir = scratch();
+    recipe_copy(dir.path(), "vm-3node");
+    let script = r#"mkdir small; mount -t tmpfs -o size=1M small small; age-keygen -o key
+        head -c 700K /dev/zero | age -e -i key -o small/saved.db
+        exec "$0" restore vm-3node.toml small/saved.db --identity key --store store"#;
+    let mut unshare = Command::new("unshare");
+    unshare.args([
+        "--mount",
+        "--net",
+        "sh",
+        "-ec",
+        script,
+        env!("CARGO_BIN_EXE_imgbuild"),
+    ]);
+    let output = run(unshare.current_dir(&dir));
+    let error = String::from_utf8_lossy(&output.stderr);
+    assert_says(
+        &error,
+        &["decrypting the snapshot into small", "No space left"],
+    );
+}

@@ -1,0 +1,144 @@
+//! The agent's actions that replace a member's data, and the guard that runs before etcd.
+
+use super::harness::Scenario;
+use crate::support::nodes::sandbox::Sandbox;
+use crate::support::run;
+
+const DIRS: &str = "var/lib/etcd var/wal";
+const INPUT: &str = "etcdutl\nnew keys\n";
+const GUARD: &str = "/overlays/etcd/unborn /var/lib/etcd /var/wal/wal";
+
+const ETCDUTL: &str = "set -e; cd /var/lib/etcd
+    mkdir -p restored-7/member/snap /var/wal/restored-7/wal
+    cp snapshot restored-7/member/snap/db; echo new log >/var/wal/restored-7/wal/log";
+
+/// /run/serving has the data that etcd was started with.
+const SYSTEMCTL: &str = r#"case "$*" in
+    stop*) rm -f /run/serving ;;
+    *start*) [ -e /run/serving ] || etcd-view >/run/serving ;;
+esac"#;
+
+fn member() -> Sandbox {
+    let node = Sandbox::empty();
+    node.stub("systemctl", SYSTEMCTL);
+    node.stub("etcdutl", ETCDUTL);
+    let data = "echo data: $(cat /var/lib/etcd/member/snap/db /var/wal/wal/log)";
+    let view = format!("exec 2>/dev/null; if {GUARD}; then {data}; else echo blocked; fi");
+    node.stub("etcd-view", &view);
+    node.write("/var/lib/etcd/member/snap/db", "old keys\n");
+    node.write("/var/wal/wal/log", "old log\n");
+    node.sh(&format!(
+        "chown -R etcd:etcd {DIRS}; etcd-view >/run/serving"
+    ));
+    node
+}
+
+/// etcd must find its old data or `new`, or not start.
+fn replacing<'a>(scenario: Scenario<'a>, new: &str) -> Scenario<'a> {
+    let rule = format!(
+        r#"view=$(etcd-view); echo "$view"
+        case $view in 'data: old keys old log' | '{new}' | blocked) ;; *) exit 1 ;; esac
+        [ ! -e /run/serving ] || [ "$view" = "$(cat /run/serving)" ]"#
+    );
+    scenario
+        .keeps("old keys")
+        .keeps("old log")
+        .boot("view=$(etcd-view); rm /run/serving; [ \"$view\" = blocked ] || echo $view >/run/serving")
+        .always("etcd has complete data, which does not change while it runs", &rule)
+        .observe("cat /run/serving")
+}
+
+#[test]
+fn preparing_a_restore() {
+    let node = member();
+    node.stub("date", "echo 1000");
+    replacing(Scenario::agent(&node, &format!("restore 7 9 {DIRS}")), "-")
+        .input(INPUT)
+        .sweep();
+    replacing(Scenario::agent(&node, "stop"), "-").sweep();
+    assert!(!node.path("/run/serving").exists());
+}
+
+/// `begin` only selects one of the two newer actions.
+#[test]
+fn switching_to_restored_data() {
+    let node = member();
+    node.call(&format!("restore 7 9 {DIRS}"), INPUT);
+    let new = "data: new keys new log";
+    replacing(Scenario::agent(&node, &format!("begin 7 {DIRS}")), new)
+        .covers("agent begin-restored")
+        .keeps("new keys")
+        .sweep();
+    assert_eq!(node.read("/run/serving").trim(), new);
+}
+
+#[test]
+fn switching_to_no_data() {
+    let node = member();
+    replacing(
+        Scenario::agent(&node, &format!("begin-empty 7 {DIRS}")),
+        "data:",
+    )
+    .sweep();
+    assert_eq!(node.read("/run/serving"), "data:\n");
+}
+
+#[test]
+fn missing_restored_data_changes_nothing() {
+    let node = member();
+    let is_refused = |action: &str| {
+        let output = node.try_call(&[], &format!("{action} 7 {DIRS}"), b"");
+        assert_eq!(node.sh("etcd-view"), "data: old keys old log\n");
+        output.status.code() == Some(1)
+    };
+    assert!(is_refused("begin-restored"));
+    node.call(&format!("restore 7 9 {DIRS}"), INPUT);
+    node.sh("rm -r /var/wal/restored-7");
+    assert!(is_refused("begin-restored") && is_refused("begin"));
+}
+
+/// They do with `SOURCE_DATE_EPOCH`: here for two restores, and then `member add`.
+#[test]
+fn released_clients_may_repeat_a_mark() {
+    let node = member();
+    let begin = || {
+        node.call("stop", "");
+        node.call(&format!("begin 7 {DIRS}"), "");
+        node.read("/run/serving")
+    };
+    for keys in ["first", "second"] {
+        node.call(&format!("restore 7 9 {DIRS}"), format!("etcdutl\n{keys}\n"));
+        assert_eq!(begin(), format!("data: {keys} new log\n"));
+    }
+    assert_eq!(begin(), "data:\n");
+    let kept = node.sh("sort /var/lib/etcd/before-7/*/snap/db");
+    assert_eq!(kept, "first\nold keys\nsecond\n");
+}
+
+#[test]
+fn links_in_the_data_directory_do_not_lead_root_elsewhere() {
+    let node = member();
+    node.call(&format!("restore 7 9 {DIRS}"), INPUT);
+    node.sh("ln -s /srv /var/lib/etcd/before-7");
+    let output = node.try_call(&[], &format!("begin 7 {DIRS}"), b"");
+    assert_eq!(node.sh("ls -A /srv; stat -c %U /srv"), "root\n");
+    assert!(!output.status.success());
+}
+
+#[test]
+fn guard_removes_only_a_log_without_entries() {
+    let record = |kind: char| format!("\x02\0\0\0\0\0\0\0\x08{kind}");
+    let (checksum, entry, end) = (record('\x04'), record('\x02'), "\0".repeat(8));
+    let node = member();
+    let log = "/var/wal/wal/0.wal";
+    node.write(log, &format!("{checksum}{entry}{end}"));
+    Scenario::new(&node, "etcd/unborn", GUARD)
+        .keeps("old keys")
+        .sweep();
+    // Leave a truncated log to etcd.
+    node.write(log, "\x7f\0\0\0\0\0\0\0\x08\x04");
+    assert!(run(&mut node.script(GUARD)).status.success() && node.path(log).exists());
+    node.write(log, &format!("{checksum}{end}"));
+    Scenario::new(&node, "etcd/unborn", GUARD).sweep();
+    assert!(!node.path(log).exists());
+}
