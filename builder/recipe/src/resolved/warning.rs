@@ -244,6 +244,16 @@ pub enum Warning {
          will work: add networks to `firewall.ssh`"
     )]
     ClosedSsh { node: NodeName },
+    #[error(
+        "{node}: the firewall cuts {package} off from its peers, so {consequence}: add a \
+         [[firewall.input]] with `from = [\"nodes\"]` and `ports = {ports:?}`"
+    )]
+    BlockedPeers {
+        node: NodeName,
+        package: PackageName,
+        consequence: &'static str,
+        ports: Vec<String>,
+    },
     #[error("{node}: etcd's {option} has no effect without {needs} = true")]
     IdleOption {
         node: NodeName,

@@ -63,6 +63,21 @@ pub enum OpenPort {
     IpProtocol(u8),
 }
 
+impl OpenPort {
+    /// Whether some packet matches both.
+    pub(crate) fn overlaps(self, other: Self) -> bool {
+        let [(one, ours), (other, theirs)] = [self, other].map(|port| match port {
+            Self::Ports {
+                protocol,
+                first,
+                last,
+            } => (protocol.as_str().to_owned(), first..=last),
+            Self::IpProtocol(_) => (port.to_string(), 0..=u16::MAX),
+        });
+        one == other && ours.start() <= theirs.end() && theirs.start() <= ours.end()
+    }
+}
+
 impl fmt::Display for OpenPort {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {

@@ -21,6 +21,7 @@ mod names;
 mod one_node;
 mod options;
 mod packages;
+mod peers;
 mod persistence;
 mod places;
 mod readers;
@@ -73,6 +74,7 @@ pub(super) fn check(root: &Table<'_>, recipe: &Recipe) -> Result<Vec<Warning>, R
         }
         servers::check(&one, &mut warnings);
         firewall::check(&one, &mut warnings);
+        peers::check(&one, &mut warnings);
         kernel::check(&one);
         sysctl::check(&one, &mut warnings);
         names::check(&one, &mut warnings);
