@@ -1,5 +1,6 @@
 //! Produces the content of the recipe's files and units: renders templates and expands trees.
 
+use crate::layer::WHITEOUT;
 use crate::render::context::{self, Scope};
 use crate::render::credentials::SecretRef;
 use crate::render::{Reveal, Settings, placeholder, render};
@@ -7,7 +8,7 @@ use crate::{ComposeNodeError, RecipeFiles};
 use bytes::Bytes;
 use imgbuild_base::{Body, Kind, TreePath};
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{ContentSource, FileContent, Node, UserFile};
+use imgbuild_recipe::resolved::{ContentSource, Edition, FileContent, Node, UserFile};
 use imgbuild_recipe::values::{FileMode, SecretName, SourcePath};
 
 /// The recipe's files, as they are for one destination.
@@ -74,6 +75,10 @@ impl<'a> Contents<'a> {
             reveal: Some(reveal),
             ..self
         }
+    }
+
+    pub(crate) const fn edition(&self) -> Edition {
+        self.recipe.cluster.edition
     }
 
     /// Resolves a section's content.
@@ -159,20 +164,25 @@ impl<'a> Contents<'a> {
     /// Fails like [`Contents::data`].
     pub fn entries(&self, file: &UserFile) -> Result<Vec<FileEntry>, ComposeNodeError> {
         let path = file.path.clone();
+        let special = |kind| FileEntry {
+            path: file.path.clone(),
+            kind,
+            mode: file.mode(),
+            uses_secrets: false,
+            follows_secrets: false,
+        };
         let entry = match &file.content {
             FileContent::Tree(source) => return self.tree(file, source),
-            FileContent::Link(target) => FileEntry {
-                path,
-                kind: Kind::Symlink(target.to_string()),
-                mode: file.mode(),
-                uses_secrets: false,
-                follows_secrets: false,
-            },
+            FileContent::Link(target) => special(Kind::Symlink(target.to_string())),
+            FileContent::Removed => special(WHITEOUT),
             FileContent::Data(content) => {
                 let data = self.data_at(content, Some(&file.path))?;
+                let is_for_group = file.is_for_group() && !self.edition().is_first();
                 let mode = match file.mode {
-                    None if file.mode() == FileMode::DEFAULT => data.default_mode(),
-                    _ => file.mode(),
+                    Some(mode) => mode,
+                    None if file.mode() != FileMode::DEFAULT => file.mode(),
+                    None if data.uses_secrets && is_for_group => FileMode::GROUP_PRIVATE,
+                    None => data.default_mode(),
                 };
                 data.into_entry(path, mode)
             }

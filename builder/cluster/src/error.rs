@@ -148,6 +148,8 @@ pub enum ComposeNodeError {
          [[file]]"
     )]
     Exists(TreePath),
+    #[error("cannot remove /{0}: {1}")]
+    Remove(TreePath, &'static str),
     /// A path that the recipe chose for a generated file already exists in a package.
     #[error("/{0} already exists in a Debian package and cannot be {1}: choose another path")]
     Taken(TreePath, &'static str),

@@ -3,6 +3,7 @@
 use crate::contents::{Contents, FileEntry};
 use crate::layer::LayerTree;
 use crate::lower_layers::LowerLayers;
+use crate::permissions::Permissions;
 use crate::{ComposeNodeError, secrets};
 use imgbuild_base::{Kind, TreePath};
 use imgbuild_recipe::content::check;
@@ -22,7 +23,6 @@ pub(crate) fn add(
     files.sort_by_key(|file| &file.path);
     let mut added = BTreeSet::new();
     for file in files {
-        let owner = below.owner(file.user.as_str(), file.group.as_str())?;
         for entry in contents.entries(file)? {
             if entry.kind != Kind::Directory && !added.insert(entry.path.clone()) {
                 return Err(ComposeNodeError::FileTwice(entry.path));
@@ -32,9 +32,12 @@ pub(crate) fn add(
             if entry.follows_secrets {
                 secrets::mark(layer, entry.path.as_str())?;
             }
-            let FileEntry {
-                path, kind, mode, ..
-            } = entry;
+            let Permissions { owner, mode } = if contents.edition().is_first() {
+                Permissions::as_written(file, &entry, below)?
+            } else {
+                Permissions::with_defaults(node, file, &entry, below)?
+            };
+            let FileEntry { path, kind, .. } = entry;
             // A directory in this layer hides the owner and mode of the lower one, so copy them.
             let itself = (kind == Kind::Directory).then(|| path.clone());
             for dir in path.ancestors().chain(itself) {
@@ -44,13 +47,14 @@ pub(crate) fn add(
             }
             match kind {
                 Kind::File(body) => {
-                    layer.file(path.as_str(), mode.bits(), owner, body.bytes().clone())?;
+                    layer.file(path.as_str(), mode, owner, body.bytes().clone())?;
                 }
                 Kind::Symlink(target) => layer.link(path.as_str(), &target)?,
                 Kind::Directory if !layer.has(&path) => {
-                    layer.directory(path.as_str(), mode.bits(), owner)?;
+                    layer.directory(path.as_str(), mode, owner)?;
                 }
-                Kind::Directory | Kind::CharDevice { .. } => {}
+                Kind::Directory => {}
+                Kind::CharDevice { .. } => layer.hide(path)?,
             }
         }
     }
@@ -61,7 +65,7 @@ fn check_content(file: &UserFile, entry: &FileEntry) -> Result<(), ComposeNodeEr
     let source = match &file.content {
         FileContent::Data(content) => content.source(),
         FileContent::Tree(tree) => Some(tree),
-        FileContent::Link(_) => None,
+        FileContent::Link(_) | FileContent::Removed => None,
     };
     // Inline text was already validated when the recipe was loaded.
     let (Some(source), Kind::File(body)) = (source, &entry.kind) else {
@@ -151,6 +155,9 @@ fn check_place(
             instead,
         });
     }
+    if file.content == FileContent::Removed {
+        return check_removable(layer, path, below);
+    }
     let is_dir = entry.kind == Kind::Directory;
     let bin = node.programs().map(|(_, bin_dir)| bin_dir);
     let program = bin.is_some_and(|bin| path.parent().as_ref() == Some(bin))
@@ -172,4 +179,21 @@ fn check_place(
         Some(_) if file.replace => Ok(()),
         Some(_) => Err(ComposeNodeError::Exists(path.clone())),
     }
+}
+
+fn check_removable(
+    layer: &LayerTree,
+    path: &TreePath,
+    below: &LowerLayers,
+) -> Result<(), ComposeNodeError> {
+    let is_needed = layer.has(path)
+        || path.as_str().contains("imgbuild")
+        || path.as_str() == "etc/ssh/sshd_config";
+    let why = match below.kind(path) {
+        Some(Kind::Directory) => "it is a directory; write a [[file]] for each file in it",
+        _ if is_needed => "imgbuild writes it; leave its [[file]] out",
+        None => "no package of the node has it; correct the path, or leave its [[file]] out",
+        Some(_) => return Ok(()),
+    };
+    Err(ComposeNodeError::Remove(path.clone(), why))
 }

@@ -3,6 +3,9 @@ use imgbuild_base::{Entry, Epoch, Kind, Meta, Tree, TreePath};
 use imgbuild_pki::{Certificate, PrivateText};
 use std::collections::BTreeSet;
 
+/// An entry of this kind hides the file of the same path in lower layers (overlayfs).
+pub(crate) const WHITEOUT: Kind = Kind::CharDevice { major: 0, minor: 0 };
+
 /// A numeric user and group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Owner {
@@ -202,6 +205,12 @@ impl LayerTree {
     pub(crate) fn link(&mut self, path: &str, target: &str) -> Result<(), ComposeNodeError> {
         let (path, epoch) = (TreePath::new(path)?, self.epoch);
         self.add(|tree| tree.put_link(path, target, epoch))
+    }
+
+    /// Hides a file of the lower layers.
+    pub(crate) fn hide(&mut self, path: TreePath) -> Result<(), ComposeNodeError> {
+        let (meta, kind) = (self.meta(0, Owner::ROOT), WHITEOUT);
+        self.add(|tree| tree.put(path, Entry { meta, kind }))
     }
 
     /// Adds an empty file with mtime `instant`.

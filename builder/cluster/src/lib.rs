@@ -50,6 +50,7 @@ mod lower_layers;
 pub mod network;
 pub mod overlay;
 mod peer_port;
+mod permissions;
 pub mod pod;
 mod public;
 pub mod quorum;

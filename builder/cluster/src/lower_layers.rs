@@ -86,10 +86,10 @@ impl LowerLayers {
         Some(String::from_utf8_lossy(bytes).into_owned())
     }
 
-    /// Looks up a user and a group by name.
+    /// Looks up a user and a group, each by name or number.
     pub(crate) fn owner(&self, user: &str, group: &str) -> Result<Owner, ComposeNodeError> {
-        let uid = self.users.get(user).copied();
-        let gid = self.groups.get(group).copied();
+        let uid = self.users.get(user).copied().or(user.parse().ok());
+        let gid = self.groups.get(group).copied().or(group.parse().ok());
         Ok(Owner {
             uid: uid.ok_or_else(|| ComposeNodeError::User(user.to_owned(), known(&self.users)))?,
             gid: gid.ok_or_else(|| self.missing_groups(vec![group.to_owned()]))?,
@@ -100,8 +100,12 @@ impl LowerLayers {
         ComposeNodeError::Groups(names, known(&self.groups))
     }
 
-    /// Looks up a user and its primary group.
+    /// Looks up a user and its primary group. A number without an account is also its own group.
     pub(crate) fn login(&self, user: &str) -> Result<Owner, ComposeNodeError> {
+        if let Ok(uid) = user.parse() {
+            let known = self.logins.values().find(|owner| owner.uid == uid);
+            return Ok(known.copied().unwrap_or(Owner { uid, gid: uid }));
+        }
         let unknown = || ComposeNodeError::User(user.to_owned(), known(&self.users));
         self.logins.get(user).copied().ok_or_else(unknown)
     }

@@ -60,8 +60,8 @@ impl PublicFiles {
     pub fn tree(&self, base: &LowerLayers, mtime: Epoch) -> Result<Tree, ComposeNodeError> {
         let contents = Contents::masked(&self.sources, &self.recipe, Scope::Public);
         let mut layer = LayerTree::new(mtime);
-        units::add_public(&mut layer, &self.node.system.units, base, &contents)?;
         files::add(&mut layer, &self.node, base, &contents)?;
+        units::add_public(&mut layer, &self.node.system.units, base, &contents)?;
         Ok(layer.into_tree())
     }
 }

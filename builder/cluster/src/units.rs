@@ -9,12 +9,12 @@ use imgbuild_base::{Kind, TreePath};
 use imgbuild_recipe::resolved::{ContentSource, Start, UnitAction, UnitChange};
 use imgbuild_recipe::values::UnitName;
 use imgbuild_systemd::{
-    ADMIN_DIR, AliasLoopError, Definition, EnableError, EnableLink, Install, UnitEntry, UnitFiles,
-    check, enable, find, is_starting_dir, links, refusal,
+    ADMIN_DIR, AliasLoopError, Definition, EnableError, EnableLink, GENERATOR_DIR, Install,
+    UnitEntry, UnitFiles, check, enable, find, is_starting_dir, links, refusal,
 };
 use std::collections::BTreeSet;
 
-/// Applies the sections to a node's layer. Must run after all generated files have been added.
+/// Applies the sections to a node's layer. Must run after all files have been added.
 pub(crate) fn add(
     layer: &mut LayerTree,
     units: &[UnitChange],
@@ -219,6 +219,14 @@ impl NodeUnits<'_> {
             // Masking the unit prevents it from being generated from the init script.
             return self.layer.link(&format!("{ADMIN_DIR}/{name}"), "/dev/null");
         }
+        if let Some(Definition::Unit { path, file, .. }) = find(self, name.as_str())?
+            && path.starts_with(GENERATOR_DIR)
+            && let Some(install) = Install::of(&file)
+        {
+            for link in links(self, name.as_str(), &install)? {
+                self.layer.link(&link.path, "/dev/null")?;
+            }
+        }
         for entry in self.below.names(&TreePath::new(ADMIN_DIR)?) {
             let path = format!("{ADMIN_DIR}/{entry}");
             let (link, starts) = if is_starting_dir(&entry) {
@@ -267,9 +275,10 @@ impl NodeUnits<'_> {
     }
 }
 
-/// Whether a unit has its own file, as opposed to being an instance of an existing template.
+/// Whether a unit has its own file, as opposed to being generated or an instance of a template.
 fn has_own_file(there: &Definition, name: &UnitName) -> bool {
     match there {
+        Definition::Unit { path, .. } if path.starts_with(GENERATOR_DIR) => false,
         Definition::Unit { path, .. } => path.rsplit('/').next() == Some(name.as_str()),
         Definition::Masked => true,
     }

@@ -65,9 +65,15 @@ fn written(table: &Table<'_>, keys: &[&'static dyn KeyDeclaration]) -> Option<La
         .find_map(|key| Some((table.written_at(*key)?, table.path(*key))))
 }
 
+/// Returns the ways to write `path` in a recipe, since /home is a link to /var/home.
+fn spellings(path: &TreePath) -> impl Iterator<Item = TreePath> {
+    let short = (path.as_str().strip_prefix("var/")).and_then(|rest| TreePath::new(rest).ok());
+    std::iter::once(path.clone()).chain(short.filter(|short| short.is_within("home")))
+}
+
 fn file_at(table: &Table<'_>, path: &TreePath) -> Option<LabelledSpan> {
     let own = table.get(&file::PATH).ok()?;
-    let is_it = own.value.0 == *path;
+    let is_it = spellings(path).any(|path| own.value.0 == path);
     is_it.then(|| {
         written(
             table,
@@ -78,7 +84,7 @@ fn file_at(table: &Table<'_>, path: &TreePath) -> Option<LabelledSpan> {
 
 fn tree_at(table: &Table<'_>, path: &TreePath) -> Option<LabelledSpan> {
     let own = table.get(&file::PATH).ok()?;
-    let is_inside = path.is_within(own.value.0.as_str());
+    let is_inside = spellings(path).any(|path| path.is_within(own.value.0.as_str()));
     is_inside.then(|| written(table, &[&file::SOURCE]))?
 }
 

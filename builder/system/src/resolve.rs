@@ -1,13 +1,32 @@
-//! Resolves symlinks within a tree as the running system would.
+//! Stacks layers and resolves symlinks as the running system would.
 
 use imgbuild_base::{Kind, Tree, TreePath};
 
 /// Maximum number of symlinks that Linux follows (path_resolution(7)).
 const MAX_SYMLINKS: usize = 40;
 
+/// Applies an upper layer to `tree`. As in overlayfs, the device 0:0 removes a file.
+pub(crate) fn stack(tree: &mut Tree, layer: &Tree) {
+    for (path, entry) in layer.iter() {
+        match entry.kind {
+            Kind::CharDevice { major: 0, minor: 0 } => drop(tree.remove(path)),
+            _ => tree.put(path.clone(), entry.clone()),
+        }
+    }
+}
+
 /// Resolves `path` (absolute or relative to the root), following all symlinks. Returns `None` if a
 /// component is missing, the links form a loop, or the result is the root.
 pub fn resolve(tree: &Tree, path: &str) -> Option<TreePath> {
+    walk(tree, path, None)
+}
+
+/// Like [`resolve`], but treats missing components as directories.
+pub(crate) fn destination(tree: &Tree, path: &str) -> Option<TreePath> {
+    walk(tree, path, Some(&Kind::Directory))
+}
+
+fn walk(tree: &Tree, path: &str, if_missing: Option<&Kind>) -> Option<TreePath> {
     let mut rest: Vec<String> = path.split('/').rev().map(str::to_owned).collect();
     let mut done: Vec<String> = Vec::new();
     let mut links = 0;
@@ -21,7 +40,7 @@ pub fn resolve(tree: &Tree, path: &str) -> Option<TreePath> {
             _ => done.push(part),
         }
         let here = TreePath::new(&done.join("/")).ok()?;
-        if let Kind::Symlink(target) = &tree.get(&here)?.kind {
+        if let Kind::Symlink(target) = tree.get(&here).map(|it| &it.kind).or(if_missing)? {
             links += 1;
             if links > MAX_SYMLINKS {
                 return None;

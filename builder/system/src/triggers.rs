@@ -2,6 +2,7 @@
 //! Debian, an administrator would run update-ca-certificates(8) or ldconfig(8).
 
 use crate::ld_so;
+use crate::resolve::stack;
 use imgbuild_base::{Arch, Digest, Entry, Epoch, Kind, Meta, PathError, Tree, TreePath};
 use imgbuild_scripts::install::update_certificates;
 use std::collections::BTreeSet;
@@ -38,9 +39,7 @@ pub enum TriggerError {
 /// Returns [`TriggerError`] if Debian's tool would fail.
 pub fn run_triggers(below: &Tree, layer: &mut Tree, arch: Arch) -> Result<(), TriggerError> {
     let mut whole = below.clone();
-    for (path, entry) in layer.iter() {
-        whole.put(path.clone(), entry.clone());
-    }
+    stack(&mut whole, layer);
     let mut node = Layers { whole, layer };
     node.update_libraries(arch)?;
     node.update_locale()?;

@@ -16,7 +16,7 @@ pub enum UnitsError {
 }
 
 /// The unit files of a tree.
-struct UnitsOf<'a>(&'a Tree);
+pub(crate) struct UnitsOf<'a>(pub(crate) &'a Tree);
 
 impl UnitFiles for UnitsOf<'_> {
     fn entry(&self, path: &str) -> Option<UnitEntry> {

@@ -2,7 +2,7 @@
 
 use crate::name::UnitName;
 use crate::syntax::{Meaning, UnitFile, lines};
-use crate::{settings, value};
+use crate::{settings, specifier, value};
 
 /// An error in the text of a unit.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -127,6 +127,18 @@ fn setting(
     }
 }
 
+/// Finds an unknown specifier in a command that is not allowed to fail.
+fn fatal_specifier(section: &str, key: &str, value: &str) -> Option<(String, Option<String>)> {
+    let may_fail = value
+        .trim_start_matches(['@', ':', '+', '!', '"', '\''])
+        .starts_with('-');
+    if may_fail || settings::form("unit", section, key) != Some("command") {
+        return None;
+    }
+    let (problem, instead) = specifier::problem(key, specifier::unknown(value)?);
+    Some((problem, Some(instead)))
+}
+
 /// Returns the type-specific section of a unit type, such as `Service`.
 fn own_section(kind: &str) -> Option<&'static str> {
     match kind {
@@ -191,7 +203,9 @@ pub fn check(name: &UnitName, text: &str, whole: bool) -> Result<(), UnitTextErr
             Meaning::Setting { key, value } => {
                 let section = sections.last().map_or("", String::as_str);
                 let others: Vec<&str> = ["Unit", "Install"].into_iter().chain(own).collect();
-                if let Some((problem, instead)) = setting("unit", section, &others, &key, &value) {
+                let found = setting("unit", section, &others, &key, &value)
+                    .or_else(|| fatal_specifier(section, &key, &value).filter(|_| whole));
+                if let Some((problem, instead)) = found {
                     return Err(UnitTextError {
                         line: line.number,
                         problem,

@@ -1,7 +1,8 @@
 //! Enables units the way `systemctl enable` does.
 
-use crate::files::{AliasLoopError, Definition, UnitFiles, find};
+use crate::files::{AliasLoopError, Definition, find};
 use crate::install::{Install, InstallSectionError};
+use crate::root::UnitFiles;
 use crate::{ADMIN_DIR, NameParts};
 use std::collections::BTreeSet;
 

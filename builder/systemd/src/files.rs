@@ -1,40 +1,11 @@
 //! Looks up unit definitions in a root file system.
 
-use crate::UNIT_DIRS;
 use crate::name::NameParts;
+use crate::quadlet::Quadlets;
+use crate::root::{UnitEntry, UnitFiles, drop_ins, from_root};
 use crate::syntax::UnitFile;
-use std::collections::{BTreeMap, BTreeSet};
-
-/// A file or symlink in a unit directory.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum UnitEntry {
-    File(String),
-    Link(String),
-}
-
-/// The unit files of a root file system.
-pub trait UnitFiles {
-    /// Returns the entry at `path`, which is relative to the root with no leading `/`. Does not
-    /// follow symlinks.
-    fn entry(&self, path: &str) -> Option<UnitEntry>;
-
-    /// Lists the names in a directory, in any order.
-    fn names(&self, dir: &str) -> Vec<String>;
-}
-
-impl UnitFiles for BTreeMap<String, UnitEntry> {
-    fn entry(&self, path: &str) -> Option<UnitEntry> {
-        self.get(path).cloned()
-    }
-
-    fn names(&self, dir: &str) -> Vec<String> {
-        let inside = |path: &String| Some(path.strip_prefix(dir)?.strip_prefix('/')?.to_owned());
-        self.keys()
-            .filter_map(inside)
-            .filter(|name| !name.contains('/'))
-            .collect()
-    }
-}
+use crate::{ADMIN_DIR, GENERATOR_DIR, UNIT_DIRS};
+use std::collections::BTreeSet;
 
 /// A cycle of unit aliases.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -56,7 +27,7 @@ pub enum Definition {
 }
 
 /// Finds a unit's definition in the first directory that has it, following aliases and falling back
-/// to the template for an instance.
+/// to the template for an instance. The services of Quadlet files are found in [`GENERATOR_DIR`].
 ///
 /// # Errors
 /// Returns [`AliasLoopError`] if the aliases form a cycle.
@@ -71,9 +42,8 @@ pub fn find(files: &impl UnitFiles, unit: &str) -> Result<Option<Definition>, Al
             UnitLookup::Alias(other) => unit = other,
             UnitLookup::Masked => return Ok(Some(Definition::Masked)),
             UnitLookup::Missing => return Ok(None),
-            UnitLookup::File { path, text } => {
-                let mut file = UnitFile::parse(&text);
-                for drop_in in drop_ins(files, &unit) {
+            UnitLookup::File { path, mut file } => {
+                for drop_in in unit_drop_ins(files, &unit) {
                     file.add(&drop_in);
                 }
                 return Ok(Some(Definition::Unit {
@@ -87,7 +57,7 @@ pub fn find(files: &impl UnitFiles, unit: &str) -> Result<Option<Definition>, Al
 }
 
 enum UnitLookup {
-    File { path: String, text: String },
+    File { path: String, file: UnitFile },
     Alias(String),
     Masked,
     Missing,
@@ -104,7 +74,7 @@ fn look_up(files: &impl UnitFiles, unit: &str) -> UnitLookup {
             match files.entry(&path) {
                 None => {}
                 Some(UnitEntry::File(text)) if text.is_empty() => return UnitLookup::Masked,
-                Some(UnitEntry::File(text)) => return UnitLookup::File { path, text },
+                Some(UnitEntry::File(text)) => return parsed(path, &text),
                 Some(UnitEntry::Link(target)) if target == "/dev/null" => {
                     return UnitLookup::Masked;
                 }
@@ -116,13 +86,29 @@ fn look_up(files: &impl UnitFiles, unit: &str) -> UnitLookup {
                     // A link to a file of the same name is a linked unit rather than an alias.
                     let path = from_root(dir, &target);
                     if let Some(UnitEntry::File(text)) = files.entry(&path) {
-                        return UnitLookup::File { path, text };
+                        return parsed(path, &text);
                     }
                 }
+            }
+            // Generated units rank between the administrator's and those of packages.
+            if dir == ADMIN_DIR
+                && let Some(quadlet) = Quadlets::of_system(files).generating(name)
+            {
+                let service = quadlet.service_name();
+                if service != name {
+                    return UnitLookup::Alias(as_instance(unit, &service));
+                }
+                let (path, file) = (format!("{GENERATOR_DIR}/{name}"), quadlet.service());
+                return UnitLookup::File { path, file };
             }
         }
     }
     UnitLookup::Missing
+}
+
+fn parsed(path: String, text: &str) -> UnitLookup {
+    let file = UnitFile::parse(text);
+    UnitLookup::File { path, file }
 }
 
 /// Resolves an alias's target, carrying over the instance if the target is a template.
@@ -139,45 +125,10 @@ fn as_instance(unit: &str, target: &str) -> String {
     }
 }
 
-/// Resolves the target of a link in `dir` to a path relative to the root.
-fn from_root(dir: &str, target: &str) -> String {
-    let mut parts: Vec<&str> = if target.starts_with('/') {
-        Vec::new()
-    } else {
-        dir.split('/').collect()
-    };
-    for part in target.split('/') {
-        match part {
-            "" | "." => {}
-            ".." => drop(parts.pop()),
-            part => parts.push(part),
-        }
-    }
-    parts.join("/")
-}
-
-/// Returns the contents of a unit's drop-ins, sorted by name. For duplicate names, the first
-/// directory wins.
-fn drop_ins(files: &impl UnitFiles, unit: &str) -> Vec<String> {
-    let parts = NameParts::of(unit);
-    let template = parts.and_then(|parts| parts.template());
-    let template = template.filter(|template| template != unit);
-    let mut found: BTreeMap<String, String> = BTreeMap::new();
-    for name in std::iter::once(unit).chain(template.as_deref()) {
-        for dir in UNIT_DIRS {
-            let dir = format!("{dir}/{name}.d");
-            for file in files.names(&dir) {
-                if !file.ends_with(".conf") || found.contains_key(&file) {
-                    continue;
-                }
-                let text = match files.entry(&format!("{dir}/{file}")) {
-                    Some(UnitEntry::File(text)) => text,
-                    // A link to /dev/null masks a drop-in of the same name.
-                    Some(UnitEntry::Link(_)) | None => String::new(),
-                };
-                found.insert(file, text);
-            }
-        }
-    }
-    found.into_values().collect()
+/// Returns the contents of a unit's drop-ins, sorted by name.
+fn unit_drop_ins(files: &impl UnitFiles, unit: &str) -> Vec<String> {
+    let template = NameParts::of(unit).and_then(|parts| parts.template());
+    let names = std::iter::once(unit).chain(template.as_deref());
+    let dirs = names.flat_map(|name| UNIT_DIRS.map(|dir| format!("{dir}/{name}.d")));
+    drop_ins(files, dirs)
 }

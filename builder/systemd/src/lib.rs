@@ -12,6 +12,9 @@
 //! - [`Install`]: an `[Install]` section. [`enable()`]: the links that `systemctl enable` would
 //!   create, given the [`UnitFiles`] of a root file system. [`find()`]: a unit's definition,
 //!   following aliases and templates.
+//! - [`ignored_lines`]: values that systemd skips. [`ordering_cycle`]: units that wait for each other.
+//! - [`Quadlets`]: the files from which podman generates services.
+//! - [`KnownInterface`]: the .network files that match an interface.
 //! - [`Presets`]: the units that a distribution enables by default (systemd.preset(5)).
 //!
 //! This crate is pure: it reads no files and creates no links. Its tests compare the results with
@@ -37,13 +40,18 @@ mod check;
 mod command;
 mod enable;
 mod files;
+mod ignored;
 mod install;
 mod load;
 mod name;
+mod network;
+mod order;
 mod preset;
 mod quadlet;
+mod root;
 mod settings;
 mod span;
+mod specifier;
 mod syntax;
 mod value;
 
@@ -51,12 +59,16 @@ pub use calendar::CalendarSpec;
 pub use check::{SettingsFile, UnitTextError, check, check_settings};
 pub use command::program;
 pub use enable::{EnableError, EnableLink, enable, links};
-pub use files::{AliasLoopError, Definition, UnitEntry, UnitFiles, find};
+pub use files::{AliasLoopError, Definition, find};
+pub use ignored::ignored_lines;
 pub use install::{Install, InstallSectionError, is_starting_dir};
 pub use load::{escaped, refusal};
 pub use name::{NameParts, UnitName, UnitNameError};
+pub use network::{KnownInterface, Matches};
+pub use order::ordering_cycle;
 pub use preset::{Preset, Presets};
-pub use quadlet::Quadlet;
+pub use quadlet::{BindMount, Quadlet, QuadletFile, Quadlets};
+pub use root::{UnitEntry, UnitFiles};
 pub use syntax::UnitFile;
 
 /// Unit directories relative to the root, highest priority first. /run is omitted because it is
@@ -65,3 +77,6 @@ pub const UNIT_DIRS: [&str; 2] = ["etc/systemd/system", "usr/lib/systemd/system"
 
 /// Directory for the administrator's units and links.
 pub const ADMIN_DIR: &str = UNIT_DIRS[0];
+
+/// Directory in which generators write units at boot.
+pub const GENERATOR_DIR: &str = "run/systemd/generator";

@@ -50,13 +50,24 @@ pub fn refusal(name: &str, unit: &UnitFile) -> Option<String> {
         "socket" if lacks("Socket", &SOCKETS) => {
             Some("it listens nowhere: write ListenStream= or ListenDatagram=".to_owned())
         }
-        kind @ ("mount" | "automount") if !parts.is_template() => {
-            let section = if kind == "mount" {
-                "Mount"
-            } else {
-                "Automount"
+        "socket" if unit.is_true("Socket", "Accept") && !lacks("Socket", &["Service"]) => {
+            Some("Accept=yes and Service= cannot be combined: remove one of them".to_owned())
+        }
+        "socket"
+            if unit.is_true("Socket", "Accept")
+                && !lacks("Socket", &["ListenDatagram", "ListenFIFO"]) =>
+        {
+            Some("datagrams and pipes have no connections: remove Accept=yes".to_owned())
+        }
+        "mount" if lacks("Mount", &["What"]) => Some("it names no device: write What=".to_owned()),
+        kind @ ("mount" | "automount" | "swap") if !parts.is_template() => {
+            let place = match kind {
+                "mount" => unit.value("Mount", "Where")?,
+                "automount" => unit.value("Automount", "Where")?,
+                _ => unit
+                    .value("Swap", "What")
+                    .filter(|what| what.starts_with('/'))?,
             };
-            let place = unit.value(section, "Where")?;
             let right = format!("{}.{kind}", escaped(place));
             (!place.contains('%') && right != name)
                 .then(|| format!("the unit that mounts {place} must be called {right}"))
@@ -110,6 +121,9 @@ fn of_service(service: &UnitFile) -> Option<&'static str> {
         }
         ("oneshot", _) if restarts => {
             Some("Restart=always and on-success are not for services of Type=oneshot")
+        }
+        ("oneshot", _) if value("ExitType") == Some("cgroup") => {
+            Some("ExitType=cgroup is not for services of Type=oneshot")
         }
         ("oneshot", _) => None,
         (_, 0) => Some("only a service of Type=oneshot can do without ExecStart="),

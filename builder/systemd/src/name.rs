@@ -89,6 +89,17 @@ impl UnitName {
     }
 }
 
+/// Returns the default name of the service that podman generates from a Quadlet file.
+pub(crate) fn quadlet_service(file_name: &str) -> Option<String> {
+    match file_name.rsplit_once('.')? {
+        (stem, "container" | "kube") => Some(format!("{stem}.service")),
+        (stem, kind @ ("image" | "build" | "pod" | "network" | "volume")) => {
+            Some(format!("{stem}-{kind}.service"))
+        }
+        _ => None,
+    }
+}
+
 impl serde::Serialize for UnitName {
     fn serialize<S: serde::Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         to.collect_str(self)

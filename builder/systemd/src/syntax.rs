@@ -1,5 +1,7 @@
 //! The syntax of unit files (systemd.syntax(7)).
 
+use std::collections::BTreeSet;
+
 /// The content of a logical line, after joining continuation lines.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Meaning {
@@ -115,6 +117,18 @@ impl UnitFile {
                 (Meaning::Setting { .. }, None) | (Meaning::Neither(_), _) => {}
             }
         }
+    }
+
+    /// Applies the settings of another file.
+    pub(crate) fn extend(&mut self, other: &Self) {
+        self.settings.extend_from_slice(&other.settings);
+    }
+
+    /// Returns the keys that have a value in a section.
+    pub fn keys(&self, section: &str) -> BTreeSet<&str> {
+        let keys = self.settings.iter().map(|one| one.key.as_str());
+        keys.filter(|key| self.value(section, key).is_some())
+            .collect()
     }
 
     /// Whether a section has any settings.

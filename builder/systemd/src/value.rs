@@ -2,12 +2,12 @@
 //! load the unit.
 
 use crate::calendar::CalendarSpec;
-use crate::name::{NameParts, UnitName};
+use crate::name::{NameParts, UnitName, quadlet_service};
 use crate::span::is_span;
 use crate::syntax::split_words;
 use crate::{command, settings};
 
-const FLAGS: [&str; 12] = [
+pub(crate) const FLAGS: [&str; 12] = [
     "yes", "no", "true", "false", "on", "off", "1", "0", "y", "n", "t", "f",
 ];
 
@@ -147,10 +147,11 @@ pub(crate) fn problem(name: &str, form: &str, value: &str) -> Option<(String, St
             let bad = all.iter().find(|word| !is_unit(word));
             return bad.map(|bad| {
                 let problem = format!("{name}={value}: {bad:?} is not the name of a unit");
-                (
-                    problem,
-                    format!("write it with its type, such as {bad}.service"),
-                )
+                let instead = match quadlet_service(bad) {
+                    Some(service) => format!("name the service that podman generates: {service}"),
+                    None => format!("write it with its type, such as {bad}.service"),
+                };
+                (problem, instead)
             });
         }
         _ => true,

@@ -70,6 +70,7 @@ mod terminals;
 mod test_runners;
 mod tour;
 mod typed;
+mod units;
 mod updates;
 mod upgrade;
 mod user_files;

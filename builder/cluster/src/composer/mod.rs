@@ -15,7 +15,7 @@ use crate::sshd::Sshd;
 use crate::{
     CLOCK_FLOOR, ClientRequest, ClusterSummary, ComposeNodeError, Issuance, LowerLayers,
     RecipeFiles, SystemIds, access, accounts, admin, clock, files, identity, kernel, logins,
-    network, reload, state, summary, trust, units, updates,
+    network, permissions, reload, state, summary, trust, units, updates,
 };
 use imgbuild_base::{Digest, Epoch, HostName, Kind, Meta, Tree};
 use imgbuild_pki::{Authority, Certificate, ClusterSecret, Issued, KeyLabel};
@@ -268,16 +268,16 @@ impl<'a> Composer<'a> {
         let system = &node.system;
         kernel::add(&mut layer, &system.kernel)?;
         let mut recorder = Recorder::new(&layer, system, below, &contents);
-        units::add(&mut layer, &system.units, below, &contents)?;
-        recorder.note_unit_files(&layer);
+        let generated = layer.entries().map(|(path, _)| path.clone()).collect();
+        files::add(&mut layer, node, below, &contents)?;
+        // After the files, because podman generates units from some of them.
+        recorder.add_units(&mut layer)?;
         units::check_named(
             &mut layer,
             reload::units(self.recipe, node),
             below,
             &contents,
         )?;
-        let generated = layer.entries().map(|(path, _)| path.clone()).collect();
-        files::add(&mut layer, node, below, &contents)?;
         if let Some(sshd) = sshd {
             let key = access::authorized_deploy_key(node, self.secret)?;
             sshd.add(&mut layer, below, key.as_deref())?;
@@ -296,6 +296,26 @@ impl<'a> Composer<'a> {
         state::add(&mut layer, system, below, &generated)?;
         recorder.finish(&mut layer)?;
         Ok(layer.into_tree())
+    }
+
+    /// Returns warnings about the recipe's files in `layer`, which was built for `node`.
+    ///
+    /// # Errors
+    /// Fails like [`Composer::node`].
+    pub fn file_warnings(
+        &self,
+        node: &Node,
+        below: &LowerLayers,
+        layer: &Tree,
+    ) -> Result<Vec<String>, ComposeNodeError> {
+        let mut found = permissions::warnings(node, below, &self.masked(Scope::Node(node)))?;
+        found.extend(network::precedence::warnings(
+            self.recipe,
+            node,
+            below,
+            layer,
+        )?);
+        Ok(found)
     }
 
     /// Returns the configuration of a node's ssh server, if `[access]` gives it one.

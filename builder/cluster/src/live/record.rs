@@ -29,6 +29,8 @@ const REREAD: [&str; 5] = [
 pub(crate) struct Recorder<'a> {
     /// The layer without them.
     generated: LayerTree,
+    /// The layer with only the files, from which podman may generate units.
+    without_units: LayerTree,
     /// The unit that each file of a `[[unit]]` affects.
     unit_files: BTreeMap<String, String>,
     rules: LiveRules,
@@ -46,6 +48,7 @@ impl<'a> Recorder<'a> {
     ) -> Self {
         Self {
             generated: generated.clone(),
+            without_units: generated.clone(),
             unit_files: BTreeMap::new(),
             rules: LiveRules::default(),
             system,
@@ -54,15 +57,18 @@ impl<'a> Recorder<'a> {
         }
     }
 
-    /// Must run directly after the units have been added.
-    pub(crate) fn note_unit_files(&mut self, layer: &LayerTree) {
+    /// Applies the `[[unit]]` sections, and records their files.
+    pub(crate) fn add_units(&mut self, layer: &mut LayerTree) -> Result<(), ComposeNodeError> {
+        self.without_units.clone_from(layer);
+        units::add(layer, &self.system.units, self.below, self.contents)?;
         for (path, entry) in layer.entries() {
-            if !self.generated.has(path)
+            if !self.without_units.has(path)
                 && let Some(unit) = affected_unit(path, &entry.kind)
             {
                 self.unit_files.insert(path.to_string(), unit.to_owned());
             }
         }
+        Ok(())
     }
 
     /// Adds the rules to the finished layer.
@@ -94,7 +100,7 @@ impl<'a> Recorder<'a> {
                 self.rules.paths.insert(path.to_string(), rule.clone());
             }
         }
-        let files = units::files(&mut self.generated, self.below, self.contents);
+        let files = units::files(&mut self.without_units, self.below, self.contents);
         let without = LazyCell::new(|| UnitIndex::new(files));
         for (path, unit) in &self.unit_files {
             let states = UnitStates {

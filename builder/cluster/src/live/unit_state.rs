@@ -1,8 +1,8 @@
 //! Classifies units by the way that a change to them can take effect.
 
 use imgbuild_systemd::{
-    AliasLoopError, Definition, NameParts, UNIT_DIRS, UnitEntry, UnitFile, UnitFiles, find,
-    is_starting_dir,
+    ADMIN_DIR, AliasLoopError, Definition, GENERATOR_DIR, Install, NameParts, UNIT_DIRS, UnitEntry,
+    UnitFile, UnitFiles, find, is_starting_dir,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -72,7 +72,13 @@ impl<F: UnitFiles> UnitIndex<F> {
     pub(super) fn state(&self, unit: &str) -> Result<UnitState, AliasLoopError> {
         let is_supported = matches!(unit.rsplit('.').next(), Some("service" | "timer" | "path"));
         let definition = find(&self.files, unit)?;
-        let enabled = matches!(definition, Some(Definition::Unit { .. })) && self.is_linked(unit);
+        let enabled = match &definition {
+            Some(Definition::Unit { path, file, .. }) => {
+                self.is_linked(unit)
+                    || path.starts_with(GENERATOR_DIR) && self.is_linked_at_boot(unit, file)
+            }
+            Some(Definition::Masked) | None => false,
+        };
         let kind = match definition {
             _ if !is_supported => UnitKind::Other,
             _ if NameParts::of(unit).is_some_and(|parts| parts.is_template()) => UnitKind::Template,
@@ -98,6 +104,14 @@ impl<F: UnitFiles> UnitIndex<F> {
         self.starting_dirs.iter().any(|starting| {
             let entry = |dir: &&str| self.files.entry(&format!("{dir}/{starting}/{unit}"));
             matches!(UNIT_DIRS.iter().find_map(entry), Some(UnitEntry::Link(to)) if to != "/dev/null")
+        })
+    }
+
+    /// podman applies the `[Install]` section of a Quadlet file, unless /etc overrides the links.
+    fn is_linked_at_boot(&self, unit: &str, file: &UnitFile) -> bool {
+        let links = Install::of(file).and_then(|install| install.links(unit).ok());
+        links.iter().flatten().any(|link| {
+            link.contains('/') && self.files.entry(&format!("{ADMIN_DIR}/{link}")).is_none()
         })
     }
 

@@ -5,6 +5,7 @@ mod address;
 mod bundles;
 pub(crate) mod firewall;
 mod links;
+pub(crate) mod precedence;
 mod wifi;
 
 pub use wifi::{Passphrase, PassphraseError, Passphrases};

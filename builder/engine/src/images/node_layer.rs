@@ -94,6 +94,7 @@ fn compose_with(
     let composed = |below: &LowerLayers| {
         composer
             .node_with(node, below, secrets)
+            .and_then(|tree| Ok((composer.file_warnings(node, below, &tree)?, tree)))
             .map_err(|error| match &error {
                 ComposeNodeError::FileContent { path, problem, .. } => {
                     let found = NodeMistake {
@@ -123,7 +124,7 @@ fn compose_with(
             })
     };
     let accounts = composer.accounts(node, below)?;
-    let mut tree = if accounts.trim().is_empty() {
+    let (mut warnings, mut tree) = if accounts.trim().is_empty() {
         composed(below)?
     } else {
         let made = with_accounts(outline, &accounts, &node.system.pinned_ids)
@@ -133,14 +134,14 @@ fn compose_with(
             outline.put(path.clone(), entry.clone());
         }
         let below = LowerLayers::new(outline)?;
-        let mut tree = composed(&below)?;
+        let (warnings, mut tree) = composed(&below)?;
         for (path, entry) in made.iter() {
             // Keep an existing file, which contains the passwords.
             if tree.get(path).is_none() {
                 tree.put(path.clone(), entry.clone());
             }
         }
-        tree
+        (warnings, tree)
     };
     run_triggers(outline, &mut tree, project.recipe.image.arch)?;
     let bin_dir = node.programs().map(|(_, bin_dir)| bin_dir);
@@ -152,13 +153,18 @@ fn compose_with(
     let own = check::NodeFiles::new(outline, &programs, &tree);
     // The recipe can only be at fault if it defines files or units.
     let system = &node.system;
-    if (!system.files.is_empty() || !system.units.is_empty())
-        && let Some(mistakes) = project.underline(&node.name, &own.mistakes())
-    {
-        return Err(NodeLayerError::Recipe(mistakes));
+    if !system.files.is_empty() || !system.units.is_empty() {
+        let review = own.review(system);
+        let found = [own.mistakes(), review.errors.clone()].concat();
+        if let Some(mistakes) = project.underline(&node.name, &found) {
+            return Err(NodeLayerError::Recipe(mistakes));
+        }
+        // Errors remain only if no section could be found for them.
+        let remarks = review.errors.iter().chain(&review.warnings);
+        warnings.extend(remarks.map(|it| format!("{}; {}", it.problem, it.instead)));
     }
     own.check()?;
-    for warning in own.warnings() {
+    for warning in warnings.into_iter().chain(own.warnings()) {
         events.warn_once(warning);
     }
     imgbuild_cluster::check_clock(&tree)?;

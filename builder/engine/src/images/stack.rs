@@ -7,7 +7,7 @@ use crate::steps::content_layer::{self, PartOrigin, PartOutline};
 use imgbuild_base::{AccountIds, Entry, Events, Kind, Tree, TreePath};
 use imgbuild_cluster::{ComposeNodeError, Composer, LowerLayers};
 use imgbuild_etcd::PROGRAMS;
-use imgbuild_recipe::resolved::{ArtifactPlace, Node};
+use imgbuild_recipe::resolved::{ArtifactPlace, FileContent, Node};
 use imgbuild_recipe::values::ArtifactName;
 use imgbuild_recipe::{ArtifactMistake, NodeMistake};
 use imgbuild_system::check::{Binaries, BinaryProblem, Finding};
@@ -250,10 +250,10 @@ fn remove_public(layer: &mut Tree, public: &Tree) {
     }
 }
 
-/// Whether a `[[file]]` with `replace = true` provides `path`.
+/// Whether a `[[file]]` replaces or removes `path`.
 fn is_replaced(node: &Node, path: &TreePath) -> bool {
     let mut files = node.system.files.iter();
-    files.any(|file| file.replace && file.covers(path))
+    files.any(|file| (file.replace || file.content == FileContent::Removed) && file.covers(path))
 }
 
 fn label(origin: &PartOrigin) -> String {

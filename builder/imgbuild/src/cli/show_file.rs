@@ -147,7 +147,8 @@ fn of_node(
                 entry.mode,
             )?,
             Kind::Symlink(target) => format!("-> {target}\n"),
-            Kind::Directory | Kind::CharDevice { .. } => {
+            Kind::CharDevice { .. } => "(removed)\n".to_owned(),
+            Kind::Directory => {
                 let inside = (entries.iter()).filter(|entry| entry.path.is_within(path.as_str()));
                 inside.map(listing_line).collect()
             }

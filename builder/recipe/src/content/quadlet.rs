@@ -16,9 +16,8 @@ pub(super) fn check(path: &TreePath, content: &[u8]) -> Result<(), ContentProble
     let text = String::from_utf8_lossy(content);
     let parent = path.parent().filter(|_| path.name().ends_with(".conf"));
     let extended = parent.and_then(|dir| kind(dir.name().strip_suffix(".d")?));
-    match (extended, kind(path.name())) {
-        (Some(quadlet), _) => Ok(quadlet.check(&text)?),
-        (None, Some(quadlet)) if path.name().contains('.') => Ok(quadlet.check_whole(&text)?),
-        _ => Ok(()),
+    match extended.or_else(|| Quadlet::from_file_name(path.name())) {
+        Some(quadlet) => Ok(quadlet.check(&text)?),
+        None => Ok(()),
     }
 }

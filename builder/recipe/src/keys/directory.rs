@@ -1,11 +1,11 @@
 //! Keys of `[[directory]]` and `[[node.directory]]`.
 
 use super::file::NODES;
-use super::forms::{ACCOUNT, MODE as MODE_FORM, PATH as PATH_FORM};
+use super::forms::{ACCOUNT_REF, MODE as MODE_FORM, PATH as PATH_FORM};
 use crate::checker::{Flag, Key, Optional, Required};
 use crate::keys::texts::AbsolutePath;
 use crate::language::Section;
-use crate::values::{AccountName, FileMode};
+use crate::values::{AccountRef, FileMode};
 
 pub(crate) static DIRECTORY: Section = Section {
     name: "directory",
@@ -38,16 +38,16 @@ pub(crate) static NODE_DIRECTORY: Section = Section {
 pub(crate) static PATH: Key<AbsolutePath, Required> =
     Key::required("path", &PATH_FORM, "Its path on the node.").aka(&["name", "dir", "dest"]);
 
-pub(crate) static USER: Key<AccountName, Optional> = Key::optional(
+pub(crate) static USER: Key<AccountRef, Optional> = Key::optional(
     "user",
-    &ACCOUNT,
+    &ACCOUNT_REF,
     "that of a package's directory or of the home directory, otherwise root",
-    "Its owner.",
+    "Its owner: a user's name, or a number in quotes.",
 )
 .aka(&["owner", "uid"]);
 
-pub(crate) static GROUP: Key<AccountName, Optional> =
-    Key::optional("group", &ACCOUNT, "the owner's group", "Its group.").aka(&["gid"]);
+pub(crate) static GROUP: Key<AccountRef, Optional> =
+    Key::optional("group", &ACCOUNT_REF, "the owner's group", "Its group.").aka(&["gid"]);
 
 pub(crate) static MODE: Key<FileMode, Optional> = Key::optional(
     "mode",

@@ -1,15 +1,13 @@
 //! Keys of `[[file]]` and `[[node.file]]`.
 
 use super::forms::{
-    ACCOUNT, CONTENT as CONTENT_FORM, FILE_PATH, HOST, LINK as LINK_FORM, MODE as MODE_FORM,
+    ACCOUNT_REF, CONTENT as CONTENT_FORM, FILE_PATH, HOST, LINK as LINK_FORM, MODE as MODE_FORM,
     SECRET as SECRET_FORM, SOURCE as SOURCE_FORM, UNIT,
 };
 use crate::checker::{Flag, Key, ListOf, Located, Optional, Required};
 use crate::keys::texts::{FileOrTree, FilePath};
 use crate::language::Section;
-use crate::values::{
-    AccountName, FileMode, FileText, LinkTarget, SecretName, SourcePath, UnitName,
-};
+use crate::values::{AccountRef, FileMode, FileText, LinkTarget, SecretName, SourcePath, UnitName};
 use imgbuild_base::NodeName;
 
 pub(crate) static FILE: Section = Section {
@@ -30,6 +28,7 @@ pub(crate) static FILE: Section = Section {
         &USER.spec,
         &GROUP.spec,
         &REPLACE.spec,
+        &REMOVE.spec,
         &PUBLIC.spec,
         &RESTART.spec,
         &RELOAD.spec,
@@ -52,6 +51,7 @@ pub(crate) static NODE_FILE: Section = Section {
         &USER.spec,
         &GROUP.spec,
         &REPLACE.spec,
+        &REMOVE.spec,
         &PUBLIC.spec,
         &RESTART.spec,
         &RELOAD.spec,
@@ -115,29 +115,39 @@ pub(crate) static MODE: Key<FileMode, Required> = Key::default(
     &MODE_FORM,
     "\"0644\"",
     "Its permissions, in octal digits. Where this is left out, files in /etc/sudoers.d get 0440, which \
-     sudo's own checks ask for, and files that use a secret get 0600. In a tree, directories \
+     sudo's own checks ask for, and files that use a secret get 0600, or 0640 if only `group` is set. \
+     In a tree, directories \
      and executable files can also be executed by the users who can read them.",
 )
 .aka(&["permissions", "chmod"]);
 
-pub(crate) static USER: Key<AccountName, Required> = Key::default(
+pub(crate) static USER: Key<AccountRef, Required> = Key::default(
     "user",
-    &ACCOUNT,
+    &ACCOUNT_REF,
     "\"root\"",
-    "Its owner: a user from the base system or a package.",
+    "Its owner: a user's name, or a number in quotes. In a home directory, the default is its user.",
 )
 .aka(&["owner", "uid"]);
 
-pub(crate) static GROUP: Key<AccountName, Required> =
-    Key::default("group", &ACCOUNT, "\"root\"", "Its group.").aka(&["gid"]);
+pub(crate) static GROUP: Key<AccountRef, Required> =
+    Key::default("group", &ACCOUNT_REF, "\"root\"", "Its group.").aka(&["gid"]);
 
 pub(crate) static REPLACE: Key<bool, Required> = Key::default(
     "replace",
     &Flag,
     "false",
-    "Replace the file of a Debian package at this path. Without this, the build reports an error.",
+    "Replace the file of a Debian package at this path. Without this, the build reports an error. \
+     The package's file then provides the defaults of `user`, `group` and `mode`.",
 )
 .aka(&["overwrite", "force"]);
+
+pub(crate) static REMOVE: Key<bool, Required> = Key::default(
+    "remove",
+    &Flag,
+    "false",
+    "Remove the file or link of a Debian package at this path, instead of writing one.",
+)
+.aka(&["delete", "absent"]);
 
 pub(crate) static PUBLIC: Key<bool, Required> = Key::default(
     "public",

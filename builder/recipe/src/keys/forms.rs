@@ -400,6 +400,12 @@ pub(super) static ACCOUNT: TextForm = TextForm {
     example: "root",
     mend: suggest::nothing,
 };
+pub(super) static ACCOUNT_REF: TextForm = TextForm {
+    what: "name or number of a user or group",
+    pattern: "^([A-Za-z_][A-Za-z0-9_.-]{0,31}|0|[1-9][0-9]{0,9})$",
+    example: "root",
+    mend: suggest::nothing,
+};
 pub(super) static UNIT: TextForm = TextForm {
     what: "unit name",
     pattern: "^[A-Za-z0-9:_.\\\\@-]+\\.[a-z]+$",

@@ -35,7 +35,8 @@ pub(crate) static UID: Key<u32, Optional> = Key::optional(
     &Between(1000, 59_999),
     "1000 for the first section, 1001 for the second, and so on",
     "Its number, and that of its group. Files in /var belong to the number. `imgbuild lock` pins the \
-     default, so that it stays when you add or remove other users.",
+     default, so that it stays when you add or remove other users. A container's files need no [[user]]: \
+     give them a number as their owner, as in `user = \"472\"`.",
 )
 .aka(&["id", "user_id"]);
 

@@ -84,8 +84,8 @@ fn read_one(
 ) -> Result<UserFile, Reported> {
     let content = read_file_content(table);
     let mode = table.given(&keys::MODE);
-    let user = table.get(&keys::USER);
-    let group = table.get(&keys::GROUP);
+    let user = table.given(&keys::USER);
+    let group = table.given(&keys::GROUP);
     let replace = table.get(&keys::REPLACE);
     let public = table.get(&keys::PUBLIC);
     let readers = read_readers(table);
@@ -95,13 +95,14 @@ fn read_one(
         path: path.value.clone(),
         content: content.value,
         mode: mode?.map(|mode| mode.value),
-        user: user?.value,
-        group: group?.value,
+        user: user?.map(|user| user.value),
+        group: group?.map(|group| group.value),
         replace: replace?.value,
         public: public?.value,
         readers: readers?,
     };
     check_public(table, &file)?;
+    check_removal(table, &file, &content.span)?;
     check_content(table, &file, &path.span, &content.span)?;
     Ok(file)
 }
@@ -142,8 +143,11 @@ fn read_readers(table: &Table<'_>) -> Result<Option<FileReaders>, Reported> {
 fn check_public(table: &Table<'_>, file: &UserFile) -> Result<(), Reported> {
     let restrictions: [(&'static dyn KeyDeclaration, bool); 3] = [
         (&keys::MODE, !file.mode().is_public()),
-        (&keys::USER, file.user.as_str() != "root"),
-        (&keys::GROUP, file.group.as_str() != "root"),
+        (&keys::USER, file.user.iter().any(|user| !user.is_root())),
+        (
+            &keys::GROUP,
+            file.group.iter().any(|group| !group.is_root()),
+        ),
     ];
     let restricted = restrictions
         .into_iter()
@@ -200,6 +204,10 @@ fn read_file_content(table: &Table<'_>) -> Result<Located<FileContent>, Reported
             &keys::LINK,
         ],
     )?;
+    let remove = table.get(&keys::REMOVE)?;
+    if remove.value {
+        return Ok(Located::written(FileContent::Removed, remove.span));
+    }
     if let Some(link) = link? {
         check_link(table)?;
         return Ok(Located::written(FileContent::Link(link.value), link.span));
@@ -217,6 +225,38 @@ fn read_file_content(table: &Table<'_>) -> Result<Located<FileContent>, Reported
     }
     let data = data?.ok_or_else(|| missing_content(table))?;
     Ok(Located::written(FileContent::Data(data.value), data.span))
+}
+
+/// Rejects the keys that describe a new file in a section with `remove = true`.
+fn check_removal(table: &Table<'_>, file: &UserFile, at: &Range<usize>) -> Result<(), Reported> {
+    if file.content != FileContent::Removed {
+        return Ok(());
+    }
+    let mut unused: Vec<&'static dyn KeyDeclaration> = vec![
+        &keys::CONTENT,
+        &keys::SOURCE,
+        &keys::TEMPLATE,
+        &keys::SECRET,
+        &keys::LINK,
+        &keys::MODE,
+        &keys::USER,
+        &keys::GROUP,
+    ];
+    if file.public {
+        unused.push(&keys::PUBLIC);
+    }
+    unused.into_iter().try_for_each(|key| {
+        let Some(span) = table.written_at(key) else {
+            return Ok(());
+        };
+        let (remove, key) = (table.path(&keys::REMOVE), table.path(key));
+        Err(table.checker().report(
+            mistake(span, format!("`{remove}` and `{key}` cannot be combined"))
+                .label("only for a file that is written")
+                .also(at.clone(), "removes the file")
+                .help("leave one of them out"),
+        ))
+    })
 }
 
 /// Rejects the keys that would have no effect on a symbolic link.

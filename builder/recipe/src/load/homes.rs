@@ -4,6 +4,7 @@ use super::selection::Selection;
 use crate::checker::{Reported, Table, mistake};
 use crate::keys::file as keys;
 use crate::resolved::{Account, UserFile};
+use crate::values::AccountRef;
 use imgbuild_base::TreePath;
 
 /// Moves a path below /var/home/NAME into the user's home directory, if that is elsewhere.
@@ -37,11 +38,9 @@ pub(super) fn adopt(
             let error = mistake(span, message).label("would belong to root");
             return Err(table.checker().report(error.help("remove it")));
         }
-        if table.written_at(&keys::USER).is_none() {
-            file.user = account.name.clone();
-        }
-        if table.written_at(&keys::GROUP).is_none() && file.user == account.name {
-            file.group = account.name.clone();
+        let user = AccountRef::from(account.name.clone());
+        if *file.user.get_or_insert_with(|| user.clone()) == user {
+            file.group.get_or_insert(user);
         }
     }
     Ok(files)

@@ -1,6 +1,6 @@
 //! The recipe's own directories.
 
-use crate::values::{AccountName, FileMode};
+use crate::values::{AccountRef, FileMode};
 use imgbuild_base::TreePath;
 use serde::{Serialize, Serializer};
 
@@ -10,8 +10,8 @@ use serde::{Serialize, Serializer};
 pub struct Directory {
     #[serde(serialize_with = "absolute")]
     pub path: TreePath,
-    pub user: Option<AccountName>,
-    pub group: Option<AccountName>,
+    pub user: Option<AccountRef>,
+    pub group: Option<AccountRef>,
     pub mode: Option<FileMode>,
     pub lifetime: Lifetime,
 }

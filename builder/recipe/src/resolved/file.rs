@@ -1,6 +1,6 @@
 //! The recipe's own files, and where their content comes from.
 
-use crate::values::{AccountName, FileMode, LinkTarget, SecretName, SourcePath, UnitName};
+use crate::values::{AccountRef, FileMode, LinkTarget, SecretName, SourcePath, UnitName};
 use imgbuild_base::{Digest, TreePath};
 use serde::ser::SerializeStruct as _;
 use serde::{Serialize, Serializer};
@@ -13,8 +13,9 @@ pub struct UserFile {
     pub content: FileContent,
     /// `None` for the default, which depends on whether a template uses a secret.
     pub mode: Option<FileMode>,
-    pub user: AccountName,
-    pub group: AccountName,
+    /// `None` for the default: root, or the owner of the replaced file.
+    pub user: Option<AccountRef>,
+    pub group: Option<AccountRef>,
     /// Whether it replaces a file from a package.
     pub replace: bool,
     /// Whether it is in a shared layer.
@@ -45,11 +46,27 @@ impl UserFile {
         }
     }
 
+    pub fn user_or_root(&self) -> &str {
+        self.user.as_ref().map_or("root", AccountRef::as_str)
+    }
+
+    pub fn group_or_root(&self) -> &str {
+        self.group.as_ref().map_or("root", AccountRef::as_str)
+    }
+
+    /// Whether the section names a group other than root's, but no such user.
+    pub fn is_for_group(&self) -> bool {
+        self.user.as_ref().is_none_or(AccountRef::is_root)
+            && !self.group.as_ref().is_none_or(AccountRef::is_root)
+    }
+
     /// Whether this is the file at `path`, or a tree that could contain it.
     pub fn covers(&self, path: &TreePath) -> bool {
         match self.content {
             FileContent::Tree(_) => path.is_within(self.path.as_str()),
-            FileContent::Data(_) | FileContent::Link(_) => *path == self.path,
+            FileContent::Data(_) | FileContent::Link(_) | FileContent::Removed => {
+                *path == self.path
+            }
         }
     }
 }
@@ -68,12 +85,13 @@ impl Serialize for UserFile {
         }
         let mode = match &self.content {
             FileContent::Data(ContentSource::Template(_) | ContentSource::Secret(_))
-            | FileContent::Link(_) => self.mode,
+            | FileContent::Link(_)
+            | FileContent::Removed => self.mode,
             FileContent::Data(_) | FileContent::Tree(_) => Some(self.mode()),
         };
         fields.serialize_field("mode", &mode)?;
-        fields.serialize_field("user", &self.user)?;
-        fields.serialize_field("group", &self.group)?;
+        fields.serialize_field("user", self.user_or_root())?;
+        fields.serialize_field("group", self.group_or_root())?;
         fields.serialize_field("replace", &self.replace)?;
         if self.public {
             fields.serialize_field("public", &true)?;
@@ -93,6 +111,8 @@ pub enum FileContent {
     /// A directory next to the recipe, read at build time.
     Tree(SourcePath),
     Link(LinkTarget),
+    /// Hides the file of a package.
+    Removed,
 }
 
 impl FileContent {
@@ -100,7 +120,7 @@ impl FileContent {
     pub const fn data(&self) -> Option<&ContentSource> {
         match self {
             Self::Data(content) => Some(content),
-            Self::Tree(_) | Self::Link(_) => None,
+            Self::Tree(_) | Self::Link(_) | Self::Removed => None,
         }
     }
 }
@@ -111,6 +131,7 @@ impl Serialize for FileContent {
             Self::Data(content) => content.serialize(to),
             Self::Tree(path) => to.collect_str(&format_args!("tree {path}/")),
             Self::Link(target) => to.collect_str(&format_args!("link {target}")),
+            Self::Removed => to.serialize_str("removed"),
         }
     }
 }

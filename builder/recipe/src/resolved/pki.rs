@@ -1,7 +1,7 @@
 //! Certificate settings.
 
 use super::rights::HEALTHCHECK;
-use crate::values::{AccountName, BesidePath, PkiFileName, San, SubjectName, UnitName};
+use crate::values::{AccountRef, BesidePath, PkiFileName, San, SubjectName, UnitName};
 use imgbuild_base::{HostName, KeyKind, NodeName, TreePath};
 use serde::Serialize;
 
@@ -314,7 +314,7 @@ pub struct ClientPlace {
     /// The nodes that hold it, all of which are defined in the recipe.
     pub nodes: Vec<NodeName>,
     /// The key's owner.
-    pub owner: AccountName,
+    pub owner: AccountRef,
     pub mode: KeyMode,
 }
 

@@ -106,7 +106,7 @@ impl System {
     pub fn trees(&self) -> impl Iterator<Item = &SourcePath> {
         self.files.iter().filter_map(|file| match &file.content {
             FileContent::Tree(path) => Some(path),
-            FileContent::Data(_) | FileContent::Link(_) => None,
+            FileContent::Data(_) | FileContent::Link(_) | FileContent::Removed => None,
         })
     }
 

@@ -6,7 +6,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
-serialize_as_text!(FileMode, AccountName, SourcePath, LinkTarget);
+serialize_as_text!(FileMode, AccountName, AccountRef, SourcePath, LinkTarget);
 
 /// Inline file content. The only control characters allowed are tabs and line breaks; other content
 /// must come from a file next to the recipe.
@@ -46,6 +46,8 @@ impl FileMode {
     pub const DEFAULT: Self = Self(0o644);
     /// The default for a file that contains a secret.
     pub const PRIVATE: Self = Self(0o600);
+    /// The default for a file that contains a secret for its group.
+    pub const GROUP_PRIVATE: Self = Self(0o640);
 
     /// Adds the permission to execute for each class of users that can read.
     pub const fn executable(self) -> Self {
@@ -132,6 +134,38 @@ impl FromStr for AccountName {
                 "the name of a user or group: up to 32 letters, digits, '_', '-' and '.', \
                  beginning with a letter",
             ))
+        }
+    }
+}
+
+/// The user or group of a file: a name, or a number that needs no account on the node.
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
+pub struct AccountRef(String);
+
+impl AccountRef {
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+
+    pub fn is_root(&self) -> bool {
+        matches!(self.as_str(), "root" | "0")
+    }
+}
+
+impl From<AccountName> for AccountRef {
+    fn from(name: AccountName) -> Self {
+        Self(name.0)
+    }
+}
+
+impl FromStr for AccountRef {
+    type Err = ValueError;
+
+    fn from_str(text: &str) -> Result<Self, ValueError> {
+        match text.parse::<u32>() {
+            Ok(0xffff | u32::MAX) => Err(wrong(text, "a usable ID: Linux reserves this number")),
+            Ok(id) if id.to_string() == text => Ok(Self(text.to_owned())),
+            _ => text.parse::<AccountName>().map(Self::from),
         }
     }
 }

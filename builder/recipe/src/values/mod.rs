@@ -39,7 +39,7 @@ pub use debian::{KernelPackage, MirrorUrl};
 pub use download::{ArtifactName, DownloadUrl, UrlWord};
 pub(crate) use download::{Checksum, MemberName};
 pub use etcd::{AutoCompaction, ClusterToken};
-pub use file::{AccountName, DebPath, FileMode, FileText, LinkTarget, SourcePath};
+pub use file::{AccountName, AccountRef, DebPath, FileMode, FileText, LinkTarget, SourcePath};
 pub use imgbuild_base::{EtcdVersion, PackageName};
 pub use imgbuild_systemd::UnitName;
 pub use kernel::{KernelArg, ModuleName, SysctlName, SysctlValue};

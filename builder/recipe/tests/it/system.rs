@@ -170,7 +170,7 @@ fn node_files_and_units_merge_over_the_cluster() {
             .files
             .iter()
             .map(|file| {
-                let owner = format!("{}:{}", file.user, file.group);
+                let owner = format!("{}:{}", file.user_or_root(), file.group_or_root());
                 format!("{} {} {owner} {}", file.path, file.mode(), file.replace)
             })
             .collect()
@@ -346,7 +346,7 @@ mistakes! {
     file_of_the_builder: "[[file]]\npath = \"/etc/hostname\"\ncontent = \"x\"\n[[file]]\npath = \"/etc/systemd/system/a.service\"\ncontent = \"x\"\n[[file]]\npath = \"/etc/shadow\"\ncontent = \"x\"\nreplace = true";
     file_twice: "[[file]]\npath = \"/etc/motd\"\ncontent = \"x\"\n[[file]]\npath = \"/etc//motd\"\ncontent = \"y\"";
     file_mode_form: "[[file]]\npath = \"/etc/motd\"\ncontent = \"x\"\nmode = \"0o644\"\n[[file]]\npath = \"/etc/b\"\ncontent = \"x\"\nmode = 644\n[[file]]\npath = \"/etc/c\"\ncontent = \"x\"\nmode = \"rw-r--r--\"";
-    file_owner_form: "[[file]]\npath = \"/etc/motd\"\ncontent = \"x\"\nuser = \"0\"\ngroup = \"a b\"";
+    file_owner_form: "[[file]]\npath = \"/etc/motd\"\ncontent = \"x\"\nuser = \"65535\"\ngroup = \"a b\"";
     file_replace_type: "[[file]]\npath = \"/etc/motd\"\ncontent = \"x\"\nreplace = \"yes\"";
     file_source_outside: "[[file]]\npath = \"/etc/motd\"\nsource = \"/etc/motd\"\n[[file]]\npath = \"/etc/b\"\nsource = \"files/../../motd\"";
     file_keys: "[[file]]\ndest = \"/etc/motd\"\ntext = \"x\"\nmodes = \"0644\"";

@@ -7,7 +7,7 @@ use imgbuild_systemd::{UNIT_DIRS, UnitFile};
 use std::collections::BTreeSet;
 
 /// Returns the first field of each line in a passwd-style file.
-fn names(tree: &Tree, file: &str) -> BTreeSet<String> {
+pub(super) fn names(tree: &Tree, file: &str) -> BTreeSet<String> {
     let text = tree.file(file).cloned().unwrap_or_default();
     let text = String::from_utf8_lossy(&text).into_owned();
     text.lines()

@@ -46,17 +46,8 @@ pub(super) fn check(own: &NodeFiles<'_>) -> Vec<NodeMistake> {
                 ),
             );
         }
-        for key in ["Requires", "Requisite", "BindsTo"] {
-            for other in settings.words("Unit", key) {
-                if needs_unit_file(&other) && !exists(&own.whole, &other) {
-                    say(
-                        format!(
-                            "{unit} has {key}={other}, which the node does not have: it would not start"
-                        ),
-                        format!("add the package that has {other}, or write Wants={other}"),
-                    );
-                }
-            }
+        for (problem, instead) in missing_requirements(&own.whole, &unit, &settings) {
+            say(problem, instead);
         }
         for time in settings.values("Timer", "OnCalendar") {
             let zone = CalendarSpec::parse(time).and_then(|time| time.zone().map(str::to_owned));
@@ -80,8 +71,39 @@ pub(super) fn check(own: &NodeFiles<'_>) -> Vec<NodeMistake> {
     found
 }
 
+pub(super) fn missing_requirements(
+    tree: &Tree,
+    unit: &str,
+    settings: &UnitFile,
+) -> Vec<(String, String)> {
+    requirements(settings)
+        .filter(|(_, other)| !exists(tree, other))
+        .map(|(key, other)| {
+            (
+                format!(
+                    "{unit} has {key}={other}, which the node does not have: it would not start"
+                ),
+                format!("add the package that has {other}, or write Wants={other}"),
+            )
+        })
+        .collect()
+}
+
+/// Returns the unit files without which a unit does not start, each with the key that names it.
+pub(super) fn requirements(settings: &UnitFile) -> impl Iterator<Item = (&'static str, String)> {
+    ["Requires", "Requisite", "BindsTo"]
+        .into_iter()
+        .flat_map(|key| {
+            settings
+                .words("Unit", key)
+                .into_iter()
+                .map(move |it| (key, it))
+        })
+        .filter(|(_, other)| needs_unit_file(other))
+}
+
 /// Returns the units that the layer defines or overrides, each with the file responsible.
-fn own_units(layer: &Tree) -> Vec<(TreePath, String)> {
+pub(super) fn own_units(layer: &Tree) -> Vec<(TreePath, String)> {
     layer
         .iter()
         .filter_map(|(path, entry)| {
@@ -96,14 +118,14 @@ fn own_units(layer: &Tree) -> Vec<(TreePath, String)> {
 }
 
 /// Whether the unit exists as a unit file or an init script.
-fn exists(tree: &Tree, unit: &str) -> bool {
+pub(super) fn exists(tree: &Tree, unit: &str) -> bool {
     let script = unit.strip_suffix(".service");
     units::exists(tree, unit)
         || script.is_some_and(|name| tree.at(&format!("etc/init.d/{name}")).is_some())
 }
 
 /// Whether the unit requires a unit file. Mounts, devices and slices can be created implicitly.
-fn needs_unit_file(unit: &str) -> bool {
+pub(super) fn needs_unit_file(unit: &str) -> bool {
     let kind = NameParts::of(unit).map_or("", |parts| parts.kind);
     matches!(kind, "service" | "socket" | "timer" | "path" | "target") && !unit.contains('%')
 }
@@ -132,7 +154,11 @@ fn activated_unit(unit: &str, settings: &UnitFile) -> Option<String> {
     (!other.contains('%')).then_some(other)
 }
 
-fn of_service(own: &NodeFiles<'_>, unit: &str, settings: &UnitFile) -> Vec<(String, String)> {
+pub(super) fn of_service(
+    own: &NodeFiles<'_>,
+    unit: &str,
+    settings: &UnitFile,
+) -> Vec<(String, String)> {
     let mut found = Vec::new();
     let is_changing = |path: &str| RUNTIME_DIRS.iter().any(|dir| path.starts_with(dir));
     for file in settings.values("Service", "EnvironmentFile") {
@@ -207,7 +233,7 @@ fn of_service(own: &NodeFiles<'_>, unit: &str, settings: &UnitFile) -> Vec<(Stri
 }
 
 /// Whether a directory exists or is created before the service starts.
-fn has_directory(tree: &Tree, dir: &str, settings: &UnitFile) -> bool {
+pub(super) fn has_directory(tree: &Tree, dir: &str, settings: &UnitFile) -> bool {
     let dir = dir.trim_end_matches('/');
     if dir.is_empty() || resolve(tree, dir).is_some() {
         return true;

@@ -3,26 +3,31 @@
 //! otherwise fail only when it needs that program. Problems in components that may never be used
 //! are warnings.
 
+mod access;
 mod accounts;
 mod binaries;
 mod finding;
 mod halves;
 mod kernel;
 mod libraries;
+mod mounts;
 mod own;
 mod pam;
 mod programs;
+mod quadlets;
 mod readers;
+mod settings;
 mod unused;
 
 pub use binaries::{Binaries, BinaryProblem};
 pub use finding::{CheckError, Finding};
-pub use own::NodeFiles;
+pub use own::{NodeFiles, ServiceReview};
 pub use unused::idle_jobs;
 
 use crate::units;
 use imgbuild_base::{Arch, Tree, TreePath};
 use imgbuild_recipe::NodeMistake;
+use imgbuild_recipe::resolved::System;
 use std::collections::BTreeSet;
 
 /// Checks a complete root file system: either a node's merged layers or the base layer alone.
@@ -65,6 +70,16 @@ impl NodeFiles<'_> {
         }));
         found.sort();
         found
+    }
+
+    /// Checks that the recipe's units, mounts and containers would start, and can read their files.
+    pub fn review(&self, system: &System) -> ServiceReview {
+        let mut review = ServiceReview::default();
+        settings::check(self, system, &mut review);
+        mounts::check(self, &mut review);
+        quadlets::check(self, system, &mut review);
+        access::check(self, system, &mut review);
+        review
     }
 
     /// Checks that enabled units and their programs exist, as well as the users and groups that

@@ -1,6 +1,8 @@
 //! A node layer merged with the layers below it.
 
-use imgbuild_base::{Epoch, Meta, Tree, TreePath};
+use crate::resolve::stack;
+use imgbuild_base::{Epoch, Kind, Meta, Tree, TreePath};
+use imgbuild_recipe::NodeMistake;
 
 /// A node's merged file tree, together with its node layer.
 #[derive(Debug)]
@@ -17,9 +19,46 @@ impl<'a> NodeFiles<'a> {
         for path in programs {
             whole.put_file(path.clone(), Meta::root(0o755, Epoch::ZERO), "");
         }
-        for (path, entry) in layer.iter() {
-            whole.put(path.clone(), entry.clone());
-        }
+        stack(&mut whole, layer);
         Self { whole, layer }
+    }
+
+    /// Iterates over the text files of the node layer.
+    pub(super) fn texts(&self) -> impl Iterator<Item = (&'a TreePath, &'a str)> {
+        self.layer
+            .iter()
+            .filter_map(|(path, entry)| match &entry.kind {
+                Kind::File(body) => Some((path, std::str::from_utf8(body.bytes()).ok()?)),
+                _ => None,
+            })
+    }
+}
+
+/// Problems of a node's services.
+#[derive(Debug, Default)]
+pub struct ServiceReview {
+    /// These can never work.
+    pub errors: Vec<NodeMistake>,
+    /// They quote only names and paths, because other values may contain secrets.
+    pub warnings: Vec<NodeMistake>,
+}
+
+impl ServiceReview {
+    pub(super) fn refuse(&mut self, path: &TreePath, problem: String, instead: impl Into<String>) {
+        let (path, instead) = (path.clone(), instead.into());
+        self.errors.push(NodeMistake {
+            path,
+            problem,
+            instead,
+        });
+    }
+
+    pub(super) fn warn(&mut self, path: &TreePath, problem: String, instead: impl Into<String>) {
+        let (path, instead) = (path.clone(), instead.into());
+        self.warnings.push(NodeMistake {
+            path,
+            problem,
+            instead,
+        });
     }
 }

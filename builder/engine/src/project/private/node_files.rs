@@ -82,8 +82,8 @@ impl NodeFile<'_> {
         let FileEntry { path, mode, .. } = &self.entry;
         let is_open = |file: &UserFile| {
             mode.is_public()
-                || file.user.as_str() == NETWORK_ACCOUNT
-                || file.group.as_str() == NETWORK_ACCOUNT && mode.bits() & 0o040 != 0
+                || file.user_or_root() == NETWORK_ACCOUNT
+                || file.group_or_root() == NETWORK_ACCOUNT && mode.bits() & 0o040 != 0
         };
         // udev reads the .link files, as root.
         path.is_within(NETWORK_DIR)
@@ -107,7 +107,7 @@ impl NodeFile<'_> {
                  LoadCredential="
             ));
         }
-        if secret.is_some() && self.is_closed_to_networkd() {
+        if self.is_closed_to_networkd() {
             return Some(format!(
                 "systemd-networkd cannot read {shown}: {for_networkd} in its [[file]]"
             ));
@@ -244,6 +244,6 @@ fn source_of(file: &UserFile, path: &TreePath, dir: &Path) -> Option<PathBuf> {
             source.extend(path.components().skip(file.path.components().count()));
             Some(source)
         }
-        FileContent::Link(_) => None,
+        FileContent::Link(_) | FileContent::Removed => None,
     }
 }

@@ -2,12 +2,12 @@
 
 use crate::checker::{Between, Key, ListOf, Located, OneOf, Optional, Required};
 use crate::keys::forms::{
-    ACCOUNT, COMMON_NAME as COMMON_NAME_FORM, DAYS as DAYS_FORM, HOST, PATH, UNIT,
+    ACCOUNT_REF, COMMON_NAME as COMMON_NAME_FORM, DAYS as DAYS_FORM, HOST, PATH, UNIT,
 };
 use crate::keys::texts::AbsolutePath;
 use crate::language::Section;
 use crate::resolved::{KeyKind, KeyMode};
-use crate::values::{AccountName, SubjectName, UnitName};
+use crate::values::{AccountRef, SubjectName, UnitName};
 use imgbuild_base::{HostName, NodeName};
 
 pub(crate) static AUTHORITY: Section = Section {
@@ -45,9 +45,13 @@ pub(crate) static NODES: Key<Vec<Located<NodeName>>, Required> = Key::default(
      NAME.crt.",
 );
 
-pub(crate) static OWNER: Key<AccountName, Required> =
-    Key::default("owner", &ACCOUNT, "\"root\"", "The user that owns the key.")
-        .aka(&["user", "uid"]);
+pub(crate) static OWNER: Key<AccountRef, Required> = Key::default(
+    "owner",
+    &ACCOUNT_REF,
+    "\"root\"",
+    "The user that owns the key.",
+)
+.aka(&["user", "uid"]);
 
 pub(crate) static MODE: Key<KeyMode, Required> =
     Key::default("mode", &OneOf::NEW, "\"0600\"", "The key's permissions.");

@@ -2,13 +2,13 @@
 
 use crate::checker::{Flag, Key, ListOf, Located, OneOf, Optional, Required};
 use crate::keys::forms::{
-    ACCOUNT, COMMON_NAME as COMMON_NAME_FORM, COMMON_NAME_OR_NONE, DAYS as DAYS_FORM, HOST, PATH,
-    UNIT,
+    ACCOUNT_REF, COMMON_NAME as COMMON_NAME_FORM, COMMON_NAME_OR_NONE, DAYS as DAYS_FORM, HOST,
+    PATH, UNIT,
 };
 use crate::keys::texts::{AbsolutePath, CommonName};
 use crate::language::Section;
 use crate::resolved::{KeyKind, KeyMode};
-use crate::values::{AccountName, SubjectName, UnitName};
+use crate::values::{AccountRef, SubjectName, UnitName};
 use imgbuild_base::{HostName, NodeName};
 
 pub(crate) static CLIENT: Section = Section {
@@ -82,9 +82,9 @@ pub(crate) static NODES: Key<Vec<Located<NodeName>>, Optional> = Key::optional(
     "The nodes that store it.",
 );
 
-pub(crate) static OWNER: Key<AccountName, Required> = Key::default(
+pub(crate) static OWNER: Key<AccountRef, Required> = Key::default(
     "owner",
-    &ACCOUNT,
+    &ACCOUNT_REF,
     "\"root\"",
     "The user that owns the key on nodes: of the base system, of a package, or a `[[user]]`. The \
      key's group is that user's own.",

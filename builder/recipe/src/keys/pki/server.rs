@@ -2,12 +2,13 @@
 
 use crate::checker::{Key, ListOf, Located, OneOf, Optional, Required};
 use crate::keys::forms::{
-    ACCOUNT, CERTIFICATE_NAME, COMMON_NAME as COMMON_NAME_FORM, DAYS as DAYS_FORM, HOST, PATH, UNIT,
+    ACCOUNT_REF, CERTIFICATE_NAME, COMMON_NAME as COMMON_NAME_FORM, DAYS as DAYS_FORM, HOST, PATH,
+    UNIT,
 };
 use crate::keys::texts::{AbsolutePath, CertificateName};
 use crate::language::Section;
 use crate::resolved::{KeyKind, KeyMode};
-use crate::values::{AccountName, SubjectName, UnitName};
+use crate::values::{AccountRef, SubjectName, UnitName};
 use imgbuild_base::{HostName, NodeName};
 
 pub(crate) static SERVER: Section = Section {
@@ -63,9 +64,9 @@ pub(crate) static NODES: Key<Vec<Located<NodeName>>, Optional> = Key::optional(
     "The nodes that have one.",
 );
 
-pub(crate) static OWNER: Key<AccountName, Required> = Key::default(
+pub(crate) static OWNER: Key<AccountRef, Required> = Key::default(
     "owner",
-    &ACCOUNT,
+    &ACCOUNT_REF,
     "\"root\"",
     "The user that owns the key: of the base system, of a package, or a `[[user]]`.",
 )

@@ -6,7 +6,7 @@ use crate::checker::{Located, Reported, Table, mistake};
 use crate::keys::pki::client as keys;
 use crate::load::paths::persistent_path;
 use crate::resolved::{ClientPlace, KeyMode, LeafPki, PkiClient};
-use crate::values::{AccountName, SubjectName, ValueError};
+use crate::values::{AccountRef, SubjectName, ValueError};
 use imgbuild_base::{HostName, NodeName, TreePath};
 
 pub(super) fn read(
@@ -158,7 +158,7 @@ fn read_one(
 fn place(
     dir: TreePath,
     nodes: Option<Located<Vec<Located<NodeName>>>>,
-    owner: AccountName,
+    owner: AccountRef,
     mode: KeyMode,
 ) -> ClientPlace {
     let nodes = nodes.into_iter().flat_map(|nodes| nodes.value);

@@ -1,0 +1,129 @@
+//! The owner and mode of the recipe's files.
+
+use crate::ComposeNodeError;
+use crate::contents::{Contents, FileEntry};
+use crate::layer::Owner;
+use crate::lower_layers::LowerLayers;
+use imgbuild_base::{Kind, Meta};
+use imgbuild_recipe::resolved::{Account, Edition, FileContent, Node, UserFile};
+use std::collections::BTreeMap;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Permissions {
+    pub(crate) owner: Owner,
+    pub(crate) mode: u16,
+}
+
+impl Permissions {
+    /// Uses the section alone, as the first edition does.
+    pub(crate) fn as_written(
+        file: &UserFile,
+        entry: &FileEntry,
+        below: &LowerLayers,
+    ) -> Result<Self, ComposeNodeError> {
+        Ok(Self {
+            owner: below.owner(file.user_or_root(), file.group_or_root())?,
+            mode: entry.mode.bits(),
+        })
+    }
+
+    /// Takes the keys that the section omits from the replaced file or the home directory.
+    pub(crate) fn with_defaults(
+        node: &Node,
+        file: &UserFile,
+        entry: &FileEntry,
+        below: &LowerLayers,
+    ) -> Result<Self, ComposeNodeError> {
+        let mut result = Self::as_written(file, entry, below)?;
+        if file.public {
+            return Ok(result);
+        }
+        let replaced = replaced(entry, below);
+        let usual = match (
+            replaced,
+            Account::owner_of(&node.system.accounts, &entry.path),
+        ) {
+            (Some(Meta { uid, gid, .. }), _) => Owner { uid, gid },
+            (None, Some(account)) if file.user.is_none() => below.login(account.name.as_str())?,
+            (None, _) => Owner::ROOT,
+        };
+        if file.user.is_none() {
+            result.owner.uid = usual.uid;
+        }
+        if file.group.is_none() {
+            result.owner.gid = usual.gid;
+        }
+        if file.mode.is_none() {
+            if let Some(Meta { mode, .. }) = replaced {
+                result.mode = inherited_mode(mode, entry, result.owner);
+            }
+            if entry.uses_secrets && file.is_for_group() {
+                result.mode |= 0o040;
+            }
+        }
+        Ok(result)
+    }
+
+    fn describe(self, below: &LowerLayers) -> String {
+        let name = |all: &BTreeMap<String, u32>, id: u32| {
+            let known = all.iter().find(|(_, known)| **known == id);
+            known.map_or_else(|| id.to_string(), |(name, _)| name.clone())
+        };
+        let user = name(below.users(), self.owner.uid);
+        let group = name(below.groups(), self.owner.gid);
+        format!("{user}:{group} {:04o}", self.mode)
+    }
+}
+
+/// Returns the metadata of the regular file that `entry` replaces.
+fn replaced(entry: &FileEntry, below: &LowerLayers) -> Option<Meta> {
+    match (&entry.kind, below.kind(&entry.path)?) {
+        (Kind::File(_), Kind::File(_)) => below.meta(&entry.path),
+        _ => None,
+    }
+}
+
+/// Never passes on a set-ID bit, which was meant for the package's own program.
+fn inherited_mode(mode: u16, entry: &FileEntry, owner: Owner) -> u16 {
+    match (entry.uses_secrets, owner.gid) {
+        (true, 0) => mode & 0o700,
+        (true, _) => mode & 0o750,
+        _ if entry.mode.is_executable() => (mode & 0o777) | ((mode & 0o444) >> 2),
+        _ => mode & 0o777,
+    }
+}
+
+/// Returns a warning for each section whose files do not get the usual defaults.
+pub(crate) fn warnings(
+    node: &Node,
+    below: &LowerLayers,
+    contents: &Contents<'_>,
+) -> Result<Vec<String>, ComposeNodeError> {
+    let may_differ = |file: &&UserFile| {
+        file.replace || file.is_for_group() || matches!(file.content, FileContent::Tree(_))
+    };
+    let mut found = Vec::new();
+    for file in node.system.files.iter().filter(may_differ) {
+        let entries = contents.entries(file)?;
+        for entry in entries.iter().filter(|it| matches!(it.kind, Kind::File(_))) {
+            let path = &entry.path;
+            if file.public && replaced(entry, below).is_some_and(|it| it.mode & 0o004 == 0) {
+                found.push(format!(
+                    "/{path} is private in its package, but its replacement is public: remove \
+                     `public = true` from its [[file]]"
+                ));
+            }
+            let old = Permissions::as_written(file, entry, below)?;
+            let new = Permissions::with_defaults(node, file, entry, below)?;
+            if contents.edition().warns() && old != new {
+                let (old, new) = (old.describe(below), new.describe(below));
+                let advice = Edition::ADVICE;
+                found.push(format!(
+                    "/{path} is {old}, but would be {new} in edition 2: {advice}"
+                ));
+                break;
+            }
+        }
+    }
+    Ok(found)
+}
