@@ -1,5 +1,6 @@
 //! Automatic updates on a node: a timer, its service, a service that checks the health of a newly
-//! booted release, and the script that both run. Rendered from `overlays/updates`.
+//! booted release, one that publishes the node's health, and the script that all of them run.
+//! Rendered from `overlays/updates`.
 
 use crate::ComposeNodeError;
 use crate::layer::{LayerTree, Owner};
@@ -10,9 +11,24 @@ use imgbuild_recipe::resolved::{Node, UpdateSettings};
 use minijinja::context;
 
 const SCRIPT: &str = include_str!("../../../overlays/updates/update");
+const PARTS: [(&str, &str); 3] = [
+    (
+        "cluster",
+        include_str!("../../../overlays/updates/update.d/cluster"),
+    ),
+    (
+        "health",
+        include_str!("../../../overlays/updates/update.d/health"),
+    ),
+    (
+        "release",
+        include_str!("../../../overlays/updates/update.d/release"),
+    ),
+];
 const SERVICE: Template = overlay!("updates/update.service");
 const TIMER: Template = overlay!("updates/update.timer");
 const JUDGE: Template = overlay!("updates/judge.service");
+const HEALTH: Template = overlay!("updates/health.service");
 
 /// Root-relative path of the script.
 pub const PROGRAM: &str = "usr/local/lib/imgbuild/update";
@@ -36,10 +52,18 @@ pub(crate) fn add(
     lock_time: Epoch,
 ) -> Result<(), ComposeNodeError> {
     layer.file(PROGRAM, 0o755, Owner::ROOT, SCRIPT)?;
-    let settings = format!(
+    for (name, text) in PARTS {
+        layer.text(&format!("{PROGRAM}.d/{name}"), text.to_owned())?;
+    }
+    let mut settings = format!(
         "node {}\ncluster {}\nurl {}\nkey {}\n",
         node.name, recipe.cluster.name, updates.url, updates.key
     );
+    // Only these nodes publish their health.
+    let peers = recipe.nodes.iter().filter(|peer| {
+        peer.name != node.name && !(peer.checks.is_empty() && peer.after_restart.is_empty())
+    });
+    settings.extend(peers.map(|peer| format!("peer {}\n", peer.name)));
     // The URL may have a password.
     layer.file(SETTINGS, 0o600, Owner::ROOT, settings)?;
     layer.text(LOCK_TIME, format!("{lock_time}\n"))?;
@@ -57,6 +81,7 @@ pub(crate) fn add(
         ("imgbuild-update.service", SERVICE),
         ("imgbuild-update.timer", TIMER),
         ("imgbuild-judge.service", JUDGE),
+        ("imgbuild-update-health.service", HEALTH),
     ] {
         layer.text(&format!("{UNITS}/{name}"), template.render(values.clone())?)?;
     }
@@ -64,5 +89,6 @@ pub(crate) fn add(
         &format!("{UNITS}/timers.target.wants/imgbuild-update.timer"),
         "/etc/systemd/system/imgbuild-update.timer",
     )?;
+    layer.enable("imgbuild-update-health.service", "/etc/systemd/system")?;
     layer.enable("imgbuild-judge.service", "/etc/systemd/system")
 }

@@ -71,6 +71,7 @@ mod test_runners;
 mod tour;
 mod typed;
 mod units;
+mod update_hooks;
 mod updates;
 mod upgrade;
 mod user_files;

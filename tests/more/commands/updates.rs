@@ -19,7 +19,7 @@ use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-const ROUTER: &str = "10.40.0.1";
+pub(crate) const ROUTER: &str = "10.40.0.1";
 
 /// Returns each distinct update script that was released, in a stable order.
 fn released_update_scripts() -> Vec<PathBuf> {
@@ -31,14 +31,14 @@ fn released_update_scripts() -> Vec<PathBuf> {
 }
 
 /// Builds releases of one recipe and controls which one is served.
-struct Publisher {
+pub(crate) struct Publisher {
     dir: PathBuf,
-    recipe: PathBuf,
+    pub(crate) recipe: PathBuf,
     key: PathBuf,
 }
 
 impl Publisher {
-    fn new(dir: &Path) -> Self {
+    pub(crate) fn new(dir: &Path) -> Self {
         let recipe = own_recipe(dir, "updates");
         let key = trust_new_key(&recipe);
         Self {
@@ -49,7 +49,7 @@ impl Publisher {
     }
 
     /// Creates a release with `word` as an extra kernel argument.
-    fn release(&self, word: &str, time: Option<u64>) -> PathBuf {
+    pub(crate) fn release(&self, word: &str, time: Option<u64>) -> PathBuf {
         let out = self.dir.join(word);
         let text = fs_err::read_to_string(&self.recipe).unwrap();
         // Use a separate directory to avoid the warning about two recipes for one cluster.
@@ -75,14 +75,14 @@ impl Publisher {
         out
     }
 
-    fn serve(&self, release: &Path) {
+    pub(crate) fn serve(&self, release: &Path) {
         let link = self.dir.join("served");
         let new = self.dir.join("new");
         std::os::unix::fs::symlink(release, &new).unwrap();
         fs_err::rename(new, link).unwrap();
     }
 
-    fn server(&self, site: &Site) -> Server {
+    pub(crate) fn server(&self, site: &Site) -> Server {
         let served = self.dir.join("served").display().to_string();
         let words = [
             "-m",
@@ -99,7 +99,7 @@ impl Publisher {
     }
 }
 
-struct Server(Child);
+pub(crate) struct Server(Child);
 
 impl Server {
     fn start(site: &Site, program: &str, words: &[&str]) -> Self {
@@ -352,21 +352,6 @@ fn five_nodes_update_themselves_one_at_a_time() {
     let now = updates(&[]);
     assert_eq!(now["turn"], Value::Null, "{now}");
     assert_eq!(now["nodes"].as_array().unwrap().len(), 5, "{now}");
-}
-
-/// A cluster can lose quorum between two requests, which is just one more reason to wait.
-#[test]
-fn node_waits_when_the_cluster_cannot_grant_the_lock() {
-    let script = repository().join("overlays/updates/update");
-    let script = fs_err::read_to_string(script).unwrap();
-    let (_, function) = script.split_once("\nacquire_lock() {\n").unwrap();
-    let (function, _) = function.split_once("\n}\n").unwrap();
-    let ask = format!(
-        "TRIAL=1 RESTARTS=1 KEYS=k NODE=n\netcdctl() {{ return 1; }}\n\
-         acquire_lock() {{\n{function}\n}}\nacquire_lock || echo \"waits: $why\""
-    );
-    let printed = must(Command::new("dash").args(["-uc", &ask]));
-    assert_eq!(printed, "waits: the cluster does not respond\n");
 }
 
 #[test]

@@ -149,6 +149,8 @@ pub struct Node<'a> {
     pub words: String,
     /// An older update script that the node was built with. Releases replace only the agent.
     pub older: Option<PathBuf>,
+    /// Whether the node publishes its health. Its maintenance lock then has the real lifetime.
+    pub publishes: bool,
 }
 
 /// Timeouts in the update script that would slow down tests, with their replacements.
@@ -199,6 +201,7 @@ impl<'a> Node<'a> {
             generation: 0,
             words: String::new(),
             older: None,
+            publishes: false,
         }
     }
 
@@ -304,6 +307,11 @@ impl<'a> Node<'a> {
         );
         self.shorten();
         self.start_etcd();
+        if self.publishes {
+            let program = self.program_of("imgbuild-update-health.service");
+            let script = format!("{program} >/var/health.log 2>&1 &");
+            must(self.chroot().args(["sh", "-c", &script]));
+        }
     }
 
     /// Shortens the update script's timeouts from minutes to seconds.
@@ -313,7 +321,18 @@ impl<'a> Node<'a> {
         let mut text = fs_err::read_to_string(from).unwrap();
         for (long, short) in TIMEOUT_OVERRIDES {
             assert!(text.contains(long), "{long:?}");
-            text = text.replace(long, short);
+            if !(self.publishes && long.contains("TRIAL")) {
+                text = text.replace(long, short);
+            }
+        }
+        let parts = from.with_extension("d");
+        if self.older.is_some() && parts.exists() {
+            must(
+                Command::new("cp")
+                    .arg("-rLT")
+                    .arg(parts)
+                    .arg(script.with_extension("d")),
+            );
         }
         fs_err::write(script, text).unwrap();
     }
@@ -390,7 +409,8 @@ impl<'a> Node<'a> {
         let sizes = files.iter().map(|file| fs_err::metadata(file).unwrap());
         // tmpfs allocates whole pages.
         let used: u64 = sizes.map(|file| file.len().next_multiple_of(4096)).sum();
-        let size = free.map_or(0, |free| used + free);
+        // A tmpfs without any limit reports no free space.
+        let size = used + free.unwrap_or(1 << 30);
         let mut mount = self.site.command("mount");
         mount.args(["-o", &format!("remount,size={size}")]);
         must(mount.arg(self.dir.join("boot")));

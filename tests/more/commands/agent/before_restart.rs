@@ -1,8 +1,7 @@
-//! The recipe's `before_restart` commands, as the agent and the update script run them.
+//! The recipe's `before_restart` commands, as the agent runs them.
 
 use super::machine::Machine;
-use crate::support::nodes::sandbox::{AGENT, Sandbox};
-use crate::support::repository;
+use crate::support::nodes::sandbox::Sandbox;
 use imgbuild_cluster::BEFORE_RESTART;
 
 fn node_with(hook: &str) -> Sandbox {
@@ -49,32 +48,4 @@ fn failing_command_does_not_prevent_a_rollback() {
     node.sh("sh /run/timer");
     assert!(node.path("/srv/ran").exists());
     assert!(node.read("/run/calls").ends_with("systemctl reboot\n"));
-}
-
-#[test]
-fn automatic_update_reports_the_failure_and_releases_the_lock() {
-    let node = node_with("600\necho no replica; exit 3\n");
-    let script = fs_err::read_to_string(repository().join("overlays/updates/update")).unwrap();
-    let (functions, _) = script.rsplit_once("case \"$1\" in").unwrap();
-    node.write("/usr/local/lib/imgbuild/updates", "node a\n");
-    // Everything up to the lock has succeeded.
-    let rest = format!(
-        "etcdctl() {{ echo \"$*\" >>/run/etcd; [ \"${{3-}}\" != $KEYS/turn ] || echo a; }}
-        get_list() {{ release=r; }}; check_list() {{ :; }}; get_missing() {{ :; }}
-        stage() {{ staged='staged 1'; }}; wait_for_lock() {{ has_lock=yes; }}
-        test -x {AGENT} && check_for_update 1"
-    );
-    node.write(
-        "/usr/local/lib/imgbuild/update",
-        &format!("{functions}{rest}"),
-    );
-    node.sh(": >/run/calls; sh /usr/local/lib/imgbuild/update");
-    let requests = node.read("/run/etcd");
-    let end = "exit status 3: echo no replica; exit 3 -- no replica\n";
-    assert!(requests.contains(end), "{requests}");
-    assert!(
-        requests.ends_with("del imgbuild/updates/turn\n"),
-        "{requests}"
-    );
-    assert!(!node.read("/run/calls").contains("reboot"));
 }

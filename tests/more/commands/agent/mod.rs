@@ -8,6 +8,7 @@ mod protocol;
 mod rollback;
 mod space;
 pub(crate) mod switch;
+pub(crate) mod update;
 
 use crate::released::{kept, whole_agent};
 use crate::support::nodes::systems::Node;

@@ -208,6 +208,20 @@ fn small_actions() {
 }
 
 #[test]
+fn reporting_the_state() {
+    let node = Machine::Bios.node();
+    // The output has the time and the free memory, so only ignored failures are looked for.
+    let state = Scenario::agent(&node, "state").covers("agent health");
+    assert!(
+        state
+            .result("")
+            .stride(10)
+            .sweep()
+            .contains("chosen 0 0 0\n")
+    );
+}
+
+#[test]
 fn reading_a_layer() {
     let machine = Machine::Signed;
     let node = machine.node();

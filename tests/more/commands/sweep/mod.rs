@@ -11,3 +11,4 @@ mod images;
 mod initramfs;
 mod rollout;
 mod switch;
+mod update;
