@@ -3,6 +3,7 @@
 
 mod agent;
 mod consoles;
+mod coverage;
 mod etcd_data;
 mod etcd_upkeep;
 mod files;
