@@ -302,8 +302,9 @@ fn node(name: &str, state: &NodeState, recipe: &str, all: &mut Vec<Advice>) {
     for given_up in state.failed_trials() {
         add(
             format!("generation {given_up} of {name} failed its trial and was rolled back"),
-            "fix the recipe and deploy again; the journal of that boot shows what failed"
-                .to_owned(),
+            format!(
+                "fix the recipe and deploy again; `imgbuild logs {recipe} {name} --previous` shows the previous boot"
+            ),
         );
     }
     if let Some(finding) = kept_files::describe(name, state) {

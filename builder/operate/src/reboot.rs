@@ -1,61 +1,47 @@
 //! Reboots nodes one at a time, without changing their system.
 
 use crate::cluster_access::ClusterAccess;
-use crate::node::{NodeState, RemoteNode, ask_each};
+use crate::node::{BootState, NodeState, RemoteNode, ask_each};
 use crate::rollout::{Change, Impact, Rollout, RolloutOptions};
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_engine::output::{make_private_dir, put_text};
 use imgbuild_engine::project::request::Request;
-use std::collections::BTreeMap;
-use std::path::Path;
+use std::cell::RefCell;
+use std::io;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// The file in the output directory with the boot ID that each node had when the command began.
-const PROGRESS_FILE: &str = ".rebooting";
 /// After this time, the same command starts over instead of resuming.
 const MAX_RESUME_AGE: Duration = Duration::from_secs(24 * 60 * 60);
-
-/// Boot IDs by node name.
-type BootIds = BTreeMap<String, String>;
 
 /// Reboots the request's nodes, and returns their names in that order.
 pub fn run(request: &Request, options: &RolloutOptions) -> Result<Vec<String>, AnyError> {
     let access = ClusterAccess::find(request)?;
     let nodes = access.nodes(request)?;
-    let states = ask_each(&nodes, claim);
-    let states = states.into_iter().collect::<Result<Vec<_>, _>>()?;
-    let rollout = Rollout::begin(access.rollout(request, options), "imgbuild reboot")?;
-    let mut now = BootIds::new();
-    for node in &nodes {
-        now.insert(node.name.to_owned(), node.boot_state()?.id);
+    for claimed in ask_each(&nodes, claim) {
+        claimed?;
     }
-    let file = request.out.join(PROGRESS_FILE);
-    let initial = match read_progress(&file) {
-        Some(initial) if initial.keys().eq(now.keys()) => initial,
-        _ => {
-            let lines = now.iter().map(|(node, id)| format!("{node} {id}\n"));
-            make_private_dir(&request.out)?;
-            if file.exists() {
-                // The file's age must be that of this run, even with the same content.
-                fs_err::remove_file(&file)?;
-            }
-            put_text(&file, &lines.collect::<String>())?;
-            now.clone()
+    let rollout = Rollout::begin(access.rollout(request, options), "imgbuild reboot")?;
+    let progress = (nodes.len() > 1).then(|| Progress::open(&request.out));
+    let progress = progress.transpose()?;
+    let mut reboots = Vec::new();
+    for node in nodes {
+        let boot = node.boot_state()?;
+        let progress = progress.as_ref();
+        let is_done = progress.is_some_and(|it| it.has_rebooted(node.name, &boot));
+        if is_done {
+            let text = format!("resuming an earlier run, which has rebooted {}", node.name);
+            request.events.note(text);
         }
-    };
-    let reboots = nodes.iter().zip(states).map(|(node, state)| Reboot {
-        node: *node,
-        generation: state.running,
-        is_done: initial.get(node.name) != now.get(node.name),
-    });
-    let reboots: Vec<Reboot<'_>> = reboots.collect();
-    for reboot in reboots.iter().filter(|reboot| reboot.is_done) {
-        let name = reboot.node.name;
-        let text = format!("resuming an earlier run: {name} has already rebooted");
-        request.events.note(text);
+        reboots.push(Reboot {
+            node,
+            boot,
+            progress,
+            is_done,
+        });
     }
     let done = rollout.run(&reboots)?;
-    fs_err::remove_file(&file)?;
+    progress.as_ref().map(Progress::remove).transpose()?;
     Ok(done.into_iter().map(|done| done.node).collect())
 }
 
@@ -78,17 +64,50 @@ pub(crate) fn claim(node: &RemoteNode<'_>) -> Result<NodeState, AnyError> {
     Ok(state)
 }
 
-fn read_progress(file: &Path) -> Option<BootIds> {
-    let age = fs_err::metadata(file).ok()?.modified().ok()?.elapsed();
-    let text = fs_err::read_to_string(file).ok()?;
-    let pairs = text.lines().filter_map(|line| line.split_once(' '));
-    let ids = pairs.map(|(node, id)| (node.to_owned(), id.to_owned()));
-    (age.ok()? < MAX_RESUME_AGE).then(|| ids.collect())
+/// A file with the line `NODE GENERATION BOOT_ID` for each node that was told to reboot.
+struct Progress {
+    file: PathBuf,
+    text: RefCell<String>,
+}
+
+impl Progress {
+    fn open(out: &Path) -> io::Result<Self> {
+        make_private_dir(out)?;
+        let file = out.join(".rebooting");
+        let modified = fs_err::metadata(&file).and_then(|it| it.modified());
+        let age = modified.ok().and_then(|time| time.elapsed().ok());
+        let text = if age.is_some_and(|age| age < MAX_RESUME_AGE) {
+            fs_err::read_to_string(&file)?
+        } else {
+            String::new()
+        };
+        Ok(Self {
+            file,
+            text: text.into(),
+        })
+    }
+
+    fn has_rebooted(&self, node: &str, now: &BootState) -> bool {
+        let (text, prefix) = (self.text.borrow(), format!("{node} {} ", now.generation));
+        let mut ids = text.lines().filter_map(|line| line.strip_prefix(&prefix));
+        ids.any(|id| id != now.id)
+    }
+
+    fn add(&self, node: &str, boot: &BootState) -> io::Result<()> {
+        let mut text = self.text.borrow_mut();
+        text.push_str(&format!("{node} {} {}\n", boot.generation, boot.id));
+        put_text(&self.file, &text)
+    }
+
+    fn remove(&self) -> io::Result<()> {
+        fs_err::remove_file(&self.file)
+    }
 }
 
 struct Reboot<'a> {
     node: RemoteNode<'a>,
-    generation: u32,
+    boot: BootState,
+    progress: Option<&'a Progress>,
     /// Whether an earlier run has rebooted the node, so that only the later steps remain.
     is_done: bool,
 }
@@ -126,9 +145,12 @@ impl Change for Reboot<'_> {
 
     fn apply(&self, (): &()) -> Result<u32, AnyError> {
         if !self.is_done {
+            if let Some(progress) = self.progress {
+                progress.add(self.node.name, &self.boot)?;
+            }
             self.node.reboot()?;
         }
-        Ok(self.generation)
+        Ok(self.boot.generation)
     }
 
     fn confirm(&self, (): &(), _generation: u32) -> Result<(), AnyError> {

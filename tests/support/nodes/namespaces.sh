@@ -146,7 +146,7 @@ stop() {
             # shellcheck disable=SC3013 # dash has it.
             [ "$process/root" -ef "$dir/$1/root" ] || continue
             # It may have ended meanwhile.
-            kill -9 "${process#/proc/}" || :
+            kill -9 "${process#/proc/}" 2>/dev/null || :
             killed=yes
         done
     done
