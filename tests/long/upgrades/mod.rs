@@ -4,3 +4,4 @@ mod flaws;
 mod keep_state;
 mod kernels;
 mod released;
+mod services;
