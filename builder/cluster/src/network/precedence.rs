@@ -199,10 +199,10 @@ fn displaced(interface: &KnownInterface, files: &NetworkFiles<'_>) -> Vec<String
         .filter(|it| it.path.name().ends_with(".network"))
     {
         match (interface.matches(&file.settings), earlier) {
-            (Matches::Yes, Some((first, certainty))) => {
-                if !(first.is_generated && file.is_generated) {
-                    found.push(describe(&interface.name, first, certainty, file));
-                }
+            (Matches::Yes, Some((first, certainty)))
+                if !(first.is_generated && file.is_generated) =>
+            {
+                found.push(describe(&interface.name, first, certainty, file));
             }
             (Matches::Yes, None) => earlier = Some((file, Matches::Yes)),
             // With an address of its own, such a file is probably meant for a different card.
