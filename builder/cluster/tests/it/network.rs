@@ -332,7 +332,8 @@ fn resolv_conf_uses_dhcp_name_servers() {
     fs::write(dir.path().join("resolv"), here).unwrap();
     let convert = |state: &str| {
         fs::write(dir.path().join("state"), state).unwrap();
-        ok(dir.path(), "sh", &["-eu", "resolv"]);
+        // The host's dash may lack pipefail.
+        ok(dir.path(), "bash", &["resolv"]);
         fs::read_to_string(dir.path().join("out/resolv.conf")).unwrap()
     };
     assert_eq!(

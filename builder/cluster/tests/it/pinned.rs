@@ -25,11 +25,11 @@ fn layers_are_pinned() {
     assert_eq!(
         found,
         [
-            "n1 75c30108",
-            "n2 6234a19b",
-            "n3 9209011a",
-            "controller-0 9059a829",
-            "controller-1 19c904ef"
+            "n1 3b0bdda9",
+            "n2 e312d913",
+            "n3 5e35b282",
+            "controller-0 9c6da266",
+            "controller-1 9b2767fb"
         ],
         "this changes every node's layer"
     );

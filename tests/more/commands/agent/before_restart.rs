@@ -42,7 +42,7 @@ fn failing_command_does_not_prevent_a_rollback() {
     // Keep the timer's command, to run it as systemd would.
     node.write(
         "/usr/bin/systemd-run",
-        "#!/bin/sh\nprintf %s \"$6\" >/run/timer\n",
+        "#!/bin/sh\nfor last; do :; done; printf %s \"$last\" >/run/timer\n",
     );
     node.call("again 10", "");
     node.sh("sh /run/timer");
