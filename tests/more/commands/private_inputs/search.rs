@@ -63,8 +63,10 @@ pub(super) fn unpack(dir: &Path, paths: &[&str]) -> Vec<PathBuf> {
             .unwrap();
         let is_layer = start.starts_with(b"hsqs");
         let is_zstd = start.starts_with(b"\x28\xb5\x2f\xfd");
-        let is_image =
-            file.extension().is_some_and(|end| end == "img") && start.ends_with(b"\x55\xaa");
+        // A kernel has the signature of a boot sector too.
+        let is_image = !start.starts_with(b"MZ")
+            && file.extension().is_some_and(|end| end == "img")
+            && start.ends_with(b"\x55\xaa");
         let is_signed_kernel = file.ends_with("EFI/imgbuild/linux.efi");
         if !(is_image || is_signed_kernel || (is_layer || is_zstd) && seen.insert(sha256(&file))) {
             continue;
