@@ -34,7 +34,7 @@ MORE_PACKAGES = ansible-core chromium chromium-driver containerd device-tree-com
 LONG_PACKAGES = buildah containernetworking-plugins runc slurm-client slurmctld slurmd
 LONG_PACKAGES += $(if $(shell command -v npm),,npm)
 
-.PHONY: all build quick install images test test-more more-boots more-others test-long test-long-pending test-fast test-packages test-conda fuzz check check-style check-docs audit bench dist dist-test docs book recording clean
+.PHONY: all build quick install images test test-more test-long test-long-pending test-fast test-packages test-conda fuzz check check-style check-docs audit bench dist dist-test docs book recording clean
 
 all: build
 
@@ -77,17 +77,7 @@ CRATE_TESTS = $(sort $(notdir $(basename $(patsubst %/main.rs,%,$(wildcard \
 	$(foreach crate,builder/* fuzz/targets,$(crate)/tests/*.rs $(crate)/tests/*/main.rs))))))
 test-more: TEST_PACKAGES += $(MORE_PACKAGES)
 test-more: test-conda test-packages
-	$(TEST) --no-run $(addprefix --test ,$(CRATE_TESTS) more_commands more_boots)
-	$(MAKE) --no-print-directory --keep-going --jobs=2 more-boots more-others
-
-# Booted nodes spend minutes waiting for trials, so the other tests run at the same time, at a lower priority.
-# MAKEFLAGS is cleared because tests run make themselves.
-more-boots:
-	output=$$(MAKEFLAGS= $(TEST) --test more_boots 2>&1); status=$$?; printf '%s\n' "$$output"; exit $$status
-
-more-others:
-	export MAKEFLAGS=; nice -n 10 $(TEST) $(addprefix --test ,$(CRATE_TESTS) more_commands); \
-	  programs=$$?; $(TEST) --doc && exit $$programs
+	$(TEST) $(addprefix --test ,$(CRATE_TESTS) more_commands more_boots); programs=$$?; $(TEST) --doc && exit $$programs
 
 test-long: TEST_PACKAGES += $(MORE_PACKAGES) $(LONG_PACKAGES)
 test-long: test-conda test-packages
