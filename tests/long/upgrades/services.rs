@@ -78,15 +78,16 @@ fn node_built_by_5ac7da5f_takes_every_operation() {
     must(&mut command("deploy --yes --rollback"));
     assert_events("before line-1 after");
 
+    let kept = cluster.get(NODE, "kept");
+    assert_eq!(kept.as_deref(), Some("through everything"));
+
     // A crash loop that is already running when the deploy resumes is not excused.
     replace_in(
         &recipe,
         "echo line-2",
         "echo unknown setting >&2; touch /run/crashed; exit 1",
     );
-    let mut deploy = command("deploy --quiet --rollback-after 200")
-        .spawn()
-        .unwrap();
+    let mut deploy = command("deploy --quiet").spawn().unwrap();
     on_node("until [ -e /run/crashed ]; do sleep 1; done");
     deploy.kill().unwrap();
     deploy.wait().unwrap();

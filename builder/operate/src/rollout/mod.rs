@@ -75,7 +75,7 @@ impl<'a> Rollout<'a> {
             self.note_changing(node.name, impact);
             let task = self.cx.events.start(change.activity(), None, Unit::Items);
             let generation = change.apply(&prepared)?;
-            let verdict = self.wait(&node, generation, impact, &record.baseline);
+            let verdict = self.wait(&node, generation, impact, &record);
             if matches!(verdict, Verdict::Healthy | Verdict::Irreversible(_)) {
                 self.reclaim(&node, impact, &record)?;
                 change.confirm(&prepared, generation)?;
@@ -227,10 +227,16 @@ impl<'a> Rollout<'a> {
         node: &RemoteNode<'_>,
         generation: u32,
         impact: Impact,
-        baseline: &Baseline,
+        record: &Record,
     ) -> Verdict {
+        let baseline = &record.baseline;
         let mut verdict = wait::until_healthy(self.cx, node, generation, impact, baseline);
         if let Verdict::RolledBack(old, ref mut problems) = verdict {
+            if problems.is_empty() && impact.is_resumed {
+                // The trial was about to expire when this run took over.
+                problems.clone_from(&record.current);
+                problems.retain(|problem| !baseline.excuses(problem, impact));
+            }
             if problems.is_empty() {
                 problems.extend(wait::previous_boot(node));
             }

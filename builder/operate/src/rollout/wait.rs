@@ -30,7 +30,7 @@ pub(super) struct Baseline {
 impl Baseline {
     /// A trial excuses only units that were already failing. A change that cannot be undone is
     /// judged by the problems that it adds.
-    fn excuses(&self, problem: &Problem, impact: Impact) -> bool {
+    pub(super) fn excuses(&self, problem: &Problem, impact: Impact) -> bool {
         match problem.kind {
             ProblemKind::Unfinished => true,
             ProblemKind::Users if impact.changes_etcd_users => false,
