@@ -113,7 +113,8 @@ impl Sandbox {
 
     /// Returns a command that runs its arguments in the sandbox.
     pub fn command(&self) -> Command {
-        let mut command = Command::new("nsenter");
+        // To search a changed PATH, std would fork this large process, which is slow.
+        let mut command = Command::new("/usr/bin/nsenter");
         command.args([
             "--mount",
             "--net",

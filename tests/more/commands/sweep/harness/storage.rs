@@ -82,7 +82,12 @@ impl<'a> Storage<'a> {
         }
         // rm complains about the mount points that it skips.
         let rm = "rm -rf --one-file-system --preserve-root=all";
-        format!("{rm}{patterns} 2>/dev/null || true\n{copies}mount -o remount,ro {BOOT}\n")
+        // A deleted file keeps the mount busy while a loop device is being detached from it, or
+        // while a child of another thread still has this process's descriptors.
+        format!(
+            "{rm}{patterns} 2>/dev/null || true\n{copies}tries=0
+            until mount -o remount,ro {BOOT}; do [ $((tries += 1)) -lt 600 ]; sleep 0.1; done\n"
+        )
     }
 
     /// Puts everything back, and then runs `script`.
