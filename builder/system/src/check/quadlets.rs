@@ -213,6 +213,8 @@ impl GeneratedService<'_> {
         let is_used = || {
             own.texts()
                 .filter(|(other, _)| *other != path)
+                // imgbuild's own records name every unit.
+                .filter(|(other, _)| !other.as_str().starts_with("usr/lib/imgbuild/"))
                 .any(|(other, text)| {
                     let activates = matches!(
                         other.name().strip_prefix(stem),
