@@ -197,3 +197,31 @@ fn has_upgraded_storage(cx: RolloutContext<'_>, node: &str, baseline: &Baseline)
     let versions = baseline.storage.zip(now);
     versions.is_some_and(|(before, now)| now.minor > before.minor)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unhealthy_node_that_cannot_roll_back_stops_the_rollout() {
+        let problem = Problem::new(ProblemKind::FailedUnit, "app.service");
+        let verdict = Verdict::Irreversible(vec![problem]);
+        let error = verdict.into_result("a", Impact::reboot()).unwrap_err();
+        assert_eq!(error.class().failure, Failure::Cluster);
+        assert!(error.to_string().ends_with("app.service has failed"));
+    }
+
+    #[test]
+    fn change_of_users_waits_even_if_they_were_pending_before() {
+        let problem = Problem::new(ProblemKind::Users, "pending");
+        let baseline = Baseline {
+            boot_id: String::new(),
+            problems: vec![problem.clone()],
+            storage: None,
+        };
+        let mut impact = Impact::default();
+        assert!(baseline.excuses(&problem, impact));
+        impact.changes_etcd_users = true;
+        assert!(!baseline.excuses(&problem, impact));
+    }
+}
