@@ -76,7 +76,7 @@ pub enum Effect {
     AwaitConfirmation,
 }
 
-/// What a live change does to a unit. If several apply, the greatest wins.
+/// A live change's action on a unit. If several apply, the greatest wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum UnitAction {
     Reload,

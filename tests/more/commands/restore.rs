@@ -110,7 +110,7 @@ fn interrupted_restore_keeps_the_survivors_data() {
     assert_eq!(on(&nodes, 2, values), "everywhere\n");
 }
 
-/// Has Debian's etcd, with authentication.
+/// Uses Debian's etcd, with authentication.
 #[test]
 fn single_member_of_postgres() {
     let (dir, out) = (scratch(), scratch());

@@ -13,7 +13,7 @@ const NUMERIC: &str = "odd even divisibleby";
 const OTHER: &str = "eq equalto == ne != in sameas none true false boolean number integer int float \
                      string sequence iterable mapping lower upper";
 
-/// Has minijinja's own tests.
+/// Provides minijinja's built-in tests.
 static ORIGINAL: LazyLock<Environment<'static>> = LazyLock::new(Environment::new);
 
 pub(super) fn register(environment: &mut Environment<'_>, session: &Arc<Session>) {

@@ -74,7 +74,7 @@ pub(crate) struct UnitChange {
     pub(crate) action: UnitAction,
 }
 
-/// What happens to a unit.
+/// The action taken on a unit.
 #[derive(Debug, Clone, Copy, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum UnitAction {
