@@ -1,0 +1,198 @@
+//! Runs built nodes as containers, each with its own systemd, at the speed of the host.
+//!
+//! Everything above the kernel and the initramfs is real, except that layers are unpacked instead of mounted. A power
+//! cut loses no cached writes. See `containers/run.sh`.
+
+use crate::support::{imgbuild, must, repository, run, scratch};
+use std::ffi::OsStr;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+/// The limit of each wait: a first boot on a busy host.
+const TIMEOUT: Duration = Duration::from_secs(600);
+
+/// Running nodes, stopped on drop.
+pub struct Containers {
+    dir: tempfile::TempDir,
+    /// Stops the nodes when its standard input closes, so they cannot outlive a killed test.
+    supervisor: Child,
+    nodes: Vec<String>,
+    recipe: PathBuf,
+    out: PathBuf,
+}
+
+impl Containers {
+    /// Starts nodes from their raw images in `out`. `gateway` is the bridge's address, such as `10.40.0.1/24`.
+    #[track_caller]
+    pub fn start(recipe: &Path, out: &Path, gateway: &str, nodes: &[&str]) -> Self {
+        let dir = scratch();
+        let mut supervisor = Command::new("sh");
+        supervisor.arg(repository().join("tests/support/nodes/containers/run.sh"));
+        supervisor.arg(dir.path()).arg(out).arg(gateway).args(nodes);
+        let mut containers = Self {
+            dir,
+            supervisor: supervisor.stdin(Stdio::piped()).spawn().unwrap(),
+            nodes: nodes.iter().map(|&node| node.to_owned()).collect(),
+            recipe: recipe.to_owned(),
+            out: out.to_owned(),
+        };
+        eventually("the bridge", || {
+            assert_eq!(containers.supervisor.try_wait().unwrap(), None);
+            read_pid(containers.dir.path())
+        });
+        containers
+    }
+
+    /// Returns a command that runs a host program on the bridge, with the gateway's address.
+    pub fn command(&self, program: impl AsRef<OsStr>) -> Command {
+        let pid = read_pid(self.dir.path()).unwrap();
+        let mut command = Command::new("nsenter");
+        command.args(["--target", &pid, "--net", "--"]).arg(program);
+        command
+    }
+
+    /// Like `command`, but in the recipe's directory and with the environment of [`imgbuild`].
+    pub fn project_command(&self, program: impl AsRef<OsStr>) -> Command {
+        let mut command = self.command(program);
+        command.current_dir(self.recipe.parent().unwrap());
+        for (name, value) in imgbuild().get_envs() {
+            match value {
+                Some(value) => command.env(name, value),
+                None => command.env_remove(name),
+            };
+        }
+        command
+    }
+
+    /// Returns `imgbuild COMMAND RECIPE WORDS...`, run on the bridge.
+    pub fn imgbuild(&self, line: &str) -> Command {
+        let mut command = self.project_command(imgbuild().get_program());
+        let (verb, words) = line.split_once(' ').unwrap_or((line, ""));
+        command.arg(verb).arg(&self.recipe).arg("--out");
+        command.arg(&self.out).args(words.split_whitespace());
+        command
+    }
+
+    /// Returns a command that runs a script as a node's root. Waits until the node has started.
+    #[track_caller]
+    pub fn shell(&self, node: &str, script: &str) -> Command {
+        let mut command = Command::new("nsenter");
+        command.args([
+            "--target",
+            &self.pid(node),
+            "--all",
+            "--",
+            "/usr/bin/env",
+            "-i",
+        ]);
+        command.arg("PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin");
+        command.args(["HOME=/root", "sh", "-ec", script]);
+        command
+    }
+
+    /// Returns the host path of a running node's root directory, for reading.
+    #[track_caller]
+    pub fn root(&self, node: &str) -> PathBuf {
+        format!("/proc/{}/root", self.pid(node)).into()
+    }
+
+    #[track_caller]
+    pub fn boot_id(&self, node: &str) -> String {
+        must(&mut self.shell(node, "cat /proc/sys/kernel/random/boot_id"))
+    }
+
+    pub fn admin(&self) -> PathBuf {
+        self.out.join("admin")
+    }
+
+    /// Cuts a node's power, and waits until its processes are gone.
+    #[track_caller]
+    pub fn power_off(&self, node: &str) {
+        let dir = self.dir.path().join(node);
+        fs_err::write(dir.join("off"), "").unwrap();
+        eventually("the power cut", || match read_pid(&dir) {
+            Ok(pid) => Err(format!("{node} still runs as process {pid}")),
+            Err(_) => Ok(()),
+        });
+    }
+
+    pub fn power_on(&self, node: &str) {
+        fs_err::remove_file(self.dir.path().join(node).join("off")).unwrap();
+    }
+
+    /// Powers a node off, and replaces its disk with the image that it first started from.
+    #[track_caller]
+    pub fn replace_disk(&self, node: &str) {
+        self.power_off(node);
+        fs_err::write(self.dir.path().join(node).join("new"), "").unwrap();
+    }
+
+    /// Waits until `status` succeeds.
+    #[track_caller]
+    pub fn wait_healthy(&self) {
+        eventually("a healthy cluster", || output(&mut self.imgbuild("status")));
+    }
+
+    #[track_caller]
+    fn pid(&self, node: &str) -> String {
+        eventually("a running node", || read_pid(&self.dir.path().join(node)))
+    }
+
+    fn print_journals(&self) {
+        for node in &self.nodes {
+            if read_pid(&self.dir.path().join(node)).is_ok() {
+                let journal = output(&mut self.shell(node, "journalctl -T etcd -n 150"));
+                eprintln!("{node}:\n{}", journal.unwrap_or_else(|error| error));
+            }
+        }
+    }
+}
+
+impl Drop for Containers {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            self.print_journals();
+        }
+        // This closes its standard input first.
+        let _ = self.supervisor.wait();
+        let usage = fs_err::read_to_string(self.dir.path().join("usage"));
+        eprint!("{}", usage.unwrap_or_default());
+    }
+}
+
+fn read_pid(dir: &Path) -> Result<String, String> {
+    let text = fs_err::read_to_string(dir.join("pid")).map_err(|error| error.to_string())?;
+    let pid = text.strip_suffix('\n').ok_or("incomplete PID file")?;
+    Ok(pid.to_owned())
+}
+
+/// Returns a command's standard output, or all that it printed if it fails.
+#[track_caller]
+pub fn output(command: &mut Command) -> Result<String, String> {
+    let output = run(command);
+    let printed = String::from_utf8_lossy(&output.stdout).into_owned();
+    if output.status.success() {
+        Ok(printed)
+    } else {
+        Err(printed + &*String::from_utf8_lossy(&output.stderr))
+    }
+}
+
+/// Repeats `attempt`, less and less often, until it succeeds.
+#[track_caller]
+pub fn eventually<T>(what: &str, mut attempt: impl FnMut() -> Result<T, String>) -> T {
+    let started = Instant::now();
+    let mut pause = Duration::from_millis(250);
+    loop {
+        match attempt() {
+            Ok(value) => return value,
+            Err(error) => assert!(
+                started.elapsed() < TIMEOUT,
+                "timed out waiting for {what}: {error}"
+            ),
+        }
+        std::thread::sleep(pause);
+        pause = (pause * 2).min(Duration::from_secs(5));
+    }
+}

@@ -1,0 +1,76 @@
+#!/bin/sh
+# usage: run.sh DIR IMAGES GATEWAY/PREFIX NODE...
+#
+# Runs the nodes of IMAGES/NODE.img as containers on a private bridge, until standard input ends. DIR must be empty.
+#
+# Only this script is the host's root. All others run in a user namespace whose IDs own nothing on the host, so the
+# kernel denies them its clock, sysctls, devices, modules and network.
+#
+#   DIR/pid        a process in the bridge's network namespace
+#   DIR/NODE/pid   the node's systemd, while it runs
+#   DIR/NODE/off   create it to cut the power, and remove it to start the node
+#   DIR/NODE/new   create it to give the node a newly written disk at its next start
+#   DIR/NODE/var   the node's /var
+set -eu
+dir=$1 images=$2 gateway=$3
+shift 3
+# In the range that systemd's UIDS-GIDS.md leaves to containers.
+FIRST_ID=1073741824
+ID_COUNT=16777216
+
+# Nodes need unsquashfs too, and have different libraries.
+copy_tools() {
+    mkdir -p "$dir/shared/lib" "$dir/shared/layers"
+    cp "$(dirname "$0")"/*.sh "$dir/shared"
+    program=$(command -v unsquashfs)
+    cp "$program" "$dir/shared"
+    ldd "$program" | grep -o '/[^ ]*' | xargs cp -t "$dir/shared/lib"
+}
+
+extract_boot() {
+    mkdir -p "$dir/$1/image"
+    sector=$(partx --noheadings --output START --nr 1 "$images/$1.img")
+    mcopy -s -n -Q -i "$images/$1.img@@$((sector * 512))" '::*' "$dir/$1/image"
+}
+
+stop_all() {
+    echo 1 >"$cgroup/cgroup.kill"
+    while grep -q 'populated 1' "$cgroup/cgroup.events"; do sleep 0.1; done
+    sed -n 's/^usage_usec \(.*\)......$/the nodes used \1 CPU seconds/p' "$cgroup/cpu.stat" >"$dir/usage"
+    find "$cgroup" -depth -type d -delete
+}
+
+spawn() {
+    sh -c 'echo 0 >"$0/support/cgroup.procs" && exec "$@"' "$cgroup" "$@" &
+}
+
+copy_tools
+for node; do extract_boot "$node"; done
+
+hierarchy=$(findmnt --noheadings --first-only --types cgroup2 --output TARGET)
+cgroup=$hierarchy$(sed -n 's/^0:://p' /proc/self/cgroup)/imgbuild-test-$$
+mkdir "$cgroup" "$cgroup/support"
+trap stop_all EXIT
+trap 'exit 1' HUP INT TERM
+chown -R $FIRST_ID:$FIRST_ID "$dir" "$cgroup"
+
+spawn unshare --user --net --mount sleep infinity
+holder=$!
+while name=$(cat /proc/$holder/comm) && [ "$name" != sleep ]; do sleep 0.1; done
+echo "0 $FIRST_ID $ID_COUNT" >/proc/$holder/uid_map
+echo "0 $FIRST_ID $ID_COUNT" >/proc/$holder/gid_map
+nsenter --target $holder --user --net ip -batch - <<END
+link set lo up
+link add name switch address 02:00:00:00:00:00 type bridge
+address add $gateway dev switch
+link set switch up
+END
+
+index=0
+for node; do
+    index=$((index + 1))
+    spawn nsenter --target $holder --user --net --mount env -i PATH=/usr/sbin:/usr/bin \
+        sh "$dir/shared/machine.sh" "$dir/$node" "$cgroup/$node" $index
+done
+echo $holder >"$dir/pid"
+while read -r _; do :; done
