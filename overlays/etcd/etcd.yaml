@@ -15,7 +15,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: etcd
-      # In the etcd layer, below /usr/lib/containers/storage: no registry is asked.
+      # Preloaded in /usr/lib/containers/storage (the etcd layer), and never pulled.
       image: {{ image }}
       imagePullPolicy: Never
       command:
@@ -30,7 +30,7 @@ spec:
           value: {{ variable.value }}
 {%- endfor %}
 {%- endif %}
-      # etcd's own user, who may read its keys and write its data, and nothing else.
+      # Run as the etcd user, which can only read its keys and write its data.
       securityContext:
         runAsUser: {{ uid }}
         runAsGroup: {{ gid }}

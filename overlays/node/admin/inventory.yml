@@ -1,5 +1,5 @@
 # The nodes of {{ cluster }} for Ansible:  ansible -i inventory.yml {{ groups[0].name }} -m raw -a '{{ command }}'
-# (They have no Python: the module `raw` needs none.)
+# (The nodes have no Python, which the `raw` module does not need.)
 {%- for group in groups %}
 {{ group.name }}:
   hosts:
@@ -12,7 +12,7 @@
 {%- endfor %}
   vars:
     ansible_user: root
-    # The keys in the file are known by the nodes' names.
+    # Host keys are listed by node name.
     ansible_ssh_common_args: >-
       -o UserKnownHostsFile={% raw %}{{ inventory_dir }}{% endraw %}/ssh_known_hosts
       -o HostKeyAlias={% raw %}{{ inventory_hostname }}{% endraw %}

@@ -25,11 +25,11 @@ fn layers_are_pinned() {
     assert_eq!(
         found,
         [
-            "n1 3b0bdda9",
-            "n2 e312d913",
-            "n3 5e35b282",
-            "controller-0 9c6da266",
-            "controller-1 9b2767fb"
+            "n1 a36c92c6",
+            "n2 03bddc27",
+            "n3 c9ce6b58",
+            "controller-0 4db4f508",
+            "controller-1 fb0fa045"
         ],
         "this changes every node's layer"
     );

@@ -1,5 +1,5 @@
 # Monitors the etcd cluster {{ cluster }}:  prometheus --config.file=prometheus.yml
-# Or copy the job into your own configuration, with the files that it names.
+# Or copy the job into your own configuration, with the files that it refers to.
 rule_files:
   - alerts.yml
 scrape_configs:
@@ -11,7 +11,7 @@ scrape_configs:
       cert_file: ../{{ client }}.crt
       key_file: ../{{ client }}.key
 {%- if hidden %}
-    # Of {{ hidden }}, metrics are served on loopback only (listen-client-http-urls).
+    # On {{ hidden }}, metrics are served on loopback only (listen-client-http-urls).
 {%- endif %}
     static_configs:
       - targets:
