@@ -142,7 +142,7 @@ fn error_hints_can_be_pasted() {
     fs_err::write(&lock, "<<<<<<< HEAD\n").unwrap();
     let error = must_fail(case.imgbuild(&["build", recipe]).args(store), 4);
     assert_says(&error, &["version control"]);
-    let (_, moving) = error.split_once("move it away, ").unwrap();
+    let (_, moving) = error.split_once("rename it, ").unwrap();
     must(&mut case.paste(moving.split_once(", and").unwrap().0));
     assert!(!lock.exists());
     let error = must_fail(
@@ -177,7 +177,7 @@ fn hints_for_flashing_to_a_file_can_be_pasted() {
         command
     };
     // The file is first missing, then too small, and finally large enough.
-    for says in ["there is no ../the card.img", "but the image needs"] {
+    for says in ["../the card.img does not exist", "but the image needs"] {
         let error = must_fail(&mut flash(), 10);
         assert_says(&error, &[says]);
         let (_, line) = error.split_once("truncate ").unwrap();
@@ -199,7 +199,7 @@ fn hints_for_flashing_to_a_file_can_be_pasted() {
 fn hints_for_new_users_can_be_pasted() {
     let case = Case::new();
     let error = must_fail(&mut case.imgbuild(&[]), 2);
-    assert_says(&error, &["There are no recipes here yet"]);
+    assert_says(&error, &["there are no recipes here yet"]);
     let listed = must(&mut case.paste(&one(&error, " recipes")));
     assert!(listed.contains("vm-3node"), "{listed}");
     let example = one(&error, " build ");

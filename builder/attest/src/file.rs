@@ -16,8 +16,8 @@ pub struct ReleasePath(String);
 /// An invalid release path.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{0:?} cannot be a file of a release: expected a name, or a directory and a name, of A-Z, \
-     a-z, 0-9, '.', '_', '+' and '-', not beginning with '.' or '-'"
+    "{0:?} is not a valid path in a release: expected a name, or a directory and a name, of A-Z, a-z, \
+     0-9, '.', '_', '+' and '-', not beginning with '.' or '-'"
 )]
 pub struct ReleasePathError(pub String);
 

@@ -144,7 +144,7 @@ pub enum ManifestError {
     #[error("the manifest cannot be read: {0}")]
     Format(#[from] serde_json::Error),
     #[error(
-        "the manifest has format {0}, but this version of imgbuild reads {VERSION}: use another version"
+        "the manifest has format {0}, but this version of imgbuild reads {VERSION}: use a matching version"
     )]
     Version(u32),
 }

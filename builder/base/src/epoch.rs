@@ -9,7 +9,7 @@ pub struct Epoch(u32);
 
 /// A timestamp that is out of range.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0} is out of range for a time: expected seconds since 1970, at most 4294967295")]
+#[error("{0} is out of range for a timestamp: expected seconds since 1970, at most 4294967295")]
 pub struct EpochError(pub String);
 
 impl Epoch {

@@ -7,11 +7,11 @@ use std::str::FromStr;
 pub enum NameError {
     #[error("a name cannot be empty")]
     Empty,
-    #[error("{0:?} is {1} characters long: a host name label has at most 63")]
+    #[error("{0:?} is {1} characters long: a host name label can have at most 63")]
     TooLong(String, usize),
     #[error("{0:?} contains {1:?}: a host name label consists of a-z, 0-9 and '-'")]
     Character(String, char),
-    #[error("{0:?} starts or ends with '-': a host name label may not")]
+    #[error("{0:?} starts or ends with '-', which is not allowed in a host name label")]
     Hyphen(String),
 }
 

@@ -12,7 +12,7 @@ use std::str::FromStr;
 pub struct VersionPattern(String);
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is not a Debian version, or the beginning of one followed by `*`")]
+#[error("{0:?} is not a Debian version, or a version prefix followed by `*`")]
 pub struct VersionPatternError(String);
 
 impl VersionPattern {

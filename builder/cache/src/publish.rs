@@ -43,7 +43,7 @@ impl Cache {
             .filter(|(_, result)| result.signer.is_none())
             .collect();
         let total = Some((own.len() + inputs.len()) as u64);
-        let what = format!("publishing in {}", place.address);
+        let what = format!("publishing to {}", place.address);
         let task = self.events().start(what, total, Unit::Items);
         let all = async {
             mark(place).await?;

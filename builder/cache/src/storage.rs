@@ -37,7 +37,7 @@ pub(crate) enum StorageFault {
     Silent,
     #[error("only {0} bytes in {seconds} seconds", seconds = STALL.as_secs())]
     Slow(usize),
-    #[error("it sends more than {0} bytes")]
+    #[error("it sent more than {0} bytes")]
     TooLarge(u64),
     #[error("{0}")]
     Own(#[from] io::Error),

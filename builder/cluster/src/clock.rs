@@ -11,12 +11,12 @@ pub const CLOCK_FLOOR: &str = "usr/lib/clock-epoch";
 pub enum ClockError {
     /// The clock floor is missing, so a machine without a clock boots years in the past.
     #[error(
-        "/{CLOCK_FLOOR} is missing: a machine without a clock would start before its certificates are valid"
+        "/{CLOCK_FLOOR} is missing: a machine without a real-time clock would start before its certificates are valid"
     )]
     NoFloor,
     #[error(
-        "/{path} is valid from {}, but a machine without a clock starts on {}: every TLS handshake \
-         would fail",
+        "/{path} is valid from {}, but a machine without a real-time clock starts on {}: every TLS \
+         handshake would fail",
         day(*not_before), day(*floor)
     )]
     NotYetValid {

@@ -321,7 +321,7 @@ pub fn render(etcd: &Etcd, settings: &[EtcdSetting]) -> Result<Rendered, Compose
         (ConfigStyle::File, Some(path)) => (yaml(settings), path),
         (ConfigStyle::Environment, Some(path)) => (environment(settings), path),
     };
-    let absolute = plain(path, "the file of etcd's configuration")?;
+    let absolute = plain(path, "etcd's configuration file")?;
     let in_environment = etcd.config == ConfigStyle::Environment;
     Ok(Rendered {
         file: Some((path.to_string(), text)),

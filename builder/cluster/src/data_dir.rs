@@ -35,5 +35,5 @@ pub(crate) fn kept(dir: &TreePath) -> Result<String, ComposeNodeError> {
     if !dir.is_within("var") || dir.as_str() == "var" {
         return Err(ComposeNodeError::DataDirectory(dir.clone()));
     }
-    plain(dir, "a directory of etcd's data")
+    plain(dir, "an etcd data directory")
 }

@@ -85,7 +85,7 @@ fn describe_change(old: &str, new: Result<Rendered, ComposeNodeError>) -> Option
                 .split_inclusive('\n')
                 .zip(new.text.split_inclusive('\n'));
             let line = 1 + lines.take_while(|(old, new)| old == new).count();
-            Some(format!("its result differs from line {line} on"))
+            Some(format!("its output differs starting at line {line}"))
         }
         Err(ComposeNodeError::Render(errors)) => Some(format!(
             "it has an error ({})",

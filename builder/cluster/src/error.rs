@@ -50,7 +50,7 @@ pub enum ComposeNodeError {
     PublicSecret(SecretName),
     #[error("the secret {0} differs between nodes, and no node was given")]
     SecretPerNode(SecretName),
-    #[error("the file {1}, which the secret {0} names in `source`, does not exist")]
+    #[error("the file {1}, the `source` of the secret {0}, does not exist")]
     SecretFile(SecretName, String),
     #[error(
         "the secret {0} cannot be the password of an etcd user: expected one line of up to 72 ASCII \
@@ -59,7 +59,7 @@ pub enum ComposeNodeError {
     EtcdPassword(SecretName),
     #[error("the ssh host key of {0}: {1}")]
     HostKey(String, PrivateKeyError),
-    #[error("the key of `imgbuild deploy`")]
+    #[error("the key for `imgbuild deploy`")]
     DeployKey(#[source] PrivateKeyError),
     /// A line of the ssh server's configuration that cannot work.
     #[error("/{file}, line {line}: {problem}; {instead}")]
@@ -79,8 +79,8 @@ pub enum ComposeNodeError {
     #[error("no such group {names}: the base system and its packages have {1}", names = .0.join(", "))]
     Groups(Vec<String>, String),
     #[error(
-        "the `gid` of the [[group]] {group} conflicts with a package's group: {other} has the number \
-         {gid}; remove `gid`, or set a different one"
+        "the `gid` of the [[group]] {group} conflicts with a package's group: {other} has GID {gid}; \
+         remove `gid`, or set a different one"
     )]
     GidConflict {
         group: AccountName,
@@ -92,9 +92,7 @@ pub enum ComposeNodeError {
          for the [[user]]"
     )]
     UserExists(AccountName),
-    #[error(
-        "the [[user]] {user} cannot have the number {uid}, which belongs to {other}: set another `uid`"
-    )]
+    #[error("UID {uid} of the [[user]] {user} is already used by {other}: set a different `uid`")]
     UidTaken {
         user: AccountName,
         uid: u32,
@@ -173,8 +171,8 @@ pub enum ComposeNodeError {
     #[error("the unit {0} is masked, so it cannot be enabled")]
     MaskedUnit(String),
     #[error(
-        "the unit {0} cannot be enabled: it has no [Install] section; set what starts it, as in \
-         wanted_by = [\"multi-user.target\"]"
+        "the unit {0} cannot be enabled: it has no [Install] section; specify a target, as in wanted_by \
+         = [\"multi-user.target\"]"
     )]
     NoInstall(String),
     /// Any other failure to enable a unit.

@@ -190,9 +190,9 @@ fn check_removable(
         || path.as_str().contains("imgbuild")
         || path.as_str() == "etc/ssh/sshd_config";
     let why = match below.kind(path) {
-        Some(Kind::Directory) => "it is a directory; write a [[file]] for each file in it",
-        _ if is_needed => "imgbuild writes it; leave its [[file]] out",
-        None => "no package of the node has it; correct the path, or leave its [[file]] out",
+        Some(Kind::Directory) => "it is a directory; add a [[file]] for each file in it",
+        _ if is_needed => "imgbuild writes it; remove its [[file]]",
+        None => "no package on the node contains it; correct the path, or remove its [[file]]",
         Some(_) => return Ok(()),
     };
     Err(ComposeNodeError::Remove(path.clone(), why))

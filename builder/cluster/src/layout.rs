@@ -51,7 +51,7 @@ pub struct CertificatePaths {
 /// # Errors
 /// Returns [`ComposeNodeError::Path`] if the directory would need quoting.
 pub fn files(pki: &NodePki) -> Result<CertificatePaths, ComposeNodeError> {
-    let dir = plain(pki.layout.dir(), "the directory of the certificates")?;
+    let dir = plain(pki.layout.dir(), "the certificate directory")?;
     let at = |name: &PkiFileName| format!("{dir}/{name}");
     let names = &pki.files;
     Ok(CertificatePaths {
@@ -78,7 +78,7 @@ pub fn withheld_files(node: &Node) -> Option<[String; 2]> {
 /// Returns the paths of the admin certificate and key on a node. They are needed once etcd has
 /// users, because the layout's other clients are not among those users.
 pub(crate) fn administrator(pki: &NodePki) -> Result<(String, String), ComposeNodeError> {
-    let dir = plain(pki.layout.dir(), "the directory of the certificates")?;
+    let dir = plain(pki.layout.dir(), "the certificate directory")?;
     Ok((
         format!("{dir}/{ADMINISTRATOR}.crt"),
         format!("{dir}/{ADMINISTRATOR}.key"),

@@ -85,7 +85,7 @@ pub(crate) fn finish(
     own.text(OWNERS, owners)?;
     let data = plain(&etcd.data_dir, "the data directory")?;
     let dirs = data_dir::directories(etcd)
-        .map(|dir| plain(dir, "a directory of etcd's data"))
+        .map(|dir| plain(dir, "an etcd data directory"))
         .collect::<Result<Vec<_>, _>>()?
         .join(" ");
     own.text(
@@ -112,7 +112,7 @@ fn line(path: &TreePath, kind: &Kind, mode: u16) -> Result<String, ComposeNodeEr
         Kind::Directory => 'd',
         Kind::File(_) | Kind::Symlink(_) | Kind::CharDevice { .. } => 'z',
     };
-    let path = plain(path, "a path of etcd's")?;
+    let path = plain(path, "an etcd path")?;
     Ok(format!("{letter} {path} {mode:04o} etcd etcd\n"))
 }
 

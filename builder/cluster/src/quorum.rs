@@ -43,7 +43,7 @@ impl fmt::Display for Quorum {
             return f.write_str("One member: if it is down, the cluster is down.");
         }
         let failures = match self.tolerance() {
-            0 => "the cluster tolerates no failure".to_owned(),
+            0 => "the cluster tolerates no failures".to_owned(),
             some => format!("the cluster tolerates the failure of {some}"),
         };
         let (majority, members) = (self.majority(), self.members);
@@ -76,7 +76,7 @@ mod tests {
         assert_eq!(say(1), "One member: if it is down, the cluster is down.");
         assert_eq!(
             say(2),
-            "2 of 2 members must be up; the cluster tolerates no failure."
+            "2 of 2 members must be up; the cluster tolerates no failures."
         );
         assert_eq!(
             say(5),

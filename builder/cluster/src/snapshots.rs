@@ -42,7 +42,7 @@ pub(crate) fn add(
     }
     let values = context! {
         program => format!("/{PROGRAM}"),
-        dir => plain(&snapshots.dir, "the directory of snapshots")?,
+        dir => plain(&snapshots.dir, "the snapshot directory")?,
         keep => snapshots.keep,
         every => snapshots.every.as_str(),
         url,

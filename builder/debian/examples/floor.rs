@@ -61,7 +61,7 @@ fn decompress(package: &[u8]) -> Result<u64, Failure> {
     while let Some((header, after)) = rest.split_at_checked(60) {
         let name = std::str::from_utf8(&header[..16])?.trim_end();
         let size: usize = std::str::from_utf8(&header[48..58])?.trim_end().parse()?;
-        let member = after.get(..size).ok_or("a .deb is cut short")?;
+        let member = after.get(..size).ok_or("a .deb is truncated")?;
         match name.trim_end_matches('/') {
             "data.tar.xz" => {
                 return drain(XzDecoder::new_stream(member, decoder(member)?));

@@ -171,7 +171,7 @@ impl FromStr for Relation {
             architectures = inner.split_whitespace().map(str::to_owned).collect();
             let negated = architectures.iter().filter(|a| a.starts_with('!')).count();
             if negated != 0 && negated != architectures.len() {
-                return Err(bad("either all architectures or none are negated"));
+                return Err(bad("either all architectures or none must be negated"));
             }
             rest = after.trim_start();
         }

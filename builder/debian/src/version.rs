@@ -90,7 +90,7 @@ impl FromStr for Version {
         }
         let known = |byte: u8| byte.is_ascii_alphanumeric() || b".+~-:".contains(&byte);
         if !text[start..].bytes().all(known) {
-            return Err(bad("only letters, digits and . + - : ~ may occur"));
+            return Err(bad("only letters, digits and . + - : ~ are allowed"));
         }
         Ok(version)
     }

@@ -53,7 +53,7 @@ fn build_into(request: &Request, private: impl Fn(PrivateFile<'_>)) -> Result<Bu
         private(PrivateFile::File(file.path()));
     } else if request.new_secret {
         request.events.note(format!(
-            "using the existing {}; to create a new one, move it away",
+            "using the existing {}; to create a new one, rename this file",
             file.path().display()
         ));
     }
@@ -69,8 +69,8 @@ fn build_into(request: &Request, private: impl Fn(PrivateFile<'_>)) -> Result<Bu
     }
     if !composer.authority().has_root() {
         request.events.warn(
-            "OpenSSL, and with it Python, accepts no certificate of this cluster: pki.ca_cert lacks the CA \
-             that signed yours. Add its certificate to the end of that file",
+            "OpenSSL, and therefore Python, will reject this cluster's certificates: pki.ca_cert lacks \
+             the CA that signed yours. Append its certificate to that file",
         );
     }
     let assembly = Assembly::realise(request, plan, request.boot_keys(&secret)?)?;
@@ -132,7 +132,7 @@ fn check_overlay(request: &Request) -> Result<(), AnyError> {
     }
     let names: Vec<&str> = nodes.iter().map(|node| node.name.as_str()).collect();
     let error = Failure::Recipe.error(format!(
-        "an overlay archive makes a machine a member, but the recipe has no etcd on {}",
+        "an overlay archive turns a machine into an etcd member, but the recipe has no etcd on {}",
         names.join(", ")
     ));
     Err(error.hint("build images instead, for example with `--format img`"))

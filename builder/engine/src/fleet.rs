@@ -99,7 +99,7 @@ impl Fleet {
         for project in &projects {
             if !names.insert(project.name()) {
                 return Err(
-                    Failure::Recipe.error(format!("two recipes are called {}", project.name()))
+                    Failure::Recipe.error(format!("two recipes are named {}", project.name()))
                 );
             }
         }

@@ -58,7 +58,7 @@ fn host<'a>(
     events: &'a Events,
 ) -> Result<HostClient<'a>, AnyError> {
     let host = HostPlatform::current()
-        .ok_or_else(|| unavailable("etcd's programs are not available for this architecture"))?;
+        .ok_or_else(|| unavailable("etcd's binaries are not available for this architecture"))?;
     Ok(HostClient {
         arch: host.arch(),
         packages,

@@ -189,9 +189,9 @@ impl Resources {
         };
         self.snapshot_note.call_once(|| {
             events.note(format!(
-                "no usable mirror of {what} is set: using the snapshot archive, which is slower\n\
-                 to use a mirror near you from now on, write `urls = [\"URL\"]` under [mirror] in \
-                 ~/.config/imgbuild/config.toml; https://www.debian.org/mirror/list has the addresses"
+                "no usable mirror of {what} is set: using the snapshot archive, which is slower\nto use \
+                 a mirror near you from now on, set `urls = [\"URL\"]` under [mirror] in \
+                 ~/.config/imgbuild/config.toml; https://www.debian.org/mirror/list lists them"
             ));
         });
     }

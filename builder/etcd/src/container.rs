@@ -30,7 +30,7 @@ const BIN: &str = "usr/local/bin";
 #[derive(Debug, thiserror::Error)]
 pub enum ContainerError {
     #[error(
-        "{0} is not statically linked: a container of etcd needs source = \"build\" or \"release\""
+        "{0} is not statically linked: an etcd container needs source = \"build\" or \"release\""
     )]
     Dynamic(String),
     #[error("{0}: {1}")]

@@ -18,7 +18,7 @@ pub struct Executable {
 pub enum ElfError {
     #[error("not an ELF executable, or truncated")]
     NoElf,
-    #[error("it is for another machine (ELF machine {machine}, {bits} bits)")]
+    #[error("it is for a different architecture (ELF machine {machine}, {bits} bits)")]
     Machine {
         /// `e_machine`.
         machine: u16,

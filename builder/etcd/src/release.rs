@@ -37,7 +37,7 @@ pub struct PinnedArchive {
 #[derive(Debug, thiserror::Error)]
 pub enum EtcdReleaseError {
     #[error(
-        "upstream releases no {0} (32-bit ARM) binaries of etcd: use source = \"build\", which \
+        "upstream does not release {0} (32-bit ARM) binaries of etcd: use source = \"build\", which \
          compiles them, or source = \"debian\""
     )]
     NoArchive(Arch),

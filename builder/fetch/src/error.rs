@@ -7,7 +7,7 @@ use std::time::Duration;
 /// A failure at one location.
 #[derive(Debug, thiserror::Error)]
 pub enum MirrorFault {
-    #[error("the server answered {code}{}", reason.as_deref().map(|it| format!(" {it}")).unwrap_or_default())]
+    #[error("the server returned {code}{}", reason.as_deref().map(|it| format!(" {it}")).unwrap_or_default())]
     Status {
         /// The status code (RFC 9110, section 15).
         code: u16,
@@ -16,8 +16,8 @@ pub enum MirrorFault {
     },
     /// Status 429, or 503 with `Retry-After`.
     #[error(
-        "the server limits requests (status {code}){}",
-        retry_after.map(|wait| format!(" and asks to wait {} s", wait.as_secs())).unwrap_or_default()
+        "the server is rate-limiting requests (status {code}){}",
+        retry_after.map(|wait| format!(" and asks to retry after {} s", wait.as_secs())).unwrap_or_default()
     )]
     Throttled {
         code: u16,
@@ -45,14 +45,14 @@ pub enum MirrorFault {
     },
     #[error("the server redirects to {to:?}, which is not followed: {why}")]
     Redirect { to: String, why: String },
-    #[error("the server has a file of {found} bytes, expected {expected}")]
+    #[error("the file on the server is {found} bytes, expected {expected}")]
     WrongLength { expected: u64, found: u64 },
     #[error("received more than {}; stopped reading", ByteSize::bytes(*limit))]
     TooLong {
         /// Maximum size in bytes.
         limit: u64,
     },
-    #[error("wrong bytes: expected SHA-256 {expected}, got {found} ({len} bytes)")]
+    #[error("checksum mismatch: expected SHA-256 {expected}, got {found} ({len} bytes)")]
     WrongBytes {
         expected: Digest,
         found: Digest,

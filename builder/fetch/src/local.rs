@@ -17,7 +17,7 @@ pub(crate) fn copy(
 ) -> Result<(), AttemptError> {
     let fault = |error: std::io::Error| {
         MirrorFault::Local(match error.kind() {
-            std::io::ErrorKind::NotFound => format!("there is no file {}", path.display()),
+            std::io::ErrorKind::NotFound => format!("{} does not exist", path.display()),
             _ => error.to_string(),
         })
     };

@@ -20,13 +20,13 @@ enum LocationKind {
 pub enum LocationError {
     #[error("{0:?} is neither a URL (http, https, file) nor an absolute path")]
     Unreadable(String),
-    #[error("cannot fetch by {0:?}: only http, https and file are supported")]
+    #[error("unsupported URL scheme {0:?}: only http, https and file are supported")]
     Scheme(String),
     #[error("{0:?} is not a plain relative path: expected names separated by single '/'")]
     Path(String),
     /// The text contains a tab, line break or other control character. URL parsers strip some of
     /// these, which would turn `..\r` into `..` after validation (WHATWG URL, section 4.4).
-    #[error("{0:?} contains a control character, such as a tab or a line end: remove it")]
+    #[error("{0:?} contains a control character, such as a tab or a newline: remove it")]
     Control(String),
 }
 

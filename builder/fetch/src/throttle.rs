@@ -158,7 +158,7 @@ impl Throttle {
             .as_secs_f64()
             .ceil();
         Some(format!(
-            "waiting {seconds} s for {}, which limits requests (status {})",
+            "waiting {seconds} s for {}, which is rate-limiting requests (status {})",
             self.server, pause.status
         ))
     }

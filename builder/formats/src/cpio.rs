@@ -23,16 +23,16 @@ const FORMAT: u32 = 0o170_000;
 /// An error from reading or writing a cpio archive.
 #[derive(Debug, thiserror::Error)]
 pub enum CpioError {
-    #[error("/{path} has {length} bytes: a cpio archive holds less than 4 GiB per file")]
+    #[error("/{path} is {length} bytes: files in a cpio archive must be smaller than 4 GiB")]
     TooLong {
         path: String,
         /// The file size in bytes.
         length: u64,
     },
-    #[error("/{path} has capabilities, which a cpio archive cannot hold")]
+    #[error("/{path} has capabilities, which a cpio archive cannot store")]
     Capabilities { path: String },
     /// A compression level that the kernel may not have enough memory to decompress.
-    #[error("zstd level {0} is not for an initramfs: expected 1 to 19")]
+    #[error("zstd level {0} is not supported for an initramfs: expected 1 to 19")]
     Level(u8),
     #[error("the cpio archive is truncated at byte {at}: expected an entry or {TRAILER}")]
     Truncated {
@@ -41,7 +41,7 @@ pub enum CpioError {
     },
     #[error("the cpio archive is damaged: no newc header at byte {at}")]
     Header { at: u64 },
-    #[error("the cpio archive has a name or a link's target {name:?} that cannot be used")]
+    #[error("the cpio archive has an invalid name or link target {name:?}")]
     Name { name: String },
     #[error(
         "the cpio archive has /{path} with mode {mode:o}: expected directories, files, \

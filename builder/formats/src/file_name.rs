@@ -10,13 +10,13 @@ pub struct FileName(String);
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FileNameError {
-    #[error("a file's name cannot be empty")]
+    #[error("a file name cannot be empty")]
     Empty,
     #[error("the file name {0:?} is {1} characters long: shorten it to at most 100")]
     TooLong(String, usize),
     #[error(
-        "the file name {0:?} contains {1:?}: expected A-Z, a-z, 0-9, '.', '_', '+' and '-', \
-         a letter or digit first"
+        "the file name {0:?} contains {1:?}: expected A-Z, a-z, 0-9, '.', '_', '+' and '-', starting \
+         with a letter or digit"
     )]
     Character(String, char),
 }

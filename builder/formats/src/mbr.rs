@@ -51,7 +51,8 @@ pub enum MbrError {
     TooMany(usize),
     /// A partition has no type, is empty, starts at sector 0 or extends past the end of the disk.
     #[error(
-        "partition {number} (type {kind:#04x}) has {sectors} sectors from {first} on: expected a type, and a range within 1 to {last}"
+        "partition {number} (type {kind:#04x}) has {sectors} sectors starting at {first}: expected a \
+         type, and a range within 1 to {last}"
     )]
     Range {
         /// The 1-based partition number.

@@ -40,7 +40,7 @@ impl<'a> EfiProgram<'a> {
             .data_directories()
             .iter()
             .nth(pe::IMAGE_DIRECTORY_ENTRY_SECURITY)
-            .ok_or_else(|| unusable("it has no place for a signature"))?;
+            .ok_or_else(|| unusable("it has no header entry for a signature"))?;
         let end = match entry.address_range() {
             (_, 0) => bytes.len(),
             (start, _) => start as usize,
@@ -114,7 +114,7 @@ impl<'a> EfiProgram<'a> {
             let field = header
                 .name
                 .get_mut(..name.len())
-                .ok_or_else(|| unusable("a section's name has more than 8 bytes"))?;
+                .ok_or_else(|| unusable("a section name is longer than 8 bytes"))?;
             field.copy_from_slice(name.as_bytes());
             put(&mut out, entry(number), pod::bytes_of(&header));
             out.resize(position, 0);

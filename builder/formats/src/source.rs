@@ -89,7 +89,7 @@ impl<S: Source> SourceRange<S> {
         let size = ByteSize::bytes(range.end.saturating_sub(range.start));
         if range.end > whole.size().get() {
             let text = format!(
-                "the part from {} to {} leaves the {} that are there",
+                "the range from {} to {} exceeds the size of {}",
                 range.start,
                 range.end,
                 whole.size()

@@ -26,7 +26,9 @@ const DISK: &str = "box.img";
 pub enum VagrantError {
     #[error(transparent)]
     Disk(#[from] qcow2::Qcow2WriteError),
-    #[error("the disk takes {0} bytes in the box: a ustar archive holds less than 8 GiB")]
+    #[error(
+        "the disk takes {0} bytes in the box: a ustar archive only supports files smaller than 8 GiB"
+    )]
     TooLarge(u64),
     #[error("writing the box: {0}")]
     Io(#[from] io::Error),

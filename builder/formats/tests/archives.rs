@@ -236,7 +236,7 @@ fn reports_an_index_that_contradicts_the_configuration() {
     let image = layout.image("arm64", &label);
     assert_eq!(
         layout.read(&[&image]).unwrap_err(),
-        "the image contradicts itself: its index lists it for amd64, but its configuration is for \
+        "the image is inconsistent: its index lists it for amd64, but its configuration is for \
          linux/arm64"
     );
 }

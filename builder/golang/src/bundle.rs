@@ -58,7 +58,7 @@ impl<W: Write> Writer<W> {
 
 fn misplaced(name: &str) -> AnyError {
     Failure::Verify.error(format!(
-        "{name:?} is not allowed at this place in a bundle: expected plain relative names in order"
+        "{name:?} is not allowed at this position in a bundle: expected plain relative names in order"
     ))
 }
 

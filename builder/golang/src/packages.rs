@@ -173,7 +173,7 @@ pub(crate) fn check_command(base: &Path, name: &str, command: &str) -> Result<()
         _ if found.is_empty() => "choose a module that contains `package main`".to_owned(),
         _ => {
             let listed: Vec<String> = all().take(12).map(|one| format!("{one:?}")).collect();
-            format!("set `commands` to some of {}", listed.join(", "))
+            format!("set `commands` to one or more of {}", listed.join(", "))
         }
     };
     let problem = match command {

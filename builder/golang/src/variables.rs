@@ -23,7 +23,7 @@ pub(crate) fn check(all: &Packages, full_name: &str, events: &Events) -> Result<
             .and_then(|path| all.0.iter().find(|one| one.import_path == path));
         let hint = match meant {
             Some(package) => format!("did you mean \"{}.{name}\"?", linked_as(package)),
-            None => "write the package's full import path, or `main`".to_owned(),
+            None => "use the package's full import path, or `main`".to_owned(),
         };
         let problem = match meant {
             Some(package) if package.import_path == path => {

@@ -13,7 +13,7 @@ use std::io;
 /// An interrupted run exits with 130.
 pub(crate) const EXIT_CODES: [(Failure, u8, &str); 10] = [
     (Failure::Other, 1, "something else went wrong"),
-    (Failure::Usage, 2, "the command line is wrong"),
+    (Failure::Usage, 2, "the command line is invalid"),
     (
         Failure::Recipe,
         3,
@@ -38,7 +38,7 @@ pub(crate) const EXIT_CODES: [(Failure, u8, &str); 10] = [
     (
         Failure::Difference,
         8,
-        "a second build gave a different result",
+        "a second build produced a different result",
     ),
     (
         Failure::Cluster,
@@ -149,7 +149,7 @@ fn mistakes(error: &AnyError) -> Option<&RecipeErrors> {
 pub(crate) enum PrintError {
     #[error(transparent)]
     Json(#[from] serde_json::Error),
-    #[error("a message cannot be written: {0}")]
+    #[error("cannot serialize a message: {0}")]
     Message(#[source] serde_json::Error),
     #[error(transparent)]
     Ask(io::Error),

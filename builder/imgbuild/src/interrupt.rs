@@ -22,7 +22,7 @@ pub(crate) fn install(terminal: &Terminal) -> Result<()> {
         }
         if let Some(left) = unfinished::end() {
             events.warn(format!(
-                "interrupted: {left}. To go on: `imgbuild ARGUMENTS`"
+                "interrupted: {left}. To resume: `imgbuild ARGUMENTS`"
             ));
         }
         partial::remove_all();

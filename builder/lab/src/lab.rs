@@ -332,8 +332,8 @@ fn fresh_socket(path: PathBuf) -> Result<PathBuf, AnyError> {
     let length = path.as_os_str().len();
     if length > MAX_SOCKET_PATH {
         return Err(Failure::Cluster.error(format!(
-            "the socket path {} has {length} bytes, but the limit is {MAX_SOCKET_PATH}: use a shorter \
-             directory for --work-dir (or TMPDIR)",
+            "the socket path {} is {length} bytes long, but the limit is {MAX_SOCKET_PATH}: use a \
+             shorter directory for --work-dir (or TMPDIR)",
             path.display()
         )));
     }

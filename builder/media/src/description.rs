@@ -51,11 +51,11 @@ pub fn differences(expected: &DiskRecord, found: &DiskRecord) -> Vec<String> {
         let parts: Vec<String> = disk
             .partitions
             .iter()
-            .map(|part| format!("{} bytes from {} on", part.size, part.start))
+            .map(|part| format!("{} bytes at offset {}", part.size, part.start))
             .collect();
         parts.join(", ")
     };
-    hold("what is partitioned", &parts(expected), &parts(found));
+    hold("the partition layout", &parts(expected), &parts(found));
     let (one, two) = (&expected.boot, &found.boot);
     hold("the boot partition's label", &one.label, &two.label);
     let serial = |boot: &BootRecord| format!("{:08X}", boot.volume_id);

@@ -37,21 +37,23 @@ pub fn inspect(path: &Path) -> Result<Inspection, AnyError> {
     if path.is_dir() {
         let error = Failure::Usage.error(format!("{} is a directory", path.display()));
         return Err(error.hint(match first_image_in(path) {
-            Some(image) => format!("give one of the images in it, such as {}", quoted(image)),
-            None => "give an image's file, or the device of a card".to_owned(),
+            Some(image) => format!("pass one of the images in it, such as {}", quoted(image)),
+            None => "pass an image file or a block device".to_owned(),
         }));
     }
     let medium = Medium::open(path, MAX_UNPACKED_SIZE)?;
     let shown = path.display();
-    let disk = Opened::new(&medium).map_err(|error| if error.is_lost() {
-AnyError::from(error).while_doing(format!("inspecting {shown}")).hint(
-            "write its image again: `imgbuild flash NAME NODE --keep-state` leaves the node's data as they are",
-        )
-} else {
-AnyError::from(error)
-            .while_doing(format!("{shown} does not contain an imgbuild image"))
-            .hint("give a raw image, one ending in .zst or .xz, or the whole device of a card")
-})?;
+    let disk = Opened::new(&medium).map_err(|error| {
+        if error.is_lost() {
+            AnyError::from(error)
+                .while_doing(format!("inspecting {shown}"))
+                .hint("reflash it: `imgbuild flash NAME NODE --keep-state` keeps the node's data")
+        } else {
+            AnyError::from(error)
+                .while_doing(format!("{shown} does not contain an imgbuild image"))
+                .hint("pass a raw, .zst or .xz image, or a whole block device")
+        }
+    })?;
     Inspection::of(&disk, medium.size())
         .map_err(|error| error.while_doing(format!("inspecting {shown}")))
 }
@@ -226,7 +228,9 @@ impl Inspection {
             .file(NODE_IDENTITY)
             .and_then(|text| serde_json::from_slice(text).ok())
             .ok_or_else(|| {
-                Failure::Verify.error(format!("/{NODE_IDENTITY} does not name a node and cluster"))
+                Failure::Verify.error(format!(
+                    "/{NODE_IDENTITY} does not identify a node and cluster"
+                ))
             })?;
         if let Some(first) = &self.node {
             let error = Failure::Verify.error(format!(

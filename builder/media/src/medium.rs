@@ -37,7 +37,8 @@ pub(crate) fn reading_failed(path: &Path, error: io::Error) -> AnyError {
         return AnyError::from(error).while_doing(format!("opening {shown}"));
     }
     if exceeds_memory_limit(&error) {
-        let text = format!("decompressing {shown} would take more memory than any image needs");
+        let text =
+            format!("decompressing {shown} would take more memory than any valid image needs");
         return Failure::Verify.error(text).hint(DECOMPRESS);
     }
     let error = AnyError::from(error).as_failure(Failure::Verify);
@@ -104,15 +105,12 @@ pub fn codec(path: &Path) -> Result<Option<Codec>, AnyError> {
 pub(crate) fn open(path: &Path) -> Result<(std::fs::File, Option<Codec>), AnyError> {
     let opening = |source: io::Error| match source.kind() {
         io::ErrorKind::NotFound => {
-            Failure::Storage.error(format!("there is no file {}", path.display()))
+            Failure::Storage.error(format!("{} does not exist", path.display()))
         }
         _ => AnyError::from(source).while_doing(format!("opening {}", path.display())),
     };
     let foreign = |found: UnsupportedInput| {
-        let text = format!(
-            "{} is {found}, expected the image of a disk",
-            path.display()
-        );
+        let text = format!("{} is {found}, expected a disk image", path.display());
         Failure::Verify.error(text).hint(found.hint())
     };
     // Check the type first, because opening a pipe would block.

@@ -66,18 +66,17 @@ impl UnsupportedInput {
     pub(crate) const fn hint(self) -> &'static str {
         match self {
             Self::Directory => "pass a file in it, such as NODE.img",
-            Self::Endless => "give the file of an image, or a disk",
+            Self::Endless => "pass an image file or a block device",
             Self::Pipe => "write it to a file first: an image is read more than once",
-            Self::BlockMap => "give the image that it belongs to: the same name without .bmap",
+            Self::BlockMap => "pass the image that it belongs to: the same name without .bmap",
             Self::Layer => {
-                "give a whole image; a node's layer is copied into layers/ on the boot partition"
+                "pass a whole image; a node's layer is copied into layers/ on the boot partition"
             }
             Self::Hypervisors(_) => {
-                "`qemu-img convert -O raw FILE disk.img` makes a raw image of it; or build with \
-                 --format img"
+                "convert it with `qemu-img convert -O raw FILE disk.img`, or build with --format img"
             }
             Self::Packed(_) => {
-                "unpack it first: raw images and those in a .zst or .xz are read as they are"
+                "unpack it first: only raw, .zst and .xz images can be read directly"
             }
         }
     }
@@ -87,11 +86,11 @@ impl fmt::Display for UnsupportedInput {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Directory => f.write_str("a directory"),
-            Self::Endless => f.write_str("an endless device"),
+            Self::Endless => f.write_str("a character device"),
             Self::Pipe => f.write_str("a pipe"),
             Self::BlockMap => f.write_str("the block map of an image"),
             Self::Layer => f.write_str("a layer (squashfs)"),
-            Self::Hypervisors(format) => write!(f, "a disk in the format {format}"),
+            Self::Hypervisors(format) => write!(f, "a disk image in {format} format"),
             Self::Packed(by) => write!(f, "packed with {by}"),
         }
     }

@@ -69,7 +69,7 @@ pub fn check_members(recipe: &Recipe) -> Result<(), AnyError> {
         "{name} has no etcd: the recipe sets `etcd = false`"
     ));
     Err(error.hint(
-        "`imgbuild status`, `deploy` and `renew` are for such nodes, too; this command is only for members",
+        "this command applies only to members; `imgbuild status`, `deploy` and `renew` also work without etcd",
     ))
 }
 

@@ -131,19 +131,21 @@ fn alarms(survey: &Survey, expected: ExpectedCluster<'_>, all: &mut Vec<Advice>)
             AlarmKind::NoSpace => (
                 format!("the database of {name} has reached its quota: writes fail"),
                 format!(
-                    "raise etcd.quota and `imgbuild deploy {recipe}{yes}`; or delete keys that are not \
-                     needed, then `imgbuild defrag {recipe} --compact{yes}`. Both switch the alarm off"
+                    "raise etcd.quota and `imgbuild deploy {recipe}{yes}`; or delete unneeded keys, \
+                     then `imgbuild defrag {recipe} --compact{yes}`. Either clears the alarm"
                 ),
             ),
             AlarmKind::Corrupt if alarm.member == MemberId::UNKNOWN => (
-                "the members' data differ, and etcd cannot determine which are wrong".to_owned(),
+                "the members' data is inconsistent, and etcd cannot determine which copy is wrong"
+                    .to_owned(),
                 format!(
-                    "save each member's data (`imgbuild snapshot {recipe} FILE --endpoints URL`), find out \
-                     which are right, and have all members take those: `imgbuild restore {recipe} FILE`"
+                    "save each member's data (`imgbuild snapshot {recipe} FILE --endpoints URL`), find \
+                     out which copy is correct, and restore it on all members: `imgbuild restore \
+                     {recipe} FILE`"
                 ),
             ),
             AlarmKind::Corrupt => (
-                format!("the data of {name} differs from that of the other members"),
+                format!("the data of {name} is inconsistent with the other members"),
                 format!("give it an empty disk, then `imgbuild member {recipe} replace {name}`"),
             ),
         };
@@ -249,7 +251,7 @@ fn versions(survey: &Survey, expected: ExpectedCluster<'_>, all: &mut Vec<Advice
                 versions.join(", ")
             ),
             remedy: format!(
-                "bring all of them to the recipe's: `imgbuild deploy {}{}`",
+                "deploy the recipe's version to all of them: `imgbuild deploy {}{}`",
                 expected.recipe,
                 consent(survey)
             ),

@@ -59,7 +59,7 @@ pub fn defragment(
             "the cluster cannot accept writes while a member is defragmented: every healthy member is needed",
         );
         return Err(
-            error.hint("restart the members that are down, or pass --yes to let writes wait")
+            error.hint("restart the members that are down, or pass --yes to accept that writes are blocked meanwhile")
         );
     }
     let (leaders, others): (Vec<DefragMember>, Vec<DefragMember>) =

@@ -41,9 +41,9 @@ pub(crate) fn prepare(
         None => retry_until_settled(|| client.downgrade(leader, &minor))?,
         Some(version) if is_of(&version, to) => {}
         Some(version) => {
-            let text = format!("the members are being brought to the form of etcd {version}");
+            let text = format!("a downgrade to etcd {version} is already in progress");
             return Err(Failure::Cluster.error(text).hint(format!(
-                "go on with that one first: `imgbuild upgrade NAME {version} --downgrade`. Or take it back: \
+                "finish it with `imgbuild upgrade NAME {version} --downgrade`, or cancel it with \
                  `imgbuild etcdctl NAME downgrade cancel`"
             )));
         }

@@ -16,7 +16,7 @@ pub(crate) fn describe(name: &str, state: &NodeState) -> Option<String> {
     }
     (!paths.is_empty()).then(|| {
         let paths = paths.join(", ");
-        format!("files that were changed on {name} do not follow the image: {paths}")
+        format!("files that were changed on {name} are not updated from the image: {paths}")
     })
 }
 

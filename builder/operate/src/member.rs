@@ -31,11 +31,11 @@ pub fn run(request: &Request, change: MemberChange) -> Result<BTreeSet<NodeName>
         addresses: &cluster.addresses.members,
     };
     let [node] = request.nodes()[..] else {
-        return Err(Failure::Other.error("exactly one node joins or leaves at a time"));
+        return Err(Failure::Other.error("only one node can join or leave at a time"));
     };
     if change != MemberChange::Remove && node.member().is_none() {
         let text = format!("{} has `member = false` in the recipe", node.name);
-        let hint = "remove that, build again and write the node's disk: then it can join";
+        let hint = "remove that setting, rebuild, and reflash the node's disk so that it can join";
         return Err(Failure::Recipe.error(text).hint(hint));
     }
     // Reach the new node first, so that no member is removed for a replacement that cannot join.

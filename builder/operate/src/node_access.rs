@@ -47,7 +47,7 @@ impl<'a> NodeAccess<'a> {
                 Failure::Cluster.error(format!("`imgbuild run` was started without {name}"));
             return Err(error.hint("stop it, or start it again with this node"));
         }
-        let hint = "pass it with --secret FILE. Without it, use ssh itself, with the host keys in a \
+        let hint = "pass it with --secret FILE. Without it, use ssh directly, with the host keys in a \
                     build's admin/ssh_known_hosts";
         let cluster = ClusterKeys::read(project, out, secret, hint, events)?;
         let keys = cluster.ssh(&cluster.composer(authority)?, out)?;
@@ -66,7 +66,7 @@ impl<'a> NodeAccess<'a> {
             let text =
                 format!("{name} was not built with `deploy = true`, so its logs cannot be read");
             return Err(Failure::Recipe.error(text).hint(format!(
-                "if it has your ssh key, run {by_hand}; in QEMU, type `logs {name}` at the running cluster"
+                "if it has your ssh key, run {by_hand}; in QEMU, type `logs {name}` in `imgbuild run`"
             )));
         }
         let mut has_answered = false;
@@ -89,7 +89,7 @@ impl<'a> NodeAccess<'a> {
                 .error(format!("lost the connection to {name}"))
                 .hint("if it has rebooted, pass --previous to see its last entries"),
             NodeError::Refused { .. } if query.source == LogSource::Previous => {
-                AnyError::from(error).hint("if this is its first boot, leave out --previous")
+                AnyError::from(error).hint("if this is its first boot, omit --previous")
             }
             error => error.into(),
         })

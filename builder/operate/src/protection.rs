@@ -12,13 +12,13 @@ const OPTION_ROM_CA: &str = "CN=Microsoft Option ROM UEFI CA 2023";
 
 fn rewrite_disk(node: &str) -> String {
     format!(
-        "write its disk again; a member then rejoins with `imgbuild member NAME replace {node}`. Change one node at a time"
+        "reflash its disk; a member then rejoins with `imgbuild member NAME replace {node}`. Change one node at a time"
     )
 }
 
 fn rewrite_boot(node: &str) -> String {
     format!(
-        "write its system again with `imgbuild flash NAME {node} --keep-state`, and reset its firmware's keys"
+        "reflash it with `imgbuild flash NAME {node} --keep-state`, and reset its firmware's keys"
     )
 }
 
@@ -33,7 +33,7 @@ pub(crate) fn check_kind(system: &NodeSystem, has: &Protection) -> Result<(), An
         return Ok(());
     };
     let text =
-        format!("`image.{key}` has changed for {node}, and a running node cannot follow that");
+        format!("`image.{key}` has changed for {node}, and cannot be changed on a running node");
     Err(Failure::Recipe.error(text).hint(remedy))
 }
 
@@ -52,19 +52,19 @@ pub fn advice(recipe: &Recipe, node: &Node, has: &Protection) -> Vec<Advice> {
     if recipe.image.secure_boot.is_own() {
         if has.signer.is_none() {
             add(
-                "runs a system that the cluster's key has not signed",
+                "runs a system that is not signed with the cluster's key",
                 rewrite_boot(name),
             );
         } else if has.secure_boot == Some(false) {
             add(
-                "has started without Secure Boot",
-                "switch it on in the firmware, in setup mode or with the cluster's keys".to_owned(),
+                "has booted without Secure Boot",
+                "enable it in the firmware, in setup mode or with the cluster's keys".to_owned(),
             );
         }
     }
     if has.runs_changed_files {
         add(
-            "has a changed boot partition, and may not start again",
+            "has a modified boot partition, and may not boot again",
             "run `imgbuild deploy NAME` before it restarts, and find out who can write to its disk"
                 .to_owned(),
         );
@@ -72,21 +72,22 @@ pub fn advice(recipe: &Recipe, node: &Node, has: &Protection) -> Vec<Advice> {
     for subject in has.foreign_certificates() {
         if !subject.ends_with(OPTION_ROM_CA) {
             add(
-                &format!("also starts programs that are signed by {}", Untrusted(&subject)),
-                "remove that certificate from db in its firmware; for the firmware of cards, enrol their hashes or \
-                 Microsoft's Option ROM UEFI CA 2023. With `tpm2`, the next start then needs the state key".to_owned(),
+                &format!("also boots programs that are signed by {}", Untrusted(&subject)),
+                "remove that certificate from db in its firmware; for option ROMs, enrol their hashes \
+                 or Microsoft's Option ROM UEFI CA 2023. With `tpm2`, the next boot then needs the \
+                 state key".to_owned(),
             );
         }
     }
     match (node.image.encrypt, has.encryption) {
         (Encryption::Key | Encryption::Tpm2, Encryption::No) => add("is not encrypted", rewrite_disk(name)),
         (Encryption::Tpm2, Encryption::Key) => add(
-            "has no key in its TPM, and will ask for one at its next start",
+            "has no key in its TPM, and will ask for one at its next boot",
             "give it a TPM 2.0 and Secure Boot, then restart it; or `imgbuild deploy NAME`, if the recipe has changed".to_owned(),
         ),
         _ if has.is_resealing => add(
-            "opens its state whatever keys the firmware has, while the signing key is replaced",
-            "finish that: `imgbuild renew NAME --boot-key`".to_owned(),
+            "unlocks its state regardless of the firmware's keys while the signing key is being replaced",
+            "finish the replacement with `imgbuild renew NAME --boot-key`".to_owned(),
         ),
         _ => {}
     }

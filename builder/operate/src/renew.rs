@@ -136,8 +136,8 @@ pub fn boot_key(
     }
     put_text(&project.lock_path()?, &locked(false).to_text()?)?;
     source.events.note(
-        "nodes start only what the new key signs: commit the lock, build again, and give the new key to \
-         whatever makes releases (`imgbuild secret boot-key`)",
+        "nodes now boot only images signed with the new key: commit the lock, build again, and give the \
+         new key to your release pipeline (`imgbuild secret boot-key`)",
     );
     Ok(())
 }

@@ -41,12 +41,12 @@ pub fn save(
 ) -> Result<Snapshot, AnyError> {
     if file.exists() {
         let error = Failure::Storage.error(format!("{} already exists", file.display()));
-        return Err(error.hint("snapshots are never overwritten: use another name"));
+        return Err(error.hint("snapshots are never overwritten: use a different name"));
     }
     let (member, at) = source(survey)?;
     if survey.is_corrupt(member) {
         events.warn(format!(
-            "the snapshot may be corrupt: the data of {} differs from that of the other members",
+            "the snapshot may be corrupt: the data of {} is inconsistent with the other members",
             member.name
         ));
     }

@@ -131,19 +131,17 @@ impl RebootReason {
             Self::Image => "boot files and shared layers are loaded only at boot",
             Self::OlderNode => "the running system is too old for changes without a reboot",
             Self::System => "system settings take effect only at boot",
-            Self::FileType => "the type of a path, and `remove`, change only at boot",
+            Self::FileType => "changes to a path's type, and `remove`, take effect only at boot",
             Self::UnitType => {
                 "only services, timers and paths that are not templates can be restarted"
             }
             Self::EarlyUnit => "the unit starts early in the boot, or refuses to be restarted",
-            Self::TooLarge => {
-                "the changed files exceed 16 MiB, or the memory that is left for them"
-            }
+            Self::TooLarge => "the changed files exceed 16 MiB, or the memory available for them",
             Self::PersistentFile => {
                 "/var, /home and persistent directories are updated only at boot"
             }
-            Self::OneshotUnit => "the work of a oneshot service cannot be undone",
-            Self::UndeclaredFile => "the recipe does not name the units that read the file",
+            Self::OneshotUnit => "the effects of a oneshot service cannot be undone",
+            Self::UndeclaredFile => "the recipe does not list the units that read the file",
         }
     }
 
@@ -158,7 +156,7 @@ impl RebootReason {
                 Some("for later changes, give it `RemainAfterExit=yes` and an `ExecStop=`")
             }
             Self::PersistentFile => {
-                Some("keep files that the node never changes elsewhere, such as in /etc")
+                Some("put files that the node never changes in another directory, such as /etc")
             }
             _ => None,
         }

@@ -99,9 +99,9 @@ pub fn run(
     let done = run_with_record(&upgraded, deploy_options, &record, report);
     if done.is_err() && is_written.get() {
         source.events.warn(format!(
-            "{} and its lock now have etcd {version}, and not all nodes do. To go on, run the same command \
-             again. To go back, run `imgbuild deploy {name} --rollback`, and set the old version in the \
-             recipe",
+            "{} and its lock now have etcd {version}, but not all nodes run it yet. To resume, run the \
+             same command again. To roll back, run `imgbuild deploy {name} --rollback`, and set the old \
+             version in the recipe",
             path.display(),
             name = source.recipe,
         ));

@@ -232,7 +232,7 @@ impl BootKeys {
         let fits = |signature: &&Vec<u8>| is_signed_by(&key.certificate, message, signature);
         self.recorded().iter().find(fits).cloned().ok_or_else(|| {
             Failure::Verify.error(format!(
-                "what was built here differs from what {:?} has signed, and its private key is not here",
+                "this build differs from the one that {:?} signed, and its private key is not available",
                 key.certificate.subject()
             ))
         })

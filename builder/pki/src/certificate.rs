@@ -20,7 +20,7 @@ pub enum CertificateError {
     Pem(String),
     #[error("the certificate cannot be read: {0}")]
     Der(String),
-    #[error("the certificate's validity reaches beyond 1970 to 2106: {0}")]
+    #[error("the certificate's validity is outside the range 1970 to 2106: {0}")]
     Date(String),
 }
 
@@ -148,7 +148,7 @@ pub(crate) fn read(der: &[u8]) -> Result<X509Certificate<'_>, CertificateError> 
     match X509Certificate::from_der(der) {
         Ok(([], certificate)) => Ok(certificate),
         Ok((rest, _)) => Err(CertificateError::Der(format!(
-            "{} bytes follow its end",
+            "{} trailing bytes",
             rest.len()
         ))),
         Err(error) => Err(CertificateError::Der(error.to_string())),

@@ -208,7 +208,7 @@ pub enum OpenSecretError {
     },
     #[error("it is encrypted, but not for any of the given keys")]
     NotForThese,
-    #[error("it is encrypted, but part of it was lost or changed")]
+    #[error("it is encrypted, but truncated or corrupt")]
     Damaged,
 }
 
@@ -225,11 +225,11 @@ impl From<DecryptError> for OpenSecretError {
 /// An error loading a private key file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum IdentityError {
-    #[error("expected a private key of age (AGE-SECRET-KEY-1…) or ssh")]
+    #[error("expected an age (AGE-SECRET-KEY-1…) or ssh private key")]
     Unknown,
     #[error("this is a public key: the private key is needed to decrypt the secret")]
     Public,
-    #[error("of ssh keys only Ed25519 and RSA ones can open a secret")]
+    #[error("only Ed25519 and RSA ssh keys can decrypt a secret")]
     Kind,
 }
 

@@ -36,15 +36,17 @@ pub enum SecretError {
     #[error("line {0} is not a secret: expected it to start with \"{TAG}\"")]
     Tag(usize),
     #[error(
-        "line {0}: what follows \"{TAG}\" is not the base64 of a secret (48 characters): \
-         part of it was lost or changed"
+        "line {0}: what follows \"{TAG}\" is not the base64 of a secret (48 characters): it is \
+         truncated or corrupt"
     )]
     Encoding(usize),
     #[error("line {0}: the secret's checksum does not match: a character was changed")]
     Checksum(usize),
-    #[error("it is not a text file: it was replaced, or an editor saved it in another encoding")]
+    #[error(
+        "it is not a text file: it was replaced, or an editor saved it in a different encoding"
+    )]
     NoText,
-    #[error("the operating system gave no random bytes: {0}")]
+    #[error("cannot get random bytes from the operating system: {0}")]
     Random(String),
 }
 

@@ -211,7 +211,7 @@ fn section_reference(text: &mut String, section: &'static Section) {
     // Writing to a `String` cannot fail.
     let _ = writeln!(
         text,
-        "\n| key | type | when left out | meaning |\n|---|---|---|---|"
+        "\n| key | type | default | meaning |\n|---|---|---|---|"
     );
     for key in section.keys() {
         let shape = key.shape();
@@ -255,7 +255,7 @@ fn inner_header(text: &mut String, section: &Section, key: &SectionKey, doc: &st
     let name = key.spec.name;
     let doc = match key.absent {
         DefaultSpec::Inherited(shared) => {
-            format!("The same for this node; the others are as in `[{shared}.{name}]`.")
+            format!("Overrides for this node; all other values come from `[{shared}.{name}]`.")
         }
         _ => doc.to_owned(),
     };

@@ -75,7 +75,7 @@ impl Budget {
         self.depth += 1;
         if self.depth > self.limits.depth {
             let depth = u64::from(self.limits.depth);
-            return Err(reached(at, depth, "calls inside each other"));
+            return Err(reached(at, depth, "nested calls"));
         }
         Ok(())
     }

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
     #[error(
-        "no space left while {doing} {}: nothing was damaged; free some space there, \
-         run `imgbuild store gc`, or name another store with --store",
+        "no space left while {doing} {}: nothing was damaged; free some space there, run `imgbuild \
+         store gc`, or use another store with --store",
         path.display()
     )]
     Full {
@@ -69,7 +69,7 @@ pub enum StoreError {
         roots: Vec<String>,
     },
     #[error(
-        "expected {expected}{}, got {found} of {found_len} bytes: nothing was kept",
+        "expected {expected}{}, got {found} of {found_len} bytes: the data was discarded",
         expected_len.map(|len| format!(" of {len} bytes")).unwrap_or_default()
     )]
     Mismatch {
@@ -88,7 +88,7 @@ pub enum StoreError {
         len: u64,
     },
     #[error(
-        "the store has results of {} recipes named {name:?}: select one by its path, {}",
+        "the store has results for {} recipes named {name:?}: select one by its path, {}",
         identities.len(), identities.join(" or ")
     )]
     AmbiguousRoot {

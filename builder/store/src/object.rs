@@ -68,7 +68,7 @@ impl VerifiedObject {
 pub(crate) enum Damage {
     #[error("it is {0} instead of a regular file")]
     NotAFile(&'static str),
-    #[error("it has {found} bytes instead of {expected}")]
+    #[error("it is {found} bytes instead of {expected}")]
     Length { expected: u64, found: u64 },
     #[error("its content has the SHA-256 {found}")]
     Content { found: Digest },

@@ -14,10 +14,12 @@ pub struct StepKind(Cow<'static, str>);
 /// An invalid step kind or step key.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum KindError {
-    #[error("{0:?} is not a kind of step: expected 1 to 32 of a-z, 0-9 and '-', first a letter")]
+    #[error(
+        "{0:?} is not a step kind: expected 1 to 32 of a-z, 0-9 and '-', starting with a letter"
+    )]
     Kind(String),
     /// The text is not of the form `kind:digest`.
-    #[error("{0:?} is not a step's key: expected a kind, ':' and a SHA-256")]
+    #[error("{0:?} is not a step key: expected a kind, ':' and a SHA-256")]
     Key(String),
 }
 

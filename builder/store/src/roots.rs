@@ -191,7 +191,7 @@ fn lines(text: &str) -> Result<RootContent, String> {
         } else if let Ok(digest) = line.parse() {
             content.objects.insert(digest);
         } else {
-            return Err(format!("{line:?} is neither a step's key nor a SHA-256"));
+            return Err(format!("{line:?} is neither a step key nor a SHA-256"));
         }
     }
     Ok(content)

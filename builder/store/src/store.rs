@@ -163,7 +163,7 @@ impl Store {
         let Some(result) = StepResult::of_file(&text) else {
             let shown = path.display();
             self.directory.events.warn(format!(
-                "the result {shown} is damaged, its step is run again; the disk may be failing"
+                "the result {shown} is damaged, so its step will run again; the disk may be failing"
             ));
             if path.is_dir() && !self.is_read_only() {
                 fs_err::remove_dir_all(&path).map_err(StoreError::at("removing", &path))?;

@@ -105,11 +105,8 @@ impl Keep {
                 problem,
             };
             hasher.field(text);
-            let (verdict, pattern) = FilterAction::parse(text).ok_or_else(|| {
-                wrong(format!(
-                    "{text:?} is none of `keep …`, `drop …` and `after …`"
-                ))
-            })?;
+            let (verdict, pattern) = FilterAction::parse(text)
+                .ok_or_else(|| wrong(format!("{text:?} is not `keep …`, `drop …` or `after …`")))?;
             let pattern = glob(pattern).map_err(|error| wrong(error.to_string()))?;
             parsed.push((verdict, pattern));
         }

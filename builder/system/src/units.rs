@@ -11,7 +11,7 @@ use imgbuild_systemd::{
 pub enum UnitsError {
     #[error(transparent)]
     Enable(#[from] EnableError),
-    #[error("{0:?} is not the name of a unit")]
+    #[error("{0:?} is not a unit name")]
     Name(String),
 }
 

@@ -76,7 +76,9 @@ pub(crate) fn check_sections(file: &str, known: &[&str], text: &str) -> Result<(
                     let near = settings::nearest(&name, known.iter().copied());
                     let instead = match near {
                         Some(near) => format!("did you mean [{near}]?"),
-                        None if known.len() < 8 => format!("it has [{}]", known.join("], [")),
+                        None if known.len() < 8 => {
+                            format!("valid sections are [{}]", known.join("], ["))
+                        }
                         None => format!("see systemd.{file}(5) for its sections"),
                     };
                     return wrong(format!("there is no section [{name}] here"), Some(instead));
@@ -88,7 +90,7 @@ pub(crate) fn check_sections(file: &str, known: &[&str], text: &str) -> Result<(
             }
             (Meaning::Setting { key, value }, None) => {
                 let line = format!("{key}={value}");
-                return wrong(format!("{line:?} stands in no section"), None);
+                return wrong(format!("{line:?} is outside any section"), None);
             }
             (Meaning::Setting { key, value }, Some(section)) => {
                 if let Some((problem, instead)) = setting(file, section, known, &key, &value) {
@@ -117,7 +119,7 @@ fn setting(
             let meant = settings::meant(file, section, key, others);
             Some((
                 problem,
-                meant.or_else(|| Some("its manual page has them all".to_owned())),
+                meant.or_else(|| Some("see its manual page for the valid settings".to_owned())),
             ))
         }
         Some(form) => {
@@ -227,7 +229,7 @@ pub fn check(name: &UnitName, text: &str, whole: bool) -> Result<(), UnitTextErr
         // The section is optional for slices. Other types need it to define what they do.
         Some(own) if whole && own != "Slice" => Err(UnitTextError {
             line: text.lines().count().max(1),
-            problem: format!("a .{kind} unit needs a section [{own}]"),
+            problem: format!("a .{kind} unit needs a [{own}] section"),
             instead: None,
         }),
         // systemd treats an empty file as a masked unit.
@@ -270,7 +272,7 @@ mod tests {
         );
         assert_eq!(
             wrong("a.service", "[Unit]\nDescription=x\n", true),
-            "line 2: a .service unit needs a section [Service]"
+            "line 2: a .service unit needs a [Service] section"
         );
         assert_eq!(wrong("a.target", "", true), "line 1: it is empty");
         check(&name, "[Unit]\nDescription=x\n", false).unwrap();

@@ -27,7 +27,7 @@ const GLOB_PROGRAMS: [&str; 8] = ["rm", "cp", "mv", "ls", "cat", "chown", "chmod
 /// fix.
 pub(crate) fn problem(line: &str) -> Option<(String, String)> {
     let Some(words) = words(line) else {
-        let problem = "a quotation mark has no second one".to_owned();
+        let problem = "unterminated quote".to_owned();
         return Some((problem, "close the quotes".to_owned()));
     };
     let in_shell = || {
@@ -47,26 +47,26 @@ pub(crate) fn problem(line: &str) -> Option<(String, String)> {
         {
             return Some((
                 format!("{program:?} is not a program"),
-                format!("write the variable on its own line: Environment={program}"),
+                format!("set the variable on its own line: Environment={program}"),
             ));
         }
         if BUILT_IN.contains(&program) {
             let instead = match program {
                 "cd" => {
-                    "write WorkingDirectory= with the directory, and only the program here".into()
+                    "set the directory with WorkingDirectory=, and put only the command here".into()
                 }
                 _ => in_shell(),
             };
             return Some((
-                format!("{program:?} is a word of shells and not a program"),
+                format!("{program:?} is a shell builtin or keyword, not a program"),
                 instead,
             ));
         }
         let is_known = !program.contains(['%', '$']);
         if is_known && program.contains('/') && !program.starts_with('/') {
             return Some((
-                format!("{program:?} is neither an absolute path nor a program's name"),
-                "write the path from / on, such as /usr/local/bin/backup".to_owned(),
+                format!("{program:?} is neither an absolute path nor a program name"),
+                "use an absolute path, such as /usr/local/bin/backup".to_owned(),
             ));
         }
         let is_shell = SHELLS.contains(&name);
@@ -77,9 +77,11 @@ pub(crate) fn problem(line: &str) -> Option<(String, String)> {
                 || redirects.starts_with(['>', '<']) && !text.ends_with("=")
             {
                 return Some((
-                    format!("{text:?} is for shells, and systemd runs {program:?} without one"),
+                    format!(
+                        "{text:?} is shell syntax, but systemd does not run {program:?} in a shell"
+                    ),
                     if is_shell {
-                        "put all that the shell is to run into one pair of quotes".to_owned()
+                        "put the whole shell command in one pair of quotes".to_owned()
                     } else {
                         in_shell()
                     },
@@ -87,13 +89,13 @@ pub(crate) fn problem(line: &str) -> Option<(String, String)> {
             }
             if text.starts_with("$(") || text.starts_with('`') {
                 return Some((
-                    format!("{text:?}: systemd replaces variables, not commands"),
+                    format!("{text:?}: systemd does not support command substitution"),
                     in_shell(),
                 ));
             }
             if text.contains('*') && GLOB_PROGRAMS.contains(&name) {
                 return Some((
-                    format!("{text:?}: only a shell replaces patterns by the names of files"),
+                    format!("{text:?}: only a shell expands glob patterns"),
                     in_shell(),
                 ));
             }
@@ -106,7 +108,10 @@ pub(crate) fn problem(line: &str) -> Option<(String, String)> {
             && !is_shell
         {
             return Some((
-                format!("{:?}: the semicolon would be a part of the word", word.text),
+                format!(
+                    "{:?}: the semicolon would be part of the argument",
+                    word.text
+                ),
                 "put each command on its own line".to_owned(),
             ));
         }
@@ -159,19 +164,22 @@ mod tests {
     #[test]
     fn detects_commands_that_need_a_shell() {
         for (line, expected) in [
-            ("/bin/a && /bin/b", "\"&&\" is for shells"),
-            ("/bin/a | /bin/b", "\"|\" is for shells"),
-            ("/bin/a >/dev/null", "\">/dev/null\" is for shells"),
-            ("/bin/a 2>&1", "\"2>&1\" is for shells"),
-            ("/bin/sh -c cd /x && ls", "\"&&\" is for shells"),
-            ("/bin/a $(date)", "\"$(date)\": systemd replaces variables"),
+            ("/bin/a && /bin/b", "\"&&\" is shell syntax"),
+            ("/bin/a | /bin/b", "\"|\" is shell syntax"),
+            ("/bin/a >/dev/null", "\">/dev/null\" is shell syntax"),
+            ("/bin/a 2>&1", "\"2>&1\" is shell syntax"),
+            ("/bin/sh -c cd /x && ls", "\"&&\" is shell syntax"),
+            (
+                "/bin/a $(date)",
+                "\"$(date)\": systemd does not support command substitution",
+            ),
             ("/bin/a; /bin/b", "\"/bin/a;\": the semicolon"),
             ("/bin/rm -f /tmp/*", "\"/tmp/*\": only a shell"),
             ("./a", "\"./a\" is neither"),
             ("-bin/a", "\"bin/a\" is neither"),
-            ("cd /opt", "\"cd\" is a word of shells"),
+            ("cd /opt", "\"cd\" is a shell builtin"),
             ("A=1 /bin/a", "\"A=1\" is not a program"),
-            ("/bin/a 'b", "a quotation mark has no second one"),
+            ("/bin/a 'b", "unterminated quote"),
         ] {
             let (problem, _) = problem(line).unwrap();
             assert!(problem.starts_with(expected), "{line}: {problem}");

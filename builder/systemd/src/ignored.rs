@@ -62,9 +62,9 @@ const FORMS: [ValueForm; 17] = [
     ("<time>", "a time such as 5min", is_span),
     ("<path>", "an absolute path", is_absolute),
     ("<relative>", "a relative path", is_relative),
-    ("<unit>", "a unit's name", is_unit),
+    ("<unit>", "a unit name", is_unit),
     ("<credential>", "NAME:PATH", is_credential),
-    ("<variable>", "a variable's name", is_identifier),
+    ("<variable>", "a variable name", is_identifier),
     ("<constant>", "a name such as SIGTERM", is_constant),
     ("<syscall>", "a system call or a known @group", is_syscall),
     ("<limit>", "a device and a limit", |text| {
@@ -108,8 +108,8 @@ fn problem(file: &str, section: &str, key: &str, value: &str) -> Option<(String,
         if specifier::unknown(value).is_some() && !VERBATIM.contains(&key)
             || is_command && specifier::is_in_date_format(value)
         {
-            let problem = format!("systemd takes a % in {key}= for a specifier");
-            return Some((problem, "write each percent sign as %%".to_owned()));
+            let problem = format!("systemd treats % in {key}= as a specifier");
+            return Some((problem, "escape each percent sign as %%".to_owned()));
         }
         if form == "command" && value.trim_start_matches(['-', '+', '!']).starts_with('$') {
             let problem = format!("the program in {key}= cannot be a variable");
@@ -131,7 +131,7 @@ fn problem(file: &str, section: &str, key: &str, value: &str) -> Option<(String,
         ),
         None => {
             let instead = match key {
-                "IPForward" => "write IPv4Forwarding= or IPv6Forwarding=",
+                "IPForward" => "use IPv4Forwarding= or IPv6Forwarding=",
                 _ => "move it to a drop-in in /etc/systemd/networkd.conf.d",
             };
             return Some((format!("systemd ignores {key}="), instead.to_owned()));

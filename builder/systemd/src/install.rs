@@ -7,14 +7,15 @@ use crate::syntax::UnitFile;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InstallSectionError {
     #[error(
-        "{text:?} in the [Install] section of {unit}: expected no specifier but %i, %j, %n, %N, %p and %%"
+        "{text:?} in the [Install] section of {unit}: the only specifiers allowed are %i, %j, %n, %N, %p and %%"
     )]
     Specifier { unit: String, text: String },
-    #[error("{name:?} in the [Install] section of {unit} is not the name of a unit")]
+    #[error("{name:?} in the [Install] section of {unit} is not a unit name")]
     Name { unit: String, name: String },
     /// The alias has a different unit type, or is a template while the unit is not.
     #[error(
-        "{unit} cannot have the alias {alias}: expected a name of the same type, and of a template for a template"
+        "{unit} cannot have the alias {alias}: expected a name of the same type, and a template name if \
+         the unit is a template"
     )]
     Alias { unit: String, alias: String },
 }

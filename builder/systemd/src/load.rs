@@ -42,13 +42,13 @@ pub fn refusal(name: &str, unit: &UnitFile) -> Option<String> {
     match parts.kind {
         "service" => of_service(unit).map(str::to_owned),
         "timer" if lacks("Timer", &TIMERS) && !unit.is_true("Timer", "OnClockChange") => {
-            Some("it names no time: write OnCalendar= or OnBootSec=".to_owned())
+            Some("it has no schedule: set OnCalendar= or OnBootSec=".to_owned())
         }
         "path" if lacks("Path", &PATHS) => {
-            Some("it names no path: write PathExists= or PathChanged=".to_owned())
+            Some("it has no path to watch: set PathExists= or PathChanged=".to_owned())
         }
         "socket" if lacks("Socket", &SOCKETS) => {
-            Some("it listens nowhere: write ListenStream= or ListenDatagram=".to_owned())
+            Some("it has no listen address: set ListenStream= or ListenDatagram=".to_owned())
         }
         "socket" if unit.is_true("Socket", "Accept") && !lacks("Socket", &["Service"]) => {
             Some("Accept=yes and Service= cannot be combined: remove one of them".to_owned())
@@ -59,7 +59,7 @@ pub fn refusal(name: &str, unit: &UnitFile) -> Option<String> {
         {
             Some("datagrams and pipes have no connections: remove Accept=yes".to_owned())
         }
-        "mount" if lacks("Mount", &["What"]) => Some("it names no device: write What=".to_owned()),
+        "mount" if lacks("Mount", &["What"]) => Some("it has no device: set What=".to_owned()),
         kind @ ("mount" | "automount" | "swap") if !parts.is_template() => {
             let place = match kind {
                 "mount" => unit.value("Mount", "Where")?,
@@ -70,7 +70,7 @@ pub fn refusal(name: &str, unit: &UnitFile) -> Option<String> {
             };
             let right = format!("{}.{kind}", escaped(place));
             (!place.contains('%') && right != name)
-                .then(|| format!("the unit that mounts {place} must be called {right}"))
+                .then(|| format!("the unit that mounts {place} must be named {right}"))
         }
         _ => None,
     }
@@ -120,13 +120,13 @@ fn of_service(service: &UnitFile) -> Option<&'static str> {
             Some("without ExecStart= it needs RemainAfterExit=yes")
         }
         ("oneshot", _) if restarts => {
-            Some("Restart=always and on-success are not for services of Type=oneshot")
+            Some("Restart=always and on-success are not allowed with Type=oneshot")
         }
         ("oneshot", _) if value("ExitType") == Some("cgroup") => {
-            Some("ExitType=cgroup is not for services of Type=oneshot")
+            Some("ExitType=cgroup is not allowed with Type=oneshot")
         }
         ("oneshot", _) => None,
-        (_, 0) => Some("only a service of Type=oneshot can do without ExecStart="),
+        (_, 0) => Some("only a service of Type=oneshot can omit ExecStart="),
         ("dbus", _) if value("BusName").is_none() => Some("Type=dbus needs BusName="),
         (_, 1) => None,
         _ => Some(

@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 /// An invalid unit name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is not the name of a unit with its type, such as backup.service or backup.timer")]
+#[error("{0:?} is not a unit name with a type suffix, such as backup.service or backup.timer")]
 pub struct UnitNameError(pub String);
 
 /// A unit name, including its type suffix (systemd.unit(5)). A name with `@` directly before the

@@ -16,7 +16,7 @@ pub(crate) fn unknown(value: &str) -> Option<char> {
 pub(crate) fn problem(key: &str, letter: char) -> (String, String) {
     (
         format!("%{letter} in {key}= is not a specifier, so systemd would not load the unit"),
-        format!("write each percent sign twice, as in %%{letter}"),
+        format!("double each percent sign, as in %%{letter}"),
     )
 }
 

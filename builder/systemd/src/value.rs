@@ -75,7 +75,7 @@ pub(crate) fn problem(name: &str, form: &str, value: &str) -> Option<(String, St
     if !matches!(form, "" | "command" | "environment")
         && let Some((before, _)) = value.split_once(" #")
     {
-        let instead = format!("write the comment on its own line, and here {name}={before}");
+        let instead = format!("move the comment to its own line, leaving {name}={before}");
         return Some((
             format!("{name}={value}: the comment is part of the value"),
             instead,
@@ -104,8 +104,8 @@ pub(crate) fn problem(name: &str, form: &str, value: &str) -> Option<(String, St
             return match CalendarSpec::parse(value) {
                 None => wrong("a time such as daily, Mon 03:00 or *-*-01 04:30"),
                 Some(calendar) if !calendar.comes() => Some((
-                    format!("{name}={value}: that day never comes"),
-                    "write one that does, such as *-*-~1 for the last day of each month".to_owned(),
+                    format!("{name}={value}: that date does not exist"),
+                    "use a valid date, such as *-*-~1 for the last day of each month".to_owned(),
                 )),
                 Some(_) => None,
             };
@@ -139,17 +139,17 @@ pub(crate) fn problem(name: &str, form: &str, value: &str) -> Option<(String, St
             let bad = all.iter().find(|word| !is_assignment(word))?;
             return Some((
                 format!("{name}={value}: {bad:?} is not NAME=value"),
-                format!("put a value with blanks into quotes: {name}=\"NAME=one two\""),
+                format!("quote values that contain spaces: {name}=\"NAME=one two\""),
             ));
         }
         "unit" | "units" => {
             let all = split_words(value);
             let bad = all.iter().find(|word| !is_unit(word));
             return bad.map(|bad| {
-                let problem = format!("{name}={value}: {bad:?} is not the name of a unit");
+                let problem = format!("{name}={value}: {bad:?} is not a unit name");
                 let instead = match quadlet_service(bad) {
-                    Some(service) => format!("name the service that podman generates: {service}"),
-                    None => format!("write it with its type, such as {bad}.service"),
+                    Some(service) => format!("use the service that podman generates: {service}"),
+                    None => format!("add the type suffix, as in {bad}.service"),
                 };
                 (problem, instead)
             });
@@ -157,15 +157,15 @@ pub(crate) fn problem(name: &str, form: &str, value: &str) -> Option<(String, St
         _ => true,
     };
     let expected = match form {
-        "time" | "span" => "a length of time such as 30, 5min or 1h 30min",
+        "time" | "span" => "a duration such as 30, 5min or 1h 30min",
         "mode" => "octal digits such as 0750",
         "signal" => "a signal such as SIGTERM",
         "nice" => "a number from -20 to 19",
         "oom" => "a number from -1000 to 1000",
         "percent" => "a percentage such as 50%",
         "memory" | "size" => "a size such as 500M or 2G",
-        "limit" => "a number such as 65536, two as in 1024:65536, or infinity",
-        "path" | "file" | "directory" => "a path from / on",
+        "limit" => "a number such as 65536, a pair such as 1024:65536, or infinity",
+        "path" | "file" | "directory" => "an absolute path",
         "output" | "input" => "journal, null, tty, inherit or a file as in append:/var/log/own.log",
         _ => "a whole number",
     };
@@ -287,7 +287,7 @@ mod tests {
         let (_, instead) = problem("Restart", "restart", "always # for ever").unwrap();
         assert_eq!(
             instead,
-            "write the comment on its own line, and here Restart=always"
+            "move the comment to its own line, leaving Restart=always"
         );
     }
 

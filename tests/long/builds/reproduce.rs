@@ -98,7 +98,7 @@ fn reproduces_an_older_layout_and_reports_differences() {
 #[test]
 fn rejects_recipes_without_an_upstream_release() {
     for (recipe, code, says) in [
-        ("pi-2node", 3, "upstream releases no etcd for armhf"),
+        ("pi-2node", 3, "upstream does not release etcd for armhf"),
         ("debian-3node", 3, "source = \"build\""),
     ] {
         let error = must_fail(imgbuild().args(["reproduce", recipe]), code);

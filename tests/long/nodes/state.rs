@@ -211,7 +211,7 @@ fn users_and_their_files_behave_as_on_debian() {
     site.write(2, packages, USERS);
     assert_says(
         &site.deploy(&[]),
-        &["do not follow the image: /var/www/edited;"],
+        &["are not updated from the image: /var/www/edited;"],
     );
     let files = site.ssh(&cluster, "root", FILES);
     assert_eq!(files, "2\nmine\n2\nmine\n2\n2\nonly-2\n");
@@ -250,7 +250,7 @@ fn files_that_489864f_copied_follow_the_image() {
     site.write(2, "", "");
     assert_says(
         &site.deploy(&[]),
-        &["do not follow the image: /var/www/edited;"],
+        &["are not updated from the image: /var/www/edited;"],
     );
     assert_says(&files(), &["2\nmine\n", "No such file"]);
     assert_eq!(site.ssh(&cluster, "root", "findmnt /var/www/index"), "");

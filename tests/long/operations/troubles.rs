@@ -42,7 +42,7 @@ fn recovers_from_interruptions_and_a_full_database() {
     assert_says(
         &error,
         &[
-            "etcd-1 is trying generation",
+            "etcd-1 is running generation",
             "--node etcd-1 --rollback`, then deploy again",
         ],
     );

@@ -17,7 +17,7 @@ fn deploy_repairs_tampered_node_built_by_2e30602() {
     let recipe = older.recipe_copy(&dir.path().join("recipes"), "secure-3node");
     let mut node = SecuredNode::start_with_swapped_files(dir, recipe, || older.imgbuild());
     node.fill();
-    let changed = "has a changed boot partition";
+    let changed = "has a modified boot partition";
     assert_says(&node.status()["to_do"].to_string(), &[changed]);
     assert_says(&must_fail(&mut node.imgbuild("renew"), 3), &["was changed"]);
 

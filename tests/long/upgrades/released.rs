@@ -150,5 +150,8 @@ fn verify_release(commit: &str) {
     };
     assert_says(&must(&mut verify()), &["signed by the key"]);
     let output = must_fail(verify().arg("--rebuild"), 6);
-    assert_says(&output, &["its files are as they were published", "0.1.0"]);
+    assert_says(
+        &output,
+        &["its files are unchanged since publication", "0.1.0"],
+    );
 }

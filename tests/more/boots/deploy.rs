@@ -46,7 +46,7 @@ fn deploy_updates_a_running_node_and_rolls_back_on_failure() {
     let deploy = || year.command("imgbuild deploy vm-3node");
     // Interrupting a dry run with Ctrl-C leaves nothing behind.
     let mut look = year.command("imgbuild deploy vm-3node --dry-run");
-    Halted::when(&mut look, "looking at etcd-0", 500).end("INT");
+    Halted::when(&mut look, "inspecting etcd-0", 500).end("INT");
     let nothing = done(&mut year.command("imgbuild deploy vm-3node --dry-run"));
     assert_eq!(
         (&nothing["effect"], &nothing["generation"]),
@@ -114,7 +114,7 @@ fn deploy_updates_a_running_node_and_rolls_back_on_failure() {
         &output,
         &[
             "interrupted: etcd-0 is running its new generation on trial",
-            "To go on: `",
+            "To resume: `",
         ],
     );
     let halted = Halted::when(deploy().arg("--yes"), begins, 0);

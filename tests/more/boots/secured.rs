@@ -37,10 +37,10 @@ fn enrols_keys_encrypts_the_disk_and_survives_a_new_tpm() {
     assert_eq!(status["nodes"][0]["secure_boot"], "own", "{status}");
     assert_eq!(status["nodes"][0]["encrypt"], "tpm2", "{status}");
     assert!(
-        !status.to_string().contains("etcd-0 has a changed"),
+        !status.to_string().contains("etcd-0 has a modified"),
         "{status}"
     );
-    assert!(!status.to_string().contains("also starts"), "{status}");
+    assert!(!status.to_string().contains("also boots"), "{status}");
     assert_eq!(done(&mut node.imgbuild("renew"))["effect"], "certificates");
     let renewed = node.cluster.served_until(NODE);
 
@@ -90,7 +90,7 @@ fn enrols_keys_encrypts_the_disk_and_survives_a_new_tpm() {
     assert_eq!(node.cluster.served_until(NODE), renewed);
     assert_says(
         &node.status()["to_do"].to_string(),
-        &["also starts programs that are signed by O=secure-3node, CN=imgbuild platform key"],
+        &["also boots programs that are signed by O=secure-3node, CN=imgbuild platform key"],
     );
     node.cluster.quit();
 }
@@ -127,7 +127,7 @@ fn changed_files_are_not_approved(node: &SecuredNode, console: &mut Console) {
     };
     assert_says(
         &node.status()["to_do"].to_string(),
-        &["etcd-0 has a changed boot partition"],
+        &["etcd-0 has a modified boot partition"],
     );
     assert_says(
         &must_fail(&mut node.imgbuild("renew"), 3),

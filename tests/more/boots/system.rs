@@ -263,7 +263,7 @@ fn build_rejects_settings_that_conflict_with_the_base() {
         (
             "source = \"files/hello\"",
             "source = \"files/gone\"",
-            &["reading files/gone, which the recipe names"],
+            &["reading files/gone, which the recipe refers to"],
         ),
         (
             "name = \"systemd-boot-check-no-failures.service\"",
@@ -274,8 +274,8 @@ fn build_rejects_settings_that_conflict_with_the_base() {
             "RemainAfterExit=yes",
             "User=nobody-here",
             &[
-                "names the user nobody-here, which is missing",
-                "a [[user]] of this name",
+                "refers to the user nobody-here, which is missing",
+                "a [[user]] with this name",
             ],
         ),
         (

@@ -296,7 +296,7 @@ fn errors_in_downloads_and_programs_are_underlined() {
         (
             download("page", tool),
             3,
-            ["not a tar or zip archive", "page about it"],
+            ["not a tar or zip archive", "its download page"],
         ),
         (
             download("latest", "path = \"/usr/local/bin/x\""),
@@ -352,7 +352,7 @@ fn errors_in_downloads_and_programs_are_underlined() {
         (
             download("tool.tgz", tool) + &file("page"),
             3,
-            ["`file.source`", "a file of x"],
+            ["`file.source`", "provided by x"],
         ),
         (
             download("page", "path = \"/usr/local/lib/imgbuild/update\""),

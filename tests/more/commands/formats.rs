@@ -483,7 +483,7 @@ fn rejects_invalid_format_options_before_building() {
     assert!(output.contains("--base-url"), "{output}");
     let output = must_fail(&mut build(&pi, &out, "img,qcow2"), 3);
     assert!(
-        output.contains("qcow2 is not for the board raspberry-pi with arm64"),
+        output.contains("board raspberry-pi (arm64) does not support the qcow2 format"),
         "{output}"
     );
     assert!(

@@ -137,11 +137,11 @@ fn plan_names_the_units_or_the_cause_of_the_reboot() {
     ]);
     let reasons = [
         "reasons to reboot etcd-0:",
-        "etc/own.pem: the recipe does not name the units",
+        "etc/own.pem: the recipe does not list the units",
         "to avoid this: set `restart =",
         "var/lib/seed: /var, /home and persistent",
-        "once.service: the work of a oneshot",
-        "opt/notes/first: the type of a path",
+        "once.service: the effects of a oneshot",
+        "opt/notes/first: changes to a path's type",
         "systemd-sysctl.service: the unit starts early",
         "app.socket: only services",
         "etc/hostname: system settings",

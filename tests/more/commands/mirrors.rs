@@ -223,7 +223,7 @@ fn build_waits_out_the_snapshot_archives_rate_limit() {
     assert_says(
         &error,
         &[
-            "limits requests (status 429) and asks to wait",
+            "is rate-limiting requests (status 429) and asks to retry after",
             "again later",
         ],
     );
@@ -231,7 +231,10 @@ fn build_waits_out_the_snapshot_archives_rate_limit() {
     case.snapshot.limit(20, 2);
     let log = stderr(&mut build());
     assert_eq!(log.matches(NOTE).count(), 1, "{log}");
-    assert_says(&log, &["waiting", "which limits requests (status 429)"]);
+    assert_says(
+        &log,
+        &["waiting", "which is rate-limiting requests (status 429)"],
+    );
     assert_eq!(sums(&case.path("out")), reference());
 }
 

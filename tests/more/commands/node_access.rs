@@ -44,14 +44,14 @@ fn rejects_invalid_arguments() {
     let dir = scratch();
     for (line, code, expected) in [
         ("logs vm-3node etcd-9", 3, "the nodes are etcd-0"),
-        ("logs vm-3node etcd-9 a\nb", 2, "expected a unit's name"),
+        ("logs vm-3node etcd-9 a\nb", 2, "expected a unit name"),
         ("ssh vm-3node @etcd-9", 2, "USER@NODE"),
         ("run vm-3node --forward 80", 2, "LOCAL:NODE:PORT"),
         ("run vm-3node --forward etcd-0:0", 2, "from 1 to 65535"),
         (
             "run vm-3node --forward etcd-9:80",
             9,
-            "--forward names the node",
+            "--forward refers to the node",
         ),
     ] {
         let error = must_fail(
@@ -163,7 +163,7 @@ fn gives_up_on_a_silent_node(nodes: &Machines) {
             assert_says(&error, &["timed out", "imgbuild status"]);
         });
         let error = must_fail(&mut logs(nodes, ""), 9);
-        assert_says(&error, &["timed out", "switched on"]);
+        assert_says(&error, &["timed out", "powered on"]);
     });
 }
 

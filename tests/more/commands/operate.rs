@@ -165,7 +165,7 @@ impl Cluster {
         let is_it = |alarm: &Value| alarm["kind"] == "CORRUPT" && alarm["node"] == "unknown";
         assert!(!well && alarms.iter().any(is_it), "{status:#}");
         assert!(
-            to_do(&status).contains("cannot determine which are wrong"),
+            to_do(&status).contains("cannot determine which copy is wrong"),
             "{status:#}"
         );
         let file = self.dir.path().join("of one.db");

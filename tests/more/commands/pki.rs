@@ -176,7 +176,10 @@ fn signs_with_a_custom_ca() {
     openssl("genpkey -algorithm ED25519 -out other.key");
     let other = dir.path().join("other.key");
     let output = must_fail(&mut pki(&["--ca-key", other.to_str().unwrap()]), 3);
-    assert!(output.contains("is not for this private key"), "{output}");
+    assert!(
+        output.contains("does not match this private key"),
+        "{output}"
+    );
     openssl("pkey -in our.key -aes256 -passout pass:x -out locked.key");
     let locked = dir.path().join("locked.key");
     let output = must_fail(&mut pki(&["--ca-key", locked.to_str().unwrap()]), 3);

@@ -232,7 +232,12 @@ fn rejects_corrupt_bytes_from_a_mirror() {
     let sha256 = case.missing[0].sha256.clone();
     case.must_fail_and_recover(
         6,
-        &[&name, "wrong bytes", &sha256, &case.server.url("debian")],
+        &[
+            &name,
+            "checksum mismatch",
+            &sha256,
+            &case.server.url("debian"),
+        ],
     );
 }
 
@@ -252,7 +257,7 @@ fn rejects_the_wrong_file_from_a_mirror() {
     let len = usize::try_from(case.missing[0].size).unwrap();
     let long = other.iter().copied().cycle().take(len).collect();
     case.server.always(&case.path(0), Manner::Other(long));
-    case.must_fail_and_recover(6, &[&name, "wrong bytes"]);
+    case.must_fail_and_recover(6, &[&name, "checksum mismatch"]);
 }
 
 #[test]

@@ -55,7 +55,7 @@ fn lock_rejects_stale_or_tampered_release_files() {
     let mut spoilt = packages.clone();
     spoilt[packages.len() / 2] ^= 1;
     fs_err::write(&index, spoilt).unwrap();
-    refused(&["index of trixie", "wrong bytes"]);
+    refused(&["index of trixie", "checksum mismatch"]);
     // This archive is not signed by Debian's keys.
     fs_err::write(&index, packages).unwrap();
     let mut own = imgbuild();

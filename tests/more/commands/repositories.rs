@@ -179,7 +179,10 @@ fn locks_and_builds_third_party_packages() {
     let error = must_fail(build().arg("--check"), 5);
     assert_says(
         &error,
-        &["repository acme no longer has acme-agent", "imgbuild lock"],
+        &[
+            "repository acme no longer has the locked version of acme-agent",
+            "imgbuild lock",
+        ],
     );
 
     // A `[[package]]` section can override Debian's package of the same name.
@@ -210,11 +213,20 @@ fn rejects_content_not_signed_by_the_vendor() {
     let key = case.recipe.with_file_name("acme.asc");
     let good = fs_err::read(&key).unwrap();
     fs_err::remove_file(&key).unwrap();
-    case.refused(3, &["acme.asc, the key of the repository acme, is missing"]);
+    case.refused(
+        3,
+        &["acme.asc, the key of the repository acme, was not found"],
+    );
     fs_err::write(&key, "<html>404</html>").unwrap();
     case.refused(3, &["acme.asc", "not a web page"]);
     Repository::new(case.dir.path(), 12).save_key(&key);
-    case.refused(6, &["not validly signed by the key in acme.asc", "new key"]);
+    case.refused(
+        6,
+        &[
+            "not validly signed by the key in acme.asc",
+            "rotated its key",
+        ],
+    );
     fs_err::write(&key, good).unwrap();
 
     case.repository.publish("stable", &ALL, now() - 60);
@@ -227,7 +239,7 @@ fn rejects_content_not_signed_by_the_vendor() {
         bytes[40] ^= 1;
         fs_err::write(&list, bytes).unwrap();
     }
-    case.refused(6, &["do not match its signed list"]);
+    case.refused(6, &["do not match its signed Release file"]);
     case.repository.publish("stable", &ALL, now() + 86_400);
     fs_err::write(case.repository.file(ALL[1]), "another").unwrap();
     case.refused(6, &["acme-common"]);

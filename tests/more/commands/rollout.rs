@@ -209,7 +209,7 @@ fn reboot_resumes_and_shutdown_hands_over() {
 
     let stopped = cluster.json("shutdown etcd-1 --yes");
     assert_eq!(stopped["nodes"], json!(["etcd-1"]));
-    let expected = ["etcd-1 cannot be reached", "switched on"];
+    let expected = ["etcd-1 cannot be reached", "powered on"];
     cluster.fails("reboot etcd-1 --yes", &expected);
     cluster.nodes.switch_on("etcd-1");
     cluster.wait_for("etcd-1", "var/hooks", "before 0\nafter 0\n");

@@ -101,7 +101,7 @@ fn every_command_accepts_a_secret_encrypted_to_age_or_ssh_keys() {
     for (key, why) in [
         ("other", "not for any of the given keys"),
         ("id_ed25519.pub", "this is a public key"),
-        ("home.toml", "expected a private key of age"),
+        ("home.toml", "expected an age"),
         ("ecdsa", "only Ed25519 and RSA"),
     ] {
         let reported = must_fail(home.build().args(["--identity", key]), 1);
@@ -142,7 +142,7 @@ fn reads_armored_and_binary_age_files() {
         let text = fs_err::read(&secret).unwrap();
         fs_err::write(&secret, &text[..text.len() - 50]).unwrap();
         let reported = must_fail(&mut show, 1);
-        assert_says(&reported, &["lost or changed", "backup"]);
+        assert_says(&reported, &["truncated or corrupt", "backup"]);
         fs_err::remove_file(&secret).unwrap();
     }
 }

@@ -236,7 +236,7 @@ fn show_prints_a_file_of_a_node() {
         &["did you mean /etc/app.conf?"],
     );
     let error = must_fail(&mut show(&["/srv/www", "--node", "etcd-0"]), 2);
-    assert_says(&error, &["gives etcd-0 no file /srv/www"]);
+    assert_says(&error, &["etcd-0 has no file /srv/www"]);
 }
 
 #[test]
@@ -251,7 +251,7 @@ fn template_errors_are_underlined_before_a_build_starts() {
     site.write("admin.j2", "{{ node.name }}");
     assert_says(
         &must_fail(&mut site.build(), 3),
-        &["admin.j2:1:4", "belongs to no node"],
+        &["admin.j2:1:4", "is not specific to a node"],
     );
 }
 

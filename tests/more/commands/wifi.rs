@@ -103,7 +103,7 @@ fn enabling_wifi_adds_the_expected_packages_and_files() {
     let mut run = imgbuild();
     run.arg("run").arg(&recipe).arg("--out").arg(out.path());
     let printed = must_fail(run.args(["--work"]).arg(dir.path().join("lab")), 9);
-    assert_says(&printed, &["Wi-Fi, which QEMU does not have"]);
+    assert_says(&printed, &["Wi-Fi, which QEMU does not emulate"]);
 }
 
 /// Neither the passphrase nor the key that is derived from it is in anything public.

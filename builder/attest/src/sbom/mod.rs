@@ -198,7 +198,7 @@ pub enum BomError {
     Json(#[from] serde_json::Error),
     #[error("the bill of materials is {0}, expected CycloneDX 1.6")]
     Format(String),
-    #[error("the time {0} has no date")]
+    #[error("the timestamp {0} is out of range")]
     Time(Epoch),
 }
 

@@ -57,7 +57,7 @@ pub fn copies(recipe: &Recipe) -> Vec<ClientCopies> {
     prometheus.push("prometheus/alerts.yml".to_owned());
     let of_etcd = vec![
         ClientCopies {
-            machines: "control planes of Kubernetes, in /etc/kubernetes/pki".to_owned(),
+            machines: "Kubernetes control planes, in /etc/kubernetes/pki".to_owned(),
             files: kubeadm.map(|file| format!("kubeadm/pki/{file}")).into(),
             reload: "restart the API servers, one at a time, if the CA was replaced",
         },
@@ -74,9 +74,9 @@ pub fn copies(recipe: &Recipe) -> Vec<ClientCopies> {
         let signer = signer.and_then(|name| recipe.pki.service_authority(name));
         let ca = signer.map_or_else(|| CA.to_owned(), ServiceAuthority::bundle_name);
         ClientCopies {
-            machines: format!("machines of the client {}", client.name),
+            machines: format!("machines that run the client {}", client.name),
             files: identity(&ca, client.name.as_str()),
-            reload: "restart what reads its files only once",
+            reload: "restart programs that do not reload these files",
         }
     }));
     let mut files = identity(CA, "client");

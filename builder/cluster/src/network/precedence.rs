@@ -119,9 +119,9 @@ fn incomplete(NetworkFile { path, settings, .. }: &NetworkFile<'_>) -> Option<St
     let lacks = |key| settings.value("NetDev", key).is_none();
     let instead = match path.name().rsplit('.').next()? {
         "network" | "link" if settings.keys("Match").is_empty() => {
-            "add a section [Match] that selects its interfaces"
+            "add a [Match] section that selects its interfaces"
         }
-        "netdev" if lacks("Name") || lacks("Kind") => "set Name= and Kind= below [NetDev]",
+        "netdev" if lacks("Name") || lacks("Kind") => "set Name= and Kind= in [NetDev]",
         "conf" => "move it into a directory such as 10-eth0.network.d",
         _ => return None,
     };
@@ -135,7 +135,13 @@ fn missing_devices(file: &NetworkFile<'_>, files: &NetworkFiles<'_>) -> Vec<Stri
     (keys.into_iter())
         .flat_map(|key| file.settings.values("Network", key))
         .filter(|name| device(files, name).is_none())
-        .map(|name| format!("/{} or its drop-in names {name}, which networkd ignores: add a .netdev file for it", file.path))
+        .map(|name| {
+            format!(
+                "/{} or its drop-in refers to {name}, which networkd ignores: \
+            add a .netdev file for it",
+                file.path
+            )
+        })
         .collect()
 }
 

@@ -27,7 +27,7 @@ pub type Passphrases = BTreeMap<PassphraseSource, Passphrase>;
 pub enum PassphraseError {
     #[error("it has {0} characters: expected 8 to 63")]
     Length(usize),
-    #[error("character {0} is not printable ASCII, which passphrases must be")]
+    #[error("character {0} is not printable ASCII, as required for passphrases")]
     Character(usize),
 }
 

@@ -42,7 +42,8 @@ pub(crate) fn of(recipe: &Recipe, scope: Scope<'_>, path: Option<&TreePath>) -> 
     let (own, own_vars) = match scope {
         Scope::Node(own) => (node(recipe, own), &own.system.vars),
         Scope::Admin => {
-            let hint = "the admin bundle belongs to no node: use `nodes[0]`, or loop over `nodes`";
+            let hint =
+                "the admin bundle is not specific to a node: use `nodes[0]`, or loop over `nodes`";
             (Item::Refused(hint.to_owned()), &recipe.vars)
         }
         Scope::Public => return public(recipe, file),

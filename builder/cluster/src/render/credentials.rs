@@ -56,7 +56,8 @@ pub(super) fn secrets(recipe: &Recipe, node: Option<&Node>) -> Item {
     Item::map(recipe.secrets.iter().map(|secret| {
         let item = match node {
             None if secret.per_node => Item::Refused(
-                "each node has its own value, and the admin bundle belongs to no node".to_owned(),
+                "each node has its own value, and the admin bundle is not specific to a node"
+                    .to_owned(),
             ),
             _ => Item::Secret(SecretRef::Value(
                 secret.clone(),

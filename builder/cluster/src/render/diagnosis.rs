@@ -166,7 +166,7 @@ fn describe_error(error: &Error, code: &str, session: &Arc<Session>) -> [String;
             "to keep `{{`, `{%` or `{#` as text, put it between {% raw %} and {% endraw %}".into(),
         ),
         ErrorKind::OutOfFuel => (
-            "the template does too much work".to_owned(),
+            "the template exceeds the evaluation limit".to_owned(),
             "stopped here",
             "shorten its loops, or generate the file and copy it with `source`".into(),
         ),

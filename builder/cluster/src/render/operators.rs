@@ -129,7 +129,7 @@ pub(super) fn ordered(session: &Session, operands: [Value; 2]) -> Result<[Value;
 fn searchable(_: &Session, [item, container]: [Value; 2]) -> Result<[Value; 2], Error> {
     if container.kind() == ValueKind::String && item.kind() != ValueKind::String {
         return Err(invalid(format!(
-            "cannot look for {} in a string",
+            "cannot search for {} in a string",
             item.kind()
         )));
     }

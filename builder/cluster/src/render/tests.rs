@@ -202,29 +202,29 @@ fn limits_work_and_output() {
     for (source, expected) in [
         (
             "{% for a in range(99999) %}{% for b in range(99999) %}{% endfor %}{% endfor %}",
-            "too much work",
+            "the evaluation limit",
         ),
         (
             "{% for a in range(99999) %}{{ 'x' * 9999 }}{% endfor %}",
             "larger than 16 MiB",
         ),
-        ("{{ ([1] * 999999999999) | list }}", "too much work"),
+        ("{{ ([1] * 999999999999) | list }}", "the evaluation limit"),
         (
             "{% set ns = namespace(s='x') %}{% for a in range(60) %}{% set ns.s = ns.s ~ ns.s %}{% endfor %}",
-            "too much work",
+            "the evaluation limit",
         ),
         (
             "{{ ('a' * 9999) | regex_replace('a', 'b' * 9999) }}",
-            "too much work",
+            "the evaluation limit",
         ),
-        ("{{ 'a' | indent(999999999999) }}", "too much work"),
+        ("{{ 'a' | indent(999999999999) }}", "the evaluation limit"),
         (
             "{{ ('a' * 999999) | replace('a', 'b' * 999999) }}",
-            "too much work",
+            "the evaluation limit",
         ),
         (
             "{% set ns = namespace() %}{% set ns.a = ns %}{{ ns }}",
-            "too much work",
+            "the evaluation limit",
         ),
         (
             "{% macro m() %}{{ m() }}{% endmacro %}{{ m() }}",

@@ -59,7 +59,7 @@ pub(super) fn starts(settings: &[Setting]) -> Result<(), ComposeNodeError> {
         let value = setting.value().to_ascii_lowercase();
         if setting.is("PermitRootLogin") && !ROOT_LOGINS.contains(&value.as_str()) {
             return Err(setting.refuse(
-                "is not valid, and sshd does not start",
+                "is invalid, so sshd would fail to start",
                 "use yes, no, prohibit-password or forced-commands-only",
             ));
         }
@@ -108,7 +108,7 @@ pub(super) fn admits(settings: &[Setting], user: &str) -> Result<(), ComposeNode
         };
         if !is_offered {
             return Err(setting.refuse(
-                "hides the host key by which `imgbuild deploy` recognizes the node",
+                "hides the host key that `imgbuild deploy` uses to identify the node",
                 "allow ssh-ed25519",
             ));
         }

@@ -169,7 +169,7 @@ impl<'a> Sshd<'a> {
         let instead = if setting.is("AddressFamily") {
             format!("use `AddressFamily {family}`")
         } else {
-            format!("add `ListenAddress {address}`, in a file of that node alone")
+            format!("add `ListenAddress {address}`, in a file for that node only")
         };
         let problem = format!("leaves no address at which `imgbuild deploy` can reach {name}");
         Err(setting.refuse(&problem, &instead))

@@ -87,7 +87,7 @@ impl Files<'_> {
                 criteria = [outer, &setting.arguments].concat();
             } else if setting.is("Include") {
                 if depth == MAX_DEPTH || settings.len() > MAX_SETTINGS {
-                    let problem = "includes itself, and sshd does not start";
+                    let problem = "includes itself, so sshd would fail to start";
                     return Err(setting.refuse(problem, "remove the line"));
                 }
                 for path in self.paths.iter().filter(|path| includes(&setting, path)) {

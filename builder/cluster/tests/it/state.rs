@@ -110,5 +110,5 @@ fn missing_groups_are_created_as_the_hint_says() {
         lines("{ name = \"gpio\" }, { name = \"shadow\" }, { name = \"spi\", gid = 800 }");
     assert!(created.unwrap().starts_with("g gpio -\ng spi 800\nu anna"));
     let error = lines("{ name = \"shadow\", gid = 800 }").unwrap_err();
-    assert!(error.to_string().contains("shadow has the number 42"));
+    assert!(error.to_string().contains("shadow has GID 42"));
 }

@@ -256,7 +256,7 @@ fn rejects_users_that_conflict_with_the_lower_layers() {
         [
             "there is already a user or group anna in the base system or a package: choose another \
              name for the [[user]]",
-            "the [[user]] anna cannot have the number 1000, which belongs to nginx: set another `uid`",
+            "UID 1000 of the [[user]] anna is already used by nginx: set a different `uid`",
             "no such group wheel: the base system and its packages have etcd, root, shadow",
             "the [[user]] anna cannot log in: there is no shell /bin/zsh; add its package to \
              `image.packages`",

@@ -35,9 +35,9 @@ const MAGIC: &[u8; 8] = b"IMGDEB\x00\x03";
 /// An invalid manifest, or one that does not match its pack.
 #[derive(Debug, thiserror::Error)]
 pub enum PackManifestError {
-    #[error("not a package manifest of this version of the format")]
+    #[error("not a package manifest in this format version")]
     Magic,
-    #[error("the manifest ends at byte {0}, within a value")]
+    #[error("the manifest ends at byte {0}, in the middle of a value")]
     Truncated(usize),
     #[error("the manifest has {what} at byte {offset}")]
     Value { what: &'static str, offset: usize },
@@ -230,7 +230,7 @@ impl<'a> ManifestReader<'a> {
     fn text(&mut self) -> Result<&'a str, PackManifestError> {
         let len = self.narrow("a length out of range")?;
         let bytes = self.take(len)?;
-        std::str::from_utf8(bytes).map_err(|_| self.bad("a text that is not UTF-8"))
+        std::str::from_utf8(bytes).map_err(|_| self.bad("a string that is not UTF-8"))
     }
 
     fn path(&mut self) -> Result<TreePath, PackManifestError> {
@@ -247,7 +247,7 @@ impl<'a> ManifestReader<'a> {
             let name = self.text()?;
             let file = ControlFile::named(name)
                 .filter(|file| files.last_key_value().is_none_or(|(last, _)| last < file))
-                .ok_or_else(|| self.bad("a control file of no known kind, or out of order"))?;
+                .ok_or_else(|| self.bad("an unknown or out-of-order control file"))?;
             let len = self.narrow("a length out of range")?;
             files.insert(file, Bytes::copy_from_slice(self.take(len)?));
         }
@@ -281,7 +281,7 @@ impl<'a> ManifestReader<'a> {
                 let digest: [u8; 32] = self
                     .take(32)?
                     .try_into()
-                    .map_err(|_| self.bad("half a digest"))?;
+                    .map_err(|_| self.bad("a truncated digest"))?;
                 RowKind::File(PackRange {
                     offset,
                     len,

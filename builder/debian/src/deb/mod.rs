@@ -59,7 +59,7 @@ pub enum DebError {
         path: String,
     },
     /// The control tar has no `control`.
-    #[error("{0} holds no file \"control\"")]
+    #[error("{0} has no \"control\" file")]
     NoControl(String),
     #[error("the package's control file: {0}")]
     Control(#[from] ControlError),
@@ -81,13 +81,13 @@ pub enum DebError {
         "entry {path:?} is of type {kind}: only files, directories, links and character devices are unpacked"
     )]
     Kind { path: String, kind: String },
-    #[error("entry {path:?} is a hard link to {target:?}, which is not a file before it")]
+    #[error("entry {path:?} is a hard link to {target:?}, which is not an earlier file")]
     HardLink { path: TreePath, target: TreePath },
     #[error("entry {0:?} is a symbolic link without a target")]
     EmptyLink(TreePath),
-    #[error("the package holds {0} twice")]
+    #[error("the package contains {0} twice")]
     Duplicate(TreePath),
-    #[error("the package holds {path}, but {above} is {what}")]
+    #[error("the package contains {path}, but {above} is {what}")]
     Below {
         path: TreePath,
         above: TreePath,

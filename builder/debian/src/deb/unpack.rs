@@ -364,7 +364,7 @@ fn meta<R: Read>(entry: &tar::Entry<'_, R>, name: &str) -> Result<Meta, DebError
         })
     };
     let mode = id("a mode", header.mode().map(u64::from))? & 0o7777;
-    let mtime = number("a time of change", header.mtime())?;
+    let mtime = number("a modification time", header.mtime())?;
     Ok(Meta {
         mode: u16::try_from(mode).unwrap_or(0),
         uid: id("an owner", header.uid())?,

@@ -62,9 +62,9 @@ impl fmt::Debug for PgpFingerprint {
 pub enum KeyringError {
     #[error("not a file of armoured OpenPGP public keys: {0}")]
     Malformed(String),
-    #[error("the file holds no OpenPGP public key")]
+    #[error("the file contains no OpenPGP public key")]
     Empty,
-    #[error("a built-in key has the fingerprint {found} where {pinned} is pinned")]
+    #[error("a built-in key has the fingerprint {found} instead of the pinned {pinned}")]
     Pin {
         found: PgpFingerprint,
         pinned: &'static str,
@@ -84,7 +84,7 @@ pub enum SignatureFault {
     KeyRevoked,
     #[error("the signature uses a hash weaker than SHA-256")]
     WeakHash,
-    #[error("the signature's date, {}, is in the future by this machine's clock", date(*.0))]
+    #[error("the signature's date, {}, is in the future according to this machine's clock", date(*.0))]
     Future(Epoch),
     #[error("the signature has expired, or its key is not allowed to sign")]
     Unusable,

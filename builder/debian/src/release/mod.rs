@@ -27,7 +27,7 @@ pub enum DebianReleaseError {
     #[error("not a clear-signed InRelease file: {0}")]
     Malformed(String),
     #[error(
-        "no valid signature by a trusted key: it has {}, by {found}; {fault}",
+        "no valid signature by a trusted key: found {} by {found}; {fault}",
         counted(*signatures, "signature")
     )]
     Untrusted {
@@ -36,8 +36,8 @@ pub enum DebianReleaseError {
         fault: SignatureFault,
     },
     #[error(
-        "the release of {suite} was valid until {until}, and it is {}: the mirror is out of date; \
-         try another, or use a snapshot",
+        "the release of {suite} was valid until {until}, but the current time is {}: the mirror is out \
+         of date; try another, or use a snapshot",
         imgbuild_base::date(*.now)
     )]
     Expired {
@@ -48,7 +48,7 @@ pub enum DebianReleaseError {
         now: Epoch,
     },
     #[error(
-        "the release of {suite} is dated {date}, and it is {}: is the clock right?",
+        "the release of {suite} is dated {date}, but the current time is {}: check this machine's clock",
         imgbuild_base::date(*.now)
     )]
     Future {
@@ -58,7 +58,7 @@ pub enum DebianReleaseError {
         now: Epoch,
     },
     #[error(
-        "asked for suite {asked}, but the release is of suite {suite:?}, codename {codename:?}"
+        "asked for suite {asked}, but the release is for suite {suite:?}, codename {codename:?}"
     )]
     Suite {
         asked: SuiteName,

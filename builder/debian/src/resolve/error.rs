@@ -24,7 +24,7 @@ pub enum ResolveError {
         /// Newest first.
         available: Vec<String>,
     },
-    #[error("{0} is both wanted and excluded")]
+    #[error("{0} is both requested and excluded")]
     Excluded(PackageName),
     #[error("{0}")]
     Conflict(String),

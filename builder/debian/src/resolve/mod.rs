@@ -136,7 +136,10 @@ fn lock(
     };
     let path = TreePath::new(record.filename).map_err(|error| bad(error.to_string()))?;
     if path.as_str() != record.filename {
-        return Err(bad(format!("its path {:?} is not plain", record.filename)));
+        return Err(bad(format!(
+            "its path {:?} is not a plain relative path",
+            record.filename
+        )));
     }
     let arch: PackageArch = record
         .architecture

@@ -277,7 +277,7 @@ fn rejects_malicious_entries() {
     let below = error(&[("./x", LINK, "/etc", b""), ("./x/passwd", FILE, "", b"")]);
     assert_eq!(
         below.to_string(),
-        "the package holds x/passwd, but x is a symbolic link"
+        "the package contains x/passwd, but x is a symbolic link"
     );
     // This also fails when the symlink itself is filtered out.
     let hidden = deb(&[("./x", LINK, "/etc", b""), ("./x/passwd", FILE, "", b"")]);

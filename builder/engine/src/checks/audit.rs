@@ -138,7 +138,7 @@ fn compare(store: &Store, taken: &CachedResult, own: &Store) -> Result<Vec<Strin
             let (one, two) = (shown(one), shown(two));
             found
                 .lines
-                .push(format!("{step}, {name}: {one} against {two}"));
+                .push(format!("{step}, {name}: {one} versus {two}"));
         }
     }
     Ok(found.lines)

@@ -84,7 +84,7 @@ impl Differences {
                         "{place}/{path}: {a} instead of {b}, or a different target"
                     ));
                 }
-                _ => self.add(format!("{place}/{path}: {:?} against {:?}", a.meta, b.meta)),
+                _ => self.add(format!("{place}/{path}: {:?} versus {:?}", a.meta, b.meta)),
             }
         }
     }
@@ -233,7 +233,7 @@ fn without_digest(path: TreePath, entry: Entry) -> (TreePath, Entry) {
 fn first_difference(one: &[u8], two: &[u8]) -> String {
     match one.iter().zip(two).position(|(a, b)| a != b) {
         Some(at) => format!("first at byte {at}"),
-        None => format!("{} bytes against {}", one.len(), two.len()),
+        None => format!("{} bytes versus {}", one.len(), two.len()),
     }
 }
 

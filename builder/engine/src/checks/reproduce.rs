@@ -111,7 +111,7 @@ fn resolve_current_release(
     let resolved = release::resolve(version, &[arch], &resources.etcd, &fetch, scratch.path());
     resolved.map_err(|error| match error {
         EtcdReleaseError::NoArchive(arch) => Failure::Recipe
-            .error(format!("upstream releases no etcd for {arch}"))
+            .error(format!("upstream does not release etcd for {arch}"))
             .hint("only recipes for amd64 and arm64 can be compared with upstream"),
         error => Failure::Fetch.error(error).hint(MIRROR_HINT),
     })

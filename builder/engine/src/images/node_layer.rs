@@ -26,7 +26,7 @@ pub(crate) enum NodeLayerError {
     Compose(#[from] ComposeNodeError),
     #[error("{0}")]
     Recipe(#[source] RecipeErrors),
-    #[error("the accounts of /etc/sysusers.d: {0}")]
+    #[error("the accounts in /etc/sysusers.d: {0}")]
     Accounts(String),
     #[error(
         "a file or unit of {0} is invalid once its secrets are filled in; the details are not \
@@ -53,7 +53,7 @@ impl Classified for NodeLayerError {
                 Failure::Recipe.into()
             }
             Self::RejectedSecret(_) => Failure::Recipe.hint(
-                "check that each secret fits its place, for example that it is a single line",
+                "check that each secret is valid where it is used, for example that it is a single line",
             ),
             Self::Clock(_) | Self::Squashfs(_) => Failure::Other.into(),
         }

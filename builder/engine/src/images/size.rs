@@ -66,13 +66,13 @@ pub(super) fn choose(
             );
             if state.get() > 0 {
                 text += &format!(
-                    ": {} MiB to boot from, and {} MiB for /var",
+                    ": {} MiB for the boot partition, and {} MiB for /var",
                     mib(boot),
                     mib(state)
                 );
             }
             Err(Failure::Recipe.error(text).hint(format!(
-                "set `size = \"{}M\"`, or remove `size` so that it follows the content",
+                "set `size = \"{}M\"`, or remove `size` to size the image automatically",
                 comfortable >> 20
             )))
         }
@@ -102,8 +102,8 @@ mod tests {
         assert_eq!(size(explicit, 368), Ok(ByteSize::mib(512)));
         assert_eq!(
             size(explicit, 497).unwrap_err(),
-            "image.size is 512 MiB, but the image needs at least 641 MiB: 497 MiB to boot from, and \
-             144 MiB for /var"
+            "image.size is 512 MiB, but the image needs at least 641 MiB: 497 MiB for the boot \
+             partition, and 144 MiB for /var"
         );
         assert_eq!(size(DiskSize::Fit, 497), Ok(ByteSize::mib(497)));
     }

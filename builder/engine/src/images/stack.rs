@@ -177,7 +177,7 @@ impl Stack {
         {
             let found = NodeMistake {
                 path: path.clone(),
-                problem: format!("{} is already a file of {name}", path.absolute()),
+                problem: format!("{} is already provided by {name}", path.absolute()),
                 instead: "choose a different path, or set `replace = true`".to_owned(),
             };
             return Err(in_files(project, node, vec![found]).into());

@@ -10,7 +10,7 @@ pub enum LockError {
         name: String,
         source: Box<toml::de::Error>,
     },
-    #[error("the lock {name} has format {found}, this imgbuild reads {expected}")]
+    #[error("the lock {name} has format {found}, but this version of imgbuild reads {expected}")]
     Version {
         name: String,
         found: u32,
@@ -53,9 +53,9 @@ impl Classified for LockError {
     fn class(&self) -> ErrorClass {
         match self {
             Self::Parse { name, .. } => Failure::Lock.hint(format!(
-                "restore the last good one from version control or a backup. To pin everything \
-                 from scratch, move it away, {}, and run `imgbuild lock NAME`: certificates are \
-                 then issued as for a new cluster",
+                "restore the last good one from version control or a backup. To pin everything from \
+                 scratch, rename it, {}, and run `imgbuild lock NAME`: certificates are then issued as \
+                 for a new cluster",
                 move_command(name)
             )),
             Self::Version {
@@ -64,7 +64,7 @@ impl Classified for LockError {
                 Failure::Lock.hint("use the version of imgbuild that wrote it, or a newer one")
             }
             Self::Version { name, .. } => Failure::Lock.hint(format!(
-                "move it away, {}, and run `imgbuild lock NAME`",
+                "rename it, {}, and run `imgbuild lock NAME`",
                 move_command(name)
             )),
             Self::NoEtcd { .. } | Self::NoSet(_) => {

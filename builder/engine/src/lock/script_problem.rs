@@ -75,7 +75,7 @@ impl fmt::Display for ScriptProblem {
             "files" => return f.write_str("  Remove one of the two packages from the recipe."),
             "config" => writeln!(
                 f,
-                "  The package is set up with its default answers: set others in `image.debconf`."
+                "  The package is set up with its default answers: override them in `image.debconf`."
             )?,
             _ => writeln!(
                 f,

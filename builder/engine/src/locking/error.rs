@@ -30,7 +30,7 @@ pub enum LockingError {
     /// A mirror URL with an invalid path.
     #[error(transparent)]
     Location(#[from] LocationError),
-    #[error("the release of {suite} is on no mirror:{}", lines(tries))]
+    #[error("no mirror has the release of {suite}:{}", lines(tries))]
     NoRelease {
         suite: SuiteName,
         /// The error from each mirror, in the order tried.
@@ -77,7 +77,7 @@ pub enum LockingError {
     #[error(transparent)]
     EtcdRelease(#[from] release::EtcdReleaseError),
     /// The newest index has a date that the snapshot archive cannot represent.
-    #[error("{0} is not a time of the snapshot archive's: expected one before the year 10000")]
+    #[error("{0} is not a valid snapshot timestamp: expected one before the year 10000")]
     Snapshot(Epoch),
 }
 
@@ -102,7 +102,7 @@ impl Classified for LockingError {
                     own.iter().chain(packages.values()).copied().collect();
                 let all: Vec<String> = all.iter().map(|one| format!("\"{one}\"")).collect();
                 Failure::Recipe.hint(format!(
-                    "write `components = [{}]` in [image]",
+                    "set `components = [{}]` in [image]",
                     all.join(", ")
                 ))
             }

@@ -183,7 +183,7 @@ impl ContentPinner<'_> {
                 }
                 Err(error) => {
                     let instead =
-                        "check the address, and that this file exists for the image's architecture";
+                        "check the URL, and that this file exists for the image's architecture";
                     let problem = with_causes(&error);
                     return Err(mistake(
                         Failure::Fetch,
@@ -202,7 +202,7 @@ impl ContentPinner<'_> {
             let found = writer.digest();
             if download.sha256.is_some_and(|wanted| wanted != found) {
                 let problem = format!("{what} has the checksum {found}");
-                let instead = "compare it with the checksum that its maker publishes for this version \
+                let instead = "compare it with the checksum that the vendor publishes for this version \
                                and architecture; the file was not used";
                 return Err(mistake(Failure::Verify, ArtifactPlace::Checksum, problem, instead));
             }

@@ -91,8 +91,8 @@ impl IdPinner<'_> {
             }
             let ids = self.unpinned(lock, node, &packages, &old_resources).or_else(|error| {
                 self.events.warn(format!(
-                    "cannot install the previous lock's packages to find the numbers of their users, so newer \
-                     versions are used ({error:#}). If a number differs, `imgbuild deploy` reports it"
+                    "cannot install the previous lock's packages to find their UIDs, so newer versions \
+                     are used ({error:#}). If a UID differs, `imgbuild deploy` reports it"
                 ));
                 let newer = packages.iter().filter_map(|old| {
                     lock.debian.packages.iter().find(|new| new.name == old.name)

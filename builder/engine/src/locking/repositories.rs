@@ -79,11 +79,11 @@ fn keyring(project: &Project, repository: &Repository) -> Result<Keyring, AnyErr
     let path = project.beside(&file.to_string());
     if !path.exists() {
         let error = Failure::Recipe.error(format!(
-            "{file}, the key of the repository {}, is missing next to the recipe",
+            "{file}, the key of the repository {}, was not found next to the recipe",
             repository.name
         ));
         return Err(error.hint(format!(
-            "save the key that the repository's instructions name as {}",
+            "save the key from the repository's setup instructions as {}",
             path.display()
         )));
     }
@@ -106,7 +106,7 @@ impl Site<'_> {
         let own = suite.to_string();
         if !suite.is_flat() && !called.is_empty() && !called.contains(&own.as_str()) {
             events.warn(format!(
-                "the suite {own} of the repository {name} calls itself {}",
+                "the suite {own} of the repository {name} identifies itself as {}",
                 called[0]
             ));
         }
@@ -179,8 +179,8 @@ impl Site<'_> {
             match error {
                 LockingError::FetchIndex { source, .. } if failure == Failure::Verify || source.is_missing() => {
                     report.hint(format!(
-                        "the files of the repository {name} do not match its signed list: it may be updated just \
-                         now, so try again later"
+                        "the files of the repository {name} do not match its signed Release file: it \
+                         may be in the middle of an update, so try again later"
                     ))
                 }
                 LockingError::FetchIndex { .. } => report.hint("check the network, and try again later"),
@@ -245,7 +245,7 @@ impl Site<'_> {
                 "the repository {} is not signed: it has Release, but neither InRelease nor Release.gpg",
                 self.repository.name
             ))
-            .hint("download the package, and name the file with `source` in a [[package]] section")
+            .hint("download the package, and set `source` to that file in a [[package]] section")
     }
 
     fn unreachable(&self, error: &FetchError) -> AnyError {
@@ -257,7 +257,7 @@ impl Site<'_> {
                 self.repository.name
             ),
             _ if error.is_throttled() => "try again later".to_owned(),
-            _ => "check the address, and whether this machine reaches the server".to_owned(),
+            _ => "check the URL, and that the server is reachable from this machine".to_owned(),
         };
         error.class().failure.error(with_causes(error)).hint(hint)
     }
@@ -273,19 +273,19 @@ impl Site<'_> {
                     "the repository {name} is not validly signed by the key in {signed_by}, but by {found}"
                 ));
                 error.hint(format!(
-                    "if its maker has a new key, save that as {signed_by}, and compare its fingerprint with \
-                     the maker's site"
+                    "if the vendor has rotated its key, save the new one as {signed_by}, and check its \
+                     fingerprint on the vendor's site"
                 ))
             }
             DebianReleaseError::Untrusted { fault, .. } => {
                 let hint = match fault {
                     SignatureFault::KeyExpired(_) | SignatureFault::KeyRevoked => format!(
-                        "download the maker's current key, save it as {signed_by}, and compare its fingerprint \
-                         with the maker's site"
+                        "download the vendor's current key, save it as {signed_by}, and check its \
+                         fingerprint on the vendor's site"
                     ),
                     SignatureFault::Future(_) => "check this machine's clock".to_owned(),
                     SignatureFault::Changed => "try again later: the repository may be updating".to_owned(),
-                    _ => "ask its maker to sign the repository again".to_owned(),
+                    _ => "ask the vendor to sign the repository again".to_owned(),
                 };
                 Failure::Verify
                     .error(format!("the repository {name} has no valid signature by the key in {signed_by}: {fault}"))
@@ -293,11 +293,11 @@ impl Site<'_> {
             }
             DebianReleaseError::Expired { until, .. } => {
                 let error = Failure::Verify.error(format!(
-                    "the signed list of the repository {name} was valid until {until}"
+                    "the Release file of the repository {name} was valid until {until}"
                 ));
                 error.hint(
-                    "its maker must sign a newer one; if others can use the repository, check this machine's \
-                     clock",
+                    "the vendor must sign a newer one; if others can use the repository, check this \
+                     machine's clock",
                 )
             }
             error @ DebianReleaseError::NoIndex { .. } => Failure::Recipe.error(error).hint(
@@ -306,8 +306,8 @@ impl Site<'_> {
             DebianReleaseError::Malformed(why) => Failure::Verify
                 .error(format!("the repository {name} sent something other than a signed release: {why}"))
                 .hint(format!(
-                    "check `url` and `suite` of [[repository]] {name}: some servers and proxies answer every \
-                     address with a web page"
+                    "check `url` and `suite` of [[repository]] {name}: some servers and proxies return \
+                     a web page for every URL"
                 )),
             other => Failure::Verify.error(format!("cannot use the repository {name}: {other}")),
         }

@@ -72,7 +72,7 @@ impl Resolver<'_> {
             let packages = debian.packages.iter().map(|package| package.name.as_str());
             for kernel in packages.filter(|name| is_unsigned_kernel(name)) {
                 self.events.warn(format!(
-                    "{kernel} is not signed: machines with Secure Boot do not start it"
+                    "{kernel} is not signed: machines with Secure Boot will not boot it"
                 ));
             }
         }

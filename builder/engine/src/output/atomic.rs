@@ -239,9 +239,9 @@ pub(super) fn has_content(path: &Path, content: &[u8]) -> bool {
 }
 
 fn partial_path(target: &Path) -> io::Result<PathBuf> {
-    let name = target.file_name().ok_or_else(|| {
-        io::Error::other(format!("{} is not the name of a file", target.display()))
-    })?;
+    let name = target
+        .file_name()
+        .ok_or_else(|| io::Error::other(format!("{} is not a file name", target.display())))?;
     let mut hidden = OsString::from(".");
     hidden.push(name);
     hidden.push(".partial");

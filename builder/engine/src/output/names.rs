@@ -52,7 +52,7 @@ pub struct NameTemplate(Vec<TemplatePiece>);
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NameTemplateError {
-    #[error("{{{0}}} is not known: expected {known}", known = known())]
+    #[error("unknown placeholder {{{0}}}: expected {known}", known = known())]
     Unknown(String),
     #[error("{0:?} has an unmatched brace: write, for example, {{cluster}}-{{node}}")]
     Brace(String),
@@ -170,10 +170,10 @@ pub fn check<'a>(names: impl IntoIterator<Item = (&'a str, &'a str)>) -> Result<
         let longest = format!("{name}.overlay.tar.gz").parse::<FileName>();
         longest.map_err(|error| {
             let error = Failure::Usage.error(error);
-            error.hint("use another --name-template")
+            error.hint("use a different --name-template")
         })?;
         if let Some(one) = owners.insert(name, owner) {
-            let text = format!("the files of {one} and {owner} would both be called {name}");
+            let text = format!("the files for {one} and {owner} would both be named {name}");
             return Err(Failure::Usage
                 .error(text)
                 .hint("make them unique with {node}, as in --name-template '{cluster}-{node}'"));
@@ -245,7 +245,7 @@ mod tests {
         let error = |text: &str| text.parse::<NameTemplate>().unwrap_err().to_string();
         assert_eq!(
             error("{node}-{version}"),
-            "{version} is not known: expected {node}, {cluster}, {etcd}, {arch}, {board}"
+            "unknown placeholder {version}: expected {node}, {cluster}, {etcd}, {arch}, {board}"
         );
         for text in ["{node", "node}", "{{node}}"] {
             assert!(error(text).contains("{"), "{text}: {}", error(text));

@@ -25,7 +25,7 @@ pub enum PlanError {
     #[error("the name of etcd's container image")]
     Container(#[from] ReferenceError),
     #[error(
-        "the lock's {packages} packages do not have {}, which holds etcd's pod together",
+        "the lock's {packages} packages do not include {}, the pause process of etcd's pod",
         container::PAUSE_PACKAGE
     )]
     NoPause { packages: usize },

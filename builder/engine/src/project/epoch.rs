@@ -188,11 +188,11 @@ fn expiry(recipe: &Recipe, epoch: Epoch, now: u64) -> Option<String> {
     let end = epoch.seconds() + u64::from(shortest(recipe)) * DAY;
     let when = Epoch::try_from(end).map(date).ok()?;
     let what = if end <= now {
-        format!("certificates of these images expired on {when}")
+        format!("certificates in these images expired on {when}")
     } else if end <= now + EXPIRY_WARNING_DAYS * DAY {
         let days = (end - now) / DAY;
         format!(
-            "certificates of these images expire on {when}, in {}",
+            "certificates in these images expire on {when}, in {}",
             counted(days, "day")
         )
     } else {

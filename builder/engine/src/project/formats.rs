@@ -21,7 +21,9 @@ pub(crate) fn all(
             .map(|one| one.as_str())
             .collect();
         return Err(Failure::Recipe
-            .error(format!("{format} is not for the board {board} with {arch}"))
+            .error(format!(
+                "board {board} ({arch}) does not support the {format} format"
+            ))
             .hint(format!("it supports {}", fit.join(", "))));
     }
     if formats.contains(&Format::OsList) {
@@ -39,9 +41,9 @@ pub(crate) fn all(
 /// Returns the error for requesting the Raspberry Pi Imager list without a base URL.
 pub(crate) fn no_base_url() -> AnyError {
     Failure::Other
-        .error("os-list needs the URL under which the images will be available")
+        .error("os-list needs the URL where the images will be available")
         .hint(
-            "give it with --base-url, as https://images.example.org/home/ or \
+            "pass it with --base-url, for example https://images.example.org/home/ or \
              file:///srv/images/home/: Raspberry Pi Imager does not support relative URLs",
         )
 }

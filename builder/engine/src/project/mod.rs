@@ -63,7 +63,7 @@ pub enum ProjectError {
     Unpack(#[source] io::Error),
     #[error(transparent)]
     Template(ComposeNodeError),
-    #[error("reading {path}, which the recipe names")]
+    #[error("reading {path}, which the recipe refers to")]
     Source {
         /// The path as written in the recipe.
         path: SourcePath,

@@ -102,7 +102,9 @@ fn check(project: &Project, package: &OwnPackage<'_>, control: &Stanza) -> Resul
         let error = Failure::Recipe.error(format!(
             "{source} contains the package {found}, but its [[package]] is for {name}"
         ));
-        return Err(error.hint(format!("write `name = \"{found}\"`, also in `packages`")));
+        return Err(error.hint(format!(
+            "set `name = \"{found}\"`, and use that name in `packages`"
+        )));
     }
     let own = project.recipe.image.arch;
     match arch.parse() {

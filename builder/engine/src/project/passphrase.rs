@@ -27,7 +27,7 @@ fn read_one(request: &Request, source: &PassphraseSource) -> Result<Passphrase, 
             let text = fs_err::read_to_string(&path).map_err(|error| {
                 Failure::Recipe
                     .error(error)
-                    .while_doing("reading the passphrase of the wireless network")
+                    .while_doing("reading the Wi-Fi passphrase")
                     .hint(
                         "write the passphrase to that file, readable only by you, or set another file \
                          with `passphrase_file` in [network.wifi]",
@@ -43,7 +43,7 @@ fn read_one(request: &Request, source: &PassphraseSource) -> Result<Passphrase, 
                         "the environment variable {name}, for the Wi-Fi passphrase, is not set or \
                              not valid UTF-8"
                     ))
-                    .hint("set it, or name a file with `passphrase_file` in [network.wifi]")
+                    .hint("set it, or specify a file with `passphrase_file` in [network.wifi]")
             })?;
             (text, format!("the environment variable {name}"))
         }

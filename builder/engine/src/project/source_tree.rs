@@ -20,7 +20,7 @@ fn unreadable(error: io::Error) -> AnyError {
 
 fn unfit(path: &Path, problem: &str) -> AnyError {
     Failure::Recipe.error(format!("{} {problem}", path.display())).hint(
-        "a tree can have 10,000 files, directories and links, on 32 levels, and 64 MiB in total",
+        "a tree is limited to 10,000 files, directories and links, 32 levels, and 64 MiB in total",
     )
 }
 

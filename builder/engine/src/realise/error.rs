@@ -35,7 +35,7 @@ pub enum StepError {
     Io(#[from] io::Error),
     #[error(transparent)]
     Fetch(#[from] FetchError),
-    #[error("the repository {repository} no longer has {package} as it was locked")]
+    #[error("the repository {repository} no longer has the locked version of {package}")]
     Deleted {
         repository: String,
         package: String,
@@ -81,7 +81,7 @@ pub enum StepError {
     Pack(#[from] PackError),
     #[error("the stored boot loader cannot be read")]
     StoredLoader(#[from] GrubError),
-    #[error("the note of where etcd is from")]
+    #[error("the record of etcd's origin")]
     Origin(#[from] serde_json::Error),
     #[error(transparent)]
     Compose(Box<ComposeError>),
@@ -124,11 +124,11 @@ pub enum StepError {
     /// A public file or unit is invalid.
     #[error(transparent)]
     Public(imgbuild_cluster::ComposeNodeError),
-    #[error("the stored {what} of {step} is damaged each time that it is read")]
+    #[error("the stored {what} of {step} is damaged every time it is read")]
     KeepsBreaking { step: String, what: String },
     #[error("the stored result of {step} has no {what}")]
     Incomplete { step: String, what: String },
-    #[error("{step} gave a different result when it was rebuilt")]
+    #[error("{step} produced a different result when it was rebuilt")]
     Changed { step: String },
 }
 
@@ -207,13 +207,14 @@ impl Classified for StepError {
             },
             Self::ReleasedLayer(_) => Failure::Verify.into(),
             Self::Deleted { .. } => Failure::Fetch.hint(
-                "pin the version that it has now with `imgbuild lock NAME`, or build with a store or cache \
-                 that has the old one",
+                "pin the current version with `imgbuild lock NAME`, or build with a store or cache that \
+                 has the old one",
             ),
             Self::Offline { .. } => Failure::Fetch.hint("run it once without --offline"),
             Self::NotShared { .. } => Failure::Fetch.hint(
-                "fill the cache first: `imgbuild fleet warm DIR --cache URL --cache-push --cache-sign-key KEY`. If \
-                 it is filled, pass the signing key with --cache-key",
+                "populate the cache first: `imgbuild fleet warm DIR --cache URL --cache-push \
+                 --cache-sign-key KEY`. If it is already populated, pass the signing key with \
+                 --cache-key",
             ),
             Self::Go(error) | Self::Signing(error) => error.class(),
             Self::Mirror(_) => Failure::Fetch.into(),
@@ -230,7 +231,7 @@ impl Classified for StepError {
                 Failure::Storage.hint("`imgbuild store verify` removes damaged files")
             }
             Self::KeepsBreaking { .. } => Failure::Storage
-                .hint("check the disk with the store, or use another directory with --store DIR"),
+                .hint("check the store's disk, or use another directory with --store DIR"),
             Self::Io(_) | Self::Squash(_) => Failure::Storage.into(),
             Self::Changed { .. } => {
                 Failure::Difference.hint("build again with --check, which shows the difference")
@@ -266,7 +267,7 @@ pub(crate) fn fetch_hint(error: &FetchError) -> &'static str {
             "pass a mirror that has it with --mirror URL; if the mirrors now have only newer \
              versions, pin those with `imgbuild lock`"
         }
-        Failure::Verify => "nothing of it was used; to try another mirror, pass --mirror URL",
+        Failure::Verify => "the download was discarded; to try another mirror, pass --mirror URL",
         _ => "`imgbuild store gc` frees space; --store DIR uses another directory",
     }
 }

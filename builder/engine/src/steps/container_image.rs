@@ -159,7 +159,7 @@ impl ImageFiles {
         let command = commands.min_by_key(|(path, _)| path.name() != self.reference.short_name());
         let Some((command, _)) = command else {
             let problem = "it has no executable file".to_owned();
-            return Err(image_mistake(&self.name, problem, "name a [[program]]").into());
+            return Err(image_mistake(&self.name, problem, "specify a [[program]]").into());
         };
         let path = command
             .parent()

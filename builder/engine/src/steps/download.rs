@@ -167,7 +167,7 @@ fn hides_program(path: &TreePath, content: &[u8]) -> bool {
     !is_declared && archive::is_compressed_program(content)
 }
 
-const WEB_PAGE_HINT: &str = "use the address of the file itself, not that of a page about it";
+const WEB_PAGE_HINT: &str = "use the direct URL of the file, not of its download page";
 
 impl DownloadedFiles {
     fn mistake(&self, place: ArtifactPlace, problem: String, instead: &str) -> StepError {
@@ -183,7 +183,7 @@ impl DownloadedFiles {
         let instead = match error {
             ArchiveError::Unknown if is_web_page(file) => WEB_PAGE_HINT,
             ArchiveError::Unknown => "for a single file, set `path` instead of `extract`",
-            _ => "nothing of it was used: check the address, or repack the files that you need",
+            _ => "nothing was extracted: check the URL, or repack the files that you need",
         };
         let problem = format!("{}: {error}", self.download.url.file_name());
         self.mistake(ArtifactPlace::Source, problem, instead)
@@ -246,7 +246,7 @@ impl DownloadedFiles {
         let is_as_published = is_unchanged && member.name() == path.name();
         if is_command(path) && archive::is_archive(&content) && !is_as_published {
             let problem = format!("{member} is an archive, not a program");
-            let instead = "an archive inside another is not unpacked: download it separately";
+            let instead = "nested archives are not unpacked: download it separately";
             return Err(self.mistake(ArtifactPlace::Member(member.clone()), problem, instead));
         }
         let mut entry = entry.clone();
@@ -318,7 +318,7 @@ impl DownloadedFiles {
             .ancestors()
             .any(|dir| is_directory(&dir) == Some(false))
         {
-            "would lie below another member that is not a directory"
+            "would be inside another member that is not a directory"
         } else if tree
             .get(&path)
             .is_some_and(|first| first.kind != entry.kind)

@@ -32,7 +32,7 @@ impl Step for FetchToolchain {
     const KIND: Kind = Kind {
         name: "go-toolchain",
         version: 1,
-        doing: ("fetching the Go toolchain", "getting the Go toolchain {}"),
+        doing: ("fetching the Go toolchain", "fetching the Go toolchain {}"),
         kept: ResultStorage::Store,
         is_shared: false,
     };
@@ -89,7 +89,7 @@ impl Step for FetchModules {
     const KIND: Kind = Kind {
         name: "go-modules",
         version: 1,
-        doing: ("fetching the Go modules", "getting the Go modules ({})"),
+        doing: ("fetching the Go modules", "fetching the Go modules ({})"),
         kept: ResultStorage::Store,
         is_shared: false,
     };

@@ -29,7 +29,7 @@ impl Step for DiscoverToolchain {
     const KIND: Kind = Kind {
         name: "discover-go-toolchain",
         version: 1,
-        doing: ("fetching the Go toolchain", "getting the Go toolchain {}"),
+        doing: ("fetching the Go toolchain", "fetching the Go toolchain {}"),
         kept: ResultStorage::Store,
         is_shared: false,
     };
@@ -105,7 +105,7 @@ impl Step for AssembleRepository {
         version: 1,
         doing: (
             "fetching the modules of etcd's repository",
-            "getting the modules of etcd's repository at {}",
+            "fetching the modules of etcd's repository at {}",
         ),
         kept: ResultStorage::Store,
         is_shared: false,

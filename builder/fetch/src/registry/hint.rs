@@ -21,7 +21,7 @@ pub(crate) fn hint(paths: &RegistryPaths, host: &str, name: &str, error: &FetchE
     match (step, fault) {
         (Some(RegistryStep::Redirect(_)), MirrorFault::Status { code: 401, .. }) => {
             format!(
-                "a login for {host} is not sent to other servers: name the image on that server"
+                "a login for {host} is not sent to other servers: use the image's name on that server"
             )
         }
         (Some(RegistryStep::Token(_)), MirrorFault::Status { code: 400, .. })
@@ -54,7 +54,7 @@ fn tls_hint(host: &str, problem: TlsProblem) -> String {
     let dir = format!("~/.config/containers/certs.d/{host}");
     match problem {
         TlsProblem::CaAsServer => format!(
-            "the server's certificate is that of a CA: give the server one without CA:TRUE, and \
+            "the server's certificate is a CA certificate: give the server one without CA:TRUE, and \
              save its issuer as {dir}/ca.crt or add it to the file in SSL_CERT_FILE"
         ),
         TlsProblem::Untrusted => format!(
@@ -72,9 +72,8 @@ fn tls_hint(host: &str, problem: TlsProblem) -> String {
 fn login_hint(host: &str, search: Search) -> String {
     let advice = match (search.obstacle, search.login) {
         (Some(Obstacle::Helper { file, name }), _) => format!(
-            "{} leaves the login to the credential helper docker-credential-{}, which imgbuild \
-             does not run: run `podman login --authfile FILE {host}`, and set \
-             REGISTRY_AUTH_FILE=FILE",
+            "{} delegates the login to the credential helper docker-credential-{}, which imgbuild does \
+             not run: run `podman login --authfile FILE {host}`, and set REGISTRY_AUTH_FILE=FILE",
             file.display(),
             Untrusted(name)
         ),

@@ -86,7 +86,7 @@ async fn read(connection: &Connection, response: Response) -> Result<Token, Mirr
         .into_iter()
         .find_map(|name| answer[name].as_str().filter(|token| !token.is_empty()))
         .and_then(|token| HeaderValue::from_str(&format!("Bearer {token}")).ok())
-        .ok_or_else(|| MirrorFault::Protocol("the answer has no token".to_owned()))?;
+        .ok_or_else(|| MirrorFault::Protocol("the response has no token".to_owned()))?;
     header.set_sensitive(true);
     let seconds = answer["expires_in"].as_u64().unwrap_or(DEFAULT_LIFETIME);
     Ok(Token {

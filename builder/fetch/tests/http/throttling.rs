@@ -37,7 +37,7 @@ fn retry_after_pauses_the_whole_server_and_is_reported() {
         assert_eq!(fetcher.fetch_bytes(vec![item(places)]).unwrap(), [BODY]);
         assert_eq!(server.paths(), ["/fox", "/fox"]);
         let lines = lines.lock().unwrap();
-        let reason = format!("which limits requests (status {status})");
+        let reason = format!("which is rate-limiting requests (status {status})");
         assert!(
             lines[1].starts_with("waiting") && lines[1].ends_with(&reason),
             "{lines:?}"

@@ -301,18 +301,18 @@ impl Members<'_> {
             return Ok(());
         }
         if name.starts_with('/') || name.split('/').any(|part| part == "..") {
-            return Err(refused(name, "lies outside the archive's tree"));
+            return Err(refused(name, "is outside the archive's tree"));
         }
         let path = TreePath::new(name)
             .ok()
             .filter(|path| path.components().count() <= DEEPEST)
-            .ok_or_else(|| refused(name, "has too long or too deep a name"))?;
+            .ok_or_else(|| refused(name, "has a path that is too long or too deep"))?;
         let is_directory = |path: &TreePath| Some(self.tree.get(path)?.kind == Kind::Directory);
         if path
             .ancestors()
             .any(|dir| is_directory(&dir) == Some(false))
         {
-            return Err(refused(name, "lies below a link or a file"));
+            return Err(refused(name, "is inside a link or a file"));
         }
         if is_directory(&path).is_some_and(|was| was != (kind == Kind::Directory)) {
             return Err(refused(name, "is both a directory and a file"));
@@ -392,7 +392,7 @@ mod tests {
             (tar(&[file("/etc/x")]), "outside"),
             (zip("a/../../x", b"x"), "outside"),
             (zip("..\\x", b"x"), "outside"),
-            (tar(&[link, file("a/passwd")]), "below a link"),
+            (tar(&[link, file("a/passwd")]), "inside a link"),
             (tar(&[file("a/passwd"), link]), "both a directory"),
             (tar(&[("a", EntryType::Link, "/etc/shadow")]), "hard link"),
         ] {

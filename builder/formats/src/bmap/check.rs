@@ -18,7 +18,7 @@ pub enum MapError {
     /// different tool.
     #[error("not a block map written by imgbuild")]
     Format,
-    #[error("it is for a disk of {map} bytes, this one has {disk}")]
+    #[error("it is for a disk of {map} bytes, but this one has {disk}")]
     Size {
         /// The disk size recorded in the map, in bytes.
         map: u64,
@@ -32,7 +32,7 @@ pub enum MapError {
         /// The index of the range's last block.
         last: u64,
     },
-    #[error("it leaves out block {block}, which is not zero")]
+    #[error("it omits block {block}, which is not zero")]
     LeftOut {
         /// The 0-based block index.
         block: u64,

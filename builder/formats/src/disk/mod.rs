@@ -103,9 +103,7 @@ pub enum DiskError {
         /// The disk size in bytes.
         size: u64,
     },
-    #[error(
-        "the bytes from offset {first} on reach to {first_end}, but others start at {second} already"
-    )]
+    #[error("the extent from offset {first} to {first_end} overlaps the one at {second}")]
     Overlap {
         /// The start offset of the first extent.
         first: u64,

@@ -47,7 +47,7 @@ impl Areas {
         let sector = u64::from(u16_at(boot, 11));
         let per_cluster = u64::from(boot[13]);
         if !matches!(sector, 512 | 1024 | 2048 | 4096) || !per_cluster.is_power_of_two() {
-            return Err(NotFat32("impossible sector or cluster size"));
+            return Err(NotFat32("invalid sector or cluster size"));
         }
         if u16_at(boot, 17) != 0 || u16_at(boot, 19) != 0 || u16_at(boot, 22) != 0 {
             return Err(NotFat32("FAT12 or FAT16 fields are set"));
@@ -56,7 +56,7 @@ impl Areas {
         let (total, table) = (u64::from(u32_at(boot, 32)), u64::from(u32_at(boot, 36)));
         let areas = reserved + tables * table;
         if reserved == 0 || tables == 0 || table == 0 || total <= areas {
-            return Err(NotFat32("its areas do not fit its size"));
+            return Err(NotFat32("its regions do not fit in the volume"));
         }
         let (expected, found) = (total * sector, volume.size().get());
         if expected > found {
@@ -74,7 +74,7 @@ impl Areas {
                 clusters: u32::try_from(clusters)
                     .ok()
                     .filter(|&count| count < 0x0FFF_FFF5)
-                    .ok_or(NotFat32("more clusters than FAT32 can count"))?,
+                    .ok_or(NotFat32("more clusters than FAT32 supports"))?,
                 hidden_sectors: u32_at(boot, 28),
             },
             fat: reserved * sector,

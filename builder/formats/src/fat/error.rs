@@ -10,7 +10,7 @@ pub(super) const MOST_NAMES: usize = 32 << 20;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FatError {
     #[error(
-        "a FAT32 volume cannot have {0} bytes: expected a multiple of 512 from 33 MiB up, below 2 TiB"
+        "a FAT32 volume cannot be {0} bytes: expected a multiple of 512 of at least 33 MiB and less than 2 TiB"
     )]
     Size(u64),
     #[error("the files need {needed} but the volume holds {available}: make it larger")]
@@ -29,11 +29,11 @@ pub enum FatError {
         first: TreePath,
         second: TreePath,
     },
-    #[error("/{0} has too many entries: a directory on FAT is at most 2 MiB large")]
+    #[error("/{0} has too many entries: a directory on FAT is limited to 2 MiB")]
     DirectoryTooLarge(String),
-    #[error("/{path} is {what}: FAT holds directories and files only")]
+    #[error("/{path} is {what}: FAT supports only directories and files")]
     Kind { path: TreePath, what: &'static str },
-    #[error("/{0} lies in no directory of the tree")]
+    #[error("the parent directory of /{0} is missing from the tree")]
     Orphan(TreePath),
     #[error("/{0} should be written last, but there is no such file or directory")]
     NoSuchEntry(TreePath),
@@ -43,7 +43,7 @@ pub enum FatError {
 pub enum FatReadError {
     #[error("not a FAT32 volume: {0}")]
     NotFat32(&'static str),
-    #[error("the FAT volume has {expected} bytes, but only {found} are there")]
+    #[error("the FAT volume should have {expected} bytes, but only {found} are present")]
     Truncated {
         /// The size according to the boot sector.
         expected: u64,
@@ -57,9 +57,9 @@ pub enum FatReadError {
         cluster: u32,
         what: &'static str,
     },
-    #[error("/{directory} holds the impossible name {name:?}: the volume is damaged")]
+    #[error("/{directory} contains the invalid name {name:?}: the volume is damaged")]
     Name { directory: String, name: String },
-    #[error("/{0} is there twice: the volume is damaged")]
+    #[error("/{0} appears twice: the volume is damaged")]
     Duplicate(TreePath),
     #[error("the FAT volume cannot be read at offset {at}: {reason}")]
     Medium {
@@ -67,7 +67,7 @@ pub enum FatReadError {
         at: u64,
         reason: String,
     },
-    #[error("/{0} lies more than 64 directories deep")]
+    #[error("/{0} is more than 64 directories deep")]
     TooDeep(TreePath),
     #[error(
         "the FAT volume is too large: it has more than {MOST_ENTRIES} files and directories, or \

@@ -30,7 +30,7 @@ pub(super) fn problem(name: &str) -> Option<&'static str> {
     if name.ends_with(['.', ' ']) || name.starts_with(' ') {
         return Some("it must not end with a dot, or start or end with a space");
     }
-    (name.encode_utf16().count() > 255).then_some("it has more than 255 UTF-16 units")
+    (name.encode_utf16().count() > 255).then_some("it is longer than 255 UTF-16 units")
 }
 
 /// Case-folds a name for comparison, since FAT is case-insensitive.

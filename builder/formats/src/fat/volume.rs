@@ -14,7 +14,9 @@ pub struct Label(String);
 
 /// An invalid FAT volume label.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} cannot name a FAT volume: expected 1 to 11 of A-Z, 0-9, '-', '_' and inner spaces")]
+#[error(
+    "{0:?} is not a valid FAT volume label: expected 1 to 11 of A-Z, 0-9, '-', '_' and inner spaces"
+)]
 pub struct LabelError(pub String);
 
 impl FromStr for Label {

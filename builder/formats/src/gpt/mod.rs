@@ -275,7 +275,7 @@ fn read_copy(
     let header = sectors(disk, copy, at, SECTOR)?;
     let header = &header[..];
     if &header[..8] != SIGNATURE {
-        return Err(damaged("no \"EFI PART\" where its header belongs"));
+        return Err(damaged("its header lacks the \"EFI PART\" signature"));
     }
     if u32_at(header, 12) != 92 {
         return Err(damaged("its header is not 92 bytes long"));

@@ -108,7 +108,7 @@ fn reports_which_copy_is_corrupt() {
     let backup = good.len() - 512;
     assert_eq!(
         with(backup),
-        damaged("backup", "no \"EFI PART\" where its header belongs")
+        damaged("backup", "its header lacks the \"EFI PART\" signature")
     );
     assert_eq!(GptTable::read(&[]), Err(GptError::DiskSize(0)));
     let mut other = table();

@@ -6,7 +6,7 @@ pub(super) const LARGEST: usize = 0x78000 - 0x9000;
 /// An error from assembling a loader or parsing a core image.
 #[derive(Debug, thiserror::Error)]
 pub enum GrubError {
-    #[error("GRUB's folder i386-pc has no {0}")]
+    #[error("GRUB's i386-pc directory has no {0}")]
     Missing(String),
     #[error("GRUB's {file} is not as expected: {what}")]
     Unexpected {
@@ -15,7 +15,7 @@ pub enum GrubError {
     },
     #[error("GRUB's kernel.img is not an ELF file: {0}")]
     Kernel(#[from] object::Error),
-    #[error("GRUB's core has {size} bytes with these modules, at most {LARGEST} can be started")]
+    #[error("GRUB's core is {size} bytes with these modules, but the limit is {LARGEST}")]
     TooLarge { size: usize },
     #[error("compressing GRUB's payload: {0}")]
     Lzma(#[from] liblzma::stream::Error),

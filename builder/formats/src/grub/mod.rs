@@ -118,7 +118,7 @@ fn boot_code(files: &GrubFiles<'_>, sector: u64) -> Result<[u8; BOOT_CODE], Grub
     let image = file(files, FILE)?;
     let mut code = *image.first_chunk().ok_or(GrubError::Unexpected {
         file: FILE,
-        what: "it is shorter than a sector's code",
+        what: "it is shorter than the boot code of a sector",
     })?;
     if code[KERNEL_SECTOR..KERNEL_SECTOR + 8] != 1_u64.to_le_bytes() {
         return Err(GrubError::Unexpected {
@@ -203,16 +203,14 @@ pub fn inspect(core: &[u8]) -> Result<Core, GrubError> {
         return Err(cut_off);
     };
     if size > LARGEST_PAYLOAD {
-        return Err(GrubError::Damaged(
-            "its payload would have more than 16 MiB",
-        ));
+        return Err(GrubError::Damaged("its payload would exceed 16 MiB"));
     }
     let start = usize::try_from(compressed)
         .ok()
         .and_then(|compressed| body.len().checked_sub(compressed));
     let compressed = start
         .and_then(|start| body.get(start..))
-        .ok_or(GrubError::Damaged("its payload is cut off"))?;
+        .ok_or(GrubError::Damaged("its payload is truncated"))?;
     // Read an exact size, because grub-mkimage's streams have no end marker.
     let mut payload = vec![0; usize::try_from(size).unwrap_or(usize::MAX)];
     let decoder = Stream::new_raw_decoder(&filters()?)?;

@@ -185,12 +185,12 @@ pub(super) fn read(payload: Bytes) -> Result<(Bytes, Vec<PayloadRecord>), GrubEr
     while at < payload.len() {
         let (kind, size) = number(at)
             .zip(number(at + 4))
-            .ok_or(damaged("a record is cut off"))?;
+            .ok_or(damaged("a record is truncated"))?;
         let end = at
             .checked_add(size)
             .filter(|&end| end <= payload.len())
             .filter(|_| size >= RECORD_HEADER)
-            .ok_or(damaged("a record has an impossible size"))?;
+            .ok_or(damaged("a record has an invalid size"))?;
         records.push(PayloadRecord {
             kind: RecordKind::of(u32::try_from(kind).unwrap_or(u32::MAX)),
             bytes: payload.slice(at + RECORD_HEADER..end),

@@ -33,7 +33,7 @@ pub enum ImageError {
     #[error("it is not available for {arch}, only for {}", Untrusted(found.join(", ")))]
     Platform { arch: Arch, found: Vec<String> },
     #[error(
-        "the image contradicts itself: its index lists it for {arch}, but its configuration is for {}",
+        "the image is inconsistent: its index lists it for {arch}, but its configuration is for {}",
         Untrusted(found)
     )]
     Mislabelled { arch: Arch, found: String },

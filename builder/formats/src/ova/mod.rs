@@ -54,7 +54,9 @@ pub enum OvaError {
     Name(#[from] FileNameError),
     #[error(transparent)]
     Disk(#[from] vmdk::VmdkWriteError),
-    #[error("the disk takes {0} bytes in the appliance: a ustar archive holds less than 8 GiB")]
+    #[error(
+        "the disk takes {0} bytes in the appliance: a ustar archive only supports files smaller than 8 GiB"
+    )]
     TooLarge(u64),
     #[error("writing the appliance: {0}")]
     Io(#[from] io::Error),

@@ -4,7 +4,7 @@ use std::io;
 
 #[derive(Debug, thiserror::Error)]
 pub enum SquashWriteError {
-    #[error("{0} is not a valid block size: squashfs takes a power of two from 4096 to 1048576")]
+    #[error("{0} is not a valid block size: squashfs requires a power of two from 4096 to 1048576")]
     BlockSize(u32),
     #[error("{0} is not a zstd level: expected 1 to 22")]
     Level(u8),
@@ -16,7 +16,7 @@ pub enum SquashWriteError {
         /// The target length in bytes.
         length: usize,
     },
-    #[error("/{path} is device {major}:{minor}: squashfs holds at most 4095:1048575")]
+    #[error("/{path} is device {major}:{minor}: squashfs supports at most 4095:1048575")]
     Device {
         path: String,
         major: u32,
@@ -76,7 +76,9 @@ pub enum SquashReadError {
     },
     #[error("the squashfs image is damaged: directory /{path} appears twice")]
     Loop { path: String },
-    #[error("the squashfs image has an entry {name:?} in /{directory}, which is not a file's name")]
+    #[error(
+        "the squashfs image has an entry {name:?} in /{directory}, which is not a valid file name"
+    )]
     Name { directory: String, name: String },
     #[error(
         "the target of the symbolic link /{path} in the squashfs image is not UTF-8, or longer \

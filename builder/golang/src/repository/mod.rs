@@ -219,7 +219,7 @@ impl RepositoryLayout<'_> {
                 |(version, Replaced { old, new })| match resolve_relative(dir, &new.path) {
                     Some(to) => Ok((to, module(&old.path, version))),
                     None => Err(Failure::Fetch.error(format!(
-                        "{dir}/go.mod replaces {} by {}, which is not in the repository",
+                        "{dir}/go.mod replaces {} with {}, which is not in the repository",
                         old.path, new.path
                     ))),
                 },

@@ -279,7 +279,7 @@ fn build_root(sandbox: &Sandbox) -> Result<(), String> {
 /// because a remount without atime flags leaves that setting unchanged (mount(2), MS_REMOUNT).
 fn locked(path: &Path) -> Result<MsFlags, String> {
     let have = statvfs(path)
-        .map_err(|error| format!("asking about {}: {error}", path.display()))?
+        .map_err(|error| format!("querying {}: {error}", path.display()))?
         .flags();
     let pairs = [
         (FsFlags::ST_RDONLY, MsFlags::MS_RDONLY),

@@ -181,7 +181,7 @@ fn text(built: &Built, checked: bool, invocation: &CliInvocation) -> String {
         _ => format!("etcdctl {out}NAME member list"),
     };
     let look = invocation.command(&look);
-    text.push_str(&format!("when the nodes run: {look}"));
+    text.push_str(&format!("once the nodes are running: {look}"));
     text
 }
 
@@ -214,14 +214,13 @@ fn next_step(built: &Built, format: Format, invocation: &CliInvocation) -> Strin
         }
         Format::Gcp => {
             format!(
-                "next: upload each file to a bucket, and make an image of it: gcloud compute \
-                 images create IMAGE --source-uri gs://BUCKET/{} --guest-os-features \
-                 UEFI_COMPATIBLE\n",
+                "next: upload each file to a bucket, and create an image from it: gcloud compute images \
+                 create IMAGE --source-uri gs://BUCKET/{} --guest-os-features UEFI_COMPATIBLE\n",
                 built.names.example(format)
             )
         }
         Format::VagrantLibvirt => format!(
-            "next: give Vagrant each box: vagrant box add --name NODE {}\n",
+            "next: add each box to Vagrant: vagrant box add --name NODE {}\n",
             file(&built.names.example(format))
         ),
         Format::Libvirt => format!(
@@ -234,7 +233,7 @@ fn next_step(built: &Built, format: Format, invocation: &CliInvocation) -> Strin
                 .to_owned()
         }
         Format::OsList => format!(
-            "next: copy the compressed images to the address in the list, and run rpi-imager --repo {}\n",
+            "next: copy the compressed images to the URL in the list, and run rpi-imager --repo {}\n",
             file("os-list.json")
         ),
         Format::Overlay => format!(

@@ -104,8 +104,8 @@ fn selection(args: &FlashArgs) -> Result<Option<(FlashSource<'_>, Option<&str>)>
         (None, false, [name, node]) => (FlashSource::Node(name, node), None),
         (None, false, [name, node, device]) => (FlashSource::Node(name, node), Some(device)),
         (None, false, []) => return Ok(None),
-        (None, false, [_]) => return wrong("which node"),
-        (None, true, []) => return wrong("which recipe"),
+        (None, false, [_]) => return wrong("missing node"),
+        (None, true, []) => return wrong("missing recipe"),
         _ => return wrong("too many arguments"),
     }))
 }

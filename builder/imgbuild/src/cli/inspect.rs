@@ -12,8 +12,8 @@ use imgbuild_media::signatures::{BootCertificates, Signatures};
 use imgbuild_pki::Certificate;
 use std::path::Path;
 
-const REWRITE: &str = "do not give the node its state key or its layer; write its system again with \
-                       `imgbuild flash NAME NODE --keep-state`";
+const REWRITE: &str = "do not give the node its state key or its layer; reflash it with `imgbuild flash \
+                       NAME NODE --keep-state`";
 
 /// Runs `imgbuild inspect`.
 pub(crate) fn inspect(terminal: &Terminal, args: &InspectArgs) -> Result<()> {
@@ -34,7 +34,7 @@ pub(crate) fn inspect(terminal: &Terminal, args: &InspectArgs) -> Result<()> {
             layer.name, layer.sha256
         ));
         return Err(
-            error.hint("write the image again; a layer's name ends with its digest's first digits")
+            error.hint("flash the image again; a layer's name ends with the first digits of its expected digest")
         );
     }
     match signature_problem(found.signatures.as_ref(), expected.as_ref()) {
@@ -81,7 +81,7 @@ fn expected_certificates(
 }
 
 fn read_certificate(path: &Path) -> Result<Certificate> {
-    let hint = "pass the directory secure-boot of a build or a release";
+    let hint = "pass the secure-boot directory of a build or a release";
     let der = fs_err::read(path).map_err(|error| AnyError::from(error).hint(hint))?;
     Certificate::from_der(der).map_err(|error| {
         Failure::Usage
@@ -189,7 +189,7 @@ fn text(found: &Inspection) -> String {
         lines.push(("state", "encrypted, with the node's layer in it".to_owned()));
     }
     for name in &found.exposed_layers {
-        let text = format!("{name} has a node's keys, until this node next opens its state");
+        let text = format!("{name} contains a node's keys until this node next unlocks its state");
         lines.push(("NOT ENCRYPTED", text));
     }
     if let Some(until) = found.until() {

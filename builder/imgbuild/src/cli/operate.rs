@@ -157,7 +157,7 @@ pub(crate) fn defrag(terminal: &Terminal, args: &DefragArgs) -> Result<()> {
     let mut text = table(&["node", "database was", "is"], &rows);
     for alarm in &disarmed {
         text.push_str(&format!(
-            "\nthe alarm {} of {} is off",
+            "\ncleared the alarm {} of {}",
             alarm.kind, alarm.node
         ));
     }

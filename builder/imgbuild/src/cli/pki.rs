@@ -201,7 +201,7 @@ fn client(
             |(authority, bundle)| (format!("{authority}-ca.crt"), bundle),
         );
     if ca == format!("{name}.crt") {
-        let error = Failure::Other.error(format!("{ca} is the file of the CA"));
+        let error = Failure::Other.error(format!("{ca} is the CA's file"));
         return Err(error.hint("choose a different common name"));
     }
     let files = [

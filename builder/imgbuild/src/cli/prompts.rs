@@ -286,7 +286,7 @@ impl<'a> Interview<'a> {
         if self.args.node.is_empty() && renumber(&mut self.draft, count).is_err() {
             let subnet = self.draft.subnet;
             let error = Failure::Recipe.error(format!("{subnet} is too small for {count} nodes"));
-            return Err(error.hint("give a larger --subnet, or fewer --nodes"));
+            return Err(error.hint("pass a larger --subnet, or fewer --nodes"));
         }
         Ok(())
     }

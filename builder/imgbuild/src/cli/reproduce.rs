@@ -70,7 +70,7 @@ fn text(done: &Reproduced) -> String {
                 Some(place) => (
                     "different",
                     format!(
-                        "from byte {} on, {}",
+                        "starting at byte {}, {}",
                         place.offset,
                         place.section.as_deref().unwrap_or("outside all sections")
                     ),

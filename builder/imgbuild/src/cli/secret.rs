@@ -160,7 +160,7 @@ fn show(terminal: &Terminal, args: &ShowSecretArgs) -> Result<()> {
     let node = holder(&project, secret, args.node.as_deref())?;
     if args.public && !secret.is_key_pair() {
         let error = Failure::Usage.error(format!("the secret {} is not a key pair", secret.name));
-        return Err(error.hint("leave out --public"));
+        return Err(error.hint("omit --public"));
     }
     let (events, opening) = (terminal.events(), &args.secret.opening);
     let options = opening.options(args.secret.secret.as_ref());
@@ -339,7 +339,7 @@ pub(super) fn public_keys(to: &[String]) -> Result<(Recipients, Vec<PathBuf>)> {
 
 fn wrong_key(given: &str, error: &RecipientError) -> AnyError {
     let text = format!("reading the public key {given:?}: {}", with_causes(error));
-    let hint = "give a public key of age or ssh, or a file such as ~/.ssh/id_ed25519.pub";
+    let hint = "pass an age or ssh public key, or a file such as ~/.ssh/id_ed25519.pub";
     Failure::Other.error(text).hint(hint)
 }
 
@@ -357,7 +357,7 @@ fn wrong_parts(error: PartError) -> AnyError {
 
 fn exists(path: &Path) -> AnyError {
     let error = Failure::Storage.error(format!("{} already exists", path.display()));
-    error.hint("move it away, or give another --out")
+    error.hint("rename it, or choose another path with --out")
 }
 
 /// Checks that the file that will replace the plain secret can be decrypted.

@@ -51,7 +51,7 @@ fn not_found(owner: &str, path: &str, known: &[String]) -> AnyError {
         }
         None => format!("its files are {}", known.join(", ")),
     };
-    let error = Failure::Usage.error(format!("the recipe gives {owner} no file {path}"));
+    let error = Failure::Usage.error(format!("{owner} has no file {path} in the recipe"));
     error.hint(hint)
 }
 

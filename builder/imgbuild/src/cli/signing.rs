@@ -38,7 +38,7 @@ pub(super) fn signing_key(
         let failed = Failure::Other.error(format!("{what}: {}", with_causes(&error)));
         failed.hint(match error {
             SigningKeyError::Passphrase => {
-                format!("give its passphrase in {PASSPHRASE} or with --sign-passphrase FILE")
+                format!("set its passphrase in {PASSPHRASE}, or pass --sign-passphrase FILE")
             }
             _ => "`minisign -G` creates a key pair".to_owned(),
         })
@@ -59,7 +59,7 @@ pub(super) fn public_key(text: &str) -> Result<PublicKey> {
         } else {
             format!("{text:?} is neither a file nor a public key")
         });
-        failed.hint("give minisign's .pub file, or the second line of it")
+        failed.hint("pass minisign's .pub file, or its second line")
     })
 }
 

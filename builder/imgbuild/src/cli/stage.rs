@@ -198,8 +198,8 @@ fn deployed(terminal: &Terminal, request: &Request, report: &DeployReport) {
     let message = messages::deploy::Deploy::from(report);
     if !message.copies.is_empty() {
         terminal.summary(&format!(
-            "\nnew files in {}. Where machines have copies of them, copy them again:\n{}\nCertificates of \
-             `imgbuild pki {} client` are issued again with the same command.",
+            "\nnew files in {}. Update any copies on other machines:\n{}\nTo reissue certificates from \
+             `imgbuild pki {} client`, run that command again.",
             request.out.join(ADMIN).display(),
             copies(&message.copies),
             request.project.name()
@@ -224,13 +224,14 @@ pub(super) fn copies(copies: &[messages::deploy::Copies]) -> String {
 pub(super) const fn next_for_ca(exchange: Exchange) -> Option<&'static str> {
     match exchange {
         Exchange::Offered => Some(
-            "all members trust the old CA and the new one, and still show certificates of the old one. Give \
-             all clients their new files: these work from now on, and after the change, too. Then have \
-             members show certificates of the new CA: `imgbuild renew NAME --ca --switch`",
+            "all members trust both the old and the new CA, and still present certificates from the old \
+             one. Distribute the new files to all clients: they work both before and after the switch. \
+             Then switch the members to the new CA: `imgbuild renew NAME --ca --switch`",
         ),
         Exchange::Switched => Some(
-            "members show certificates of the new CA, and still accept clients with those of the old one. \
-             When all clients have new ones, end that: `imgbuild renew NAME --ca --finish`",
+            "members now present certificates from the new CA, and still accept client certificates \
+             from the old one. Once all clients have new certificates, run `imgbuild renew NAME --ca \
+             --finish`",
         ),
         Exchange::Settled | Exchange::Introduced | Exchange::Withdrawn => None,
     }

@@ -182,10 +182,10 @@ fn elsewhere(recipe: &Recipe, lock: Option<&Lock>, name: &str, status: &mut mess
             status.to_do.push(messages::ToDo {
                 urgent: false,
                 finding: format!(
-                    "certificates that other machines got before {} expire in {left} days",
+                    "certificates copied to other machines before {} expire in {left} days",
                     date(lock.certificates())
                 ),
-                remedy: "copy the files below to machines that have no newer ones".to_owned(),
+                remedy: "copy the files below to machines that still have the old ones".to_owned(),
             });
         }
     }
@@ -193,7 +193,7 @@ fn elsewhere(recipe: &Recipe, lock: Option<&Lock>, name: &str, status: &mut mess
         status.to_do.push(messages::ToDo {
             urgent: false,
             finding: "the Secure Boot signing key is being replaced".to_owned(),
-            remedy: format!("finish that: `imgbuild renew {name} --boot-key`"),
+            remedy: format!("finish the replacement with `imgbuild renew {name} --boot-key`"),
         });
     }
     if let Some(next) = stage::next_for_ca(lock.keys().exchange()) {
@@ -376,7 +376,7 @@ fn text(status: &messages::Status) -> String {
     text.push_str(&match status.may_fail {
         None if rows.is_empty() => String::new(),
         None => "\nno quorum".to_owned(),
-        Some(0) => "\ntolerates no further failure".to_owned(),
+        Some(0) => "\ntolerates no further failures".to_owned(),
         Some(some) => format!(
             "\ntolerates the failure of {some} more of {} members",
             rows.len()
@@ -392,7 +392,7 @@ fn text(status: &messages::Status) -> String {
     if let Some(until) = status.copies_until {
         let until = u32::try_from(until).map_or(Epoch::ZERO, Epoch::from_u32);
         text.push_str(&format!(
-            "\n\ncertificates were renewed. Copies of admin/ that are older expire on {}:\n{}",
+            "\n\ncertificates were renewed. Older copies of admin/ expire on {}:\n{}",
             date(until),
             stage::copies(&status.copies)
         ));

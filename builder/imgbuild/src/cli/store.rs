@@ -85,7 +85,7 @@ fn verify(terminal: &Terminal, store: &Store) -> Result<()> {
         counted(report.broken.len(), "result"),
         counted(report.strays.len(), "stray file"),
     ));
-    Err(error.hint("the next build recreates what is missing; check the disk with the store"))
+    Err(error.hint("the next build recreates what is missing; check the store's disk"))
 }
 
 fn gc(terminal: &Terminal, store: &Store, policy: &GcPolicy) -> Result<()> {
@@ -121,8 +121,8 @@ fn du(terminal: &Terminal, store: &Store) -> Result<()> {
         .iter()
         .map(|(kind, usage)| row(kind, *usage))
         .collect();
-    rows.push(row(&"fetched and unnamed", usage.unreferenced));
-    rows.push(row(&"cut-off downloads", usage.partials));
+    rows.push(row(&"unreferenced downloads", usage.unreferenced));
+    rows.push(row(&"partial downloads", usage.partials));
     if usage.workspaces.count > 0 {
         rows.push(row(&"compiled Go packages", usage.workspaces));
     }

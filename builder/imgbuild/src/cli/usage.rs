@@ -161,12 +161,12 @@ fn what_to_do(program: &str, dir: &Path) -> String {
         .find(|recipe| matches!(recipe.origin, RecipeOrigin::File(_)));
     let (head, build, name) = match own {
         Some(recipe) => (
-            "which recipe, or which command?",
+            "no recipe or command was given",
             "build yours",
             &*recipe.name,
         ),
         None => (
-            "which cluster? There are no recipes here yet",
+            "no cluster was given, and there are no recipes here yet",
             "build an example",
             "vm-3node",
         ),

@@ -50,7 +50,7 @@ pub enum DiskRefusal {
     ReadOnly,
     #[error("it contains no medium")]
     Empty,
-    #[error("it is too small: it has {has}, but the image needs {needed}")]
+    #[error("it is too small: its size is {has}, but the image needs {needed}")]
     TooSmall { has: ByteSize, needed: ByteSize },
     /// Partition tables and FAT volumes in images assume 512-byte sectors, so no partition would be
     /// found on this disk.

@@ -58,7 +58,7 @@ impl<'a> SystemImage<'a> {
         let state = state.ok_or_else(no_state)?;
         if boot.start != place.start || boot.start % PIECE != 0 {
             return Err(overwritten(format!(
-                "its boot partition starts at {}, but the image's at {}",
+                "its boot partition starts at {}, but the image's starts at {}",
                 ByteSize::bytes(place.start),
                 ByteSize::bytes(boot.start)
             )));
@@ -71,7 +71,7 @@ impl<'a> SystemImage<'a> {
         };
         if found != wanted {
             let text = format!("it is the disk of {found}, not of {wanted}");
-            let hint = "use the right disk, or pass the other node's name";
+            let hint = "use the correct disk, or pass the other node's name";
             return Err(Failure::Device.error(text).hint(hint));
         }
         let shrunk = (boot.end > place.end).then(|| shrink(image, boot, place));
@@ -162,7 +162,7 @@ fn not_a_node(error: PartitionsError) -> AnyError {
 }
 
 fn unknown_owner() -> AnyError {
-    overwritten("nothing on it shows which node it belongs to".to_owned())
+    overwritten("cannot determine which node it belongs to".to_owned())
 }
 
 fn incomparable(error: io::Error) -> AnyError {
@@ -311,6 +311,8 @@ mod tests {
         assert!(refused(&card.bytes, "b").contains("not of b"));
         let mut shifted = card.bytes.clone();
         put_table(&mut shifted, &[(2048, 8192), (16_384, 8192)]);
-        assert!(refused(&shifted, "a").contains("starts at 1 MiB, but the image's at 4 MiB"));
+        assert!(
+            refused(&shifted, "a").contains("starts at 1 MiB, but the image's starts at 4 MiB")
+        );
     }
 }

@@ -75,7 +75,7 @@ pub fn check_image(
     Preparation::new(content, content.size().get()).map_err(|error| {
         let error = error.while_doing(format!("{} is not a disk image", path.display()));
         error.hint(
-            "give a raw image, or one in a .zst or .xz; if it is one, it is damaged or truncated: download it \
+            "expected a raw, .zst or .xz image; if this is one, it is damaged or truncated: download it \
              again",
         )
     })?;
@@ -152,7 +152,7 @@ pub fn check(
 }
 
 fn missing(path: &Path, needed: Option<ByteSize>) -> AnyError {
-    let error = Failure::Device.error(format!("there is no {}", path.display()));
+    let error = Failure::Device.error(format!("{} does not exist", path.display()));
     let listed = "`imgbuild flash` lists this machine's disks";
     error.hint(if path.starts_with("/dev") {
         listed.to_owned()
@@ -218,10 +218,10 @@ fn write(
     let written = write::write(device, content, preparation, events).map_err(|error| {
         let text = format!("flashing {}: {}", path.display(), with_causes(&error));
         Failure::Device.error(text).hint(if error.is_full() {
-"the disk that the file is on is full: free some space there, and flash it again"
+"the file system is full: free some space, and flash it again"
 } else {
-"it does not boot in this state: flash it again, and if that fails at the same offset, use \
-                 another one"
+"it will not boot in this state: flash it again, and if that fails at the same offset, use a different \
+                 device"
 })
     })?;
     Ok(Flashed {

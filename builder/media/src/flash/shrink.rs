@@ -26,7 +26,7 @@ pub(super) fn shrink(
     let size = ByteSize::bytes(to.end - to.start);
     let needed = fat::min_size(&files, ByteSize::default()).map_err(invalid)?;
     if needed > size {
-        let error = format!("its boot partition has {size}, but the new system needs {needed}");
+        let error = format!("its boot partition is {size}, but the new system needs {needed}");
         return Err(Failure::Device.error(error).hint(
             "make the image smaller, or write it without --keep-state and let the node rejoin with \
              `imgbuild member NAME replace NODE`",

@@ -25,7 +25,7 @@ const MAX_UNSYNCED_BYTES: u64 = 32 << 20;
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum CardWriteError {
-    #[error("it is too small: it has {has}, but the image needs {needed}")]
+    #[error("it is too small: its size is {has}, but the image needs {needed}")]
     TooSmall { has: ByteSize, needed: ByteSize },
     #[error("the image cannot be read")]
     Content(#[source] io::Error),

@@ -104,7 +104,7 @@ impl ApiError {
             return Some(WRONG_CLUSTER_HINT.to_owned());
         }
         self.is_denial().then(|| {
-            "etcd requires a user with this right, and the certificate does not belong to one; the \
+            "etcd requires a user with this permission, and the certificate does not belong to one; the \
              certificate in a build's admin/ belongs to root"
                 .to_owned()
         })
@@ -112,8 +112,8 @@ impl ApiError {
 }
 
 /// The explanation for a member that presents a foreign certificate.
-pub(crate) const WRONG_CLUSTER_HINT: &str = "another machine has this address, or this is the secret of \
-                                   another cluster";
+pub(crate) const WRONG_CLUSTER_HINT: &str = "another machine has this address, or this is a different \
+                                   cluster's secret";
 
 /// Whether rustls reports a server certificate that the cluster's CA has not signed.
 pub(crate) fn is_untrusted_certificate(reason: &str) -> bool {

@@ -25,13 +25,13 @@ pub(super) fn check(system: &NodeSystem, state: &NodeState) -> Result<(), AnyErr
         return Ok(());
     }
     let error = Failure::Other.error(format!(
-        "files in /var on {} would change their owner:\n  {}",
+        "files in /var on {} would change ownership:\n  {}",
         system.node,
         changes.join("\n  ")
     ));
     Err(error.hint(
-        "run `imgbuild deploy NAME --keep-ids` to pin the nodes' numbers in the lock. A number that the recipe \
-         sets, such as a `uid`, must be changed there",
+        "run `imgbuild deploy NAME --keep-ids` to pin the nodes' UIDs and GIDs in the lock. An ID that \
+         the recipe sets, such as a `uid`, must be changed there",
     ))
 }
 

@@ -41,10 +41,10 @@ pub(super) fn check(
         return Ok(());
     }
     let error = Failure::Recipe.error(format!(
-        "{} has a different Secure Boot signing key than recipe and lock give",
+        "the Secure Boot signing key of {} does not match the recipe and lock",
         system.node
     ));
-    Err(error.hint("make sure that the lock is the newest one; to replace the key, run `imgbuild renew NAME --boot-key`"))
+    Err(error.hint("make sure that the lock is up to date; to replace the key, run `imgbuild renew NAME --boot-key`"))
 }
 
 impl BootChainUpdate {

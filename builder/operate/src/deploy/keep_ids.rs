@@ -41,8 +41,8 @@ fn running_ids(request: &Request) -> Result<BTreeMap<NodeName, AccountIds>, AnyE
         add_groups(&mut state, &request.resources);
         if state.groups.is_empty() {
             request.events.warn(format!(
-                "{} runs an older system that reports only users, so the numbers of its groups are \
-                 inferred: after the deploy, check the groups of its files in /var",
+                "{} runs an older system that reports only users, so its GIDs are inferred: after the \
+                 deploy, check the groups of its files in /var",
                 node.name
             ));
         }

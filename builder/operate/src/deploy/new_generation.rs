@@ -45,8 +45,9 @@ impl NewGeneration {
                     "{node} cannot boot a new kernel: its image is too old for that, or the beginning of its \
                      config.txt was changed"
                 ));
-                return Err(error
-                    .hint("write its card again, and keep its data: imgbuild flash --keep-state"));
+                return Err(
+                    error.hint("reflash its card, keeping its data: imgbuild flash --keep-state")
+                );
             }
         } else if device_trees::are_needed(&system.boot, state) {
             parts = device_trees::boot_files(&system.boot, state);

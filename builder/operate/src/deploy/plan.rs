@@ -170,19 +170,17 @@ impl<'a> DeployPlanner<'a> {
         let (error, hint) = if will_run {
             (
                 format!("{name} is not a member of the cluster yet"),
-                format!(
-                    "write its disk again, and when it has started: `imgbuild member NAME add {name}`"
-                ),
+                format!("reflash its disk, boot it, then run `imgbuild member NAME add {name}`"),
             )
         } else if is_listed {
             (
-                format!("{name} is a member of the cluster, and would have no etcd"),
-                format!("first `imgbuild member NAME remove {name}`"),
+                format!("{name} is a member of the cluster, but this deploy would remove its etcd"),
+                format!("first run `imgbuild member NAME remove {name}`"),
             )
         } else {
             (
-                format!("{name} runs etcd, and would have none"),
-                "if its data is not needed any more, write the node's disk again".to_owned(),
+                format!("{name} runs etcd, but this deploy would remove it"),
+                "if its data is no longer needed, reflash the node's disk".to_owned(),
             )
         };
         Err(Failure::Cluster.error(error).hint(hint))
@@ -277,7 +275,7 @@ impl<'a> DeployPlanner<'a> {
         if !self.looks_only {
             node.hold()?;
         }
-        let what = format!("looking at {name}");
+        let what = format!("inspecting {name}");
         let task = self.events.start(what, None, Unit::Items);
         let mut state = node.state()?;
         accounts::add_groups(&mut state, self.resources);
@@ -356,8 +354,8 @@ fn config_txt_changed(node: &str) -> AnyError {
         "`image.config_txt` has changed for {node}, and config.txt cannot be changed on a running node"
     ));
     error.hint(
-        "write its card again, and keep its data: imgbuild flash --keep-state. To deploy other changes first, \
-         leave `config_txt` as it was",
+        "reflash its card, keeping its data: imgbuild flash --keep-state. To deploy other changes \
+         first, revert `config_txt`",
     )
 }
 
@@ -377,13 +375,13 @@ fn changes(
         } else {
             let (node, number) = (node.name, state.running);
             let error = Failure::Cluster.error(format!(
-                    "{node} is trying generation {number} of an interrupted deploy, which differs from the recipe \
-                     now"
+                    "{node} is running generation {number} on trial from an interrupted deploy, and the \
+                     recipe has changed since"
                 ));
             Err(error.hint(format!(
-                    "roll it back with `imgbuild deploy NAME --node {node} --rollback`, then deploy again. To \
-                     keep what it tries, deploy the recipe as it was then"
-                )))
+                "roll it back with `imgbuild deploy NAME --node {node} --rollback`, then deploy \
+                     again. To keep that generation, deploy the earlier version of the recipe"
+            )))
         };
     }
     let mut changes = Changes::new(Effect::Nothing);
@@ -414,7 +412,7 @@ fn changes(
     let next = state.generations.get(&state.next());
     if changes.effect == Effect::Nothing && !next.is_some_and(|next| target.is(next)) {
         changes.effect = Effect::Certificates;
-        changes.what.push("what it starts next".to_owned());
+        changes.what.push("the next boot entry".to_owned());
     }
     Ok(changes)
 }

@@ -33,14 +33,14 @@ pub(super) fn running<'s>(
 ) -> Result<&'s Generation, AnyError> {
     if state.protection.runs_changed_files {
         return Err(needs_full_deploy(format!(
-            "the boot partition of {} was changed: it does not have the system that runs",
+            "the boot partition of {} was changed: it does not contain the running system",
             system.node
         )));
     }
     let running = state.generations.get(&state.running);
     running.ok_or_else(|| {
         needs_full_deploy(format!(
-            "the boot partition of {} has no file list of what runs",
+            "the boot partition of {} has no file list for the running generation",
             system.node
         ))
     })
@@ -76,7 +76,7 @@ impl Renewal {
         if let Some((user, _)) = other {
             // The keys would be owned by the wrong user.
             return Err(needs_full_deploy(format!(
-                "the user {user} has another UID on {name} than in the new system"
+                "the user {user} has a different UID on {name} than in the new system"
             )));
         }
         let changed = layers.changed();
@@ -98,7 +98,7 @@ impl Renewal {
             // The first update script supports only a single node layer.
             return Err(needs_full_deploy(format!(
                 "{name} runs an older system and installs releases automatically, which would remove \
-                 certificates that were renewed alone"
+                 separately renewed certificates"
             )));
         }
         let gone = changed.iter().find(|path| {
@@ -113,7 +113,7 @@ impl Renewal {
         if let Some(path) = gone {
             // The old file would stay in place and expire.
             return Err(needs_full_deploy(format!(
-                "{name} uses certificates in other files than the recipe now has, such as /{path}"
+                "{name} uses certificate files that are no longer in the recipe, such as /{path}"
             )));
         }
         let is_own_pem = |path: &&str| {

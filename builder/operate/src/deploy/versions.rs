@@ -46,7 +46,7 @@ impl Classified for VersionChangeError {
                 format!("deploy etcd 3.{next} first: upgrade one minor version at a time")
             }
             Self::TooOld { first, .. } => format!(
-                "`imgbuild upgrade NAME {first}`, or a later {}.{}, then the same again",
+                "first run `imgbuild upgrade NAME {first}` (or a later {}.{} release), then repeat this command",
                 first.major, first.minor
             ),
             Self::Back { to, .. } => {

@@ -83,13 +83,14 @@ impl NodeError {
                 "its disk was written without `deploy = true` in [access], or with another cluster's secret"
             }
             Self::Unreachable { message, .. } if message.contains(HOST_KEY_MISMATCH) => {
-                "another machine has this address, this is the secret of another cluster, or the node's keys are \
-                 not those of this lock: use the lock that `renew` wrote last, and images that were built from it"
+                "another machine has this address, this is the secret of another cluster, or the node's \
+                 keys do not match this lock: use the lock that `renew` wrote last, and images that \
+                 were built from it"
             }
             Self::Unreachable { .. } => {
-                "check that it is switched on, has started, and can be reached at that port. Where its disk was \
-                 written without `deploy = true` in [access], nothing answers there. If it still uses a different \
-                 ssh port, list both as `Port` in the recipe for one deploy"
+                "check that it is powered on, has booted, and is reachable on that port. If its disk \
+                 was written without `deploy = true` in [access], nothing listens there. If it still \
+                 uses a different ssh port, list both as `Port` in the recipe for one deploy"
             }
             Self::Refused {
                 kind: Refusal::Busy,

@@ -104,7 +104,7 @@ impl<'a> RemoteNode<'a> {
 
     /// Waits up to `patience` for the agent to respond, as the node may have just been switched on.
     pub fn wait(&self, patience: Duration, events: &Events) -> Result<BootState, NodeError> {
-        let what = format!("waiting for {}, which does not answer over ssh", self.name);
+        let what = format!("waiting for {}, which does not respond over ssh", self.name);
         let look = || match self.boot_state() {
             Err(error) if error.is_transient() => Waited::NotYet(error),
             answer => Waited::Done(answer),

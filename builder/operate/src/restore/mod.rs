@@ -146,7 +146,7 @@ fn prepare(
         .map_err(|error| {
             AnyError::from(error).hint(
                 "the cluster has not changed. Each member stores the new data next to the old until all \
-                 nodes are ready, which takes twice the space",
+                 nodes are ready, which needs twice the snapshot's size plus 64 MiB of free space",
             )
         })?;
     task.done();

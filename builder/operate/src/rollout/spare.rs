@@ -120,7 +120,7 @@ fn etcd_trouble(survey: &Survey) -> Option<String> {
     // quota.
     let is_corrupt = |kind| kind == AlarmKind::Corrupt;
     if survey.alarms.iter().any(|alarm| is_corrupt(alarm.kind)) {
-        return Some("the data of a member differs from that of the others".to_owned());
+        return Some("a member's data is inconsistent with the others".to_owned());
     }
     if let Some(silent) = survey.members.iter().find(|member| member.answer.is_err()) {
         return Some(format!("{} does not respond", silent.name));

@@ -18,11 +18,11 @@ use x509_parser::x509::X509Name;
 /// An error loading a user-supplied CA certificate and key.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ExternalCaError {
-    #[error("the authority's certificate: {0}")]
+    #[error("the CA's certificate: {0}")]
     Certificate(#[from] CertificateError),
-    #[error("the authority's key: {0}")]
+    #[error("the CA's key: {0}")]
     Key(#[from] PrivateKeyError),
-    #[error("the authority's certificate {0:?} is not for this private key")]
+    #[error("the CA certificate {0:?} does not match this private key")]
     Mismatch(String),
     #[error("{0:?} is not a CA certificate: it has no basic constraints with CA:TRUE")]
     NotAuthority(String),
@@ -30,7 +30,7 @@ pub enum ExternalCaError {
     MayNotSign(String),
     /// The certificate has no key identifier for issued certificates to refer to (RFC 5280
     /// 4.2.1.2).
-    #[error("{0:?} has no subject key identifier, which RFC 5280 requires of an authority")]
+    #[error("{0:?} has no subject key identifier, which RFC 5280 requires of a CA")]
     NoKeyIdentifier(String),
     #[error(
         "{name:?} expired on {}, but the certificates would be valid from {}: renew it, or lock \
@@ -45,8 +45,8 @@ pub enum ExternalCaError {
     },
     /// A certificate in the file did not sign the one before it.
     #[error(
-        "{issuer:?} did not sign {subject:?}: expected the signing authority's certificate \
-         first, then the one that signed it, and so on"
+        "{issuer:?} did not sign {subject:?}: expected the signing CA's certificate first, then the one \
+         that signed it, and so on"
     )]
     Chain {
         /// The certificate being checked.

@@ -9,7 +9,7 @@ use x509_parser::extensions::{ExtendedKeyUsage, GeneralName, GeneralSubtree, Par
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum LimitError {
     #[error(
-        "the authority {authority:?} may not sign for {name}: its name constraints permit {permitted}"
+        "the CA {authority:?} may not sign for {name}: its name constraints permit {permitted}"
     )]
     NotPermitted {
         authority: String,
@@ -17,7 +17,7 @@ pub enum LimitError {
         permitted: String,
     },
     #[error(
-        "the authority {authority:?} may not sign for {name}: its name constraints exclude {excluded}"
+        "the CA {authority:?} may not sign for {name}: its name constraints exclude {excluded}"
     )]
     Excluded {
         authority: String,
@@ -25,8 +25,8 @@ pub enum LimitError {
         excluded: String,
     },
     #[error(
-        "the authority {authority:?} may not sign certificates for {usage}: its extended key usage \
-         does not have it"
+        "the CA {authority:?} may not sign certificates for {usage}: its extended key usage does not \
+         include it"
     )]
     Usage {
         authority: String,
@@ -36,13 +36,13 @@ pub enum LimitError {
     /// The CA has critical constraints that Go does not support, so Go rejects every certificate
     /// under it.
     #[error(
-        "the authority {0:?} has critical name constraints other than for DNS names, addresses, \
-         e-mail and URIs: etcd rejects all certificates that it signs"
+        "the CA {0:?} has critical name constraints other than for DNS names, addresses, e-mail and \
+         URIs: etcd rejects all certificates that it signs"
     )]
     Unknown(String),
     #[error(
-        "the authority {authority:?} has the critical extension {extension}, which etcd does not \
-         support: etcd rejects all certificates that it signs"
+        "the CA {authority:?} has the critical extension {extension}, which etcd does not support: etcd \
+         rejects all certificates that it signs"
     )]
     Critical {
         authority: String,

@@ -18,8 +18,8 @@ pub enum PrivateKeyError {
     #[error("expected one PEM block with a private key, found {0}")]
     Blocks(usize),
     #[error(
-        "the private key has a passphrase: pass it decrypted, for example with \
-         `--ca-key <(openssl pkey -in KEY)` in bash, which writes it nowhere"
+        "the private key has a passphrase: pass a decrypted copy, for example with `--ca-key <(openssl \
+         pkey -in KEY)` in bash, which keeps it off the disk"
     )]
     Encrypted,
     #[error(

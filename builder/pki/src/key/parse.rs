@@ -54,8 +54,8 @@ fn pkcs8(der: &[u8]) -> Result<KeyPair, PrivateKeyError> {
             [0x04, 0x20, seed @ ..] => seed
                 .try_into()
                 .map(KeyPair::ed25519)
-                .map_err(|_| unreadable("an Ed25519 key has 32 bytes")),
-            _ => Err(unreadable("an Ed25519 key has 32 bytes")),
+                .map_err(|_| unreadable("an Ed25519 key must be 32 bytes")),
+            _ => Err(unreadable("an Ed25519 key must be 32 bytes")),
         },
         other => Err(PrivateKeyError::Kind(format!("of algorithm {other}"))),
     }
@@ -71,7 +71,7 @@ fn read_rsa(key: RsaPrivateKey) -> Result<KeyPair, PrivateKeyError> {
 }
 
 fn other_curve() -> PrivateKeyError {
-    PrivateKeyError::Kind("an EC key on another curve".into())
+    PrivateKeyError::Kind("an EC key on an unsupported curve".into())
 }
 
 fn unreadable(error: impl std::fmt::Display) -> PrivateKeyError {

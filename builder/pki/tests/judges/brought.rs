@@ -268,7 +268,7 @@ fn rejects_unusable_external_cas() {
     ));
 
     for (key, name) in [
-        (P384, "an EC key on another curve"),
+        (P384, "an EC key on an unsupported curve"),
         (
             "-algorithm RSA -pkeyopt rsa_keygen_bits:1024",
             "an RSA key with 1024 bits",

@@ -99,7 +99,7 @@ impl ReleaseDraft<'_> {
         };
         [
             Instructions::new("With common tools", signature.chain([sums])),
-            Instructions::new("Down to the files inside the images", [own]),
+            Instructions::new("Including the files inside the images", [own]),
         ]
     }
 
@@ -156,7 +156,7 @@ impl ReleaseDraft<'_> {
             .images
             .iter()
             .find(|image| image.secret && image.nodes == [name.as_str()]);
-        let to = format!("The disk of {name}, which the machines below start from");
+        let to = format!("The disk of {name}, which the machines below boot from");
         let unpack = format!("{} >{name}.img", unpacked(own.unwrap_or(image)));
         if own.is_some() {
             return Instructions::new(to, [unpack]);

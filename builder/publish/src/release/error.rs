@@ -39,7 +39,7 @@ pub enum ReleaseError {
     /// A file name is not valid in a release.
     #[error(transparent)]
     Path(#[from] ReleasePathError),
-    #[error("looking into {stem}")]
+    #[error("inspecting {stem}")]
     Describe { stem: String, source: OpenDiskError },
     #[error(
         "the release would be signed with {given}, but the recipe's nodes accept only updates signed with {wanted}"
@@ -81,7 +81,7 @@ impl Classified for ReleaseError {
         match self {
             Self::Other(error) => error.class(),
             Self::Foreign(_) => {
-                Failure::Storage.hint("move it away, or use another directory with --out DIR")
+                Failure::Storage.hint("rename it, or choose another directory with --out DIR")
             }
             Self::Unlisted(_) => Failure::Storage.hint("move that file out of the release, or choose another directory with --out DIR"),
             Self::Open { .. } => {

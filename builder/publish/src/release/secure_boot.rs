@@ -24,7 +24,8 @@ pub(super) fn keys(request: &ReleaseRequest) -> Result<Option<Arc<BootKeys>>, An
     let secret = build.secret().read(build.secret_record(), &build.events);
     build.boot_keys(&secret.map_err(|error| {
         AnyError::from(error).while_doing("the images must be signed for Secure Boot").hint(
-            "pass --boot-key FILE; `imgbuild secret boot-key NAME --out FILE` writes that file where the secret is",
+            "pass --boot-key FILE; `imgbuild secret boot-key NAME --out FILE` writes that file on a \
+             machine with the secret",
         )
     })?)
 }

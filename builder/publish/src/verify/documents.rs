@@ -174,7 +174,7 @@ fn bills(
 ) {
     if manifest.sboms.keys().ne([&manifest.arch]) {
         problems.add(format!(
-            "{MANIFEST} names no bill of materials for {}",
+            "{MANIFEST} lists no bill of materials for {}",
             manifest.arch
         ));
     }
@@ -198,7 +198,7 @@ fn bills(
         same(path, "the part", &expected, &bill.contents(), problems);
         if bill.about() != (manifest.name.as_str(), Some(manifest.builder.clone())) {
             problems.add(format!(
-                "{path} belongs to another release or builder than {MANIFEST}"
+                "{path} belongs to a different release or builder than {MANIFEST}"
             ));
         }
     }
@@ -232,7 +232,7 @@ fn layers(manifest: &Manifest, problems: &mut Problems) {
         }
     }
     for path in layers.keys().filter(|path| !used.contains(*path)) {
-        problems.add(format!("{MANIFEST}: {path} is in no image"));
+        problems.add(format!("{MANIFEST}: {path} is not in any image"));
     }
 }
 

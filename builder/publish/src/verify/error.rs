@@ -106,8 +106,9 @@ impl VerifyError {
                 "do not use it: download it again from its publisher".to_owned()
             }
             Self::NotReproduced { version, .. } => format!(
-                "its files are as they were published; compare with the same build of imgbuild that made it \
-                 ({version}), because others may write other images. If these differ, too, do not use it"
+                "its files are unchanged since publication; compare with the same build of imgbuild \
+                 that made it ({version}), because other builds may produce different images. If these \
+                 differ, too, do not use it"
             ),
             Self::Build(directory) => format!(
                 "`imgbuild release NAME` creates a release; to check these files instead: cd {} && sha256sum \
@@ -118,7 +119,7 @@ impl VerifyError {
                 format!("a release is a directory that contains {SUMS}, or its URL")
             }
             Self::NoSignature { .. } => {
-                "without --key, `verify` checks the checksums, but not who made them".to_owned()
+                "without --key, `verify` checks the checksums, but not who created them".to_owned()
             }
             Self::TooLarge { .. } => {
                 "download it with another tool and verify the directory".to_owned()

@@ -33,7 +33,7 @@ impl At<'_> {
     pub(crate) fn wrong_type(&self, expected: &str, value: &Spanned<DeValue<'_>>) -> Reported {
         let help = match (expected, self.key.off) {
             ("a section", Some(instead)) if is_off(value.get_ref()) => instead.to_owned(),
-            ("a section", _) => format!("write a section [{}]", self.path),
+            ("a section", _) => format!("write it as a section: [{}]", self.path),
             ("one or more sections", _) => format!("write each as [[{}]]", self.path),
             _ => self.key.doc.to_owned(),
         };

@@ -25,29 +25,29 @@ const EXAMPLE: &str = "for example `30 3 * * * root /usr/local/bin/backup`";
 pub(super) fn check(mode: FileMode, text: &str) -> Result<(), ContentProblem> {
     if mode.bits() & 0o022 != 0 {
         return Err(ContentProblem::whole(
-            format!("cron ignores a table with mode {mode}, which others than root can change"),
+            format!("cron ignores a crontab with mode {mode}, which is group- or world-writable"),
             format!("add `mode = \"{}\"`", mode.protected()),
         ));
     }
     if text.starts_with('\u{feff}') {
         return Err(ContentProblem::whole(
-            "it begins with a byte order mark, which cron does not read",
+            "it begins with a byte order mark, which cron does not support",
             "save it as UTF-8 without a byte order mark",
         ));
     }
     if !text.is_empty() && !text.ends_with('\n') {
         return Err(ContentProblem::line(
             text.lines().count(),
-            "cron ignores a table if its last line does not end with a line break",
-            "add a line end behind the last line",
+            "cron ignores a crontab that does not end with a newline",
+            "add a newline at the end of the file",
         ));
     }
     for (line, number) in text.split_terminator('\n').zip(1..) {
         if line.ends_with('\r') {
             return Err(ContentProblem::line(
                 number,
-                "it ends with a carriage return, which becomes a part of the command",
-                "save it with the line ends of Unix (LF)",
+                "it ends with a carriage return, which becomes part of the command",
+                "convert it to Unix line endings (LF)",
             ));
         }
         check_line(line.trim())
@@ -67,7 +67,10 @@ fn check_line(line: &str) -> Result<(), (String, String)> {
         words.next();
         if !NICKNAMES.contains(&name.to_ascii_lowercase().as_str()) {
             let known = NICKNAMES.join(", @");
-            return Err((format!("cron has no @{name}"), format!("it has @{known}")));
+            return Err((
+                format!("cron does not support @{name}"),
+                format!("it supports @{known}"),
+            ));
         }
     } else {
         for (what, first, last, names) in FIELDS {
@@ -86,9 +89,9 @@ fn check_line(line: &str) -> Result<(), (String, String)> {
         None => refuse("user and command are missing".to_owned()),
         Some(user) if user.contains('/') || command.is_none() => Err((
             format!(
-                "{user:?} stands where the user belongs: a table of the system names one in each line"
+                "expected a user, found {user:?}: each line of a system crontab needs a user field"
             ),
-            format!("write root (or another user) before the command, {EXAMPLE}"),
+            format!("add root (or another user) before the command, {EXAMPLE}"),
         )),
         Some(_) => Ok(()),
     }
@@ -132,15 +135,15 @@ fn is_field(word: &str, first: u32, last: u32, names: &[&str]) -> bool {
 pub(super) fn check_script(mode: FileMode, text: &str) -> Result<(), ContentProblem> {
     if !mode.is_executable() {
         return Err(ContentProblem::whole(
-            format!("cron starts no program with mode {mode}"),
+            format!("cron does not run a file with mode {mode}"),
             format!("add `mode = \"{}\"`", mode.executable()),
         ));
     }
     if !text.starts_with("#!") {
         return Err(ContentProblem::line(
             1,
-            "a script that does not begin with #! cannot be started",
-            "begin it with #!/bin/sh",
+            "a script that does not begin with #! cannot be executed",
+            "start it with #!/bin/sh",
         ));
     }
     Ok(())

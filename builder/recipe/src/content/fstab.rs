@@ -21,13 +21,13 @@ pub(super) fn check(text: &str) -> Result<(), ContentProblem> {
             return refuse("expected a device, a directory and a type".to_owned());
         };
         if *kind != "swap" && !place.starts_with('/') && *place != "none" {
-            return refuse(format!("{place:?} is not a directory from / on"));
+            return refuse(format!("{place:?} is not an absolute path"));
         }
         if INITRAMFS_MOUNTS.contains(place) {
             return Err(ContentProblem::line(
                 number,
                 format!("{place} is mounted by the initramfs"),
-                "leave this line out, and mount your own disks elsewhere, such as at /srv/data",
+                "remove this line, and mount your own disks elsewhere, such as at /srv/data",
             ));
         }
         if let Some(bad) = rest
@@ -36,7 +36,7 @@ pub(super) fn check(text: &str) -> Result<(), ContentProblem> {
             .find(|field| field.parse::<u32>().is_err())
         {
             return refuse(format!(
-                "{bad:?} is not a number: options have no blanks between them"
+                "{bad:?} is not a number: mount options must not contain spaces"
             ));
         }
     }

@@ -30,19 +30,19 @@ pub(super) fn check(path: &TreePath, mode: FileMode, content: &[u8]) -> Result<(
     if mode.bits() & 0o077 != 0 {
         return Err(ContentProblem::whole(
             format!("a private key with mode {mode} can be read by others, and OpenSSH refuses it"),
-            "add `mode = \"0600\"`, and `user` where the program that reads it is not root's",
+            "add `mode = \"0600\"`, and `user` if the program that reads it does not run as root",
         ));
     }
     if content.contains(&b'\r') {
         return Err(ContentProblem::whole(
-            "OpenSSH reads no private key with carriage returns",
-            "save it with the line ends of Unix (LF)",
+            "OpenSSH cannot read a private key with carriage returns",
+            "convert it to Unix line endings (LF)",
         ));
     }
     if !content.ends_with(b"\n") {
         return Err(ContentProblem::whole(
-            "the last line of the private key has no end, so OpenSSH does not read it",
-            "add a line end behind -----END ... PRIVATE KEY-----",
+            "the private key does not end with a newline, so OpenSSH cannot read it",
+            "add a newline after -----END ... PRIVATE KEY-----",
         ));
     }
     Ok(())

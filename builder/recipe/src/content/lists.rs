@@ -25,7 +25,7 @@ pub(super) fn check_sysctl(text: &str) -> Result<(), ContentProblem> {
         if !is_set && !line.starts_with('-') {
             return Err(ContentProblem::line(
                 number,
-                format!("{line:?} sets nothing"),
+                format!("{line:?} is not an assignment"),
                 example,
             ));
         }
@@ -48,16 +48,16 @@ pub(super) fn check_modules(text: &str) -> Result<(), ContentProblem> {
         if let Some((name, options)) = line.split_once([' ', '\t']) {
             return Err(ContentProblem::line(
                 number,
-                format!("{line:?} is not the name of one module"),
+                format!("{line:?} is not a single module name"),
                 format!(
-                    "write {name} alone, and `options {name} {}` in /etc/modprobe.d",
+                    "list only {name} here, and put `options {name} {}` in /etc/modprobe.d",
                     options.trim()
                 ),
             ));
         }
         if line.parse::<ModuleName>().is_err() {
-            let instead = "write its name without directory and .ko, such as br_netfilter";
-            let problem = format!("{line:?} is not the name of a module");
+            let instead = "use the module name without a directory or .ko, such as br_netfilter";
+            let problem = format!("{line:?} is not a module name");
             return Err(ContentProblem::line(number, problem, instead));
         }
     }
@@ -81,8 +81,8 @@ pub(super) fn check_modprobe(text: &str) -> Result<(), ContentProblem> {
         if !continued && !COMMANDS.contains(&word) {
             return Err(ContentProblem::line(
                 number,
-                format!("modprobe does not know {word:?}"),
-                format!("a line begins with {}", COMMANDS.join(", ")),
+                format!("unknown modprobe command {word:?}"),
+                format!("a line must begin with {}", COMMANDS.join(", ")),
             ));
         }
         continued = line.ends_with('\\');
@@ -123,10 +123,10 @@ pub(super) fn check_tmpfiles(text: &str) -> Result<(), ContentProblem> {
         let mut letters = kind.chars();
         let is_known = letters.next().is_some_and(|letter| TYPES.contains(letter));
         if !is_known || letters.any(|letter| !"+!-=~^$?".contains(letter)) {
-            return refuse(format!("{kind:?} is not a type of tmpfiles.d(5)"));
+            return refuse(format!("{kind:?} is not a tmpfiles.d(5) line type"));
         }
         if !path.starts_with(['/', '%']) {
-            return refuse(format!("{path:?} is not a path from / on"));
+            return refuse(format!("{path:?} is not an absolute path"));
         }
         let mode = field(2).trim_start_matches(['~', ':']);
         let is_mode = u32::from_str_radix(mode, 8).is_ok_and(|mode| mode <= 0o7777);
@@ -134,7 +134,7 @@ pub(super) fn check_tmpfiles(text: &str) -> Result<(), ContentProblem> {
             return refuse(format!("{mode:?} is not a mode"));
         }
         if kind.starts_with('w') && matches!(field(6), "-" | "") {
-            return refuse("it has nothing to write".to_owned());
+            return refuse("the argument to write is missing".to_owned());
         }
     }
     Ok(())
@@ -150,12 +150,12 @@ pub(super) fn check_sysusers(text: &str) -> Result<(), ContentProblem> {
         let (kind, name, id) = (field(0), field(1), field(2));
         if !matches!(kind, "u" | "u!" | "g" | "m" | "r") {
             return refuse(format!(
-                "{kind:?} is not a type of sysusers.d(5): u, g, m or r"
+                "{kind:?} is not a sysusers.d(5) line type: expected u, g, m or r"
             ));
         }
         let is_name = |name: &str| name.parse::<AccountName>().is_ok() && !name.contains('.');
         if kind != "r" && !is_name(name) {
-            return refuse(format!("{name:?} is not the name of a user or group"));
+            return refuse(format!("{name:?} is not a valid user or group name"));
         }
         if kind == "m" && !is_name(id) {
             return refuse("a member needs a group in the third field".to_owned());
@@ -169,7 +169,7 @@ pub(super) fn check_sysusers(text: &str) -> Result<(), ContentProblem> {
             let path = field(at);
             if kind.starts_with('u') && path != "-" && !path.starts_with('/') {
                 return refuse(format!(
-                    "{path:?} is not a {what}: put a name with blanks into quotes"
+                    "{path:?} is not a {what}: quote a name that contains spaces"
                 ));
             }
         }

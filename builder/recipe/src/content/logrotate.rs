@@ -25,13 +25,13 @@ const SIZES: [&str; 3] = ["size", "minsize", "maxsize"];
 pub(super) fn check(mode: FileMode, text: &str) -> Result<(), ContentProblem> {
     if mode.bits() & 0o022 != 0 {
         return Err(ContentProblem::whole(
-            format!("logrotate ignores a file with mode {mode}, which others than root can change"),
+            format!("logrotate ignores a file with mode {mode}, which is group- or world-writable"),
             format!("add `mode = \"{}\"`", mode.protected()),
         ));
     }
     if text.starts_with('\u{feff}') {
         return Err(ContentProblem::whole(
-            "it begins with a byte order mark, which logrotate does not read",
+            "it begins with a byte order mark, which logrotate does not support",
             "save it as UTF-8 without a byte order mark",
         ));
     }
@@ -41,8 +41,8 @@ pub(super) fn check(mode: FileMode, text: &str) -> Result<(), ContentProblem> {
             |problem: String, instead: &str| Err(ContentProblem::line(number, problem, instead));
         if line.ends_with('\r') {
             return refuse(
-                "logrotate does not read lines that end with a carriage return".to_owned(),
-                "save it with the line ends of Unix (LF)",
+                "logrotate cannot parse lines that end with a carriage return".to_owned(),
+                "convert it to Unix line endings (LF)",
             );
         }
         let line = line.trim();
@@ -61,14 +61,14 @@ pub(super) fn check(mode: FileMode, text: &str) -> Result<(), ContentProblem> {
             } else {
                 return refuse(
                     format!("{word:?} is neither a setting nor a file"),
-                    "a line begins with a setting, or with the path of a log",
+                    "a line must begin with a setting or the path of a log file",
                 );
             }
         }
         if !WORDS.split_whitespace().any(|known| known == word) {
             let near = crate::error::nearest(word, WORDS.split_whitespace());
             return refuse(
-                format!("logrotate has no setting {word:?}"),
+                format!("unknown logrotate setting {word:?}"),
                 &near.map_or("see logrotate(8)".to_owned(), |near| {
                     format!("did you mean {near}?")
                 }),
@@ -97,7 +97,7 @@ pub(super) fn check(mode: FileMode, text: &str) -> Result<(), ContentProblem> {
         Some((number, word)) => Err(ContentProblem::line(
             number,
             format!("{word} has no endscript"),
-            "write endscript on its own line after the commands",
+            "add endscript on its own line after the commands",
         )),
     }
 }

@@ -113,7 +113,7 @@ pub fn check(path: &TreePath, mode: FileMode, content: &[u8]) -> Result<(), Cont
     let Ok(text) = std::str::from_utf8(content) else {
         return Err(ContentProblem::whole(
             "it is not UTF-8 text",
-            "save it as text in UTF-8",
+            "save it as UTF-8 text",
         ));
     };
     match reader {

@@ -73,7 +73,7 @@ pub(super) fn check(path: &TreePath) -> Result<(), ContentProblem> {
     }
     if let Some(ends) = missing_suffixes(dir, name) {
         return Err(ContentProblem::whole(
-            format!("a file called {name:?} is not read there"),
+            format!("a file named {name:?} is ignored in this directory"),
             format!(
                 "its name must end with {}, as in {name}{}",
                 ends.join(" or "),
@@ -87,13 +87,13 @@ pub(super) fn check(path: &TreePath) -> Result<(), ContentProblem> {
             .map(|c| if c.is_ascii_alphanumeric() { c } else { '-' })
             .collect();
         return Err(ContentProblem::whole(
-            format!("cron skips a file called {name:?}"),
-            format!("use letters, digits, - and _ alone, as in {right}"),
+            format!("cron skips a file named {name:?}"),
+            format!("use only letters, digits, - and _, as in {right}"),
         ));
     }
     if dir == "etc/sudoers.d" && (name.contains('.') || name.ends_with('~')) {
         return Err(ContentProblem::whole(
-            format!("sudo skips a file called {name:?}"),
+            format!("sudo skips a file named {name:?}"),
             format!(
                 "use a name without dots, as in {}",
                 name.replace(['.', '~'], "-")

@@ -15,7 +15,7 @@ pub(super) fn check(path: &TreePath, mode: FileMode, content: &[u8]) -> Result<(
         .is_some_and(|rest| rest.starts_with(b"#!"))
     {
         return Err(ContentProblem::whole(
-            "a byte order mark stands before #!, so the kernel does not run it",
+            "there is a byte order mark before #!, so the kernel cannot run it",
             "save it as UTF-8 without a byte order mark",
         ));
     }
@@ -26,8 +26,8 @@ pub(super) fn check(path: &TreePath, mode: FileMode, content: &[u8]) -> Result<(
     if first.starts_with(b"#!") && first.ends_with(b"\r") {
         return Err(ContentProblem::line(
             1,
-            "it ends with a carriage return, which the kernel takes for a part of the interpreter's name",
-            "save it with the line ends of Unix (LF)",
+            "it ends with a carriage return, which the kernel treats as part of the interpreter's name",
+            "convert it to Unix line endings (LF)",
         ));
     }
     let is_program = first.starts_with(b"#!") || content.starts_with(b"\x7fELF");

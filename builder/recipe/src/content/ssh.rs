@@ -28,7 +28,7 @@ RSAAuthentication RhostsRSAAuthentication UseLogin DSAAuthentication HostbasedAc
 pub(super) fn check(text: &str) -> Result<(), ContentProblem> {
     let text = text.strip_prefix('\u{feff}').map_or(Ok(text), |_| {
         Err(ContentProblem::whole(
-            "it begins with a byte order mark, with which sshd does not start",
+            "it begins with a byte order mark, which prevents sshd from starting",
             "save it as UTF-8 without a byte order mark",
         ))
     })?;
@@ -49,7 +49,7 @@ pub(super) fn check(text: &str) -> Result<(), ContentProblem> {
             });
             return Err(ContentProblem::line(
                 number,
-                format!("sshd has no setting {name:?}, and does not start with it"),
+                format!("sshd has no setting {name:?}, and would fail to start"),
                 near.map_or("see sshd_config(5)".to_owned(), |near| {
                     format!("did you mean {near}?")
                 }),
@@ -58,8 +58,8 @@ pub(super) fn check(text: &str) -> Result<(), ContentProblem> {
         if value.trim().is_empty() {
             return Err(ContentProblem::line(
                 number,
-                format!("{name} has no value, and sshd does not start without it"),
-                format!("write it behind the name, as in `{name} yes`"),
+                format!("{name} has no value, so sshd would fail to start"),
+                format!("add the value after the name, as in `{name} yes`"),
             ));
         }
     }

@@ -24,7 +24,7 @@ const EXAMPLE: &str =
 pub(super) fn check(mode: FileMode, text: &str) -> Result<(), ContentProblem> {
     if mode.bits() & 0o022 != 0 {
         return Err(ContentProblem::whole(
-            format!("sudo refuses rules with mode {mode}, which others than root can change"),
+            format!("sudo refuses rules with mode {mode}, which is group- or world-writable"),
             "add `mode = \"0440\"`",
         ));
     }
@@ -33,8 +33,8 @@ pub(super) fn check(mode: FileMode, text: &str) -> Result<(), ContentProblem> {
         if line.ends_with('\r') {
             return Err(ContentProblem::line(
                 number,
-                "sudo does not read lines that end with a carriage return",
-                "save it with the line ends of Unix (LF)",
+                "sudo cannot parse lines that end with a carriage return",
+                "convert it to Unix line endings (LF)",
             ));
         }
         if let Some(start) = line.strip_suffix('\\') {
@@ -66,7 +66,7 @@ fn problem(line: &str) -> Option<String> {
         return None;
     }
     let Some((_, rights)) = line.split_once('=') else {
-        return Some(format!("{line:?} gives no rights: an = is missing"));
+        return Some(format!("{line:?} grants no privileges: an = is missing"));
     };
     let rights = rights.split(" #").next().unwrap_or_default();
     // The parenthesized users are followed by tags, each ending in a colon, and then commands.

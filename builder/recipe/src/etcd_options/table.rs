@@ -33,7 +33,7 @@ const NOWHERE: ConfigFileKey = ConfigFileKey::Nowhere;
 const CATCH_UP: ConfigFileKey = ConfigFileKey::Named("experimental-snapshot-catch-up-entries");
 const CERTIFICATES: OptionOwner = OptionOwner::Builder("certificates are set in [pki]");
 const ONCE: OptionOwner = OptionOwner::Builder(
-    "it would create a new cluster on every boot; to recover data, use it by hand",
+    "it would create a new cluster on every boot; to recover data, use it manually",
 );
 const MEMBERS: OptionOwner = OptionOwner::Builder("the members are the recipe's nodes");
 

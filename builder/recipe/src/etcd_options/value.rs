@@ -39,15 +39,15 @@ impl OptionKind {
     pub fn describe(self) -> String {
         match self {
             Self::Flag => "true or false".to_owned(),
-            Self::Duration => "a length of time in quotes".to_owned(),
+            Self::Duration => "a duration in quotes".to_owned(),
             Self::Number(most) => format!("a whole number up to {most}"),
-            Self::Text => "text in quotes".to_owned(),
+            Self::Text => "a string".to_owned(),
             Self::Path => "an absolute path in quotes".to_owned(),
             Self::Choice(words) => {
                 let words: Vec<String> = words.iter().map(|word| format!("\"{word}\"")).collect();
                 words.join(" or ")
             }
-            Self::List | Self::Joined => "an array of texts".to_owned(),
+            Self::List | Self::Joined => "an array of strings".to_owned(),
             Self::Gates => "an array of `\"Name=true\"` or `\"Name=false\"`".to_owned(),
         }
     }
@@ -60,7 +60,7 @@ impl OptionKind {
             Self::Number(_) => "1000",
             Self::Text => "\"text\"",
             Self::Path => "\"/etc/etcd/revoked.pem\"",
-            Self::Choice(_) => "one of these words, in quotes",
+            Self::Choice(_) => "one of these strings",
             Self::List | Self::Joined => "[\"one\", \"two\"]",
             Self::Gates => "[\"InitialCorruptCheck=true\"]",
         }
@@ -112,7 +112,7 @@ impl OptionKind {
             Self::Choice(words) => {
                 let help = match crate::error::nearest(value, words.iter().copied()) {
                     Some(word) => format!("did you mean \"{word}\"?"),
-                    None => "one of these words, in quotes".to_owned(),
+                    None => "one of these strings".to_owned(),
                 };
                 Err(expected(self.describe(), help))
             }
@@ -150,13 +150,13 @@ impl OptionKind {
         let whole = |text: &&str| !text.is_empty() && printable(text) && !text.contains(',');
         match self {
             Self::List | Self::Joined | Self::Gates if !values.iter().all(whole) => Err(expected(
-                "texts without commas",
-                "write each in its own quotes: [\"one\", \"two\"]",
+                "strings without commas",
+                "quote each item separately: [\"one\", \"two\"]",
             )),
             Self::Gates if !values.iter().all(|text| is_gate(text)) => Err(self.mistake()),
             Self::List | Self::Joined | Self::Gates if values.is_empty() => Err(expected(
-                "at least one text",
-                "leave the option out for etcd's own default",
+                "at least one string",
+                "omit the option to use etcd's default",
             )),
             Self::List | Self::Joined | Self::Gates => Ok(OptionValue::List(
                 values.iter().map(|&text| text.to_owned()).collect(),

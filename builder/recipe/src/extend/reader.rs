@@ -174,7 +174,7 @@ impl<'r, 'c> Reader<'r, 'c> {
                 format!("remove `{}` from one of them", relation.key()),
             ));
         }
-        let too_many = |message| Refusal::new(message, "one too many", "merge some of them");
+        let too_many = |message| Refusal::new(message, "exceeds the limit", "merge some of them");
         if self.open.len() > DEPTH {
             let key = relation.key();
             return Err(too_many(format!("more than {DEPTH} levels of `{key}`")));
@@ -196,7 +196,7 @@ impl<'r, 'c> Reader<'r, 'c> {
 /// Returns the canonical path, display name and text of the file at `path`.
 fn load(siblings: Siblings<'_>, path: &Path) -> Result<(PathBuf, String, String), Refusal> {
     let missing = |shown: &Path, help: String| {
-        let message = format!("there is no file {}", shown.display());
+        let message = format!("{} does not exist", shown.display());
         Refusal::new(message, "not found", help)
     };
     let relative = || "paths are relative to the file that contains them".to_owned();

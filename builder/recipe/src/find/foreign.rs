@@ -24,7 +24,7 @@ pub struct PemInside {
 }
 
 const VAULT: PemInside = PemInside {
-    what: "an answer of Vault",
+    what: "a Vault response",
     certificate: ("jq -r .data.certificate", ""),
     key: ("jq -r .data.private_key", ""),
 };
@@ -64,7 +64,7 @@ pub(crate) fn recognise(text: &str, known: &[&str]) -> Option<Foreign> {
     };
     if has("inputs") && has("epoch") {
         return foreign(
-            "the lock of a recipe",
+            "a recipe's lock file",
             "pass the recipe next to it, which ends in .toml",
         );
     }
@@ -81,35 +81,35 @@ pub(crate) fn recognise(text: &str, known: &[&str]) -> Option<Foreign> {
     if let Some(PemInside { what, .. }) = with_pem_inside(text) {
         return foreign(
             what,
-            "to have the CA in it sign, write a recipe with `imgbuild init`, and name the CA's files in \
-             [pki] with `ca_cert` and `ca_key`",
+            "to sign with its CA, create a recipe with `imgbuild init`, and set `ca_cert` and `ca_key` \
+             in [pki] to the CA's files",
         );
     }
     if text.contains("-----BEGIN ") {
         return foreign(
             "a PEM file",
-            "a recipe names the files of a CA in [pki], with `ca_cert` and `ca_key`",
+            "to use your own CA, set `ca_cert` and `ca_key` in the recipe's [pki]",
         );
     }
     let version = value(text, "apiVersion").unwrap_or_default();
     if version.starts_with("kubeadm.k8s.io/") {
         return foreign(
-            "a configuration of kubeadm",
-            "write a recipe for its external etcd with `imgbuild init`; each build then writes what \
-             kubeadm needs to use it to admin/kubeadm",
+            "a kubeadm configuration",
+            "write a recipe for its external etcd with `imgbuild init`; each build then writes the \
+             files that kubeadm needs to admin/kubeadm",
         );
     }
     if !version.is_empty() && value(text, "kind").is_some() {
         return foreign(
             "a Kubernetes manifest",
-            "write a recipe with `imgbuild init`; `run = \"static-pod\"` in [etcd] has etcd run from a \
+            "write a recipe with `imgbuild init`; `run = \"static-pod\"` in [etcd] runs etcd from a \
              manifest",
         );
     }
     let members = |name| value_in(text.lines(), name);
     if let Some(members) = members("initial-cluster").or(members("ETCD_INITIAL_CLUSTER")) {
         return Some(Foreign {
-            what: "a configuration of etcd",
+            what: "an etcd configuration",
             advice: format!(
                 "write a recipe for the whole cluster with `imgbuild init{}`, and set etcd's options \
                  in its [etcd.options]",
@@ -127,7 +127,7 @@ pub(crate) fn recognise(text: &str, known: &[&str]) -> Option<Foreign> {
     .any(|key| value(text, key).is_some())
     {
         return foreign(
-            "a configuration of etcd",
+            "an etcd configuration",
             "write a recipe for the whole cluster with `imgbuild init`, and set etcd's options in its \
              [etcd.options]",
         );
@@ -257,15 +257,15 @@ mod tests {
         for (text, expected) in [
             (
                 "name: 'etcd-1'\ndata-dir: /var/lib/etcd\n",
-                "a configuration of etcd",
+                "an etcd configuration",
             ),
             (
                 "# env\nETCD_NAME=\"a\"\nETCD_DATA_DIR=\"/var/lib/etcd\"\n",
-                "a configuration of etcd",
+                "an etcd configuration",
             ),
             (
                 "---\napiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\n",
-                "a configuration of kubeadm",
+                "a kubeadm configuration",
             ),
             (
                 "apiVersion: v1\nkind: Secret\ndata:\n  tls.crt: LS0t\n",
@@ -278,14 +278,14 @@ mod tests {
             ("apiVersion: v1\nkind: Pod\n", "a Kubernetes manifest"),
             (
                 r#"{"request_id":"1","data":{"certificate":"x"}}"#,
-                "an answer of Vault",
+                "a Vault response",
             ),
             ("[etcd]\n10.0.0.10\n10.0.0.11\n", "an Ansible inventory"),
             ("[etcd]\na ansible_host=10.0.0.10\n", "an Ansible inventory"),
             ("-----BEGIN CERTIFICATE-----\n", "a PEM file"),
             (
                 "version = 1\nepoch = 1\n[inputs]\n[etcd.release]\n",
-                "the lock of a recipe",
+                "a recipe's lock file",
             ),
             ("services:\n  etcd:\n    image: etcd\n", "JSON or YAML"),
         ] {

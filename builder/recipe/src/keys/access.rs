@@ -20,7 +20,7 @@ pub(crate) static ACCESS: Section = Section {
 
 pub(crate) static NODE_ACCESS: Section = Section {
     name: "node.access",
-    doc: "Access to this node, where it differs.",
+    doc: "Overrides the access settings for this node.",
     overrides: Some(&ACCESS),
     own: &[],
 };
@@ -55,7 +55,7 @@ pub(crate) static ROOT_PASSWORD_HASH: Key<PasswordHash, Optional> = Key::optiona
     "root_password_hash",
     &HASH,
     "none",
-    "The hash of root's password, for `console = \"login\"`: what `mkpasswd` or `openssl passwd \
-     -6` prints. It is stored only in the node's layer.",
+    "The hash of root's password, for `console = \"login\"`: the output of `mkpasswd` or `openssl \
+     passwd -6`. It is stored only in the node's layer.",
 )
 .aka(&["root_password", "password", "password_hash", "root_hash"]);

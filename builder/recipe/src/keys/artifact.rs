@@ -17,5 +17,5 @@ pub(crate) static NAME: Key<ArtifactName, Optional> = Key::optional(
     "name",
     &NAME_FORM,
     "the name of its first file",
-    "Its name in messages, in the name of its layer, in the SBOM and for `imgbuild lock --update`.",
+    "Its name, used in messages, its layer's name, the SBOM and `imgbuild lock --update`.",
 );

@@ -24,7 +24,7 @@ pub(crate) static TOKEN: Key<ClusterToken, Optional> = Key::optional(
     "token",
     &TOKEN_FORM,
     "the cluster's name",
-    "etcd's `initial-cluster-token`: unique for each cluster ever made.",
+    "etcd's `initial-cluster-token`, which must be unique to each cluster.",
 )
 .never_of_nodes("members with different tokens do not form a cluster");
 

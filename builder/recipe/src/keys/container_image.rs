@@ -8,8 +8,8 @@ use crate::values::{ArtifactName, ImageName, SourcePath};
 
 pub(crate) static CONTAINER_IMAGE: Section = Section {
     name: "container_image",
-    doc: "A container image that the nodes have without a network. It gets a shared layer, from which \
-          podman, docker or containerd imports it at boot. At most 2 GiB and 128 layers.",
+    doc: "A container image that is preloaded on the nodes. It gets a shared layer, from which podman, \
+          docker or containerd imports it at boot. At most 2 GiB and 128 layers.",
     overrides: None,
     own: &[&NAME.spec, &SOURCE.spec, &PROGRAM.spec, &NODES.spec],
 };
@@ -41,6 +41,6 @@ pub(crate) static PROGRAM: Key<ArtifactName, Optional> = Key::optional(
     "program",
     &NAME_FORM,
     "none",
-    "The name of a [[program]]. The image then has only its commands, and starts the one that is named \
-     like the image, or else the first in alphabetical order.",
+    "The name of a [[program]]. The image then has only its commands, and starts the one with the same \
+     name as the image, or else the first in alphabetical order.",
 );

@@ -41,8 +41,8 @@ pub(crate) static PATH: Key<AbsolutePath, Required> =
 pub(crate) static USER: Key<AccountRef, Optional> = Key::optional(
     "user",
     &ACCOUNT_REF,
-    "that of a package's directory or of the home directory, otherwise root",
-    "Its owner: a user's name, or a number in quotes.",
+    "the owner of the package's directory or home directory, otherwise root",
+    "Its owner: a user name, or a UID in quotes.",
 )
 .aka(&["owner", "uid"]);
 
@@ -52,8 +52,8 @@ pub(crate) static GROUP: Key<AccountRef, Optional> =
 pub(crate) static MODE: Key<FileMode, Optional> = Key::optional(
     "mode",
     &MODE_FORM,
-    "that of a package's directory, otherwise \"0755\"",
-    "Its permissions, in octal digits.",
+    "the mode of the package's directory, otherwise \"0755\"",
+    "Its permissions, in octal.",
 )
 .aka(&["permissions", "chmod"]);
 
@@ -61,7 +61,7 @@ pub(crate) static PERSIST: Key<bool, Required> = Key::default(
     "persist",
     &Flag,
     "false",
-    "Keep what the node writes there. The directory is mounted from /var/persist, and filled from the \
-     image. Files that the node has not changed follow later images.",
+    "Keep the directory's content across reboots. The directory is mounted from /var/persist, and \
+     filled from the image. Files that the node has not changed are updated from later images.",
 )
 .aka(&["persistent", "keep", "state", "writable"]);

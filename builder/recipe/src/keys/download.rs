@@ -29,7 +29,7 @@ pub(crate) static DOWNLOAD: Section = Section {
 };
 
 static URL_FORM: TextForm = TextForm {
-    what: "http(s) address of a file",
+    what: "http(s) URL of a file",
     pattern: "^https?://[^/#\\s]+/[^#\\s]+$",
     example: "https://example.org/coredns_1.15.0_linux_{goarch}.tgz",
     mend: suggest::nothing,
@@ -38,8 +38,8 @@ static URL_FORM: TextForm = TextForm {
 pub(crate) static URL: Key<DownloadUrl, Required> = Key::required(
     "url",
     &URL_FORM,
-    "Its address. Placeholders: `{version}`; `{arch}` (amd64, arm64, armhf); `{goarch}` (amd64, arm64, \
-     arm); `{machine}` (x86_64, aarch64, armv7l). At most 2 GiB, also when unpacked.",
+    "Its URL. Placeholders: `{version}`; `{arch}` (amd64, arm64, armhf); `{goarch}` (amd64, arm64, \
+     arm); `{machine}` (x86_64, aarch64, armv7l). At most 2 GiB, packed or unpacked.",
 )
 .aka(&["source", "src", "uri", "from", "address"]);
 
@@ -58,7 +58,7 @@ pub(crate) static VERSION: Key<UrlWord, Optional> = Key::optional(
 );
 
 static ARCH_NAMES: MapSection = MapSection {
-    doc: "Names of architectures.",
+    doc: "Architecture names.",
     names: &TextForm {
         what: "architecture",
         pattern: "^(amd64|arm64|armhf)$",
@@ -77,7 +77,7 @@ pub(crate) static ARCH: Key<Vec<Pair<Arch, UrlWord>>, Optional> = Key::optional(
     "arch",
     &ARCH_NAMES,
     "Debian's names",
-    "Different values for `{arch}`, such as `{ amd64 = \"x64\", armhf = \"armv7\" }`.",
+    "Custom values for `{arch}`, such as `{ amd64 = \"x64\", armhf = \"armv7\" }`.",
 );
 
 static SHA256_FORM: TextForm = TextForm {
@@ -91,7 +91,7 @@ pub(crate) static SHA256: Key<Checksum, Optional> = Key::optional(
     "sha256",
     &SHA256_FORM,
     "the one that `imgbuild lock` finds",
-    "The checksum that its maker publishes. `imgbuild lock` refuses a different file.",
+    "The checksum that the vendor publishes. `imgbuild lock` refuses a different file.",
 )
 .aka(&["hash", "checksum", "sha256sum", "digest"]);
 
@@ -134,7 +134,7 @@ pub(crate) static MODE: Key<FileMode, Optional> = Key::optional(
     "mode",
     &MODE_FORM,
     "0755 for programs and scripts, otherwise 0644",
-    "The permissions of all its files, in octal digits.",
+    "The permissions of all its files, in octal.",
 )
 .aka(&["permissions", "chmod"]);
 

@@ -13,9 +13,9 @@ use imgbuild_base::NodeName;
 pub(crate) static FILE: Section = Section {
     name: "file",
     doc: "A file, a tree of files or a link, from one of `content`, `source`, `template`, `secret` and \
-          `link`. It is part of the node's layer, so every reboot restores it. Below /var and /home, and in \
-          a persistent directory, it follows the image unless the node has changed it. /run, /tmp \
-          and /boot cannot contain such files.",
+          `link`. It is part of the node's layer, so every reboot restores it. Below /var and /home, \
+          and in a persistent directory, it is updated from the image unless the node has changed it. \
+          /run, /tmp and /boot cannot contain such files.",
     overrides: None,
     own: &[
         &PATH.spec,
@@ -105,7 +105,7 @@ pub(crate) static NODES: Key<Vec<Located<NodeName>>, Optional> = Key::optional(
     "nodes",
     &ListOf(&HOST),
     "all nodes",
-    "The nodes that get it.",
+    "The nodes to install it on.",
 )
 .never_of_nodes("a node's own section applies to that node")
 .aka(&["node", "hosts", "only"]);
@@ -114,10 +114,9 @@ pub(crate) static MODE: Key<FileMode, Required> = Key::default(
     "mode",
     &MODE_FORM,
     "\"0644\"",
-    "Its permissions, in octal digits. Where this is left out, files in /etc/sudoers.d get 0440, which \
-     sudo's own checks ask for, and files that use a secret get 0600, or 0640 if only `group` is set. \
-     In a tree, directories \
-     and executable files can also be executed by the users who can read them.",
+    "Its permissions, in octal. By default, files in /etc/sudoers.d get 0440, as sudo's checks require, \
+     and files that use a secret get 0600, or 0640 if only `group` is set. In a tree, directories and \
+     executable files can also be executed by the users who can read them.",
 )
 .aka(&["permissions", "chmod"]);
 
@@ -125,7 +124,7 @@ pub(crate) static USER: Key<AccountRef, Required> = Key::default(
     "user",
     &ACCOUNT_REF,
     "\"root\"",
-    "Its owner: a user's name, or a number in quotes. In a home directory, the default is its user.",
+    "Its owner: a user name, or a UID in quotes. In a home directory, the default is its user.",
 )
 .aka(&["owner", "uid"]);
 

@@ -24,7 +24,7 @@ pub(crate) static FIREWALL: Section = Section {
 
 pub(crate) static NODE_FIREWALL: Section = Section {
     name: "node.firewall",
-    doc: "This node's firewall, where it differs.",
+    doc: "Overrides the firewall settings for this node.",
     overrides: Some(&FIREWALL),
     own: &[&NODE_INPUT.spec, &NODE_FORWARD.spec],
 };
@@ -33,7 +33,7 @@ pub(crate) static ENABLED: Key<bool, Required> = Key::default(
     "enabled",
     &Flag,
     "false",
-    "Whether there is a firewall (nftables). Traffic that no rule allows is dropped. Replies, ICMP \
+    "Whether to enable the firewall (nftables). Traffic that no rule allows is dropped. Replies, ICMP \
      and DHCP are always allowed.",
 )
 .aka(&["enable", "on", "active"]);
@@ -152,8 +152,8 @@ pub(crate) static FROM: Key<Vec<Located<TrafficEnd>>, Optional> = Key::optional(
     "from",
     &ListOf(&TRAFFIC_END),
     "anywhere",
-    "The sources: networks, addresses, interfaces (`wg0`, `tap*`), names of nodes, `nodes` for all \
-     of them, or `subnet`.",
+    "The sources: networks, addresses, interfaces (`wg0`, `tap*`), node names, `nodes` for all of them, \
+     or `subnet`.",
 )
 .aka(&["source", "sources", "src", "saddr", "interface", "in"]);
 
@@ -161,7 +161,7 @@ pub(crate) static TO: Key<Vec<Located<TrafficEnd>>, Optional> = Key::optional(
     "to",
     &ListOf(&TRAFFIC_END),
     "anywhere",
-    "The destinations, written like `from`.",
+    "The destinations, in the same format as `from`.",
 )
 .aka(&["destination", "dest", "dst", "daddr", "out"]);
 
@@ -169,7 +169,7 @@ pub(crate) static PORTS: Key<Vec<Located<OpenPort>>, Optional> = Key::optional(
     "ports",
     &ListOf(&PORT),
     "all traffic",
-    "The destination ports and protocols, written like `firewall.open`.",
+    "The destination ports and protocols, in the same format as `firewall.open`.",
 )
 .aka(&["open", "allow", "protocol", "protocols", "dport"]);
 

@@ -47,7 +47,7 @@ pub(super) static KERNEL_PACKAGE: TextForm = TextForm {
     mend: suggest::package,
 };
 pub(super) static DEBCONF_QUESTION: TextForm = TextForm {
-    what: "name of a question",
+    what: "debconf question",
     pattern: "^[A-Za-z0-9+._-]+(/[A-Za-z0-9+._-]+)+$",
     example: "postfix/mailname",
     mend: suggest::nothing,
@@ -65,19 +65,19 @@ pub(super) static TIME_ZONE: TextForm = TextForm {
     mend: suggest::time_zone,
 };
 pub(super) static MIRROR: TextForm = TextForm {
-    what: "http(s) address",
+    what: "http(s) URL",
     pattern: "^https?://[^/?#\\s][^?#\\s]*$",
     example: "https://debian.example.org/debian",
     mend: suggest::nothing,
 };
 pub(super) static RELEASE: TextForm = TextForm {
-    what: "http(s) address",
+    what: "http(s) URL",
     pattern: "^https?://[^/?#\\s][^?#\\s]*$",
     example: "https://images.example.org/vm-3node",
     mend: suggest::nothing,
 };
 pub(super) static BUCKET: TextForm = TextForm {
-    what: "http(s) address",
+    what: "http(s) URL",
     pattern: "^https?://[^/?#\\s][^?#\\s]*$",
     example: "https://s3.example.org/backups",
     mend: suggest::nothing,
@@ -95,13 +95,13 @@ pub(super) static RELEASE_KEY: TextForm = TextForm {
     mend: suggest::nothing,
 };
 pub(super) static WINDOW: TextForm = TextForm {
-    what: "time of the day or week",
+    what: "daily or weekly time window",
     pattern: "^([A-Z][A-Za-z,.]* )?[0-9]{2}:[0-9]{2}-[0-9]{2}:[0-9]{2}$",
     example: "Sat,Sun 22:00-04:00",
     mend: suggest::nothing,
 };
 pub(super) static COMMAND: TextForm = TextForm {
-    what: "command on one line",
+    what: "single-line command",
     pattern: "^[^\\u0000-\\u001f\\u007f]+$",
     example: "systemctl is-active nginx",
     mend: suggest::nothing,
@@ -179,7 +179,7 @@ pub(super) static SECRET: TextForm = TextForm {
     mend: suggest::secret,
 };
 pub(super) static SECRET_FILE: TextForm = TextForm {
-    what: "path of a file, from the recipe's directory",
+    what: "file path, relative to the recipe",
     pattern: "^[^\\u0000-\\u001f]+$",
     example: "token.age",
     mend: suggest::nothing,
@@ -191,7 +191,7 @@ pub(super) static ROLE: TextForm = TextForm {
     mend: suggest::nothing,
 };
 pub(super) static KEYS: TextForm = TextForm {
-    what: "key, or beginning of keys and `*`",
+    what: "key, or key prefix followed by `*`",
     pattern: "^([A-Za-z0-9._:@=+,%/-]*[A-Za-z0-9._:@=+,%-]|[A-Za-z0-9._:@=+,%/-]*\\*)$",
     example: "/app/*",
     mend: suggest::keys,
@@ -209,7 +209,7 @@ pub(super) static FILE: TextForm = TextForm {
     mend: suggest::file,
 };
 pub(super) static BESIDE: TextForm = TextForm {
-    what: "path of a file, from the recipe's directory",
+    what: "file path, relative to the recipe",
     pattern: "^[^\\u0000-\\u001f]+$",
     example: "our-ca.crt",
     mend: suggest::nothing,
@@ -359,7 +359,7 @@ pub(super) static REPOSITORY: TextForm = TextForm {
     mend: suggest::repository,
 };
 pub(super) static SITE: TextForm = TextForm {
-    what: "http(s) address",
+    what: "http(s) URL",
     pattern: "^https?://[^/?#\\s][^?#\\s]*$",
     example: "https://download.docker.com/linux/debian",
     mend: suggest::site,
@@ -383,7 +383,7 @@ pub(super) static SIGNING_KEY: TextForm = TextForm {
     mend: suggest::key_file,
 };
 pub(super) static RECIPE_FILE: TextForm = TextForm {
-    what: "path of a recipe, from this file's directory",
+    what: "recipe path, relative to this file",
     pattern: "^[^/\\u0000-\\u001f\\u007f][^\\u0000-\\u001f\\u007f]*$",
     example: "base.toml",
     mend: suggest::source,
@@ -401,7 +401,7 @@ pub(super) static ACCOUNT: TextForm = TextForm {
     mend: suggest::nothing,
 };
 pub(super) static ACCOUNT_REF: TextForm = TextForm {
-    what: "name or number of a user or group",
+    what: "name or ID of a user or group",
     pattern: "^([A-Za-z_][A-Za-z0-9_.-]{0,31}|0|[1-9][0-9]{0,9})$",
     example: "root",
     mend: suggest::nothing,

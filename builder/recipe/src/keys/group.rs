@@ -15,14 +15,14 @@ pub(crate) static GROUP: Section = Section {
 pub(crate) static NAME: Key<AccountName, Required> = Key::required(
     "name",
     &ACCOUNT,
-    "Its name. If a package has a group of this name, that one is used.",
+    "Its name. If a package has a group with this name, that one is used.",
 )
 .aka(&["groupname"]);
 
 pub(crate) static GID: Key<u32, Optional> = Key::optional(
     "gid",
     &Between(100, 59_999),
-    "a free number below 1000 that follows from its name",
-    "Its number.",
+    "a free GID below 1000, derived from its name",
+    "Its GID.",
 )
 .aka(&["id", "group_id"]);

@@ -47,14 +47,14 @@ pub(crate) static IMAGE: Section = Section {
 
 pub(crate) static NODE_IMAGE: Section = Section {
     name: "node.image",
-    doc: "This node's image, where it differs.",
+    doc: "Overrides the image settings for this node.",
     overrides: Some(&IMAGE),
     own: &[],
 };
 
 pub(crate) static BOARD: Key<Board, Required> =
-    Key::required("board", &OneOf::NEW, "The kind of machine.")
-        .never_of_nodes("the base system is made and locked for one kind of machine")
+    Key::required("board", &OneOf::NEW, "The machine type.")
+        .never_of_nodes("the base system is built and locked for one kind of machine")
         .aka(&["machine", "platform", "target"]);
 
 pub(crate) static ARCH: Key<Arch, DefaultPerWord<Board>> = Key::by(
@@ -64,7 +64,7 @@ pub(crate) static ARCH: Key<Arch, DefaultPerWord<Board>> = Key::by(
         Board::Vm => "\"amd64\"",
         Board::RaspberryPi => "\"arm64\"",
     }),
-    "The machine's architecture, by Debian's name.",
+    "The machine's architecture, as Debian names it.",
 )
 .never_of_nodes("packages and etcd are locked for one architecture")
 .aka(&["architecture", "cpu"]);
@@ -76,19 +76,19 @@ pub(crate) static FIRMWARE: Key<Firmware, DefaultPerWord<Arch>> = Key::by(
         Arch::Amd64 => "\"hybrid\"",
         Arch::Arm64 | Arch::Armhf => "\"uefi\"",
     }),
-    "The firmware that starts the images: `uefi`, with Secure Boot on or off, or `hybrid`, that or a \
-     PC's BIOS. `uefi` leaves out GRUB, about 130 KiB. A Raspberry Pi always starts by its own. \
-     With `secure_boot = \"own\"` it is `uefi`.",
+    "The firmware that boots the images: `uefi`, with Secure Boot on or off, or `hybrid`, for both UEFI \
+     and BIOS. `uefi` omits GRUB, which saves about 130 KiB. A Raspberry Pi always uses its own \
+     firmware. With `secure_boot = \"own\"` it is `uefi`.",
 )
 .aka(&["bios", "boot", "bootloader"]);
 
-const ONE_SIGNER: &str = "nodes share their kernel and layers, which one key signs";
+const ONE_SIGNER: &str = "nodes share their kernel and layers, which are signed with one key";
 
 pub(crate) static SECURE_BOOT: Key<SecureBootKind, Required> = Key::default(
     "secure_boot",
     &OneOf::NEW,
     "\"debian\"",
-    "Whose keys sign what the machine starts.",
+    "The keys that sign the system for Secure Boot.",
 )
 .never_of_nodes(ONE_SIGNER)
 .aka(&["secureboot", "verified_boot", "verity"]);
@@ -97,8 +97,9 @@ pub(crate) static BOOT_CERT: Key<BesidePath, Optional> = Key::optional(
     "boot_cert",
     &BESIDE,
     "a key derived from the cluster's secret",
-    "With `secure_boot = \"own\"`: a PEM file with the certificate of your own signing key, RSA with 2048 \
-     bits. Never use one key for two clusters: the systems of one would start on the nodes of the other.",
+    "With `secure_boot = \"own\"`: a PEM file with the certificate of your own signing key, RSA with \
+     2048 bits. Never use one key for two clusters: the images of one would boot on the nodes of the \
+     other.",
 )
 .never_of_nodes(ONE_SIGNER);
 
@@ -114,13 +115,13 @@ pub(crate) static ENCRYPT: Key<Encryption, Required> = Key::default(
     "encrypt",
     &OneOf::NEW,
     "\"no\"",
-    "Whether /var and the node's own keys are encrypted, from its first start on.",
+    "Whether /var and the node's own keys are encrypted, starting with the first boot.",
 )
 .aka(&["encryption", "encrypted", "luks", "tpm"]);
 
 pub(crate) static SUITE: Key<Suite, Required> =
     Key::default("suite", &OneOf::NEW, "\"trixie\"", "Debian's suite.")
-        .never_of_nodes("the lock resolves all packages of one release of Debian together")
+        .never_of_nodes("all packages are resolved together, from one Debian release")
         .aka(&["release", "distribution", "codename"]);
 
 pub(crate) static COMPONENTS: Key<Vec<Located<ArchiveComponent>>, DefaultPerWord<Board>> = Key::by(
@@ -148,9 +149,9 @@ pub(crate) static ESSENTIAL: Key<bool, Required> = Key::default(
     "essential",
     &Flag,
     "true",
-    "Whether to include all of Debian's Essential packages (bash, grep, sed, tar, perl-base, dpkg \
-     and so on). Other packages rely on them without declaring it. Leave them out for a smaller \
-     image that runs only etcd.",
+    "Whether to include all of Debian's Essential packages (bash, grep, sed, tar, perl-base, dpkg and \
+     so on). Other packages rely on them without declaring it. Omit them for a smaller image that runs \
+     only etcd.",
 )
 .aka(&["minimal", "essentials"]);
 
@@ -169,9 +170,9 @@ pub(crate) static KERNEL: Key<KernelPackage, DefaultPerWord<Board>> = Key::by(
         Board::Vm | Board::RaspberryPi => "\"generic\"",
     }),
     "Debian's kernel: `generic`, with every driver, `cloud`, which has none for USB, screens and the \
-     network cards and disk controllers that VirtualBox, VMware and others imitate, or the name of a \
-     package, such as \"linux-image-rt-amd64\". A kernel from trixie-backports also needs a \
-     [[package]] section with its name and `suite`.",
+     network cards and disk controllers that VirtualBox, VMware and others emulate, or the name of a \
+     package, such as \"linux-image-rt-amd64\". A kernel from trixie-backports also needs a [[package]] \
+     section with its name and `suite`.",
 )
 .aka(&["linux", "kernel_package"]);
 
@@ -179,9 +180,9 @@ pub(crate) static KERNEL_MODULES: Key<ModuleSet, Required> = Key::default(
     "kernel_modules",
     &OneOf::NEW,
     "\"auto\"",
-    "Which of the kernel's modules the images hold.",
+    "Which kernel modules to include in the images.",
 )
-.never_of_nodes("all nodes share them; `node.kernel.modules` loads some")
+.never_of_nodes("all nodes share them; `node.kernel.modules` selects which to load")
 .aka(&["drivers", "modules", "all_modules"]);
 
 pub(crate) static DEBCONF: Key<Vec<Pair<DebconfQuestion, DebconfAnswer>>, Optional> =
@@ -194,9 +195,9 @@ pub(crate) static DEBCONF: Key<Vec<Pair<DebconfQuestion, DebconfAnswer>>, Option
             values: &DEBCONF_ANSWER,
         },
         "each package's own defaults",
-        "Answers to the questions of packages.",
+        "Answers to debconf questions.",
     )
-    .in_nodes("the cluster's; a node's answer replaces the cluster's to the same question")
+    .in_nodes("the cluster's, which the node's answers override")
     .aka(&["preseed", "answers"]);
 
 pub(crate) static TIMEZONE: Key<TimeZone, Optional> = Key::optional(
@@ -212,9 +213,9 @@ pub(crate) static CONFIG_TXT: Key<Vec<Located<ConfigLine>>, Required> = Key::def
     "config_txt",
     &ListOf(&CONFIG_LINE),
     "[]",
-    "Additional lines of config.txt, for a Raspberry Pi's firmware. `dtoverlay=NAME` loads an overlay \
-     of Debian's package raspi-firmware (`hifiberry-dac`, `pi4-spidev`), or the file NAME.dtbo next to \
-     the recipe. `imgbuild deploy` cannot change these lines on a running node.",
+    "Additional lines for config.txt, for a Raspberry Pi's firmware. `dtoverlay=NAME` loads an overlay \
+     from Debian's package raspi-firmware (`hifiberry-dac`, `pi4-spidev`), or the file NAME.dtbo next \
+     to the recipe. `imgbuild deploy` cannot change these lines on a running node.",
 )
 .aka(&["config.txt", "configtxt", "configtxtappend", "firmware_config", "dtoverlay"]);
 
@@ -234,18 +235,18 @@ pub(crate) static SIZE: Key<DiskSizeText, DefaultPerWord<Board>> = Key::by(
         Board::Vm => "\"384M\"",
         Board::RaspberryPi => "\"fit\"",
     }),
-    "Size of the image file in whole MiB. On first boot, the state partition takes all space after \
-     the boot partition, including any space on the medium beyond the image. To give etcd more \
-     space, enlarge a VM's disk before its first boot. `fit`: only the boot partition, for \
-     cards. With all kernel modules the default is \"512M\". The default grows when the content leaves too \
-     little space for the state partition; a size that you set is refused then.",
+    "Size of the image file in whole MiB. On first boot, the state partition takes all space after the \
+     boot partition, including any space on the medium beyond the image. To give etcd more space, \
+     enlarge a VM's disk before its first boot. `fit`: only the boot partition, for cards. With all \
+     kernel modules the default is \"512M\". The default grows when the content leaves too little space \
+     for the state partition; an explicit size that is too small is an error.",
 )
 .aka(&["disk_size", "disk"]);
 
 pub(crate) static BOOT_RESERVE: Key<ByteSize> = Key::optional(
     "boot_reserve",
     &SIZE_FORM,
-    "as much as is on it, and 16 MiB",
+    "the size of its content, plus 16 MiB",
     "Free space on the boot partition, in whole MiB. The default leaves space for a second system, \
      for updates.",
 );
@@ -266,6 +267,6 @@ pub(crate) static FORMATS: Key<Vec<Located<Format>>, Required> = Key::default(
     "The output formats; `--format` overrides them.",
 )
 .never_of_nodes(
-    "a build writes the same formats for all nodes; for single nodes, use `--node` with `--format`",
+    "a build writes the same formats for all nodes; for individual nodes, use `--node` with `--format`",
 )
 .aka(&["format", "output", "outputs"]);

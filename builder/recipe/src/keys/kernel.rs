@@ -14,8 +14,8 @@ pub(crate) static KERNEL: Section = Section {
 
 pub(crate) static NODE_KERNEL: Section = Section {
     name: "node.kernel",
-    doc: "This node's kernel parameters, modules and sysctl settings, where they differ. A list \
-          replaces the cluster's; a `sysctl` setting replaces the one with the same name.",
+    doc: "Overrides kernel parameters, modules and sysctl settings for this node. A list replaces the \
+          cluster's; a `sysctl` setting replaces the one with the same name.",
     overrides: Some(&KERNEL),
     own: &[],
 };

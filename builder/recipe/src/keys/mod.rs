@@ -90,7 +90,7 @@ pub(crate) static INCLUDE: Key<Vec<Located<SourcePath>>, Optional> = Key::option
     &ListOf(&forms::RECIPE_FILE),
     "nothing",
     "Files whose settings are added to this recipe, relative to this file's directory. Sections and \
-     arrays add up. Two different values for one key are an error, unless this file sets the key.",
+     arrays are merged. Two different values for one key are an error, unless this file sets the key.",
 )
 .aka(&["includes", "import", "imports", "parts"]);
 
@@ -177,7 +177,7 @@ pub(crate) static PACKAGE: TablesKey = TablesKey::new(
     "package",
     &Many(&package::PACKAGE),
     Depends("none"),
-    "Settings of single packages.",
+    "Per-package settings.",
 )
 .aka(&["deb"]);
 
@@ -185,7 +185,7 @@ pub(crate) static REPOSITORY: TablesKey = TablesKey::new(
     "repository",
     &Many(&repository::REPOSITORY),
     Depends("none"),
-    "Apt repositories of others than Debian.",
+    "Third-party apt repositories.",
 )
 .never_of_nodes("all nodes' packages are resolved together")
 .aka(&["repositories", "repo", "repos", "apt", "sources"]);
@@ -205,7 +205,7 @@ pub(crate) static USER: TablesKey = TablesKey::new(
     Depends("none"),
     "Users on all nodes.",
 )
-.never_of_nodes("a user has the same number on all nodes")
+.never_of_nodes("a user has the same UID on all nodes")
 .aka(&["users", "account", "accounts", "passwd"]);
 
 pub(crate) static DOWNLOAD: TablesKey = TablesKey::new(
@@ -214,7 +214,7 @@ pub(crate) static DOWNLOAD: TablesKey = TablesKey::new(
     Depends("none"),
     "Files and archives from the web.",
 )
-.never_of_nodes("its `nodes` selects the nodes that get it")
+.never_of_nodes("select nodes with its `nodes` key")
 .aka(&["downloads", "fetch", "archive"]);
 pub(crate) static SECRET: TablesKey = TablesKey::new(
     "secret",
@@ -245,7 +245,7 @@ pub(crate) static CONTAINER_IMAGE: TablesKey = TablesKey::new(
     Depends("none"),
     "Container images that are available from the first boot.",
 )
-.never_of_nodes("its `nodes` selects the nodes that get it")
+.never_of_nodes("select nodes with its `nodes` key")
 .aka(&[
     "container",
     "containers",
@@ -259,7 +259,7 @@ pub(crate) static GROUP: TablesKey = TablesKey::new(
     Depends("none"),
     "Groups on all nodes.",
 )
-.never_of_nodes("a group has the same number on all nodes")
+.never_of_nodes("a group has the same GID on all nodes")
 .aka(&["groups"]);
 
 pub(crate) static DIRECTORY: TablesKey = TablesKey::new(

@@ -82,8 +82,8 @@ pub(crate) static INCLUDE: Key<Vec<Located<SourcePath>>, Optional> = Key::option
     "include",
     &ListOf(&super::forms::RECIPE_FILE),
     "nothing",
-    "Files whose settings are added for this node alone. They are written like those of the recipe's \
-     `include`.",
+    "Files whose settings are added for this node alone. They have the same format as those in the \
+     recipe's `include`.",
 )
 .aka(&["includes", "import", "imports", "parts", "roles"]);
 
@@ -99,7 +99,7 @@ pub(crate) static IMAGE: TableKey = TableKey::new(
     "image",
     &One(&NODE_IMAGE),
     DefaultSpec::Inherited("image"),
-    "This node's image, where it differs.",
+    "Overrides the image settings for this node.",
 )
 .aka(&["disk"]);
 
@@ -107,21 +107,21 @@ pub(crate) static NETWORK: TableKey = TableKey::new(
     "network",
     &One(&NODE_NETWORK),
     DefaultSpec::Inherited("network"),
-    "This node's network, where it differs.",
+    "Overrides the network settings for this node.",
 );
 
 pub(crate) static FIREWALL: TableKey = TableKey::new(
     "firewall",
     &One(&NODE_FIREWALL),
     DefaultSpec::Inherited("firewall"),
-    "This node's firewall, where it differs.",
+    "Overrides the firewall settings for this node.",
 );
 
 pub(crate) static ETCD: TableKey = TableKey::new(
     "etcd",
     &One(&NODE_ETCD),
     DefaultSpec::Inherited("etcd"),
-    "etcd on this node, where it differs. With `member = false`, only `source`, `version` and \
+    "Overrides the etcd settings for this node. With `member = false`, only `source`, `version` and \
      `bin_dir`.",
 )
 .off(super::etcd::WITHOUT);
@@ -130,23 +130,23 @@ pub(crate) static PKI: TableKey = TableKey::new(
     "pki",
     &One(&NODE_PKI),
     DefaultSpec::Inherited("pki"),
-    "This node's certificates, where they differ.",
+    "Overrides the certificate settings for this node.",
 );
 
 pub(crate) static PACKAGES: Key<Vec<Located<PackageRequest>>, Required> = Key::default(
     "packages",
     &ListOf(&PACKAGE_REQUEST),
     "[]",
-    "Further Debian packages for this node, in addition to `image.packages`. Such a node has its own \
-     base layer. `NAME=VERSION` replaces the cluster's choice of a version.",
+    "Extra Debian packages for this node, in addition to `image.packages`. Such a node has its own base \
+     layer. `NAME=VERSION` replaces the cluster's choice of version.",
 );
 
 pub(crate) static CHECKS: Key<Vec<Located<CheckCommand>>, Required> = Key::default(
     "checks",
     &ListOf(&COMMAND),
     "[]",
-    "Further commands that must succeed on this node before it keeps an update or a deploy, in \
-     addition to `updates.checks`.",
+    "Extra commands that must succeed on this node before it keeps an update or a deploy, in addition \
+     to `updates.checks`.",
 )
 .aka(&["check", "healthcheck", "health_checks"]);
 
@@ -170,21 +170,21 @@ pub(crate) static ACCESS: TableKey = TableKey::new(
     "access",
     &One(&NODE_ACCESS),
     DefaultSpec::Inherited("access"),
-    "Access to this node, where it differs.",
+    "Overrides the access settings for this node.",
 );
 
 pub(crate) static KERNEL: TableKey = TableKey::new(
     "kernel",
     &One(&NODE_KERNEL),
     DefaultSpec::Inherited("kernel"),
-    "Kernel parameters of this node, where they differ.",
+    "Overrides the kernel settings for this node.",
 );
 
 pub(crate) static PACKAGE: TablesKey = TablesKey::new(
     "package",
     &Many(&NODE_PACKAGE),
     DefaultSpec::Depends("as in `[[package]]`"),
-    "Settings of single packages on this node.",
+    "Per-package settings for this node.",
 )
 .aka(&["deb"]);
 
@@ -192,7 +192,7 @@ pub(crate) static VARS: Key<Vars, Optional> = Key::optional(
     "vars",
     &AnyValues,
     "as in `[vars]`",
-    "This node's variables for templates, where they differ. Tables are merged key by key.",
+    "Overrides template variables for this node. Tables are merged key by key.",
 )
 .aka(&["var", "variables", "values"]);
 
@@ -200,7 +200,7 @@ pub(crate) static DIRECTORY: TablesKey = TablesKey::new(
     "directory",
     &Many(&NODE_DIRECTORY),
     DefaultSpec::Depends("those of `[[directory]]`"),
-    "Additional directories of this node.",
+    "Additional directories on this node.",
 )
 .aka(&["directories"]);
 
@@ -208,7 +208,7 @@ pub(crate) static FILE: TablesKey = TablesKey::new(
     "file",
     &Many(&NODE_FILE),
     DefaultSpec::Depends("those of `[[file]]`"),
-    "Further files of this node.",
+    "Additional files on this node.",
 )
 .aka(&["files"]);
 
@@ -216,6 +216,6 @@ pub(crate) static UNIT: TablesKey = TablesKey::new(
     "unit",
     &Many(&NODE_UNIT),
     DefaultSpec::Depends("those of `[[unit]]`"),
-    "Further units of this node.",
+    "Additional units on this node.",
 )
 .aka(&["units", "service", "services"]);

@@ -37,8 +37,8 @@ pub(crate) static SOURCE: Key<DebPath, Optional> = Key::optional(
     "source",
     &DEB,
     "Debian's archive",
-    "A file of your own to install it from, relative to the recipe's directory. `lock` pins its hash \
-     and takes what it depends on from Debian.",
+    "A local .deb file to install it from, relative to the recipe's directory. `lock` pins its hash and \
+     takes its dependencies from Debian.",
 )
 .aka(&["src", "file", "deb", "path", "packagedirectories"]);
 

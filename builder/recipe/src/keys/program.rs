@@ -64,10 +64,17 @@ pub(crate) static COMMANDS: Key<Vec<Located<CommandPath>>, Required> = Key::defa
     "commands",
     &ListOf(&COMMAND_FORM),
     "[\".\"]",
-    "The main packages to compile, relative to `go`. Each binary is named after its directory; that of \
-     `\".\"` is called `name`, if that is set.",
+    "The main packages to compile, relative to `go`. Each binary is named after its directory; the \
+     binary for `\".\"` uses `name`, if that is set.",
 )
-.aka(&["command", "cmd", "packages", "subpackages", "binaries", "main"]);
+.aka(&[
+    "command",
+    "cmd",
+    "packages",
+    "subpackages",
+    "binaries",
+    "main",
+]);
 
 static TAG_FORM: TextForm = TextForm {
     what: "build tag",
@@ -144,7 +151,7 @@ static RELEASE_FORM: TextForm = TextForm {
 pub(crate) static TOOLCHAIN: Key<GoRelease, Optional> = Key::optional(
     "toolchain",
     &RELEASE_FORM,
-    "imgbuild's default when the program is locked, or a newer one that go.mod names",
+    "imgbuild's default when the program is locked, or a newer one that go.mod requires",
     "The version of Go that compiles it.",
 )
 .aka(&["go_version", "compiler"]);

@@ -9,8 +9,8 @@ use crate::values::{
 
 pub(crate) static REPOSITORY: Section = Section {
     name: "repository",
-    doc: "A signed apt repository of another maker than Debian. Packages that Debian has, too, come from \
-          Debian unless `package.repository` says otherwise.",
+    doc: "A signed third-party apt repository. Packages that are also in Debian come from Debian, \
+          unless `package.repository` is set.",
     overrides: None,
     own: &[
         &NAME.spec,
@@ -31,14 +31,14 @@ pub(crate) static NAME: Key<RepositoryName, Required> = Key::required(
 pub(crate) static URL: Key<MirrorUrl, Required> = Key::required(
     "url",
     &SITE,
-    "Its address: `URIs` in a .sources file, or the first word after `deb` and `[...]`.",
+    "Its URL: `URIs` in a .sources file, or the first word after `deb` and `[...]`.",
 )
 .aka(&["uri", "uris", "source", "address", "baseurl", "mirror"]);
 
 pub(crate) static SUITE: Key<RepositorySuite, Required> = Key::required(
     "suite",
     &SUITE_FORM,
-    "Its suite: `Suites` in a .sources file, or the word after the address. `/`, or a directory that ends \
+    "Its suite: `Suites` in a .sources file, or the word after the URL. `/`, or a directory that ends \
      with `/`, for a repository without suites.",
 )
 .aka(&["suites", "distribution", "dist", "release", "codename"]);

@@ -24,7 +24,7 @@ pub(crate) static SECRET: Section = Section {
 pub(crate) static NAME: Key<SecretName, Required> = Key::required(
     "name",
     &SECRET_NAME,
-    "Its name. A derived secret changes with it.",
+    "Its name. Renaming a derived secret changes its value.",
 );
 
 pub(crate) static KIND: Key<SecretWord, Required> = Key::default(
@@ -39,7 +39,7 @@ pub(crate) static LENGTH: Key<usize, Required> = Key::default(
     "length",
     &Between(8, 1024),
     "32",
-    "The number of characters of a password, or of bytes.",
+    "The length: in characters for a password, otherwise in bytes.",
 )
 .aka(&["size", "len", "bytes"]);
 

@@ -74,8 +74,8 @@ pub(crate) static CREDENTIALS: Key<SourcePath> = Key::optional(
     "credentials",
     &SOURCE,
     "required with `url`",
-    "A file, relative to the recipe's directory, with the access key and its secret as `KEY:SECRET`. Keep it out \
-     of version control.",
+    "A file, relative to the recipe's directory, that contains the access key and its secret as \
+     `KEY:SECRET`. Keep it out of version control.",
 )
 .aka(&["keys", "key_file"])
 .never_of_nodes(SAME_DATA);
@@ -84,7 +84,8 @@ pub(crate) static RESTORE_WITHOUT: Key<Vec<Located<KeyGlob>>> = Key::optional(
     "restore_without",
     &ListOf(&KEY_GLOB),
     "everything is restored",
-    "Keys that `imgbuild restore` leaves out; `*` matches any text. If this is set, even to `[]`, it also leaves \
-     out leases of up to five minutes with their keys, such as locks and leader keys. It does not need `every`.",
+    "Keys that `imgbuild restore` omits; `*` matches any text. If this is set, even to `[]`, it also \
+     omits leases of up to five minutes with their keys, such as locks and leader keys. It does not \
+     need `every`.",
 )
 .never_of_nodes("all members have the same data");

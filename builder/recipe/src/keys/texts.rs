@@ -14,12 +14,9 @@ impl FromStr for Ip {
     type Err = ValueError;
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
-        ip_address(text).map(Self).ok_or_else(|| {
-            wrong(
-                text,
-                "an IP address (an IPv4 address is written as such, without ::ffff:)",
-            )
-        })
+        ip_address(text)
+            .map(Self)
+            .ok_or_else(|| wrong(text, "an IP address (write IPv4 addresses without ::ffff:)"))
     }
 }
 
@@ -37,8 +34,8 @@ impl FromStr for Subnet {
             .ok_or_else(|| {
                 wrong(
                     text,
-                    "a subnet: expected a network's address, '/' and its prefix length (IPv4 \
-                 without ::ffff:)",
+                    "a subnet: expected a network address, '/' and a prefix length (IPv4 without \
+                 ::ffff:)",
                 )
             })
     }
@@ -148,12 +145,7 @@ impl FromStr for FilePath {
             .ok()
             .filter(|_| text.starts_with('/') && !text.ends_with('/') && text.bytes().all(plain))
             .map(Self)
-            .ok_or_else(|| {
-                wrong(
-                    text,
-                    "an absolute path of a file, without blanks and quotes",
-                )
-            })
+            .ok_or_else(|| wrong(text, "an absolute file path without spaces or quotes"))
     }
 }
 

@@ -59,7 +59,7 @@ pub(crate) static CONTENT: Key<FileText, Optional> = Key::optional(
     "content",
     &CONTENT_FORM,
     "none",
-    "The unit's or the drop-in's text.",
+    "The content of the unit or drop-in.",
 )
 .aka(&["text", "contents"]);
 
@@ -67,7 +67,7 @@ pub(crate) static SOURCE: Key<SourcePath, Optional> = Key::optional(
     "source",
     &SOURCE_FORM,
     "none",
-    "The file with that text, relative to the recipe's directory.",
+    "A file with that content, relative to the recipe's directory.",
 )
 .aka(&["src", "from", "file"]);
 
@@ -75,7 +75,7 @@ pub(crate) static DROP_IN: Key<DropInName, Optional> = Key::optional(
     "drop_in",
     &DROP_IN_FORM,
     "none",
-    "The text is a drop-in of this name for the unit, /etc/systemd/system/UNIT.d/NAME.conf.",
+    "Install the text as a drop-in with this name: /etc/systemd/system/UNIT.d/NAME.conf.",
 )
 .aka(&["dropin", "override", "drop-in"]);
 

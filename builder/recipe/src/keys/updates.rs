@@ -87,7 +87,7 @@ pub(crate) static BEFORE_RESTART_TIMEOUT: Key<u16, Required> = Key::default(
     "before_restart_timeout",
     &Between(1, 1200),
     "300",
-    "Seconds that a node's `before_restart` commands may take together. `after_restart` has the \
-     same limit.",
+    "The total timeout for a node's `before_restart` commands, in seconds. `after_restart` has the same \
+     limit.",
 )
 .never_of_nodes(ONE_RULE);

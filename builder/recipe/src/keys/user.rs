@@ -8,7 +8,7 @@ use crate::values::{AccountName, PasswordHash, SshKey};
 
 pub(crate) static USER: Section = Section {
     name: "user",
-    doc: "A user on all nodes, for people who log in or for services. Users of etcd are \
+    doc: "A user on all nodes, for people who log in or for services. For etcd users, see \
           `[[etcd.user]]`.",
     overrides: None,
     own: &[
@@ -26,7 +26,7 @@ pub(crate) static USER: Section = Section {
 pub(crate) static NAME: Key<AccountName, Required> = Key::required(
     "name",
     &ACCOUNT,
-    "Its name, which is also that of its own group.",
+    "Its name, which is also the name of its primary group.",
 )
 .aka(&["username", "user", "login"]);
 
@@ -34,9 +34,9 @@ pub(crate) static UID: Key<u32, Optional> = Key::optional(
     "uid",
     &Between(1000, 59_999),
     "1000 for the first section, 1001 for the second, and so on",
-    "Its number, and that of its group. Files in /var belong to the number. `imgbuild lock` pins the \
-     default, so that it stays when you add or remove other users. A container's files need no [[user]]: \
-     give them a number as their owner, as in `user = \"472\"`.",
+    "Its UID, and the GID of its group. Ownership of files in /var depends on it. `imgbuild lock` pins \
+     the default, so that it does not change when you add or remove other users. A container's files \
+     need no [[user]]: give them a numeric owner, as in `user = \"472\"`.",
 )
 .aka(&["id", "user_id"]);
 
@@ -58,7 +58,7 @@ pub(crate) static SHELL: Key<AbsolutePath, Optional> = Key::optional(
     "shell",
     &PATH,
     "bash, or sh in images without it; without `ssh_keys` and `password_hash`, nologin",
-    "The program that runs when it logs in.",
+    "Its login shell.",
 )
 .aka(&["login_shell"]);
 
@@ -74,7 +74,7 @@ pub(crate) static SSH_KEYS: Key<Vec<Located<SshKey>>, Required> = Key::default(
     "ssh_keys",
     &ListOf(&SSH_KEY),
     "[]",
-    "Public keys with which it can log in over ssh. With any, there is an ssh server.",
+    "Public keys with which it can log in over ssh. Setting any enables the ssh server.",
 )
 .aka(&["ssh", "ssh_authorized_keys", "authorized_keys", "keys"]);
 
@@ -82,8 +82,8 @@ pub(crate) static PASSWORD_HASH: Key<PasswordHash, Optional> = Key::optional(
     "password_hash",
     &HASH,
     "no password",
-    "The hash of its password, for the console and for `sudo`: what `mkpasswd` or `openssl passwd -6` \
-     prints. It is stored only in the node's layer; the ssh server accepts only keys.",
+    "The hash of its password, for the console and for `sudo`: the output of `mkpasswd` or `openssl \
+     passwd -6`. It is stored only in the node's layer; the ssh server accepts only keys.",
 )
 .aka(&["password", "passwd", "hashed_passwd", "hashed_password", "hashedpassword"]);
 
@@ -91,6 +91,6 @@ pub(crate) static LINGER: Key<bool, Required> = Key::default(
     "linger",
     &Flag,
     "false",
-    "Run its own systemd from boot to shutdown, for `systemctl --user` services and rootless containers.",
+    "Run its systemd user instance from boot to shutdown, for `systemctl --user` services and rootless containers.",
 )
 .aka(&["lingering", "enable_linger"]);

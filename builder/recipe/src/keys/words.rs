@@ -58,9 +58,9 @@ words!(
     ModuleSet,
     as_str {
         Auto: "`all` if the recipe adds packages, units, files, programs or container images, else `needed`",
-        Needed: "the drivers of known platforms, what known packages need, and `kernel.modules`",
-        All: "all that a server can need, in about 45 MB: file systems, networks, tunnels, disks and \
-        others, but neither sound nor graphics",
+        Needed: "drivers for known platforms, modules that known packages need, and `kernel.modules`",
+        All: "every module that a server might need, about 45 MB: file systems, networks, tunnels, \
+        disks and others, but neither sound nor graphics",
     }
 );
 
@@ -68,18 +68,18 @@ words!(
     Encryption,
     as_str {
         No: "not encrypted",
-        Key: "opened at every start by a key from the hypervisor, a medium or the keyboard",
-        Tpm2: "opened by the machine's TPM, for signed systems only; needs `secure_boot = \"own\"`",
+        Key: "unlocked at every boot with a key from the hypervisor, removable media or the keyboard",
+        Tpm2: "unlocked by the machine's TPM, for signed systems only; needs `secure_boot = \"own\"`",
     }
 );
 
 words_only! {
     /// The owner of the keys that sign the boot chain.
     SecureBootKind {
-        Debian = "debian": "Debian's signed loader and kernel, which start with stock firmware keys; \
+        Debian = "debian": "Debian's signed loader and kernel, which boot with stock firmware keys; \
             initramfs and layers are not verified",
-        Own = "own": "the cluster's key signs all that runs, and the firmware trusts no other; for a `vm` \
-            with UEFI",
+        Own = "own": "the whole system is signed with the cluster's key, and the firmware trusts no \
+            other; for a `vm` with UEFI",
     }
 }
 
@@ -96,7 +96,7 @@ words_only! {
     /// The source of a node's address.
     AddressMode {
         Static = "static": "static addresses",
-        Dhcp = "dhcp": "a DHCP server assigns the address from the recipe (by a reservation), the \
+        Dhcp = "dhcp": "a DHCP server assigns the address from the recipe (through a reservation), the \
             gateway and the name servers",
     }
 }
@@ -111,7 +111,7 @@ words_only! {
 words_only! {
     /// Suites other than the image's from which individual packages can be installed.
     PackageSuite {
-        Backports = "trixie-backports": "newer versions, made for Debian 13",
+        Backports = "trixie-backports": "newer versions, built for Debian 13",
     }
 }
 
@@ -184,8 +184,8 @@ words!(
 words!(
     Firmware,
     as_str {
-        Uefi: "UEFI; the Raspberry Pi's own, on a Raspberry Pi",
-        Hybrid: "UEFI and a PC's BIOS: the image boots with either; amd64 only",
+        Uefi: "UEFI; on a Raspberry Pi, its own firmware",
+        Hybrid: "UEFI and BIOS: the image boots with either; amd64 only",
     }
 );
 
@@ -201,8 +201,8 @@ words!(
     as_str {
         Main: "Debian itself",
         Contrib: "free software that depends on non-free software",
-        NonFree: "not free",
-        NonFreeFirmware: "firmware that is not free",
+        NonFree: "non-free software",
+        NonFreeFirmware: "non-free firmware",
     }
 );
 
@@ -230,8 +230,8 @@ words!(
     RunMode,
     as_str {
         Service: "a systemd unit",
-        StaticPod: "a container, from the Kubernetes pod manifest \
-        /etc/kubernetes/manifests/etcd.yaml, which podman plays at boot",
+        StaticPod: "a container, from the Kubernetes pod manifest /etc/kubernetes/manifests/etcd.yaml, \
+        which podman runs at boot",
     }
 );
 
@@ -268,9 +268,9 @@ words!(
     BondMode,
     as_str {
         ActiveBackup: "one card at a time; works with every switch",
-        Lacp: "all cards, by LACP, which the switch must be set up for",
-        BalanceXor: "all cards, each for some connections; needs a static group in the switch",
-        BalanceRr: "all cards in turn; needs a static group in the switch",
+        Lacp: "all cards, using LACP; the switch must be configured for it",
+        BalanceXor: "all cards, balanced by connection; needs static link aggregation on the switch",
+        BalanceRr: "all cards, round-robin; needs static link aggregation on the switch",
         BalanceTlb: "sends on all cards, receives on one; works with every switch",
         BalanceAlb: "sends and receives on all cards (IPv4); works with every switch",
     }
@@ -289,10 +289,10 @@ words!(
 words!(
     KeyMode,
     as_str {
-        OwnerReads: "its owner may read it",
-        GroupReads: "its owner and its group may read it",
-        OwnerWrites: "its owner may read and write it",
-        OwnerWritesGroupReads: "likewise, and its group may read it",
+        OwnerReads: "readable by the owner",
+        GroupReads: "readable by the owner and group",
+        OwnerWrites: "readable and writable by the owner",
+        OwnerWritesGroupReads: "readable and writable by the owner, readable by the group",
     }
 );
 

@@ -61,7 +61,7 @@ fn console(
         (ConsoleKind::Login, None, _) => {
             let span = word.map_or(table.span(), |word| word.span);
             let message = format!(
-                "`{}` is missing: nobody would be able to log in",
+                "`{}` is missing: no one would be able to log in",
                 table.path(&keys::ROOT_PASSWORD_HASH)
             );
             Err(table
@@ -78,8 +78,8 @@ fn console(
             );
             Err(table.checker().report(
                 mistake(hash.span, message).label("password not used").help(
-                    "add `console = \"login\"` for a login prompt on the console; the ssh \
-                         server takes keys only",
+                    "add `console = \"login\"` for a login prompt on the console; the ssh server \
+                         accepts only keys",
                 ),
             ))
         }

@@ -11,7 +11,7 @@ use imgbuild_base::TreePath;
 const OWNED: [(&str, &str); 2] = [
     (
         "root",
-        "root's keys and password are `ssh_keys` and `root_password_hash` in [access]",
+        "for root, set `ssh_keys` and `root_password_hash` in [access]",
     ),
     ("etcd", "etcd runs as this user: choose another name"),
 ];
@@ -103,7 +103,7 @@ fn check_name(
     let first = seen.names.iter().find(|first| first.value == name.value);
     if let Some(first) = first {
         return Err(table.repeated(
-            format!("`{path}`: there are two users {}", name.value),
+            format!("`{path}`: there are two users named {}", name.value),
             name.span,
             first.span.clone(),
             "use a different name for each user",
@@ -122,7 +122,7 @@ fn check_uid(
     if let Some(first) = first {
         let path = table.path(&keys::UID);
         return Err(table.repeated(
-            format!("`{path}`: two users have the number {}", uid.value),
+            format!("`{path}`: two users have UID {}", uid.value),
             uid.span,
             first.span.clone(),
             "set a different `uid` for each; without it, the first section has 1000, the second 1001",

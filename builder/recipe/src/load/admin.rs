@@ -14,7 +14,7 @@ pub(super) fn read(table: &Table<'_>) -> Result<Vec<AdminFile>, Reported> {
         let path = path?;
         if let Some(first) = seen.iter().find(|first| first.value.0 == path.value.0) {
             let message = format!("`admin.file.path`: {} is defined twice", path.value.0);
-            let help = "leave one of them out";
+            let help = "remove one of them";
             return Err(table.repeated(message, path.span, first.span.clone(), help));
         }
         seen.push(path.clone());

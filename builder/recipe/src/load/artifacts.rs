@@ -68,7 +68,7 @@ fn link_programs(sections: &mut [ArtifactSection<'_>]) -> Result<(), Reported> {
         let names = programs.iter().map(|(name, _)| name.as_str());
         let help = match nearest(name.as_str(), names) {
             Some(near) => format!("did you mean \"{near}\"?"),
-            None => format!("add a [[program]] that is named {name}"),
+            None => format!("add a [[program]] named {name}"),
         };
         let table = &section.table;
         let span = table.written_at(&keys::container_image::PROGRAM);

@@ -185,7 +185,7 @@ fn check_kernel(
             );
             Err(image.checker().report(
                 mistake(found.span, message)
-                    .label("expected generic or a package's name")
+                    .label("expected generic or a package name")
                     .help("remove it: the image then uses the board's kernel"),
             ))
         }
@@ -219,7 +219,7 @@ fn check_single_origin(table: &Table<'_>) -> Result<(), Reported> {
     let all: [(&'static dyn KeyDeclaration, &str); 3] = [
         (&keys::SOURCE, "from this file"),
         (&keys::REPOSITORY, "from this repository"),
-        (&keys::SUITE, "from another place"),
+        (&keys::SUITE, "from this suite"),
     ];
     let written: Vec<_> = all
         .into_iter()
@@ -232,9 +232,9 @@ fn check_single_origin(table: &Table<'_>) -> Result<(), Reported> {
     let message = format!("`{one}` and `{two}` cannot be combined");
     Err(table.checker().report(
         mistake(other.clone(), message)
-            .label("from another place")
+            .label("a second source")
             .also(from.clone(), *label)
-            .help("leave one of them out"),
+            .help("remove one of them"),
     ))
 }
 

@@ -11,14 +11,14 @@ const OWNED: [(&[&str], &str); 4] = [
         &["kernel", "initramfs", "ramfsfile", "ramfsaddr", "os_prefix"],
         "the first lines of config.txt select the kernel, and `imgbuild deploy` changes them",
     ),
-    (&["cmdline"], "kernel parameters are `kernel.args`"),
+    (&["cmdline"], "set kernel parameters in `kernel.args`"),
     (
         &["include", "overlay_prefix"],
-        "write all lines here; an overlay is a file NAME.dtbo next to the recipe",
+        "put all lines here; for an overlay, save NAME.dtbo next to the recipe",
     ),
     (
         &["arm_64bit", "upstream_kernel"],
-        "it follows from `image.arch` and Debian's kernel",
+        "it is determined by `image.arch` and Debian's kernel",
     ),
 ];
 
@@ -33,7 +33,7 @@ pub(super) fn read(table: &Table<'_>, board: Board) -> Result<Option<Vec<ConfigL
         return Err(table.checker().report(
             mistake(lines.span, message)
                 .label("only for board = \"raspberry-pi\"")
-                .help("remove it; kernel parameters are `kernel.args`"),
+                .help("remove it; set kernel parameters in `kernel.args`"),
         ));
     }
     let mut wrong = None;
@@ -42,7 +42,7 @@ pub(super) fn read(table: &Table<'_>, board: Board) -> Result<Option<Vec<ConfigL
         let owned = OWNED.iter().find(|(keys, _)| keys.contains(&key));
         if let Some((_, help)) = owned {
             let message = format!("`{path}`: {key} is set by imgbuild");
-            let found = mistake(line.span.clone(), message).label("not a recipe's");
+            let found = mistake(line.span.clone(), message).label("not allowed in a recipe");
             wrong = Some(table.checker().report(found.help(*help)));
         }
     }

@@ -16,7 +16,7 @@ pub(super) fn read(table: &Table<'_>, _: Arch) -> Result<Declaration, Reported> 
         (Some(source), Some(program)) => {
             let message =
                 "`container_image.source` and `container_image.program` cannot be combined";
-            let wrong = mistake(program.span, message).label("a second origin");
+            let wrong = mistake(program.span, message).label("a second source");
             let wrong = wrong.also(source.span, "the first");
             return Err(table.checker().report(wrong.help("remove one of them")));
         }

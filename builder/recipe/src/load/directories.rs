@@ -68,7 +68,7 @@ fn read_all(
                     format!("`{key}`: {} is defined twice", path.absolute()),
                     directory.span,
                     first.span.clone(),
-                    "leave one of them out",
+                    "remove one of them",
                 ));
             }
             seen.push((directory, nodes));
@@ -119,7 +119,7 @@ fn read_one(table: &Table<'_>, accounts: &[Account]) -> Result<Located<Directory
         let searchable = bits | 0o100 | ((bits & 0o044) >> 2);
         return Err(table.checker().report(
             mistake(mode.span.clone(), message)
-                .label("a mode for files")
+                .label("lacks the execute bit")
                 .help(format!("did you mean \"{searchable:04o}\"?")),
         ));
     }
@@ -137,13 +137,13 @@ fn refusal(path: &TreePath, persist: bool, is_temporary: bool) -> Option<(String
     if SHARED.split(' ').any(|dir| dir == path.as_str()) {
         return Some((
             "is shared by the whole system".to_owned(),
-            "name the directory of one program in it".to_owned(),
+            "use a subdirectory for one program".to_owned(),
         ));
     }
     if let Some(dir) = MERGED.iter().find(|dir| path.is_within(dir)) {
         return Some((
             format!("is reached through /{dir}, a link to /usr/{dir}"),
-            format!("name a program's own directory below /usr/{dir}"),
+            format!("use a program's own directory below /usr/{dir}"),
         ));
     }
     if let Some((_, instead)) = builders(path) {

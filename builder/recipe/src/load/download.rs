@@ -216,7 +216,7 @@ impl Placeholders<'_> {
     ) -> Result<String, Reported> {
         let refuse = |problem: String, help: String| {
             let message = format!("`{}`: {problem}", self.table.path(key));
-            let wrong = mistake(span.clone(), message).label("cannot be filled in");
+            let wrong = mistake(span.clone(), message).label("cannot be expanded");
             self.table.checker().report(wrong.help(help))
         };
         let all = || "use {version}, {arch}, {goarch} or {machine}".to_owned();
@@ -226,7 +226,7 @@ impl Placeholders<'_> {
                 return Err(refuse("`{` has no matching `}`".to_owned(), all()));
             };
             if before.ends_with('$') {
-                let problem = format!("${{{name}}} is a shell's variable");
+                let problem = format!("${{{name}}} is a shell variable");
                 return Err(refuse(problem, format!("remove the `$`, and {}", all())));
             }
             let value = self

@@ -204,7 +204,7 @@ fn released(
         return Ok(source.value);
     }
     let message = format!(
-        "`{}`: upstream releases no etcd for armhf",
+        "`{}`: upstream does not release etcd for armhf",
         table.path(&keys::SOURCE)
     );
     Err(table.checker().report(
@@ -232,7 +232,7 @@ fn program_dir(
     Err(table.checker().report(
         mistake(dir.span, message)
             .label("expected /usr/bin")
-            .help("leave it out"),
+            .help("remove it"),
     ))
 }
 
@@ -253,7 +253,7 @@ fn log_dir(
         );
         return Err(table.checker().report(
             mistake(table.span(), message)
-                .label("not only used by etcd's log")
+                .label("not reserved for etcd's log")
                 .help("choose a separate directory, such as \"/var/lib/etcd-wal\""),
         ));
     }
@@ -301,7 +301,7 @@ fn standalone(
                 table.path(&keys::RUN)
             ),
         )
-        .label("its programs need Debian's libraries, which the image has not got")
+        .label("its binaries need Debian's libraries, which the container image lacks")
         .help("use source = \"build\" or \"release\", or run = \"service\""),
     ))
 }
@@ -323,7 +323,7 @@ fn config_style(
             Err(table.checker().report(
                 mistake(found.span, message)
                     .label("expected \"flags\"")
-                    .help("leave it out"),
+                    .help("remove it"),
             ))
         }
         Some(found) => Ok(found.value),
@@ -344,7 +344,7 @@ fn supported(table: &Table<'_>, version: &Located<EtcdVersion>) -> Result<EtcdVe
     Err(table.checker().report(
         mistake(version.span.clone(), message)
             .label(format!("expected a release of {}", known.join(", ")))
-            .help("older ones no longer get security fixes; newer ones may have other options"),
+            .help("older ones no longer get security fixes; newer ones may have different options"),
     ))
 }
 
@@ -365,7 +365,7 @@ fn settle_config_path(
             Err(table.checker().report(
                 mistake(path.span, message)
                     .label("no file")
-                    .help("leave it out, or use config = \"file\" or \"environment\""),
+                    .help("remove it, or use config = \"file\" or \"environment\""),
             ))
         }
     }
@@ -383,7 +383,7 @@ fn from_layer(
     let message = format!("`{}`: /{owned} is created by imgbuild", table.path(key));
     Err(table.checker().report(
         mistake(path.span.clone(), message)
-            .label("not for etcd")
+            .label("cannot be used for etcd")
             .help("remove it to use the default path"),
     ))
 }

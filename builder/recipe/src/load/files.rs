@@ -20,30 +20,36 @@ pub(super) const MERGED: [&str; 6] = ["bin", "sbin", "lib", "lib32", "lib64", "l
 const OWNED: [(&str, &str); 14] = [
     (
         "etc/passwd",
-        "users are sections [[user]], or are created by packages",
+        "users come from [[user]] sections or from packages",
     ),
     (
         "etc/group",
-        "groups are sections [[group]], or are created by packages",
+        "groups come from [[group]] sections or from packages",
     ),
     (
         "etc/shadow",
-        "passwords are `access.root_password_hash` and `user.password_hash`",
+        "set passwords with `access.root_password_hash` and `user.password_hash`",
     ),
-    ("etc/gshadow", "groups are sections [[group]]"),
-    ("etc/hostname", "the host name is `node.hostname`"),
+    ("etc/gshadow", "define groups in [[group]] sections"),
+    ("etc/hostname", "set the host name with `node.hostname`"),
     ("etc/hosts", "it lists the nodes from `[[node]]`"),
     ("etc/machine-id", "it is derived from the cluster's secret"),
-    ("etc/resolv.conf", "name servers are `network.dns`"),
+    ("etc/resolv.conf", "set name servers with `network.dns`"),
     ("etc/mtab", "it is a link to the mount table"),
-    ("etc/systemd/system", "units are sections [[unit]]"),
-    ("usr/lib/systemd/system", "units are sections [[unit]]"),
-    ("usr/lib/modules", "modules are `kernel.modules`"),
+    ("etc/systemd/system", "define units in [[unit]] sections"),
+    (
+        "usr/lib/systemd/system",
+        "define units in [[unit]] sections",
+    ),
+    ("usr/lib/modules", "list modules in `kernel.modules`"),
     (
         "usr/lib/clock-epoch",
-        "it is the earliest time of the node's clock, from the lock",
+        "it sets the minimum time of the node's clock, and comes from the lock",
     ),
-    ("root/.ssh/authorized_keys", "keys are `access.ssh_keys`"),
+    (
+        "root/.ssh/authorized_keys",
+        "list keys in `access.ssh_keys`",
+    ),
 ];
 
 /// Returns the managed path that equals or contains `path`, with its hint.
@@ -254,7 +260,7 @@ fn check_removal(table: &Table<'_>, file: &UserFile, at: &Range<usize>) -> Resul
             mistake(span, format!("`{remove}` and `{key}` cannot be combined"))
                 .label("only for a file that is written")
                 .also(at.clone(), "removes the file")
-                .help("leave one of them out"),
+                .help("remove one of them"),
         ))
     })
 }
@@ -308,7 +314,7 @@ fn at_most_one(table: &Table<'_>, keys: &[&'static dyn KeyDeclaration]) -> Resul
         mistake(span, format!("`{first}` and `{second}` cannot be combined"))
             .label("content set again")
             .also(first_span, "the content")
-            .help("leave one of them out"),
+            .help("remove one of them"),
     ))
 }
 
@@ -366,7 +372,7 @@ fn check_path(
             )
             .label("again")
             .also(first.span.clone(), "first here")
-            .help("leave one of them out"),
+            .help("remove one of them"),
         ));
     }
     Ok(Located {

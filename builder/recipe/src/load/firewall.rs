@@ -164,7 +164,7 @@ fn check_networks(
                 mistake(found.span, message)
                     .label("expected a network")
                     .help(format!(
-                        "did you mean \"{}\"? one host is \"{}/{}\"",
+                        "did you mean \"{}\"? For a single host, use \"{}/{}\"",
                         net.trunc(),
                         net.addr(),
                         net.max_prefix_len()

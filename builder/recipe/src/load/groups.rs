@@ -38,10 +38,10 @@ fn check_name(
     let key = table.path(&keys::NAME);
     if let Some((first, _)) = seen.iter().find(|(first, _)| first.value == name.value) {
         return Err(table.repeated(
-            format!("`{key}`: there are two groups {}", name.value),
+            format!("`{key}`: there are two groups named {}", name.value),
             name.span.clone(),
             first.span.clone(),
-            "leave one of them out",
+            "remove one of them",
         ));
     }
     if accounts.iter().any(|account| account.name == name.value) {
@@ -66,7 +66,7 @@ fn check_gid(
         return Ok(());
     };
     let key = table.path(&keys::GID);
-    let message = format!("`{key}`: the group {other} has the number {}", gid.value);
+    let message = format!("`{key}`: the group {other} already has GID {}", gid.value);
     Err(table.checker().report(
         mistake(gid.span.clone(), message)
             .label("taken")

@@ -136,7 +136,7 @@ fn check_args(
         if let Some((_, why)) = OWNED.iter().find(|(keys, _)| keys.contains(&key)) {
             wrong = Some(report(
                 format!("`{path}`: {key} is set by imgbuild"),
-                "not a recipe's",
+                "not allowed in a recipe",
                 (*why).to_owned(),
             ));
         } else if key.starts_with("imgbuild.") && !INITRAMFS.contains(&key) {
@@ -161,9 +161,9 @@ fn check_args(
             table.checker().report(
                 mistake(
                     all.span.clone(),
-                    format!("`{path}`: {length} bytes are too long"),
+                    format!("`{path}`: {length} bytes is too long"),
                 )
-                .label(format!("expected at most {MAX_ARGS_LEN} bytes in all"))
+                .label(format!("expected at most {MAX_ARGS_LEN} bytes in total"))
                 .help("the kernel truncates a longer command line"),
             ),
         );
@@ -182,8 +182,8 @@ fn check_sysctl(
             wrong = Some(
                 table.checker().report(
                     mistake(name.span.clone(), format!("`{path}` is set by imgbuild"))
-                        .label("not a recipe's")
-                        .help("the host name is `node.name`"),
+                        .label("not allowed in a recipe")
+                        .help("set the host name with `node.name`"),
                 ),
             );
         }
@@ -197,7 +197,7 @@ fn check_sysctl(
                     mistake(name.span.clone(), format!("`{path}` is set twice"))
                         .label("again")
                         .also(first.span.clone(), "first here")
-                        .help("leave one of them out"),
+                        .help("remove one of them"),
                 ),
             );
         }

@@ -65,7 +65,7 @@ fn check_plain<'a>(
     };
     let key = &keys::INSECURE_LOCAL_LISTENER;
     let span = table.written_at(key).unwrap_or_else(|| table.span());
-    let message = format!("`{}`: [etcd] listens on {at} already", table.path(key));
+    let message = format!("`{}`: [etcd] already listens on {at}", table.path(key));
     Err(table.checker().report(
         mistake(span, message)
             .label("127.0.0.1:2379 is already in use")
@@ -105,7 +105,7 @@ fn check(
     } else if plain && at.clashes(local) {
         complain("is used by insecure_local_listener")
             .label("127.0.0.1:2379 is already in use")
-            .help("choose another port, or leave insecure_local_listener out")
+            .help("choose another port, or remove insecure_local_listener")
     } else {
         return Ok(());
     };

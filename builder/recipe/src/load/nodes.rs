@@ -126,7 +126,7 @@ fn check_series(tables: &[Table<'_>], nodes: &[Node]) -> Result<(), Reported> {
     let message = format!("`node.etcd.version`: etcd {newest} and {oldest} cannot form a cluster");
     Err(table.checker().report(
         mistake(written.unwrap_or_else(|| table.span()), message)
-            .label(format!("this one runs {newest}, another {oldest}"))
+            .label(format!("this one runs {newest}, another runs {oldest}"))
             .help("etcd is upgraded one minor release at a time"),
     ))
 }
@@ -332,7 +332,7 @@ fn check_hostname(
         return Err(table.checker().report(
             mistake(found.span, "`node.hostname`: localhost is reserved")
                 .label("expected a unique name")
-                .help("for example \"rack-7\"; left out, it is the node's name"),
+                .help("for example \"rack-7\"; the default is the node's name"),
         ));
     }
     check_name_unique(table, &keys::HOSTNAME, &found.value, &found.span, seen);
@@ -386,7 +386,7 @@ fn check_address(
     if let Some((_, span)) = gateway.filter(|(gateway, _)| *gateway == ip) {
         let found = at("is the gateway's address")
             .label("already used by the gateway")
-            .help("choose another address of the subnet");
+            .help("choose another address in the subnet");
         table.checker().report(match span {
             Some(span) => found.also(span, "the gateway"),
             None => found,

@@ -77,7 +77,7 @@ fn known(
         }
         Some(option) if option.keeper != OptionOwner::Recipe => {
             complain(format!("`{path}`: `{word}` cannot be set here"))
-                .label("not in options")
+                .label("not allowed in options")
                 .help(instead(option))
         }
         Some(option) => match (version.series, version.style) {
@@ -93,7 +93,7 @@ fn known(
             (_, Some(ConfigStyle::File)) if option.place == ConfigFileKey::Nowhere => complain(
                 format!("`{path}`: etcd does not read `{word}` from a configuration file"),
             )
-            .label("only a flag or a variable")
+            .label("available only as a flag or an environment variable")
             .help("use config = \"environment\" or config = \"flags\" in [etcd]"),
             _ => return Ok(option),
         },

@@ -151,11 +151,11 @@ fn misplaced(path: &TreePath) -> Option<(&'static str, &'static str)> {
     if SHARED.contains(&path.as_str()) {
         return Some((
             "is shared with other programs, which would lose access",
-            "not for etcd alone",
+            "not reserved for etcd",
         ));
     }
     if OTHERS.iter().any(|other| path.is_within(other)) {
-        return Some(("belongs to another program", "not for etcd"));
+        return Some(("belongs to another program", "cannot be used for etcd"));
     }
     None
 }

@@ -36,7 +36,7 @@ fn read_one(
         );
         return Err(table.checker().report(
             mistake(at, message)
-                .label("nowhere to be found")
+                .label("has no effect")
                 .also(suite.span, "a directory, not a suite")
                 .help("remove it, or write the suite without `/`"),
         ));
@@ -57,9 +57,9 @@ fn unsigned(table: &Table<'_>) -> Reported {
     let message = format!("`{path}` is missing: anything from that server would be installed");
     table.checker().report(
         mistake(table.span(), message)
-            .label("signed by whom?")
+            .label("needs a signing key")
             .help(
-                "save the key that the repository's instructions name next to the recipe, and add \
+                "save the key from the repository's setup instructions next to the recipe, and add \
                  `signed_by = \"FILE\"`",
             ),
     )
@@ -72,7 +72,7 @@ fn check_name(
 ) -> Result<RepositoryName, Reported> {
     if let Some(first) = names.iter().find(|first| first.value == name.value) {
         let path = table.path(&keys::NAME);
-        let message = format!("`{path}`: there are two repositories {}", name.value);
+        let message = format!("`{path}`: there are two repositories named {}", name.value);
         return Err(table.checker().report(
             mistake(name.span, message)
                 .label("again")
@@ -99,7 +99,7 @@ pub(super) fn check_known(
     let names: Vec<&str> = repositories.iter().map(|one| one.name.as_str()).collect();
     let help = if names.is_empty() {
         format!(
-            "add a section [[repository]] with `name = \"{}\"`",
+            "add a [[repository]] section with `name = \"{}\"`",
             found.value
         )
     } else {

@@ -67,7 +67,7 @@ fn read_role(
                 format!("`etcd.role`: the role {name} has no permissions"),
             )
             .label("no keys")
-            .help("add for example `read_write = [\"/app/*\"]`"),
+            .help("add, for example, `read_write = [\"/app/*\"]`"),
         ));
     }
     Ok(Role { name, keys })
@@ -146,7 +146,7 @@ fn read_password(
         Some(user) if user.value.as_str().contains(':') => refuse(
             user.span.clone(),
             "the name of a user with a password cannot contain ':'".to_owned(),
-            "rename the user: etcdctl takes the rest of the name for the password",
+            "rename the user: etcdctl treats the rest of the name as the password",
         ),
         Some(user) if secret.per_node && !user.value.is_per_node() => refuse(
             name.span,

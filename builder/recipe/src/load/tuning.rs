@@ -155,7 +155,7 @@ fn check_metrics_listeners(table: &Table<'_>, tuning: &Tuning) -> Result<(), Rep
                     table.path(&keys::METRICS)
                 ),
             )
-            .label("twice the same port")
+            .label("port used twice")
             .help("choose another port, or metrics = \"off\""),
         )),
     }
@@ -193,7 +193,7 @@ fn read_raft_timing(
         mistake(wrong.span.clone(), message)
             .label(format!("expected at least {}", pace * 5))
             .help(format!(
-                "ten heartbeats are usual: election_ms = {}",
+                "the usual value is ten heartbeats: election_ms = {}",
                 pace * 10
             )),
     ))
@@ -223,7 +223,7 @@ fn read_quota(
     Err(table.checker().report(
         mistake(quota.span.clone(), message)
             .label(help)
-            .help("2G is etcd's own default, 512M the one for armhf"),
+            .help("the default is 2G, or 512M on armhf"),
     ))
 }
 
@@ -238,7 +238,7 @@ fn check_metrics(table: &Table<'_>, found: Located<Listen>) -> Result<Listen, Re
             Err(table.checker().report(
                 mistake(found.span.clone(), message)
                     .label("2379 is for clients, 2380 for peers")
-                    .help("2381 is usual: \"127.0.0.1:2381\""),
+                    .help("the usual port is 2381: \"127.0.0.1:2381\""),
             ))
         }
         _ => Ok(found.value),

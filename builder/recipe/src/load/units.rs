@@ -51,15 +51,15 @@ pub(super) fn read(
                 .find(|(first, its, _)| same(first, &unit) && its.overlaps(&nodes));
             if let Some((.., first)) = first {
                 let what = match drop_in(&unit) {
-                    Some(name) => format!("two drop-ins {name} of {}", unit.name),
-                    None => format!("two units {}", unit.name),
+                    Some(name) => format!("two drop-ins named {name} for {}", unit.name),
+                    None => format!("two units named {}", unit.name),
                 };
                 let message = format!("`{}`: there are {what}", table.path(&keys::NAME));
                 return Err(table.checker().report(
                     mistake(span, message)
                         .label("again")
                         .also(first.clone(), "first here")
-                        .help("leave one of them out"),
+                        .help("remove one of them"),
                 ));
             }
             seen.push((unit, nodes, span));
@@ -147,7 +147,7 @@ fn action(table: &Table<'_>, written: &UnitKeys) -> Result<UnitAction, Reported>
                 table.path(&keys::REPLACE)
             ),
             "nothing to replace",
-            "remove it, or set the unit's text with `content` or `source`",
+            "remove it, or set the unit's content with `content` or `source`",
         );
     }
     if written.mask.value {
@@ -165,7 +165,7 @@ fn action(table: &Table<'_>, written: &UnitKeys) -> Result<UnitAction, Reported>
                     table.path(&keys::MASK)
                 ),
                 "the unit is masked",
-                "leave one of them out",
+                "remove one of them",
             ),
         };
     }
@@ -176,7 +176,7 @@ fn action(table: &Table<'_>, written: &UnitKeys) -> Result<UnitAction, Reported>
                     span,
                     format!("{name} cannot be enabled in the section for its drop-in"),
                     "starts the unit, not the drop-in",
-                    "write another [[unit]] with the name and `enable = true`",
+                    "add another [[unit]] with the name and `enable = true`",
                 );
             }
             check_text(table, name, content, false)?;
@@ -187,7 +187,7 @@ fn action(table: &Table<'_>, written: &UnitKeys) -> Result<UnitAction, Reported>
         }
         (None, Some(drop_in)) => refuse(
             &drop_in.span,
-            format!("`{}` without a text", table.path(&keys::DROP_IN)),
+            format!("`{}` has no content", table.path(&keys::DROP_IN)),
             "needs content",
             "add `content = \"...\"` or `source = \"FILE\"`",
         ),
@@ -253,7 +253,7 @@ fn start(table: &Table<'_>, written: &UnitKeys) -> Result<Start, Reported> {
             )
             .label("disabled here")
             .also(by.span.clone(), "wanted by these")
-            .help("leave one of them out"),
+            .help("remove one of them"),
         )),
         (_, Some(by)) if by.value.is_empty() => Err(table.checker().report(
             mistake(
@@ -261,7 +261,7 @@ fn start(table: &Table<'_>, written: &UnitKeys) -> Result<Start, Reported> {
                 format!("`{}` is empty", table.path(&keys::WANTED_BY)),
             )
             .label("nothing would start the unit")
-            .help("for example [\"multi-user.target\"], or leave it out"),
+            .help("for example [\"multi-user.target\"], or remove it"),
         )),
         (_, Some(by)) if name.is_template() => Err(no_instance(table, written, &by.span)),
         (_, Some(by)) => Ok(Start::WantedBy(
@@ -271,7 +271,7 @@ fn start(table: &Table<'_>, written: &UnitKeys) -> Result<Start, Reported> {
             Some(None) => Err(table.checker().report(
                 mistake(
                     enable.span.clone(),
-                    format!("{name} cannot be enabled: its text has no section [Install]"),
+                    format!("{name} cannot be enabled: it has no [Install] section"),
                 )
                 .label("needs an [Install] section")
                 .also(
@@ -296,7 +296,7 @@ fn start(table: &Table<'_>, written: &UnitKeys) -> Result<Start, Reported> {
                     Err(table.checker().report(
                         mistake(enable.span.clone(), message)
                             .label("cannot be enabled")
-                            .help("fix the text, or set `wanted_by`"),
+                            .help("fix the unit, or set `wanted_by`"),
                     ))
                 }
             },
@@ -315,7 +315,7 @@ fn no_instance(table: &Table<'_>, written: &UnitKeys, span: &Range<usize>) -> Re
         )
         .label("needs an instance name")
         .help(format!(
-            "write another [[unit]] with `name = \"{instance}\"` and `enable = true`"
+            "add another [[unit]] with `name = \"{instance}\"` and `enable = true`"
         )),
     )
 }

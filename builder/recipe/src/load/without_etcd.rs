@@ -46,7 +46,7 @@ pub(super) fn check(root: &Table<'_>) -> Result<(), Reported> {
     let updates = root.section(&keys::UPDATES)?;
     let url = updates.written_at(&updates::URL).map(|span| {
         let message = format!(
-            "`{}`: nodes restart one at a time, which they arrange through etcd",
+            "`{}`: nodes restart one at a time, which they coordinate through etcd",
             updates.path(&updates::URL)
         );
         let found = mistake(span, message).label("[cluster] has `etcd = false`");

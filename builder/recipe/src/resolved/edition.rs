@@ -15,8 +15,8 @@ impl Edition {
     pub(crate) const KEY: &str = "cluster.edition";
 
     /// The end of a warning about a result that depends on the edition.
-    pub const ADVICE: &str = "`imgbuild lock` switches to edition 2; set `edition = 1` in [cluster] \
-                              to keep the old result, or `edition = 2` to switch now";
+    pub const ADVICE: &str = "`imgbuild lock` switches to edition 2; set `edition = 1` in [cluster] to \
+                              keep the old behaviour, or `edition = 2` to switch now";
 
     pub const fn is_first(self) -> bool {
         !matches!(self, Self::Second)

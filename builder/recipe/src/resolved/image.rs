@@ -147,7 +147,7 @@ impl Format {
 
     pub const fn about(self) -> &'static str {
         match self {
-            Self::Img => "a raw disk image, to be written to a card or given to a machine",
+            Self::Img => "a raw disk image, for flashing or for use as a VM's disk",
             Self::ImgZst => "the raw image compressed with zstd: fast",
             Self::ImgXz => {
                 "the raw image compressed with xz: small, supported by all flashing tools"
@@ -166,8 +166,8 @@ impl Format {
                 "the layers as files: one each for the operating system and etcd, and one per node"
             }
             Self::Overlay => {
-                "an archive to be unpacked on a machine that runs Debian, Ubuntu or Raspberry Pi \
-                 OS already: etcd, its certificates, configuration and unit"
+                "an archive to be unpacked on a machine that already runs Debian, Ubuntu or Raspberry \
+                 Pi OS: etcd, its certificates, configuration and unit"
             }
             Self::OsList => {
                 "for a Raspberry Pi: a list of the compressed images, for use as a repository in \
@@ -288,12 +288,12 @@ impl Board {
         // does. The Pi 1 and Pi Zero are ARMv6, which Debian's armhf does not support.
         let message = match letters.trim_end_matches('b') {
             "pi5" | "rpi5" | "raspberrypi5" | "cm5" => {
-                "a Raspberry Pi 5 needs a newer kernel than new recipes have: start from the output \
-                 of `imgbuild show pi5-3node`, with board = \"raspberry-pi\""
+                "a Raspberry Pi 5 needs a newer kernel than the default: start from the output of \
+                 `imgbuild show pi5-3node`, with board = \"raspberry-pi\""
             }
             "pi1" | "rpi1" | "raspberrypi1" | "pi0" | "pizero" | "rpizero" | "raspberrypizero" => {
-                "there is no Debian armhf for the ARMv6 of a Raspberry Pi 1 or Zero; raspberry-pi \
-                 is for the Pi 2, 3, 4, Zero 2 W and CM4"
+                "Debian's armhf does not support the ARMv6 CPU of a Raspberry Pi 1 or Zero; \
+                 raspberry-pi is for the Pi 2, 3, 4, Zero 2 W and CM4"
             }
             _ if is(&["rpi", "raspberry", "raspi"]) || letters.starts_with("pi") => {
                 "did you mean \"raspberry-pi\"?"

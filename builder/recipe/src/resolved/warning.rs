@@ -25,29 +25,29 @@ pub enum Warning {
     OpenConsole,
     #[error(
         "encrypt = \"tpm2\" on arm64 needs a TPM with the CRB interface: Debian's kernel has no driver \
-         for that of QEMU, libvirt and `imgbuild run`; use \"key\" there"
+         for the TPM in QEMU, libvirt and `imgbuild run`; use \"key\" there"
     )]
     TpmOnArm,
     #[error(
-        "members run etcd {oldest} and {newest}: the cluster has only the features of the older \
+        "members run etcd {oldest} and {newest}: the cluster supports only the features of the older \
          version until all members are upgraded"
     )]
     MixedSeries { oldest: String, newest: String },
     #[error(
-        "{node}: peer-cert-allowed-cn is ignored, because it would accept the client {client} as a member; \
-         the peer port accepts only members without this option"
+        "{node}: peer-cert-allowed-cn is ignored, because it would accept the client {client} as a \
+         member; even without this option, the peer port accepts only members"
     )]
     ClientAsPeer { node: NodeName, client: String },
     #[error(
-        "{node}: etcd gets flags instead of a configuration file, in which versions before 3.5.15 cannot \
-         close the peer port to clients: upgrade etcd, or set config = \"flags\""
+        "{node}: etcd gets flags instead of a configuration file, in which versions before 3.5.15 \
+         cannot keep clients off the peer port: upgrade etcd, or set config = \"flags\""
     )]
     ConfigFileTooOld { node: NodeName },
     #[error("{node}: with unsafe-no-fsync a power cut may lose or damage etcd's data")]
     NoFsync { node: NodeName },
     /// An interface name that neither the kernel nor imgbuild creates.
     #[error(
-        "{node}: imgbuild knows of nothing that creates an interface {interface}; network cards are \
+        "{node}: nothing in the recipe is known to create the interface {interface}; network cards are \
          named eth0, eth1, ..."
     )]
     UnknownInterface {
@@ -55,7 +55,7 @@ pub enum Warning {
         interface: InterfaceName,
     },
     #[error(
-        "several members advertise {url} to clients, which then see only one member; this is right \
+        "several members advertise {url} to clients, which then see only one member; this makes sense \
          only for a load balancer"
     )]
     SharedClientUrl { url: String },
@@ -65,8 +65,8 @@ pub enum Warning {
     )]
     UnknownClientName { node: NodeName, url: String },
     #[error(
-        "{node}: it advertises {url} to clients, which for each client means its own machine; this \
-         is right only for clients on the node"
+        "{node}: it advertises {url} to clients, which points each client at its own machine; this \
+         works only for clients on the node"
     )]
     LoopbackClientUrl { node: NodeName, url: String },
     /// An advertised address is in the cluster's subnet but does not belong to any node.
@@ -85,7 +85,7 @@ pub enum Warning {
     },
     /// etcd listens on an address that the node can get only from DHCP.
     #[error(
-        "{node}: etcd starts only when a DHCP server has given the node {address}, on which it \
+        "{node}: etcd starts only after a DHCP server has assigned the node {address}, on which it \
          listens"
     )]
     UncertainListener { node: NodeName, address: IpAddr },
@@ -93,8 +93,8 @@ pub enum Warning {
     LogFile { node: NodeName, path: String },
     /// An option refers to a file that the recipe does not create.
     #[error(
-        "{node}: etcd's {option} names {path}, which no [[file]] of the recipe writes: without it \
-         etcd does not start"
+        "{node}: etcd's {option} refers to {path}, which no [[file]] in the recipe provides: etcd will \
+         not start without it"
     )]
     MissingFile {
         node: NodeName,
@@ -103,7 +103,7 @@ pub enum Warning {
     },
     #[error(
         "{file} also describes a cluster named {name}: with the same secret, both have the same keys \
-         and token, and their members may mix; use a different name for each cluster"
+         and token, and members could join the wrong cluster; use a different name for each cluster"
     )]
     SameCluster { name: ClusterName, file: String },
     #[error("{node}: nothing would import its container images: add {package} to `packages`")]
@@ -112,8 +112,8 @@ pub enum Warning {
         package: &'static str,
     },
     #[error(
-        "[[{section}]] at {by} replaces all such sections of the base, including the one at {dropped}: \
-         to keep them, move the new ones to a file in `include`"
+        "[[{section}]] at {by} replaces all such sections in the base recipe, including the one at \
+         {dropped}: to keep them, move the new ones to a file in `include`"
     )]
     DroppedSections {
         section: String,
@@ -128,11 +128,11 @@ pub enum Warning {
     #[error("{template}: in edition 2, {change}: {}", Edition::ADVICE)]
     TemplateEdition { template: String, change: String },
     #[error(
-        "{place} has a Jinja tag with `{name}`, which is copied as it is: only the file of a \
-         `template` is rendered, so move the tag there"
+        "{place} has a Jinja tag with `{name}`, which is copied verbatim: only the file of a `template` \
+         is rendered, so move the tag there"
     )]
     UnrenderedTag { place: String, name: String },
-    #[error("using {used}; to use {other}, give its path")]
+    #[error("using {used}; to use {other}, pass its path")]
     TwoRecipes { used: String, other: String },
     #[error("using {used} in this directory, not the built-in recipe {name}")]
     HiddenBuiltin {
@@ -155,7 +155,7 @@ pub enum Warning {
         address: IpAddr,
     },
     #[error(
-        "{one} and {other} have different heartbeats or election times: they must be the same on all \
+        "{one} and {other} have different heartbeats or election timeouts: they must be the same on all \
          members, or the leader may keep changing"
     )]
     MixedPace { one: NodeName, other: NodeName },
@@ -184,8 +184,8 @@ pub enum Warning {
     )]
     ClientWithoutRights { user: SubjectName },
     #[error(
-        "the [[etcd.user]] {user} has a password, but etcd's JSON gateway refuses all certificates of the \
-         recipe: add a [[pki.client]] with `common_name = \"\"`"
+        "the [[etcd.user]] {user} has a password, but etcd's JSON gateway refuses all of the recipe's \
+         certificates: add a [[pki.client]] with `common_name = \"\"`"
     )]
     PasswordWithoutCertificate { user: SubjectName },
     #[error(
@@ -224,8 +224,8 @@ pub enum Warning {
         address: IpAddr,
     },
     #[error(
-        "{node}: it cannot find the address of {name}, its server for {what}: it has no name server; \
-         add `dns` to [network]"
+        "{node}: it cannot resolve {name}, its server for {what}: it has no name server; add `dns` to \
+         [network]"
     )]
     UnknownServerName {
         node: NodeName,
@@ -235,8 +235,8 @@ pub enum Warning {
     },
     /// The board has no real-time clock and cannot reach a time server.
     #[error(
-        "{node}: it has no name server, so it finds none of Debian's time servers, and a Raspberry Pi \
-         has no clock: add `dns` to [network], or `ntp` with an address"
+        "{node}: it has no name server, so it cannot resolve Debian's time servers, and a Raspberry Pi \
+         has no real-time clock: add `dns` to [network], or `ntp` with an address"
     )]
     NoTime { node: NodeName },
     #[error(
@@ -260,7 +260,7 @@ pub enum Warning {
         option: &'static str,
         needs: &'static str,
     },
-    #[error("{node}: the package {package} has nothing to do here: {why}. Instead, {instead}")]
+    #[error("{node}: the package {package} is of no use here: {why}. Instead, {instead}")]
     IdlePackage {
         node: NodeName,
         package: PackageName,
@@ -286,8 +286,8 @@ pub enum Warning {
         category: &'static str,
     },
     #[error(
-        "{node}: nothing starts {unit}: add `enable = true` to its [[unit]], or `enable = false` where \
-         it is started by hand"
+        "{node}: nothing starts {unit}: add `enable = true` to its [[unit]], or `enable = false` if it \
+         is started manually"
     )]
     IdleUnit { node: NodeName, unit: UnitName },
     #[error(
@@ -352,7 +352,7 @@ pub const fn majority(members: usize) -> usize {
 
 fn failures(members: usize) -> String {
     match members - majority(members) {
-        0 => "no failure".to_owned(),
+        0 => "no failures".to_owned(),
         1 => "one failure".to_owned(),
         more => format!("{more} failures"),
     }

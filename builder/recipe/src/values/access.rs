@@ -126,8 +126,8 @@ impl FromStr for PasswordHash {
             // The input may be a plaintext password, so do not echo it.
             Err(wrong(
                 "...",
-                "a password's hash: expected what `mkpasswd` or `openssl passwd -6` prints, \
-                 which begins with $y$ or $6$",
+                "a password hash: expected the output of `mkpasswd` or `openssl passwd -6`, which \
+                 begins with $y$ or $6$",
             ))
         }
     }

@@ -39,7 +39,7 @@ impl FromStr for SubjectName {
         } else {
             Err(wrong(
                 text,
-                "a name for a certificate: expected 1 to 64 printable ASCII characters",
+                "a certificate name: expected 1 to 64 printable ASCII characters",
             ))
         }
     }
@@ -68,8 +68,7 @@ impl FromStr for PkiFileName {
         } else {
             Err(wrong(
                 text,
-                "a file's name: expected letters, digits, '.', '_', '+', '-', and '/' between \
-                 directories",
+                "a file name: expected letters, digits, '.', '_', '+', '-', and '/' between directories",
             ))
         }
     }
@@ -91,7 +90,7 @@ impl FromStr for BesidePath {
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
         if text.is_empty() || text.chars().any(char::is_control) {
-            Err(wrong(text, "the path of a file"))
+            Err(wrong(text, "a file path"))
         } else {
             Ok(Self(text.to_owned()))
         }

@@ -47,7 +47,7 @@ impl FromStr for DebconfAnswer {
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
         if text.bytes().any(|byte| byte.is_ascii_control()) {
-            Err(wrong(text, "an answer for debconf: expected one line"))
+            Err(wrong(text, "a debconf answer: expected one line"))
         } else {
             Ok(Self(text.to_owned()))
         }

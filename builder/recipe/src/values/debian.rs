@@ -98,7 +98,7 @@ impl FromStr for MirrorUrl {
         web::directory(text).map(Self).ok_or_else(|| {
             wrong(
                 text,
-                "a mirror's address: expected http:// or https://, a host and a path",
+                "a mirror URL: expected http:// or https://, a host and a path",
             )
         })
     }

@@ -68,7 +68,7 @@ impl FromStr for AutoCompaction {
         let bad = || {
             wrong(
                 text,
-                "an auto-compaction: expected \"off\", an age such as \"8h\" or \"30m\", or a \
+                "an auto-compaction setting: expected \"off\", an age such as \"8h\" or \"30m\", or a \
                  number such as \"1000 revisions\"",
             )
         };

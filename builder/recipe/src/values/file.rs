@@ -27,8 +27,8 @@ impl FromStr for FileText {
         if text.contains(odd) {
             Err(wrong(
                 text,
-                "text: expected no control characters but tabs and line breaks; for other \
-                 content, set `source` to a file next to the recipe",
+                "text: expected no control characters except tabs and line breaks; for other content, \
+                 set `source` to a file next to the recipe",
             ))
         } else {
             Ok(Self(text.to_owned()))
@@ -92,7 +92,7 @@ impl FromStr for FileMode {
             .ok_or_else(|| {
                 wrong(
                     text,
-                    "a file's mode: three or four octal digits, such as 0644",
+                    "a file mode: expected three or four octal digits, such as 0644",
                 )
             })?;
         let (owner, group, others) = (bits >> 6 & 7, bits >> 3 & 7, bits & 7);
@@ -100,7 +100,7 @@ impl FromStr for FileMode {
         if (group | others) & !owner != 0 {
             return Err(wrong(
                 text,
-                "a file mode: the group or others would have more rights than the owner",
+                "a file mode: the group or others would have more permissions than the owner",
             ));
         }
         Ok(Self(bits))
@@ -131,8 +131,8 @@ impl FromStr for AccountName {
         } else {
             Err(wrong(
                 text,
-                "the name of a user or group: up to 32 letters, digits, '_', '-' and '.', \
-                 beginning with a letter",
+                "a user or group name: expected up to 32 letters, digits, '_', '-' and '.', beginning \
+                 with a letter",
             ))
         }
     }
@@ -213,7 +213,7 @@ impl FromStr for LinkTarget {
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
         if text.is_empty() || text.len() >= 4096 || text.contains(char::is_control) {
-            return Err(wrong(text, "the target of a link: expected a path"));
+            return Err(wrong(text, "a link target: expected a path"));
         }
         Ok(Self(text.to_owned()))
     }

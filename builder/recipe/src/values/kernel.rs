@@ -31,7 +31,7 @@ impl FromStr for KernelArg {
         } else {
             Err(wrong(
                 text,
-                "one kernel parameter: visible ASCII without blanks and quotes, such as \
+                "a single kernel parameter: expected printable ASCII without spaces or quotes, such as \
                  \"mitigations=auto\"",
             ))
         }
@@ -59,7 +59,7 @@ impl FromStr for ModuleName {
         } else {
             Err(wrong(
                 text,
-                "the name of a kernel module: letters, digits, '_' and '-', without .ko",
+                "a kernel module name: expected letters, digits, '_' and '-', without .ko",
             ))
         }
     }
@@ -139,7 +139,10 @@ impl FromStr for SysctlValue {
         if (1..=1024).contains(&value.len()) && text.chars().all(plain) {
             Ok(Self(value.to_owned()))
         } else {
-            Err(wrong(text, "a setting's value: one line of visible ASCII"))
+            Err(wrong(
+                text,
+                "a sysctl value: expected one line of printable ASCII",
+            ))
         }
     }
 }

@@ -34,8 +34,8 @@ impl FromStr for MacAddress {
         let bad = || {
             wrong(
                 text,
-                "a network card's address: expected six pairs of hexadecimal digits with ':' in \
-                 between, the first pair even",
+                "a MAC address: expected six pairs of hexadecimal digits separated by ':', with an even \
+                 first pair",
             )
         };
         let mut octets = [0; 6];
@@ -87,7 +87,7 @@ impl TryFrom<u64> for VlanId {
             .ok()
             .filter(|number| (1..=4094).contains(number))
             .map(Self)
-            .ok_or_else(|| wrong(&number.to_string(), "a VLAN: expected 1 to 4094"))
+            .ok_or_else(|| wrong(&number.to_string(), "a VLAN ID: expected 1 to 4094"))
     }
 }
 

@@ -172,7 +172,7 @@ checked_text!(
 checked_text!(
     LinkerValue,
     |text| !(text.contains(char::is_control) || text.contains('"') && text.contains('\'')),
-    "one line of text with at most one kind of quotes"
+    "one line of text with at most one kind of quote"
 );
 
 checked_text!(
@@ -199,7 +199,7 @@ checked_text!(
         let numbers: Option<Vec<u16>> = text.split('.').map(number).collect();
         matches!(numbers.as_deref(), Some(&[1, minor, _]) if minor >= 21)
     },
-    "a release of Go from 1.21.0 on, with three numbers"
+    "a Go version in x.y.z form, 1.21.0 or later"
 );
 
 impl CommandPath {

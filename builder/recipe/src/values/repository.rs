@@ -29,13 +29,13 @@ impl FromStr for RepositoryName {
         if !starts_well || !right || text.len() > 32 {
             return Err(wrong(
                 text,
-                "a repository's name: expected up to 32 of a-z, 0-9, '-', '.' and '_', such as docker",
+                "a repository name: expected up to 32 of a-z, 0-9, '-', '.' and '_', such as docker",
             ));
         }
         if PackageOrigin::of_suite(text) != PackageOrigin::Repository(text) {
             return Err(wrong(
                 text,
-                "a repository's name: Debian's suites and `local` are taken; use the maker's name",
+                "a repository name: Debian's suites and `local` are reserved; use the vendor's name",
             ));
         }
         Ok(Self(text.to_owned()))
@@ -123,7 +123,7 @@ impl FromStr for SigningKeyPath {
             Ok(path) if !text.contains("://") && !text.starts_with('-') => Ok(Self(path)),
             _ => Err(wrong(
                 text,
-                "a key's file next to the recipe: save the key there, and write the file's relative path",
+                "a key file next to the recipe: save the key there, and use its relative path",
             )),
         }
     }

@@ -29,7 +29,7 @@ impl FromStr for RoleName {
         } else {
             Err(wrong(
                 text,
-                "the name of a role: expected up to 64 letters, digits, '-', '_' and '.'",
+                "a role name: expected up to 64 letters, digits, '-', '_' and '.'",
             ))
         }
     }

@@ -33,8 +33,7 @@ impl FromStr for SecretName {
         } else {
             Err(wrong(
                 text,
-                "the name of a secret: expected up to 63 of a-z, 0-9, '-' and '_', beginning with a \
-                 letter",
+                "a secret name: expected up to 63 of a-z, 0-9, '-' and '_', beginning with a letter",
             ))
         }
     }

@@ -77,7 +77,7 @@ impl FromStr for TimeZone {
             }
             _ => Err(wrong(
                 text,
-                "a time zone: expected an area and a place, such as \"Europe/Berlin\", or \"UTC\"",
+                "a time zone: expected an area and a location, such as \"Europe/Berlin\", or \"UTC\"",
             )),
         }
     }

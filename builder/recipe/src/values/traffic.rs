@@ -184,7 +184,7 @@ impl FromStr for TrafficEnd {
         }
         if let Ok(network) = text.parse::<IpNet>() {
             if network != network.trunc() {
-                return Err(wrong(text, "a network, but a host in one"));
+                return Err(wrong(text, "a network, but a host address"));
             }
             return Ok(Self::Network(network));
         }

@@ -25,7 +25,7 @@ impl FromStr for DropInName {
         } else {
             Err(wrong(
                 text,
-                "the name of a drop-in: up to 64 letters, digits, '-' and '_', without .conf",
+                "a drop-in name: expected up to 64 letters, digits, '-' and '_', without .conf",
             ))
         }
     }

@@ -36,7 +36,7 @@ impl FromStr for DirectoryUrl {
         web::directory(text).map(Self).ok_or_else(|| {
             wrong(
                 text,
-                "the address of a directory: expected http:// or https://, a host and a path",
+                "a directory URL: expected http:// or https://, a host and a path",
             )
         })
     }
@@ -148,7 +148,7 @@ impl FromStr for UpdateWindow {
         read().ok_or_else(|| {
             wrong(
                 text,
-                "a time of the day or week: expected \"02:00-05:00\" or \"Sat,Sun 22:00-04:00\"",
+                "a time window: expected \"02:00-05:00\" or \"Sat,Sun 22:00-04:00\"",
             )
         })
     }
@@ -182,7 +182,7 @@ impl FromStr for CheckCommand {
     fn from_str(text: &str) -> Result<Self, ValueError> {
         match text.trim() {
             "" => Err(wrong(text, "a command")),
-            line if line.contains(char::is_control) => Err(wrong(text, "a command on one line")),
+            line if line.contains(char::is_control) => Err(wrong(text, "a single-line command")),
             line => Ok(Self(line.to_owned())),
         }
     }

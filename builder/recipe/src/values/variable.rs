@@ -23,7 +23,7 @@ impl FromStr for VariableName {
         if text.starts_with("ETCD_") {
             return Err(wrong(
                 text,
-                "for [etcd.environment]: etcd's settings are keys of [etcd] and of [etcd.options]",
+                "allowed in [etcd.environment]: configure etcd in [etcd] and [etcd.options]",
             ));
         }
         let fine = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
@@ -33,7 +33,7 @@ impl FromStr for VariableName {
         } else {
             Err(wrong(
                 text,
-                "a variable's name: expected letters, digits and '_'",
+                "a variable name: expected letters, digits and '_'",
             ))
         }
     }
@@ -59,7 +59,7 @@ impl FromStr for VariableValue {
         } else {
             Err(wrong(
                 text,
-                "a variable's value: expected printable ASCII characters",
+                "a variable value: expected printable ASCII characters",
             ))
         }
     }

@@ -26,10 +26,7 @@ impl FromStr for Ssid {
         if (1..=32).contains(&text.len()) && !text.contains(char::is_control) {
             Ok(Self(text.to_owned()))
         } else {
-            Err(wrong(
-                text,
-                "the name of a wireless network: expected 1 to 32 bytes",
-            ))
+            Err(wrong(text, "an SSID: expected 1 to 32 bytes"))
         }
     }
 }
@@ -56,7 +53,7 @@ impl FromStr for Country {
             }
             _ => Err(wrong(
                 text,
-                "a country: expected two capital letters that ISO 3166-1 assigns, such as DE",
+                "a country code: expected two capital letters (ISO 3166-1), such as DE",
             )),
         }
     }
@@ -83,7 +80,7 @@ impl FromStr for EnvName {
         } else {
             Err(wrong(
                 text,
-                "the name of an environment variable: letters, digits and '_'",
+                "an environment variable name: expected letters, digits and '_'",
             ))
         }
     }
@@ -106,7 +103,7 @@ impl FromStr for HostPath {
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
         if text.is_empty() || text.ends_with('/') || text.contains(char::is_control) {
-            Err(wrong(text, "the path of a file"))
+            Err(wrong(text, "a file path"))
         } else {
             Ok(Self(PathBuf::from(text)))
         }

@@ -310,7 +310,7 @@ impl DraftText {
             }
             DefaultSpec::By(_) | DefaultSpec::Depends(_) | DefaultSpec::Inherited(_) => {
                 let holds = key.absent.words();
-                self.words(&format!("{} Left out: {holds}.", key.doc));
+                self.words(&format!("{} Default: {holds}.", key.doc));
                 if let Some(example) = better.or_else(|| example(&key.form.shape())) {
                     self.line(&format!("# {name} = {example}"));
                 }

@@ -241,7 +241,7 @@ fn rejects_cyclic_missing_and_too_deep_extends() {
     assert_contains_all(
         &files.mistakes("lost.toml"),
         &[
-            "there is no file bse.toml",
+            "bse.toml does not exist",
             "[lost.toml:1:11]",
             "did you mean base.toml?",
         ],

@@ -101,7 +101,7 @@ fn local_recipe_shadows_built_in_one() {
 
     // recipes/ still takes precedence.
     write("recipes/vm-3node.toml", "# below\n");
-    let choice = "using recipes/vm-3node.toml; to use ./vm-3node.toml, give its path";
+    let choice = "using recipes/vm-3node.toml; to use ./vm-3node.toml, pass its path";
     let below = "recipes/vm-3node.toml".to_owned();
     assert_eq!(output("vm-3node"), (below, Some(choice.to_owned())));
     assert_eq!(
@@ -121,6 +121,6 @@ fn local_recipe_shadows_built_in_one() {
     let error = find("etcd.conf.yml", dir.path()).unwrap_err().to_string();
     assert_eq!(
         error,
-        "etcd.conf.yml is a configuration of etcd, not a recipe"
+        "etcd.conf.yml is an etcd configuration, not a recipe"
     );
 }

@@ -11,10 +11,10 @@ const CASES: &str = include_str!("../../src/content/rejected.txt");
 /// Substrings of problems that break a file but that no program reports: its name, its permissions,
 /// the user that runs a command, or a character that becomes part of the command.
 const SILENT: [&str; 6] = [
-    "called",
+    "named",
     "mode",
     "carriage return",
-    "the user belongs",
+    "expected a user, found",
     "user and",
     "initramfs",
 ];

@@ -22,7 +22,7 @@ fn rejects_ineffective_protection_settings() {
         ),
         (
             "board = 'vm'\nsecure_boot = 'own'\nfirmware = 'hybrid'",
-            "a BIOS verifies nothing",
+            "a BIOS does not support Secure Boot",
         ),
         (
             "board = 'vm'\nboot_cert = 'a'\nboot_key = 'b'",

@@ -128,7 +128,7 @@ fn warns_of_clients_that_the_gateway_would_refuse() {
     };
     let (nameless, password) = ("common_name = \"\"", "password.secret = \"db\"");
     assert!(warnings("", "").starts_with("b: patroni uses etcd's JSON gateway"));
-    assert!(warnings("", password).contains("refuses all certificates"));
+    assert!(warnings("", password).contains("refuses all of the recipe's certificates"));
     assert!(warnings(nameless, "").contains("has no common name"));
     assert_eq!(warnings(nameless, password), "");
 }

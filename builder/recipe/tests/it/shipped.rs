@@ -35,7 +35,7 @@ fn shipped_recipes_have_the_expected_settings() {
     assert!(matches!(layout, PkiLayout::Shared { dir } if dir.absolute() == "/etc/etcd"));
     assert_eq!(
         two.warnings[0].to_string(),
-        "2 members: 2 must be up, so the cluster tolerates no failure, the same as with a \
+        "2 members: 2 must be up, so the cluster tolerates no failures, the same as with a \
          single one"
     );
 

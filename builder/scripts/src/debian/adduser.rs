@@ -150,7 +150,7 @@ fn add_group(
         .fixed_gid(name, wished)
         .or_else(|| accounts.free_gid(range))
     else {
-        call.complain("no group id is free")?;
+        call.complain("no free GID is available")?;
         return Ok(CommandStatus::FAILURE);
     };
     accounts.add_group(name, gid, "!");
@@ -215,7 +215,7 @@ fn add_user(
         }
     };
     let Some(uid) = accounts.fixed_uid(name, wished).or_else(free) else {
-        call.complain("no user id is free")?;
+        call.complain("no free UID is available")?;
         return Ok(CommandStatus::FAILURE);
     };
     let gid = if own_group {

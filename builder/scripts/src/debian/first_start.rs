@@ -85,7 +85,10 @@ pub(super) fn random_file(
         .iter()
         .find(|(path, ..)| file.as_deref() == Some(path));
     let Some((path, unit, command)) = known else {
-        return Err(call.impossible("random numbers are not available, because images must be reproducible: bring the file as a [[file]]"));
+        return Err(call.impossible(
+            "random numbers are not available, because images must be \
+            reproducible: provide the file as a [[file]]",
+        ));
     };
     let files = &mut call.world.files;
     make_empty(files, &[(path, 0o600)]);

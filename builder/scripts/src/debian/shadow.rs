@@ -71,7 +71,7 @@ pub(super) fn useradd(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
         }
     };
     let Some(uid) = accounts.fixed_uid(name, wished).or_else(free) else {
-        call.complain("no user id is free")?;
+        call.complain("no free UID is available")?;
         return Ok(NO_ID);
     };
     let gid = match options.value("gid") {
@@ -235,7 +235,7 @@ pub(super) fn groupadd(call: &mut Invocation<'_>) -> Result<CommandStatus, Inter
         .fixed_gid(name, wished)
         .or_else(|| accounts.free_gid(range))
     else {
-        call.complain("no group id is free")?;
+        call.complain("no free GID is available")?;
         return Ok(NO_ID);
     };
     accounts.add_group(name, gid, "!");

@@ -107,7 +107,7 @@ fn add_group(accounts: &mut Accounts, name: &str, id: Option<u32>) -> Result<u32
     let gid = accounts
         .fixed_gid(name, id.filter(|&gid| accounts.group_by_id(gid).is_none()))
         .or_else(|| accounts.free_id(IdRange::SYSTEM))
-        .ok_or_else(|| format!("no id is free for group {name}"))?;
+        .ok_or_else(|| format!("no free GID for group {name}"))?;
     accounts.add_group(name, gid, LOCKED);
     Ok(gid)
 }
@@ -141,7 +141,7 @@ fn add_user(accounts: &mut Accounts, entry: &[String], day: u32) -> Result<(), S
     let uid = accounts
         .fixed_uid(name, uid)
         .or_else(|| accounts.free_id(IdRange::SYSTEM))
-        .ok_or_else(|| format!("no id is free for user {name}"))?;
+        .ok_or_else(|| format!("no free UID for user {name}"))?;
     let gid = match other {
         Some(gid) => gid,
         None => add_group(accounts, name, Some(uid))?,

@@ -82,13 +82,13 @@ pub enum Cause {
     #[error("is a script for {0}, which imgbuild does not interpret")]
     Language(String),
     /// Two packages ship different files at the same path, and neither replaces the other.
-    #[error("overwrites what package {other} ships: {collision}")]
+    #[error("overwrites a file from package {other}: {collision}")]
     Overwrites {
         /// The package that already owns the path.
         other: String,
         collision: Collision,
     },
-    #[error("ended with status {status}{}", stderr_suffix(complaint))]
+    #[error("exited with status {status}{}", stderr_suffix(complaint))]
     Failed {
         status: u8,
         /// The tail of the script's stderr.
@@ -99,7 +99,7 @@ pub enum Cause {
 fn stderr_suffix(complaint: &str) -> String {
     match complaint.trim() {
         "" => String::new(),
-        text => format!(", after complaining:\n{text}"),
+        text => format!(", after printing:\n{text}"),
     }
 }
 

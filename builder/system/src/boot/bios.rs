@@ -31,7 +31,7 @@ const ROOT: &str = "(,gpt1)/";
 
 #[derive(Debug, thiserror::Error)]
 pub enum BiosError {
-    #[error("making GRUB's core for a BIOS: {0} (its package is grub-pc-bin)")]
+    #[error("building GRUB's BIOS core image: {0} (its package is grub-pc-bin)")]
     Grub(#[from] GrubError),
 }
 

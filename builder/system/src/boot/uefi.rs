@@ -35,7 +35,7 @@ pub(super) fn put_programs(
         Arch::Armhf => return Err(BootError::Arch(arch)),
     };
     let programs = base.efi.as_ref().ok_or(BootError::Missing {
-        what: "a boot loader for UEFI",
+        what: "a UEFI boot loader",
         package: "systemd-boot-efi",
     })?;
     if let Some(stub) = &programs.stub {

@@ -76,8 +76,8 @@ impl fmt::Display for Finding {
             Self::Program { unit, program } => write!(f, "{unit} starts {program}"),
             Self::PamModule { file, module } => write!(f, "/{file} calls {module}"),
             Self::Unit { link, unit } => write!(f, "/{link} starts {unit}"),
-            Self::User { file, user } => write!(f, "/{file} names the user {user}"),
-            Self::Group { file, group } => write!(f, "/{file} names the group {group}"),
+            Self::User { file, user } => write!(f, "/{file} refers to the user {user}"),
+            Self::Group { file, group } => write!(f, "/{file} refers to the group {group}"),
         }
     }
 }

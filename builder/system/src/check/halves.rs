@@ -42,7 +42,7 @@ pub(super) fn check(own: &NodeFiles<'_>) -> Vec<NodeMistake> {
             say(
                 format!("{unit} starts {other}, which the node does not have"),
                 format!(
-                    "write it as a [[unit]] with `name = \"{other}\"`, or name another with Unit="
+                    "add a [[unit]] with `name = \"{other}\"`, or select a different unit with Unit="
                 ),
             );
         }
@@ -58,7 +58,7 @@ pub(super) fn check(own: &NodeFiles<'_>) -> Vec<NodeMistake> {
                     format!(
                         "OnCalendar={time}: the node has no time zone {zone}, so {unit} would not start"
                     ),
-                    "write the time in UTC, or add \"tzdata\" to `image.packages`".to_owned(),
+                    "specify the time in UTC, or add \"tzdata\" to `image.packages`".to_owned(),
                 );
             }
         }
@@ -83,7 +83,7 @@ pub(super) fn missing_requirements(
                 format!(
                     "{unit} has {key}={other}, which the node does not have: it would not start"
                 ),
-                format!("add the package that has {other}, or write Wants={other}"),
+                format!("add the package that provides {other}, or use Wants={other}"),
             )
         })
         .collect()
@@ -166,9 +166,7 @@ pub(super) fn of_service(
         if is_certain && !is_changing(file) && resolve(&own.whole, file).is_none() {
             found.push((
                 format!("{unit} reads {file}, which the node does not have: it would not start"),
-                format!(
-                    "write it as a [[file]], or EnvironmentFile=-{file} where it may be missing"
-                ),
+                format!("add it as a [[file]], or use EnvironmentFile=-{file} if it is optional"),
             ));
         }
     }
@@ -179,9 +177,10 @@ pub(super) fn of_service(
     {
         let made = MANAGED_DIRS.iter().find_map(|(key, parent)| {
             let name = dir.strip_prefix(parent)?.strip_prefix('/')?;
-            Some(format!("add {key}={name}, which makes it"))
+            Some(format!("add {key}={name}, which creates it"))
         });
-        let usual = || format!("make it with a [[file]] in it, or write WorkingDirectory=-{dir}");
+        let usual =
+            || format!("create it by adding a [[file]] inside it, or use WorkingDirectory=-{dir}");
         found.push((
             format!("{unit} runs in {dir}, which the node does not have: it would not start"),
             made.unwrap_or_else(usual),
@@ -214,12 +213,12 @@ pub(super) fn of_service(
         match place.as_ref().and_then(|place| own.whole.get(place)) {
             None => found.push((
                 format!("{unit} runs {program}, which the node does not have"),
-                "add the package that has it to `image.packages`, or write it as a [[file]] with \
+                "add the package that provides it to `image.packages`, or add it as a [[file]] with \
                  `mode = \"0755\"`"
                     .to_owned(),
             )),
             Some(entry) if !is_runnable(entry.meta) => found.push((
-                format!("{unit} runs {program}, which has no permission to be run"),
+                format!("{unit} runs {program}, which is not executable"),
                 // A file with a secret must not become readable for more users.
                 format!(
                     "add `mode = \"{:04o}\"` to its [[file]]",

@@ -64,7 +64,7 @@ impl NodeFiles<'_> {
                 path: TreePath::new(file).ok()?,
                 problem: format!("{finding}, which is missing"),
                 instead:
-                    "add the package that makes it to `image.packages`, or a [[user]] of this name"
+                    "add the package that creates it to `image.packages`, or a [[user]] with this name"
                         .to_owned(),
             })
         }));

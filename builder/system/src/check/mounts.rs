@@ -21,20 +21,17 @@ pub(super) fn check(own: &NodeFiles<'_>, review: &mut ServiceReview) {
         let Some(place) = place.and_then(|place| TreePath::new(place).ok()) else {
             continue;
         };
-        let move_to = |to: &str| {
-            format!(
-                "write Where=/{to}, and name the unit {}.{kind}",
-                escaped(to)
-            )
-        };
+        let move_to =
+            |to: &str| format!("set Where=/{to}, and name the unit {}.{kind}", escaped(to));
         if let Some(real) = destination(&own.whole, place.as_str()).filter(|it| *it != place) {
-            let problem =
-                format!("systemd refuses to mount /{place}, because it leads through a link");
+            let problem = format!(
+                "systemd refuses to mount /{place}, because the path contains a symbolic link"
+            );
             review.refuse(&path, problem, move_to(real.as_str()));
         } else if kind == "automount" && !is_mount_point(&own.whole, &place) {
             let mount = format!("{}.mount", escaped(place.as_str()));
             let problem = format!("{unit} starts {mount}, which the node does not have");
-            review.warn(&path, problem, "write it as a [[unit]]");
+            review.warn(&path, problem, "add it as a [[unit]]");
         } else if (place.ancestors())
             .any(|dir| dir.as_str() == "home" && !is_mount_point(&own.whole, &dir))
         {

@@ -78,14 +78,14 @@ fn reports_missing_unit_dependencies() {
         (
             "a.timer",
             "[Timer]\nOnCalendar=daily\n",
-            "a.timer starts a.service, which the node does not have; write it as a [[unit]] with \
-             `name = \"a.service\"`, or name another with Unit=",
+            "a.timer starts a.service, which the node does not have; add a [[unit]] with `name = \
+             \"a.service\"`, or select a different unit with Unit=",
         ),
         (
             "there.timer",
             "[Timer]\nOnCalendar=daily Europe/Paris\n",
             "OnCalendar=daily Europe/Paris: the node has no time zone Europe/Paris, so there.timer would \
-             not start; write the time in UTC, or add \"tzdata\" to `image.packages`",
+             not start; specify the time in UTC, or add \"tzdata\" to `image.packages`",
         ),
         (
             "a.socket",
@@ -123,8 +123,8 @@ fn reports_missing_service_files_and_users() {
         ("EnvironmentFile=/run/made-later", ""),
         (
             "EnvironmentFile=/etc/default/gone",
-            "a.service reads /etc/default/gone, which the node does not have: it would not start; write it \
-             as a [[file]], or EnvironmentFile=-/etc/default/gone where it may be missing",
+            "a.service reads /etc/default/gone, which the node does not have: it would not start; add it as \
+             a [[file]], or use EnvironmentFile=-/etc/default/gone if it is optional",
         ),
         ("WorkingDirectory=/srv/there", ""),
         ("WorkingDirectory=/var/lib/made", ""),
@@ -133,7 +133,7 @@ fn reports_missing_service_files_and_users() {
         (
             "WorkingDirectory=/var/lib/own",
             "a.service runs in /var/lib/own, which the node does not have: it would not start; add \
-             StateDirectory=own, which makes it",
+             StateDirectory=own, which creates it",
         ),
         ("WorkingDirectory=/srv/gone", "a.service runs in /srv/gone"),
         ("ExecStartPre=-/usr/bin/gone", ""),
@@ -148,11 +148,11 @@ fn reports_missing_service_files_and_users() {
         ),
         (
             "ExecStartPre=/srv/there/file",
-            "a.service runs /srv/there/file, which has no permission",
+            "a.service runs /srv/there/file, which is not executable",
         ),
         (
             "User=gone",
-            "/etc/systemd/system/a.service names the user gone, which is missing",
+            "/etc/systemd/system/a.service refers to the user gone, which is missing",
         ),
         ("User=gone\nDynamicUser=yes", ""),
     ] {
@@ -182,12 +182,12 @@ fn reports_unread_files_and_missing_kernel_modules() {
         (
             "etc/rc.local",
             "",
-            "nothing on the node reads /etc/rc.local; write a [[unit]]",
+            "nothing on the node reads /etc/rc.local; add a [[unit]]",
         ),
         (
             "etc/netplan/a.yaml",
             "",
-            "nothing on the node reads /etc/netplan/a.yaml; networks are",
+            "nothing on the node reads /etc/netplan/a.yaml; configure networks",
         ),
         ("etc/modules-load.d/a.conf", "# own\nbridge\n", ""),
         (

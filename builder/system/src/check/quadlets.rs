@@ -76,7 +76,7 @@ fn unread(
     }
     if Quadlet::from_file_name(name).is_none() {
         if name.parse::<UnitName>().is_ok() {
-            return Some("write it as a [[unit]]");
+            return Some("add it as a [[unit]]");
         }
         let is_container = UnitFile::parse(text).has("Container") && !dir.name().ends_with(".d");
         return is_container.then_some("rename it so that it ends with .container");
@@ -108,14 +108,14 @@ impl GeneratedService<'_> {
             own, path, unit, ..
         } = self;
         if let Err((problem, instead)) = self.all.check(self.file) {
-            let problem = format!("/{path} gives no service: {problem}");
+            let problem = format!("/{path} generates no service: {problem}");
             // A file that several users share may still work for the others.
             let is_shared = self.system.accounts.len() > 1
                 && self
                     .user
                     .is_some_and(|user| !path.is_within(user.home.as_str()));
             if is_shared {
-                return review.warn(path, format!("/{path} gives no service"), instead);
+                return review.warn(path, format!("/{path} generates no service"), instead);
             }
             return review.refuse(path, problem, instead);
         }
@@ -158,7 +158,7 @@ impl GeneratedService<'_> {
                 && !accounts::names(&own.whole, file).contains(name)
             {
                 let problem = format!("{unit} has {key}={name}, which the node does not have");
-                review.warn(path, problem, "move the line below [Container]");
+                review.warn(path, problem, "move the line to the [Container] section");
             }
         }
     }
@@ -169,7 +169,9 @@ impl GeneratedService<'_> {
             if self.all.generating(&other).is_none() {
                 review.warn(
                     path,
-                    format!("/{path} names {other}, which a user's systemd does not have"),
+                    format!(
+                        "/{path} refers to {other}, which does not exist in a systemd user instance"
+                    ),
                     "use WantedBy=default.target, and depend only on units of the same user",
                 );
             }
@@ -235,8 +237,8 @@ impl GeneratedService<'_> {
                 path,
                 format!("nothing starts {unit}"),
                 format!(
-                    "add WantedBy=multi-user.target below [Install] in /{path}, or a [[unit]] with \
-                     `enable = false` if it is started by hand"
+                    "add WantedBy=multi-user.target to [Install] in /{path}, or a [[unit]] with `enable \
+                     = false` if it is started manually"
                 ),
             );
         }
@@ -274,7 +276,7 @@ impl GeneratedService<'_> {
                 let problem = format!(
                     "{unit} reads /{input}, which the node does not have: it would not start"
                 );
-                review.warn(path, problem, "write it as a [[file]]");
+                review.warn(path, problem, "add it as a [[file]]");
             }
         }
     }

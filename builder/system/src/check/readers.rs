@@ -12,8 +12,8 @@ pub(super) const CRON: &[&str] = &[
     "usr/sbin/crond",
     "usr/lib/systemd/system-generators/systemd-crontab-generator",
 ];
-const CRON_HINT: &str = "add \"cron\" to `image.packages`, or write a [[unit]] with a timer";
-const NETWORKS: &str = "networks are set up by `[network]` and `[[network.extra]]`";
+const CRON_HINT: &str = "add \"cron\" to `image.packages`, or add a [[unit]] with a timer";
+const NETWORKS: &str = "configure networks in `[network]` and `[[network.extra]]`";
 
 /// Each entry holds a path, the programs that can read it, and a hint.
 const READERS: [(&str, &[&str], &str); 16] = [
@@ -39,27 +39,27 @@ const READERS: [(&str, &[&str], &str); 16] = [
     (
         "etc/rc.local",
         &["usr/lib/systemd/system-generators/systemd-rc-local-generator"],
-        "write a [[unit]] that runs the commands, with `enable = true`",
+        "add a [[unit]] that runs the commands, with `enable = true`",
     ),
     (
         "etc/crypttab",
         &["usr/lib/systemd/system-generators/systemd-cryptsetup-generator"],
-        "open the disk with a [[unit]] that runs cryptsetup",
+        "unlock the disk with a [[unit]] that runs cryptsetup",
     ),
     (
         "etc/modules",
         &["etc/modules-load.d/modules.conf"],
-        "name modules in `kernel.modules`",
+        "list modules in `kernel.modules`",
     ),
     (
         "etc/sysctl.conf",
         &["etc/sysctl.d/99-sysctl.conf"],
-        "write the settings in `[kernel.sysctl]`, or in /etc/sysctl.d",
+        "put the settings in `[kernel.sysctl]`, or in /etc/sysctl.d",
     ),
     (
         "etc/default/grub",
         &["usr/sbin/update-grub"],
-        "the kernel's command line is `kernel.args`",
+        "set kernel parameters in `kernel.args`",
     ),
 ];
 

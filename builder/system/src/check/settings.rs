@@ -117,7 +117,7 @@ pub(super) fn check_target(
         review.warn(
             path,
             format!("{unit} is wanted by {target}, which the node does not have"),
-            "to start it at boot, name multi-user.target",
+            "to start it at boot, use multi-user.target",
         );
     }
 }
@@ -134,7 +134,7 @@ pub(super) fn check_order(
         review.warn(
             path,
             format!(
-                "systemd would skip one of these units, which wait for each other: {}",
+                "systemd would skip one of these units, which form an ordering cycle: {}",
                 cycle.join(" after ")
             ),
             "remove an After= or Before=, or set DefaultDependencies=no in a unit for early boot",

@@ -90,6 +90,6 @@ pub(super) fn mark_updated(tree: &mut Tree, epoch: Epoch) {
 pub(super) fn known(text: &'static str) -> TreePath {
     match TreePath::new(text) {
         Ok(path) => path,
-        Err(error) => unreachable!("a path written in the source is wrong: {error}"),
+        Err(error) => unreachable!("invalid hard-coded path: {error}"),
     }
 }

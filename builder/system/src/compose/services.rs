@@ -101,7 +101,7 @@ pub(super) fn set_up(
             ["mask", unit] => units::mask(tree, unit, epoch)?,
             _ => {
                 let problem = format!(
-                    "{text:?} is neither `enable UNIT [if present]` nor `mask UNIT`, nor such with \
+                    "{text:?} is not `enable UNIT [if present]` or `mask UNIT`, optionally followed by \
                      `unless PACKAGE`"
                 );
                 let file = LIST.to_owned();

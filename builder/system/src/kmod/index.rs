@@ -30,7 +30,7 @@ pub type IndexEntries = BTreeMap<String, Vec<(u32, String)>>;
 pub enum ModuleIndexError {
     #[error("a module index of more than 256 MiB cannot be written")]
     TooLarge,
-    #[error("{0:?} cannot stand in a module index: it is not ASCII without NUL")]
+    #[error("{0:?} is not allowed in a module index: expected ASCII without NUL")]
     Text(String),
 }
 

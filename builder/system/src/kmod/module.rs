@@ -34,7 +34,7 @@ pub enum ModuleError {
     TooLarge { file: String },
     #[error("{file} is not an ELF file: {source}")]
     Elf { file: String, source: object::Error },
-    #[error("the names of {file}'s symbols are longer together than the file: it is damaged")]
+    #[error("{file} is damaged: its symbol names exceed the file's size")]
     Names { file: String },
 }
 

@@ -104,8 +104,8 @@ pub fn wanted(
                     file: file.to_owned(),
                     line,
                     problem: format!(
-                        "{text:?} is not `early NAME`, `found NAME`, `late NAME` or such with `?`, \
-                         and `for` one of {}",
+                        "{text:?} is not `early NAME`, `found NAME` or `late NAME`, optionally followed \
+                         by `?`, and by `for` with one of {}",
                         Feature::ALL.map(Feature::key).join(", ")
                     ),
                 });
@@ -154,8 +154,8 @@ pub enum SelectError {
     )]
     Unknown { version: String, names: Vec<String> },
     #[error(
-        "kernel {version} has no module {}: mark it `?` in modules.txt, or see whether \
-         prune.txt drops its directory", names.join(", ")
+        "kernel {version} has no module {}: mark it `?` in modules.txt, or check whether prune.txt \
+         drops its directory", names.join(", ")
     )]
     Missing {
         version: String,

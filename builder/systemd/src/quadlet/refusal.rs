@@ -37,8 +37,8 @@ impl Quadlets {
         for (key, name) in file.references() {
             if self.get(&name).is_none() {
                 return refuse(
-                    format!("{key}= names {name}, which the node does not have"),
-                    format!("write {name} as a [[file]] next to {}", file.name()),
+                    format!("{key}= refers to {name}, which the node does not have"),
+                    format!("add {name} as a [[file]] next to {}", file.name()),
                 );
             }
         }
@@ -52,7 +52,7 @@ fn require(file: &QuadletFile, key: &str) -> Verdict {
         Some(_) => Ok(()),
         None => refuse(
             format!("the section [{section}] needs {key}="),
-            format!("add a line {key}=… below [{section}]"),
+            format!("add {key}=… to the [{section}] section"),
         ),
     }
 }
@@ -109,7 +109,7 @@ fn check_container(file: &QuadletFile) -> Verdict {
     if let Some(port) = ports.find(|port| !ends_with_port(port)) {
         return refuse(
             format!("ExposeHostPort={port} is not a port"),
-            "write a number or a range, such as 8080 or 50-59/udp",
+            "use a number or a range, such as 8080 or 50-59/udp",
         );
     }
     if (file.values("Network").iter()).any(|network| network.contains(".container:")) {
@@ -125,7 +125,7 @@ fn check_container(file: &QuadletFile) -> Verdict {
         if kind.is_none() || needs_source && mount_source(&mount).is_none() {
             return refuse(
                 "Mount= needs a type and a source",
-                "write it like Mount=type=bind,source=/var/lib/app,destination=/data",
+                "for example Mount=type=bind,source=/var/lib/app,destination=/data",
             );
         }
     }
@@ -211,10 +211,10 @@ fn check_service(file: &QuadletFile) -> Verdict {
     {
         return refuse(
             "podman adds its own ExecStart=, and the service cannot have two",
-            "write a container's command as Exec= below [Container]",
+            "set the container's command with Exec= in [Container]",
         );
     }
     load::refusal(&name, &service).map_or(Ok(()), |problem| {
-        refuse(problem, "correct the section [Service]")
+        refuse(problem, "correct the [Service] section")
     })
 }

@@ -143,7 +143,7 @@ fn replace_signing_key(node: &mut SecuredNode) {
     node.shell("cp old.lock recipes/secure-3node.lock");
     assert_says(
         &must_fail(&mut node.imgbuild("deploy --yes"), 3),
-        &["a different Secure Boot signing key"],
+        &["does not match the recipe and lock"],
     );
     node.switch_off();
     assert!(!node.boot(SYSTEMD).contains(SEALING));

@@ -60,7 +60,7 @@ fn audit_detects_a_tampered_result() {
     let alone = must(&mut audit(team.small.path()));
     assert_says(
         &alone,
-        &["the store has no result for home.toml that is from a cache"],
+        &["no result for home.toml in the store came from a cache"],
     );
 
     // A build accepts a tampered result with a valid signature, but the audit detects it.

@@ -16,7 +16,7 @@ fn misbehaving_server_does_not_affect_the_build() {
     let elsewhere = Server::start(strange.path());
     elsewhere.always("x", Manner::Other(b"something else".to_vec()));
     for (directory, manner, says) in [
-        ("ac", Manner::Endless, "it sends more than"),
+        ("ac", Manner::Endless, "it sent more than"),
         ("cas", Manner::Endless, "has different content"),
         ("ac", Manner::Trickle, "not using the cache"),
         ("cas", Manner::Trickle, "bytes in 10 seconds"),

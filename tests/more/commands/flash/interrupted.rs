@@ -98,15 +98,12 @@ fn failed_flash_leaves_the_card_unbootable() {
         ("fdatasync:error=EIO:when=2+", "did not reach the medium"),
     ] {
         let output = must_fail(&mut traced(error, &card), 10);
-        assert_says(&output, &[says, "offset", "does not boot in this state"]);
+        assert_says(&output, &[says, "offset", "will not boot in this state"]);
         assert!(is_zero(&card, 0, MIB), "{error}");
     }
     let full = "pwrite64:error=ENOSPC:when=20+";
     let output = must_fail(&mut traced(full, &card), 10);
-    assert_says(
-        &output,
-        &["the disk that the file is on is full", "free some space"],
-    );
+    assert_says(&output, &["the file system is full", "free some space"]);
 
     // A retry succeeds.
     must(&mut built().flash(&card));

@@ -152,7 +152,7 @@ fn inspect_describes_an_image() {
     let middle = base as u64 + 5 * MIB;
     file.file().write_all_at(b"damage", middle).unwrap();
     let reported = must_fail(imgbuild().arg("inspect").arg(&blank), 6);
-    assert_says(&reported, &["is damaged", "write the image again"]);
+    assert_says(&reported, &["is damaged", "flash the image again"]);
     let noise = dir.path().join("noise");
     fs_err::write(&noise, vec![7; 4096]).unwrap();
     let reported = must_fail(imgbuild().arg("inspect").arg(&noise), 6);

@@ -15,9 +15,9 @@ fn rejects_unsuitable_targets() {
     assert!(is_zero(&small, 0, 20 * MIB));
 
     let output = must_fail(&mut built().flash(&dir.path().join("none")), 10);
-    assert_says(&output, &["there is no", "none", "truncate --size="]);
+    assert_says(&output, &["does not exist", "none", "truncate --size="]);
     let output = must_fail(&mut built().flash(Path::new("/dev/none")), 10);
-    assert_says(&output, &["there is no /dev/none"]);
+    assert_says(&output, &["/dev/none does not exist"]);
     assert!(!output.contains("truncate"), "{output}");
     let output = must_fail(&mut built().flash(dir.path()), 10);
     assert_says(&output, &["neither a block device nor a file"]);
@@ -105,11 +105,11 @@ fn identifies_files_that_are_not_raw_images() {
         (at("a.vhdx"), ["VHDX", "qemu-img convert"]),
         (at("a.gz"), ["packed with gzip", "unpack it first"]),
         (at("a.ova"), ["packed with tar", "unpack it first"]),
-        (at("a.squashfs"), ["a layer", "give a whole image"]),
+        (at("a.squashfs"), ["a layer", "pass a whole image"]),
         (at("pipe"), ["a pipe", "write it to a file first"]),
         (
             "/dev/zero".to_owned(),
-            ["endless device", "file of an image"],
+            ["character device", "pass an image file"],
         ),
     ] {
         let mut flash = imgbuild();

@@ -144,7 +144,7 @@ fn verifies_a_release_over_http() {
     let error = must_fail(&mut verify(), 6);
     assert_says(
         &error,
-        &["RELEASE.md", "404", "manifest.json", "wrong bytes"],
+        &["RELEASE.md", "404", "manifest.json", "checksum mismatch"],
     );
 }
 

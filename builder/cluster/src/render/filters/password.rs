@@ -53,7 +53,7 @@ pub(super) fn hash(args: &[Value], session: &Session) -> Result<String, Error> {
             .all(|c| c.is_ascii_alphanumeric() || "./".contains(c))
     {
         return Err(invalid(
-            "a salt has letters, digits, '.' and '/': up to 16, or 22 for bcrypt",
+            "a salt consists of letters, digits, '.' and '/': up to 16, or 22 for bcrypt",
         ));
     }
     if !matches!(

@@ -182,7 +182,7 @@ impl PrivateInputs {
         match self.find(None, public.as_bytes()) {
             None => Ok(()),
             Some(input) => Err(Failure::Recipe
-                .error(format!("a public setting of the recipe contains {input}"))
+                .error(format!("a public setting in the recipe contains {input}"))
                 .hint(
                     "remove it from `kernel.args`, `image.debconf` or a program's `set`, and pass \
                      it in a [[file]] with `mode = \"0600\"`",

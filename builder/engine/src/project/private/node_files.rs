@@ -102,9 +102,8 @@ impl NodeFile<'_> {
         };
         if let Some(secret) = secret.filter(|_| self.is_unit()) {
             return Some(format!(
-                "{shown} contains {secret}, but systemd shows the settings of units to every user \
-                 of the node: move it to a [[file]], and name that in EnvironmentFile= or \
-                 LoadCredential="
+                "{shown} contains {secret}, but systemd shows the settings of units to every user of \
+                 the node: move it to a [[file]], and load it with EnvironmentFile= or LoadCredential="
             ));
         }
         if self.is_closed_to_networkd() {

@@ -361,7 +361,7 @@ fn require_full_recipe(project: &Project) -> Result<(), AnyError> {
     }
     Err(Failure::Recipe
         .error(format!(
-            "{} is from a release, and has no settings of nodes",
+            "{} is from a release, and has no node settings",
             project.file_name()
         ))
         .hint(

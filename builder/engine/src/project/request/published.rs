@@ -86,7 +86,7 @@ impl Request {
             let kept = Vec::from_iter(credentials::kept_parameters(&download.url));
             if !kept.is_empty() {
                 self.events.warn(format!(
-                    "the release publishes the query of the download {} ({}): if it has a token, \
+                    "the release publishes the query string of the download {} ({}): if it has a token, \
                      remove that and put a login for the server into ~/.netrc",
                     download.name,
                     kept.join(", ")

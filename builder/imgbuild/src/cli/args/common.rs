@@ -187,7 +187,7 @@ pub(crate) struct BuildArgs {
     pub(crate) opening: IdentityArgs,
 
     /// Replace the secret that the cluster was built with. This replaces its images and
-    /// certificates, and running nodes do not trust the new ones.
+    /// certificates, and running nodes will not trust the new ones.
     #[arg(long)]
     pub(crate) new_secret: bool,
 

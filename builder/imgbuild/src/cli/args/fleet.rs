@@ -9,7 +9,7 @@ use std::path::PathBuf;
 pub(crate) enum FleetCommand {
     /// Show which worker would build which clusters.
     Plan {
-        /// The directory with the recipes.
+        /// The directory that contains the recipes.
         #[arg(value_name = "DIR")]
         recipes: PathBuf,
         /// The number of workers.
@@ -20,7 +20,7 @@ pub(crate) enum FleetCommand {
     ///
     /// No secrets are needed.
     Warm {
-        /// The directory with the recipes.
+        /// The directory that contains the recipes.
         #[arg(value_name = "DIR")]
         recipes: PathBuf,
     },
@@ -28,7 +28,7 @@ pub(crate) enum FleetCommand {
     Build(FleetBuildArgs),
     /// Check that the output of all workers is complete, and write the checksums of all files.
     Check {
-        /// The directory with the output of all workers.
+        /// The directory that contains the output of all workers.
         #[arg(value_name = "DIR")]
         out: PathBuf,
     },
@@ -37,7 +37,8 @@ pub(crate) enum FleetCommand {
 /// Options of `fleet build`.
 #[derive(Args, Debug)]
 pub(crate) struct FleetBuildArgs {
-    /// The directory with the recipes. It only needs the secrets of this worker's clusters.
+    /// The directory that contains the recipes. It only needs the secrets of this worker's
+    /// clusters.
     #[arg(value_name = "DIR")]
     pub(crate) recipes: PathBuf,
 

@@ -74,7 +74,7 @@ pub(crate) struct InitArgs {
     )]
     pub(crate) from: Option<&'static Builtin>,
 
-    /// The kind of machine.
+    /// The machine type.
     #[arg(long, value_name = "BOARD", value_parser = BOARDS)]
     pub(crate) board: Option<Board>,
 

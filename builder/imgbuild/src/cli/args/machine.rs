@@ -44,7 +44,7 @@ impl ImitatedMachine {
     /// Returns a one-line description.
     pub(super) fn about(self) -> String {
         match self {
-            Self::Fast => "what QEMU runs fastest, for every image".to_owned(),
+            Self::Fast => "QEMU's fastest machine; works with every image".to_owned(),
             Self::Board => "QEMU's model of a Raspberry Pi, with its SD card; slow".to_owned(),
             Self::Platform(profile) => format!("{}: {}", profile.platform, profile.summary()),
         }

@@ -54,7 +54,7 @@ impl LogsArgs {
 
 fn unit(text: &str) -> Result<String, &'static str> {
     if text.is_empty() || !text.bytes().all(|byte| byte.is_ascii_graphic()) {
-        return Err("expected a unit's name, such as etcd.service");
+        return Err("expected a unit name, such as etcd.service");
     }
     Ok(text.to_owned())
 }

@@ -119,7 +119,7 @@ pub(crate) struct DefragArgs {
     #[arg(long)]
     pub(crate) compact: bool,
 
-    /// Proceed even if writes have to wait: with one or two members, or with one down.
+    /// Proceed even if this blocks writes: with one or two members, or with one down.
     #[arg(long)]
     pub(crate) yes: bool,
 }
@@ -198,7 +198,7 @@ pub(crate) struct DeployArgs {
     #[arg(long, alias = "other-kernel")]
     pub(crate) allow_kernel_change: bool,
 
-    /// First pin in the lock the numbers that users and groups have on the nodes.
+    /// First pin the nodes' current UIDs and GIDs in the lock.
     #[arg(long, conflicts_with = "rollback")]
     pub(crate) keep_ids: bool,
 

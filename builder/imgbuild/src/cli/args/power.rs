@@ -10,7 +10,7 @@ pub(crate) struct PowerArgs {
     #[command(flatten)]
     pub(crate) nodes: NodesArgs,
 
-    /// The node. Without it, all nodes.
+    /// The node [default: all nodes].
     #[arg(add = complete::nodes())]
     pub(crate) node: Option<String>,
 

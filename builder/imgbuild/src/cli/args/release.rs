@@ -49,8 +49,8 @@ pub(crate) struct ReleaseArgs {
     #[arg(long)]
     pub(crate) with_secrets: bool,
 
-    /// The cluster's secret, for --with-secrets and for own Secure Boot keys [default: NAME.secret
-    /// next to the recipe].
+    /// The cluster's secret, for --with-secrets and for your own Secure Boot keys [default:
+    /// NAME.secret next to the recipe].
     #[arg(long, value_name = "FILE", conflicts_with = "boot_key")]
     pub(crate) secret: Option<PathBuf>,
 

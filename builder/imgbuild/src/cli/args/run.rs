@@ -49,7 +49,7 @@ pub(crate) struct RunArgs {
     #[arg(long, value_name = "MIB", value_parser = number::<u32>(64, 1 << 20))]
     pub(crate) memory: Option<u32>,
 
-    /// Processors per node; a model of a Raspberry Pi has at most 4.
+    /// CPUs per node; at most 4 on an emulated Raspberry Pi.
     #[arg(long, default_value_t = 1, value_name = "N", value_parser = number::<u16>(1, 8))]
     pub(crate) cpus: u16,
 
@@ -72,7 +72,7 @@ pub(crate) struct RunArgs {
     #[arg(long, value_enum, default_value_t = AcceleratorArg::Auto, value_name = "KIND", env = "IMGBUILD_ACCELERATOR")]
     pub(crate) accelerator: AcceleratorArg,
 
-    /// The firmware of virtual machines [default: the platform's, else `uefi`].
+    /// The firmware for virtual machines [default: the platform's, otherwise `uefi`].
     #[arg(long, value_enum, value_name = "KIND")]
     pub(crate) firmware: Option<FirmwareArg>,
 

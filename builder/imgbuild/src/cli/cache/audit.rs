@@ -36,7 +36,7 @@ pub(super) fn audit(
     let (taken_over, checked) = (audited.taken_over, audited.checked.len());
     let names: Vec<&str> = audited.checked.iter().map(|one| &*one.step).collect();
     let text = match taken_over {
-        0 => format!("the store has no result for {name} that is from a cache"),
+        0 => format!("no result for {name} in the store came from a cache"),
         _ => format!(
             "rebuilt {checked} of {} from the cache, all identical: {}",
             counted(taken_over, "result"),

@@ -38,7 +38,7 @@ fn open(terminal: &Terminal, global: &GlobalArgs) -> Result<Option<Cache>> {
     if addresses.is_empty() {
         return if args.cache_push {
             let error = Failure::Usage.error("--cache-push needs a cache to upload to");
-            Err(error.hint("name it with --cache URL or IMGBUILD_CACHE"))
+            Err(error.hint("specify one with --cache URL or IMGBUILD_CACHE"))
         } else {
             Ok(None)
         };

@@ -82,7 +82,7 @@ fn shared_row(shared: &messages::fleet::SharedResult) -> Vec<String> {
     let took = shared.seconds.map(std::time::Duration::from_secs_f64);
     let state = match (shared.stored, took) {
         (true, _) => "in the store".to_owned(),
-        (false, None) => "to be made".to_owned(),
+        (false, None) => "to be built".to_owned(),
         (false, Some(took)) => format!("not built yet, takes about {}", duration::words(took)),
     };
     vec![shared.step.clone(), shared.clusters.to_string(), state]

@@ -19,7 +19,7 @@ pub(super) const EXAMPLES: &[(&str, &str, &str)] = &[
     ),
     (
         "build",
-        "See what a build spends its time on",
+        "See where a build spends its time",
         "imgbuild build home --timings",
     ),
     (
@@ -108,7 +108,7 @@ pub(super) const EXAMPLES: &[(&str, &str, &str)] = &[
     ),
     (
         "release",
-        "Publish images, signed",
+        "Publish signed images",
         "imgbuild release home --sign-key release.key",
     ),
     (
@@ -176,7 +176,7 @@ pub(super) const EXAMPLES: &[(&str, &str, &str)] = &[
         "Check the store after a disk error",
         "imgbuild store verify",
     ),
-    ("store du", "See what uses the space", "imgbuild store du"),
+    ("store du", "Show disk usage", "imgbuild store du"),
     (
         "build",
         "Use a colleague's build results",

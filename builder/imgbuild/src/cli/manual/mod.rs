@@ -24,7 +24,7 @@ const FILES: &[ManualEntry] = &[
     ),
     (
         "recipes/NAME.lock",
-        "Its lock: every input by its hash.",
+        "Its lock, which pins every input by hash.",
         None,
     ),
     (
@@ -32,7 +32,7 @@ const FILES: &[ManualEntry] = &[
         "The cluster's secret, from which every key is derived. Anyone who has it controls the cluster.",
         Some("secret"),
     ),
-    ("images/NAME/", "What a build writes.", Some("images")),
+    ("images/NAME/", "The build output.", Some("images")),
     (
         "~/.cache/imgbuild/",
         "The store of downloads and build results. Under sudo, it is the calling user's.",
@@ -54,7 +54,7 @@ const ENVIRONMENT: &[ManualEntry] = &[
     ),
     (
         "XDG_CACHE_HOME",
-        "Where the store is, instead of ~/.cache.",
+        "The parent directory of the store, instead of ~/.cache.",
         Some("store"),
     ),
     (

@@ -8,7 +8,7 @@ use imgbuild_lab::Lab;
 const HELP: &str = "\
 status              show the state of the nodes
 console NODE        show the last lines of a node's console
-screen NODE         what is on a node's screen, and a picture of it
+screen NODE         show the text on a node's screen, and save a screenshot
 logs NODE [UNIT]    show the end of a node's journal, or of one unit's log
 env                 print the variables that etcdctl needs on this machine
 disconnect NODE     disconnect a node from the network; `connect NODE` reconnects it

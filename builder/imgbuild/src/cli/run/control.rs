@@ -54,7 +54,7 @@ pub(super) fn pass_on(commands: &Sender<PendingCommand>, line: &str) -> CommandR
         line: line.trim().to_owned(),
         back: Some(back),
     };
-    let ended = || "it has ended".to_owned();
+    let ended = || "it has exited".to_owned();
     commands.send(asked).map_err(|_| ended())?;
     match answer.recv_timeout(REPLY_TIMEOUT) {
         Ok(answer) => answer,

@@ -103,7 +103,7 @@ fn machine(args: &RunArgs, recipe: &Recipe, node: &NodeName) -> Result<MachineKi
             Board::RaspberryPi => "Raspberry Pi",
         };
         let error = Failure::Cluster.error(format!(
-            "the machine {} does not fit {node}: its image is for a {image} of {arch}",
+            "the machine {} cannot run {node}: its image is for a {image} ({arch})",
             machine.name()
         ));
         let fitting = ImitatedMachine::fitting(board, arch).join(", ");
@@ -154,7 +154,7 @@ pub(in crate::cli) fn check(args: &RunArgs, request: &Request) -> Result<()> {
     let is_run = |name: &str| nodes.iter().any(|node| node.name.as_str() == name);
     if let Some((option, name)) = machines.chain(forwards).find(|(_, name)| !is_run(name)) {
         let error = Failure::Cluster.error(format!(
-            "{option} names the node {name:?}, which is not one of those to be run"
+            "{option} refers to the node {name:?}, which is not among the nodes to run"
         ));
         let nodes: Vec<&str> = nodes.iter().map(|node| node.name.as_str()).collect();
         return Err(error.hint(format!("pass one of {}", nodes.join(", "))));
@@ -168,17 +168,16 @@ pub(in crate::cli) fn check(args: &RunArgs, request: &Request) -> Result<()> {
             lab::MachineFirmware::Bios if node.image.firmware != Firmware::Hybrid => {
                 let text = format!("the image of {} cannot boot from a BIOS", node.name);
                 return Err(Failure::Cluster.error(text).hint(
-                    "set image.firmware = \"hybrid\" and lock the recipe again, or leave out --firmware",
+                    "set image.firmware = \"hybrid\" and lock the recipe again, or omit --firmware",
                 ));
             }
             lab::MachineFirmware::Uefi(FirmwareKeys::Microsoft)
                 if !request.lock.has_secure_boot() =>
             {
                 let text = "the lock has no boot loader that Secure Boot accepts";
-                return Err(Failure::Cluster.error(text).hint(
-                    "images for a `vm` have one once the recipe is locked again with `imgbuild lock`; or leave \
-                     out --firmware",
-                ));
+                return Err(Failure::Cluster
+                    .error(text)
+                    .hint("for a `vm`, run `imgbuild lock` again to add one; or omit --firmware"));
             }
             lab::MachineFirmware::Bios | lab::MachineFirmware::Uefi(_) => {}
         }
@@ -199,7 +198,7 @@ fn lab_node(
     if let Some(wifi) = &network.wifi
         && wifi.interface == network.interface
     {
-        let text = format!("{name} has its address on Wi-Fi, which QEMU does not have");
+        let text = format!("{name} uses Wi-Fi, which QEMU does not emulate");
         return Err(Failure::Cluster.error(text).hint(
             "try the recipe without [network.wifi]: only the node's layer and the packages differ",
         ));
@@ -207,7 +206,7 @@ fn lab_node(
     if network.addressing == Addressing::Dhcp && node.address.is_ipv6() {
         let text = format!("{name} gets an IPv6 address from a DHCP server");
         return Err(Failure::Cluster.error(text).hint(
-            "the network of `imgbuild run` answers DHCP for IPv4 only: try it with mode = \"static\"",
+            "the network of `imgbuild run` provides DHCP for IPv4 only: try it with mode = \"static\"",
         ));
     }
     let router = match network.addressing {
@@ -216,9 +215,10 @@ fn lab_node(
     };
     let routed = router.is_some() || network.addressing == Addressing::Dhcp;
     let client = client_of(recipe, node, routed).ok_or_else(|| {
-        let text = format!("the firewall of {name} admits no client that it could reply to");
+        let text =
+            format!("the firewall of {name} allows no client network that the node can reach");
         Failure::Cluster.error(text).hint(
-            "name a network in `clients` of [firewall]; one outside the subnet needs a `gateway`",
+            "add a network to `clients` of [firewall]; one outside the subnet needs a `gateway`",
         )
     })?;
     // A routed network always needs a router. It defaults to the subnet's first address.

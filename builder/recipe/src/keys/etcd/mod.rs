@@ -60,9 +60,9 @@ pub(crate) static ETCD: Section = Section {
 
 pub(crate) static NODE_ETCD: Section = Section {
     name: "node.etcd",
-    doc: "etcd on this node, where it differs. If the node sets its own `source`, `run` or `config`, \
-          the keys that are incompatible with it (`version`, `bin_dir`, `config`, `config_path`) are \
-          not inherited from `[etcd]`; the defaults apply instead.",
+    doc: "Overrides the etcd settings for this node. If the node sets its own `source`, `run` or \
+          `config`, the keys that are incompatible with it (`version`, `bin_dir`, `config`, \
+          `config_path`) are not inherited from `[etcd]`; the defaults apply instead.",
     overrides: Some(&ETCD),
     own: &[],
 };
@@ -110,7 +110,7 @@ pub(crate) static WAL_DIR: Key<AbsolutePath, Optional> = Key::optional(
 .aka(&["wal"]);
 
 pub(crate) static RUN: Key<RunMode, Required> =
-    Key::default("run", &OneOf::NEW, "\"service\"", "What runs etcd.").aka(&["runtime", "how"]);
+    Key::default("run", &OneOf::NEW, "\"service\"", "How etcd is run.").aka(&["runtime", "how"]);
 
 pub(crate) static CONFIG: Key<ConfigStyle, DefaultPerWord<RunMode>> = Key::by(
     "config",
@@ -130,7 +130,7 @@ pub(crate) static CONFIG_PATH: Key<AbsolutePath, OptionalDefaultPerWord<ConfigSt
         ConfigStyle::Environment => Some("\"/etc/etcd/etcd.conf\""),
         ConfigStyle::Flags => None,
     }),
-    "The file with the configuration. Not with `config = \"flags\"`.",
+    "The path of the configuration file. Not allowed with `config = \"flags\"`.",
 )
 .aka(&["config_file"]);
 
@@ -150,7 +150,7 @@ pub(crate) static HEARTBEAT_MS: Key<u32, DefaultPerWord<Board>> = Key::by(
         Board::Vm => "100",
         Board::RaspberryPi => "500",
     }),
-    "Milliseconds between the leader's heartbeats. Use a larger value on Raspberry Pis, whose cards stall now and then.",
+    "Milliseconds between the leader's heartbeats. Use a larger value on Raspberry Pis, whose cards stall occasionally.",
 )
 .aka(&["heartbeat", "heartbeat_interval"]);
 
@@ -158,8 +158,7 @@ pub(crate) static ELECTION_MS: Key<u32, Optional> = Key::optional(
     "election_ms",
     &Between(5, 50_000),
     "ten heartbeats",
-    "Milliseconds without a heartbeat after which a node stands for election: at least five \
-     heartbeats.",
+    "Milliseconds without a heartbeat after which a node starts an election: at least five heartbeats.",
 )
 .aka(&["election", "election_timeout"]);
 
@@ -192,7 +191,7 @@ pub(crate) static AUTO_COMPACTION: Key<AutoCompaction, Required> = Key::default(
 .aka(&["auto_compaction_retention", "compaction"]);
 
 pub(crate) static LOG_LEVEL: Key<LogLevel, Required> =
-    Key::default("log_level", &OneOf::NEW, "\"info\"", "How much etcd logs.");
+    Key::default("log_level", &OneOf::NEW, "\"info\"", "etcd's log level.");
 
 pub(crate) static METRICS: Key<Listen, Required> = Key::default(
     "metrics",
@@ -209,8 +208,8 @@ pub(crate) static CLIENT_LISTENERS: ListenerKeys = Key::default(
     "client_listeners",
     &ListOf(&ADDRESS_PORT),
     "[]",
-    "Additional addresses on which to serve clients over TLS, in addition to the node's address \
-     and 127.0.0.1 on port 2379. A wildcard address (`0.0.0.0:2379`, `[::]:2379`) replaces these.",
+    "Additional addresses on which to serve clients over TLS, besides the node's address and 127.0.0.1 \
+     on port 2379. A wildcard address (`0.0.0.0:2379`, `[::]:2379`) replaces these.",
 )
 .aka(&["listen_client_urls", "client_listen", "listen"]);
 
@@ -218,8 +217,8 @@ pub(crate) static PEER_LISTENERS: ListenerKeys = Key::default(
     "peer_listeners",
     &ListOf(&ADDRESS_PORT),
     "[]",
-    "Additional addresses on which to serve peers, in addition to the node's address on port \
-     2380. A wildcard address replaces it.",
+    "Additional addresses on which to serve peers, besides the node's address on port 2380. A wildcard \
+     address replaces it.",
 )
 .aka(&["listen_peer_urls", "peer_listen"]);
 
@@ -227,16 +226,15 @@ pub(crate) static METRICS_LISTENERS: ListenerKeys = Key::default(
     "metrics_listeners",
     &ListOf(&ADDRESS_PORT),
     "[]",
-    "Additional addresses on which to serve metrics and health over plain HTTP, in addition to \
-     `metrics`.",
+    "Additional addresses on which to serve metrics and health over plain HTTP, besides `metrics`.",
 );
 
 pub(crate) static ADVERTISE_CLIENT: Key<Vec<Located<UrlPattern>>, Optional> = Key::optional(
     "advertise_client",
     &ListOf(&ADVERTISED),
     "the node's address, port 2379",
-    "The URLs advertised to clients. `{name}`, `{hostname}` and `{address}` stand for the \
-     node's; a name or address in them is added to its certificates.",
+    "The URLs advertised to clients. `{name}`, `{hostname}` and `{address}` expand to the node's \
+     values; a name or address in them is added to its certificates.",
 )
 .aka(&["advertise_client_urls"]);
 
@@ -251,11 +249,11 @@ pub(crate) static ADVERTISE_PEER: Key<Vec<Located<UrlPattern>>, Optional> = Key:
 pub(crate) static OPTIONS: OptionsKey = OptionsKey::new(
     "options",
     &EtcdOptions {
-        doc: "Further options of etcd, by the names of its flags without dashes, as in \
-              `max-request-bytes = 4194304`. They must be options of the etcd version.",
+        doc: "Additional etcd options, named like its flags without the leading dashes, as in \
+              `max-request-bytes = 4194304`. The selected etcd version must support them.",
     },
     DefaultSpec::Depends("none"),
-    "Further options of etcd.",
+    "Additional etcd options.",
 )
 .aka(&["flags", "args", "extra_args", "option"]);
 
@@ -263,14 +261,14 @@ pub(crate) static ENVIRONMENT: Key<Vec<Pair<VariableName, VariableValue>>, Optio
     Key::optional(
         "environment",
         &MapSection {
-            doc: "Environment variables of etcd's process, such as those of the Go runtime: \
-                  `GOMEMLIMIT = \"200MiB\"`, `GOGC = \"50\"`. For etcd's own variables (ETCD_*), use \
-                  the keys of `[etcd]` and `[etcd.options]`.",
+            doc: "Environment variables for etcd, such as those of the Go runtime: `GOMEMLIMIT = \
+                  \"200MiB\"`, `GOGC = \"50\"`. For etcd's own variables (ETCD_*), use the keys of \
+                  `[etcd]` and `[etcd.options]`.",
             names: &VARIABLE,
             values: &VARIABLE_VALUE,
         },
         "none",
-        "Environment variables of etcd's process.",
+        "Environment variables for etcd.",
     )
     .aka(&["env"]);
 

@@ -22,20 +22,24 @@ pub(crate) static NAME: Key<RoleName, Required> = Key::required(
     "Its name, for the `roles` of users. `root` is built into etcd and has full access.",
 );
 
-pub(crate) static READ: KeyPatterns =
-    Key::default("read", &ListOf(&KEYS), "[]", "Keys to read and watch.");
+pub(crate) static READ: KeyPatterns = Key::default(
+    "read",
+    &ListOf(&KEYS),
+    "[]",
+    "Keys that the role can read and watch.",
+);
 
 pub(crate) static WRITE: KeyPatterns = Key::default(
     "write",
     &ListOf(&KEYS),
     "[]",
-    "Keys to write and delete, but not read.",
+    "Keys that the role can write and delete, but not read.",
 );
 
 pub(crate) static READ_WRITE: KeyPatterns = Key::default(
     "read_write",
     &ListOf(&KEYS),
     "[]",
-    "Keys to read, watch, write and delete.",
+    "Keys that the role can read, watch, write and delete.",
 )
 .aka(&["readwrite", "keys", "prefix", "prefixes", "permissions"]);

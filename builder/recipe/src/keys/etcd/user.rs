@@ -7,9 +7,9 @@ use crate::values::{RoleName, SecretName, SubjectName};
 
 pub(crate) static USER: Section = Section {
     name: "etcd.user",
-    doc: "A user of etcd, identified by the common name of its client certificate. If there are no \
-          users, every client certificate has full access. If there are, all other certificates can \
-          read metrics and health but no keys, except the administrator's (`root`) and a Kubernetes API \
+    doc: "An etcd user, identified by the common name of its client certificate. If there are no users, \
+          every client certificate has full access. If there are, all other certificates can read \
+          metrics and health but no keys, except the administrator's (`root`) and a Kubernetes API \
           server's (`kube-apiserver-etcd-client`), which keep full access unless listed here.",
     overrides: None,
     own: &[&NAME.spec, &ROLES.spec, &PASSWORD.spec],

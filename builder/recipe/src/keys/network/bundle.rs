@@ -8,29 +8,29 @@ use crate::values::InterfaceName;
 
 pub(crate) static BOND: Section = Section {
     name: "network.bond",
-    doc: "Several network cards that work as one, on all nodes. To use it, set `interface` to its name.",
+    doc: "A bond of several network cards, on all nodes. To use it, set `interface` to its name.",
     overrides: None,
     own: BOND_KEYS,
 };
 
 pub(crate) static NODE_BOND: Section = Section {
     name: "node.network.bond",
-    doc: "Network cards of this node that work as one. These sections replace all of `[[network.bond]]`.",
+    doc: "A bond on this node. These sections replace all of `[[network.bond]]`.",
     overrides: None,
     own: BOND_KEYS,
 };
 
 pub(crate) static BRIDGE: Section = Section {
     name: "network.bridge",
-    doc: "A switch in the node, which connects its network cards with each other and with containers or \
-          virtual machines. To give the node an address there, set `interface` to its name.",
+    doc: "A bridge, which connects the node's network cards to each other and to containers or virtual \
+          machines. To give the node an address on it, set `interface` to its name.",
     overrides: None,
     own: BRIDGE_KEYS,
 };
 
 pub(crate) static NODE_BRIDGE: Section = Section {
     name: "node.network.bridge",
-    doc: "A switch in this node. These sections replace all of `[[network.bridge]]`.",
+    doc: "A bridge on this node. These sections replace all of `[[network.bridge]]`.",
     overrides: None,
     own: BRIDGE_KEYS,
 };
@@ -44,7 +44,7 @@ pub(crate) static NAME: Key<InterfaceName, Required> =
 pub(crate) static INTERFACES: Key<Vec<Located<InterfaceName>>, Required> = Key::required(
     "interfaces",
     &ListOf(&INTERFACE),
-    "The network cards, which have no addresses of their own then.",
+    "The network cards to bond. They cannot have their own addresses.",
 )
 .aka(&["slaves", "members", "ports", "links"]);
 
@@ -52,7 +52,7 @@ pub(crate) static PORTS: Key<Vec<Located<InterfaceName>>, Required> = Key::defau
     "interfaces",
     &ListOf(&INTERFACE),
     "[]",
-    "Network cards and bonds that it connects, which have no addresses of their own then.",
+    "The network cards and bonds to bridge. They cannot have their own addresses.",
 )
 .aka(&["ports", "members", "slaves", "links"]);
 
@@ -60,6 +60,6 @@ pub(crate) static MODE: Key<BondMode, Required> = Key::default(
     "mode",
     &OneOf::NEW,
     "\"active-backup\"",
-    "How the cards share the work.",
+    "The bonding mode.",
 )
 .aka(&["bond_mode", "policy"]);

@@ -39,7 +39,7 @@ pub(crate) static ADDRESSES: Key<Vec<Located<InterfaceAddress>>, Required> = Key
     "addresses",
     &ListOf(&INTERFACE_ADDRESS),
     "[]",
-    "Its addresses, outside the cluster's subnet. None: they come from DHCP.",
+    "Its addresses, outside the cluster's subnet. If there are none, it uses DHCP.",
 )
 .aka(&["address", "ip"]);
 

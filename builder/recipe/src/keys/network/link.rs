@@ -17,8 +17,7 @@ pub(crate) static MTU: Key<Mtu, Optional> = Key::optional(
     "mtu",
     &Between(576, 9216),
     "from DHCP or the network card",
-    "The largest packet in bytes (MTU), the same on all machines of a network. IPv6 needs at least \
-     1280.",
+    "The MTU in bytes, which must be the same on all machines of a network. IPv6 needs at least 1280.",
 )
 .aka(&["mtu_bytes", "packet_size", "jumbo_frames"]);
 
@@ -26,15 +25,15 @@ pub(crate) static ADDRESSES: Key<Vec<Located<InterfaceAddress>>, Required> = Key
     "addresses",
     &ListOf(&INTERFACE_ADDRESS),
     "[]",
-    "Additional addresses of the interface that has the node's `address`, outside the cluster's \
-     subnet: an IPv6 address next to an IPv4 one, for example. etcd does not use them.",
+    "Additional addresses of the interface that has the node's `address`, outside the cluster's subnet: \
+     an IPv6 address alongside an IPv4 one, for example. etcd does not use them.",
 )
 .aka(&["additional_addresses", "secondary", "ips", "ipv6_address"]);
 
 pub(crate) static MAC: Key<MacAddress, Optional> = Key::optional(
     "mac",
     &MAC_FORM,
-    "found by its name",
+    "matched by name",
     "The network card's MAC address. It then identifies the card, whatever name the kernel gives it, \
      and `interface` is only a label.",
 )

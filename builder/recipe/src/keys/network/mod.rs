@@ -46,8 +46,8 @@ pub(crate) static NETWORK: Section = Section {
 
 pub(crate) static NODE_NETWORK: Section = Section {
     name: "node.network",
-    doc: "This node's network, where it differs. These keys replace the cluster's; an empty array \
-          removes them.",
+    doc: "Overrides the network settings for this node. These keys replace the cluster's; an empty \
+          array removes them.",
     overrides: Some(&NETWORK),
     own: &[
         &link::MAC.spec,
@@ -186,7 +186,7 @@ pub(crate) static BOND: TablesKey = TablesKey::new(
     "bond",
     &Many(&bundle::BOND),
     DefaultSpec::Depends("none"),
-    "Network cards that work as one.",
+    "Bonded interfaces.",
 )
 .aka(BOND_AKA);
 
@@ -194,7 +194,7 @@ pub(crate) static NODE_BOND: TablesKey = TablesKey::new(
     "bond",
     &Many(&bundle::NODE_BOND),
     DefaultSpec::Inherited("network"),
-    "This node's network cards that work as one.",
+    "This node's bonded interfaces.",
 )
 .aka(BOND_AKA);
 
@@ -202,7 +202,7 @@ pub(crate) static BRIDGE: TablesKey = TablesKey::new(
     "bridge",
     &Many(&bundle::BRIDGE),
     DefaultSpec::Depends("none"),
-    "Switches in the nodes.",
+    "Bridges on all nodes.",
 )
 .aka(BRIDGE_AKA);
 
@@ -210,7 +210,7 @@ pub(crate) static NODE_BRIDGE: TablesKey = TablesKey::new(
     "bridge",
     &Many(&bundle::NODE_BRIDGE),
     DefaultSpec::Inherited("network"),
-    "Switches in this node.",
+    "Bridges on this node.",
 )
 .aka(BRIDGE_AKA);
 
@@ -218,7 +218,7 @@ pub(crate) static EXTRA: TablesKey = TablesKey::new(
     "extra",
     &Many(&extra::EXTRA),
     DefaultSpec::Depends("none"),
-    "Further interfaces of every node.",
+    "Additional interfaces on all nodes.",
 )
 .aka(EXTRA_AKA);
 
@@ -242,6 +242,6 @@ pub(crate) static NODE_WIFI: TableKey = TableKey::new(
     "wifi",
     &One(&wifi::NODE_WIFI),
     DefaultSpec::Inherited("network"),
-    "This node's wireless network, where it differs.",
+    "Overrides the Wi-Fi settings for this node.",
 )
 .aka(WIFI_AKA);

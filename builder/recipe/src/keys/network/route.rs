@@ -14,7 +14,7 @@ pub(crate) static ROUTE: Section = Section {
 
 pub(crate) static NODE_ROUTE: Section = Section {
     name: "node.network.route",
-    doc: "A route of this node to another network. These sections replace all of `[[network.route]]`.",
+    doc: "A route from this node to another network. These sections replace all of `[[network.route]]`.",
     overrides: None,
     own: KEYS,
 };
@@ -24,8 +24,7 @@ const KEYS: &[&KeySpec] = &[&DESTINATION.spec, &GATEWAY.spec, &METRIC.spec];
 pub(crate) static DESTINATION: Key<Subnet, Required> = Key::required(
     "destination",
     &NET,
-    "The network that it leads to. For the default route of the node's `address`, set `gateway` in \
-     [network].",
+    "The destination network. For the default route of the node's `address`, set `gateway` in [network].",
 )
 .aka(&["to", "dest", "dst", "network", "subnet"]);
 
@@ -40,6 +39,6 @@ pub(crate) static METRIC: Key<u32, Optional> = Key::optional(
     "metric",
     &Between(1, 4_294_967_295),
     "the system's: 0 for IPv4, 1024 for IPv6",
-    "Of several routes to a network, the one with the lowest metric is used.",
+    "The route's metric. If several routes lead to a network, the lowest metric wins.",
 )
 .aka(&["priority", "weight", "preference"]);

@@ -27,7 +27,7 @@ pub(crate) static WIFI: Section = Section {
 
 pub(crate) static NODE_WIFI: Section = Section {
     name: "node.network.wifi",
-    doc: "This node's wireless network, where it differs.",
+    doc: "Overrides the Wi-Fi settings for this node.",
     overrides: Some(&WIFI),
     own: &[],
 };

@@ -14,7 +14,7 @@ pub(crate) static AUTHORITY: Section = Section {
     name: "pki.authority",
     doc: "An additional CA, derived from the cluster's secret. etcd does not trust it. It signs the \
           clients and servers that name it in `authority`. All nodes and the admin bundle get \
-          NAME-ca.crt, with which programs verify these.",
+          NAME-ca.crt, for verifying those certificates.",
     overrides: None,
     own: &[
         &NAME.spec,
@@ -81,11 +81,11 @@ pub(crate) static DAYS: Key<u32, Required> = Key::default(
 .aka(&["ca_days"]);
 
 pub(crate) static KEY: Key<KeyKind, Optional> =
-    Key::optional("key", &OneOf::NEW, "as in `[pki]`", "The kind of its key.");
+    Key::optional("key", &OneOf::NEW, "as in `[pki]`", "Its key type.");
 
 pub(crate) static GENERATION: Key<u32, Required> = Key::default(
     "generation",
     &Between(1, 65_535),
     "1",
-    "Increase it to replace this CA at once. `imgbuild renew --ca` replaces all CAs in stages.",
+    "Increase it to replace this CA immediately. `imgbuild renew --ca` replaces all CAs in stages.",
 );

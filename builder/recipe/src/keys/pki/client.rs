@@ -63,7 +63,7 @@ pub(crate) static DAYS: Key<u32, Optional> = Key::optional(
 );
 
 pub(crate) static KEY: Key<KeyKind, Optional> =
-    Key::optional("key", &OneOf::NEW, "as in `[pki]`", "The kind of its key.");
+    Key::optional("key", &OneOf::NEW, "as in `[pki]`", "Its key type.");
 
 pub(crate) static ADMIN: Key<bool, Optional> = Key::optional(
     "admin",
@@ -72,8 +72,12 @@ pub(crate) static ADMIN: Key<bool, Optional> = Key::optional(
     "Whether to put it into the admin bundle.",
 );
 
-pub(crate) static DIR: Key<AbsolutePath, Optional> =
-    Key::optional("dir", &PATH, "on no node", "Its directory on nodes.");
+pub(crate) static DIR: Key<AbsolutePath, Optional> = Key::optional(
+    "dir",
+    &PATH,
+    "not stored on nodes",
+    "Its directory on nodes.",
+);
 
 pub(crate) static NODES: Key<Vec<Located<NodeName>>, Optional> = Key::optional(
     "nodes",
@@ -86,8 +90,8 @@ pub(crate) static OWNER: Key<AccountRef, Required> = Key::default(
     "owner",
     &ACCOUNT_REF,
     "\"root\"",
-    "The user that owns the key on nodes: of the base system, of a package, or a `[[user]]`. The \
-     key's group is that user's own.",
+    "The user that owns the key on nodes, from the base system, a package or a `[[user]]`. The key's \
+     group is that user's primary group.",
 )
 .aka(&["user", "uid"]);
 
@@ -110,7 +114,7 @@ pub(crate) static RELOAD: Key<Vec<Located<UnitName>>, Required> = Key::default(
     "reload",
     &ListOf(&UNIT),
     "[]",
-    "Units to reload when `imgbuild renew` brings a new certificate, or to restart if they cannot \
+    "Units to reload when `imgbuild renew` installs a new certificate, or to restart if they cannot \
      reload.",
 )
 .aka(&["restart", "units", "services"]);

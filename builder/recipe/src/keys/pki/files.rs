@@ -26,7 +26,7 @@ pub(crate) static FILES: Section = Section {
 
 pub(crate) static NODE_FILES: Section = Section {
     name: "node.pki.files",
-    doc: "This node's names of the certificate files, where they differ.",
+    doc: "Overrides the certificate file names for this node.",
     overrides: Some(&FILES),
     own: &[],
 };
@@ -45,7 +45,7 @@ macro_rules! file {
             }),
             $doc,
         )
-        .in_nodes("as in `[pki.files]`; with another `layout` its names")
+        .in_nodes("as in `[pki.files]`; with a different `layout`, that layout's names")
     };
 }
 

@@ -39,9 +39,9 @@ pub(crate) static PKI: Section = Section {
 
 pub(crate) static NODE_PKI: Section = Section {
     name: "node.pki",
-    doc: "This node's certificates, where they differ. The cluster's CA signs them all. Nodes with \
-          `layout = \"shared\"` hold one and the same certificate, with the names of these nodes, \
-          so its `key`, `leaf_days` and `generation` are those of `[pki]`.",
+    doc: "Overrides the certificate settings for this node. The cluster's CA signs them all. Nodes with \
+          `layout = \"shared\"` share one certificate, with the names of these nodes, so its `key`, \
+          `leaf_days` and `generation` are those of `[pki]`.",
     overrides: Some(&PKI),
     own: &[&APISERVER_CLIENT.spec, &NODE_FILES.spec],
 };
@@ -65,10 +65,10 @@ pub(crate) static DIR: Key<AbsolutePath, DefaultPerWord<LayoutKind>> = Key::by(
     }),
     "Their directory.",
 )
-.in_nodes("as in `[pki]`; with another `layout` its own");
+.in_nodes("as in `[pki]`; with a different `layout`, that layout's default");
 
 pub(crate) static KEY: Key<KeyKind, Required> =
-    Key::default("key", &OneOf::NEW, "\"p256\"", "The kind of every key.").aka(&[
+    Key::default("key", &OneOf::NEW, "\"p256\"", "The type of all keys.").aka(&[
         "key_type",
         "algorithm",
         "key_algorithm",
@@ -78,7 +78,7 @@ pub(crate) static AUTHORITY_KEY: Key<KeyKind, Optional> = Key::optional(
     "authority_key",
     &OneOf::NEW,
     "as `key`",
-    "The kind of the CA's key. Not with a CA of your own.",
+    "The type of the CA's key. Not allowed with your own CA.",
 )
 .never_of_nodes(ONE_CA)
 .aka(&["ca_key_type", "ca_algorithm"]);
@@ -145,14 +145,14 @@ pub(crate) static FILES: TableKey = TableKey::new(
     "files",
     &One(&files::FILES),
     DefaultSpec::Depends("the layout's names"),
-    "Other names for the files.",
+    "Custom file names.",
 );
 
 pub(crate) static NODE_FILES: TableKey = TableKey::new(
     "files",
     &One(&files::NODE_FILES),
     DefaultSpec::Inherited("pki.files"),
-    "Other names for this node's files.",
+    "Custom file names for this node.",
 );
 
 pub(crate) static AUTHORITY: TablesKey = TablesKey::new(
@@ -168,7 +168,7 @@ pub(crate) static CLIENT: TablesKey = TablesKey::new(
     "client",
     &Many(&client::CLIENT),
     DefaultSpec::Depends("none"),
-    "Further client certificates.",
+    "Additional client certificates.",
 )
 .never_of_nodes("clients belong to the cluster; `nodes` sets which nodes store the certificate")
 .aka(&["clients"]);

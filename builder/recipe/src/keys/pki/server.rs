@@ -61,14 +61,14 @@ pub(crate) static NODES: Key<Vec<Located<NodeName>>, Optional> = Key::optional(
     "nodes",
     &ListOf(&HOST),
     "every node",
-    "The nodes that have one.",
+    "The nodes that get a certificate.",
 );
 
 pub(crate) static OWNER: Key<AccountRef, Required> = Key::default(
     "owner",
     &ACCOUNT_REF,
     "\"root\"",
-    "The user that owns the key: of the base system, of a package, or a `[[user]]`.",
+    "The user that owns the key, from the base system, a package or a `[[user]]`.",
 )
 .aka(&["user", "uid", "group"]);
 
@@ -79,7 +79,7 @@ pub(crate) static RELOAD: Key<Vec<Located<UnitName>>, Required> = Key::default(
     "reload",
     &ListOf(&UNIT),
     "[]",
-    "Units to reload when `imgbuild renew` brings a new certificate, or to restart if they cannot \
+    "Units to reload when `imgbuild renew` installs a new certificate, or to restart if they cannot \
      reload.",
 )
 .aka(&[
@@ -94,8 +94,8 @@ pub(crate) static COMMON_NAME: Key<SubjectName, Optional> = Key::optional(
     "common_name",
     &COMMON_NAME_FORM,
     "the node's name",
-    "The certificate's common name, in which `{name}`, `{hostname}` and `{address}` stand for the \
-     node's. Clients look only at the other names.",
+    "The certificate's common name, in which `{name}`, `{hostname}` and `{address}` expand to the \
+     node's values. Clients check only the SANs.",
 )
 .aka(&["cn"]);
 
@@ -115,7 +115,7 @@ pub(crate) static DAYS: Key<u32, Optional> = Key::optional(
 );
 
 pub(crate) static KEY: Key<KeyKind, Optional> =
-    Key::optional("key", &OneOf::NEW, "as in `[pki]`", "The kind of its key.");
+    Key::optional("key", &OneOf::NEW, "as in `[pki]`", "Its key type.");
 
 pub(crate) static AUTHORITY: Key<HostName, Optional> = Key::optional(
     "authority",

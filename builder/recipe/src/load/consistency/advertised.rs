@@ -84,7 +84,7 @@ fn check_own(
     let message = format!("`{path}`: two nodes advertise {url}");
     at.report(
         mistake(span, message)
-            .label(format!("of {} too", at.node.name))
+            .label(format!("also advertised by {}", at.node.name))
             .help(
                 "members use it to reach each other, so each needs its own: for example, \
                  \"https://{address}:2380\" or \"https://{name}.example.org:2380\"",
@@ -105,7 +105,7 @@ fn check_address(at: &OneMember<'_>, key: &'static dyn KeyDeclaration, url: &Adv
     at.report(
         mistake(span, message)
             .label(format!("advertised by {}", at.node.name))
-            .help("`{address}` stands for the node's own: \"https://{address}:2380\""),
+            .help("`{address}` expands to each node's own address: \"https://{address}:2380\""),
     );
 }
 
@@ -132,11 +132,11 @@ fn check_loopback(at: &OneMember<'_>, url: &AdvertisedUrl) {
         return;
     }
     let (span, path) = at.etcd(&etcd::ADVERTISE_PEER);
-    let message = format!("`{path}`: for other members, {url} is their own address");
+    let message = format!("`{path}`: other members would connect to themselves at {url}");
     at.report(
         mistake(span, message)
             .label(format!("advertised by {}", at.node.name))
-            .help("leave it out, or write \"https://{address}:2380\""),
+            .help("remove it, or write \"https://{address}:2380\""),
     );
 }
 
@@ -180,11 +180,7 @@ fn can_resolve(at: &OneMember<'_>, reader: &Node, url: &AdvertisedUrl) -> bool {
 
 fn refuse_name(at: &OneMember<'_>, url: &AdvertisedUrl, reader: &Node) {
     let (span, path) = at.etcd(&etcd::ADVERTISE_PEER);
-    let message = format!(
-        "`{path}`: {} cannot find the address of {}",
-        reader.name,
-        url.host()
-    );
+    let message = format!("`{path}`: {} cannot resolve {}", reader.name, url.host());
     at.report(
         mistake(span, message)
             .label("no name server, and not in /etc/hosts")

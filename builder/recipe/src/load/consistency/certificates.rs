@@ -56,8 +56,8 @@ pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
                 PEER_NAMES,
                 format!("{} would reject {}", at.node.name, other.name),
                 format!("the common name of its certificate is {own}"),
-                "allow the common names of all members, or remove the option: the peer port accepts \
-                 only members without it",
+                "allow the common names of all members, or remove the option: even without it, the peer \
+                 port accepts only members",
             );
         }
         if let Some(hosts) = hosts

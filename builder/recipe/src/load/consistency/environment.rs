@@ -27,7 +27,7 @@ pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
         at.report(
             mistake(span, message)
                 .label("etcd would exit immediately")
-                .help("Go reads whole numbers of B, KiB, MiB, GiB or TiB, such as \"400MiB\""),
+                .help("Go accepts whole numbers of B, KiB, MiB, GiB or TiB, such as \"400MiB\""),
         );
     }
     for (name, expected) in NUMBERS {

@@ -40,10 +40,10 @@ fn check_rule(at: &OneNode<'_>, rule: &FirewallRule, key: &'static TablesKey) {
         let mut names = from.interfaces.iter().chain(&to.interfaces);
         if mac.is_some() && names.any(|name| name == label.as_str()) {
             let why = format!(
-                "{} finds {label} by its MAC address, so the kernel may name it differently",
+                "{} matches {label} by its MAC address, so the kernel may name it differently",
                 at.node.name
             );
-            refuse(why, "name the interface's network instead");
+            refuse(why, "specify the interface's network instead");
         }
     }
 }

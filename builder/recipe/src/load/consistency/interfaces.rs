@@ -91,13 +91,13 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
             (Naming::Loopback, _) => refuse(
                 "lo is the loopback interface: nothing outside the node can reach it",
                 "not a network card",
-                "name a network card, such as \"eth0\"",
+                "specify a network card, such as \"eth0\"",
             ),
             (Naming::Kernel, None) if is_unconfigured_wifi(at, name) => refuse(
                 &format!("{name} is a wireless interface, but no Wi-Fi network is configured"),
                 "there is no [network.wifi]",
                 match at.recipe().image.board {
-                    Board::Vm => "a virtual machine has network cards called eth0, eth1, ...",
+                    Board::Vm => "a virtual machine has network cards named eth0, eth1, ...",
                     Board::RaspberryPi => {
                         "add [network.wifi] with `country`, `ssid` and `passphrase_file`, or use \"eth0\""
                     }
@@ -107,8 +107,8 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
             (_, Some(_)) | (Naming::Kernel, None) => {}
             (Naming::Predictable, None) => refuse(
                 &format!(
-                    "no interface is called {name} on a node: its kernel names them in the order \
-                     in which it finds them (net.ifnames=0)"
+                    "nodes have no interface {name}: the kernel names interfaces in the order of \
+                     detection (net.ifnames=0)"
                 ),
                 "expected eth0, eth1, ... (wlan0 for Wi-Fi)",
                 "with one network card, remove it; with several, use `interface = \"eth1\"`, or \

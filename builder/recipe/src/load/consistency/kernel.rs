@@ -28,7 +28,7 @@ pub(super) fn check(at: &OneNode<'_>) {
         at.report(
             mistake(span, format!("`{path}`: with {what} {why}"))
                 .label(format!("{} would not be a member", at.node.name))
-                .help("leave it out"),
+                .help("remove it"),
         );
     };
     let is_ipv6 = at.node.address.is_ipv6();
@@ -55,8 +55,8 @@ pub(super) fn check(at: &OneNode<'_>) {
                     span,
                     format!("`{path}`: GRUB would double the backslash in {word}"),
                 )
-                .label("a PC's BIOS starts the kernel by GRUB")
-                .help("set `image.firmware` to \"uefi\" if no machine has a BIOS only"),
+                .label("BIOS machines boot through GRUB")
+                .help("set `image.firmware` to \"uefi\" if all machines support UEFI"),
             );
         }
     }

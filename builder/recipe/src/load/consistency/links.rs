@@ -26,7 +26,7 @@ pub(super) fn check(at: &OneNode<'_>) {
         at.report(
             mistake(span, message)
                 .label("with IPv6, only router advertisements contain routes")
-                .help("leave it out, or use mode = \"static\" with `gateway`"),
+                .help("remove it, or use mode = \"static\" with `gateway`"),
         );
     }
 }
@@ -40,8 +40,8 @@ fn check_router(at: &OneNode<'_>) {
         let message = format!("`{path}` has no effect with mode = \"dhcp\"");
         at.report(
             mistake(span, message)
-                .label("the DHCP server provides the routes to the others")
-                .help("leave it out"),
+                .label("the DHCP server provides the routes to the other nodes")
+                .help("remove it"),
         );
         return;
     }
@@ -52,13 +52,13 @@ fn check_router(at: &OneNode<'_>) {
         .find(|node| Some(node.address) == router);
     if let (Some(owner), Some(router)) = (owner, router) {
         let message = format!(
-            "`{path}`: the router is not named, and {router} is {}'s address",
+            "`{path}`: no router is set, and {router} is {}'s address",
             owner.name
         );
         at.report(
             mistake(span, message)
-                .label("through which router?")
-                .help("name it with `gateway`"),
+                .label("needs a router")
+                .help("set it with `gateway`"),
         );
     }
 }

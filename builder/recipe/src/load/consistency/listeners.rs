@@ -72,7 +72,7 @@ fn check_ssh(at: &OneMember<'_>, listener: SocketAddr, key: &'static dyn KeyDecl
     at.report(
         mistake(span, format!("`{path}`: port 22 is used by the ssh server"))
             .label("port already in use")
-            .help("choose another port, or leave out `access.ssh_keys`"),
+            .help("choose another port, or remove `access.ssh_keys`"),
     );
 }
 
@@ -91,7 +91,7 @@ fn check_http(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
         };
         let Some(listener) = socket(url) else {
             refuse(
-                "cannot be listened on",
+                "is not a valid listen address",
                 "expected http:// or https://, an IP address and a port",
                 "for example \"https://127.0.0.1:2382\"; host names other than localhost cannot be \
                  used",
@@ -130,12 +130,12 @@ fn usual(node: MemberNode<'_>) -> Vec<(SocketAddr, &'static str)> {
     let lists = [
         (&tuning.listeners.client, "clients"),
         (&tuning.listeners.peer, "members"),
-        (&tuning.listeners.metrics, "readers of metrics"),
+        (&tuning.listeners.metrics, "metrics clients"),
     ];
     for (listeners, what) in lists {
         taken.extend(sockets(listeners).into_iter().map(|at| (at, what)));
     }
-    taken.extend(tuning.metrics.map(|at| (at, "readers of metrics")));
+    taken.extend(tuning.metrics.map(|at| (at, "metrics clients")));
     taken
 }
 

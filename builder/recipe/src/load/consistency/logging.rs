@@ -50,7 +50,7 @@ pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
                 many => format!("{many} log files cannot be rotated"),
             },
             "expected one file in log-outputs",
-            "add for example `log-outputs = [\"/var/lib/etcd/etcd.log\"]`, or remove the rotation: \
+            "add, for example, `log-outputs = [\"/var/lib/etcd/etcd.log\"]`, or remove the rotation: \
              systemd's journal limits its own size",
         );
     }

@@ -67,10 +67,7 @@ pub(super) fn is_resolvable(recipe: &Recipe, reader: &Node, name: &str) -> bool 
 
 fn refuse_time_server(at: &OneNode<'_>, name: &str) {
     let (span, path) = at.network(&network::NTP);
-    let message = format!(
-        "`{path}`: {} cannot find the address of {name}",
-        at.node.name
-    );
+    let message = format!("`{path}`: {} cannot resolve {name}", at.node.name);
     at.report(
         mistake(span, message)
             .label("no name server, and not in /etc/hosts")

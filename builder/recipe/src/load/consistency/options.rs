@@ -137,7 +137,7 @@ fn check_tls(at: &OneMember<'_>) {
             MIN,
             "TLS1.3 is above tls-max-version",
             "etcd refuses to start",
-            "leave tls-max-version out, or lower tls-min-version",
+            "remove tls-max-version, or lower tls-min-version",
         );
     }
     if min == Some("TLS1.3") && !list(at, SUITES).is_empty() {
@@ -243,7 +243,7 @@ fn check_twice(at: &OneMember<'_>) {
                 name,
                 &format!("it is the same as the feature gate {gate}"),
                 "etcd refuses to start with both",
-                format!("leave {name} out"),
+                format!("remove {name}"),
             );
         }
         if options.contains_key(bare) {
@@ -252,7 +252,7 @@ fn check_twice(at: &OneMember<'_>) {
                 name,
                 &format!("it is the same as {bare}"),
                 "etcd refuses to start with both",
-                format!("leave {name} out"),
+                format!("remove {name}"),
             );
         }
     }
@@ -330,7 +330,7 @@ fn check_ranges(at: &OneMember<'_>) {
                 &u64::MAX => format!("expected at least {}", range.start()),
                 end => format!("expected {} to {end}", range.start()),
             };
-            refuse(at, name, why, &label, "leave it out for etcd's own default");
+            refuse(at, name, why, &label, "omit it to use etcd's default");
         }
     }
     for prefix in ["", "experimental-"] {
@@ -361,7 +361,7 @@ fn check_durations(at: &OneMember<'_>) {
                 name,
                 "it cannot be 0",
                 "etcd refuses to start",
-                "leave it out: hashes are compared only if the feature gate CompactHashCheck is on",
+                "remove it: hashes are compared only if the feature gate CompactHashCheck is on",
             );
         }
     }
@@ -387,7 +387,7 @@ fn check_origins(at: &OneMember<'_>) {
                 CORS,
                 &format!("{origin} is not a valid origin"),
                 "etcd refuses to start",
-                "write \"*\", or scheme, host and port: \"https://panel.example.org:443\"",
+                "use \"*\", or scheme, host and port: \"https://panel.example.org:443\"",
             );
         }
     }
@@ -409,9 +409,9 @@ fn check_v2_deprecation(at: &OneMember<'_>) {
             refuse(
                 at,
                 STORE,
-                "only etcd 3.5.32, 3.6.13 and newer take \"write-only-skip-check\"",
+                "only etcd 3.5.32, 3.6.13 and newer accept \"write-only-skip-check\"",
                 "etcd refuses to start",
-                "set a newer `etcd.version`, or leave the option out",
+                "set a newer `etcd.version`, or remove the option",
             );
         }
     }
@@ -419,7 +419,7 @@ fn check_v2_deprecation(at: &OneMember<'_>) {
         refuse(
             at,
             STORE,
-            "only etcd 3.5 takes \"not-yet\"",
+            "only etcd 3.5 accepts \"not-yet\"",
             "etcd refuses to start",
             "remove it: etcd 3.6 and newer have no v2 store",
         );

@@ -13,19 +13,19 @@ const IDLE: [(&[&str], &str, &str); 8] = [
             "cron-apt",
             "apt-listchanges",
         ],
-        "a node's packages are those of its image, so nothing is upgraded in place",
+        "a node's packages come from its image, so nothing is upgraded in place",
         "run `imgbuild lock NAME --all` and `imgbuild deploy NAME`, or have nodes update themselves \
          with `[updates]`",
     ),
     (
         &["zfs-dkms", "zfsutils-linux", "zfs-zed"],
         "ZFS has to be compiled for each kernel, and a node has no compiler",
-        "use a file system of Debian's kernel, such as ext4, xfs or btrfs",
+        "use a file system that Debian's kernel supports, such as ext4, xfs or btrfs",
     ),
     (
         &["*-dkms", "dkms"],
         "it compiles kernel modules, and a node has no compiler",
-        "name the module in `kernel.modules` if Debian's kernel has it",
+        "add the module to `kernel.modules` if Debian's kernel has it",
     ),
     (
         &[
@@ -42,13 +42,13 @@ const IDLE: [(&[&str], &str, &str); 8] = [
             "resolvconf",
             "openresolv",
         ],
-        "systemd-networkd sets up the node's network, and two programs would work against each other",
-        "leave it out, and write `[network]` and `[[network.extra]]`",
+        "systemd-networkd sets up the node's network, and the two would conflict",
+        "remove it and use `[network]` and `[[network.extra]]`",
     ),
     (
         &["cloud-init", "cloud-initramfs-growroot"],
         "a node's name, addresses, keys and files are in its image",
-        "leave it out, and write `[[file]]`, `[[unit]]` and `access.ssh_keys`",
+        "remove it and use `[[file]]`, `[[unit]]` and `access.ssh_keys`",
     ),
     (
         &[
@@ -65,17 +65,17 @@ const IDLE: [(&[&str], &str, &str); 8] = [
             "u-boot-menu",
         ],
         "imgbuild writes the boot partition with its own boot loader",
-        "leave it out, and write `image.firmware` and `kernel.args`",
+        "remove it and use `image.firmware` and `kernel.args`",
     ),
     (
         &["initramfs-tools", "dracut", "tiny-initramfs", "*-initramfs"],
-        "imgbuild makes the initramfs",
-        "leave it out, and name modules in `kernel.modules`",
+        "imgbuild builds the initramfs",
+        "remove it and list modules in `kernel.modules`",
     ),
     (
         &["linux-headers-*", "needrestart", "kexec-tools"],
-        "a node gets new kernels and packages by `imgbuild deploy`, which restarts what has to be",
-        "leave it out",
+        "`imgbuild deploy` installs new kernels and packages, and restarts the node as needed",
+        "remove it",
     ),
 ];
 

@@ -36,7 +36,7 @@ pub(super) fn check(at: &OneNode<'_>) {
         let (path, what) = (file.path.absolute(), file.what);
         let why = if file.path != other.path {
             format!(
-                "{path} ({what}) and {} ({}) exclude each other",
+                "{path} ({what}) and {} ({}) conflict",
                 other.path.absolute(),
                 other.what
             )
@@ -85,7 +85,7 @@ fn files(at: &OneNode<'_>) -> Vec<GeneratedFile> {
     if let Some((_, bin_dir)) = at.node.programs() {
         for program in ["etcd", "etcdctl", "etcdutl"] {
             let place = of_etcd(&etcd::BIN_DIR);
-            add(bin_dir, program, "etcd's program", place);
+            add(bin_dir, program, "an etcd binary", place);
         }
     }
     let (dir, names) = (at.node.pki.layout.dir(), &at.node.pki.files);
@@ -139,7 +139,7 @@ fn check_snapshots(at: &OneNode<'_>) {
     );
     at.report(
         mistake(span, message)
-            .label("one directory for both")
+            .label("used for both")
             .help(format!("choose a separate directory, such as {usual:?}")),
     );
 }

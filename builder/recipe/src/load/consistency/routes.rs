@@ -17,9 +17,9 @@ pub(super) fn check(at: &OneNode<'_>) {
         }
         let (span, path) = place(at, nth, wanted);
         let (why, label) = if is_itself {
-            ("is its own address", "not another machine")
+            ("is its own address", "expected another machine")
         } else {
-            ("is in none of its networks", "cannot be reached")
+            ("is not in any of its networks", "cannot be reached")
         };
         let uses_dhcp = own.addressing == Addressing::Dhcp
             || own
@@ -27,10 +27,10 @@ pub(super) fn check(at: &OneNode<'_>) {
                 .iter()
                 .any(|extra| matches!(extra.addressing, ExtraAddressing::Dhcp { .. }));
         let help = if uses_dhcp {
-            "name a router in the cluster's subnet; DHCP servers announce routes of their own"
+            "use a router in the cluster's subnet; DHCP servers announce their own routes"
         } else {
-            "name a router in the cluster's subnet, or give the node an address in the router's \
-                 network with `addresses` in [node.network]"
+            "use a router in the cluster's subnet, or give the node an address in the router's network \
+                 with `addresses` in [node.network]"
         };
         at.report(
             mistake(span, format!("`{path}`: for {name}, {router} {why}"))

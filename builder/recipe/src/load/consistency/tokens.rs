@@ -105,7 +105,7 @@ fn token_files(text: &str) -> Result<Vec<String>, (String, String)> {
     // private key can sign them.
     if !given.contains_key("priv-key") {
         return Err(wrong(if method.starts_with("HS") {
-            "jwt needs `priv-key`, the file of the secret".to_owned()
+            "jwt needs `priv-key`, the file that contains the secret".to_owned()
         } else {
             "jwt needs `priv-key`: without it, users cannot log in".to_owned()
         }));

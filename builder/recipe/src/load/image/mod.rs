@@ -159,7 +159,7 @@ fn check_formats(
     let is_for = |format: &Format| format.is_for(board.value, arch);
     if let Some(other) = given.value.iter().find(|found| !is_for(&found.value)) {
         let message = format!(
-            "`image.formats`: {} is not for the board {} with {arch}",
+            "`image.formats`: {} is not supported on board {} ({arch})",
             other.value, board.value
         );
         let words = Format::ALL.into_iter().filter(is_for);
@@ -211,7 +211,7 @@ fn check_components(
     for needed in usual_components(table, board)? {
         if !set.contains(&needed) {
             let message =
-                format!("`image.components` must have {needed}: the images of `{board}` need it");
+                format!("`image.components` must include {needed}: images for `{board}` need it");
             return Err(table.checker().report(
                 mistake(given.span.clone(), message)
                     .label(format!("without {needed}"))

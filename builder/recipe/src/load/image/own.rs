@@ -117,9 +117,8 @@ impl ImageKeys {
                 mistake(span, message)
                     .label(format!("expected at least {smallest}"))
                     .help(format!(
-                        "this is {SMALLEST} for the system and etcd's first data, plus {reserve} \
-                         kept free on the boot partition; images are sparse, so a larger size costs \
-                         nothing"
+                        "this is {SMALLEST} for the system and etcd's initial data, plus {reserve} kept \
+                         free on the boot partition; images are sparse, so a larger size costs nothing"
                     )),
             );
         }
@@ -140,7 +139,7 @@ fn check_encryption(
     );
     Err(table.checker().report(
         mistake(encrypt.span, message)
-            .label("a TPM would give the key to a changed system, too")
+            .label("the TPM would also release the key to a tampered system")
             .help(match machine.board.value {
                 Board::Vm => "add `secure_boot = \"own\"` to [image], or use \"key\"",
                 Board::RaspberryPi => {
@@ -162,10 +161,13 @@ fn check_firmware(
         secure_boot,
     } = machine;
     if firmware.value == Firmware::Hybrid && secure_boot.is_own() {
-        let message = format!("`{}`: a BIOS verifies nothing", table.path(&keys::FIRMWARE));
+        let message = format!(
+            "`{}`: a BIOS does not support Secure Boot",
+            table.path(&keys::FIRMWARE)
+        );
         return Err(table.checker().report(
             mistake(firmware.span.clone(), message)
-                .label("not with `secure_boot = \"own\"`")
+                .label("conflicts with `secure_boot = \"own\"`")
                 .help("remove it: the image is for UEFI only"),
         ));
     }

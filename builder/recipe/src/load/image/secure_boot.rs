@@ -43,7 +43,7 @@ pub(super) fn read(
                     "`image.boot_cert` and `image.boot_key` need `secure_boot = \"own\"`",
                 )
                 .label("nothing would be signed with it")
-                .help("add `secure_boot = \"own\"`, or leave both out"),
+                .help("add `secure_boot = \"own\"`, or remove both"),
             )
         }
         (SecureBootKind::Own, Some(file), None) | (SecureBootKind::Own, None, Some(file)) => {
@@ -53,7 +53,7 @@ pub(super) fn read(
                     "`image.boot_cert` and `image.boot_key` must be set together",
                 )
                 .label("the other one is missing")
-                .help("set both, or leave both out to derive the key from the cluster's secret"),
+                .help("set both, or remove both to derive the key from the cluster's secret"),
             )
         }
     }

@@ -166,8 +166,8 @@ pub(super) fn check(table: &Table<'_>, network: &Network) -> Result<(), Reported
                     "`{}`: {name} is not a network card",
                     table.path(&keys::link::MAC)
                 ),
-                "no card has this address and this name",
-                "remove it: a bond or bridge is found by its name".to_owned(),
+                "only network cards are matched by MAC address",
+                "remove it: a bond or bridge is matched by name".to_owned(),
             );
         }
         let mut extras = network.extra.iter();
@@ -175,8 +175,8 @@ pub(super) fn check(table: &Table<'_>, network: &Network) -> Result<(), Reported
             return refuse(
                 &keys::EXTRA,
                 format!("{name} is not a network card, so it cannot have `mac`"),
-                "no card has this address and this name",
-                "remove `mac`: a bond or bridge is found by its name".to_owned(),
+                "only network cards are matched by MAC address",
+                "remove `mac`: a bond or bridge is matched by name".to_owned(),
             );
         }
         if vlans.contains(&name.to_string()) {
@@ -201,7 +201,7 @@ pub(super) fn check(table: &Table<'_>, network: &Network) -> Result<(), Reported
                 return refuse(
                     section,
                     format!("the VLAN {port} is part of {name}, so it cannot have addresses"),
-                    "one interface for both",
+                    "used for both",
                     format!("put the VLAN on {name} instead, and its network card into {name}"),
                 );
             }
@@ -224,8 +224,8 @@ pub(super) fn check(table: &Table<'_>, network: &Network) -> Result<(), Reported
                 return refuse(
                     if is_written { written } else { section },
                     format!("{port} is part of {name}, so it cannot have addresses"),
-                    "one interface for both",
-                    format!("give the addresses to {name}: `interface = \"{name}\"`"),
+                    "used for both",
+                    format!("assign the addresses to {name}: `interface = \"{name}\"`"),
                 );
             }
         }

@@ -125,7 +125,7 @@ fn addressing(
         (true, Some(gateway)) => refuse(
             &gateway.span,
             &keys::GATEWAY,
-            "without addresses the interface asks a DHCP server",
+            "without addresses, the interface uses DHCP",
             "set `addresses`, or use the DHCP server's gateway with `default_route = true`",
         ),
         (false, _) if default_route.value => refuse(
@@ -179,7 +179,7 @@ fn check_addresses(
                     );
                     Err(table.checker().report(
                         mistake(found.span, message)
-                            .label("on another interface than the cluster's")
+                            .label("not on the cluster's interface")
                             .help("an additional interface needs its own network"),
                     ))
                 }
@@ -237,7 +237,7 @@ pub(super) fn check_interfaces(table: &Table<'_>, network: &Network) -> Result<(
         };
         let name = link_name(interface, *vlan);
         if name.len() > MAX_NAME_LEN {
-            let message = format!("the VLAN's interface {name} has a name too long for Linux");
+            let message = format!("the VLAN interface name {name} is too long for Linux");
             return Err(table.checker().report(
                 mistake(place(), message)
                     .label(format!("expected at most {MAX_NAME_LEN} bytes"))
@@ -251,7 +251,7 @@ pub(super) fn check_interfaces(table: &Table<'_>, network: &Network) -> Result<(
         {
             return Err(table.checker().report(
                 mistake(place(), format!("the interface {name} is defined twice"))
-                    .label("each interface and VLAN once")
+                    .label("each interface and VLAN may appear only once")
                     .help("the cluster's interface is `network.interface`; put one of the two on a VLAN"),
             ));
         }
@@ -260,7 +260,7 @@ pub(super) fn check_interfaces(table: &Table<'_>, network: &Network) -> Result<(
             return Err(table.checker().report(
                 mistake(place(), message)
                     .label("one name for two interfaces")
-                    .help("name the network card in `interface`, and the VLAN's ID in `vlan`"),
+                    .help("set `interface` to the network card, and `vlan` to the VLAN ID"),
             ));
         }
         let mut others = earlier.iter().filter(|other| other.0 != *interface);

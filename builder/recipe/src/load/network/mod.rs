@@ -264,7 +264,7 @@ fn addressing(
             Err(table.checker().report(
                 mistake(gateway.span.clone(), message)
                     .label("provided by the DHCP server")
-                    .help("leave it out, or use mode = \"static\""),
+                    .help("remove it, or use mode = \"static\""),
             ))
         }
     }

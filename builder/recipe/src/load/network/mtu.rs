@@ -31,9 +31,12 @@ pub(super) fn check_extra(
 
 /// Returns the error for an MTU below the IPv6 minimum (RFC 8200, section 5).
 pub(in crate::load) fn too_small_for_ipv6(span: Range<usize>, path: &str, mtu: Mtu) -> Mistake {
-    mistake(span, format!("`{path}`: {mtu} bytes are too few for IPv6"))
-        .label("expected at least 1280")
-        .help("write 1280 or more; only interfaces with static IPv4 addresses can have less")
+    mistake(
+        span,
+        format!("`{path}`: an MTU of {mtu} is too small for IPv6"),
+    )
+    .label("expected at least 1280")
+    .help("use 1280 or more; only interfaces with static IPv4 addresses can have less")
 }
 
 /// Checks that a VLAN's MTU does not exceed that of its parent interface. A parent without
@@ -61,7 +64,7 @@ pub(super) fn check_vlans(table: &Table<'_>, network: &Network) -> Result<(), Re
         let place = table.written_at(written).unwrap_or_else(|| table.span());
         let name = link_name(interface, Some(vlan));
         let message =
-            format!("`mtu`: the VLAN {name} has {mtu} bytes, but {interface} only {room}");
+            format!("`mtu`: the VLAN {name} has an MTU of {mtu}, but {interface} only {room}");
         return Err(table.checker().report(
             mistake(place, message)
                 .label(format!("expected at most {room}"))

@@ -24,9 +24,9 @@ pub(in crate::load) fn unusable(address: IpAddr, subnet: &IpNet) -> Option<(&'st
     if subnet.prefix_len() == subnet.max_prefix_len() {
         return None;
     }
-    let hosts = || "choose another address of the subnet".to_owned();
+    let hosts = || "choose another address in the subnet".to_owned();
     if address == subnet.network() {
-        return Some(("the subnet's own address", hosts()));
+        return Some(("the subnet's network address", hosts()));
     }
     if subnet.addr().is_ipv4() && address == subnet.broadcast() {
         return Some(("the subnet's broadcast address", hosts()));

@@ -31,7 +31,7 @@ fn read_one(table: &Table<'_>, subnet: Option<&IpNet>) -> Result<Route, Reported
             format!("{net} is a host address, not a network"),
             "expected a network",
             format!(
-                "did you mean \"{}\"? one host is \"{}/{}\"",
+                "did you mean \"{}\"? For a single host, use \"{}/{}\"",
                 net.trunc(),
                 net.addr(),
                 net.max_prefix_len()
@@ -43,7 +43,7 @@ fn read_one(table: &Table<'_>, subnet: Option<&IpNet>) -> Result<Route, Reported
             destination.span,
             &keys::DESTINATION,
             format!("{net} is the default route, which `network.gateway` sets"),
-            "not another network",
+            "expected a different network",
             format!("set `gateway = \"{router}\"` in [network]"),
         );
     }
@@ -53,7 +53,7 @@ fn read_one(table: &Table<'_>, subnet: Option<&IpNet>) -> Result<Route, Reported
             &keys::DESTINATION,
             format!("{subnet} is the cluster's subnet"),
             "the nodes are in this network",
-            "remove it; if only the router answers there, set `routed = true` in [network]"
+            "remove it; if nodes reach each other only through the router, set `routed = true` in [network]"
                 .to_owned(),
         );
     }
@@ -61,7 +61,7 @@ fn read_one(table: &Table<'_>, subnet: Option<&IpNet>) -> Result<Route, Reported
         return refuse(
             gateway.span,
             &keys::GATEWAY,
-            format!("{router} cannot lead to {net}"),
+            format!("{router} cannot route to {net}"),
             "IPv4 and IPv6 have separate routers",
             "use the router's address of the same family".to_owned(),
         );

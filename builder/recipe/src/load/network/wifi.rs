@@ -58,7 +58,7 @@ pub(super) fn read_node(
         table.checker().report(
             mistake(table.span(), message)
                 .label("in this [node.network.wifi]")
-                .help("there is no [network.wifi] to take it from"),
+                .help("there is no [network.wifi] to inherit it from"),
         )
     };
     let country = country?.map(|found| found.value);
@@ -188,10 +188,10 @@ pub(super) fn check_found_by_name(
             .written_at(&network::EXTRA)
             .unwrap_or_else(|| table.span()),
     };
-    let message = format!("`mac`: {} is found by its name", wifi.interface);
+    let message = format!("`mac`: {} is matched by name", wifi.interface);
     Err(table.checker().report(
         mistake(place, message)
-            .label("not for the wireless interface")
-            .help("leave it out: a Raspberry Pi has one wireless interface, wlan0"),
+            .label("not allowed for the wireless interface")
+            .help("remove it: a Raspberry Pi has one wireless interface, wlan0"),
     ))
 }

@@ -104,10 +104,10 @@ fn read_one(
         return Err(table.checker().report(
             mistake(
                 unit.span.clone(),
-                "`pki.client.reload`: the certificate is on no node",
+                "`pki.client.reload`: the certificate is not stored on any node",
             )
             .label("`dir` is missing")
-            .help("add for example `dir = \"/etc/prometheus\"`"),
+            .help("add, for example, `dir = \"/etc/prometheus\"`"),
         ));
     }
     let place = match (dir, nodes) {
@@ -118,7 +118,7 @@ fn read_one(
                     "`pki.client.nodes`: the directory on these nodes is missing",
                 )
                 .label("`dir` is missing")
-                .help("add for example `dir = \"/etc/prometheus\"`"),
+                .help("add, for example, `dir = \"/etc/prometheus\"`"),
             ));
         }
         (None, None) if !admin => {
@@ -129,7 +129,7 @@ fn read_one(
                 )
                 .label("neither `admin` nor `dir`")
                 .help(if is_per_node {
-                    "add for example `dir = \"/etc/prometheus\"`"
+                    "add, for example, `dir = \"/etc/prometheus\"`"
                 } else {
                     "add `dir`, or remove `admin = false`"
                 }),

@@ -14,7 +14,7 @@ pub(super) fn check_days(
         return;
     };
     let message = format!(
-        "`{}`: a certificate cannot be valid longer than its CA: {} days, but the CA has {most}",
+        "`{}`: a certificate cannot be valid longer than its CA: {} days, but the CA is valid for {most}",
         table.path(key),
         days.value,
     );
@@ -43,7 +43,7 @@ pub(super) fn leaf_days(
     };
     if days.value > most {
         let message = format!(
-            "`{}`: a certificate cannot be valid longer than its CA: {} days, but the CA has {most}",
+            "`{}`: a certificate cannot be valid longer than its CA: {} days, but the CA is valid for {most}",
             table.path(key),
             days.value,
         );

@@ -89,7 +89,7 @@ fn read_authority(
             return Err(table.checker().report(
                 mistake(key.span, "`pki.ca_key`: the CA's certificate is missing")
                     .label("key without a certificate")
-                    .help("add `ca_cert = \"our-ca.crt\"`, or leave both out"),
+                    .help("add `ca_cert = \"our-ca.crt\"`, or remove both"),
             ));
         }
         return Ok(PkiAuthority::Derived {
@@ -118,9 +118,9 @@ fn read_authority(
                     span,
                     format!("`{}` cannot be set for your own CA", table.path(key)),
                 )
-                .label("the CA exists already")
+                .label("the CA already exists")
                 .also(cert.span.clone(), "the CA")
-                .help("leave it out"),
+                .help("remove it"),
             ),
         );
     }
@@ -176,7 +176,7 @@ pub(super) fn read_node(
                 span,
                 "`node.pki`: with layout = \"shared\" all nodes have the same certificate",
             )
-            .label("not for one node")
+            .label("cannot be set per node")
             .help("set it in [pki], or use layout = \"kubeadm\""),
         ));
     }

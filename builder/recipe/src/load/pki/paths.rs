@@ -159,6 +159,6 @@ fn no_such_file(table: &Table<'_>, key: &str, found: &Located<PkiFileName>) -> R
     table.checker().report(
         mistake(found.span.clone(), message)
             .label("no such file")
-            .help("leave it out, or use layout = \"kubeadm\""),
+            .help("remove it, or use layout = \"kubeadm\""),
     )
 }

@@ -24,7 +24,7 @@ pub(super) fn put(
     let trees = &base.kernel.device_trees;
     if trees.iter().next().is_none() {
         return Err(BootError::Missing {
-            what: "device trees of Raspberry Pis",
+            what: "Raspberry Pi device trees",
             package: "linux-image-arm64 or linux-image-armmp",
         });
     }

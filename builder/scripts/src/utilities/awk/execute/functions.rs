@@ -115,7 +115,7 @@ impl AwkInterpreter<'_> {
         self.depth += 1;
         if self.depth > MAX_CALL_DEPTH {
             return Err(call
-                .unknown_argument("functions that call each other so deeply")
+                .unknown_argument("such deeply nested function calls")
                 .into());
         }
         let mut frame = Frame::default();
