@@ -1,5 +1,7 @@
-//! Tests `tests/long/run` and `tests/timed` on a tiny workspace with a real test program.
+//! Tests `tests/long/run` and `tests/timed` on a tiny workspace with a real test program, and
+//! checks the CI workflow.
 
+use crate::support::tools::act::lint;
 use crate::support::{must, must_fail, repository, run, scratch};
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::Path;
@@ -142,4 +144,12 @@ fn timed_tests_keep_their_status_and_are_reported() {
     for test in ["a::one", "a::two", "a::zero", "b::last"] {
         assert_eq!(count(&format!("/long {test}")), 1, "{report}");
     }
+}
+
+#[test]
+fn ci_workflow_passes_lint_and_runs_the_gate() {
+    let workflow = repository().join(".github/workflows/ci.yml");
+    lint(&workflow);
+    let text = fs_err::read_to_string(workflow).unwrap();
+    assert!(text.contains("- run: .ci/run\n"), "{text}");
 }
