@@ -4,4 +4,5 @@ mod clients;
 mod first_year;
 mod moving;
 mod others;
+mod recovery;
 mod troubles;
