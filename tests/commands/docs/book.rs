@@ -102,7 +102,14 @@ fn fragments(text: &str) -> BTreeSet<String> {
 #[test]
 fn links_resolve_to_files_and_headings() {
     let mut followed = 0;
-    let others = ["README.md", "CHANGELOG.md", SUMMARY].map(PathBuf::from);
+    let others = [
+        "README.md",
+        "CHANGELOG.md",
+        "CONTRIBUTING.md",
+        "SECURITY.md",
+        SUMMARY,
+    ]
+    .map(PathBuf::from);
     for from in pages().into_iter().chain(others) {
         let text = committed(from.to_str().unwrap());
         let from_the_book = from.starts_with("docs");

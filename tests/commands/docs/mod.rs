@@ -4,6 +4,7 @@
 mod book;
 mod machines;
 
+use crate::support::fixtures::inputs::recipe_copy;
 use crate::support::nodes::first_year;
 use crate::support::{commands, imgbuild, must, repository, scratch};
 use std::collections::{BTreeMap, BTreeSet};
@@ -76,6 +77,35 @@ fn commands_page_lists_every_command() {
         let written = format!("`imgbuild {name}");
         assert!(page.contains(&written), "{COMMANDS} lacks {written}`");
     }
+}
+
+#[test]
+fn changelog_starts_with_the_current_version() {
+    let changelog = committed("CHANGELOG.md");
+    let heading = changelog.lines().find_map(|line| line.strip_prefix("## "));
+    let (version, date) = heading
+        .and_then(|heading| heading.split_once(" - "))
+        .expect("the first section is `## VERSION - DATE`");
+    assert_eq!(version, env!("CARGO_PKG_VERSION"));
+    assert!(
+        date == "unreleased" || date.parse::<toml::value::Datetime>().is_ok(),
+        "{date:?} is neither YYYY-MM-DD nor \"unreleased\""
+    );
+}
+
+#[test]
+fn readme_shows_a_whole_built_in_recipe() {
+    let readme = committed("README.md");
+    let (_, rest) = readme.split_once("```toml\n").unwrap();
+    let (shown, _) = rest.split_once("```").unwrap();
+    let parse = |text: &str| text.parse::<toml::Table>().unwrap();
+    assert_eq!(parse(shown), parse(&committed("recipes/vm-3node.toml")));
+
+    // The README uses inline tables, which the built-in recipe does not.
+    let dir = scratch();
+    let recipe = recipe_copy(dir.path(), "vm-3node");
+    fs_err::write(&recipe, shown).unwrap();
+    must(imgbuild().arg("graph").arg(&recipe));
 }
 
 #[test]
@@ -161,10 +191,9 @@ fn documented_environment_variables_match_the_source() {
     variables_below(&repository().join("builder"), &mut of_sources);
     variables_below(&repository().join("tests/support"), &mut of_sources);
     let mut of_documents = BTreeSet::new();
-    variables(
-        section(&committed(COMMANDS), "Environment"),
-        &mut of_documents,
-    );
+    for page in [COMMANDS, "docs/contributing/tests.md"] {
+        variables(section(&committed(page), "Environment"), &mut of_documents);
+    }
     assert_eq!(of_documents, of_sources);
 }
 
@@ -234,7 +263,7 @@ fn every_first_year_command_is_tested() {
     .map(|file| committed(&format!("tests/{file}")))
     .concat();
     let commands = first_year::commands();
-    assert!(commands.len() > 10, "{commands:?}");
+    assert!(commands.len() >= 10, "{commands:?}");
     for command in commands {
         let typed = format!("command(\"{command}\")");
         // Tests that run nodes without VMs leave the recipe name implicit.

@@ -121,8 +121,10 @@ fn refused(shown: &DocumentedCommand) -> Option<String> {
         ErrorKind::TooFewValues,
         ErrorKind::InvalidValue,
     ];
-    let fine = error.kind() == ErrorKind::DisplayHelp
-        || shown.in_a_sentence && named_only.contains(&error.kind());
+    let fine = matches!(
+        error.kind(),
+        ErrorKind::DisplayHelp | ErrorKind::DisplayVersion
+    ) || shown.in_a_sentence && named_only.contains(&error.kind());
     (!fine).then(|| {
         format!(
             "{}: {:?}: {error}",
