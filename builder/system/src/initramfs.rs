@@ -2,7 +2,7 @@
 
 use crate::packages::Feature;
 use crate::resolve::resolve;
-use crate::{BaseSystem, OverlayError, Overlays, elf, kmod};
+use crate::{BaseSystem, OverlayError, Overlays, device_firmware, elf, kmod};
 use bytes::Bytes;
 use imgbuild_base::{Arch, Epoch, Meta, Tree, TreePath};
 use imgbuild_formats::cpio::{self, CpioError};
@@ -141,6 +141,12 @@ pub fn build(
     if let Ok(path) = TreePath::new(&format!("lib/modules/{}", base.kernel.version)) {
         tree.put_link(path, "/modules", epoch);
     }
+    if base.features.contains(&Feature::Physical) {
+        let drivers = modules.found.iter().filter_map(|name| modules.get(name));
+        for (path, entry) in device_firmware::requested_by(drivers, &base.tree, "lib/firmware") {
+            tree.put(path, entry);
+        }
+    }
     for dir in ["dev", "proc", "sys", "run", "root"] {
         if let Ok(path) = TreePath::new(dir) {
             tree.put_dir(path, program);
@@ -195,7 +201,7 @@ fn with_libraries(
     Ok(files)
 }
 
-/// Builds the initramfs and packs it as a zstd-compressed cpio archive.
+/// Builds the initramfs and packs it as a zstd-compressed cpio archive, after any microcode.
 pub fn pack(
     base: &BaseSystem,
     arch: Arch,
@@ -205,7 +211,12 @@ pub fn pack(
     let tree = build(base, arch, overlays, epoch)?;
     let mut archive = Vec::new();
     cpio::write_newc(&tree, &mut archive)?;
-    Ok(cpio::compress_zstd(&archive, LEVEL)?)
+    let mut packed = Vec::new();
+    for microcode in &base.kernel.microcode {
+        microcode.write(epoch, &mut packed)?;
+    }
+    packed.extend(cpio::compress_zstd(&archive, LEVEL)?);
+    Ok(packed)
 }
 
 #[cfg(test)]

@@ -19,7 +19,9 @@ mod base_outline;
 pub mod boot;
 pub mod check;
 mod compose;
+mod device_firmware;
 mod dpkg;
+mod drivers;
 mod elf;
 pub mod initramfs;
 pub mod kmod;
@@ -42,6 +44,8 @@ pub use compose::{
     BaseRequest, BaseSystem, ComposeError, EfiPrograms, InstalledKernel, PackageChoices,
     account_ids, compose,
 };
+pub use device_firmware::Microcode;
+pub use drivers::Drivers;
 pub use imgbuild_recipe::resolved::Board;
 pub use imgbuild_scripts::install::Problem;
 pub use overlays::{OverlayError, Overlays};

@@ -30,10 +30,14 @@ pub enum Feature {
     Encrypted,
     /// The state partition's key is stored in a TPM.
     Tpm,
+    /// Drivers and firmware for PCs and servers.
+    Physical,
+    AmdMicrocode,
+    IntelMicrocode,
 }
 
 impl Feature {
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 14] = [
         Self::Ssh,
         Self::StaticPod,
         Self::Wifi,
@@ -45,6 +49,9 @@ impl Feature {
         Self::Verified,
         Self::Encrypted,
         Self::Tpm,
+        Self::Physical,
+        Self::AmdMicrocode,
+        Self::IntelMicrocode,
     ];
 
     /// Returns the feature's name as used in overlay files.
@@ -61,6 +68,9 @@ impl Feature {
             Self::Verified => "verified",
             Self::Encrypted => "encrypted",
             Self::Tpm => "tpm",
+            Self::Physical => "physical",
+            Self::AmdMicrocode => "amd-microcode",
+            Self::IntelMicrocode => "intel-microcode",
         }
     }
 }

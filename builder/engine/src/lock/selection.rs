@@ -1,13 +1,14 @@
 //! Selects the packages for a recipe's board and features.
 
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{Account, BaseSpec, Encryption};
+use imgbuild_recipe::resolved::{Account, BaseSpec, CpuVendor, Encryption};
 use imgbuild_system::Overlays;
 use imgbuild_system::packages::{self, Feature, PackageCriteria, PackageSelection, PackagesError};
 use std::collections::BTreeSet;
 
 /// Returns the recipe's features that need additional packages.
 pub(crate) fn features(recipe: &Recipe) -> BTreeSet<Feature> {
+    let microcode = &recipe.image.microcode;
     let all = [
         (Feature::Ssh, recipe.any_ssh()),
         (Feature::Login, recipe.any_login()),
@@ -20,6 +21,12 @@ pub(crate) fn features(recipe: &Recipe) -> BTreeSet<Feature> {
         (Feature::Verified, recipe.image.secure_boot.is_own()),
         (Feature::Encrypted, recipe.max_encryption().is_on()),
         (Feature::Tpm, recipe.max_encryption() == Encryption::Tpm2),
+        (Feature::Physical, recipe.image.hardware.is_physical()),
+        (Feature::AmdMicrocode, microcode.contains(&CpuVendor::Amd)),
+        (
+            Feature::IntelMicrocode,
+            microcode.contains(&CpuVendor::Intel),
+        ),
     ];
     all.into_iter()
         .filter(|(_, is_asked)| *is_asked)

@@ -96,8 +96,10 @@ impl<'a> Planner<'a> {
         let keep_whole = Keep::of_named(&overlays, wishes)?;
         let named = input.lock.debian.whole.iter().map(ToString::to_string);
         let of_packages = ModulesOfPackages::new(&overlays, &named.collect())?;
-        wishes.modules =
-            !modules.is_empty() || !of_packages.is_empty() || has_foreign_kernel(input);
+        wishes.modules = !modules.is_empty()
+            || !of_packages.is_empty()
+            || has_foreign_kernel(input)
+            || recipe.image.hardware.is_physical();
         let keep_of_kernel = Keep::of_base(&overlays, wishes)?;
         Ok(Self {
             input,
@@ -131,11 +133,14 @@ impl<'a> Planner<'a> {
             let fetch = FetchPackage {
                 package: package.clone(),
             };
+            // The files to keep are known only once the modules are selected.
+            let is_device_firmware = self.features.contains(&Feature::Physical)
+                && (name.starts_with("firmware-") || name.ends_with("-microcode"));
             let unpack = UnpackPackage {
                 package: self.graph.add(&name, cost, fetch),
                 keep: Arc::clone(if is_kernel(&name) {
                     &self.keep_of_kernel
-                } else if debian.whole.contains(&package.name) {
+                } else if debian.whole.contains(&package.name) || is_device_firmware {
                     &self.keep_whole
                 } else if name == FIRMWARE {
                     &self.keep_of_firmware

@@ -8,7 +8,9 @@ use crate::checker::{Between, Flag, Key, ListOf, Located, OneOf, Optional, Pair,
 use crate::keys::texts::DiskSizeText;
 use crate::keys::words::SecureBootKind;
 use crate::language::{DefaultPerWord, MapSection, Section};
-use crate::resolved::{ArchiveComponent, Board, Encryption, Firmware, Format, ModuleSet, Suite};
+use crate::resolved::{
+    ArchiveComponent, Board, CpuVendor, Encryption, Firmware, Format, Hardware, ModuleSet, Suite,
+};
 use crate::values::{
     BesidePath, ConfigLine, DebconfAnswer, DebconfQuestion, KernelPackage, MirrorUrl,
     PackageRequest, TimeZone,
@@ -22,6 +24,8 @@ pub(crate) static IMAGE: Section = Section {
     own: &[
         &BOARD.spec,
         &ARCH.spec,
+        &HARDWARE.spec,
+        &MICROCODE.spec,
         &FIRMWARE.spec,
         &SECURE_BOOT.spec,
         &BOOT_CERT.spec,
@@ -68,6 +72,24 @@ pub(crate) static ARCH: Key<Arch, DefaultPerWord<Board>> = Key::by(
 )
 .never_of_nodes("packages and etcd are locked for one architecture")
 .aka(&["architecture", "cpu"]);
+
+pub(crate) static HARDWARE: Key<Hardware, Required> = Key::default(
+    "hardware",
+    &OneOf::NEW,
+    "\"virtual\"",
+    "The machines that the images of the board `vm` have drivers for.",
+)
+.never_of_nodes("all nodes share their drivers, and `physical` images also run in virtual machines")
+.aka(&["bare_metal", "baremetal", "metal"]);
+
+pub(crate) static MICROCODE: Key<Vec<Located<CpuVendor>>, Optional> = Key::optional(
+    "microcode",
+    &ListOf(&OneOf::NEW),
+    "AMD's on physical amd64 machines, otherwise none",
+    "The processor microcode updates to load at boot. Only for amd64 with `hardware = \"physical\"`.",
+)
+.never_of_nodes("all nodes share the initramfs, and each loads only the update for its processor")
+.aka(&["ucode"]);
 
 pub(crate) static FIRMWARE: Key<Firmware, DefaultPerWord<Arch>> = Key::by(
     "firmware",
@@ -132,7 +154,7 @@ pub(crate) static COMPONENTS: Key<Vec<Located<ArchiveComponent>>, DefaultPerWord
         Board::RaspberryPi => "[\"main\", \"non-free-firmware\"]",
     }),
     "Components of Debian's archive to take packages from. A Raspberry Pi's firmware is in \
-     `non-free-firmware`.",
+     `non-free-firmware`, which `hardware = \"physical\"` also adds to the default.",
 )
 .never_of_nodes("all nodes' packages are resolved from the same archive");
 

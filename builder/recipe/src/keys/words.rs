@@ -3,8 +3,9 @@
 use super::etcd::WITHOUT;
 use crate::language::{OFF, RecipeWord};
 use crate::resolved::{
-    ArchiveComponent, Board, BondMode, ConfigStyle, Encryption, EtcdSourceKind, Firmware, Format,
-    KeyKind, KeyMode, LogLevel, ModuleSet, Period, RunMode, Suite, WifiSecurity,
+    ArchiveComponent, Board, BondMode, ConfigStyle, CpuVendor, Encryption, EtcdSourceKind,
+    Firmware, Format, Hardware, KeyKind, KeyMode, LogLevel, ModuleSet, Period, RunMode, Suite,
+    WifiSecurity,
 };
 use imgbuild_base::Arch;
 
@@ -61,6 +62,23 @@ words!(
         Needed: "drivers for known platforms, modules that known packages need, and `kernel.modules`",
         All: "every module that a server might need, about 45 MB: file systems, networks, tunnels, \
         disks and others, but neither sound nor graphics",
+    }
+);
+
+words!(
+    Hardware,
+    as_str {
+        Virtual: "hypervisors and clouds",
+        Physical: "also PCs and servers: USB disks, eMMC, RAID controllers, and common network cards with \
+            their firmware from `non-free-firmware`",
+    }
+);
+
+words!(
+    CpuVendor,
+    as_str {
+        Amd: "adds 0.15 MB",
+        Intel: "adds about 22 MB",
     }
 );
 

@@ -2,7 +2,7 @@
 
 use crate::lock::former_defaults::{FORMER, Former};
 use crate::lock::inputs::LockInputs;
-use crate::resolved::{Board, Edition};
+use crate::resolved::{Board, Edition, Hardware};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use toml::Value;
@@ -36,9 +36,13 @@ impl LockedDefaults {
         let Some(board) = board else {
             return Self::default();
         };
+        // A lock's cloud kernel must not keep a recipe that has become physical from loading.
+        let is_physical = find(recipe, "image.hardware").and_then(DeValue::as_str)
+            == Some(Hardware::Physical.as_str());
         let decided = FORMER
             .iter()
             .filter(|former| find(recipe, former.key).is_none())
+            .filter(|former| !(is_physical && former.key == "image.kernel"))
             .map(|former| (former.key, default(former, board, recipe, lock)));
         Self(decided.collect())
     }

@@ -143,6 +143,14 @@ impl LockInputs {
                 values.extend([if values.is_empty() { "" } else { ", " }, &value]);
             }
         }
+        if image.hardware.is_physical() {
+            let vendors = image.microcode.iter().map(|vendor| vendor.as_str());
+            inputs.insert(
+                "image.hardware".to_owned(),
+                image.hardware.as_str().to_owned(),
+            );
+            inputs.insert("image.microcode".to_owned(), words(vendors.collect()));
+        }
         if image.secure_boot.is_own() {
             inputs.insert("image.secure_boot".to_owned(), "own".to_owned());
         }

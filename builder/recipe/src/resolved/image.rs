@@ -1,5 +1,6 @@
 //! Image settings.
 
+use super::hardware::{CpuVendor, Hardware};
 use super::protection::{Encryption, SecureBoot};
 use crate::values::{MirrorUrl, PackageName, ValueError, wrong};
 use imgbuild_base::{Arch, ByteSize};
@@ -13,6 +14,11 @@ pub struct ImageSpec {
     pub board: Board,
     /// Always an architecture that the board supports.
     pub arch: Arch,
+    #[serde(skip_serializing_if = "Hardware::is_virtual")]
+    pub hardware: Hardware,
+    /// Sorted and deduplicated. Empty except for physical amd64 machines.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub microcode: Vec<CpuVendor>,
     #[serde(skip_serializing_if = "SecureBoot::is_debian")]
     pub secure_boot: SecureBoot,
     pub suite: Suite,
@@ -241,7 +247,7 @@ impl std::str::FromStr for Format {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Board {
-    /// A virtual machine with UEFI and a GPT disk: amd64, arm64.
+    /// A virtual machine, PC or server with a GPT disk: amd64, arm64.
     Vm,
     /// A Raspberry Pi with an MBR card: armhf (Pi 2, 3, Zero 2 W), arm64 (Pi 3, 4, Zero 2 W,
     /// CM4).
@@ -298,10 +304,10 @@ impl Board {
             _ if is(&["rpi", "raspberry", "raspi"]) || letters.starts_with("pi") => {
                 "did you mean \"raspberry-pi\"?"
             }
-            _ if is(&[
-                "qemu", "kvm", "virt", "vmware", "cloud", "pc", "x86", "amd64",
-            ]) =>
-            {
+            _ if is(&["pc", "physical", "metal", "server", "nuc"]) => {
+                "PCs and servers use the board \"vm\" with the hardware \"physical\""
+            }
+            _ if is(&["qemu", "kvm", "virt", "vmware", "cloud", "x86", "amd64"]) => {
                 "did you mean \"vm\"?"
             }
             _ => return None,

@@ -12,6 +12,7 @@ mod edition;
 mod etcd;
 mod file;
 mod firewall;
+mod hardware;
 mod image;
 mod network;
 mod node;
@@ -44,6 +45,7 @@ pub use etcd::{
 };
 pub use file::{AdminFile, ContentSource, FileContent, FileReaders, UserFile};
 pub use firewall::{Firewall, FirewallRule};
+pub use hardware::{CpuVendor, Hardware};
 pub use image::{
     ArchiveComponent, Board, DiskSize, Firmware, Format, ImageSpec, ModuleSet, NodeImage, Suite,
 };

@@ -29,6 +29,8 @@ const PUBLIC_KEYS: &[&str] = &[
     "cluster.edition",
     "image.board",
     "image.arch",
+    "image.hardware",
+    "image.microcode",
     "image.firmware",
     "image.secure_boot",
     "image.encrypt",

@@ -2,6 +2,7 @@
 
 use super::error::ComposeError;
 use super::request::BaseRequest;
+use crate::device_firmware::{self, FIRMWARE, Microcode};
 use crate::kmod::{self, Modules, ModulesOfPackages, WantedModule};
 use crate::packages::Feature;
 use crate::resolve::resolve;
@@ -23,6 +24,7 @@ pub struct InstalledKernel {
     /// Device trees by file name (Raspberry Pi).
     pub device_trees: Tree,
     pub modules: Modules,
+    pub microcode: Vec<Microcode>,
 }
 
 /// UEFI boot programs.
@@ -101,19 +103,42 @@ pub(super) fn take_kernel(
 
     let mut wanted = kmod::wanted(request.overlays, request.board, request.features)?;
     wanted.extend(request.modules.iter().map(WantedModule::of_recipe));
+    if request.features.contains(&Feature::Physical) {
+        wanted.extend(kmod::disk_drivers(tree, &version, request.modules));
+    }
     let of_packages = ModulesOfPackages::new(request.overlays, &request.choices.named)?;
     wanted.extend(of_packages.of(tree, &version));
     if request.all_modules {
         wanted.extend(kmod::of_servers(tree, &version, request.overlays)?);
     }
     let modules = kmod::select(tree, &version, &wanted)?;
+    let microcode = Microcode::collect(tree, request.features).ok_or(ComposeError::Missing {
+        what: "the microcode in `image.microcode`",
+        hint: "amd64-microcode or intel-microcode must be among them",
+    })?;
     Ok(InstalledKernel {
         version,
         image,
         time,
         device_trees,
         modules,
+        microcode,
     })
+}
+
+/// Returns the firmware of a physical machine's drivers, which must survive pruning.
+pub(super) fn driver_firmware(
+    tree: &Tree,
+    kernel: &InstalledKernel,
+    features: &BTreeSet<Feature>,
+) -> Tree {
+    let mut files = Tree::new();
+    if features.contains(&Feature::Physical) {
+        for (path, entry) in device_firmware::requested_by(&kernel.modules.all, tree, FIRMWARE) {
+            files.put(path, entry);
+        }
+    }
+    files
 }
 
 pub(super) fn take_busybox(tree: &mut Tree) -> Result<Bytes, ComposeError> {

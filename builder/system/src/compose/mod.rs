@@ -120,7 +120,9 @@ pub fn compose(request: &BaseRequest<'_>) -> Result<BaseSystem, ComposeError> {
     kernel::put_modules(&mut tree, &kernel, epoch)?;
     services::disable_unrequested_units(&named, &mut tree);
     let mut services = services::enabled(&tree, &named);
+    let driver_firmware = kernel::driver_firmware(&tree, &kernel, request.features);
     let cut = prune(&mut tree, &named, request)?;
+    put_own(&mut tree, driver_firmware, &named);
     // base-files generates this from a template. It is the first file that most recipes add, so
     // remove Debian's legal notice rather than make them declare an override.
     tree.remove(&known("etc/motd"));

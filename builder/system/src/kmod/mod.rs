@@ -19,8 +19,10 @@ mod tests;
 pub use depmod::{depmod, for_busybox};
 pub use module::{KernelModule, ModuleError};
 pub use packages::ModulesOfPackages;
+pub(crate) use select::built_in;
 pub use select::{
-    LoadStage, ModuleRequester, Modules, SelectError, WantedModule, of_servers, select, wanted,
+    LoadStage, ModuleRequester, Modules, SelectError, WantedModule, disk_drivers, of_servers,
+    select, wanted,
 };
 
 /// Normalises a module name by replacing hyphens with underscores, as the kernel does.

@@ -123,6 +123,40 @@ pub fn wanted(
     Ok(list)
 }
 
+/// Directories of the drivers that can lie between the kernel and its boot disk.
+const DISK_DRIVERS: [&str; 12] = [
+    "ata",
+    "block",
+    "message",
+    "misc/cardreader",
+    "mmc",
+    "nvme/host",
+    "pci",
+    "pinctrl",
+    "scsi",
+    "ufs",
+    "usb/host",
+    "usb/storage",
+];
+
+/// Selects the disk drivers among `names` for the initramfs. Other modules must load later, when
+/// their options in /etc/modprobe.d apply.
+pub fn disk_drivers(tree: &Tree, version: &str, names: &[ModuleName]) -> Vec<WantedModule> {
+    let shipped = Shipped::new(tree, version);
+    let dirs = DISK_DRIVERS.map(|dir| format!("{}/kernel/drivers/{dir}", shipped.dir));
+    names
+        .iter()
+        .map(|name| WantedModule {
+            stage: LoadStage::Found,
+            ..WantedModule::of_recipe(name)
+        })
+        .filter(|module| {
+            let file = shipped.files.get(&module.name);
+            file.is_some_and(|file| dirs.iter().any(|dir| file.is_within(dir)))
+        })
+        .collect()
+}
+
 /// Returns every module that a server might need, meaning all that `overlays/base/prune.txt` keeps.
 ///
 /// # Errors
@@ -392,7 +426,7 @@ pub(super) fn soft_dependencies(module: &KernelModule) -> impl Iterator<Item = S
 }
 
 /// Returns the canonical names listed in `modules.builtin`.
-pub(super) fn built_in(tree: &Tree, dir: &str) -> BTreeSet<String> {
+pub(crate) fn built_in(tree: &Tree, dir: &str) -> BTreeSet<String> {
     let text = tree
         .file(&format!("{dir}/modules.builtin"))
         .map(|bytes| String::from_utf8_lossy(bytes).into_owned())

@@ -4,6 +4,7 @@ use super::one_node::OneNode;
 use crate::checker::{KeyDeclaration, mistake};
 use crate::keys::{self, kernel, node};
 use crate::resolved::Firmware;
+use crate::values::KernelPackage;
 
 /// Parameters that make systemd boot into rescue or emergency mode (kernel-command-line(7)).
 const RESCUE: [&str; 9] = [
@@ -21,7 +22,22 @@ const RESCUE: [&str; 9] = [
 /// Units that a node needs in order to be a member.
 const NEEDED: [&str; 2] = ["etcd.service", "systemd-networkd.service"];
 
+/// Rejects the cloud kernel on physical machines.
+fn check_package(at: &OneNode<'_>) {
+    let is_cloud = at.node.system.base.kernel_package == KernelPackage::Cloud;
+    if is_cloud && at.recipe().image.hardware.is_physical() {
+        let (span, path) = at.place(&node::IMAGE, &keys::IMAGE, &keys::image::KERNEL);
+        let message = format!("`{path}`: the cloud kernel lacks the drivers of physical machines");
+        at.report(
+            mistake(span, message)
+                .label("conflicts with `hardware = \"physical\"`")
+                .help("set `kernel = \"generic\"`"),
+        );
+    }
+}
+
 pub(super) fn check(at: &OneNode<'_>) {
+    check_package(at);
     let told = &at.node.system.kernel;
     let refuse = |key: &'static dyn KeyDeclaration, what: &str, why: &str| {
         let (span, path) = at.place(&node::KERNEL, &keys::KERNEL, key);

@@ -5,7 +5,7 @@ use crate::resolved::Warning;
 
 /// Package names (a leading `*` matches by suffix), the reason they do not work, and the
 /// alternative.
-const IDLE: [(&[&str], &str, &str); 8] = [
+const IDLE: [(&[&str], &str, &str); 9] = [
     (
         &[
             "unattended-upgrades",
@@ -66,6 +66,11 @@ const IDLE: [(&[&str], &str, &str); 8] = [
         ],
         "imgbuild writes the boot partition with its own boot loader",
         "remove it and use `image.firmware` and `kernel.args`",
+    ),
+    (
+        &["amd64-microcode", "intel-microcode"],
+        "Linux loads microcode only from the initramfs",
+        "leave it out, and set `image.microcode`",
     ),
     (
         &["initramfs-tools", "dracut", "tiny-initramfs", "*-initramfs"],

@@ -1,5 +1,6 @@
 //! Reads `[image]` and `[node.image]`.
 
+mod hardware;
 mod own;
 mod secure_boot;
 
@@ -7,7 +8,9 @@ use super::package_list::{PackageList, check_packages};
 use crate::checker::{Located, Reported, Table, mistake};
 use crate::error::one_of;
 use crate::keys::image as keys;
-use crate::resolved::{ArchiveComponent, Board, DiskSize, Format, ImageSpec, NodeImage, Recipe};
+use crate::resolved::{
+    ArchiveComponent, Board, DiskSize, Format, Hardware, ImageSpec, NodeImage, Recipe,
+};
 use imgbuild_base::{Arch, ByteSize};
 use own::BoardAndArch;
 use std::collections::BTreeSet;
@@ -50,6 +53,8 @@ pub(super) fn read(table: &Table<'_>) -> Result<ClusterImage, Reported> {
         Some(arch) => exists(table, &board, &arch),
         None => Ok(table.default_by(&keys::ARCH, board.value)?.value),
     });
+    let hardware = hardware::read(table, &board);
+    let microcode = hardware.and_then(|hardware| hardware::read_microcode(table, hardware, arch?));
     let formats = formats.and_then(|found| check_formats(table, &board, arch?, found));
     let machine = arch.and_then(|arch| {
         Ok(BoardAndArch {
@@ -68,8 +73,8 @@ pub(super) fn read(table: &Table<'_>) -> Result<ClusterImage, Reported> {
         }
     };
     let components = components.and_then(|given| match given {
-        Some(given) => check_components(table, kind, &given),
-        None => usual_components(table, kind),
+        Some(given) => check_components(table, kind, hardware?, &given),
+        None => usual_components(table, kind, hardware?),
     });
     let packages = packages?;
     let machine = machine?;
@@ -77,6 +82,8 @@ pub(super) fn read(table: &Table<'_>) -> Result<ClusterImage, Reported> {
     let image = ImageSpec {
         board: machine.board.value,
         arch: machine.arch,
+        hardware: hardware?,
+        microcode: microcode?,
         secure_boot: machine.secure_boot.clone(),
         suite: suite?.value,
         components: components?.into_iter().collect(),
@@ -197,21 +204,34 @@ fn check_formats(
 fn usual_components(
     table: &Table<'_>,
     board: Board,
+    hardware: Hardware,
 ) -> Result<BTreeSet<ArchiveComponent>, Reported> {
     let usual = table.default_by(&keys::COMPONENTS, board)?.value;
-    Ok(usual.into_iter().map(|found| found.value).collect())
+    let firmware = hardware
+        .is_physical()
+        .then_some(ArchiveComponent::NonFreeFirmware);
+    Ok(usual
+        .into_iter()
+        .map(|found| found.value)
+        .chain(firmware)
+        .collect())
 }
 
 fn check_components(
     table: &Table<'_>,
     board: Board,
+    hardware: Hardware,
     given: &Located<Vec<Located<ArchiveComponent>>>,
 ) -> Result<BTreeSet<ArchiveComponent>, Reported> {
     let set: BTreeSet<ArchiveComponent> = given.value.iter().map(|found| found.value).collect();
-    for needed in usual_components(table, board)? {
+    for needed in usual_components(table, board, hardware)? {
         if !set.contains(&needed) {
+            let machines = match hardware {
+                Hardware::Virtual => format!("`{board}`"),
+                Hardware::Physical => "physical machines".to_owned(),
+            };
             let message =
-                format!("`image.components` must include {needed}: images for `{board}` need it");
+                format!("`image.components` must include {needed}: images for {machines} need it");
             return Err(table.checker().report(
                 mistake(given.span.clone(), message)
                     .label(format!("without {needed}"))
