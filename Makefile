@@ -28,7 +28,7 @@ TEST_PACKAGES = age binutils bmap-tools bzip2 cpio cryptsetup-bin curl dash debi
 # One test compiles with the machine's own go, whichever it is.
 TEST_PACKAGES += $(if $(shell command -v go),,golang-go)
 # `make test-more` needs these as well.
-MORE_PACKAGES = ansible-core chromium chromium-driver containerd device-tree-compiler dnsmasq-base docker-registry efitools libarchive-tools libvirt-clients mmdebstrap nginx-light \
+MORE_PACKAGES = ansible-core chromium chromium-driver containerd device-tree-compiler dnsmasq-base docker-registry efitools iucode-tool libarchive-tools libvirt-clients mmdebstrap nginx-light \
 	osslsigncode prometheus python3-pip sbsigntool skopeo swtpm swtpm-tools virtinst zip
 # And `make test-long` these.
 LONG_PACKAGES = buildah containernetworking-plugins runc slurm-client slurmctld slurmd

@@ -212,7 +212,7 @@ fn prompts_again_after_an_invalid_answer() {
             "Cluster name: ",
             "host name label",
             "[vm]: ",
-            "expected vm or raspberry-pi",
+            "expected vm, physical or raspberry-pi",
             "amd64 or arm64",
             "Name servers [none]: ",
             "Number of nodes [3]: ",
@@ -234,6 +234,51 @@ fn prompts_again_after_an_invalid_answer() {
         ],
     );
     assert!(!recipe.contains("10.3.0.12"), "{recipe}");
+}
+
+#[test]
+fn creates_a_recipe_for_servers_in_different_networks() {
+    let (asked, flagged) = (scratch(), scratch());
+    let (a, b) = ("203.0.113.5/26@203.0.113.1", "198.51.100.7@172.31.1.1");
+    let addresses = format!("{a} {b}");
+    let answers = [
+        "physical",
+        "",
+        "none",
+        "",
+        "a b",
+        "203.0.113.5 198.51.100.7",
+        &addresses,
+        "",
+    ];
+    let printed = interview(asked.path(), "--name rented --nodes 2", &answers);
+    assert_says(
+        &printed,
+        &["PCs and servers", "nor a gateway", "`firewall.clients`"],
+    );
+    let flags = format!("--name rented --hardware physical --node a={a} --node b={b}");
+    must(&mut init(flagged.path(), &flags));
+
+    let text = |dir: &Path| fs_err::read_to_string(dir.join("recipes/rented.toml")).unwrap();
+    assert_eq!(text(asked.path()), text(flagged.path()));
+    assert_says(
+        &text(asked.path()),
+        &[
+            "hardware = \"physical\"",
+            "enabled = true",
+            "\"203.0.113.5/26\"",
+            "network.gateway = \"172.31.1.1\"",
+        ],
+    );
+    assert_usable(asked.path(), "rented");
+}
+
+#[test]
+fn keeps_the_nodes_from_flags_when_it_asks_for_the_subnet() {
+    let dir = scratch();
+    let flags = "--name home --board vm --arch amd64 --node x=10.3.0.7 --node y=10.3.0.8";
+    let printed = interview(dir.path(), flags, &["10.3.0.0/24", "10.3.0.1", "", ""]);
+    assert_says(&printed, &["wrote recipes/home.toml: 2 nodes."]);
 }
 
 /// Each answer is validated against the earlier ones, and no answer is lost.

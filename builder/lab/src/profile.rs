@@ -194,7 +194,7 @@ impl Profile {
         ];
         match self.network.reach {
             Reach::Flat => {}
-            Reach::Routed => parts.push("routed network".to_owned()),
+            Reach::Routed | Reach::Subnets => parts.push("routed network".to_owned()),
             Reach::Alone => parts.push("no route to other machines".to_owned()),
         }
         parts.extend(self.network.mtu.map(|mtu| format!("MTU {mtu}")));

@@ -103,7 +103,8 @@ impl LabNode {
 /// The configuration of a lab.
 pub struct LabSpec {
     pub nodes: Vec<LabNode>,
-    pub subnet: IpNet,
+    /// `None` if each node has its own network.
+    pub subnet: Option<IpNet>,
     pub rules: NetworkRules,
     /// Whether the nodes have an ssh server.
     pub ssh: bool,

@@ -8,7 +8,7 @@ use std::process::Command;
 
 /// The role of a device.
 #[derive(Clone, Copy, PartialEq)]
-enum For {
+pub(super) enum For {
     /// The boot disk, whose driver must be in the initramfs.
     Disk,
     /// A display that the initramfs may need for messages.
@@ -322,7 +322,7 @@ fn loaded(modprobe: &mut Command) -> Vec<String> {
 }
 
 /// Builds the recipe and unpacks its first node's initramfs and modules next to it.
-fn unpack(file: &Path) {
+pub(super) fn unpack(file: &Path) {
     let to = file.parent().unwrap();
     let mut build = imgbuild();
     build
@@ -333,8 +333,13 @@ fn unpack(file: &Path) {
     must(&mut build);
     let boot = to.join("boot");
     extract_boot(&any_image(&to.join("out")), &boot);
-    let script = "mkdir initramfs
-        zstd -dc boot/initrd.img | (cd initramfs && cpio --quiet -idm --no-absolute-filenames)
+    let script = "mkdir initramfs early
+        cp boot/initrd.img rest
+        while head -c 6 rest | grep -q 070701; do
+            { cpio --quiet -id -D early && cat; } <rest >next
+            mv next rest
+        done
+        zstd -dc <rest | (cd initramfs && cpio --quiet -idm --no-absolute-filenames)
         unsquashfs -quiet -no-progress -dest system boot/layers/05-modules-* usr/lib/modules
         ln -s usr/lib system/lib
         ln -s /modules initramfs/lib/modules/$(uname -r) 2>/dev/null || :";
@@ -343,7 +348,7 @@ fn unpack(file: &Path) {
 }
 
 #[track_caller]
-fn assert_has_drivers(dir: &Path, devices: &[(&str, For, &str, &str)]) {
+pub(super) fn assert_has_drivers(dir: &Path, devices: &[(&str, For, &str, &str)]) {
     let version = tool("ls", &[dir.join("system/lib/modules").to_str().unwrap()]);
     let mut without = Vec::new();
     for (device, what_for, alias, driver) in devices {

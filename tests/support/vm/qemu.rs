@@ -70,6 +70,20 @@ impl ChangedQemu {
         Self::written(program, &script, crate::support::scratch(), Vec::new())
     }
 
+    /// Wraps `program` so that each named node gets the given arguments instead of its virtio disk.
+    pub fn with_controllers(program: &str, nodes: &[(&str, &str)]) -> Self {
+        let cases: String = nodes
+            .iter()
+            .map(|(node, devices)| format!("*/{node}/disk.img*) devices=({devices}) ;;\n"))
+            .collect();
+        let script = format!(
+            "words=()\ncase \"$*\" in\n{cases}esac\nfor word in \"$@\"; do\ncase \"$word\" in\n\
+             *,drive=disk0,*) words+=(\"${{devices[@]}}\") ;;\n*) words+=(\"$word\") ;;\nesac\n\
+             done\nset -- \"${{words[@]}}\""
+        );
+        Self::written(program, &script, crate::support::scratch(), Vec::new())
+    }
+
     /// Wraps `program` so that a busy node's clock counts instructions, 500 million in a second.
     /// Programs with fixed deadlines then meet them however slow or busy the host is.
     pub fn with_counted_time(program: &str) -> Self {

@@ -116,10 +116,10 @@ pub(super) fn files(
             }
         };
         for cloud in routed_clouds(recipe, node, link) {
-            let text = text(recipe, node, link, &vlans, Some(cloud))?;
+            let text = text(node, link, &vlans, Some(cloud))?;
             files.push((format!("05-{name}-{}.network", cloud.name), text));
         }
-        let text = text(recipe, node, link, &vlans, None)?;
+        let text = text(node, link, &vlans, None)?;
         files.push((format!("10-{name}.network"), text));
     }
     // Add files for interfaces that only carry VLANs.
@@ -174,9 +174,10 @@ fn routed_clouds(
     node: &Node,
     link: &Link<'_>,
 ) -> impl Iterator<Item = &'static RoutedCloud> {
-    let router = node.network.router(&recipe.subnet);
+    let router = node.network.router(&node.subnet);
     let is_node = |address| recipe.nodes.iter().any(|node| node.address == address);
     let possible = matches!(link.kind, LinkKind::Cluster(_))
+        && recipe.subnet.is_some()
         && link.vlan.is_none()
         && recipe.image.board == Board::Vm
         && node.network.neighbours == Neighbours::Recognized
@@ -195,7 +196,6 @@ fn template_defaults() -> Value {
 }
 
 fn text(
-    recipe: &Recipe,
     node: &Node,
     link: &Link<'_>,
     vlans: &[String],
@@ -224,21 +224,21 @@ fn text(
     let own = match &link.kind {
         LinkKind::Cluster(addressing) => {
             let routed = cloud.is_some() || network.neighbours == Neighbours::Routed;
-            cluster_values(recipe, node, *addressing, routed)
+            cluster_values(node, *addressing, routed)
         }
         LinkKind::Extra(extra) => context! {
-            routes => routes(recipe, network, Interface::Extra(extra), extra.networks()),
+            routes => routes(node, Interface::Extra(extra), extra.networks()),
             ..extra_values(&extra.addressing, link.mtu)
         },
     };
     INTERFACE.render(context! { ..own, ..common, ..template_defaults() })
 }
 
-fn cluster_values(recipe: &Recipe, node: &Node, addressing: Addressing, routed: bool) -> Value {
-    let router = node.network.router(&recipe.subnet).filter(|_| routed);
+fn cluster_values(node: &Node, addressing: Addressing, routed: bool) -> Value {
+    let router = node.network.router(&node.subnet).filter(|_| routed);
     // On a routed network, only the router is on the link.
     let own = match router {
-        None => recipe.subnet,
+        None => node.subnet,
         Some(_) => IpNet::from(node.address),
     };
     let family = match node.address {
@@ -261,14 +261,14 @@ fn cluster_values(recipe: &Recipe, node: &Node, addressing: Addressing, routed: 
         about => "This node's address in the cluster.",
         family,
         dhcp => (addressing == Addressing::Dhcp).then_some(family),
-        ipv4_only => !network.has_ipv6(node.address),
+        ipv4_only => !node.has_ipv6(),
         ra => ra.map(|accepts| if accepts { "yes" } else { "no" }),
         further => further.iter().map(ToString::to_string).collect::<Vec<_>>(),
-        routes => routes(recipe, network, Interface::Own, &networks),
+        routes => routes(node, Interface::Own, &networks),
         addresses => [format!("{}/{}", node.address, own.prefix_len())],
         on_link => is_on_link(gateway, &[own]),
         router => router.map(|router| router.to_string()),
-        subnet => recipe.subnet.to_string(),
+        subnet => node.subnet.to_string(),
         gateway => gateway.map(|gateway| gateway.to_string()),
         dns,
         domains => domains(&node.network),
@@ -276,16 +276,12 @@ fn cluster_values(recipe: &Recipe, node: &Node, addressing: Addressing, routed: 
 }
 
 /// Returns the routes with a gateway on the given interface, which is in `networks`.
-fn routes(
-    recipe: &Recipe,
-    network: &Network,
-    link: Interface<'_>,
-    networks: &[IpNet],
-) -> Vec<Value> {
+fn routes(node: &Node, link: Interface<'_>, networks: &[IpNet]) -> Vec<Value> {
+    let network = &node.network;
     network
         .routes
         .iter()
-        .filter(|route| network.interface_for(route.gateway, &recipe.subnet) == Some(link))
+        .filter(|route| node.interface_for(route) == Some(link))
         .map(|route| {
             // networkd cannot check a gateway against an address that it has yet to lease.
             let is_leased = link == Interface::Own && network.addressing == Addressing::Dhcp;

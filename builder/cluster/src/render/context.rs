@@ -7,6 +7,7 @@ use imgbuild_base::TreePath;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{Addressing, Node};
 use imgbuild_recipe::values::{Var, Vars};
+use ipnet::IpNet;
 use minijinja::Value;
 use std::net::IpAddr;
 
@@ -50,8 +51,11 @@ pub(crate) fn of(recipe: &Recipe, scope: Scope<'_>, path: Option<&TreePath>) -> 
     };
     let cluster = Item::map([
         ("name", Item::text(&recipe.cluster.name)),
-        ("subnet", Item::text(recipe.subnet)),
-        ("prefix_length", Item::value(recipe.subnet.prefix_len())),
+        ("subnet", from_subnet(recipe, Item::text)),
+        (
+            "prefix_length",
+            from_subnet(recipe, |subnet| Item::value(subnet.prefix_len())),
+        ),
     ]);
     let nodes = recipe.nodes.iter().map(|one| node(recipe, one));
     let members = recipe.members().map(|member| node(recipe, member.node));
@@ -111,13 +115,24 @@ fn public(recipe: &Recipe, file: Item) -> Item {
     )
 }
 
+/// Derives a value from the cluster's subnet, or refuses it if there is none.
+fn from_subnet(recipe: &Recipe, derive: impl FnOnce(IpNet) -> Item) -> Item {
+    let hint = "the recipe has no `network.subnet`: loop over `nodes` for their addresses, and \
+                number them in each node's `vars`";
+    recipe
+        .subnet
+        .map_or_else(|| Item::Refused(hint.to_owned()), derive)
+}
+
 fn node(recipe: &Recipe, node: &Node) -> Item {
     let index = recipe.nodes.iter().position(|one| one.name == node.name);
     let bits = |address: IpAddr| match address {
         IpAddr::V4(address) => address.to_bits().into(),
         IpAddr::V6(address) => address.to_bits(),
     };
-    let host_number: u128 = bits(node.address) & bits(recipe.subnet.hostmask());
+    let host_number = from_subnet(recipe, |subnet| {
+        Item::value(bits(node.address) & bits(subnet.hostmask()))
+    });
     let gateway = match node.network.addressing {
         Addressing::Static { gateway } => gateway,
         Addressing::Dhcp => None,
@@ -130,7 +145,7 @@ fn node(recipe: &Recipe, node: &Node) -> Item {
         ("hostname", Item::text(&node.hostname)),
         ("address", Item::text(node.address)),
         ("index", index.map_or(Item::Absent, Item::value)),
-        ("host_number", Item::value(host_number)),
+        ("host_number", host_number),
         ("member", Item::value(member.is_some())),
         ("arch", Item::text(recipe.image.arch.debian())),
         ("interface", Item::text(&node.network.interface)),

@@ -262,7 +262,10 @@ fn kubeadm_config_requires_a_supported_etcd_version() {
 #[test]
 fn supports_an_ipv6_cluster() {
     let mut recipe = vm_3node();
-    recipe.subnet = "fd00::/64".parse().unwrap();
+    recipe.subnet = "fd00::/64".parse().ok();
+    for node in &mut recipe.nodes {
+        node.subnet = "fd00::/64".parse().unwrap();
+    }
     for (number, node) in (1..).zip(&mut recipe.nodes) {
         node.address = format!("fd00::{number}").parse().unwrap();
         node.network.addressing = Addressing::Static {

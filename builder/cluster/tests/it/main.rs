@@ -15,6 +15,7 @@ mod networkd;
 mod overrides;
 mod pinned;
 mod rights;
+mod routing;
 mod sshd;
 mod state;
 mod system;

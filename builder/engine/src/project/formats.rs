@@ -2,6 +2,7 @@
 
 use crate::project::base_url::BaseUrl;
 use imgbuild_base::{AnyError, Failure};
+use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{Format, ImageSpec};
 use std::collections::BTreeSet;
 
@@ -36,6 +37,20 @@ pub(crate) fn all(
         formats.insert(Format::Qcow2);
     }
     Ok(formats)
+}
+
+/// Rejects formats that define one virtual network, if the nodes do not share one.
+pub(crate) fn check_subnet(formats: &BTreeSet<Format>, recipe: &Recipe) -> Result<(), AnyError> {
+    let needs_subnet =
+        |format: &&Format| matches!(format, Format::Libvirt | Format::VagrantLibvirt);
+    match formats.iter().find(needs_subnet) {
+        Some(format) if recipe.subnet.is_none() => Err(Failure::Recipe
+            .error(format!("the format {format} needs all nodes in one subnet"))
+            .hint(
+                "set `network.subnet`, or use the format qcow2 and define the networks yourself",
+            )),
+        _ => Ok(()),
+    }
 }
 
 /// Returns the error for requesting the Raspberry Pi Imager list without a base URL.

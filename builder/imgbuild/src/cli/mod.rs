@@ -11,6 +11,7 @@ mod flash;
 mod fleet;
 mod help;
 mod init;
+mod init_draft;
 mod inspect;
 mod lock;
 mod manual;

@@ -2,15 +2,16 @@
 //! earlier ones, and the prompt repeats until the answer is valid.
 
 use super::args::InitArgs;
+use super::init_draft::{
+    flagged_wifi, machine_kind, passphrase_file, placeholder, renumber, source, usual_arch,
+};
 use super::ssh_keys;
 use crate::failure::{PrintError, Result};
 use crate::terminal::Terminal;
-use imgbuild_base::{AnyError, Arch, Failure, NameError, NodeName, with_causes};
-use imgbuild_recipe::draft::{Draft, DraftNode, DraftWifi, Source, address, number_nodes, subnet};
+use imgbuild_base::{AnyError, Failure, NodeName};
+use imgbuild_recipe::draft::{Draft, DraftNode, DraftWifi, address, subnet};
 use imgbuild_recipe::resolved::Board;
-use imgbuild_recipe::values::{HostPath, Ssid, ValueError};
-use ipnet::IpNet;
-use std::net::{IpAddr, Ipv4Addr};
+use imgbuild_recipe::values::Ssid;
 use std::path::{Path, PathBuf};
 
 /// Returns the default node count. With etcd, it is the smallest that tolerates one failure.
@@ -18,7 +19,7 @@ const fn default_nodes(args: &InitArgs) -> u16 {
     if args.no_etcd { 1 } else { 3 }
 }
 
-/// The answer for "no name servers", as accepted by `--dns`.
+/// The answer for no shared subnet, or for no name servers as with `--dns`.
 const NONE: &str = "none";
 
 /// The handling of a value that no flag provides.
@@ -125,17 +126,16 @@ impl<'a> Interview<'a> {
 
     fn machine(&mut self) -> Result<()> {
         let args = self.args;
-        if args.board.is_none() {
+        if args.board.is_none() && args.hardware.is_none() {
             let take: ApplyAnswer<'_> = &|draft, answer| {
-                draft.board = answer
-                    .parse()
-                    .map_err(|why| Board::instead_of(answer).unwrap_or_else(|| text(why)))?;
+                (draft.board, draft.hardware) = machine_kind(answer)?;
                 draft.arch = args.arch.unwrap_or_else(|| usual_arch(draft.board));
                 draft.source = source(args, draft.arch);
                 Ok(())
             };
             let default = Some(Board::Vm.to_string());
-            self.settle("--board", "Machines: vm or raspberry-pi", default, take)?;
+            let question = "Machines: vm, physical (PCs and servers) or raspberry-pi";
+            self.settle("--board", question, default, take)?;
         }
         let archs = self.draft.board.archs();
         if args.arch.is_none() && self.prompting == Prompting::Ask && archs.len() > 1 {
@@ -153,18 +153,26 @@ impl<'a> Interview<'a> {
     }
 
     fn network(&mut self) -> Result<()> {
-        if self.args.subnet.is_some() {
+        let args = self.args;
+        if args.subnet.is_some() || self.draft.subnet.is_none() {
             return Ok(());
         }
-        let question = "Subnet, such as 192.168.1.0/24";
+        let move_nodes = |draft: &mut Draft| match args.node[..] {
+            [] => renumber(draft, args.nodes.unwrap_or(1)),
+            _ => Ok(()),
+        };
+        let question = "Subnet, such as 192.168.1.0/24, or none if each node has its own";
         self.settle("--subnet", question, None, &|draft, answer| {
-            draft.subnet = subnet(answer).map_err(text)?;
-            renumber(draft, 1)
+            draft.subnet = (answer != NONE)
+                .then(|| subnet(answer))
+                .transpose()
+                .map_err(text)?;
+            move_nodes(draft)
         })?;
-        if self.args.gateway.is_none() {
+        if args.gateway.is_none() && self.draft.subnet.is_some() {
             self.ask_optional("Gateway address", &|draft, answer| {
                 draft.gateway = Some(address(answer).map_err(text)?);
-                renumber(draft, 1)
+                move_nodes(draft)
             })?;
         }
         Ok(())
@@ -220,11 +228,20 @@ impl<'a> Interview<'a> {
             }
             Ok(())
         })?;
-        let addresses = known(&|node| node.address.to_string(), &self.draft.nodes);
-        self.settle("--node", "Node addresses", addresses, &|draft, answer| {
+        let (question, addresses) = match self.draft.subnet {
+            Some(_) => (
+                "Node addresses",
+                known(&|node| node.address.to_string(), &self.draft.nodes),
+            ),
+            None => (
+                "Node addresses with gateways, such as 203.0.113.5/26@203.0.113.1",
+                None,
+            ),
+        };
+        self.settle("--node", question, addresses, &|draft, answer| {
             let addresses = words(answer, draft.nodes.len(), "address")?;
             for (node, given) in draft.nodes.iter_mut().zip(addresses) {
-                node.address = address(given).map_err(text)?;
+                *node = DraftNode::at(node.name.clone(), given).map_err(text)?;
             }
             Ok(())
         })
@@ -283,8 +300,10 @@ impl<'a> Interview<'a> {
 
     /// Generates `count` nodes, unless flags list them.
     fn number(&mut self, count: u16) -> Result<()> {
-        if self.args.node.is_empty() && renumber(&mut self.draft, count).is_err() {
-            let subnet = self.draft.subnet;
+        if self.args.node.is_empty()
+            && renumber(&mut self.draft, count).is_err()
+            && let Some(subnet) = self.draft.subnet
+        {
             let error = Failure::Recipe.error(format!("{subnet} is too small for {count} nodes"));
             return Err(error.hint("pass a larger --subnet, or fewer --nodes"));
         }
@@ -359,94 +378,6 @@ fn answers_ended() -> AnyError {
 /// Returns the default path of the recipe.
 pub(super) fn usual_file(name: &str) -> PathBuf {
     Path::new("recipes").join(format!("{name}.toml"))
-}
-
-/// Builds a draft from the flags, with compatible placeholders for the rest, so that it can be
-/// validated before it is complete.
-fn placeholder(args: &InitArgs) -> Result<Draft> {
-    let goes = |board: &Board| {
-        let arch = args.arch.is_none_or(|arch| board.archs().contains(&arch));
-        arch && (args.wifi.is_none() || *board == Board::RaspberryPi)
-    };
-    let board = args
-        .board
-        .or(Board::ALL.into_iter().find(goes))
-        .unwrap_or(Board::Vm);
-    let arch = args.arch.unwrap_or_else(|| usual_arch(board));
-    let known = args
-        .gateway
-        .or(args.node.first().map(|node| node.address))
-        .unwrap_or(IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)));
-    let length = if known.is_ipv4() { 24 } else { 64 };
-    let subnet = match args.subnet {
-        Some(subnet) => subnet,
-        None => IpNet::new(known, length)
-            .map_err(|_| answers_ended())?
-            .trunc(),
-    };
-    let name = match &args.name {
-        Some(name) => name.clone(),
-        None => "new"
-            .parse()
-            .map_err(|error: NameError| Failure::Other.error(with_causes(&error)))?,
-    };
-    Ok(Draft {
-        name,
-        board,
-        arch,
-        source: source(args, arch),
-        subnet,
-        gateway: args.gateway,
-        dns: args.dns.iter().filter_map(|one| one.address()).collect(),
-        wifi: None,
-        ssh_keys: Vec::new(),
-        nodes: args.node.clone(),
-    })
-}
-
-/// Returns the etcd source, or `None` with `--no-etcd`.
-fn source(args: &InitArgs, arch: Arch) -> Option<Source> {
-    let source = || args.source.unwrap_or_else(|| Source::usual(arch));
-    (!args.no_etcd).then(source)
-}
-
-/// Returns the Wi-Fi settings given by flags.
-fn flagged_wifi(args: &InitArgs, draft: &Draft) -> Result<Option<DraftWifi>> {
-    let Some((ssid, country)) = args.wifi.clone().zip(args.wifi_country) else {
-        return Ok(None);
-    };
-    Ok(Some(DraftWifi {
-        ssid,
-        country,
-        passphrase_file: passphrase_file(args, draft)
-            .map_err(|error| Failure::Other.error(with_causes(&error)))?,
-    }))
-}
-
-fn passphrase_file(args: &InitArgs, draft: &Draft) -> Result<HostPath, ValueError> {
-    match &args.wifi_passphrase_file {
-        Some(file) => Ok(file.clone()),
-        None => format!("{}.passphrase", draft.name).parse(),
-    }
-}
-
-/// Returns a board's default architecture.
-fn usual_arch(board: Board) -> Arch {
-    board.archs().first().copied().unwrap_or(Arch::Amd64)
-}
-
-/// Replaces the draft's nodes with `count` nodes that have default names and addresses.
-fn renumber(draft: &mut Draft, count: u16) -> Result<(), String> {
-    let name = match draft.source {
-        Some(_) => "etcd",
-        None => "node",
-    };
-    let nodes = number_nodes(name, draft.subnet, draft.gateway, count);
-    draft.nodes = nodes.ok_or_else(|| {
-        let nodes = imgbuild_base::counted(count, "node");
-        format!("{} is too small for {nodes}", draft.subnet)
-    })?;
-    Ok(())
 }
 
 /// Validates a draft with the recipe loader.

@@ -85,7 +85,7 @@ struct ShownRecipe {
     /// Additional files in the admin bundle; absent if there are none.
     #[serde(skip_serializing_if = "Option::is_none")]
     admin_files: Option<Vec<serde_json::Map<String, serde_json::Value>>>,
-    /// The subnet of the nodes' addresses.
+    /// The subnet of the nodes' addresses; empty if each node has its own.
     subnet: String,
     /// The nodes, each with all its settings.
     nodes: Vec<serde_json::Map<String, serde_json::Value>>,

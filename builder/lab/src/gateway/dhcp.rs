@@ -32,15 +32,15 @@ pub(super) struct Server {
 }
 
 impl Server {
-    /// Creates a server, or returns `None` if the subnet is not IPv4.
+    /// Creates a server, or returns `None` if the network is not IPv4.
     pub(super) fn new(
         own: IpAddr,
-        subnet: IpNet,
+        subnet: Option<IpNet>,
         hosts: &[Host],
         rules: NetworkRules,
         sockets: &mut SocketSet<'_>,
     ) -> Option<Self> {
-        let (IpAddr::V4(own), IpNet::V4(subnet)) = (own, subnet) else {
+        let IpAddr::V4(own) = own else {
             return None;
         };
         let leases = hosts
@@ -58,10 +58,10 @@ impl Server {
         socket.bind(SERVER_PORT).ok()?;
         Some(Self {
             own,
-            mask: match rules.reach {
+            mask: match subnet {
+                Some(IpNet::V4(subnet)) if rules.reach != Reach::Routed => subnet.netmask(),
                 // Only the gateway is on the link.
-                Reach::Routed => Ipv4Addr::BROADCAST,
-                Reach::Flat | Reach::Alone => subnet.netmask(),
+                _ => Ipv4Addr::BROADCAST,
             },
             rules,
             leases: leases.collect(),
@@ -116,7 +116,7 @@ impl Server {
             kind: MTU,
             data: mtu,
         }));
-        if self.rules.reach == Reach::Routed {
+        if self.mask == Ipv4Addr::BROADCAST {
             options.push(DhcpOption {
                 kind: ROUTES,
                 data: &routes,

@@ -4,8 +4,8 @@
 //! The gateway is a small in-process host on the switch, built on smoltcp's TCP/IP stack. It takes
 //! a free address in the subnet, plus the router addresses that the nodes expect, so that they find
 //! a neighbour there. It forwards loopback ports to the nodes from a source address that their
-//! firewalls allow, and answers DHCP (IPv4) with the addresses reserved in the recipe. It does no
-//! routing, so guests cannot reach anything through it.
+//! firewalls allow, and answers DHCP (IPv4) with the addresses reserved in the recipe. The switch
+//! routes between nodes on its behalf; guests cannot reach anything else through it.
 
 mod dhcp;
 mod forward;
@@ -14,7 +14,7 @@ mod link;
 
 pub use host::{Forward, Host};
 
-use crate::switch::Switch;
+use crate::switch::{GATEWAY_MAC, Switch};
 use dhcp::Server;
 use forward::{ForwardListener, SourcePorts};
 use imgbuild_base::{AnyError, Failure};
@@ -23,14 +23,13 @@ use link::SwitchLink;
 use smoltcp::iface::{Config, Interface, PollResult, SocketSet};
 use smoltcp::time::Instant;
 use smoltcp::wire::{EthernetAddress, HardwareAddress, IpCidr};
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU16, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-/// The gateway's locally administered MAC address.
-const MAC: EthernetAddress = EthernetAddress([0x52, 0x55, 0x00, 0x00, 0x00, 0x01]);
+const MAC: EthernetAddress = EthernetAddress(GATEWAY_MAC);
 /// The gateway's link-local address, needed as a source for neighbour discovery (RFC 4861).
 const LINK_LOCAL: Ipv6Addr = Ipv6Addr::new(0xfe80, 0, 0, 0, 0x5055, 0xff, 0xfe00, 1);
 /// Polling interval while idle, which bounds the delay for a new loopback connection.
@@ -70,15 +69,18 @@ pub struct Gateway {
 
 impl Gateway {
     /// Starts a gateway on `switch` that serves `hosts` in `subnet` and forwards the given ports.
+    /// Without a subnet, its own address is in the [`outside_network`].
     pub fn start(
         switch: &Switch,
-        subnet: IpNet,
+        subnet: Option<IpNet>,
         hosts: &[Host],
         forwards: &[Forward],
     ) -> Result<Self, AnyError> {
-        let own = free_address(subnet, hosts).ok_or_else(|| {
+        let outside = || hosts.first().map(|host| outside_network(host.address));
+        let network = subnet.or_else(outside).unwrap_or_default();
+        let own = free_address(network, hosts).ok_or_else(|| {
             Failure::Cluster.error(format!(
-                "the subnet {subnet} has no free address for the gateway to this machine"
+                "the subnet {network} has no free address for the gateway to this machine"
             ))
         })?;
         let rules = switch.rules();
@@ -93,7 +95,9 @@ impl Gateway {
         });
         if full {
             let text = "the recipe has more routers and clients than the gateway can emulate";
-            return Err(Failure::Cluster.error(text));
+            return Err(Failure::Cluster
+                .error(text)
+                .hint("pass --node to run fewer nodes"));
         }
         let mut sockets = SocketSet::new(Vec::new());
         let mut listening = forwards
@@ -172,6 +176,15 @@ impl Drop for Gateway {
     }
 }
 
+/// Returns the gateway's network for nodes that share none: the benchmarking range of the node's
+/// address family (RFC 2544, RFC 5180).
+pub fn outside_network(node: IpAddr) -> IpNet {
+    match node {
+        IpAddr::V4(_) => IpNet::new_assert(Ipv4Addr::new(198, 18, 0, 0).into(), 15),
+        IpAddr::V6(_) => IpNet::new_assert(Ipv6Addr::new(0x2001, 2, 0, 0, 0, 0, 0, 0).into(), 48),
+    }
+}
+
 /// Returns the highest address in the subnet that is not used by a node or router.
 fn free_address(subnet: IpNet, hosts: &[Host]) -> Option<IpAddr> {
     let taken = |address: &IpAddr| {
@@ -204,7 +217,7 @@ fn free_address(subnet: IpNet, hosts: &[Host]) -> Option<IpAddr> {
 }
 
 /// Returns all of the gateway's addresses, without duplicates.
-fn cidrs(own: IpAddr, subnet: IpNet, hosts: &[Host], forwards: &[Forward]) -> Vec<IpCidr> {
+fn cidrs(own: IpAddr, subnet: Option<IpNet>, hosts: &[Host], forwards: &[Forward]) -> Vec<IpCidr> {
     let mut all = vec![own];
     all.extend(hosts.iter().filter_map(|host| host.router));
     all.extend(forwards.iter().filter_map(|forward| forward.from));
@@ -217,9 +230,13 @@ fn cidrs(own: IpAddr, subnet: IpNet, hosts: &[Host], forwards: &[Forward]) -> Ve
     let mut cidrs: Vec<IpCidr> = all
         .into_iter()
         .map(|address| {
-            let inside = subnet.contains(&address);
             let whole = if address.is_ipv4() { 32 } else { 128 };
-            let prefix = if inside { subnet.prefix_len() } else { whole };
+            let prefix = match subnet {
+                Some(subnet) if subnet.contains(&address) => subnet.prefix_len(),
+                // Every node is on the gateway's link, whatever its address.
+                None if address == own => 0,
+                _ => whole,
+            };
             IpCidr::new(address.into(), prefix)
         })
         .collect();

@@ -50,9 +50,9 @@ fn node(
 }
 
 /// Sends more data than the buffers hold through the gateway to a node that echoes it.
-fn echo(subnet: &str, address: &str, router: Option<&str>, from: Option<&str>) -> IpAddr {
+fn echo(subnet: Option<&str>, address: &str, router: Option<&str>, from: Option<&str>) -> IpAddr {
     let switch = Switch::new(NetworkRules::default());
-    let subnet: IpNet = subnet.parse().unwrap();
+    let subnet: Option<IpNet> = subnet.map(|subnet| subnet.parse().unwrap());
     let address: IpAddr = address.parse().unwrap();
     let forward = Forward {
         to: SocketAddr::new(address, 2379),
@@ -82,7 +82,12 @@ fn echo(subnet: &str, address: &str, router: Option<&str>, from: Option<&str>) -
     socket.listen(2379).unwrap();
     let mut sockets = SocketSet::new(Vec::new());
     let handle = sockets.add(socket);
-    let cidr = IpCidr::new(address.into(), subnet.prefix_len());
+    // Unlike Linux, smoltcp ignores ARP requests from outside its own network.
+    let default = if address.is_ipv4() { 0 } else { 64 };
+    let cidr = IpCidr::new(
+        address.into(),
+        subnet.map_or(default, |subnet| subnet.prefix_len()),
+    );
     let mut peer = None;
     let mut routed = false;
     node(&switch, Some(cidr), &mut sockets, |interface, sockets| {
@@ -90,6 +95,13 @@ fn echo(subnet: &str, address: &str, router: Option<&str>, from: Option<&str>) -
             interface
                 .routes_mut()
                 .add_default_ipv4_route(router)
+                .unwrap();
+            routed = true;
+        }
+        if let (Some(IpAddr::V6(router)), false) = (hosts[0].router, routed) {
+            interface
+                .routes_mut()
+                .add_default_ipv6_route(router)
                 .unwrap();
             routed = true;
         }
@@ -116,21 +128,29 @@ fn echo(subnet: &str, address: &str, router: Option<&str>, from: Option<&str>) -
 
 #[test]
 fn forwards_data_over_ipv4_and_ipv6() {
-    let peer = echo("10.0.0.0/24", "10.0.0.10", None, None);
+    let peer = echo(Some("10.0.0.0/24"), "10.0.0.10", None, None);
     assert_eq!(peer.to_string(), "10.0.0.254");
-    let peer = echo("fd00:7::/64", "fd00:7::10", None, None);
+    let peer = echo(Some("fd00:7::/64"), "fd00:7::10", None, None);
     assert_eq!(peer.to_string(), "fd00:7::ffff:ffff:ffff:ffff");
 }
 
 #[test]
 fn connects_from_the_allowed_client_address() {
     let peer = echo(
-        "10.0.0.0/24",
+        Some("10.0.0.0/24"),
         "10.0.0.10",
         Some("10.0.0.1"),
         Some("10.9.0.1"),
     );
     assert_eq!(peer.to_string(), "10.9.0.1");
+}
+
+#[test]
+fn reaches_nodes_that_share_no_subnet() {
+    let peer = echo(None, "203.0.113.5", Some("203.0.113.1"), None);
+    assert_eq!(peer.to_string(), "198.19.255.254");
+    let peer = echo(None, "2001:db8::2", Some("fe80::1"), Some("2001:db8:9::1"));
+    assert_eq!(peer.to_string(), "2001:db8:9::1");
 }
 
 fn web_forward(local: Option<u16>) -> Forward {
@@ -156,7 +176,7 @@ fn reports_a_loopback_port_that_is_in_use() {
 fn two_forwards_to_one_port_connect_at_the_same_time() {
     let switch = Switch::new(NetworkRules::default());
     let hosts = [host("10.0.0.10", None)];
-    let subnet = "10.0.0.0/24".parse().unwrap();
+    let subnet = "10.0.0.0/24".parse().ok();
     let gateway = Gateway::start(&switch, subnet, &hosts, &[web_forward(None); 2]).unwrap();
     let mut sockets = SocketSet::new(Vec::new());
     let connections = [0, 1].map(|at| {
@@ -178,7 +198,7 @@ fn two_forwards_to_one_port_connect_at_the_same_time() {
 fn lease(rules: NetworkRules) -> Vec<u8> {
     let switch = Switch::new(rules);
     let hosts = [host("192.168.1.20", None)];
-    let subnet = "192.168.1.0/24".parse().unwrap();
+    let subnet = "192.168.1.0/24".parse().ok();
     let _gateway = Gateway::start(&switch, subnet, &hosts, &[]).unwrap();
     let mut sockets = SocketSet::new(Vec::new());
     let mut client = dhcpv4::Socket::new();

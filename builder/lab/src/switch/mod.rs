@@ -9,6 +9,7 @@
 
 mod rules;
 
+pub(crate) use rules::GATEWAY_MAC;
 pub use rules::{GuestAddress, NetworkRules, Reach};
 
 use rules::{Mac, Way};

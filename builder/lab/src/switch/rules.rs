@@ -9,6 +9,9 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 /// A MAC address.
 pub(crate) type Mac = [u8; 6];
 
+/// The gateway's locally administered MAC address.
+pub(crate) const GATEWAY_MAC: Mac = [0x52, 0x55, 0x00, 0x00, 0x00, 0x01];
+
 /// Restrictions that the switch applies to traffic.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct NetworkRules {
@@ -27,6 +30,8 @@ pub enum Reach {
     Flat,
     /// All machines, over IP only. Only the gateway answers ARP, and it routes by IP address.
     Routed,
+    /// Machines in the same subnet directly, and all others through the gateway.
+    Subnets,
     Alone,
 }
 
@@ -75,6 +80,10 @@ impl NetworkRules {
         }
         match self.reach {
             Reach::Flat => Way::Flat,
+            Reach::Subnets => match packet {
+                Packet::Ip { to, .. } if frame.starts_with(&GATEWAY_MAC) => Way::Deliver(to),
+                _ => Way::Flat,
+            },
             Reach::Alone => Way::Gateway,
             Reach::Routed => match packet {
                 Packet::Arp {
@@ -232,6 +241,20 @@ mod tests {
         assert_eq!(way(&to_all), Way::Gateway);
         // The gateway can reach every machine.
         assert_eq!(rules.way(None, &arp(1, PEER, OWN)), Way::Flat);
+    }
+
+    #[test]
+    fn routes_between_subnets_only_through_the_gateway() {
+        let rules = NetworkRules {
+            reach: Reach::Subnets,
+            ..NetworkRules::default()
+        };
+        let way = |frame: &[u8]| rules.way(Some(&guest()), frame);
+        assert_eq!(way(&arp(1, OWN, PEER)), Way::Flat);
+        let mut packet = ip(OWN, PEER, 60);
+        assert_eq!(way(&packet), Way::Flat);
+        packet[..6].copy_from_slice(&GATEWAY_MAC);
+        assert_eq!(way(&packet), Way::Deliver(PEER.into()));
     }
 
     #[test]

@@ -41,7 +41,7 @@ pub(crate) static ENABLED: Key<bool, Required> = Key::default(
 pub(crate) static CLIENTS: Key<Vec<Located<Subnet>>, Optional> = Key::optional(
     "clients",
     &ListOf(&NET),
-    "the cluster's subnet",
+    "the cluster's subnet; without `network.subnet`, only the nodes",
     "Networks that can reach etcd's client port, and its metrics unless they are on loopback. \
      Members always can.",
 )

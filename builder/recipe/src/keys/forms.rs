@@ -232,6 +232,10 @@ pub(super) static IP: TextForm = TextForm {
     example: "192.168.1.20",
     mend: suggest::ip,
 };
+pub(super) static NODE_ADDRESS: TextForm = TextForm {
+    pattern: "^[0-9a-f.:]+(/[0-9]{1,3})?$",
+    ..IP
+};
 pub(super) static INTERFACE: TextForm = TextForm {
     what: "interface name",
     pattern: "^[A-Za-z0-9._@-]{1,15}$",

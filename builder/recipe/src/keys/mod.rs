@@ -128,7 +128,7 @@ pub(crate) static PKI: TableKey =
 pub(crate) static NETWORK: TableKey = TableKey::new(
     "network",
     &One(&network::NETWORK),
-    Mistake,
+    Depends("each node needs its own `gateway`"),
     "The network between the nodes.",
 )
 .aka(&["net", "networking"]);

@@ -5,7 +5,7 @@ use super::directory::NODE_DIRECTORY;
 use super::etcd::NODE_ETCD;
 use super::file::NODE_FILE;
 use super::firewall::NODE_FIREWALL;
-use super::forms::{CERTIFICATE_NAME, COMMAND, HOST, IP, PACKAGE_REQUEST};
+use super::forms::{CERTIFICATE_NAME, COMMAND, HOST, NODE_ADDRESS, PACKAGE_REQUEST};
 use super::image::NODE_IMAGE;
 use super::kernel::NODE_KERNEL;
 use super::network::NODE_NETWORK;
@@ -15,7 +15,7 @@ use super::unit::NODE_UNIT;
 use crate::checker::{
     AnyValues, Flag, Key, ListOf, Located, Many, One, Optional, Required, TableKey, TablesKey,
 };
-use crate::keys::texts::{CertificateName, Ip};
+use crate::keys::texts::{CertificateName, NodeAddress};
 use crate::language::{DefaultSpec, Section};
 use crate::values::{CheckCommand, PackageRequest, SourcePath, Vars};
 use imgbuild_base::{HostName, NodeName};
@@ -66,8 +66,13 @@ pub(crate) static HOSTNAME: Key<HostName, Optional> = Key::optional(
 )
 .aka(&["host", "host_name"]);
 
-pub(crate) static ADDRESS: Key<Ip, Required> =
-    Key::required("address", &IP, "Its address, in the network's subnet.").aka(&["ip", "addr"]);
+pub(crate) static ADDRESS: Key<NodeAddress, Required> = Key::required(
+    "address",
+    &NODE_ADDRESS,
+    "Its address, in `network.subnet`. Without that key, it may have a prefix length, which \
+     defaults to /32 or /128.",
+)
+.aka(&["ip", "addr"]);
 
 pub(crate) static MEMBER: Key<bool, Optional> = Key::optional(
     "member",

@@ -20,6 +20,39 @@ impl FromStr for Ip {
     }
 }
 
+/// A node's address, optionally with a prefix length.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct NodeAddress {
+    pub(crate) ip: IpAddr,
+    /// The network that the prefix length implies.
+    pub(crate) subnet: Option<IpNet>,
+}
+
+impl FromStr for NodeAddress {
+    type Err = ValueError;
+
+    fn from_str(text: &str) -> Result<Self, ValueError> {
+        let Some((address, length)) = text.split_once('/') else {
+            return text.parse().map(|Ip(ip)| Self { ip, subnet: None });
+        };
+        let Ip(ip) = address.parse()?;
+        let net = length
+            .parse()
+            .ok()
+            .and_then(|length| IpNet::new(ip, length).ok());
+        let net = net.filter(|net| net.prefix_len() >= 8).ok_or_else(|| {
+            wrong(
+                text,
+                "an address with a prefix length from 8 to 32, or to 128 for IPv6",
+            )
+        })?;
+        Ok(Self {
+            ip,
+            subnet: Some(net.trunc()),
+        })
+    }
+}
+
 /// A network and its prefix length. The caller must reject set host bits.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Subnet(pub(crate) IpNet);

@@ -36,7 +36,7 @@ pub(super) fn read(table: &Table<'_>, subnet: Option<&IpNet>) -> Result<ClusterF
     Ok(ClusterFirewall {
         enabled,
         firewall: Firewall {
-            // An invalid subnet has already been reported, so nothing will be built.
+            // Never a single node's subnet, which it shares with a provider's other customers.
             clients: clients?.unwrap_or_else(|| subnet.into_iter().copied().collect()),
             peers: peers?,
             ssh: ssh?,

@@ -207,7 +207,7 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
         .map_err(|&reported| reported)
         .and_then(network::read_subnet);
     let context = network::NetworkContext {
-        subnet: subnet.as_ref().ok(),
+        subnet: subnet.as_ref().ok().and_then(Option::as_ref),
         board: machine.0,
     };
     let network = network_table

@@ -15,7 +15,7 @@ use crate::etcd_options::Series;
 use crate::keys::etcd as etcd_keys;
 use crate::keys::node as keys;
 use crate::keys::texts::CertificateName;
-use crate::keys::texts::Ip;
+use crate::keys::texts::NodeAddress;
 use crate::resolved::{Addressing, ClusterRole, Etcd, MemberSettings, Node, Programs, RestartHook};
 use crate::values::{AdvertisedUrl, CheckCommand, MacAddress, ModuleName, San};
 use imgbuild_base::{Arch, HostName, NodeName};
@@ -46,7 +46,7 @@ pub(super) struct Inherited<'a> {
 struct KnownNode {
     name: Option<Located<NodeName>>,
     hostname: Option<Located<HostName>>,
-    address: Option<Located<Ip>>,
+    address: Option<Located<NodeAddress>>,
     mac: Option<Located<MacAddress>>,
 }
 
@@ -135,7 +135,7 @@ fn check_series(tables: &[Table<'_>], nodes: &[Node]) -> Result<(), Reported> {
 struct NodeNames<'a> {
     name: Result<&'a Located<NodeName>, Reported>,
     hostname: Result<&'a Option<Located<HostName>>, Reported>,
-    address: Result<&'a Located<Ip>, Reported>,
+    address: Result<&'a Located<NodeAddress>, Reported>,
 }
 
 impl NodeNames<'_> {
@@ -145,7 +145,7 @@ impl NodeNames<'_> {
         Ok(Identity {
             name: &name.value,
             hostname: own.unwrap_or_else(|| name.value.host()),
-            address: address.value.0,
+            address: address.value.ip,
         })
     }
 }
@@ -212,6 +212,11 @@ fn read_node(
             address,
         } = identity?;
         let network = network?.network;
+        let subnet = shared
+            .context
+            .subnet
+            .copied()
+            .or(claims.address?.value.subnet);
         let (mut system, access) = system?;
         for bundle in &network.bundles {
             let module = bundle.kind.module().parse::<ModuleName>();
@@ -241,6 +246,7 @@ fn read_node(
             name: name.clone(),
             hostname: hostname.clone(),
             address,
+            subnet: subnet.unwrap_or_else(|| address.into()),
             image: image?,
             network,
             firewall: firewall?,
@@ -367,18 +373,29 @@ fn check_name_unique(
 
 fn check_address(
     table: &Table<'_>,
-    address: &Located<Ip>,
+    address: &Located<NodeAddress>,
     subnet: Option<&IpNet>,
     gateway: Option<(IpAddr, Option<Range<usize>>)>,
     seen: &[KnownNode],
 ) {
-    let ip = address.value.0;
+    let ip = address.value.ip;
     let at = |message: &str| {
         mistake(
             address.span.clone(),
             format!("`node.address`: {ip} {message}"),
         )
     };
+    if subnet.is_some() && address.value.subnet.is_some() {
+        table.checker().report(
+            at("cannot have its own prefix length")
+                .label("`network.subnet` applies to all nodes")
+                .help(format!(
+                    "write \"{ip}\", or remove `subnet` for nodes in different networks"
+                )),
+        );
+        return;
+    }
+    let subnet = subnet.or(address.value.subnet.as_ref());
     if let Some((what, help)) = subnet.and_then(|subnet| unusable(ip, subnet)) {
         let found = at(&format!("is {what}")).label(what).help(help);
         table.checker().report(found);
@@ -395,7 +412,7 @@ fn check_address(
     let first = seen
         .iter()
         .filter_map(|node| node.address.as_ref())
-        .find(|first| first.value.0 == ip);
+        .find(|first| first.value.ip == ip);
     if let Some(first) = first {
         table.checker().report(
             at("belongs to two nodes")

@@ -23,6 +23,7 @@ mod program;
 mod protection;
 mod repository;
 mod rights;
+mod routing;
 mod secret;
 mod snapshots;
 mod system;
@@ -79,7 +80,7 @@ pub use warning::{Warning, majority};
 use crate::values::{ClusterToken, KeyGlob, Vars};
 use imgbuild_base::ClusterName;
 use ipnet::IpNet;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 
 /// A validated recipe, ready to build.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -110,13 +111,19 @@ pub struct Recipe {
     /// Additional files in the admin bundle, with unique paths.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub admin_files: Vec<AdminFile>,
-    /// The subnet that contains all node addresses.
-    pub subnet: IpNet,
+    /// The subnet that contains all node addresses, or `None` if each node has its own.
+    #[serde(serialize_with = "subnet_or_empty")]
+    pub subnet: Option<IpNet>,
     /// The nodes in source order. There is at least one, and their names, host names and addresses
     /// are unique.
     pub nodes: Vec<Node>,
     /// Non-fatal problems to show to the user.
     pub warnings: Vec<Warning>,
+}
+
+/// Keeps the field a string, as earlier versions promised to readers of `show --json`.
+fn subnet_or_empty<S: Serializer>(subnet: &Option<IpNet>, to: S) -> Result<S::Ok, S::Error> {
+    to.serialize_str(&subnet.map(|subnet| subnet.to_string()).unwrap_or_default())
 }
 
 impl Recipe {

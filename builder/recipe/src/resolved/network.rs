@@ -3,7 +3,7 @@
 use super::bundle::InterfaceBundle;
 use crate::values::{
     Country, DomainName, EnvName, HostPath, HostsEntry, InterfaceName, MacAddress, Mtu, San, Ssid,
-    VlanId,
+    VlanId, link_name,
 };
 use ipnet::IpNet;
 use serde::Serialize;
@@ -69,31 +69,17 @@ impl Network {
         hosts.then(|| gateway.unwrap_or_else(first))
     }
 
-    /// Whether the interface that carries the node's address uses IPv6.
-    pub fn has_ipv6(&self, address: IpAddr) -> bool {
-        address.is_ipv6()
-            || self.addressing == Addressing::Dhcp
-            || self.accept_ra == Some(true)
-            || self.addresses.iter().any(|own| own.addr().is_ipv6())
-            || self.routes.iter().any(
-                |route| matches!(route.gateway, IpAddr::V6(six) if six.is_unicast_link_local()),
-            )
+    /// Returns the node's own interface, followed by the additional ones.
+    pub fn interfaces(&self) -> impl Iterator<Item = Interface<'_>> {
+        std::iter::once(Interface::Own).chain(self.extra.iter().map(Interface::Extra))
     }
 
-    /// Returns the interface that can reach `router` directly, or `None` if it is not in any known
-    /// network.
-    pub fn interface_for(&self, router: IpAddr, subnet: &IpNet) -> Option<Interface<'_>> {
-        let link_local = matches!(router, IpAddr::V6(six) if six.is_unicast_link_local());
-        let is_gateway = self.addressing
-            == Addressing::Static {
-                gateway: Some(router),
-            };
-        let in_one = |networks: &[IpNet]| networks.iter().any(|net| net.contains(&router));
-        if link_local || is_gateway || in_one(&[*subnet]) || in_one(&self.addresses) {
-            return Some(Interface::Own);
+    /// Returns an interface's name, including its VLAN.
+    pub fn name_of(&self, interface: Interface<'_>) -> String {
+        match interface {
+            Interface::Own => link_name(&self.interface, self.vlan),
+            Interface::Extra(extra) => link_name(&extra.interface, extra.vlan),
         }
-        let has_it = |extra: &&Extra| in_one(extra.networks());
-        self.extra.iter().find(has_it).map(Interface::Extra)
     }
 }
 
@@ -106,13 +92,23 @@ pub enum Interface<'a> {
 }
 
 /// A static route.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Route {
     pub destination: IpNet,
     /// The router, in the same address family as `destination`.
     pub gateway: IpAddr,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub metric: Option<u32>,
+    /// If `None`, the gateway determines the interface.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub interface: Option<InterfaceName>,
+}
+
+impl Route {
+    /// Whether the gateway's address is valid on every interface.
+    pub const fn has_link_local_gateway(&self) -> bool {
+        matches!(self.gateway, IpAddr::V6(gateway) if gateway.is_unicast_link_local())
+    }
 }
 
 /// The source of an interface's address.

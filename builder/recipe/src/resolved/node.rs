@@ -11,6 +11,7 @@ use super::system::System;
 use super::updates::RestartHook;
 use crate::values::{CheckCommand, San};
 use imgbuild_base::{HostName, NodeName, TreePath};
+use ipnet::IpNet;
 use serde::Serialize;
 use std::net::{IpAddr, SocketAddr};
 use std::ops::Deref;
@@ -20,8 +21,9 @@ pub struct Node {
     /// The etcd member name. Keys are derived from it.
     pub name: NodeName,
     pub hostname: HostName,
-    /// An address in the recipe's subnet.
     pub address: IpAddr,
+    /// The network of `address`. It is the cluster's subnet if the recipe has one.
+    pub subnet: IpNet,
     pub image: NodeImage,
     pub network: Network,
     /// If `None`, all hosts can reach the node's ports.

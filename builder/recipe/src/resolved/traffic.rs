@@ -43,7 +43,7 @@ impl Recipe {
                 TrafficEnd::Nodes => found
                     .networks
                     .extend(nodes.map(|node| IpNet::from(node.address))),
-                TrafficEnd::Subnet => found.networks.push(self.subnet),
+                TrafficEnd::Subnet => found.networks.extend(self.subnet),
                 TrafficEnd::Network(network) => found.networks.push(*network),
                 TrafficEnd::Name(name) => {
                     match nodes.find(|node| node.name.as_str() == name.as_str()) {

@@ -245,6 +245,26 @@ pub enum Warning {
     )]
     ClosedSsh { node: NodeName },
     #[error(
+        "{node}: only nodes can reach etcd, so `imgbuild status`, `deploy` and `run` will not work: \
+         add your own address to `firewall.clients`"
+    )]
+    ClosedClientPort { node: NodeName },
+    #[error(
+        "{node}: a public address without a firewall exposes all ports to the internet: set \
+         `enabled = true` in [firewall]"
+    )]
+    NoFirewall { node: NodeName },
+    #[error(
+        "{node}: the route via {gateway} uses {used}, but {} have IPv6: set the route's `interface`",
+        candidates.join(" and ")
+    )]
+    AmbiguousRoute {
+        node: NodeName,
+        gateway: IpAddr,
+        used: String,
+        candidates: Vec<String>,
+    },
+    #[error(
         "{node}: the firewall cuts {package} off from its peers, so {consequence}: add a \
          [[firewall.input]] with `from = [\"nodes\"]` and `ports = {ports:?}`"
     )]

@@ -49,9 +49,12 @@ fn fill(
     same: &dyn Fn(&Table) -> bool,
 ) {
     // Skip an omitted section that is enabled by a key without a default: its other keys would have
-    // no effect.
+    // no effect. `[network]` always applies.
     let switch = section.keys().next().map(|key| key.absent);
-    if matches!(switch, Some(DefaultSpec::Depends(_))) && !is_written(document, path) {
+    if matches!(switch, Some(DefaultSpec::Depends(_)))
+        && path[..] != ["network"]
+        && !is_written(document, path)
+    {
         return;
     }
     for key in section.keys() {

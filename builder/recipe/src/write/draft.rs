@@ -3,11 +3,11 @@
 //! The descriptions and defaults in the comments come from the key declarations.
 
 use crate::checker::KeyDeclaration;
-use crate::keys::texts::{Ip, Subnet};
-use crate::keys::{access, cluster, etcd, image, network, node, pki};
+use crate::keys::texts::{Ip, NodeAddress, Subnet};
+use crate::keys::{access, cluster, etcd, firewall, image, network, node, pki};
 use crate::language::{DefaultSpec, Section, Shape};
-use crate::resolved::Board;
 pub use crate::resolved::EtcdSourceKind as Source;
+use crate::resolved::{Board, Hardware};
 use crate::values::{Country, HostPath, SshKey, Ssid, ValueError};
 use imgbuild_base::{Arch, ClusterName, NodeName};
 use ipnet::IpNet;
@@ -22,9 +22,11 @@ pub struct Draft {
     pub name: ClusterName,
     pub board: Board,
     pub arch: Arch,
+    pub hardware: Hardware,
     /// The source of etcd, or `None` for a recipe without etcd.
     pub source: Option<Source>,
-    pub subnet: IpNet,
+    /// `None` if each node has its own network.
+    pub subnet: Option<IpNet>,
     pub gateway: Option<IpAddr>,
     pub dns: Vec<IpAddr>,
     pub wifi: Option<DraftWifi>,
@@ -48,11 +50,43 @@ pub fn address(text: &str) -> Result<IpAddr, ValueError> {
     text.parse().map(|Ip(address)| address)
 }
 
-/// A node in a new recipe, parsed from `NAME=ADDRESS`.
+/// A node in a new recipe, parsed from `NAME=ADDRESS[/LENGTH][@GATEWAY]`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DraftNode {
     pub name: NodeName,
     pub address: IpAddr,
+    pub prefix_length: Option<u8>,
+    pub gateway: Option<IpAddr>,
+}
+
+impl DraftNode {
+    /// Creates a node in the cluster's subnet.
+    pub const fn new(name: NodeName, address: IpAddr) -> Self {
+        Self {
+            name,
+            address,
+            prefix_length: None,
+            gateway: None,
+        }
+    }
+
+    /// Parses `ADDRESS[/LENGTH][@GATEWAY]`.
+    pub fn at(name: NodeName, text: &str) -> Result<Self, DraftNodeError> {
+        let (own, gateway) = match text.split_once('@') {
+            Some((own, gateway)) => (own, Some(gateway)),
+            None => (text, None),
+        };
+        let invalid = |text: &str| DraftNodeError::Address(text.to_owned());
+        let own: NodeAddress = own.parse().map_err(|_| invalid(own))?;
+        Ok(Self {
+            name,
+            address: own.ip,
+            prefix_length: own.subnet.map(|subnet| subnet.prefix_len()),
+            gateway: gateway
+                .map(|text| address(text).map_err(|_| invalid(text)))
+                .transpose()?,
+        })
+    }
 }
 
 /// The Wi-Fi settings of a new recipe.
@@ -92,12 +126,7 @@ impl FromStr for DraftNode {
         let (name, address) = text
             .split_once('=')
             .ok_or_else(|| DraftNodeError::NoAddress(text.to_owned()))?;
-        Ok(Self {
-            name: name.parse()?,
-            address: address
-                .parse()
-                .map_err(|_| DraftNodeError::Address(address.to_owned()))?,
-        })
+        Self::at(name.parse()?, address)
     }
 }
 
@@ -139,7 +168,7 @@ pub fn number_nodes(
         .enumerate()
         .map(|(at, address)| {
             let name = format!("{name}-{at}").parse().ok()?;
-            Some(DraftNode { name, address })
+            Some(DraftNode::new(name, address))
         })
         .collect()
 }
@@ -159,6 +188,12 @@ impl Draft {
         page.section(&image::IMAGE, "[image]");
         page.set(&image::BOARD, self.board.as_str());
         page.set(&image::ARCH, self.arch.debian());
+        if self.hardware.is_physical() {
+            page.set(&image::HARDWARE, self.hardware.as_str());
+            if self.arch == Arch::Amd64 {
+                page.comment_with_example(&image::MICROCODE, Some(texts(&["amd", "intel"])));
+            }
+        }
         page.comment(&image::SIZE);
         page.comment(&image::PACKAGES);
         page.comment(&image::FORMATS);
@@ -180,13 +215,14 @@ impl Draft {
         page.comment(&pki::LEAF_DAYS);
 
         page.section(&network::NETWORK, "[network]");
-        page.set(&network::SUBNET, self.subnet.to_string());
-        match self.gateway {
-            Some(gateway) => page.set(&network::GATEWAY, gateway.to_string()),
-            None => {
-                let router = self.subnet.hosts().next().unwrap_or(self.subnet.addr());
-                page.comment_with_example(&network::GATEWAY, Some(router.to_string().into()));
-            }
+        if let Some(subnet) = self.subnet {
+            page.set(&network::SUBNET, subnet.to_string());
+        }
+        if let Some(gateway) = self.gateway {
+            page.set(&network::GATEWAY, gateway.to_string());
+        } else if let Some(subnet) = self.subnet {
+            let router = subnet.hosts().next().unwrap_or(subnet.addr());
+            page.comment_with_example(&network::GATEWAY, Some(router.to_string().into()));
         }
         if self.dns.is_empty() {
             page.comment(&network::DNS);
@@ -204,6 +240,14 @@ impl Draft {
             page.comment(&network::wifi::SECURITY);
         }
 
+        if self.subnet.is_none() {
+            page.section(&firewall::FIREWALL, "[firewall]");
+            page.set(&firewall::ENABLED, true);
+            if self.source.is_some() {
+                page.comment(&firewall::CLIENTS);
+            }
+        }
+
         page.section(&access::ACCESS, "[access]");
         if self.ssh_keys.is_empty() {
             page.comment(&access::SSH_KEYS);
@@ -216,13 +260,21 @@ impl Draft {
         for node in &self.nodes {
             page.section(&node::NODE, "[[node]]");
             page.set(&node::NAME, node.name.as_str());
-            page.set(&node::ADDRESS, node.address.to_string());
+            let length = node.prefix_length.map(|length| format!("/{length}"));
+            page.set(
+                &node::ADDRESS,
+                format!("{}{}", node.address, length.unwrap_or_default()),
+            );
+            if let Some(gateway) = node.gateway {
+                page.line(&format!("network.gateway = \"{gateway}\""));
+            }
         }
         page.text
     }
 
     fn head(&self, page: &mut DraftText) {
         let machine = match self.board {
+            Board::Vm if self.hardware.is_physical() => "physical machine",
             Board::Vm => "virtual machine",
             Board::RaspberryPi => "Raspberry Pi",
         };

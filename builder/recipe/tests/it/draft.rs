@@ -4,7 +4,7 @@ use imgbuild_base::Arch;
 use imgbuild_recipe::RECIPE;
 use imgbuild_recipe::draft::{Draft, DraftNode, DraftWifi, Source, number_nodes};
 use imgbuild_recipe::language::{DefaultSpec, Section, Shape};
-use imgbuild_recipe::resolved::Board;
+use imgbuild_recipe::resolved::{Board, Hardware};
 use imgbuild_recipe::{Recipe, load};
 use ipnet::IpNet;
 use proptest::prelude::*;
@@ -20,7 +20,8 @@ fn draft(board: Board, arch: Arch, subnet: &str, gateway: Option<&str>, count: u
         board,
         arch,
         source: Some(Source::usual(arch)),
-        subnet,
+        hardware: Hardware::Virtual,
+        subnet: Some(subnet),
         gateway,
         dns: Vec::new(),
         wifi: None,
@@ -182,7 +183,7 @@ fn parses_draft_nodes() {
         "etcd-0=",
         "=10.0.0.1",
         "A=10.0.0.1",
-        "a=10.0.0.1/24",
+        "a=10.0.0.1/33",
     ] {
         assert!(wrong.parse::<DraftNode>().is_err(), "{wrong}");
     }
@@ -214,7 +215,7 @@ proptest! {
         let nodes: Vec<DraftNode> = recipe
             .nodes
             .iter()
-            .map(|node| DraftNode { name: node.name.clone(), address: node.address })
+            .map(|node| DraftNode::new(node.name.clone(), node.address))
             .collect();
         prop_assert_eq!(nodes, draft.nodes);
         let found = recipe.nodes[0].network.wifi.as_ref().map(|wifi| wifi.ssid.clone());

@@ -196,17 +196,15 @@ fn error_across_two_files_shows_both() {
 
 #[test]
 fn missing_key_is_reported_in_the_extending_recipe() {
-    let site = SITE.replace(
-        "[network]\nsubnet = \"10.0.0.0/24\"\ngateway = \"10.0.0.1\"\n",
-        "",
-    );
-    let files = Files::new(&[("base.toml", BASE), ("site.toml", &site)]);
+    let site = SITE.replace("[image]\npackages = [\"vim\"]\n", "");
+    let base = BASE.replace("board = \"vm\"\n", "");
+    let files = Files::new(&[("base.toml", &base), ("site.toml", &site)]);
     assert_contains_all(
         &files.mistakes("site.toml"),
         &[
-            "`network.subnet` is missing",
+            "`image.board` is missing",
             "[site.toml:2:11]",
-            "in a section [network] of this recipe, add `subnet = ",
+            "in a section [image] of this recipe, add `board = ",
         ],
     );
     // A repeated section must be complete in the file that defines it.

@@ -195,3 +195,18 @@ fn backslash_in_kernel_args_is_rejected_once_lock_adds_grub() {
     let locked = Locked::new(&uefi, &NODES, &[]);
     locked.source().settle_with_current_defaults().unwrap();
 }
+
+#[test]
+fn physical_hardware_overrides_a_locked_cloud_kernel() {
+    let locked = Locked::new("hardware = \"physical\"", &[("a", "")], &[]);
+    let path = locked.dir.path().join("home.toml");
+    let source = find(path.to_str().unwrap(), Path::new("")).unwrap();
+    let changes = differences(&source.settle().unwrap().recipe, &locked.lock).join("\n");
+    for key in [
+        "hardware is \"physical\"",
+        "microcode is \"amd\"",
+        "kernel is \"generic\"",
+    ] {
+        assert!(changes.contains(key), "{changes}");
+    }
+}

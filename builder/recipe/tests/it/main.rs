@@ -16,6 +16,7 @@ mod mistakes;
 mod network;
 mod overrides;
 mod packages;
+mod physical;
 mod programs;
 mod protection;
 mod public;

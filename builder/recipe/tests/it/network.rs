@@ -113,7 +113,7 @@ fn nodes_override_routes_and_add_addresses() {
     let [first, second, third] = &recipe.nodes[..] else {
         panic!()
     };
-    let [route] = first.network.routes[..] else {
+    let [route] = &first.network.routes[..] else {
         panic!()
     };
     assert_eq!(route.destination.to_string(), "10.7.0.0/16");
@@ -122,7 +122,7 @@ fn nodes_override_routes_and_add_addresses() {
         texts(&second.network.addresses),
         ["fd00:9::11/64", "10.9.0.11/24"]
     );
-    let [route] = second.network.routes[..] else {
+    let [route] = &second.network.routes[..] else {
         panic!()
     };
     assert_eq!(

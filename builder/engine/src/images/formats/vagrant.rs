@@ -114,7 +114,7 @@ fn network(recipe: &Recipe, node: &Node) -> String {
         };
         options.extend([
             format!("ip: \"{address}\""),
-            format!("libvirt__netmask: \"{}\"", recipe.subnet.netmask()),
+            format!("libvirt__netmask: \"{}\"", node.subnet.netmask()),
             format!("libvirt__host_ip: \"{host}\""),
             format!("libvirt__forward_mode: \"{forward}\""),
             "libvirt__dhcp_enabled: false".to_owned(),

@@ -131,6 +131,7 @@ impl Request {
             given => given,
         };
         let formats = formats::all(formats, image, options.base_url.as_ref())?;
+        formats::check_subnet(&formats, &project.recipe)?;
         let resources = Resources::of_lock(resources, &project.recipe, &lock, &events)?;
         own_packages::provide(&project, &lock, &resources)?;
         let times = epoch::settle(&project.recipe, &lock, &events)?;

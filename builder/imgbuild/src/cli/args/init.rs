@@ -6,7 +6,7 @@ use clap::builder::{PossibleValuesParser, TypedValueParser as _};
 use imgbuild_base::{Arch, ClusterName};
 use imgbuild_recipe::builtin::{self, Builtin};
 use imgbuild_recipe::draft::{DraftNode, Source, address, subnet};
-use imgbuild_recipe::resolved::Board;
+use imgbuild_recipe::resolved::{Board, Hardware};
 use imgbuild_recipe::values::{Country, HostPath, Ssid, ValueError};
 use ipnet::IpNet;
 use std::net::IpAddr;
@@ -16,6 +16,11 @@ const BOARDS: WordParser<Board> = WordParser {
     all: &Board::ALL,
     word: Board::as_str,
     other: Board::instead_of,
+};
+const HARDWARE: WordParser<Hardware> = WordParser {
+    all: &Hardware::ALL,
+    word: Hardware::as_str,
+    other: |_| None,
 };
 const ARCHS: WordParser<Arch> = WordParser {
     all: &Arch::ALL,
@@ -69,7 +74,7 @@ pub(crate) struct InitArgs {
         hide_possible_values = true,
         conflicts_with_all = [
             "board", "arch", "source", "no_etcd", "nodes", "node", "subnet", "gateway", "dns",
-            "ssh_key", "wifi",
+            "ssh_key", "wifi", "hardware",
         ]
     )]
     pub(crate) from: Option<&'static Builtin>,
@@ -77,6 +82,10 @@ pub(crate) struct InitArgs {
     /// The machine type.
     #[arg(long, value_name = "BOARD", value_parser = BOARDS)]
     pub(crate) board: Option<Board>,
+
+    /// Use `physical` for PCs and servers; implies --board vm [default: virtual].
+    #[arg(long, value_name = "KIND", value_parser = HARDWARE)]
+    pub(crate) hardware: Option<Hardware>,
 
     /// The machine's architecture [default: amd64 for vm, arm64 for raspberry-pi].
     #[arg(long, value_name = "ARCH", value_parser = ARCHS)]
@@ -96,6 +105,9 @@ pub(crate) struct InitArgs {
     pub(crate) nodes: Option<u16>,
 
     /// A node's name and address; repeat for each node, instead of using --nodes.
+    ///
+    /// For nodes in different networks, leave out --subnet and add each node's gateway, as in
+    /// a=203.0.113.5/26@203.0.113.1.
     #[arg(long, value_name = "NAME=ADDRESS")]
     pub(crate) node: Vec<DraftNode>,
 

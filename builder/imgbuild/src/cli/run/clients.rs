@@ -1,6 +1,7 @@
 //! Picks source addresses for forwarded connections that a node's firewall admits. `Some(None)`
 //! means that any address in the subnet works, and `None` that no address was found.
 
+use imgbuild_lab::gateway::outside_network;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::Node;
 use imgbuild_recipe::values::{OpenPort, Protocol, TrafficEnd};
@@ -47,7 +48,7 @@ pub(super) fn client_of_port(
     let clients: Vec<IpNet> = rules
         .flat_map(|rule| &rule.from)
         .filter_map(|source| match source {
-            TrafficEnd::Subnet => Some(recipe.subnet),
+            TrafficEnd::Subnet => recipe.subnet,
             TrafficEnd::Network(network) => Some(*network),
             _ => None,
         })
@@ -62,7 +63,9 @@ fn first_host(
     routed: bool,
     clients: &[IpNet],
 ) -> Option<Option<IpAddr>> {
-    let subnet = recipe.subnet;
+    let subnet = recipe
+        .subnet
+        .unwrap_or_else(|| outside_network(node.address));
     if clients.iter().any(|net| net.contains(&subnet)) {
         return Some(None);
     }
@@ -73,7 +76,9 @@ fn first_host(
         .filter(|net| routed || subnet.contains(*net))
         .find_map(|net| {
             // The first address of an IPv6 network is reserved for routers.
-            let router = |address: &IpAddr| net.prefix_len() < 127 && *address == net.network();
+            let router = |address: &IpAddr| {
+                address.is_ipv6() && net.prefix_len() < 127 && *address == net.network()
+            };
             net.hosts()
                 .find(|address| !taken(address) && !router(address))
         })
@@ -91,7 +96,7 @@ mod tests {
             [firewall]\nenabled = true\nopen = ['tcp/443']\n\
             [[firewall.input]]\nports = ['tcp/80-81', 'udp/82']\nfrom = ['10.9.0.0/16']\n\
             [[firewall.input]]\nports = ['tcp/81']\nfrom = ['subnet']\n\
-            [[firewall.input]]\nfrom = ['10.8.0.0/16']\n\
+            [[firewall.input]]\nfrom = ['10.8.0.1/32']\n\
             [[node]]\nname = 'a'\naddress = '10.0.0.7'\n";
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("a.toml");

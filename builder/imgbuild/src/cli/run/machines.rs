@@ -39,7 +39,10 @@ pub(super) fn spec(
             Some((node, image.path.clone()))
         })
         .collect();
-    let rules = rules(args, nodes.iter().map(|(node, _)| &node.name));
+    let mut rules = rules(args, nodes.iter().map(|(node, _)| &node.name));
+    if recipe.subnet.is_none() && rules.reach == Reach::Flat {
+        rules.reach = Reach::Subnets;
+    }
     Ok(LabSpec {
         nodes: nodes
             .into_iter()
@@ -222,7 +225,7 @@ fn lab_node(
         )
     })?;
     // A routed network always needs a router. It defaults to the subnet's first address.
-    let first = || recipe.subnet.hosts().next();
+    let first = || recipe.subnet?.hosts().next();
     let router = router.or_else(|| (reach == Reach::Routed).then(first)?);
     let requested = args.forward.iter().filter(|it| it.node == name.as_str());
     let forwards = requested.map(|forward| Forward {

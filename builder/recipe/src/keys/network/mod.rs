@@ -60,12 +60,15 @@ pub(crate) static NODE_NETWORK: Section = Section {
     ],
 };
 
-pub(crate) static SUBNET: Key<Subnet, Required> = Key::required(
+pub(crate) static SUBNET: Key<Subnet, Optional> = Key::optional(
     "subnet",
     &SUBNET_FORM,
+    "each node is in its own network, and reaches the others through its `gateway`",
     "The subnet of all nodes, IPv4 or IPv6.",
 )
-.never_of_nodes("all nodes share one network; for other networks, use `extra`")
+.never_of_nodes(
+    "for nodes in different networks, leave it out and add a prefix length to each `address`",
+)
 .aka(&["cidr", "netmask", "prefix"]);
 
 pub(crate) static INTERFACE: Key<InterfaceName, Optional> = Key::optional(
@@ -88,8 +91,8 @@ pub(crate) static GATEWAY: Key<Ip, Optional> = Key::optional(
     &IP,
     "none",
     "The default gateway: an address in the subnet, a link-local IPv6 address (`fe80::1`), or, \
-     with `routed` or a subnet of one address (/32, /128), any address on the same link. Only \
-     with `mode = \"static\"`.",
+     with `routed`, no `subnet` or one of a single address (/32, /128), any address on the same \
+     link. Only with `mode = \"static\"`.",
 )
 .aka(&["router", "default_route"]);
 

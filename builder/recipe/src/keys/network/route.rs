@@ -1,9 +1,10 @@
 //! Keys of `[[network.route]]` and `[[node.network.route]]`.
 
 use crate::checker::{Between, Key, Optional, Required};
-use crate::keys::forms::{IP, NET};
+use crate::keys::forms::{INTERFACE as INTERFACE_FORM, IP, NET};
 use crate::keys::texts::{Ip, Subnet};
 use crate::language::{KeySpec, Section};
+use crate::values::InterfaceName;
 
 pub(crate) static ROUTE: Section = Section {
     name: "network.route",
@@ -19,7 +20,12 @@ pub(crate) static NODE_ROUTE: Section = Section {
     own: KEYS,
 };
 
-const KEYS: &[&KeySpec] = &[&DESTINATION.spec, &GATEWAY.spec, &METRIC.spec];
+const KEYS: &[&KeySpec] = &[
+    &DESTINATION.spec,
+    &GATEWAY.spec,
+    &INTERFACE.spec,
+    &METRIC.spec,
+];
 
 pub(crate) static DESTINATION: Key<Subnet, Required> = Key::required(
     "destination",
@@ -34,6 +40,15 @@ pub(crate) static GATEWAY: Key<Ip, Required> = Key::required(
     "The router: an address in one of the node's networks, or a link-local IPv6 address.",
 )
 .aka(&["via", "router", "next_hop", "gw"]);
+
+pub(crate) static INTERFACE: Key<InterfaceName, Optional> = Key::optional(
+    "interface",
+    &INTERFACE_FORM,
+    "the one in the gateway's network; for a link-local gateway, the only one with IPv6",
+    "The interface that leads to the gateway, such as `eth1`, or `eth0.5` for a VLAN. With this key, \
+     the gateway may be outside the interface's networks.",
+)
+.aka(&["dev", "device", "iface"]);
 
 pub(crate) static METRIC: Key<u32, Optional> = Key::optional(
     "metric",

@@ -123,7 +123,10 @@ fn is_unassigned(at: &OneMember<'_>, url: &AdvertisedUrl) -> bool {
         return false;
     };
     let mut nodes = at.recipe().nodes.iter();
-    at.recipe().subnet.contains(address) && !nodes.any(|node| node.address == *address)
+    at.recipe()
+        .subnet
+        .is_some_and(|subnet| subnet.contains(address))
+        && !nodes.any(|node| node.address == *address)
 }
 
 /// Rejects a loopback peer URL, which other members cannot reach.

@@ -5,6 +5,7 @@ use super::one_node::OneNode;
 use crate::checker::{TablesKey, mistake};
 use crate::keys::{self, firewall, node};
 use crate::resolved::{FirewallRule, Warning};
+use crate::values::TrafficEnd;
 
 pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
     let Some(own) = &at.node.firewall else {
@@ -29,6 +30,11 @@ fn check_rule(at: &OneNode<'_>, rule: &FirewallRule, key: &'static TablesKey) {
         let never = mistake(span, format!("`{path}`: {why}")).label("a rule never matches");
         at.report(never.help(help));
     };
+    let mut ends = rule.from.iter().chain(&rule.to);
+    if at.recipe().subnet.is_none() && ends.any(|end| *end == TrafficEnd::Subnet) {
+        let why = "a rule uses `subnet`, but `network.subnet` is not set".to_owned();
+        refuse(why, "use `nodes`, or list the networks");
+    }
     let [from, to] = [&rule.from, &rule.to].map(|ends| at.recipe().traffic(ends));
     if !(from.has_ipv4() && to.has_ipv4() || from.has_ipv6() && to.has_ipv6()) {
         let why = "one of `from` and `to` is IPv4, the other IPv6".to_owned();

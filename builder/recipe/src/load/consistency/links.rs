@@ -8,7 +8,7 @@ use crate::resolved::{Addressing, Neighbours};
 
 pub(super) fn check(at: &OneNode<'_>) {
     let own = &at.node.network;
-    let has_ipv6 = own.has_ipv6(at.node.address);
+    let has_ipv6 = at.node.has_ipv6();
     if let Some(mtu) = own.mtu.filter(|mtu| has_ipv6 && !mtu.fits_ipv6()) {
         let (span, path) = at.network(&link::MTU);
         at.report(too_small_for_ipv6(span, &path, mtu));
@@ -35,6 +35,14 @@ pub(super) fn check(at: &OneNode<'_>) {
 fn check_router(at: &OneNode<'_>) {
     let recipe = at.recipe();
     let (span, path) = at.network(&network::ROUTED);
+    if recipe.subnet.is_none() {
+        at.report(
+            mistake(span, format!("`{path}` needs `network.subnet`"))
+                .label("the recipe has no subnet")
+                .help("remove it: a node whose `address` has no prefix length always uses its gateway"),
+        );
+        return;
+    }
     let mut nodes = recipe.nodes.iter();
     if nodes.all(|node| node.network.addressing == Addressing::Dhcp) {
         let message = format!("`{path}` has no effect with mode = \"dhcp\"");
@@ -45,7 +53,7 @@ fn check_router(at: &OneNode<'_>) {
         );
         return;
     }
-    let router = at.node.network.router(&recipe.subnet);
+    let router = at.node.network.router(&at.node.subnet);
     let owner = recipe
         .nodes
         .iter()

@@ -29,6 +29,7 @@ mod rights;
 mod routes;
 mod servers;
 mod snapshots;
+mod subnets;
 mod sysctl;
 mod time;
 mod tokens;
@@ -57,7 +58,8 @@ pub(super) fn check(root: &Table<'_>, recipe: &Recipe) -> Result<Vec<Warning>, R
         };
         interfaces::check(&one, &mut warnings);
         links::check(&one);
-        routes::check(&one);
+        subnets::check(&one, &mut warnings);
+        routes::check(&one, &mut warnings);
         let member = node.member().map(|node| OneMember { node, one: &one });
         if let Some(member) = &member {
             listeners::check(member, &mut warnings);

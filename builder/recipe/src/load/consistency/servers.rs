@@ -82,7 +82,7 @@ fn can_reach(at: &OneNode<'_>, address: IpAddr) -> bool {
     let link_local = matches!(address, IpAddr::V6(six) if six.is_unicast_link_local());
     address.is_loopback()
         || by(gateway)
-        || in_one(&[at.recipe().subnet])
+        || in_one(&[at.node.subnet])
         || in_one(&network.addresses)
         || address.is_ipv6() && network.accept_ra == Some(true)
         || network
@@ -107,7 +107,7 @@ fn check_addresses(
     key: &'static dyn KeyDeclaration,
     mut servers: impl Iterator<Item = IpAddr>,
 ) {
-    let subnet = at.recipe().subnet;
+    let subnet = at.node.subnet;
     let is_none = |address: &IpAddr| {
         address.is_unspecified() || address.is_multicast() || is_of_network(subnet, *address)
     };

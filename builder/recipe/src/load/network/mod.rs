@@ -9,7 +9,7 @@ mod wifi;
 
 pub(super) use extra::SeenAddresses;
 pub(super) use mtu::too_small_for_ipv6;
-pub(super) use reach::unusable;
+pub(super) use reach::{is_link_local, unusable};
 
 use crate::checker::{Located, Reported, Table, mistake};
 use crate::keys::network as keys;
@@ -20,7 +20,7 @@ use crate::resolved::{Addressing, Board, Neighbours, Network};
 use crate::values::{InterfaceName, MacAddress};
 use imgbuild_base::HostName;
 use ipnet::IpNet;
-use reach::{is_link_local, is_on_link};
+use reach::is_on_link;
 use std::net::IpAddr;
 use std::ops::Range;
 
@@ -30,7 +30,7 @@ pub(super) struct ClusterNetwork {
     gateway: Option<Range<usize>>,
 }
 
-/// Context for validating network sections. A field is `None` if its value was invalid.
+/// Context for validating network sections. A field is `None` if its value is omitted or invalid.
 #[derive(Clone, Copy)]
 pub(super) struct NetworkContext<'a> {
     pub(super) subnet: Option<&'a IpNet>,
@@ -55,10 +55,11 @@ fn addresses(found: Vec<Located<Ip>>) -> Vec<IpAddr> {
     found.into_iter().map(|found| found.value.0).collect()
 }
 
-pub(super) fn read_subnet(table: &Table<'_>) -> Result<IpNet, Reported> {
+pub(super) fn read_subnet(table: &Table<'_>) -> Result<Option<IpNet>, Reported> {
     table
-        .get(&keys::SUBNET)
-        .and_then(|subnet| check_subnet(table, &subnet))
+        .given(&keys::SUBNET)?
+        .map(|subnet| check_subnet(table, &subnet))
+        .transpose()
 }
 
 pub(super) fn read(

@@ -5,7 +5,7 @@ use ipnet::IpNet;
 use std::net::IpAddr;
 
 /// Whether `address` is in fe80::/10 (RFC 4291, section 2.5.6).
-pub(super) fn is_link_local(address: IpAddr) -> bool {
+pub(in crate::load) fn is_link_local(address: IpAddr) -> bool {
     matches!(address, IpAddr::V6(address) if address.segments()[0] & 0xffc0 == 0xfe80)
 }
 
@@ -21,7 +21,8 @@ pub(in crate::load) fn unusable(address: IpAddr, subnet: &IpNet) -> Option<(&'st
             ),
         ));
     }
-    if subnet.prefix_len() == subnet.max_prefix_len() {
+    // On a point-to-point link, both addresses are hosts (RFC 3021, RFC 6164).
+    if subnet.max_prefix_len() - subnet.prefix_len() <= 1 {
         return None;
     }
     let hosts = || "choose another address in the subnet".to_owned();

@@ -16,6 +16,7 @@ pub(super) fn read(tables: &[Table<'_>], subnet: Option<&IpNet>) -> Result<Vec<R
 fn read_one(table: &Table<'_>, subnet: Option<&IpNet>) -> Result<Route, Reported> {
     let destination = table.get(&keys::DESTINATION);
     let gateway = table.get(&keys::GATEWAY);
+    let interface = table.given(&keys::INTERFACE);
     let metric = table.given(&keys::METRIC);
     let (destination, gateway) = (destination?, gateway?);
     let (net, router) = (destination.value.0, gateway.value.0);
@@ -70,6 +71,7 @@ fn read_one(table: &Table<'_>, subnet: Option<&IpNet>) -> Result<Route, Reported
         destination: net,
         gateway: router,
         metric: metric?.map(|found| found.value),
+        interface: interface?.map(|found| found.value),
     })
 }
 

@@ -15,7 +15,11 @@ pub(super) fn xml(cluster: &LibvirtCluster<'_>) -> String {
         None => "",
     };
     let host = host(cluster.recipe);
-    let ip = host.map_or_else(String::new, |host| ip(cluster, host));
+    let ip = host
+        .zip(cluster.recipe.subnet)
+        .map_or_else(String::new, |(host, subnet)| {
+            ip(cluster, host, subnet.prefix_len())
+        });
     format!(
         "<network>\n  <name>{}</name>\n{forward}{ip}</network>\n",
         cluster.name
@@ -36,26 +40,25 @@ pub(in crate::images::formats) fn gateway(recipe: &Recipe) -> Option<IpAddr> {
             Addressing::Static { gateway } => gateway,
             Addressing::Dhcp => None,
         })
-        .find(|gateway| recipe.subnet.contains(gateway))
+        .find(|gateway| recipe.subnet.is_some_and(|subnet| subnet.contains(gateway)))
 }
 
 /// Returns the first address in the subnet that is not used by a node.
 fn free_address(recipe: &Recipe) -> Option<IpAddr> {
     let taken = |address: &IpAddr| recipe.nodes.iter().any(|node| node.address == *address);
-    recipe
-        .subnet
+    let subnet = recipe.subnet?;
+    subnet
         .hosts()
         // The first address of an IPv6 subnet is its router anycast address.
-        .filter(|address| *address != recipe.subnet.network())
+        .filter(|address| *address != subnet.network())
         .find(|address| !taken(address))
 }
 
-fn ip(cluster: &LibvirtCluster<'_>, host: IpAddr) -> String {
+fn ip(cluster: &LibvirtCluster<'_>, host: IpAddr, prefix: u8) -> String {
     let family = match host {
         IpAddr::V4(_) => "ipv4",
         IpAddr::V6(_) => "ipv6",
     };
-    let prefix = cluster.recipe.subnet.prefix_len();
     let head = format!("  <ip family=\"{family}\" address=\"{host}\" prefix=\"{prefix}\"");
     let leases: String = cluster
         .guests

@@ -1,0 +1,123 @@
+//! Fills the draft of `imgbuild init` with flags, defaults and placeholders.
+
+use super::args::InitArgs;
+use crate::failure::Result;
+use imgbuild_base::{Arch, Failure, NameError, with_causes};
+use imgbuild_recipe::draft::{Draft, DraftWifi, Source, number_nodes};
+use imgbuild_recipe::resolved::{Board, Hardware};
+use imgbuild_recipe::values::{HostPath, ValueError};
+use ipnet::IpNet;
+use std::net::{IpAddr, Ipv4Addr};
+
+/// Stands in for addresses that are not known yet (RFC 5737).
+const PLACEHOLDER: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
+
+/// Builds a draft from the flags, with compatible placeholders for the rest, so that it can be
+/// validated before it is complete.
+pub(super) fn placeholder(args: &InitArgs) -> Result<Draft> {
+    let goes = |board: &Board| {
+        let arch = args.arch.is_none_or(|arch| board.archs().contains(&arch));
+        arch && (args.wifi.is_none() || *board == Board::RaspberryPi)
+    };
+    let board = args
+        .board
+        .or(Board::ALL.into_iter().find(goes))
+        .unwrap_or(Board::Vm);
+    let arch = args.arch.unwrap_or_else(|| usual_arch(board));
+    let known = args
+        .gateway
+        .or(args.node.first().map(|node| node.address))
+        .unwrap_or(PLACEHOLDER);
+    let subnet = match args.subnet {
+        Some(subnet) => Some(subnet),
+        None if args.node.iter().any(|node| node.gateway.is_some()) => None,
+        None => network_of(known),
+    };
+    let name = match &args.name {
+        Some(name) => name.clone(),
+        None => "new"
+            .parse()
+            .map_err(|error: NameError| Failure::Other.error(with_causes(&error)))?,
+    };
+    Ok(Draft {
+        name,
+        board,
+        arch,
+        hardware: args.hardware.unwrap_or(Hardware::Virtual),
+        source: source(args, arch),
+        subnet,
+        gateway: args.gateway,
+        dns: args.dns.iter().filter_map(|one| one.address()).collect(),
+        wifi: None,
+        ssh_keys: Vec::new(),
+        nodes: args.node.clone(),
+    })
+}
+
+/// Returns the network of the usual size around an address.
+fn network_of(address: IpAddr) -> Option<IpNet> {
+    let length = if address.is_ipv4() { 24 } else { 64 };
+    Some(IpNet::new(address, length).ok()?.trunc())
+}
+
+pub(super) fn machine_kind(answer: &str) -> Result<(Board, Hardware), String> {
+    if matches!(answer, "physical" | "pc" | "server") {
+        return Ok((Board::Vm, Hardware::Physical));
+    }
+    let board = answer.parse().map_err(|_| {
+        Board::instead_of(answer)
+            .unwrap_or_else(|| "expected vm, physical or raspberry-pi".to_owned())
+    })?;
+    Ok((board, Hardware::Virtual))
+}
+
+/// Returns the etcd source, or `None` with `--no-etcd`.
+pub(super) fn source(args: &InitArgs, arch: Arch) -> Option<Source> {
+    let source = || args.source.unwrap_or_else(|| Source::usual(arch));
+    (!args.no_etcd).then(source)
+}
+
+/// Returns the Wi-Fi settings given by flags.
+pub(super) fn flagged_wifi(args: &InitArgs, draft: &Draft) -> Result<Option<DraftWifi>> {
+    let Some((ssid, country)) = args.wifi.clone().zip(args.wifi_country) else {
+        return Ok(None);
+    };
+    Ok(Some(DraftWifi {
+        ssid,
+        country,
+        passphrase_file: passphrase_file(args, draft)
+            .map_err(|error| Failure::Other.error(with_causes(&error)))?,
+    }))
+}
+
+pub(super) fn passphrase_file(args: &InitArgs, draft: &Draft) -> Result<HostPath, ValueError> {
+    match &args.wifi_passphrase_file {
+        Some(file) => Ok(file.clone()),
+        None => format!("{}.passphrase", draft.name).parse(),
+    }
+}
+
+/// Returns a board's default architecture.
+pub(super) fn usual_arch(board: Board) -> Arch {
+    board.archs().first().copied().unwrap_or(Arch::Amd64)
+}
+
+/// Replaces the draft's nodes with `count` nodes that have default names and addresses.
+pub(super) fn renumber(draft: &mut Draft, count: u16) -> Result<(), String> {
+    let name = match draft.source {
+        Some(_) => "etcd",
+        None => "node",
+    };
+    // Without a subnet, the addresses and gateways are placeholders until they are asked for.
+    let own_gateway = draft.subnet.is_none().then_some(PLACEHOLDER);
+    let subnet = draft.subnet.or(network_of(PLACEHOLDER)).unwrap_or_default();
+    let nodes = number_nodes(name, subnet, draft.gateway, count);
+    draft.nodes = nodes.ok_or_else(|| {
+        let nodes = imgbuild_base::counted(count, "node");
+        format!("{subnet} is too small for {nodes}")
+    })?;
+    for node in &mut draft.nodes {
+        node.gateway = own_gateway;
+    }
+    Ok(())
+}
