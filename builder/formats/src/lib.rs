@@ -7,6 +7,7 @@ pub mod boot_partition;
 pub mod compress;
 pub mod cpio;
 mod deflate;
+pub mod delta;
 pub mod disk;
 pub mod efi_variable;
 pub mod fat;

@@ -11,6 +11,7 @@ use imgbuild_etcd::ReleaseLock;
 use imgbuild_formats::archive as download;
 use imgbuild_formats::compress::Codec;
 use imgbuild_formats::cpio as initramfs;
+use imgbuild_formats::delta::{BlockIndex, Delta};
 use imgbuild_formats::oci::ContainerImage;
 use imgbuild_formats::squashfs::{self as layer, BlockSize, Level};
 use imgbuild_golang::H1;
@@ -34,6 +35,28 @@ pub fn squashfs(data: &[u8]) {
     if summary.is_ok() {
         let again = layer::read(written.get_ref()).expect("it was just written");
         assert_eq!(again, tree);
+    }
+}
+
+/// Reads a block index, alone and in a layer, and the steps with which a node answers it.
+pub fn delta(data: &[u8]) {
+    let index = layer::read_index(data).or_else(|| BlockIndex::parse(data, u64::MAX));
+    outcome::note(&index.as_ref().ok_or("no index"));
+    if let Some(index) = index {
+        let again = BlockIndex::parse(index.to_string().as_bytes(), u64::MAX);
+        assert_eq!(again, Some(index));
+    }
+    let delta = Delta::new(
+        &String::from_utf8_lossy(data),
+        &Bytes::from_static(&[7; 100]),
+    );
+    outcome::note(&delta.as_ref().ok_or("no steps"));
+    if let Some(mut delta) = delta {
+        let size = delta.size();
+        assert_eq!(
+            std::io::copy(&mut delta, &mut std::io::sink()).ok(),
+            Some(size)
+        );
     }
 }
 

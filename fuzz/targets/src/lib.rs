@@ -48,6 +48,7 @@ pub static TARGETS: &[Target] = &[
     target("grub", 8 << 10, disks::grub),
     target("signed", 16 << 10, disks::signed),
     target("squashfs", 8 << 10, archives::squashfs),
+    target("delta", 8 << 10, archives::delta),
     target("cpio", 8 << 10, archives::cpio),
     target("compressed", 8 << 10, archives::compressed),
     target("archive", 16 << 10, archives::archive),

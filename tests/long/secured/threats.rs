@@ -115,8 +115,10 @@ fn changed_layers(node: &mut SecuredNode) {
     // Make the same change, but with a matching hash tree.
     node.edit_file(BASE, |layer| {
         layer[8] ^= 1;
-        let used = u64::from_le_bytes(layer[40..48].try_into().unwrap());
-        layer.truncate(usize::try_from(used).unwrap());
+        let trailer = imgbuild_formats::verity::Trailer::read(&layer[..]).unwrap();
+        let root = trailer.root.to_string();
+        let blocks: usize = root.split_once(',').unwrap().1.parse().unwrap();
+        layer.truncate(blocks * 4096);
         imgbuild_formats::verity::append_tree(layer);
     });
     refused(node, MISMATCH);

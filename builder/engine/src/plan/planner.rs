@@ -110,6 +110,7 @@ impl<'a> Planner<'a> {
             features: features(recipe),
             modules,
             squash: Squash {
+                index: true,
                 level: Level::new(recipe.image.zstd_level).map_err(PlanError::Level)?,
                 epoch: input.shared,
                 verity: recipe.image.secure_boot.is_own(),
@@ -307,7 +308,11 @@ impl<'a> Planner<'a> {
             programs: self.programs(source)?,
             bin_dir: bin_dir.clone(),
             container: self.container(node)?,
-            squash: self.squash,
+            // Two versions of etcd share no blocks.
+            squash: Squash {
+                index: false,
+                ..self.squash
+            },
         };
         let subject = self.subject(self.input.recipe.image.arch.debian(), |other| {
             let run = |node: &Node| node.member().map(|member| member.etcd.run);

@@ -59,6 +59,7 @@ mod tests {
                 level: Level::new(9).unwrap(),
                 epoch: None,
                 verity: false,
+                index: true,
             },
         });
         assert!(layer.contains(&Library::Zstd.version()), "{layer}");

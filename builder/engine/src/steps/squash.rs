@@ -5,10 +5,10 @@ use crate::graph::Facts;
 use crate::realise::StepError;
 use crate::realise::realisation::Realisation;
 use imgbuild_base::{Epoch, Tree};
-use imgbuild_formats::squashfs::{self, Level};
+use imgbuild_formats::squashfs::{self, Level, SquashOptions, SquashWriteError};
 use imgbuild_formats::verity::{self, Trailer};
 use imgbuild_store::VerifiedObject;
-use std::io::Cursor;
+use std::io::{Cursor, Seek, Write};
 
 /// Output name of a layer.
 pub(crate) const LAYER: &str = "layer";
@@ -22,6 +22,8 @@ pub struct Squash {
     pub epoch: Option<Epoch>,
     /// Whether to append a hash tree to the file system.
     pub verity: bool,
+    /// Whether to append a block index, which the hash tree then covers.
+    pub index: bool,
 }
 
 impl Squash {
@@ -32,6 +34,22 @@ impl Squash {
         facts.text("squashfs", compressors::squashfs());
         if self.verity {
             facts.text("verity", "sha256");
+        }
+        if self.index {
+            facts.text("block-index", 1);
+        }
+    }
+
+    fn write(
+        &self,
+        tree: &Tree,
+        options: &SquashOptions,
+        out: &mut (impl Write + Seek),
+    ) -> Result<(), SquashWriteError> {
+        if self.index {
+            squashfs::write_indexed(tree, options, out)
+        } else {
+            squashfs::write(tree, options, out).map(drop)
         }
     }
 }
@@ -48,18 +66,18 @@ impl Realisation {
     pub(crate) fn squash(&self, tree: &Tree, how: Squash) -> Result<VerifiedObject, StepError> {
         let times = tree.iter().map(|(_, entry)| entry.meta.mtime);
         let epoch = how.epoch.or(times.max()).unwrap_or(Epoch::ZERO);
-        let options = squashfs::SquashOptions {
+        let options = SquashOptions {
             level: how.level,
-            ..squashfs::SquashOptions::new(epoch)
+            ..SquashOptions::new(epoch)
         };
         if how.verity {
             let mut layer = Vec::new();
-            squashfs::write(tree, &options, &mut Cursor::new(&mut layer))?;
+            how.write(tree, &options, &mut Cursor::new(&mut layer))?;
             let root = verity::append_tree(&mut layer);
             return self.put(&[&layer, &Trailer { root, signed: None }.to_block()?]);
         }
         self.put_with(|writer| {
-            squashfs::write(tree, &options, writer)?;
+            how.write(tree, &options, writer)?;
             Ok(())
         })
     }

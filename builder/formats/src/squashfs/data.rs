@@ -8,6 +8,7 @@ use super::codec::{Block, BlockCodec, BlockKind, FRAME_OVERHEAD};
 use super::inode::Tail;
 use super::layout::DATA_RAW;
 use super::placement::{self, settle};
+use crate::delta::{BlockHash, BlockIndex, IndexedBlock};
 use crate::disk::is_zero;
 use imgbuild_base::{Body, Digest};
 use rayon::{ScopeFifo, Yield};
@@ -70,6 +71,7 @@ pub(super) fn store<'t>(
     block_size: u32,
     codec: &BlockCodec,
     start: u64,
+    index: Option<&mut BlockIndex>,
     out: &mut impl Write,
 ) -> Result<DataBlocks, SquashWriteError> {
     rayon::in_place_scope_fifo(|scope| {
@@ -77,6 +79,7 @@ pub(super) fn store<'t>(
             scope,
             codec,
             out,
+            index,
             waiting: VecDeque::new(),
             room: in_flight(),
             block_size: usize::try_from(block_size).unwrap_or(usize::MAX),
@@ -112,12 +115,14 @@ struct Tails {
     bytes: Vec<u8>,
 }
 
-type BlockResult<'t> = Result<Block<'t>, SquashWriteError>;
+/// A compressed block, with its hash if the image gets an index.
+type BlockResult<'t> = Result<(Block<'t>, Option<BlockHash>), SquashWriteError>;
 
 struct BlockPipeline<'a, 'scope, W> {
     scope: &'a ScopeFifo<'scope>,
     codec: &'scope BlockCodec,
     out: &'a mut W,
+    index: Option<&'a mut BlockIndex>,
     waiting: VecDeque<(BlockOwner, Receiver<BlockResult<'scope>>)>,
     room: usize,
     block_size: usize,
@@ -223,9 +228,14 @@ impl<'scope, W: Write> BlockPipeline<'_, 'scope, W> {
         // block for both fragment and file blocks. Leave space for the padding that may be added
         // when the frame is written.
         let room = self.block_size - placement::MAX_PADDING;
+        let is_indexed = self.index.is_some();
         self.scope.spawn_fifo(move |_| {
+            let packed = codec.pack(bytes, nature, room).map(|block| {
+                let hash = is_indexed.then(|| BlockHash::of(block.bytes()));
+                (block, hash)
+            });
             // The receiver is dropped if writing has failed.
-            let _ = done.send(codec.pack(bytes, nature, room));
+            let _ = done.send(packed);
         });
         self.waiting.push_back((owner, result));
         Ok(())
@@ -236,12 +246,21 @@ impl<'scope, W: Write> BlockPipeline<'_, 'scope, W> {
         let Some((owner, result)) = self.waiting.pop_front() else {
             return Ok(());
         };
-        let mut block = wait(&result)?;
+        let (mut block, hash) = wait(&result)?;
+        let unpadded_length = block.bytes().len();
         if let Block::Zstd(frame) = &mut block {
             settle(frame, self.data.end);
         }
         let bytes = block.bytes();
         self.out.write_all(bytes)?;
+        if let Some(BlockIndex(blocks)) = &mut self.index {
+            let hash = hash.filter(|_| bytes.len() == unpadded_length);
+            blocks.push(IndexedBlock {
+                hash: hash.unwrap_or_else(|| BlockHash::of(bytes)),
+                offset: self.data.end,
+                length: bytes.len() as u64,
+            });
+        }
         // The length is at most one block (1 MiB).
         let length = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
         let size = if block.is_raw() {

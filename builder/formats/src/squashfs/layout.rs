@@ -8,6 +8,8 @@ use super::error::SquashReadError;
 
 /// The superblock size in bytes.
 pub(super) const SUPERBLOCK: usize = 96;
+/// The image is padded to a multiple of this size so that it can be loop-mounted.
+pub(super) const PADDING: u64 = 4096;
 /// The uncompressed size of a metadata block in bytes.
 pub(super) const METADATA: usize = 8192;
 /// Flag in a metadata block header that marks the block as uncompressed.

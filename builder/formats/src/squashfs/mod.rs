@@ -2,7 +2,8 @@
 //!
 //! [`write`] converts a [`Tree`] to an image, and [`read`] converts it back. Both use the on-disk
 //! structures defined in `layout` and `inode`. `data` compresses file bodies in parallel, and
-//! `metadata` packs inodes and directories.
+//! `metadata` packs inodes and directories. [`write_indexed`] also appends the list of blocks from
+//! which nodes [assemble later layers](crate::delta).
 //!
 //! The writer guarantees that:
 //! - the image depends only on the tree and the [`SquashOptions`], not on the thread count;
@@ -39,6 +40,7 @@ mod attributes;
 mod codec;
 mod data;
 mod error;
+mod index;
 mod inode;
 mod layout;
 mod limits;
@@ -56,6 +58,7 @@ mod tests;
 use imgbuild_base::{ByteSize, Epoch};
 
 pub use error::{SquashReadError, SquashWriteError};
+pub use index::{read_index, write_indexed};
 pub use limits::ReadLimits;
 pub use read::{check, read, read_where, read_with};
 pub use write::write;

@@ -5,17 +5,17 @@ use super::attributes::Attributes;
 use super::codec::BlockCodec;
 use super::data::{self, DataBlocks};
 use super::inode::{Inode, InodeKind, device};
-use super::layout::{DOTS, FRAGMENT, HEADER_ENTRIES, MetadataRef, NONE_64, SUPERBLOCK, Superblock};
+use super::layout::{
+    DOTS, FRAGMENT, HEADER_ENTRIES, MetadataRef, NONE_64, PADDING, SUPERBLOCK, Superblock,
+};
 use super::metadata::{MetadataWriter, lookup_table};
 use super::placement::distance;
 use super::{SquashOptions, SquashWriteError, Summary};
+use crate::delta::BlockIndex;
 use imgbuild_base::{ByteSize, Entry, Kind, Meta, Tree, TreePath};
 use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap};
 use std::io::{Seek, SeekFrom, Write};
-
-/// The image is padded to a multiple of this size so that it can be loop-mounted.
-const PADDING: u64 = 4096;
 
 /// The maximum number of unused entries appended to the fragment table. Their zeros make even a
 /// small table compressible, which it must be to be stored as a zstd frame. unsquashfs accepts at
@@ -34,6 +34,16 @@ pub fn write<W: Write + Seek>(
     options: &SquashOptions,
     out: &mut W,
 ) -> Result<Summary, SquashWriteError> {
+    write_file_system(tree, options, None, out)
+}
+
+/// Like [`write`], and adds the data and fragment blocks to `index`.
+pub(super) fn write_file_system<W: Write + Seek>(
+    tree: &Tree,
+    options: &SquashOptions,
+    index: Option<&mut BlockIndex>,
+    out: &mut W,
+) -> Result<Summary, SquashWriteError> {
     let origin = out.stream_position()?;
     out.write_all(&[0; SUPERBLOCK])?;
 
@@ -43,7 +53,7 @@ pub fn write<W: Write + Seek>(
         _ => None,
     });
     let block_size = options.block_size.bytes();
-    let data = data::store(bodies, block_size, &codec, SUPERBLOCK as u64, out)?;
+    let data = data::store(bodies, block_size, &codec, SUPERBLOCK as u64, index, out)?;
 
     let mut tables = Tables::build(tree, options, &codec, &data)?;
     let distance = match distance(data.end, &tables.ends) {

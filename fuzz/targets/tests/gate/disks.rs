@@ -50,6 +50,13 @@ pub(crate) fn layer(tree: &Tree) -> Vec<u8> {
     image
 }
 
+/// Appends a block index, which the writer omits for so small a layer.
+pub(crate) fn with_index(mut layer: Vec<u8>) -> Vec<u8> {
+    layer.resize(layer.len().next_multiple_of(4096), 0);
+    layer.extend(include_bytes!("../../../seeds/delta/index"));
+    layer
+}
+
 fn volume(tree: &Tree, hidden_sectors: u32) -> fat::FatVolume {
     let options = fat::VolumeOptions {
         volume_id: 0x1234_ABCD,

@@ -57,6 +57,7 @@ fn disks_and_archives() -> Vec<(&'static str, Vec<u8>)> {
         ("fat/boot", disks::boot_volume()),
         ("disk/raspberry-pi", disks::disk()),
         ("bmap/two-ranges", disks::block_map()),
+        ("delta/layer", disks::with_index(layer.clone())),
         ("squashfs/mixed", layer),
         ("squashfs/empty", disks::layer(&tree(&[]))),
         ("cpio/mixed", initramfs),
