@@ -54,6 +54,8 @@ pub struct NodeReport {
     pub packages: Vec<PackageChange>,
     /// Bytes to upload.
     pub size: ByteSize,
+    /// The size of the new files, including the blocks that the node already has.
+    pub stored: ByteSize,
     /// The running generation.
     pub generation: u32,
     /// Duration of the deploy, or `None` if the node was not changed.

@@ -68,6 +68,7 @@ const COMPILED_IN: &[(&str, &[u8])] = compiled_in![
     "base/usr/bin/kill",
     "base/usr/lib/imgbuild/agent",
     "base/usr/lib/imgbuild/agent.d/common",
+    "base/usr/lib/imgbuild/agent.d/delta",
     "base/usr/lib/imgbuild/agent.d/entries",
     "base/usr/lib/imgbuild/agent.d/etcd-data",
     "base/usr/lib/imgbuild/agent.d/generations",

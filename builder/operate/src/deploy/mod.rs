@@ -20,6 +20,8 @@ mod plan;
 mod renewal;
 mod rollout;
 pub(crate) mod run;
+mod source;
+mod space;
 mod upload;
 mod versions;
 
@@ -35,10 +37,10 @@ use crate::stage::NodeReport;
 use crate::survey::{Survey, SurveyedMember};
 use boot_chain::BootChainUpdate;
 use changes::Changes;
-use imgbuild_base::{AnyError, ByteSize, Failure};
-use imgbuild_engine::images::node_disk::NodeSystem;
+use imgbuild_base::ByteSize;
 use imgbuild_recipe::resolved;
-use renewal::Renewal;
+use source::{DeploySource, Recipient};
+use upload::UploadPlan;
 
 /// The state to deploy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -82,36 +84,10 @@ pub struct NodePlan<'a> {
     state: NodeState,
     source: DeploySource<'a>,
     boot_chain: BootChainUpdate,
-    size: ByteSize,
+    /// `None` if the node gets no new generation.
+    upload: Option<UploadPlan>,
     pub changes: Changes,
     packages: Vec<PackageChange>,
-}
-
-/// The origin of a node's next generation.
-#[derive(Clone, Debug)]
-enum DeploySource<'a> {
-    Built(&'a NodeSystem),
-    /// The running system, with the build's certificates.
-    Renewed(&'a NodeSystem, Renewal),
-    /// An earlier generation, by number.
-    Before(u32),
-}
-
-impl DeploySource<'_> {
-    /// Returns the generation to install on a node in this `state`.
-    fn target(&self, node: &RemoteNode<'_>, state: &NodeState) -> Result<NewGeneration, AnyError> {
-        match self {
-            Self::Built(system) => NewGeneration::of_system(system, state),
-            Self::Renewed(system, renewal) => {
-                let running = renewal::running(system, state)?;
-                Ok(NewGeneration::renewed(running, renewal, state))
-            }
-            Self::Before(number) => match state.generations.get(number) {
-                Some(generation) => Ok(NewGeneration::from_existing(generation)),
-                None => Err(no_previous_generation(node.name)),
-            },
-        }
-    }
 }
 
 impl NodePlan<'_> {
@@ -119,7 +95,16 @@ impl NodePlan<'_> {
         self.node.name
     }
 
+    const fn recipient(&self) -> Recipient<'_> {
+        Recipient {
+            node: &self.node,
+            state: &self.state,
+            source: &self.source,
+        }
+    }
+
     fn report(&self) -> NodeReport {
+        let upload = self.upload.as_ref();
         NodeReport {
             node: self.name().to_owned(),
             effect: self.changes.effect,
@@ -127,7 +112,8 @@ impl NodePlan<'_> {
             units: self.changes.units(),
             reboot_causes: self.changes.reboot_causes.iter().cloned().collect(),
             packages: self.packages.clone(),
-            size: self.size,
+            size: upload.map_or(ByteSize::bytes(0), UploadPlan::sent),
+            stored: upload.map_or(ByteSize::bytes(0), UploadPlan::stored),
             generation: self.state.running,
             took: None,
         }
@@ -137,11 +123,6 @@ impl NodePlan<'_> {
     pub const fn is_renewal(&self) -> bool {
         matches!(self.source, DeploySource::Renewed(..))
     }
-}
-
-fn no_previous_generation(node: &str) -> AnyError {
-    let text = format!("{node} has no previous generation to roll back to");
-    Failure::Cluster.error(text)
 }
 
 /// Rejects unsupported transitions from the etcd versions that the members run.

@@ -197,7 +197,7 @@ impl NewGeneration {
         self.parts.last().map_or("", |part| &part.path)
     }
 
-    /// Returns the number of bytes to upload.
+    /// Returns the total size of the missing files.
     pub(super) fn size(&self) -> ByteSize {
         let sizes = self.missing().map(|(_, body)| body.bytes().len() as u64);
         ByteSize::bytes(sizes.sum())

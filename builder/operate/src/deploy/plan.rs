@@ -7,16 +7,17 @@ use super::boot_chain::{self, BootChainUpdate, SignerChange};
 use super::changes::UntrustedCa;
 use super::node_files::LayerComparison;
 use super::packages::{Layer, PackageComparison};
-use super::{
-    Changes, DeploySource, Effect, NewGeneration, NodePlan, Renewal, accounts,
-    no_previous_generation, versions,
-};
+use super::renewal::Renewal;
+use super::source::{DeploySource, no_previous_generation};
+use super::space::Placement;
+use super::upload::UploadPlan;
+use super::{Changes, Effect, NewGeneration, NodePlan, accounts, versions};
 use crate::addresses::Addresses;
 use crate::node::{BootAttempts, FileRole, NodeError, NodeState, RemoteNode, SshKeys};
 use crate::patience::with_progress;
 use crate::stage::{PackageChange, RebootReason};
 use crate::survey::{Survey, SurveyedMember};
-use imgbuild_base::{AnyError, ByteSize, EtcdNote, Events, Failure, event::Unit};
+use imgbuild_base::{AnyError, EtcdNote, Events, Failure, event::Unit};
 use imgbuild_cluster::layout::withheld_files;
 use imgbuild_cluster::pod::MANIFEST_PATH;
 use imgbuild_cluster::{CONFIG_TXT, config};
@@ -77,6 +78,24 @@ impl<'a> DeployPlanner<'a> {
             plan.changes.require_reboot(RebootReason::Requested, None);
         }
         plan.packages = self.packages(&plan.node, &plan.state, &Layer::of_system(system))?;
+        self.with_upload(plan)
+    }
+
+    /// Completes a plan with the bytes to send and the space that they need.
+    fn with_upload(&self, mut plan: NodePlan<'a>) -> Result<NodePlan<'a>, AnyError> {
+        if matches!(
+            plan.changes.effect,
+            Effect::Nothing | Effect::AwaitConfirmation
+        ) {
+            return Ok(plan);
+        }
+        // With an older agent, an interrupted upload would look like a lack of space forever.
+        let may_clean = plan.state.leftovers.is_none() && !self.looks_only;
+        if may_clean && !Placement::predict(plan.recipient(), &plan.state)?.fits() {
+            plan.node.remove_leftovers()?;
+            plan.state.free = plan.node.health()?.free;
+        }
+        plan.upload = Some(UploadPlan::new(plan.recipient(), self.events)?);
         Ok(plan)
     }
 
@@ -196,7 +215,7 @@ impl<'a> DeployPlanner<'a> {
         let withheld = self.warn_of_withheld(&node, &state, system, "`renew` does not renew")?;
         let is_enough = |changes: &Changes| changes.effect != Effect::Restart && !changes.has_edits;
         match planned(node, state.clone(), DeploySource::Built(system), system) {
-            Ok(planned) if is_enough(&planned.changes) => return Ok(planned),
+            Ok(planned) if is_enough(&planned.changes) => return self.with_upload(planned),
             // Renewing would confirm the edits, or cancel their rollback.
             Ok(planned)
                 if state.on_trial
@@ -222,7 +241,8 @@ impl<'a> DeployPlanner<'a> {
                 renewal.skipped.join(", ")
             ));
         }
-        planned(node, state, DeploySource::Renewed(system, renewal), system)
+        let source = DeploySource::Renewed(system, renewal);
+        self.with_upload(planned(node, state, source, system)?)
     }
 
     /// Plans a rollback to the previous generation. A node that has already rolled back needs
@@ -248,13 +268,13 @@ impl<'a> DeployPlanner<'a> {
             (before, changes)
         };
         let target = state.generations.get(&number).map(Layer::of_generation);
-        Ok(NodePlan {
+        self.with_upload(NodePlan {
             packages: self.packages(&node, &state, &target.unwrap_or_default())?,
             node,
             state,
             source: DeploySource::Before(number),
             boot_chain: BootChainUpdate::default(),
-            size: ByteSize::bytes(0),
+            upload: None,
             changes,
         })
     }
@@ -333,16 +353,12 @@ fn planned<'a>(
 ) -> Result<NodePlan<'a>, AnyError> {
     let target = source.target(&node, &state)?;
     let changes = changes(&node, &state, &target, system)?;
-    let size = match changes.effect {
-        Effect::Nothing | Effect::AwaitConfirmation => ByteSize::bytes(0),
-        Effect::Certificates | Effect::Etcd | Effect::Live | Effect::Restart => target.size(),
-    };
     Ok(NodePlan {
         node,
         state,
         source,
         boot_chain: BootChainUpdate::default(),
-        size,
+        upload: None,
         changes,
         packages: Vec::new(),
     })

@@ -1,7 +1,6 @@
 //! Turns the plans of a deploy into changes for the [rollout loop](crate::rollout).
 
 use super::new_generation::NewGeneration;
-use super::upload::upload;
 use super::{Effect, NodePlan, clocks};
 use crate::kept_files::warn_about_kept_files;
 use crate::node::{BootAttempts, Loader, RemoteNode};
@@ -99,10 +98,9 @@ impl Change for NodeDeploy<'_> {
     }
 
     fn prepare(&self) -> Result<NewGeneration, AnyError> {
-        if self.impact().is_resumed {
-            self.plan.source.target(&self.plan.node, &self.plan.state)
-        } else {
-            upload(self.plan, self.cx.events)
+        match &self.plan.upload {
+            Some(upload) => upload.run(self.plan.recipient(), self.cx.events),
+            None => self.plan.source.target(&self.plan.node, &self.plan.state),
         }
     }
 

@@ -4,7 +4,7 @@ use super::boot_chain::SignerChange;
 use super::gateway::warn_of_first_users;
 use super::plan::DeployPlanner;
 use super::rollout::{RolloutRecorder, refuse_new_pi_kernel, roll};
-use super::{DeployGoal, DeployOptions, NodePlan, check_versions};
+use super::{DeployGoal, DeployOptions, NodePlan, check_versions, space};
 use crate::cluster_access::ClusterAccess;
 use crate::defrag;
 use crate::node::{FIRST_BOOT_TIMEOUT, NodeError, ask_each};
@@ -174,6 +174,8 @@ pub(crate) fn change_nodes(
     }
     let mut nodes: Vec<NodeReport> = planned.iter().map(NodePlan::report).collect();
     report(Stage::Planned(&nodes));
+    let uploads = planned.iter().filter_map(|plan| plan.upload.as_ref());
+    space::check(uploads.map(|upload| &upload.placement))?;
     if !options.dry_run {
         if !options.may_change_kernel {
             refuse_new_pi_kernel(&planned)?;

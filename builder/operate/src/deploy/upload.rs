@@ -1,102 +1,145 @@
-//! Sends a node the files of its next generation.
+//! Sends a node the files of its next generation, or only the blocks that it lacks.
 
+use super::generation_file::GenerationFile;
 use super::new_generation::NewGeneration;
-use super::{DeploySource, NodePlan};
-use crate::node::{NodeError, NodeState};
-use imgbuild_base::{AnyError, ByteSize, Events, Failure, event::Unit};
-use imgbuild_formats::boot_partition::{LAYERS, STORE, UNIFIED_KERNEL};
-use std::collections::BTreeSet;
+use super::source::Recipient;
+use super::space::{Placement, make_space};
+use crate::node::{FileRole, NodeError, NodeState, Refusal, RemoteNode};
+use crate::patience::with_progress;
+use imgbuild_base::{AnyError, Body, ByteSize, Digest, Events, event::Unit};
+use imgbuild_formats::delta::{BlockIndex, Delta};
+use imgbuild_formats::squashfs;
+use std::collections::BTreeMap;
 
-/// Uploads the files that the node lacks. They belong to no generation until its list is stored.
-pub(super) fn upload(planned: &NodePlan<'_>, events: &Events) -> Result<NewGeneration, AnyError> {
-    let node = &planned.node;
-    let mut target = planned.source.target(node, &planned.state)?;
-    if !fits(&target, planned.state.free) {
-        target = make_space(planned)?;
-    }
-    let what = format!("sending to {}", planned.name());
-    let size = target.size().get();
-    let task = events.start(what, Some(size), Unit::Bytes);
-    for (path, body) in target.missing() {
-        node.upload(path, body.bytes(), &task)?;
-    }
-    task.done();
-    Ok(target)
+/// The first protocol version with `match` and `assemble`.
+const DELTA_PROTOCOL: u32 = 4;
+
+#[derive(Debug)]
+pub(super) struct UploadPlan {
+    pub(super) placement: Placement,
+    /// By the digest of the new file. All other files are sent whole.
+    deltas: BTreeMap<Digest, Delta>,
 }
 
-fn fits(target: &NewGeneration, free: u64) -> bool {
-    // Lists and entries need a few FAT clusters too.
-    const SPARE: u64 = 64 << 10;
-    target.size().get() + SPARE <= free
-}
-
-/// Removes other generations until the new one fits. The one to roll back to goes last, and only
-/// if that is enough.
-fn make_space(planned: &NodePlan<'_>) -> Result<NewGeneration, AnyError> {
-    let (node, before) = (&planned.node, &planned.state);
-    let mut needed = vec![before.running];
-    needed.extend(before.proven());
-    if let DeploySource::Before(number) = planned.source {
-        needed.push(number);
-    }
-    // Pruning may remove files that the target relied on.
-    let measure = || -> Result<_, AnyError> {
-        let state = node.state()?;
-        Ok((planned.source.target(node, &state)?, state))
-    };
-    if let Some(fallback) = before.fallback(before.running) {
-        match node.prune_generations(&[&needed[..], &[fallback]].concat()) {
-            // The fallback's list may be damaged. Any other cause also fails the next request.
-            Ok(()) | Err(NodeError::Refused { .. }) => {}
-            Err(error) => return Err(error.into()),
+impl UploadPlan {
+    pub(super) fn new(recipient: Recipient<'_>, events: &Events) -> Result<Self, AnyError> {
+        let placement = Placement::predict(recipient, recipient.state)?;
+        let mut deltas = BTreeMap::new();
+        for file in &placement.target.parts {
+            if let Some(delta) = find_delta(recipient, file, events)? {
+                deltas.insert(file.digest, delta);
+            }
         }
-        let (target, state) = measure()?;
-        if fits(&target, state.free) {
-            return Ok(target);
+        Ok(Self { placement, deltas })
+    }
+
+    pub(super) fn sent(&self) -> ByteSize {
+        ByteSize::bytes(bytes_to_send(&self.placement.target, &self.deltas))
+    }
+
+    pub(super) fn stored(&self) -> ByteSize {
+        self.placement.target.size()
+    }
+
+    /// Uploads the files that the node lacks. They belong to no generation until its list is
+    /// stored.
+    pub(super) fn run(
+        &self,
+        recipient: Recipient<'_>,
+        events: &Events,
+    ) -> Result<NewGeneration, AnyError> {
+        let target = make_space(recipient)?;
+        let node = recipient.node;
+        let size = bytes_to_send(&target, &self.deltas);
+        let task = events.start(format!("sending to {}", node.name), Some(size), Unit::Bytes);
+        for (path, body) in target.missing() {
+            match self.deltas.get(&body.digest()) {
+                None => node.upload(path, body.bytes(), &task)?,
+                Some(delta) => match node.assemble(path, body.digest(), delta.clone(), &task) {
+                    Err(error) if allows_fallback(&error) => {
+                        resend(node, path, body, &error, events)?
+                    }
+                    result => result?,
+                },
+            }
         }
-        check_space(
-            planned,
-            &target,
-            state.free + removable_bytes(&state, &needed, &target),
-        )?;
+        task.done();
+        Ok(target)
     }
-    node.prune_generations(&needed)?;
-    let (target, state) = measure()?;
-    check_space(planned, &target, state.free)?;
-    Ok(target)
 }
 
-/// Returns the size of the files that neither the `needed` generations nor `target` use, and that
-/// the agent's `keep` can remove.
-fn removable_bytes(state: &NodeState, needed: &[u32], target: &NewGeneration) -> u64 {
-    let used: BTreeSet<&String> = needed
-        .iter()
-        .filter_map(|number| state.generations.get(number))
-        .flat_map(|generation| generation.parts.iter().map(|(.., path)| path))
-        .chain(target.parts.iter().map(|part| &part.path))
-        .collect();
-    let is_removable = |path: &str| {
-        [STORE, LAYERS, UNIFIED_KERNEL]
-            .iter()
-            .any(|start| path.starts_with(start))
+fn bytes_to_send(target: &NewGeneration, deltas: &BTreeMap<Digest, Delta>) -> u64 {
+    let sizes = target.missing().map(|(_, body)| {
+        let delta = deltas.get(&body.digest());
+        delta.map_or(body.bytes().len() as u64, Delta::size)
+    });
+    sizes.sum()
+}
+
+/// Returns the index of a file, if the node can make use of it.
+fn index_of(role: FileRole, body: &Body, state: &NodeState) -> Option<BlockIndex> {
+    match role {
+        _ if state.protocol < DELTA_PROTOCOL => None,
+        FileRole::Layer => squashfs::read_index(body.bytes()),
+        FileRole::Kernel if state.protection.signer.is_some() => {
+            BlockIndex::of_signed_kernel(body.bytes())
+        }
+        _ => None,
+    }
+}
+
+fn find_delta(
+    recipient: Recipient<'_>,
+    file: &GenerationFile,
+    events: &Events,
+) -> Result<Option<Delta>, NodeError> {
+    let Some(body) = &file.missing else {
+        return Ok(None);
     };
-    state
-        .files
-        .iter()
-        .filter(|(path, _)| is_removable(path) && !used.contains(path))
-        .map(|(_, file)| file.size)
-        .sum()
+    let Some(index) = index_of(file.role, body, recipient.state) else {
+        return Ok(None);
+    };
+    let what = format!("looking for reusable blocks on {}", recipient.node.name);
+    let ask = || recipient.node.match_blocks(file.role, &index, body.bytes());
+    match with_progress(&what, events, ask) {
+        Ok(delta) => Ok((delta.size() < body.bytes().len() as u64).then_some(delta)),
+        Err(error) if allows_fallback(&error) => {
+            warn_of_fallback(&error, events);
+            Ok(None)
+        }
+        Err(error) => Err(error),
+    }
 }
 
-fn check_space(planned: &NodePlan<'_>, target: &NewGeneration, free: u64) -> Result<(), AnyError> {
-    if fits(target, free) {
-        return Ok(());
-    }
-    let error = Failure::Other.error(format!(
-        "the boot partition of {} has {} free without its old generations, but {} is needed",
-        planned.name(),
-        ByteSize::bytes(free),
-        target.size()
+/// Whether the node's old files may be the cause. They must not block the deploy that replaces them.
+const fn allows_fallback(error: &NodeError) -> bool {
+    matches!(
+        error,
+        NodeError::Answer { .. }
+            | NodeError::Refused {
+                kind: Refusal::Other | Refusal::UnknownAction,
+                ..
+            }
+    )
+}
+
+fn warn_of_fallback(error: &NodeError, events: &Events) {
+    events.warn(format!(
+        "{error}. Sending the whole file, because the files that the node runs may be damaged"
     ));
-    Err(error.hint("its image was built with a small image.boot_reserve: flash the disk again"))
+}
+
+fn resend(
+    node: &RemoteNode<'_>,
+    path: &str,
+    body: &Body,
+    cause: &NodeError,
+    events: &Events,
+) -> Result<(), NodeError> {
+    warn_of_fallback(cause, events);
+    let what = format!("sending the whole file to {}", node.name);
+    let task = events.start(what, Some(body.bytes().len() as u64), Unit::Bytes);
+    node.upload(path, body.bytes(), &task)?;
+    task.done();
+    Ok(())
 }

@@ -40,9 +40,11 @@ pub use state::{BootState, NodeState, StateError, StoredFile};
 
 use crate::addresses::Addresses;
 use crate::patience::{Waited, wait_for, with_progress};
+use bytes::Bytes;
 use held::Holding;
 use imgbuild_base::event::Task;
 use imgbuild_base::{Digest, Epoch, Events, TreePath};
+use imgbuild_formats::delta::{BlockIndex, Delta};
 use logins::Login;
 use std::collections::BTreeMap;
 use std::io::{self, BufRead as _, BufReader, Read, Write};
@@ -212,6 +214,39 @@ impl<'a> RemoteNode<'a> {
     pub fn upload(&self, path: &str, bytes: &[u8], progress: &Task) -> Result<(), NodeError> {
         let words = format!("put {path} {}", Digest::of(bytes));
         self.send(&words, &mut &bytes[..], Some(progress)).map(drop)
+    }
+
+    /// Asks which blocks of a new file the running generation already has.
+    pub fn match_blocks(
+        &self,
+        role: FileRole,
+        index: &BlockIndex,
+        file: &Bytes,
+    ) -> Result<Delta, NodeError> {
+        let words = format!("match {} {}", role.name(), file.len());
+        let steps = self.send(&words, &mut index.to_string().as_bytes(), None)?;
+        Delta::new(&steps, file).ok_or_else(|| self.wrong(StateError(steps)))
+    }
+
+    /// Like [`Self::upload`], but sends only the blocks that the node lacks.
+    pub fn assemble(
+        &self,
+        path: &str,
+        digest: Digest,
+        mut delta: Delta,
+        progress: &Task,
+    ) -> Result<(), NodeError> {
+        let words = format!("assemble {path} {digest}");
+        self.send(&words, &mut delta, Some(progress)).map(drop)
+    }
+
+    /// Removes the remains of interrupted uploads. Every agent does that before an upload, and this
+    /// one stores nothing, because it has no valid digest.
+    pub fn remove_leftovers(&self) -> Result<(), NodeError> {
+        match self.ask("put store/nothing -") {
+            Err(NodeError::Refused { .. }) => Ok(()),
+            answer => answer.map(drop),
+        }
     }
 
     /// Replaces the boot loader, or the db that it enrols.

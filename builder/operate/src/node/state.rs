@@ -34,6 +34,8 @@ pub struct NodeState {
     /// The agent's protocol version, or 0 if it does not report one.
     pub protocol: u32,
     pub running: u32,
+    /// The generation that was booted, if a later one was applied while it ran.
+    pub booted: Option<u32>,
     /// Whether the node will reboot unless it is confirmed as healthy.
     pub on_trial: bool,
     /// A generation whose files were only partly copied into the running system, or with which etcd
@@ -46,6 +48,8 @@ pub struct NodeState {
     pub kernel: String,
     /// Free bytes on the boot partition.
     pub free: u64,
+    /// Bytes of interrupted uploads, which the next write frees. Older agents do not report them.
+    pub leftovers: Option<u64>,
     pub loader: Loader,
     pub protection: Protection,
     /// All generations on the boot partition, by number.
@@ -123,6 +127,8 @@ impl NodeState {
                 ["applying", generation] => state.applying = generation.parse().ok(),
                 ["kernel", version] => version.clone_into(&mut state.kernel),
                 ["free", _] => state.free = number(1).ok_or_else(wrong)?,
+                ["leftovers", _] => state.leftovers = number(1),
+                ["booted", generation] => state.booted = generation.parse().ok(),
                 ["loader", loader] => state.loader = Loader::parse(loader),
                 ["entry", name, ref options @ ..] => {
                     // Older agents do not name the loader, but only systemd-boot has entries.

@@ -1,0 +1,51 @@
+//! Where a node's next generation comes from.
+
+use super::new_generation::NewGeneration;
+use super::renewal::{self, Renewal};
+use crate::node::{NodeState, RemoteNode};
+use imgbuild_base::{AnyError, Failure};
+use imgbuild_engine::images::node_disk::NodeSystem;
+
+/// The origin of a node's next generation.
+#[derive(Clone, Debug)]
+pub(super) enum DeploySource<'a> {
+    Built(&'a NodeSystem),
+    /// The running system, with the build's certificates.
+    Renewed(&'a NodeSystem, Renewal),
+    /// An earlier generation, by number.
+    Before(u32),
+}
+
+impl DeploySource<'_> {
+    /// Returns the generation to install on a node in this `state`.
+    pub(super) fn target(
+        &self,
+        node: &RemoteNode<'_>,
+        state: &NodeState,
+    ) -> Result<NewGeneration, AnyError> {
+        match self {
+            Self::Built(system) => NewGeneration::of_system(system, state),
+            Self::Renewed(system, renewal) => {
+                let running = renewal::running(system, state)?;
+                Ok(NewGeneration::renewed(running, renewal, state))
+            }
+            Self::Before(number) => match state.generations.get(number) {
+                Some(generation) => Ok(NewGeneration::from_existing(generation)),
+                None => Err(no_previous_generation(node.name)),
+            },
+        }
+    }
+}
+
+/// A node that receives a generation, in the state that the plan found.
+#[derive(Clone, Copy)]
+pub(super) struct Recipient<'a> {
+    pub(super) node: &'a RemoteNode<'a>,
+    pub(super) state: &'a NodeState,
+    pub(super) source: &'a DeploySource<'a>,
+}
+
+pub(super) fn no_previous_generation(node: &str) -> AnyError {
+    let text = format!("{node} has no previous generation to roll back to");
+    Failure::Cluster.error(text)
+}

@@ -1,0 +1,132 @@
+//! Finds space for a new generation on a node's boot partition.
+//!
+//! Old generations are removed only as far as needed. The one to roll back to goes last, and none
+//! goes unless the new one then fits.
+
+use super::new_generation::NewGeneration;
+use super::source::{DeploySource, Recipient};
+use crate::node::{NodeError, NodeState};
+use imgbuild_base::{AnyError, ByteSize, Failure};
+use imgbuild_formats::boot_partition::{LAYERS, PRIVATE, STORE, UNIFIED_KERNEL};
+use std::collections::BTreeSet;
+
+/// Bytes to leave for lists and boot entries.
+const RESERVE: u64 = 64 << 10;
+/// Files take whole clusters. This is the size of most; the reserve covers the difference.
+const CLUSTER_SIZE: u64 = 4096;
+
+/// A generation, and the space that a node has for it.
+#[derive(Debug)]
+pub(super) struct Placement {
+    pub(super) target: NewGeneration,
+    node: String,
+    needed: u64,
+    free: u64,
+}
+
+impl Placement {
+    fn new(recipient: Recipient<'_>, state: &NodeState) -> Result<Self, AnyError> {
+        let target = recipient.source.target(recipient.node, state)?;
+        let files: u64 = target
+            .missing()
+            .filter(|(path, _)| !path.starts_with(PRIVATE))
+            .map(|(_, body)| (body.bytes().len() as u64).next_multiple_of(CLUSTER_SIZE))
+            .sum();
+        Ok(Self {
+            target,
+            node: recipient.node.name.to_owned(),
+            needed: files + RESERVE,
+            free: state.free + state.leftovers.unwrap_or(0),
+        })
+    }
+
+    /// Predicts the outcome of [`make_space`], without changing the node. Pruning may remove files
+    /// that the new generation would have reused.
+    pub(super) fn predict(recipient: Recipient<'_>, state: &NodeState) -> Result<Self, AnyError> {
+        let mut placement = Self::new(recipient, state)?;
+        for kept in pruning_stages(recipient) {
+            if !placement.fits() {
+                placement = Self::new(recipient, &after_pruning(state, &kept))?;
+            }
+        }
+        Ok(placement)
+    }
+
+    pub(super) const fn fits(&self) -> bool {
+        self.needed <= self.free
+    }
+}
+
+/// Fails with all nodes that lack space.
+pub(super) fn check<'a>(all: impl IntoIterator<Item = &'a Placement>) -> Result<(), AnyError> {
+    let full: Vec<_> = all.into_iter().filter(|it| !it.fits()).collect();
+    let Some(first) = full.first() else {
+        return Ok(());
+    };
+    let line = |it: &&Placement| {
+        let [needed, free] = [it.needed, it.free].map(ByteSize::bytes);
+        let node = &it.node;
+        format!("\n  {node} needs {needed}, and has {free} free without its old generations")
+    };
+    let lines: String = full.iter().map(line).collect();
+    let error = Failure::Other.error(format!("not enough space on the boot partition:{lines}"));
+    Err(error.hint(format!(
+        "make the system smaller, or move each of these nodes to a larger disk with its data: \
+         imgbuild flash NAME {} NEW --state-from OLD",
+        first.node
+    )))
+}
+
+/// Removes old generations until the new one fits, and returns it.
+pub(super) fn make_space(recipient: Recipient<'_>) -> Result<NewGeneration, AnyError> {
+    let mut state = recipient.state.clone();
+    let mut stages = pruning_stages(recipient).into_iter().peekable();
+    while !Placement::new(recipient, &state)?.fits()
+        && let Some(kept) = stages.next()
+    {
+        check([&Placement::predict(recipient, &state)?])?;
+        match recipient.node.prune_generations(&kept) {
+            // The fallback's list may be damaged. Any other cause also fails the next stage.
+            Err(NodeError::Refused { .. }) if stages.peek().is_some() => {}
+            result => result?,
+        }
+        state = recipient.node.state()?;
+    }
+    let placement = Placement::new(recipient, &state)?;
+    check([&placement])?;
+    Ok(placement.target)
+}
+
+/// Returns the generations to keep: first with the one to roll back to, then without it.
+fn pruning_stages(recipient: Recipient<'_>) -> Vec<Vec<u32>> {
+    let state = recipient.state;
+    let mut needed = vec![state.running];
+    needed.extend(state.proven());
+    if let DeploySource::Before(number) = *recipient.source {
+        needed.push(number);
+    }
+    match state.fallback(state.running) {
+        Some(fallback) => vec![[&needed[..], &[fallback]].concat(), needed],
+        None => vec![needed],
+    }
+}
+
+/// Returns `state` with the files and the free space that the agent's `keep` would leave.
+fn after_pruning(state: &NodeState, kept: &[u32]) -> NodeState {
+    let kept: Vec<u32> = kept.iter().copied().chain(state.booted).collect();
+    let used: BTreeSet<&String> = kept
+        .iter()
+        .filter_map(|number| state.generations.get(number))
+        .flat_map(|generation| generation.parts.iter().map(|(.., path)| path))
+        .collect();
+    let mut after = state.clone();
+    for (path, file) in &state.files {
+        let is_factory = path.starts_with(LAYERS) || path == UNIFIED_KERNEL;
+        let is_removable = path.starts_with(STORE) || is_factory && !kept.contains(&0);
+        if is_removable && !used.contains(path) {
+            after.files.remove(path);
+            after.free += file.size;
+        }
+    }
+    after
+}
