@@ -1,6 +1,6 @@
 //! Writes the files that nodes fetch for automatic updates (`[updates]` in the recipe): the
-//! kernels, and a file list for each node, which `overlays/updates/update` reads. The layers are
-//! part of every release.
+//! kernels, block indexes, and a file list for each node, which `overlays/updates/update` reads.
+//! The layers are part of every release.
 //!
 //! A list has one entry per line:
 //!
@@ -11,6 +11,7 @@
 //! - `boot SHA256 PATH` for each boot file, with its path on the boot partition
 //! - `kernel SHA256 SIZE PATH`, `initramfs …`, `command-line …` and `layer …`, lowest first, with their paths in
 //!   the release
+//! - `index SHA256 ROLE INDEX_SHA256 SIZE PATH` for each of these files that has a block index
 //! - `user NUMBER NAME` and `group NUMBER NAME`
 //!
 //! Nodes built before Secure Boot was supported expect the initramfs inside the kernel file. They
@@ -27,6 +28,8 @@ use imgbuild_engine::images::shared_disk::SharedDisk;
 use imgbuild_formats::boot_partition::{
     INITRAMFS, KERNEL, PI_COMMAND_LINE, UNIFIED_KERNEL, VM_COMMAND_LINE,
 };
+use imgbuild_formats::delta::BlockIndex;
+use imgbuild_formats::squashfs;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
@@ -109,6 +112,15 @@ fn common(
     let mut lines = String::new();
     let content = disk.content()?;
     let boot = &content.boot;
+    // Writes a file unless a different disk has it too, and returns its row.
+    let mut put = |kind: &str, ending: &str, bytes: &[u8]| -> Result<String, ReleaseError> {
+        let name = format!("updates/{kind}-{}.{ending}", Digest::of(bytes).short());
+        let record = match files.get(&name) {
+            Some(record) => record.clone(),
+            None => staging.put(path(&name)?, bytes)?,
+        };
+        Ok(row(files.entry(name).or_insert(record)))
+    };
     for path in [KERNEL, INITRAMFS, PI_COMMAND_LINE, VM_COMMAND_LINE] {
         if let Some(bytes) = boot.file(path) {
             let _ = writeln!(lines, "boot {} {path}", Digest::of(bytes));
@@ -126,13 +138,13 @@ fn common(
             let Some(bytes) = boot.file(file) else {
                 continue;
             };
-            let name = format!("updates/{role}-{}.{ending}", Digest::of(bytes).short());
-            let record = match files.get(&name) {
-                Some(record) => record.clone(),
-                None => staging.put(path(&name)?, bytes)?,
-            };
-            let _ = writeln!(lines, "{role} {}", row(&record));
-            files.insert(name, record);
+            let _ = writeln!(lines, "{role} {}", put(role, ending, bytes)?);
+            if file == UNIFIED_KERNEL
+                && let Some(index) = BlockIndex::of_signed_kernel(bytes)
+            {
+                let index = put("index", "txt", index.to_string().as_bytes())?;
+                let _ = writeln!(lines, "index {} {role} {index}", Digest::of(bytes));
+            }
         }
     }
     for layer in &content.layers {
@@ -143,6 +155,10 @@ fn common(
             .find(|record| record.sha256 == digest)
             .ok_or_else(|| ReleaseError::NoLayer(layer.name.clone()))?;
         let _ = writeln!(lines, "layer {}", row(record));
+        if let Some(index) = squashfs::read_index(layer.body.bytes()) {
+            let index = put("index", "txt", index.to_string().as_bytes())?;
+            let _ = writeln!(lines, "index {digest} layer {index}");
+        }
     }
     for (user, number) in disk.users() {
         let _ = writeln!(lines, "user {number} {user}");
