@@ -5,3 +5,4 @@ mod keep_state;
 mod kernels;
 mod released;
 mod services;
+mod transfers;

@@ -2,7 +2,9 @@
 //! list of layers.
 
 use crate::released::{kept, whole_agent};
-use crate::support::fixtures::inputs::{first_nodes, recipe_copy};
+use crate::support::fixtures::inputs::{
+    cloned_store, first_nodes, recipe_copy, scratch_beside_store, sha256,
+};
 use crate::support::nodes::first_year::done;
 use crate::support::nodes::namespaces::Machines;
 use crate::support::nodes::systems::Node;
@@ -27,8 +29,8 @@ fn deploy(nodes: &Machines, options: &str) -> Value {
 }
 
 #[test]
-fn adding_a_package_sends_only_the_base_layer() {
-    let dir = scratch();
+fn adding_a_package_sends_only_the_new_blocks_of_the_base_layer() {
+    let dir = scratch_beside_store();
     let recipe = one_node(dir.path());
     // A recipe with any file or package gets all kernel modules, so adding the first one would
     // change the modules layer.
@@ -55,15 +57,31 @@ fn adding_a_package_sends_only_the_base_layer() {
             .arg(archive.keyring()),
     );
 
-    let node = deploy(&nodes, &format!("--yes {mirror}"));
-    eprintln!("{node}");
+    // The deploying machine does not have the layer that the node runs.
+    let old = sha256(&extract_layer(&out, "00-base", dir.path()));
+    let store = dir.path().join("store");
+    cloned_store(&store, |name| name == old);
+    let received = || -> u64 {
+        let table = must(&mut nodes.shell("etcd-0", "root", "cat /proc/net/dev"));
+        let (_, counters) = table.split_once("eth0:").unwrap();
+        counters.split_whitespace().next().unwrap().parse().unwrap()
+    };
+    let before = received();
+    let node = deploy(
+        &nodes,
+        &format!("--yes {mirror} --store {}", store.display()),
+    );
+    let received = received() - before;
+    eprintln!("received {received} bytes: {node}");
     assert_eq!(node["effect"], "restart", "{node}");
     let changes = node["changes"].as_array().unwrap();
     assert!(changes.contains(&json!("operating system")), "{node}");
     for unchanged in ["kernel", "kernel modules", "etcd"] {
         assert!(!changes.contains(&json!(unchanged)), "{node}");
     }
-    assert!(node["size"].as_u64().unwrap() <= 30_000_000, "{node}");
+    // The package is almost empty. The network also carries the health checks.
+    let size = node["size"].as_u64().unwrap();
+    assert!((size..1_500_000).contains(&received), "{received}");
 }
 
 /// Makes the image resemble one from a released version, with that version's agent and no modules

@@ -3,9 +3,11 @@
 use crate::support::fixtures::inputs::files_below;
 use crate::support::nodes::programs::{self, BUSYBOX};
 use crate::support::{must, repository, scratch};
+use imgbuild_base::Body;
+use imgbuild_formats::delta::{BlockIndex, Delta};
 use imgbuild_operate::node::NodeState;
 use std::collections::BTreeMap;
-use std::io::{BufRead as _, BufReader, Write as _};
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
@@ -213,6 +215,20 @@ impl Sandbox {
         let stderr = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{} {action}: {stderr}", self.agent);
         String::from_utf8(output.stdout).unwrap()
+    }
+
+    /// Stores a file as `store/new` with `match` and `assemble`. Returns the number of bytes sent.
+    pub fn send_delta(&self, role: &str, index: &BlockIndex, file: &[u8]) -> usize {
+        let body = Body::new(file.to_vec());
+        let steps = self.call(&format!("match {role} {}", file.len()), index.to_string());
+        let mut input = Vec::new();
+        Delta::new(&steps, body.bytes())
+            .expect(&steps)
+            .read_to_end(&mut input)
+            .unwrap();
+        self.call(&format!("assemble store/new {}", body.digest()), &input);
+        assert!(fs_err::read(self.path(&format!("{BOOT}/store/new"))).unwrap() == file);
+        input.len()
     }
 
     pub fn state(&self) -> NodeState {

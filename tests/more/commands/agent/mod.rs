@@ -2,6 +2,7 @@
 
 mod before_restart;
 mod copy;
+pub(crate) mod delta;
 mod format;
 pub(crate) mod machine;
 mod protocol;

@@ -2,10 +2,14 @@
 
 use super::machine::{Machine, Release, refusal};
 use super::rollback::deploy;
+use crate::downloads::{printed, unwrapped};
+use crate::released::whole_agent;
 use crate::support::fixtures::inputs::{assert_says, first_nodes, recipe_copy};
+use crate::support::fixtures::noise::noise;
+use crate::support::nodes::first_year::done;
 use crate::support::nodes::namespaces::Machines;
 use crate::support::nodes::sandbox::BOOT;
-use crate::support::{build, must, must_fail, run, scratch};
+use crate::support::{build, must, must_fail, repository, run, scratch};
 use imgbuild_base::{Body, Digest};
 
 /// Returns a script that leaves one free block on the boot partition.
@@ -58,7 +62,7 @@ fn deploy_reports_a_full_partition_and_damaged_layers() {
     let (dir, out) = (scratch(), scratch());
     let recipe = recipe_copy(dir.path(), "vm-3node");
     let text = fs_err::read_to_string(&recipe).unwrap();
-    let text = first_nodes(&text, 1).replace("[image]\n", "[image]\nzstd_level = 1\n");
+    let text = first_nodes(&text, 1);
     let file = "[[file]]\npath = '/opt/data'\nsource = 'data'\npublic = true\n";
     fs_err::write(&recipe, format!("{text}\n{file}")).unwrap();
     // Digests compress to half of their text.
@@ -94,4 +98,66 @@ fn deploy_reports_a_full_partition_and_damaged_layers() {
         &String::from_utf8_lossy(&output.stderr),
         &["is missing", "not listed"],
     );
+}
+
+#[test]
+fn plan_checks_the_space_of_all_nodes_and_counts_the_bytes_to_send() {
+    const MIB: u64 = 1 << 20;
+    let (dir, out) = (scratch(), scratch());
+    let recipe = recipe_copy(dir.path(), "vm-3node");
+    let text = fs_err::read_to_string(&recipe).unwrap();
+    let text = first_nodes(&text, 2);
+    let file = "[[file]]\npath = '/opt/data'\nsource = 'data'\npublic = true\n";
+    fs_err::write(&recipe, format!("{text}\n{file}")).unwrap();
+    let write =
+        |mib: usize| fs_err::write(recipe.with_file_name("data"), noise(0, mib << 20)).unwrap();
+    write(2);
+    build(recipe.to_str().unwrap(), out.path());
+    let nodes = Machines::start(&recipe, out.path(), 2);
+    let on_boot = |node, script: &str| {
+        let script = format!("set -e; mount -o remount,rw {BOOT}; cd {BOOT}; {script}");
+        must(&mut nodes.shell(node, "root", &script))
+    };
+    let deploy = |option: &str| nodes.imgbuild(&format!("deploy --node etcd-1 {option}"));
+    let planned_mib = || done(&mut deploy("--dry-run"))["size"].as_u64().unwrap() / MIB;
+
+    write(3);
+    on_boot(
+        "etcd-1",
+        &format!("mkdir -p store; head -c 4M /dev/zero >other; {}", fill()),
+    );
+    for command in ["deploy --dry-run", "deploy --yes"] {
+        let error = unwrapped(&must_fail(&mut nodes.imgbuild(command), 1));
+        assert_says(&error, &["etcd-1 needs 3.", "etcd-1 NEW --state-from"]);
+        assert!(!error.contains("etcd-0 needs"), "{error}");
+    }
+    on_boot("etcd-0", "test ! -e store");
+
+    // The remains of an interrupted upload count as free.
+    on_boot("etcd-1", "mv other store/x.part");
+    assert_eq!(planned_mib(), 1);
+    on_boot(
+        "etcd-1",
+        "echo damage | dd conv=notrunc seek=9 of=$(ls layers/15-*)",
+    );
+    assert_says(
+        &unwrapped(&printed(&mut deploy("--yes"))),
+        &["Sending the whole file"],
+    );
+
+    // An older agent gets whole files, and does not report such remains.
+    let released = repository().join("tests/released/5ac7da5f/node/agent");
+    let agent = nodes.root("etcd-1").join("usr/lib/imgbuild/agent");
+    fs_err::write(agent, whole_agent(&released)).unwrap();
+    on_boot("etcd-1", &format!("mount -o remount,size=1G {BOOT}"));
+    write(4);
+    assert_eq!(planned_mib(), 4);
+    on_boot(
+        "etcd-1",
+        &format!("head -c 3M /dev/zero >store/x.part; {}", fill()),
+    );
+    must(&mut deploy("--yes"));
+    write(5);
+    on_boot("etcd-1", &format!("mount -o remount,size=1G {BOOT}"));
+    assert_eq!(planned_mib(), 1);
 }

@@ -1,12 +1,15 @@
 //! The agent's actions, except those for etcd's data. The node must always stay bootable.
 
 use super::harness::Scenario;
+use crate::agent::delta::{BASE, layer, replace};
 use crate::agent::machine::{Machine, Release, TRIAL, put_layer, upload};
 use crate::support::nodes::sandbox::{BOOT, Sandbox};
 use imgbuild_base::Digest;
 use imgbuild_formats::boot_partition::{
     FileRole, GenerationList, grub, list_path, next_generation, raspberry_pi, systemd_boot,
 };
+use imgbuild_formats::delta::BlockIndex;
+use imgbuild_formats::squashfs;
 
 /// Prints what a call leaves outside the disks: mounts, the lock, markers, and orders to systemd.
 const EFFECTS: &str = "cd /run/imgbuild
@@ -120,6 +123,43 @@ fn staging_a_release() {
     release.download(&node);
     let stage = writing(machine, Scenario::agent(&node, "stage")).input(&release.list);
     assert_eq!(stage.stride(5).sweep(), "staged 1\n");
+}
+
+#[test]
+fn matching_blocks() {
+    let node = Machine::Signed.node();
+    let file = layer("abcd");
+    replace(&node, BASE, &file);
+    replace(&node, "EFI/imgbuild/linux.efi", &file[..256 << 10]);
+    // This caches the digests, as in a deploy.
+    node.state();
+    for (role, index) in [
+        ("layer", squashfs::read_index(&file)),
+        ("kernel", BlockIndex::of_signed_kernel(&file)),
+    ] {
+        let scenario = Scenario::agent(&node, &format!("match {role} {}", file.len()));
+        let steps = scenario
+            .input(index.unwrap().to_string())
+            .stride(10)
+            .sweep();
+        assert_eq!(steps.matches("copy ").count(), 1, "{steps}");
+    }
+}
+
+#[test]
+fn assembling_a_file() {
+    let machine = Machine::Uefi;
+    let node = machine.node();
+    let digest = Digest::of(b"base 10");
+    let assemble = Scenario::agent(&node, &format!("assemble store/x {digest}"));
+    writing(machine, assemble)
+        .input(format!("copy {BASE} 0 5\ndata 1\n1copy {BASE} 5 1\n"))
+        .always(
+            "the file is whole",
+            &format!("cd {BOOT}; [ ! -e store/x ] || grep -qx 'base 10' store/x"),
+        )
+        .sweep();
+    assert_eq!(node.boot_file("store/x"), "base 10");
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use super::agent::check_bootable;
 use super::harness::Scenario;
+use crate::agent::delta::updating_node;
 use crate::agent::machine::Machine;
 use crate::agent::update::{JUDGE, KEYS, LOOK, PUBLISH, boot, holds_lock, node};
 use crate::support::nodes::sandbox::{AGENT, BOOT, Sandbox};
@@ -36,6 +37,31 @@ fn looking_for_a_release() {
         .stride(5)
         .sweep();
     assert!(holds_lock(&node) && node.state().next() == 1);
+}
+
+#[test]
+fn downloading_the_missing_blocks() {
+    let node = updating_node();
+    // The previous test sweeps the steps around the download, so this replaces them.
+    let script = "/usr/local/lib/imgbuild/update";
+    let download = r#"PROTOCOL=4 WINDOW_END=0 LIST=$(cat /web/nodes/a); mkdir -p "$WORK"
+        for file in /web/files/*; do size=$(stat -c %s "$file"); [ "$size" -lt 99 ] || break; done
+        get_file "${file#/web/}" "$size" "${file##*/}" store/new"#;
+    node.write(script, &node.read(script).replace(r#"look "$2""#, download));
+    let reason = "the whole file is downloaded instead";
+    Scenario::new(&node, "updates/update", LOOK)
+        .remote("/etcd")
+        .whole("agent")
+        .check(|node| check_bootable(Machine::Uefi, node))
+        .succeeds_if(|output| !output.contains("no update"))
+        .result(&format!("sha256sum {BOOT}/store/*"))
+        .may_fail("date", reason)
+        .may_fail("curl", reason)
+        .may_fail("cat /var/lib/imgbuild/update/range", reason)
+        .may_fail("agent", reason)
+        .stride(4)
+        .sweep();
+    assert!(node.path(&format!("{BOOT}/store/new")).exists());
 }
 
 /// Sweeps `judge` on a node that has booted `generation` after an update.
