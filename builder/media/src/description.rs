@@ -124,7 +124,7 @@ mod tests {
         let cases: [Case<'_>; 9] = [
             (&|disk| disk.size = 1, "the disk is 1 bytes"),
             (&|disk| disk.table = "MBR".to_owned(), "table is MBR"),
-            (&|disk| disk.partitions[0].start = 0, "partitioned is 1024"),
+            (&|disk| disk.partitions[0].start = 0, "layout is 1024"),
             (&|disk| disk.boot.label.clear(), "label"),
             (&|disk| disk.boot.volume_id = 8, "number is 00000008"),
             (
