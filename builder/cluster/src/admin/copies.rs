@@ -79,6 +79,11 @@ pub fn copies(recipe: &Recipe) -> Vec<ClientCopies> {
             reload: "restart programs that do not reload these files",
         }
     }));
+    all.extend(recipe.pki.authorities.iter().map(|authority| ClientCopies {
+        machines: format!("machines that trust the CA {}", authority.name),
+        files: vec![authority.bundle_name()],
+        reload: "reload their clients, if the CA was replaced",
+    }));
     let mut files = identity(CA, "client");
     files.extend(recipe.admin_files.iter().map(|file| file.path.to_string()));
     if recipe.any_ssh() {
