@@ -55,7 +55,10 @@ impl Classified for NodeLayerError {
             Self::RejectedSecret(_) => Failure::Recipe.hint(
                 "check that each secret is valid where it is used, for example that it is a single line",
             ),
-            Self::Clock(_) | Self::Squashfs(_) => Failure::Other.into(),
+            Self::Clock(ClockError::NotYetValid { .. }) => Failure::Other.hint(
+"run `imgbuild lock NAME --renew` to advance that date, or put a CA's certificate into \
+                 /usr/local/share/ca-certificates"),
+Self::Clock(_) | Self::Squashfs(_) => Failure::Other.into(),
         }
     }
 }
