@@ -121,8 +121,15 @@ fn single_member_of_postgres() {
     let snapshots = "[snapshots]\nevery = 'daily'\n";
     let node = "[[node]]\nname = 'etcd-0'\naddress = '10.40.0.10'\n";
     // Only etcd runs in the namespaces.
-    let text = first_nodes(&text, 0).replace("\nchecks =", "\n# checks =");
-    fs_err::write(&recipe, text.replace("[snapshots]\n", snapshots) + node).unwrap();
+    for part in ["patroni.toml", "haproxy.toml"] {
+        let part = dir.path().join("postgres-3node").join(part);
+        replace_in(&part, "\nchecks =", "\n# checks =");
+    }
+    fs_err::write(
+        &recipe,
+        format!("{}{snapshots}{node}", first_nodes(&text, 0)),
+    )
+    .unwrap();
     let nodes = start(&recipe, out.path(), 1);
     let mark = "/var/lib/etcd/member/imgbuild-users";
     on(

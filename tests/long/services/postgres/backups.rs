@@ -1,0 +1,201 @@
+//! pgBackRest with MinIO. The recoveries use the manual's commands.
+
+use super::database::{Database, NODES};
+use super::manual;
+use crate::support::fixtures::inputs::{assert_says, files_below, replace_in};
+use crate::support::must;
+use crate::support::nodes::containers::{eventually, output};
+use crate::support::servers::cache_storage::{KEY, Service};
+use crate::support::tools::conda;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+const MINIO: &str = "minio-server=2025.01.20.14.49.07";
+const ROWS: &str = "SELECT string_agg(name, ' ' ORDER BY name) FROM orders";
+
+/// Adds the manual's settings, for a server at the gateway's address with a private CA.
+fn enable_backups(recipe: &Path) {
+    let dir = recipe.parent().unwrap();
+    fs_err::create_dir(dir.join("tls")).unwrap();
+    let request = "req -x509 -newkey rsa:2048 -nodes -subj /CN=10.40.0.1 -addext subjectAltName=IP:10.40.0.1 \
+                   -keyout tls/private.key -out tls/public.crt";
+    must(
+        Command::new("openssl")
+            .args(request.split(' '))
+            .current_dir(dir),
+    );
+    fs_err::write(dir.join("s3.secret"), format!("{}\n", KEY[1])).unwrap();
+    let settings = manual::block("[vars.pgbackrest]")
+        .replace("s3.example.org", "10.40.0.1")
+        .replace("ACCESS-KEY-ID", KEY[0]);
+    let ca =
+        "[[file]]\npath = '/usr/local/share/ca-certificates/s3.crt'\nsource = 'tls/public.crt'\n";
+    replace_in(recipe, "# \"db/backup.toml\"", "\"db/backup.toml\"");
+    replace_in(recipe, "[[node]]", &format!("{settings}{ca}[[node]]"));
+}
+
+fn start_s3(db: &Database) -> Service {
+    fs_err::create_dir_all(db.path("s3/backups")).unwrap();
+    let mut minio = db.nodes.project_command(conda::program(MINIO, "minio"));
+    minio.args("server --quiet --address 10.40.0.1:443 --certs-dir tls s3".split(' '));
+    minio.envs([
+        ("MINIO_ROOT_USER", KEY[0]),
+        ("MINIO_ROOT_PASSWORD", KEY[1]),
+        ("MINIO_BROWSER", "off"),
+        ("MINIO_UPDATE", "off"),
+    ]);
+    let service = Service::new(minio.stdout(Stdio::null()).spawn().unwrap());
+    eventually("MinIO", || output(&mut download(db, "")));
+    service
+}
+
+fn download(db: &Database, key: &str) -> Command {
+    let mut curl = db.nodes.project_command("curl");
+    curl.args(
+        "-fsS --noproxy * --cacert tls/public.crt --aws-sigv4 aws:amz:eu-central-1:s3".split(' '),
+    );
+    curl.args([
+        "--user",
+        &KEY.join(":"),
+        &format!("https://10.40.0.1/backups/{key}"),
+    ]);
+    curl
+}
+
+/// Inserts a row, and returns a time after its commit.
+fn order(db: &Database, name: &str) -> String {
+    db.query(&format!("INSERT INTO orders VALUES ('{name}')"));
+    db.on("db-0", "date -u +%FT%T.%6NZ")
+}
+
+#[test]
+fn recovers_to_just_before_a_drop_table() {
+    let db = Database::boot(|_| {});
+    db.settle();
+    db.query("CREATE TABLE orders (name text)");
+    enable_backups(&db.path("db.toml"));
+    let _s3 = start_s3(&db);
+    db.run("imgbuild deploy db");
+    let primary = db.settle();
+    db.on(primary, "systemctl start postgres-backup");
+    assert_says(
+        &db.run(&manual::block("postgres-backup list")),
+        &["full backup"],
+    );
+
+    let too_early = order(&db, "a");
+    let just_before = order(&db, "b");
+    db.query("DROP TABLE orders");
+    let recover = "imgbuild ssh db db-0 -- postgres-backup recover";
+    assert_says(
+        &db.fail(&format!("{recover} latest")),
+        &["still has a database"],
+    );
+    assert_says(&db.fail(&format!("{recover} 5")), &["invalid time"]);
+    let timeline = db.query("SELECT timeline_id FROM pg_control_checkpoint()");
+
+    let commands = manual::block("$TIME");
+    let printed = db.run(&format!("TIME={just_before}\n{commands}"));
+    assert_says(&printed, &[&format!("data of timeline {timeline} to")]);
+    db.settle();
+    order(&db, "c");
+    assert_eq!(db.query(ROWS), "a b c");
+
+    db.run(&format!("TIME={too_early}\n{commands}"));
+    db.settle();
+    assert_eq!(db.query(ROWS), "a");
+    let commands = commands.replace("$TIME\"", &format!("$TIME\" --target-timeline={timeline}"));
+    db.run(&format!("TIME={just_before}\n{commands}"));
+    db.settle();
+    assert_eq!(db.query(ROWS), "a b");
+}
+
+#[test]
+fn recovers_from_the_loss_of_all_disks() {
+    let db = Database::boot(enable_backups);
+    await_refusal(&db, "cannot read the backups");
+    let s3 = start_s3(&db);
+    let primary = db.settle();
+    db.query("CREATE TABLE orders (name text)");
+    order(&db, "a");
+    // Nothing but the timer starts this backup, and only `archive_timeout` archives the next row.
+    await_success(&db, primary, "postgres-backup list | grep 'full backup'");
+    order(&db, "b");
+    let segment = db.query("SELECT pg_walfile_name(pg_current_wal_lsn())");
+    let archived =
+        format!("test -e /var/lib/postgresql/17/patroni/pg_wal/archive_status/{segment}.done");
+    await_success(&db, primary, &archived);
+    assert_encrypted(&db);
+
+    for node in NODES {
+        db.nodes.replace_disk(node);
+    }
+    for node in NODES {
+        db.nodes.power_on(node);
+    }
+    await_refusal(&db, "because backups exist");
+    failed_recoveries_leave_nothing(&db);
+    db.run(&manual::block("recover latest"));
+    let primary = db.settle();
+    order(&db, "c");
+    assert_eq!(db.query(ROWS), "a b c");
+    await_success(&db, primary, "postgres-backup list | grep 'diff backup'");
+
+    drop(s3);
+    await_success(&db, primary, "! systemctl start postgres-backup");
+    eventually("a warning in status", || {
+        let status = output(&mut db.nodes.imgbuild("status"))?;
+        status
+            .contains("postgres-backup.service")
+            .then_some(())
+            .ok_or(status)
+    });
+}
+
+#[track_caller]
+fn await_success(db: &Database, node: &str, script: &str) {
+    eventually(script, || output(&mut db.nodes.shell(node, script)));
+}
+
+/// Waits until a node gives this reason for not creating a database.
+#[track_caller]
+fn await_refusal(db: &Database, reason: &str) {
+    let search = format!("journalctl --unit=patroni | grep '{reason}'");
+    eventually(reason, || {
+        let found = NODES
+            .iter()
+            .find_map(|node| output(&mut db.nodes.shell(node, &search)).ok());
+        found.ok_or_else(String::new)
+    });
+    output(db.client("primary").args(["-c", "SELECT 1"])).unwrap_err();
+}
+
+fn failed_recoveries_leave_nothing(db: &Database) {
+    let recover = "imgbuild ssh db db-0 -- postgres-backup recover 2099-01-01T00:00:00Z";
+    db.on("db-0", "postgres-backup set-aside");
+    assert_says(&db.fail(recover), &["Patroni still runs on db-"]);
+    for node in NODES {
+        db.on(node, "postgres-backup set-aside");
+    }
+    assert_says(&db.fail(recover), &["pass 'latest' instead"]);
+    db.on(
+        "db-0",
+        "cd /var/lib/postgresql/17; test ! -e patroni; test ! -e patroni.recovering",
+    );
+}
+
+fn assert_encrypted(db: &Database) {
+    let bucket = db.path("s3/backups");
+    let mut objects = files_below(&bucket);
+    objects.retain(|file| file.ends_with("xl.meta"));
+    assert!(objects.len() > 5, "{objects:?}");
+    for object in objects {
+        let key = object.parent().unwrap().strip_prefix(&bucket).unwrap();
+        let key = key.to_str().unwrap();
+        // The header of `openssl enc`.
+        assert!(
+            must(&mut download(db, key)).starts_with("Salted__"),
+            "{key}"
+        );
+    }
+}
