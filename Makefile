@@ -29,7 +29,7 @@ TEST_PACKAGES = age binutils bmap-tools bzip2 cpio cryptsetup-bin curl dash debi
 TEST_PACKAGES += $(if $(shell command -v go),,golang-go)
 # `make test-more` needs these as well.
 MORE_PACKAGES = ansible-core chromium chromium-driver containerd device-tree-compiler dnsmasq-base docker-registry efitools iucode-tool libarchive-tools libvirt-clients mmdebstrap nginx-light \
-	osslsigncode prometheus python3-pip sbsigntool skopeo swtpm swtpm-tools virtinst zip
+	osslsigncode prometheus python3-pip sbsigntool skopeo swtpm swtpm-tools virtinst xorriso zip
 # And `make test-long` these.
 LONG_PACKAGES = buildah containernetworking-plugins postgresql-client runc slurm-client slurmctld slurmd
 LONG_PACKAGES += $(if $(shell command -v npm),,npm)

@@ -9,6 +9,7 @@ mod boards;
 mod builds;
 mod clusters;
 mod hosts;
+mod installs;
 mod nodes;
 mod operations;
 mod pipelines;

@@ -16,6 +16,8 @@ pub mod gce;
 pub mod gpt;
 pub mod grub;
 mod in_order;
+pub mod install_plan;
+pub mod iso9660;
 mod library;
 pub mod mbr;
 pub mod oci;

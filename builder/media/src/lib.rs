@@ -5,12 +5,14 @@
 //! - [`inspect`] identifies an image from its contents alone. [`description`] builds and compares
 //!   the disk descriptions in a release manifest.
 //! - [`signatures`] verifies signatures made with a cluster's own key.
-//! - [`flash`] writes to cards and disks and reads them back.
+//! - [`flash`] writes to cards and disks and reads them back. [`install`] does so on a different
+//!   machine, over ssh.
 
 pub mod boards;
 pub mod description;
 pub mod flash;
 pub mod inspect;
+pub mod install;
 mod luks;
 pub mod medium;
 pub mod opened;

@@ -33,6 +33,7 @@ mod cluster_access;
 pub mod defrag;
 pub mod deploy;
 mod downgrade;
+pub mod first_boot;
 pub mod flaws;
 mod host_keys;
 pub mod interrupted_restore;

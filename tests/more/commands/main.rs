@@ -26,6 +26,7 @@ mod first_start;
 mod flash;
 mod formats;
 mod go_programs;
+mod install;
 mod interruptions;
 mod judges;
 mod kubeadm;

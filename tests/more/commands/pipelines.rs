@@ -214,6 +214,8 @@ fn json_output_of_every_command_matches_the_schema() {
         "answer",
         "devices",
         "file",
+        "install",
+        "install-disks",
         "node",
         "healthy",
         "reproduce",

@@ -3,6 +3,7 @@
 pub(crate) mod archive;
 pub mod assembly;
 pub mod formats;
+mod installer;
 pub mod layer_contents;
 pub mod layout;
 pub mod node_disk;

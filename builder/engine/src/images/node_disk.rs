@@ -8,14 +8,16 @@ use crate::images::shared_disk::SharedDisk;
 use crate::project::Project;
 use crate::realise::StepError;
 use imgbuild_base::{
-    AccountIds, AnyError, ByteSize, Digest, Epoch, Hasher, IdTable, NodeName, Tree,
+    AccountIds, AnyError, ByteSize, Digest, Epoch, Failure, Hasher, IdTable, NodeName, Tree,
 };
 use imgbuild_cluster::{Composer, config};
 use imgbuild_formats::bmap::{self, RangeDigests};
 use imgbuild_formats::boot_partition::NODE_LAYER_PREFIX;
 use imgbuild_formats::disk::{self, DiskImage, PrefixDigest};
+use imgbuild_formats::install_plan::{InstallPlan, OldData};
 use imgbuild_pki::{BootKeys, ClusterSecret, KeyLabel};
 use imgbuild_recipe::resolved::{Encryption, Format, Node};
+use imgbuild_system::{BaseSystem, Drivers};
 use rayon::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
@@ -115,6 +117,27 @@ impl<'a> NodeDisk<'a> {
             return Ok(image.clone());
         }
         Ok(self.shared.with_node(&self.layer, Some(size))?.image)
+    }
+
+    /// Describes the disk for the script that installs it.
+    pub fn install_plan(&self) -> Result<InstallPlan<'_>, AnyError> {
+        let name = format!("{}/{}", self.shared.options().cluster, self.node.name);
+        let old_data = if self.node.image.encrypt.is_on() {
+            OldData::Erase
+        } else {
+            OldData::Leave
+        };
+        InstallPlan::new(&self.disk()?.image, &name, old_data)
+            .map_err(|error| Failure::Other.error(error))
+    }
+
+    /// Returns the drivers of the node's kernel.
+    pub fn drivers(&self) -> Result<Drivers, StepError> {
+        Ok(Drivers::of(&*self.base()?))
+    }
+
+    pub(super) fn base(&self) -> Result<Arc<BaseSystem>, StepError> {
+        self.shared.base()
     }
 
     /// Returns the board's boot files.

@@ -15,6 +15,7 @@ use imgbuild_base::{AccountIds, AnyError, ByteSize, Digest, Hasher, NodeName, Tr
 use imgbuild_formats::Library;
 use imgbuild_pki::BootKeys;
 use imgbuild_recipe::resolved::{DiskSize, Firmware};
+use imgbuild_system::BaseSystem;
 use imgbuild_system::boot::signed;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -107,6 +108,15 @@ impl SharedDisk {
     /// Returns the users and groups of the base layer.
     pub fn ids(&self) -> AccountIds {
         self.stack.ids()
+    }
+
+    /// Returns the base system. Unless this run has built it, it is composed again from the packages.
+    pub(super) fn base(&self) -> Result<Arc<BaseSystem>, StepError> {
+        self.run.base(&self.boot.work().base)
+    }
+
+    pub(super) const fn options(&self) -> &layout::LayoutOptions {
+        &self.options
     }
 
     /// Returns a disk without a node layer, which is safe to publish. Adding a node layer under

@@ -27,6 +27,13 @@ pub(crate) fn all(
             ))
             .hint(format!("it supports {}", fit.join(", "))));
     }
+    if formats.contains(&Format::Iso) && !image.secure_boot.is_debian() {
+        let error =
+            Failure::Recipe.error("the format iso does not support `secure_boot = \"own\"`");
+        return Err(
+            error.hint("install from a live system with `imgbuild install NAME NODE USER@HOST`")
+        );
+    }
     if formats.contains(&Format::OsList) {
         base_url.ok_or_else(no_base_url)?;
         if for_os_list(&formats).is_none() {

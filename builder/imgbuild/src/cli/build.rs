@@ -223,6 +223,10 @@ fn next_step(built: &Built, format: Format, invocation: &CliInvocation) -> Strin
             "next: add each box to Vagrant: vagrant box add --name NODE {}\n",
             file(&built.names.example(format))
         ),
+        Format::Iso => format!(
+            "next: boot each machine from its ISO, as a virtual CD or on a stick: sudo imgbuild flash --image {}\n",
+            file(&built.names.example(format))
+        ),
         Format::Libvirt => format!(
             "next: on the machine with libvirt: sh {}\n",
             file("libvirt/virt-install.sh")

@@ -16,6 +16,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
         &[
             "run",
             "flash",
+            "install",
             "inspect",
             "node-layer",
             "release",

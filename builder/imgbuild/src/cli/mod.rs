@@ -13,6 +13,7 @@ mod help;
 mod init;
 mod init_draft;
 mod inspect;
+mod install;
 mod lock;
 mod manual;
 mod node;
@@ -172,6 +173,7 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
         CliCommand::Pki(args) => pki::pki(terminal, &args),
         CliCommand::NodeLayer(args) => node_layer::node_layer(terminal, &global, &args),
         CliCommand::Flash(args) => flash::flash(terminal, &global, &args),
+        CliCommand::Install(args) => install::install(terminal, &global, &args),
         CliCommand::Inspect(args) => inspect::inspect(terminal, &args),
         CliCommand::Release(args) => release::release(terminal, &global, &args),
         CliCommand::Verify(args) => release::verify(terminal, &global, &args),

@@ -41,6 +41,52 @@ pub(crate) struct Flash {
     pub(crate) seconds: f64,
 }
 
+/// A disk of a machine that runs a rescue system.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct InstallDisk {
+    /// The device name, which can change at each boot.
+    pub(crate) name: String,
+    /// The serial number or WWID, for `--disk`; null if the disk has no unique one.
+    pub(crate) id: Option<String>,
+    /// The manufacturer's model name.
+    pub(crate) model: String,
+    /// In bytes.
+    pub(crate) size: u64,
+    /// Whether writing it needs `--erase`.
+    pub(crate) has_data: bool,
+    /// The reason that it cannot be written; null if it can.
+    pub(crate) refusal: Option<String>,
+}
+
+/// An installation over ssh.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct Install {
+    /// The node's name.
+    pub(crate) node: String,
+    /// The device name of its disk in the rescue system.
+    pub(crate) disk: String,
+    /// Bytes written; zero with `--dry-run`, or if the disk already contained the image.
+    pub(crate) written: u64,
+    /// The last stage that was reached.
+    pub(crate) stage: InstallStage,
+}
+
+/// A stage of an installation.
+#[derive(Clone, Copy, Debug, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum InstallStage {
+    /// The machine is suitable (`--dry-run`).
+    Checked,
+    /// The disk is written and verified (`--no-reboot`).
+    Written,
+    /// The machine is rebooting. Without `access.deploy`, the node cannot be queried.
+    Rebooting,
+    /// The node runs, and waits for other nodes or for `imgbuild member`.
+    Booted,
+    /// The node has no problems.
+    Healthy,
+}
+
 /// A node layer.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct NodeLayer {

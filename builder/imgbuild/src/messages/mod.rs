@@ -106,6 +106,10 @@ pub(crate) enum Message {
     Devices(Vec<card::Candidate>),
     /// `imgbuild flash`: a card was written and read back.
     Flash(card::Flash),
+    /// `imgbuild install`: the disks of the target machine.
+    InstallDisks(Vec<card::InstallDisk>),
+    /// `imgbuild install`: the result.
+    Install(card::Install),
     /// `imgbuild node-layer`: a node layer was written.
     NodeLayer(card::NodeLayer),
     /// `imgbuild inspect`: the description of an image or a card.

@@ -62,6 +62,7 @@ pub enum DiskRefusal {
 
 impl BlockDevice {
     /// Returns the reason, if any, not to write an image of `needed` bytes to this disk.
+    /// `overlays/install/examine` applies the same rules on other machines, and a test compares the two.
     pub fn refusal(&self, needed: ByteSize, allow_fixed: bool) -> Option<DiskRefusal> {
         if !self.uses.is_empty() {
             return Some(DiskRefusal::InUse(self.uses.clone()));
@@ -83,7 +84,11 @@ impl BlockDevice {
 impl SysRoot {
     /// Returns the root of the current machine.
     pub fn this() -> Self {
-        Self { root: "/".into() }
+        Self::at("/".into())
+    }
+
+    pub const fn at(root: PathBuf) -> Self {
+        Self { root }
     }
 
     /// Lists physical disks, sorted by name. Excludes loop devices, RAM disks, optical drives and

@@ -16,7 +16,7 @@ mod shrink;
 mod target;
 mod write;
 
-pub use preparation::OldData;
+pub use imgbuild_formats::install_plan::OldData;
 
 use crate::inspect::NodeIdentity;
 use crate::medium::{LARGEST, Medium};

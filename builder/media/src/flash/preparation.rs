@@ -3,21 +3,12 @@
 use super::capacity;
 use super::content::{DiskContent, DiskHead, PIECE};
 use imgbuild_base::{AnyError, Failure, with_causes};
+use imgbuild_formats::install_plan::{OldData, stale_offsets};
 use imgbuild_formats::partitions::Partitions;
 use std::io;
 use std::ops::Range;
 
 const MIB: u64 = PIECE;
-
-/// Policy for the blocks of a medium that the image does not use.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum OldData {
-    /// Leave them as they are. This is faster, and sufficient for an unencrypted node.
-    Leave,
-    /// Zero them. An encrypted node never overwrites most blocks, so they would otherwise expose
-    /// data and keys from earlier use.
-    Erase,
-}
 
 /// Changes to make to a medium in addition to writing the image.
 #[derive(Clone, Debug)]
@@ -60,10 +51,8 @@ impl Preparation {
         let boot = partitions.first().ok_or_else(|| {
             Failure::Verify.error("the image has no partition: expected the boot partition first")
         })?;
-        // The node creates its state partition here, and detects an existing ext4 by the primary
-        // superblock and the backup in block group 1. The node also clears these locations itself.
-        let state = boot.end.next_multiple_of(MIB);
-        let ends = [state, state + 128 * MIB, size.saturating_sub(MIB)];
+        let [state, backup] = stale_offsets(boot.end);
+        let ends = [state, backup, size.saturating_sub(MIB)];
         let stale = ends.into_iter().filter(|&at| at >= MIB && at < size);
         let marks = capacity::offsets(content.size().get().max(state + MIB), size, content.total());
         Ok(Self {

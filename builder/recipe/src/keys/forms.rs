@@ -314,6 +314,12 @@ pub(super) static LOCAL_FILE: TextForm = TextForm {
     example: "wifi.passphrase",
     mend: suggest::nothing,
 };
+pub(super) static DISK_ID: TextForm = TextForm {
+    what: "disk",
+    pattern: "^[ -~]*[A-Za-z0-9][ -~]*$",
+    example: "S4EWNX0R123456",
+    mend: suggest::nothing,
+};
 pub(super) static ENVIRONMENT: TextForm = TextForm {
     what: "environment variable",
     pattern: "^[A-Za-z_][A-Za-z0-9_]*$",

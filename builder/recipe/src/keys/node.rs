@@ -5,7 +5,7 @@ use super::directory::NODE_DIRECTORY;
 use super::etcd::NODE_ETCD;
 use super::file::NODE_FILE;
 use super::firewall::NODE_FIREWALL;
-use super::forms::{CERTIFICATE_NAME, COMMAND, HOST, NODE_ADDRESS, PACKAGE_REQUEST};
+use super::forms::{CERTIFICATE_NAME, COMMAND, DISK_ID, HOST, NODE_ADDRESS, PACKAGE_REQUEST};
 use super::image::NODE_IMAGE;
 use super::kernel::NODE_KERNEL;
 use super::network::NODE_NETWORK;
@@ -17,7 +17,7 @@ use crate::checker::{
 };
 use crate::keys::texts::{CertificateName, NodeAddress};
 use crate::language::{DefaultSpec, Section};
-use crate::values::{CheckCommand, PackageRequest, SourcePath, Vars};
+use crate::values::{CheckCommand, DiskId, PackageRequest, SourcePath, Vars};
 use imgbuild_base::{HostName, NodeName};
 
 pub(crate) static NODE: Section = Section {
@@ -31,6 +31,7 @@ pub(crate) static NODE: Section = Section {
         &MEMBER.spec,
         &INCLUDE.spec,
         &EXTRA_SANS.spec,
+        &INSTALL_DISK.spec,
         &IMAGE.spec,
         &NETWORK.spec,
         &FIREWALL.spec,
@@ -54,6 +55,14 @@ pub(crate) static NAME: Key<NodeName, Required> = Key::required(
     "name",
     &HOST,
     "The node's name, used for the etcd member and the image files. Its keys are derived from it.",
+);
+
+pub(crate) static INSTALL_DISK: Key<DiskId, Optional> = Key::optional(
+    "install_disk",
+    &DISK_ID,
+    "the only usable disk; the ISO asks",
+    "The serial number, WWID or device name of the disk to install the node on. The format `iso` \
+     then installs without a question, but only if that disk is blank.",
 );
 
 pub(crate) static HOSTNAME: Key<HostName, Optional> = Key::optional(

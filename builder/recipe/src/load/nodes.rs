@@ -158,6 +158,7 @@ fn read_node(
 ) -> (Result<Node, Reported>, Option<Located<MacAddress>>) {
     let own_sans = table.list(&keys::EXTRA_SANS);
     let own_checks = table.list(&keys::CHECKS);
+    let install_disk = table.given(&keys::INSTALL_DISK);
     let own_before_restart = table.list(&keys::BEFORE_RESTART);
     let own_after_restart = table.list(&keys::AFTER_RESTART);
     let is_member = without_etcd::is_member(table, shared.has_etcd);
@@ -266,6 +267,7 @@ fn read_node(
                 None => ClusterRole::None {},
             },
             pki: pki?,
+            install_disk: install_disk?.map(|disk| disk.value),
             extra_sans,
             access,
             system,

@@ -102,6 +102,8 @@ pub enum Format {
     Gcp,
     /// A Vagrant box for the libvirt provider.
     VagrantLibvirt,
+    /// An installer for a USB stick or CD.
+    Iso,
     Layers,
     /// An archive for a machine that already has an operating system.
     Overlay,
@@ -112,7 +114,7 @@ pub enum Format {
 }
 
 impl Format {
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 16] = [
         Self::Img,
         Self::ImgZst,
         Self::ImgXz,
@@ -124,6 +126,7 @@ impl Format {
         Self::Ova,
         Self::Gcp,
         Self::VagrantLibvirt,
+        Self::Iso,
         Self::Layers,
         Self::Overlay,
         Self::OsList,
@@ -144,6 +147,7 @@ impl Format {
             Self::Ova => "ova",
             Self::Gcp => "gcp",
             Self::VagrantLibvirt => "vagrant-libvirt",
+            Self::Iso => "iso",
             Self::Layers => "layers",
             Self::Overlay => "overlay",
             Self::OsList => "os-list",
@@ -168,6 +172,7 @@ impl Format {
             Self::Ova => "for an amd64 VM: an appliance for VMware and VirtualBox",
             Self::Gcp => "for a VM: a disk archive for import into Google Cloud",
             Self::VagrantLibvirt => "for a VM: a box for Vagrant with its libvirt provider",
+            Self::Iso => "for a PC, server or VM: an installer for a USB stick or CD",
             Self::Layers => {
                 "the layers as files: one each for the operating system and etcd, and one per node"
             }
@@ -202,6 +207,7 @@ impl Format {
             Self::Ova => Some(".ova"),
             Self::Gcp => Some(".gcp.tar.gz"),
             Self::VagrantLibvirt => Some(".box"),
+            Self::Iso => Some(".iso"),
             Self::Layers | Self::OsList | Self::Libvirt => None,
         }
     }
@@ -213,7 +219,7 @@ impl Format {
             Self::Qcow2 | Self::Qcow2Thin | Self::Vmdk | Self::Vhd | Self::Vhdx => {
                 board == Board::Vm
             }
-            Self::Libvirt | Self::Gcp | Self::VagrantLibvirt => board == Board::Vm,
+            Self::Libvirt | Self::Gcp | Self::VagrantLibvirt | Self::Iso => board == Board::Vm,
             // The appliance describes a PC.
             Self::Ova => board == Board::Vm && arch == Arch::Amd64,
             Self::OsList => board == Board::RaspberryPi,

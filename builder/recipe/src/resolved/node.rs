@@ -9,7 +9,7 @@ use super::part::{ClusterRole, MemberSettings};
 use super::pki::{FilePair, NodePki, PkiLayout};
 use super::system::System;
 use super::updates::RestartHook;
-use crate::values::{CheckCommand, San};
+use crate::values::{CheckCommand, DiskId, San};
 use imgbuild_base::{HostName, NodeName, TreePath};
 use ipnet::IpNet;
 use serde::Serialize;
@@ -35,6 +35,8 @@ pub struct Node {
     /// Additional SANs for the node's certificates: the cluster's, then its own.
     pub extra_sans: Vec<San>,
     pub access: Access,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub install_disk: Option<DiskId>,
     /// Customizations of the operating system.
     pub system: System,
     /// Checks that must pass before the node keeps a new system.

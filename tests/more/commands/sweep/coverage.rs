@@ -13,6 +13,8 @@ const EXEMPT: &[(&str, &str)] = &[
     ("base/usr/lib/imgbuild/report", "only writes to consoles"),
     ("base/usr/lib/imgbuild/screen", "only writes to consoles"),
     ("etcd/etcdctl", "only starts the real etcdctl"),
+    ("install/init", "writes through `disk`"),
+    ("install/machine", "only reads"),
     ("node/has-address", "only reads"),
 ];
 
@@ -92,7 +94,9 @@ fn every_script_stops_at_an_unchecked_failure() {
             let is_strict = match first {
                 Some("set -euo pipefail" | "set -eufo pipefail") => true,
                 // These also run on existing systems, where dash may lack pipefail.
-                Some("set -eu" | "set -euf") => path.starts_with("etcd/"),
+                Some("set -eu" | "set -euf") => {
+                    path.starts_with("etcd/") || path.starts_with("install/")
+                }
                 _ => false,
             };
             if !is_strict {

@@ -10,6 +10,7 @@ mod files;
 mod harness;
 mod images;
 mod initramfs;
+mod install;
 mod rollout;
 mod switch;
 mod update;

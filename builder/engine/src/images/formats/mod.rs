@@ -2,13 +2,14 @@
 //!
 //! Each node's disk is assembled once ([`NodeDisk`](super::node_disk::NodeDisk)) and written
 //! directly from the layers in each format: [`raw`] and [`packed`] images with their
-//! [`block_maps`], standalone [`hypervisor`] images, [`thin`] images and [`vagrant`] boxes.
+//! [`block_maps`], standalone [`hypervisor`] images, [`thin`] images, [`vagrant`] boxes and [`iso`]s.
 //! [`layers`] and [`overlay`]s need no disk. The [`os_list`] and [`libvirt`] files describe images
 //! written in other formats. Up-to-date files are left untouched; they are recognised by a keyed
 //! digest of all their inputs ([`target`]).
 
 mod block_maps;
 mod hypervisor;
+mod iso;
 mod layers;
 mod libvirt;
 mod os_list;
@@ -86,6 +87,9 @@ fn write_all(
         }
         if wanted(Format::VagrantLibvirt) {
             files.extend(vagrant::write(assembly, &disks, out)?);
+        }
+        if wanted(Format::Iso) {
+            files.extend(iso::write(assembly, &disks, out)?);
         }
         if wanted(Format::Layers) {
             files.extend(layers::write(assembly, &disks, out)?);

@@ -1,8 +1,9 @@
-//! Options of `node-layer`, `flash` and `inspect`.
+//! Options of `node-layer`, `flash`, `install` and `inspect`.
 
 use super::common::KeyArgs;
 use super::complete;
 use super::secret::SecretArgs;
+use super::values::number;
 use clap::Args;
 use std::path::PathBuf;
 
@@ -52,6 +53,55 @@ pub(crate) struct FlashArgs {
     /// Allow writing to a fixed disk.
     #[arg(long)]
     pub(crate) allow_fixed: bool,
+
+    #[command(flatten)]
+    pub(crate) keys: KeyArgs,
+}
+
+/// Options of `install`.
+#[derive(Args, Debug)]
+pub(crate) struct InstallArgs {
+    /// The recipe.
+    #[arg(add = complete::recipes())]
+    pub(crate) name: String,
+
+    /// The node.
+    #[arg(add = complete::nodes())]
+    pub(crate) node: String,
+
+    /// The rescue or live system, as for ssh.
+    #[arg(value_name = "USER@HOST", value_hint = clap::ValueHint::Hostname)]
+    pub(crate) destination: String,
+
+    /// The disk's serial number, WWID or device name.
+    ///
+    /// The default is the node's `install_disk`, or else the machine's only usable disk.
+    #[arg(long, value_name = "DISK", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    pub(crate) disk: Option<String>,
+
+    /// Overwrite the disk even if it is not blank.
+    #[arg(long)]
+    pub(crate) erase: bool,
+
+    /// The fingerprint of the rescue system's host key [default: ask].
+    #[arg(long, value_name = "SHA256:HASH")]
+    pub(crate) host_key: Option<String>,
+
+    /// An option for ssh, such as Port=2222; can be repeated.
+    #[arg(long, value_name = "KEY=VALUE")]
+    pub(crate) ssh_option: Vec<String>,
+
+    /// Check the machine and list its disks, but change nothing.
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+
+    /// Leave the rescue system running.
+    #[arg(long)]
+    pub(crate) no_reboot: bool,
+
+    /// Time for the node to boot, and again to become healthy.
+    #[arg(long, value_name = "SECONDS", default_value_t = 900, value_parser = number::<u64>(1, 86_400))]
+    pub(crate) timeout: u64,
 
     #[command(flatten)]
     pub(crate) keys: KeyArgs,

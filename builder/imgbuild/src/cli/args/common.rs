@@ -107,8 +107,8 @@ pub(super) fn used_by(command: &str) -> Vec<&'static str> {
         "offline",
     ];
     let own: &[&str] = match command {
-        "build" | "run" | "flash" | "node-layer" | "release" | "deploy" | "renew" | "member"
-        | "restore" | "etcdctl" | "fleet" => &building,
+        "build" | "run" | "flash" | "install" | "node-layer" | "release" | "deploy" | "renew"
+        | "member" | "restore" | "etcdctl" | "fleet" => &building,
         "verify" | "reproduce" => &work,
         "lock" | "upgrade" => &[
             "store",

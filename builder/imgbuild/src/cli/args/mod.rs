@@ -19,7 +19,7 @@ mod store;
 mod values;
 
 pub(crate) use cache::CacheCommand;
-pub(crate) use card::{FlashArgs, InspectArgs, NodeLayerArgs};
+pub(crate) use card::{FlashArgs, InspectArgs, InstallArgs, NodeLayerArgs};
 pub(crate) use common::{BuildArgs, GlobalArgs, IdentityArgs, TimingsArgs, private_files};
 pub(crate) use fleet::{FleetBuildArgs, FleetCommand};
 pub(crate) use graph::{GraphArgs, GraphForm};
@@ -293,6 +293,12 @@ pub(crate) enum CliCommand {
                                 imgbuild flash [OPTIONS] --image FILE [DEVICE]"
     )]
     Flash(FlashArgs),
+    /// Install a node on a PC or server, from its rescue system.
+    ///
+    /// It logs in over ssh, checks that the image has drivers for the machine, writes the disk, reads
+    /// it back, reboots, and waits for the node. It never writes a disk that is in use. After an
+    /// interruption, run the same command again.
+    Install(InstallArgs),
     /// Describe an image or a card.
     ///
     /// Prints its board, versions, node, certificates and layers. No recipe or secret is needed. It

@@ -102,6 +102,11 @@ pub(super) const EXAMPLES: &[(&str, &str, &str)] = &[
         "sudo imgbuild flash home --all",
     ),
     (
+        "install",
+        "Install a node on a machine that runs a rescue system",
+        "imgbuild install home etcd-0 root@192.0.2.10",
+    ),
+    (
         "inspect",
         "Show what is on a card",
         "sudo imgbuild inspect /dev/sdb",

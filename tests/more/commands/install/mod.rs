@@ -1,0 +1,5 @@
+//! `imgbuild install` and the format `iso`, on files. `tests/long/installs` boots them.
+
+mod command;
+mod iso;
+mod script;
