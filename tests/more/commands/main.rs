@@ -40,6 +40,7 @@ mod node_snapshots;
 mod operate;
 mod overrides;
 mod page;
+mod physical;
 mod pictures;
 mod pipelines;
 mod pki;

@@ -38,8 +38,8 @@ const PRELUDE: &str = r#"
         started="$started $!"
         eval "$1=$!"
         while [ "$(readlink /proc/$!/ns/net)" = "$(readlink /proc/self/ns/net)" ]; do sleep 0.1; done
-        ip link add "$1" type veth peer name eth0 netns $!
-        ip link set "$1" up
+        ip link add name "$1" type veth peer name eth0 netns $!
+        ip link set dev "$1" up
     }
     inside() { eval "shift; nsenter -t \$$1 -n -- \"\$@\""; }
     # Waits until a command of a machine shows a text.

@@ -177,7 +177,7 @@ impl RecipeWord for Board {
 
     fn about(self) -> &'static str {
         match self {
-            Self::Vm => "a virtual machine: UEFI, GPT; amd64 or arm64",
+            Self::Vm => "a virtual machine, PC or server: UEFI, GPT; amd64 or arm64",
             Self::RaspberryPi => {
                 "a Raspberry Pi: SD card with MBR; armhf (Pi 2, 3, Zero 2 W) or arm64 \
                  (Pi 3, 4, Zero 2 W, CM4)"
