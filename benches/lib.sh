@@ -233,6 +233,9 @@ change_text() { # KEY
 }
 
 measure_template() {
+  # The recipe's first file changes the shared layers.
+  change_text source
+  build changed "$dir/out-changed"
   best_build "change_text source" changed "$dir/out-changed"
   report "a changed file, 3 images again"
   local file=$wall

@@ -88,19 +88,18 @@ fn build_all(
     }
     let mut arguments = [&common[..], &["-deps"]].concat();
     arguments.extend(lock.programs.values().map(String::as_str));
-    let packages = compiler.list(&dir, &arguments, events)?;
-    packages.check(
-        &lock.programs,
-        || compiler.list_with_cgo(&dir, &arguments, events),
-        |message| locate(request, message),
-    )?;
-    for (name, _) in request.values {
-        crate::variables::check(&packages, name, events)?;
-    }
+    let check =
+        |compiler: &mut Compiler| check_packages(compiler, request, &dir, &arguments, events);
+    // `go build` loads all packages again, so after an edit they are only listed to explain a
+    // failure. The linker ignores a wrong variable, so those always need the check.
+    let count = match compiler.last_package_count() {
+        Some(count) if request.local.is_some() && request.values.is_empty() => count,
+        _ => check(compiler)?,
+    };
 
     let linker_flags = linker_flags(request.values)?;
     let flags = [&common[..], request.flags, &["-ldflags", &linker_flags]].concat();
-    compiler.start_progress(&packages, events);
+    compiler.start_progress(count, events);
     let mut programs = Vec::new();
     for (name, package) in &lock.programs {
         if !programs.is_empty() {
@@ -108,8 +107,17 @@ fn build_all(
             compiler.save()?;
         }
         match compiler.try_build(name, &dir, package, &flags, events)? {
-            Ok(program) => programs.push(program),
+            Ok(program) => {
+                // For a package other than `main`, `go build` writes an archive.
+                if !program.bytes.starts_with(b"\x7fELF") {
+                    check(compiler)?;
+                }
+                programs.push(program);
+            }
             Err(failure) => {
+                if !failure.is_out_of_resources() {
+                    check(compiler)?;
+                }
                 let cgo = compiler.list_with_cgo(&dir, &arguments, events);
                 return Err(explain(request, name, failure, &cgo.unwrap_or_default()));
             }
@@ -117,6 +125,31 @@ fn build_all(
     }
     compiler.finish_progress();
     Ok(programs)
+}
+
+/// Checks the packages that `arguments` select and the variables to set. Returns the number of
+/// packages to compile.
+fn check_packages(
+    compiler: &mut Compiler,
+    request: &CompileRequest<'_>,
+    dir: &str,
+    arguments: &[&str],
+    events: &Events,
+) -> Result<usize, AnyError> {
+    let packages = compiler.list(dir, arguments, events)?;
+    packages.check(
+        &request.lock.programs,
+        || compiler.list_with_cgo(dir, arguments, events),
+        |message| locate(request, message),
+    )?;
+    for (name, _) in request.values {
+        crate::variables::check(&packages, name, events)?;
+    }
+    // `unsafe` is never compiled.
+    let compiled = packages.0.iter().filter(|one| one.import_path != "unsafe");
+    let count = compiled.count();
+    compiler.record_package_count(count)?;
+    Ok(count)
 }
 
 /// Writes the main module, and returns its directory for [`Compiler::build`].

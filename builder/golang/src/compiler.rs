@@ -42,6 +42,9 @@ const MANY_PACKAGES: usize = 1500;
 /// The linker's heap for such programs exceeds the usual limit, so it would collect continuously.
 const LARGE_MEMORY_LIMIT: &str = "2GiB";
 
+/// A file in the work directory.
+const PACKAGE_COUNT: &str = "package-count";
+
 /// Inputs for setting up a compiler.
 pub(crate) struct CompilerSetup<'a> {
     /// The locked toolchain and its bundle for this host.
@@ -88,7 +91,11 @@ impl Compiler {
                 ("build/mod", Some(request.modules.digest)),
                 ("build/cache", None),
             ]
-            .map(|(dir, bundle)| Sealed { dir, bundle });
+            .map(|(dir, bundle)| Sealed {
+                dir,
+                bundle,
+                is_read_only: !dir.starts_with("build/"),
+            });
             remove_leftovers(&dir("build")?)?;
             let mut seal = Seal::new(&root);
             present = seal.verify(&dirs)?;
@@ -99,6 +106,7 @@ impl Compiler {
             toolchain::unpack(request.toolchain.0, host, request.toolchain.1, &go)?;
         }
         if !present.contains(&"modules") {
+            seal::remove(&root.join(PACKAGE_COUNT))?;
             bundle::unpack(&request.modules.path, request.modules.digest, &modules)?;
         }
         for name in ["out", "tmp"] {
@@ -249,12 +257,20 @@ impl Compiler {
         self.sandbox.env.push((name.to_owned(), value.to_owned()));
     }
 
-    /// Prepares for compiling `packages`, and reports to `events` how many are done until
+    /// Returns the number of packages in an earlier compilation with the same modules. It is only
+    /// an estimate for [`Self::start_progress`].
+    pub(crate) fn last_package_count(&self) -> Option<usize> {
+        let text = fs_err::read_to_string(self.build.with_file_name(PACKAGE_COUNT));
+        text.ok()?.parse().ok()
+    }
+
+    pub(crate) fn record_package_count(&self, count: usize) -> io::Result<()> {
+        fs_err::write(self.build.with_file_name(PACKAGE_COUNT), count.to_string())
+    }
+
+    /// Prepares for compiling `total` packages, and reports to `events` how many are done until
     /// [`Self::finish_progress`] is called.
-    pub(crate) fn start_progress(&mut self, packages: &Packages, events: &Events) {
-        // `unsafe` is never compiled.
-        let total = packages.0.iter().filter(|one| one.import_path != "unsafe");
-        let total = total.count();
+    pub(crate) fn start_progress(&mut self, total: usize, events: &Events) {
         if total > MANY_PACKAGES {
             self.set("GOMEMLIMIT", LARGE_MEMORY_LIMIT);
         }

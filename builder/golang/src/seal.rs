@@ -19,6 +19,8 @@ pub(crate) struct Sealed<'a> {
     pub(crate) dir: &'a str,
     /// Identifies the bundle that the files come from, if they are only usable as a whole.
     pub(crate) bundle: Option<Digest>,
+    /// Whether `go` cannot write to it, so that it is listed only once in each compilation.
+    pub(crate) is_read_only: bool,
 }
 
 /// Enough of a file's metadata to notice that `go` has rewritten it.
@@ -34,6 +36,8 @@ pub(crate) struct Seal {
     root: PathBuf,
     /// The files that have been hashed, by path relative to `root`.
     hashed: BTreeMap<String, (Stamp, Digest)>,
+    /// The summaries of the intact read-only directories.
+    verified: BTreeMap<String, String>,
 }
 
 impl Seal {
@@ -41,6 +45,7 @@ impl Seal {
         Self {
             root: root.to_owned(),
             hashed: BTreeMap::new(),
+            verified: BTreeMap::new(),
         }
     }
 
@@ -53,7 +58,14 @@ impl Seal {
         for sealed in dirs {
             let files = self.hash(sealed.dir)?;
             let is_intact = match sealed.bundle {
-                Some(bundle) => recorded.contains(summary(sealed.dir, bundle, &files).as_str()),
+                Some(bundle) => {
+                    let summary = summary(sealed.dir, bundle, &files);
+                    let is_intact = recorded.contains(summary.as_str());
+                    if is_intact && sealed.is_read_only {
+                        self.verified.insert(sealed.dir.to_owned(), summary);
+                    }
+                    is_intact
+                }
                 None => {
                     for (path, digest) in &files {
                         if !recorded.contains(line(path, *digest).as_str()) {
@@ -76,6 +88,10 @@ impl Seal {
     pub(crate) fn record(&mut self, dirs: &[Sealed<'_>]) -> io::Result<()> {
         let mut lines = Vec::new();
         for sealed in dirs {
+            if let Some(summary) = self.verified.get(sealed.dir) {
+                lines.push(summary.clone());
+                continue;
+            }
             let files = self.hash(sealed.dir)?;
             match sealed.bundle {
                 Some(bundle) => lines.push(summary(sealed.dir, bundle, &files)),
@@ -175,10 +191,12 @@ mod tests {
             let go = Sealed {
                 dir: "go",
                 bundle: Some(Digest::of(bundle)),
+                is_read_only: true,
             };
             let cache = Sealed {
                 dir: "cache",
                 bundle: None,
+                is_read_only: false,
             };
             [go, cache]
         };
@@ -202,6 +220,14 @@ mod tests {
         assert_eq!(verify(b"1"), ["cache"]);
         let exists = ["go", "cache/a", "cache/new", "cache/b"].map(|path| root.join(path).exists());
         assert_eq!(exists, [false, false, false, true]);
+
+        // A change during a compilation is not accepted into the seal.
+        seal();
+        let mut running = Seal::new(root);
+        running.verify(&dirs(b"1")).unwrap();
+        write("go/a", "22");
+        running.record(&dirs(b"1")).unwrap();
+        assert_eq!(verify(b"1"), ["cache"]);
 
         seal();
         assert_eq!(verify(b"2"), ["cache"]);

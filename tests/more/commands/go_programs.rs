@@ -290,6 +290,15 @@ fn local_program(go: &GoWorkshop, dir: &Path) {
         .args(["--rebuild", "--key"]);
     assert_says(&printed(verify.arg(dir.join("key.pub"))), &["not rebuilt"]);
 
+    // These builds list the packages only after `go build`.
+    go.shop
+        .sh(r#"echo 'package main; import _ "no/such"' >app/more.go"#);
+    assert_underlined(&mut go.build(), 3, &["cannot load the package no/such"]);
+    go.shop
+        .sh(r"echo 'package app' >app/more.go; sed -i '1i //go:build windows\n' app/main.go");
+    assert_underlined(&mut go.build(), 3, &["is a library"]);
+    go.shop.sh("rm app/more.go");
+
     write_main("missing");
     assert_underlined(
         &mut go.build(),
