@@ -32,10 +32,10 @@ fn deploy(nodes: &Machines, options: &str) -> Value {
 fn adding_a_package_sends_only_the_new_blocks_of_the_base_layer() {
     let dir = scratch_beside_store();
     let recipe = one_node(dir.path());
-    // A recipe with any file or package gets all kernel modules, so adding the first one would
+    // A recipe with a package or such a file gets all kernel modules, so adding the first one would
     // change the modules layer.
     let text = fs_err::read_to_string(&recipe).unwrap();
-    let text = format!("{text}\n[[file]]\npath = \"/etc/motd\"\ncontent = \"Hello\"\n");
+    let text = format!("{text}\n[[file]]\npath = \"/etc/app.conf\"\ncontent = \"Hello\"\n");
     fs_err::write(&recipe, &text).unwrap();
     let out = build(recipe.to_str().unwrap(), &dir.path().join("out"));
     let nodes = Machines::start(&recipe, &out, 1);

@@ -1,7 +1,7 @@
 //! Checks that the build fails unless the image has enough free space for its node to boot.
 
-use crate::support::fixtures::inputs::assert_says;
-use crate::support::{any_image, boot_range, build, imgbuild, must_fail, scratch, variant};
+use crate::support::fixtures::inputs::{assert_says, replace_in};
+use crate::support::{any_image, boot_range, build, imgbuild, must_fail, run, scratch, variant};
 use std::path::{Path, PathBuf};
 
 /// Writes a variant of `vm-1node` with `keys` replacing the size in `[image]`, and `tables`
@@ -68,4 +68,21 @@ fn rejects_size_without_space_for_var_and_reports_the_minimum() {
     let elsewhere = format!("{file}[kernel]\nargs = [\"imgbuild.state=other-disk\"]\n");
     let keys = format!("size = \"{}M\"", least - 143);
     assert_eq!(built(dir.path(), &keys, &elsewhere).0, least - 143);
+}
+
+#[test]
+fn motd_adds_kernel_modules_only_with_an_older_lock() {
+    let dir = scratch();
+    let motd = "[[file]]\npath = '/etc/motd'\ncontent = 'Hello'\n";
+    let plain = built(dir.path(), "", "");
+    assert_eq!(built(dir.path(), "", motd), plain);
+
+    let (recipe, out) = (recipe(dir.path(), "", motd), dir.path().join("out"));
+    let edition = "\"cluster.edition\" = \"2\"\n";
+    replace_in(&recipe.with_extension("lock"), edition, "");
+    let output = run(imgbuild().arg("build").arg(recipe).arg("--out").arg(&out));
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert_says(&printed, &["no longer select all kernel modules"]);
+    let boot = boot_range(&any_image(&out)).end >> 20;
+    assert!(boot > plain.1 + 60, "{boot} MiB: {printed}");
 }

@@ -270,7 +270,7 @@ pub(crate) static BOOT_RESERVE: Key<ByteSize> = Key::optional(
     &SIZE_FORM,
     "the size of its content, plus 16 MiB",
     "Free space on the boot partition, in whole MiB. The default leaves space for a second system, \
-     for updates.",
+     for updates, and lets a `vm` node grow the partition to an eighth of a large disk on first boot.",
 );
 
 pub(crate) static ZSTD_LEVEL: Key<u8, Required> = Key::default(

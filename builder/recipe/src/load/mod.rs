@@ -344,6 +344,11 @@ fn warnings(recipe: &Recipe) -> Vec<Warning> {
     if recipe.nodes.iter().any(open) {
         warnings.push(Warning::OpenConsole);
     }
+    if recipe.cluster.edition.warns()
+        && recipe.has_all_modules() != recipe.has_all_modules_in(Edition::Second)
+    {
+        warnings.push(Warning::ModulesEdition);
+    }
     let has_tpm = |node: &Node| node.image.encrypt == Encryption::Tpm2;
     if recipe.image.arch == Arch::Arm64 && recipe.nodes.iter().any(has_tpm) {
         warnings.push(Warning::TpmOnArm);

@@ -14,6 +14,7 @@ mod file;
 mod firewall;
 mod hardware;
 mod image;
+mod modules;
 mod network;
 mod node;
 mod part;
@@ -187,19 +188,15 @@ impl Recipe {
 
     /// Whether the images include all kernel modules that a server might need.
     pub fn has_all_modules(&self) -> bool {
-        let brings = |node: &Node| {
-            let System {
-                base, files, units, ..
-            } = &node.system;
-            !node.system.artifacts.is_empty()
-                || base.named_packages().next().is_some()
-                || !files.is_empty()
-                || !units.is_empty()
-        };
+        self.has_all_modules_in(self.cluster.edition)
+    }
+
+    pub(crate) fn has_all_modules_in(&self, edition: Edition) -> bool {
+        let may_need = |node: &Node| node.system.may_need_modules(edition);
         match self.image.kernel_modules {
             ModuleSet::All => true,
             ModuleSet::Needed => false,
-            ModuleSet::Auto => self.nodes.iter().any(brings),
+            ModuleSet::Auto => self.nodes.iter().any(may_need),
         }
     }
 

@@ -128,6 +128,11 @@ pub enum Warning {
     #[error("{template}: in edition 2, {change}: {}", Edition::ADVICE)]
     TemplateEdition { template: String, change: String },
     #[error(
+        "in edition 2, this recipe's files no longer select all kernel modules: {}",
+        Edition::ADVICE
+    )]
+    ModulesEdition,
+    #[error(
         "{place} has a Jinja tag with `{name}`, which is copied verbatim: only the file of a `template` \
          is rendered, so move the tag there"
     )]

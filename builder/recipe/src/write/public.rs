@@ -7,7 +7,7 @@
 use crate::keys::RECIPE;
 use crate::language::{Section, Shape};
 use crate::print::{KeyLocations, dotted, print};
-use crate::resolved::Recipe;
+use crate::resolved::{ModuleSet, Recipe};
 use crate::values::UrlWord;
 use imgbuild_base::credentials;
 use std::collections::BTreeSet;
@@ -193,6 +193,7 @@ fn add_placeholders(document: &mut Table, recipe: &Recipe) {
         .nodes
         .iter()
         .any(|node| !node.system.files.is_empty() || !node.system.units.is_empty());
+    let file = placeholder_path(recipe, "placeholder");
     let placeholders = [
         (true, toml! { network.subnet = "2001:db8::/64" }),
         (recipe.any_ssh(), toml! { access.deploy = true }),
@@ -227,12 +228,12 @@ fn add_placeholders(document: &mut Table, recipe: &Recipe) {
                 credentials = "placeholder"
             },
         ),
-        // With `kernel_modules = "auto"`, any file or unit selects all modules.
+        // With `kernel_modules = "auto"`, files and units can select all modules.
         (
             has_own_files,
             toml! {
                 [[file]]
-                path = "/etc/placeholder"
+                path = file
                 content = ""
             },
         ),
@@ -251,12 +252,22 @@ fn add_public_files(document: &mut Table, recipe: &Recipe) {
     let nodes: Vec<&str> = nodes.map(|node| node.name.as_str()).collect();
     let files = document.get_mut("file").and_then(Value::as_array_mut);
     if let Some(files) = files.filter(|_| !nodes.is_empty()) {
+        let path = placeholder_path(recipe, "public-placeholder");
         files.push(Value::Table(toml! {
-            path = "/etc/public-placeholder"
+            path = path
             content = ""
             public = true
             nodes = nodes
         }));
+    }
+}
+
+/// Returns the path for a file that selects all kernel modules only if the recipe has them.
+fn placeholder_path(recipe: &Recipe, name: &str) -> String {
+    if recipe.image.kernel_modules == ModuleSet::Auto && !recipe.has_all_modules() {
+        format!("/etc/motd.d/{name}")
+    } else {
+        format!("/etc/{name}")
     }
 }
 

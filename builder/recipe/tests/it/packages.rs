@@ -1,9 +1,9 @@
 //! Tests for package settings: Essential packages, documentation, the kernel, debconf answers,
 //! scripts and suites.
 
-use crate::common::{changed, rendered};
+use crate::common::{GOOD, changed, rendered};
 use imgbuild_recipe::resolved::BaseSpec;
-use imgbuild_recipe::{LockInputs, Recipe, load};
+use imgbuild_recipe::{LockInputs, Recipe, load, public_recipe};
 
 fn recipe(image: &str, rest: &str) -> Recipe {
     let text = format!(
@@ -201,4 +201,22 @@ fn rejects_cloud_kernel_on_raspberry_pi() {
     let text = "[cluster]\nname = \"home\"\n[image]\nboard = \"raspberry-pi\"\nkernel = \"cloud\"\n\
                 [network]\nsubnet = \"10.0.0.0/24\"\n";
     insta::assert_snapshot!("cloud_on_a_pi", rendered(&format!("{text}{NODES}")));
+}
+
+#[test]
+fn harmless_files_do_not_select_all_modules() {
+    for (path, keys, expected) in [
+        ("/etc/motd", "", false),
+        ("/etc/motd", "public = true", false),
+        ("/etc/profile.d/own.sh", "", false),
+        ("/etc/profile.d/own.sh", "mode = '0755'", true),
+        ("/etc/motd-other", "", true),
+        ("/etc/modules-load.d/own.conf", "", true),
+    ] {
+        let text = format!("{GOOD}\n[[file]]\npath = '{path}'\ncontent = ''\n{keys}");
+        let full = load(&text, "home.toml").unwrap();
+        assert_eq!(full.has_all_modules(), expected, "{path} {keys}");
+        let published = load(&public_recipe(&text, &full).unwrap(), "home.toml").unwrap();
+        assert_eq!(published.has_all_modules(), expected, "{path} {keys}");
+    }
 }
