@@ -41,8 +41,9 @@ const COMMANDS: [&str; 28] = [
 ];
 
 /// The files that `init` sources in every image.
-const COMMON_PARTS: [&str; 9] = [
+const COMMON_PARTS: [&str; 10] = [
     "board",
+    "boot-growth",
     "boot-partition",
     "console",
     "generations",

@@ -102,6 +102,7 @@ const COMPILED_IN: &[(&str, &[u8])] = compiled_in![
     "base/usr/lib/imgbuild/sync-state.d/plan",
     "base/usr/lib/sysctl.d/50-default.conf",
     "initramfs/board",
+    "initramfs/boot-growth",
     "initramfs/boot-partition",
     "initramfs/console",
     "initramfs/encrypted",

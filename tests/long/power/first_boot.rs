@@ -5,7 +5,9 @@
 use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
 use crate::support::vm::console::Console;
-use crate::support::vm::power_cut::{Cut, FILE_SYSTEM, PARTITION, SYSTEMD, await_console, cut_off};
+use crate::support::vm::power_cut::{
+    BOOT_FILE_SYSTEM, BOOT_PARTITION, Cut, FILE_SYSTEM, PARTITION, SYSTEMD, await_console, cut_off,
+};
 use crate::support::{any_image, build, must, repository, run, scratch, tool};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -15,8 +17,10 @@ const NODE: &str = "etcd-0";
 const MIB: u64 = 1 << 20;
 
 /// One power cut for each step of the first boot.
-const CUTS: [Cut; 7] = [
-    (&[PARTITION], 0),
+const CUTS: [Cut; 9] = [
+    (&[BOOT_PARTITION], 300),
+    (&[BOOT_FILE_SYSTEM, PARTITION], 100),
+    (&[PARTITION, FILE_SYSTEM], 0),
     (&[PARTITION, FILE_SYSTEM, SYSTEMD], 300),
     (&[FILE_SYSTEM, SYSTEMD], 0),
     (&[FILE_SYSTEM, SYSTEMD], 200),
@@ -127,6 +131,9 @@ fn check_running_node(console: &mut Console) {
     assert_eq!(console.run("stat -fc %T /"), "overlayfs");
     assert_eq!(console.run("stat -fc %T /var"), "ext2/ext3");
     assert_eq!(console.run("id -u"), "0");
+    // An eighth of the disk, less the allocation tables.
+    let boot = console.run("echo $(($(stat -fc '%b * %S' /boot/) >> 20))");
+    assert!((245..256).contains(&boot.parse::<u32>().unwrap()), "{boot}");
     // etcdctl needs no flags.
     let health = console.run("etcdctl endpoint health --cluster");
     assert!(health.contains("is healthy"), "{health}");

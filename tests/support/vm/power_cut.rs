@@ -3,7 +3,9 @@
 use crate::support::vm::cluster::Cluster;
 use std::time::{Duration, Instant};
 
-/// The console message for the first step that writes to the disk.
+/// The console message for the first step that writes to a large disk.
+pub const BOOT_PARTITION: &str = "growing the boot partition";
+pub const BOOT_FILE_SYSTEM: &str = "growing the boot file system";
 pub const PARTITION: &str = "creating the state partition";
 pub const FILE_SYSTEM: &str = "creating the file system for /var";
 /// The terminal reset sequence that systemd emits when it starts.

@@ -2,7 +2,8 @@
 //!
 //! A disk consists of a partition table and one FAT partition, `BOOT`, which holds the boot files
 //! and the layers. VMs use a GPT with the partition at 1 MiB, and Raspberry Pis an MBR with it at 4
-//! MiB. The node itself creates the `state` partition after it.
+//! MiB. The node itself creates the `state` partition after it, and on a large disk grows `BOOT`
+//! first.
 //!
 //! A cluster's images are identical except at the end of the boot partition, which holds the node
 //! layer and its directory entry, so the common prefix is hashed only once. This is why volume IDs,
@@ -142,7 +143,7 @@ fn volume(
     };
     let room = ByteSize::bytes(reserve(options, shared).get() + room);
     let size = fat::min_size(&files, room)?;
-    let layout = fat::layout(
+    let layout = fat::layout_growable(
         &files,
         &fat::VolumeOptions {
             volume_id: number(identity(&options.cluster), 0),
@@ -152,8 +153,19 @@ fn volume(
             hidden_sectors: u32::try_from(boot_start(options.board).get() / SECTOR)?,
             last,
         },
+        max_size(options, size),
     )?;
     Ok((size, layout))
+}
+
+/// Returns the size to which a node may grow its boot partition of `size` on a large disk. The
+/// longer tables take up to half of [`SPARE`].
+fn max_size(options: &LayoutOptions, size: ByteSize) -> ByteSize {
+    // Such tables have not been tried with a real Raspberry Pi's firmware.
+    if options.board == Board::RaspberryPi || options.image.boot_reserve.is_some() {
+        return size;
+    }
+    ByteSize::bytes((4 * size.get()).clamp(1 << 30, 4 << 30))
 }
 
 /// Returns the space reserved for updates. Unless the recipe sets it, this is enough for a second

@@ -218,7 +218,7 @@ fn key(
         DiskSize::AtLeast(size) => format!("{} or {} free", size.get(), options.least_state.get()),
     };
     let reserve = image.boot_reserve.map_or_else(
-        || "as much again".to_owned(),
+        || "as much again, growable".to_owned(),
         |reserve| reserve.get().to_string(),
     );
     let mut hasher = Hasher::new();

@@ -11,6 +11,8 @@ pub struct Info {
     /// The boot sector's label, without trailing spaces.
     pub label: String,
     pub size: ByteSize,
+    /// The largest size that the allocation tables allow.
+    pub max_size: ByteSize,
     pub cluster: ByteSize,
     pub clusters: u32,
     /// The number of sectors that precede the volume on its disk.
@@ -64,12 +66,14 @@ impl Areas {
         }
         // The cluster count is limited by both the data area and the FAT, whose entries 0 and 1 are
         // reserved.
-        let clusters = ((total - areas) / per_cluster).min((table * sector / 4).saturating_sub(2));
+        let max_clusters = (table * sector / 4).saturating_sub(2);
+        let clusters = ((total - areas) / per_cluster).min(max_clusters);
         Ok(Self {
             info: Info {
                 volume_id: u32_at(boot, 67),
                 label: String::from_utf8_lossy(&boot[71..82]).trim_end().to_owned(),
                 size: ByteSize::bytes(expected),
+                max_size: ByteSize::bytes((areas + max_clusters * per_cluster) * sector),
                 cluster: ByteSize::bytes(per_cluster * sector),
                 clusters: u32::try_from(clusters)
                     .ok()

@@ -27,7 +27,13 @@ impl Geometry {
     /// Uses the conventional cluster size for the volume, or the largest smaller size that yields
     /// enough clusters for FAT32.
     pub(super) fn new(size: ByteSize) -> Result<Self, FatError> {
+        Self::growable(size, size)
+    }
+
+    /// Like [`Self::new`], with tables that are long enough for a volume of `max_size`.
+    pub(super) fn growable(size: ByteSize, max_size: ByteSize) -> Result<Self, FatError> {
         let bytes = size.get();
+        let max_sectors = max_size.max(size).get() / SECTOR;
         let customary: u8 = match bytes >> 30 {
             0..8 => 8,
             8..16 => 16,
@@ -36,15 +42,15 @@ impl Geometry {
         };
         std::iter::successors(Some(customary), |&spc| (spc > 1).then_some(spc / 2))
             .filter(|_| bytes.is_multiple_of(SECTOR))
-            .find_map(|spc| Self::with(bytes / SECTOR, spc))
+            .find_map(|spc| Self::with(bytes / SECTOR, max_sectors, spc))
             .ok_or(FatError::Size(bytes))
     }
 
-    fn with(total: u64, per_cluster: u8) -> Option<Self> {
+    fn with(total: u64, max_sectors: u64, per_cluster: u8) -> Option<Self> {
         let spc = u64::from(per_cluster);
         // Each cluster needs its own sectors plus 4 bytes in each table. Two table entries are
         // reserved.
-        let area = total.checked_sub(RESERVED)?;
+        let area = max_sectors.checked_sub(RESERVED)?;
         let fat = (4 * (area + 2 * spc)).div_ceil(SECTOR * spc + 8);
         let data = (RESERVED + 2 * fat).next_multiple_of(ALIGN);
         let clusters = total.checked_sub(data)? / spc;

@@ -37,7 +37,17 @@ use imgbuild_base::{ByteSize, Tree};
 /// # Errors
 /// Returns [`FatError`] if the tree cannot be represented or does not fit.
 pub fn layout(tree: &Tree, options: &VolumeOptions) -> Result<FatVolume, FatError> {
-    let geometry = Geometry::new(options.size)?;
+    layout_growable(tree, options, options.size)
+}
+
+/// Like [`layout`], but the volume can later grow to `max_size` without moving any data. The longer
+/// tables reduce the free space. Their unused ends are holes, and must be zeroed before they are used.
+pub fn layout_growable(
+    tree: &Tree,
+    options: &VolumeOptions,
+    max_size: ByteSize,
+) -> Result<FatVolume, FatError> {
+    let geometry = Geometry::growable(options.size, max_size)?;
     write::VolumePlan::new(tree, &options.last)?.emit(&geometry, options)
 }
 
