@@ -22,7 +22,7 @@ fn node_built_by_305cd8f_is_flashed_once_and_then_deployed_to() {
     use_first_node(older.imgbuild(), &recipe, dir.path());
 
     replace_in(&recipe, "[network]", "[access]\ndeploy = true\n\n[network]");
-    let cluster = flash_and_start(&recipe, dir.path());
+    let cluster = flash_and_start(&recipe, dir.path(), &[]);
 
     let year = Year::new(&recipe, &dir.path().join("out"));
     let renewed = done(&mut year.command("imgbuild renew vm-3node"));
@@ -50,13 +50,27 @@ fn node_switches_to_own_secure_boot_keys() {
     replace_in(&recipe, "[image]\n", "[image]\nsecure_boot = \"own\"\n");
     // Reset the firmware's keys.
     fs_err::remove_file(dir.path().join(NODE).join("uefi-vars.fd")).unwrap();
-    let cluster = flash_and_start(&recipe, dir.path());
+    let cluster = flash_and_start(&recipe, dir.path(), &[]);
 
     let year = Year::new(&recipe, &dir.path().join("out"));
     let status = must(year.command("imgbuild status vm-3node").arg("--json"));
     let node = &message(&status)["data"]["nodes"][0];
     assert_eq!(node["secure_boot"], "own", "{node}");
     cluster.quit();
+}
+
+/// The disk keeps its partition table, so GRUB's core image is in a gap instead of a partition.
+#[test]
+fn uefi_disk_boots_from_a_bios_with_a_hybrid_image() {
+    let _turn = boot_slots::machine();
+    let dir = scratch();
+    let recipe = recipe_copy(&dir.path().join("recipe"), "vm-3node");
+    replace_in(&recipe, "[image]\n", "[image]\nfirmware = 'uefi'\n");
+    must(imgbuild().arg("lock").arg(&recipe));
+    use_first_node(imgbuild(), &recipe, dir.path());
+
+    replace_in(&recipe, "'uefi'", "'hybrid'");
+    flash_and_start(&recipe, dir.path(), &["--firmware", "bios"]).quit();
 }
 
 #[track_caller]
@@ -71,13 +85,13 @@ fn use_first_node(program: Command, recipe: &Path, dir: &Path) {
     cluster.wait("the node off", 60, |nodes| nodes[NODE].state == "off");
 }
 
-fn flash_and_start(recipe: &Path, dir: &Path) -> Cluster {
+fn flash_and_start(recipe: &Path, dir: &Path, options: &[&str]) -> Cluster {
     must(imgbuild().arg("lock").arg(recipe));
     let mut flash = imgbuild();
     flash.arg("flash").arg(recipe).arg(NODE);
     flash.arg(dir.join(NODE).join("disk.img"));
     must(flash.args(["--keep-state", "--yes"]));
-    let mut cluster = Cluster::start_in(dir, recipe, &dir.join("out"), &[]);
+    let mut cluster = Cluster::start_in(dir, recipe, &dir.join("out"), options);
     cluster.wait_healthy(&[NODE], 900);
     cluster.wait_clean(&[NODE], 300);
     assert_data_kept(&cluster);

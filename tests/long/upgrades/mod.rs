@@ -5,4 +5,5 @@ mod keep_state;
 mod kernels;
 mod released;
 mod services;
+mod space;
 mod transfers;

@@ -9,10 +9,10 @@ use imgbuild_base::{ByteSize, Failure, counted};
 use imgbuild_engine::{build, checks::previous_images};
 use imgbuild_media::flash::content::{DiskContent, ImageFile};
 use imgbuild_media::flash::host::{BlockDevice, PathKind, SysRoot};
-use imgbuild_media::flash::{self, Flashed, OldData};
+use imgbuild_media::flash::{self, Flashed, OldData, OldDisk};
 use imgbuild_media::inspect::NodeIdentity;
 use imgbuild_media::medium::LARGEST;
-use imgbuild_recipe::resolved::{DiskSize, Node};
+use imgbuild_recipe::resolved::{DiskSize, Encryption, Node};
 use std::path::{Path, PathBuf};
 
 /// The content to write, as selected on the command line.
@@ -27,7 +27,7 @@ struct SourceDisk {
     /// The node's name, or the image's path.
     name: String,
     /// `None` for an image file.
-    node: Option<NodeIdentity>,
+    node: Option<(NodeIdentity, Encryption)>,
     content: Box<dyn DiskContent>,
     old_data: OldData,
 }
@@ -161,10 +161,13 @@ impl Session<'_> {
         }
         let source = |node: &Node, content: Box<dyn DiskContent>| SourceDisk {
             name: node.name.to_string(),
-            node: Some(NodeIdentity {
-                cluster: request.project.recipe.cluster.name.to_string(),
-                node: node.name.to_string(),
-            }),
+            node: Some((
+                NodeIdentity {
+                    cluster: request.project.recipe.cluster.name.to_string(),
+                    node: node.name.to_string(),
+                },
+                node.image.encrypt,
+            )),
             content,
             old_data: if node.image.encrypt.is_on() {
                 OldData::Erase
@@ -208,16 +211,36 @@ impl Session<'_> {
             Some(content.size()),
             self.args.allow_fixed,
         )?;
+        let old = self.old_disk(disk, &device)?;
         self.confirm(what, &device, &found, content)?;
         let events = self.terminal.events();
-        let done = match disk.node.as_ref().filter(|_| self.args.keep_state) {
-            Some(node) => {
+        let done = match (&old, &disk.node) {
+            (Some(old), _) => {
+                flash::flash_with_state(&device, content, old, disk.old_data, &events)?
+            }
+            (None, Some((node, _))) if self.args.keep_state => {
                 flash::flash_keeping_state(&device, content, node, disk.old_data, &events)?
             }
-            None => flash::flash(&device, content, disk.old_data, &events)?,
+            (None, _) => flash::flash(&device, content, disk.old_data, &events)?,
         };
         self.report(what, &done);
         Ok(())
+    }
+
+    /// Opens the disk that `--state-from` names, if any.
+    fn old_disk(&self, disk: &SourceDisk, device: &Path) -> Result<Option<OldDisk>> {
+        let (Some(path), Some((node, encrypt))) = (&self.args.state_from, &disk.node) else {
+            return Ok(None);
+        };
+        let old = OldDisk::open(&self.host, path, device, node, *encrypt)?;
+        if old.extra_partitions > 0 {
+            self.terminal.events().warn(format!(
+                "{} has {} after /var, which will not be copied",
+                path.display(),
+                counted(old.extra_partitions, "partition")
+            ));
+        }
+        Ok(Some(old))
     }
 
     /// Prompts for an answer. Returns an empty string at end of input.
@@ -311,6 +334,12 @@ impl Session<'_> {
             ByteSize::bytes(done.written),
             done.seconds
         ));
+        if let Some(old) = &self.args.state_from {
+            self.terminal.summary(&format!(
+                "copied /var from {}: disconnect that disk before you start the node",
+                old.display()
+            ));
+        }
         if let Some(boards) = imgbuild_media::boards::of_card(&done.device) {
             self.terminal.summary(&format!("boards: {boards}"));
         }

@@ -6,6 +6,7 @@ use imgbuild_formats::disk::DiskImage;
 use imgbuild_formats::source::Source;
 use std::io::{self, BufReader, Read};
 use std::num::NonZeroU32;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 /// Size and alignment of a single write, in bytes.
@@ -19,6 +20,11 @@ pub trait DiskContent {
 
     /// Returns the number of bytes that [`DiskContent::walk`] visits.
     fn total(&self) -> u64;
+
+    /// Whether pieces of zeros should become holes, if the target supports them.
+    fn is_sparse(&self) -> bool {
+        false
+    }
 
     /// Visits all data to be written, in ascending order. No piece crosses a multiple of [`PIECE`].
     fn walk(&self, each: &mut dyn FnMut(u64, &[u8]) -> io::Result<()>) -> io::Result<()>;
@@ -131,6 +137,14 @@ impl DiskHead {
         Ok(Self {
             bytes: piece(content, 0)?,
             size: content.size(),
+        })
+    }
+
+    /// Reads the first piece of a partition that starts at a multiple of [`PIECE`].
+    pub(super) fn of_partition(content: &dyn DiskContent, range: &Range<u64>) -> io::Result<Self> {
+        Ok(Self {
+            bytes: piece(content, range.start)?,
+            size: ByteSize::bytes(range.end - range.start),
         })
     }
 }

@@ -26,6 +26,37 @@ const GPT: usize = 34 * 512;
 /// Size of the unit that a medium writes atomically, in bytes.
 const BLOCK: usize = 4096;
 
+/// The partitions of a disk that a node has booted from.
+pub(super) struct UsedDisk {
+    pub(super) table: Partitions,
+    boot: Range<u64>,
+    pub(super) state: Range<u64>,
+}
+
+impl UsedDisk {
+    /// Checks that `card` holds the data of `node`.
+    pub(super) fn of(card: &(impl Source + ?Sized), node: &NodeIdentity) -> Result<Self, AnyError> {
+        let table = Partitions::read(card).map_err(not_a_node)?;
+        let mut partitions = table.ranges().into_iter();
+        let boot = partitions.next().ok_or_else(no_state)?;
+        // The state partition's number varies, because only some disks have a partition for GRUB.
+        let later = partitions.filter(|partition| partition.start >= boot.end);
+        let state = later.min_by_key(|it| it.start).ok_or_else(no_state)?;
+        let wanted = name(node);
+        let found = match luks::uuid(card, state.start) {
+            // The LUKS UUID identifies the node even if the boot partition is lost.
+            Some(uuid) if uuid == luks::uuid_of(&node.cluster, &node.node) => wanted.clone(),
+            _ => owner(card, &boot)?,
+        };
+        if found != wanted {
+            let text = format!("it is the disk of {found}, not of {wanted}");
+            let hint = "use the correct disk, or pass the other node's name";
+            return Err(Failure::Device.error(text).hint(hint));
+        }
+        Ok(Self { table, boot, state })
+    }
+}
+
 /// The part of an image that precedes an existing state partition.
 pub(super) struct SystemImage<'a> {
     image: &'a dyn DiskContent,
@@ -48,14 +79,9 @@ impl<'a> SystemImage<'a> {
     ) -> Result<Self, AnyError> {
         let mut head = DiskHead::of(image).map_err(incomparable)?;
         let new = Partitions::primary(&head).map_err(not_a_node)?.ranges();
-        let table = Partitions::read(card).map_err(not_a_node)?;
-        let old = table.ranges();
-        let no_state = || overwritten("it has no state partition to keep".to_owned());
-        let (boot, place) = new.first().zip(old.first()).ok_or_else(no_state)?;
-        // The state partition's number varies, because only some disks have a partition for GRUB.
-        let starts = old.iter().map(|partition| partition.start);
-        let state = starts.filter(|&start| start >= place.end).min();
-        let state = state.ok_or_else(no_state)?;
+        let boot = new.first().ok_or_else(no_state)?;
+        let old = UsedDisk::of(card, node)?;
+        let place = &old.boot;
         if boot.start != place.start || boot.start % PIECE != 0 {
             return Err(overwritten(format!(
                 "its boot partition starts at {}, but the image's starts at {}",
@@ -63,19 +89,8 @@ impl<'a> SystemImage<'a> {
                 ByteSize::bytes(boot.start)
             )));
         }
-        let wanted = name(node);
-        let found = match luks::uuid(card, state) {
-            // The LUKS UUID identifies the node even if the boot partition is lost.
-            Some(uuid) if uuid == luks::uuid_of(&node.cluster, &node.node) => wanted.clone(),
-            _ => owner(card, place)?,
-        };
-        if found != wanted {
-            let text = format!("it is the disk of {found}, not of {wanted}");
-            let hint = "use the correct disk, or pass the other node's name";
-            return Err(Failure::Device.error(text).hint(hint));
-        }
         let shrunk = (boot.end > place.end).then(|| shrink(image, boot, place));
-        let end = match table {
+        let end = match old.table {
             Partitions::Mbr(_) => 512,
             Partitions::Gpt(_) => GPT,
         };
@@ -86,8 +101,8 @@ impl<'a> SystemImage<'a> {
             shrunk: shrunk.transpose()?,
             head: head.bytes,
             boot: place.clone(),
-            state,
-            node: wanted,
+            state: old.state.start,
+            node: name(node),
         })
     }
 
@@ -152,6 +167,10 @@ impl DiskContent for SystemImage<'_> {
 fn overwritten(why: String) -> AnyError {
     let hint = "without --keep-state, all data on it is overwritten";
     Failure::Device.error(why).hint(hint)
+}
+
+fn no_state() -> AnyError {
+    overwritten("it has no state partition to keep".to_owned())
 }
 
 fn not_a_node(error: PartitionsError) -> AnyError {
@@ -310,6 +329,7 @@ mod tests {
         };
         assert!(refused(&card.bytes, "b").contains("not of b"));
         let mut shifted = card.bytes.clone();
+        shifted.copy_within(4 * MIB..5 * MIB, MIB);
         put_table(&mut shifted, &[(2048, 8192), (16_384, 8192)]);
         assert!(
             refused(&shifted, "a").contains("starts at 1 MiB, but the image's starts at 4 MiB")

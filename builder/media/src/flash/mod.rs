@@ -4,19 +4,23 @@
 //! provides the data: a node's disk assembled in memory, or an image file. [`preparation`] plans
 //! the other changes to the medium, and [`write`] applies everything in order. [`keep_state`]
 //! preserves a node's data, for which [`shrink`] may have to reduce the boot partition's free
-//! space. [`device`] accesses the medium, and [`capacity`] detects a fake capacity.
+//! space. [`state_from`] copies the data from an [`old_disk`] instead.
+//! [`device`] accesses the medium, and [`capacity`] detects a fake capacity.
 
 mod capacity;
 pub mod content;
 mod device;
 pub mod host;
 mod keep_state;
+mod old_disk;
 mod preparation;
 mod shrink;
+mod state_from;
 mod target;
 mod write;
 
 pub use imgbuild_formats::install_plan::OldData;
+pub use old_disk::OldDisk;
 
 use crate::inspect::NodeIdentity;
 use crate::medium::{LARGEST, Medium};
@@ -28,6 +32,7 @@ use imgbuild_base::{AnyError, ByteSize, Events, Failure, quoted, with_causes};
 use imgbuild_formats::boot_partition::{PI_COMMAND_LINE, VM_COMMAND_LINE};
 use keep_state::SystemImage;
 use preparation::{Preparation, unreadable_image};
+use state_from::MovedDisk;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
@@ -201,6 +206,22 @@ pub fn flash_keeping_state(
         .map_err(unreadable_image)?
         .erasing(old_data, kept.size().get());
     write(&mut device, path, &kept, &preparation, started, events)
+}
+
+/// Writes a node's image to a new disk, followed by a copy of the old disk's state partition.
+pub fn flash_with_state(
+    path: &Path,
+    content: &dyn DiskContent,
+    old: &OldDisk,
+    old_data: OldData,
+    events: &Events,
+) -> Result<Flashed, AnyError> {
+    let started = Instant::now();
+    let mut device = open(path)?;
+    let moved = MovedDisk::new(content, &old.medium, old.state.clone(), device.size())
+        .map_err(|error| error.while_doing(format!("{} was not changed", path.display())))?;
+    let preparation = Preparation::new(&moved, device.size())?.erasing(old_data, device.size());
+    write(&mut device, path, &moved, &preparation, started, events)
 }
 
 fn open(path: &Path) -> Result<OpenDevice, AnyError> {

@@ -28,8 +28,8 @@ pub(super) fn shrink(
     if needed > size {
         let error = format!("its boot partition is {size}, but the new system needs {needed}");
         return Err(Failure::Device.error(error).hint(
-            "make the image smaller, or write it without --keep-state and let the node rejoin with \
-             `imgbuild member NAME replace NODE`",
+            "move the node to a larger disk with --state-from, or write it without --keep-state and \
+             let the node rejoin with `imgbuild member NAME replace NODE`",
         ));
     }
     let times = files.iter().map(|(_, entry)| entry.meta.mtime);

@@ -17,6 +17,7 @@ use super::preparation::Preparation;
 use super::target::WriteTarget;
 use imgbuild_base::event::Unit;
 use imgbuild_base::{ByteSize, Events, is_full};
+use imgbuild_formats::disk::is_zero;
 use std::io;
 
 /// Maximum number of unsynced bytes, so that progress reflects the medium rather than the page
@@ -204,10 +205,13 @@ impl FlashRun<'_> {
             ..
         } = self;
         let mut each = |at: u64, bytes: &[u8]| {
-            target
-                .write_at(at, bytes)
-                .map_err(|source| CardWriteError::Write { at, source })?;
             let length = bytes.len() as u64;
+            let result = if content.is_sparse() && is_zero(bytes) {
+                target.erase(at..at + length)
+            } else {
+                target.write_at(at, bytes)
+            };
+            result.map_err(|source| CardWriteError::Write { at, source })?;
             written += length;
             unsettled += length;
             if unsettled >= MAX_UNSYNCED_BYTES {

@@ -7,7 +7,7 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-fn flash(recipe: &Path, card: &Path) -> Command {
+pub(super) fn flash(recipe: &Path, card: &Path) -> Command {
     let mut flash = imgbuild();
     flash.arg("flash").arg(recipe).arg("etcd-0");
     flash.arg(card).arg("--yes");
@@ -25,7 +25,7 @@ fn with_image_keys(dir: &Path, keys: &str) -> PathBuf {
 
 /// Asserts that the card is intact and has the same boot files as the recipe's image.
 #[track_caller]
-fn assert_has_system(card: &Path, recipe: &Path) {
+pub(super) fn assert_has_system(card: &Path, recipe: &Path) {
     let dir = scratch();
     let [out, found, wanted, volume] =
         ["out", "found", "wanted", "volume"].map(|name| dir.path().join(name));

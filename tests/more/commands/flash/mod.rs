@@ -5,6 +5,7 @@ mod deployed;
 mod interrupted;
 mod keep_state;
 mod refusals;
+mod state_from;
 
 use crate::support::fixtures::inputs::{assert_says, recipe_copy};
 use crate::support::tools::loop_device::Loop;

@@ -46,6 +46,10 @@ pub(crate) struct FlashArgs {
     #[arg(long, conflicts_with = "image")]
     pub(crate) keep_state: bool,
 
+    /// Copy the node's data in /var from its old disk or raw image, which is only read.
+    #[arg(long, value_name = "FILE|DEVICE", conflicts_with_all = ["image", "all", "keep_state"])]
+    pub(crate) state_from: Option<PathBuf>,
+
     /// Do not ask before overwriting the device.
     #[arg(long, short)]
     pub(crate) yes: bool,
