@@ -48,6 +48,8 @@ pub(crate) struct Node {
     pub(crate) packages: Vec<PackageChange>,
     /// Bytes to send to the node.
     pub(crate) size: u64,
+    /// Bytes of new files on the node, including the blocks that it copies from its own files.
+    pub(crate) stored: u64,
     /// The running generation.
     pub(crate) generation: u32,
     /// Duration in seconds; null if nothing was done.
@@ -176,6 +178,7 @@ impl From<&stage::NodeReport> for Node {
             changes: report.changes.clone(),
             packages: report.packages.iter().map(Into::into).collect(),
             size: report.size.get(),
+            stored: report.stored.get(),
             generation: report.generation,
             seconds: report.took.map(|took| took.as_secs_f64()),
         }
