@@ -192,6 +192,11 @@ fn signed_node_with_256_mb_assembles_a_layer_after_a_power_cut() {
     let budget = add_package(&node.recipe);
     let console = |node: &SecuredNode| Console::connect(&node.cluster.console_socket(NODE), 120);
 
+    let plan = done(&mut node.imgbuild("deploy --dry-run"));
+    let [size, stored] = ["size", "stored"].map(|key| plan[key].as_u64().unwrap());
+    eprintln!("{size} bytes to send, {stored} to store");
+    assert!(size <= budget as u64 && stored > 5 * size);
+
     console(&node).run(HALTING_DD);
     let mut deploy = node.imgbuild("deploy --yes");
     let deploying = std::thread::spawn(move || must_fail(&mut deploy, 9));
@@ -213,7 +218,9 @@ fn signed_node_with_256_mb_assembles_a_layer_after_a_power_cut() {
     let deployed = done(&mut node.imgbuild("deploy --yes"));
     let received = received(&node);
     eprintln!("received {received} of {budget} bytes: {deployed}");
-    assert!(deployed["size"].as_u64().unwrap() <= budget as u64);
+    // The kernel was complete before the power cut.
+    assert!(deployed["size"].as_u64().unwrap() < size);
+    // This includes packet headers and the health checks of `imgbuild run`.
     assert!(received <= budget + OVERHEAD);
     console(&node).run("strace -V");
     node.assert_data_kept();

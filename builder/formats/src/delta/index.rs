@@ -9,7 +9,7 @@ pub const MIN_INDEXED_SIZE: u64 = 1 << 20;
 
 const HEADER: &str = "imgbuild-blocks 1 ";
 /// In bytes. The agent splits its own kernel in the same way.
-const PIECE_SIZE: usize = 256 << 10;
+const PIECE_SIZE: usize = 128 << 10;
 
 /// The first 64 bits of a block's SHA-256. After a collision, the file is merely sent whole.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

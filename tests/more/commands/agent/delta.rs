@@ -75,7 +75,7 @@ fn signed_kernel_is_sent_in_pieces() {
     kernel[BLOCK] ^= 1;
     let index = BlockIndex::of_signed_kernel(&kernel).unwrap();
     let sent = node.send_delta("kernel", &index, &kernel);
-    assert!((BLOCK..BLOCK + 200).contains(&sent), "{sent}");
+    assert!((BLOCK / 2..BLOCK / 2 + 200).contains(&sent), "{sent}");
 }
 
 #[test]
