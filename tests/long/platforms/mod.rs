@@ -1,3 +1,4 @@
 //! Clusters on the virtual hardware of hypervisors and clouds.
 
 mod machines;
+mod physical;

@@ -6,6 +6,8 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+const COUNTED_TIME: &str = "case \"$*\" in *'-accel tcg'*) set -- \"$@\" -icount shift=1 ;; esac";
+
 /// A disk file in a format that QEMU reads natively.
 pub struct DiskFile {
     /// The node that boots from it.
@@ -71,6 +73,7 @@ impl ChangedQemu {
     }
 
     /// Wraps `program` so that each named node gets the given arguments instead of its virtio disk.
+    /// These controllers are slow to emulate, so time is counted as in [`Self::with_counted_time`].
     pub fn with_controllers(program: &str, nodes: &[(&str, &str)]) -> Self {
         let cases: String = nodes
             .iter()
@@ -79,7 +82,7 @@ impl ChangedQemu {
         let script = format!(
             "words=()\ncase \"$*\" in\n{cases}esac\nfor word in \"$@\"; do\ncase \"$word\" in\n\
              *,drive=disk0,*) words+=(\"${{devices[@]}}\") ;;\n*) words+=(\"$word\") ;;\nesac\n\
-             done\nset -- \"${{words[@]}}\""
+             done\nset -- \"${{words[@]}}\"\n{COUNTED_TIME}"
         );
         Self::written(program, &script, crate::support::scratch(), Vec::new())
     }
@@ -87,8 +90,7 @@ impl ChangedQemu {
     /// Wraps `program` so that a busy node's clock counts instructions, 500 million in a second.
     /// Programs with fixed deadlines then meet them however slow or busy the host is.
     pub fn with_counted_time(program: &str) -> Self {
-        let script = "case \"$*\" in *'-accel tcg'*) set -- \"$@\" -icount shift=1 ;; esac";
-        Self::written(program, script, crate::support::scratch(), Vec::new())
+        Self::written(program, COUNTED_TIME, crate::support::scratch(), Vec::new())
     }
 
     /// Writes the wrapper. `script` changes the positional parameters that `program` gets.
