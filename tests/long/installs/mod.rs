@@ -1,5 +1,6 @@
 //! Installing on a PC: over ssh from a rescue system, and from an ISO.
 
+mod cluster;
 mod iso;
 mod over_ssh;
 mod pc;

@@ -1,11 +1,15 @@
 //! A machine for `overlays/install`. Its disks are files, and /sys and `blockdev` are stand-ins.
 
+use crate::support::fixtures::inputs::new_ssh_key;
 use crate::support::nodes::programs::BUSYBOX;
 use crate::support::nodes::sandbox::Sandbox;
+use crate::support::{extract_layer, must, tool};
 use imgbuild_base::{ByteSize, quoted};
 use imgbuild_formats::disk::{DiskImage, Extent};
 use imgbuild_formats::install_plan::{InstallPlan, OldData};
 use imgbuild_formats::mbr;
+use std::path::Path;
+use std::process::Command;
 
 /// Hides the host's devices.
 const SET_UP: &str = "set -e; cp -r /overlays/install /install
@@ -28,6 +32,9 @@ partition() {
 }
 poke() { printf "$3" | dd of=/srv/$1 bs=1 seek=$2 conv=notrunc status=none; }
 "#;
+
+const SSHD: &str = "/usr/sbin/sshd -i -f /dev/null -h /run/ed25519 -h /run/ecdsa -o StrictModes=no \
+                    -o AuthorizedKeysFile=/run/key.pub";
 
 #[derive(Clone, Copy, Debug)]
 pub enum Tools {
@@ -60,6 +67,46 @@ impl FileDisks {
     #[track_caller]
     pub fn change(&self, script: &str) {
         self.node.sh(&format!("{FUNCTIONS}{script}"));
+    }
+
+    /// Makes this a rescue system, with the sshd of an image in `out`. Returns the options with which
+    /// `imgbuild install` starts that as ssh's proxy. A reboot only creates /run/rebooted.
+    pub fn serve_ssh(&self, out: &Path, scratch: &Path) -> [String; 2] {
+        let node = &self.node;
+        let mut unsquashfs = Command::new("unsquashfs");
+        unsquashfs
+            .args(["-q", "-n", "-f", "-d"])
+            .arg(node.path("/"));
+        unsquashfs.arg(extract_layer(out, "00-base", scratch));
+        must(unsquashfs.args(["usr/sbin/sshd", "usr/lib", "etc/passwd"]));
+        node.sh("mkdir /run/sshd; mkdir -p /sys/class/net/eno1/device");
+        node.write("/sys/class/net/eno1/address", "02:00:00:00:00:01\n");
+        node.write("/etc/shadow", "root:*:1::::::\n");
+        node.stub("reboot", ": >/run/rebooted");
+        node.stub("sync", "");
+        for kind in ["ed25519", "ecdsa"] {
+            let file = node.path(&format!("/run/{kind}"));
+            tool(
+                "ssh-keygen",
+                &["-q", "-N", "", "-t", kind, "-f", file.to_str().unwrap()],
+            );
+        }
+        let key = new_ssh_key(scratch, "key");
+        fs_err::copy(format!("{key}.pub"), node.path("/run/key.pub")).unwrap();
+        let enter: Vec<String> = node.command().get_args().map(quoted).collect();
+        [
+            format!(
+                "--ssh-option=ProxyCommand=nsenter {} {SSHD}",
+                enter.join(" ")
+            ),
+            format!("--ssh-option=IdentityFile={key}"),
+        ]
+    }
+
+    pub fn fingerprint(&self, kind: &str) -> String {
+        let file = self.node.path(&format!("/run/{kind}"));
+        let line = tool("ssh-keygen", &["-lf", file.to_str().unwrap()]);
+        line.split(' ').nth(1).unwrap().to_owned()
     }
 
     pub fn bytes(&self, disk: &str) -> Vec<u8> {

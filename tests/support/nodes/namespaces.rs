@@ -35,7 +35,24 @@ impl Machines {
     /// Like `start`, but for nodes with the given names and addresses.
     #[track_caller]
     pub fn start_nodes(recipe: &Path, out: &Path, nodes: &[(&str, &str)]) -> Self {
+        let machines = Self::set_up(scratch(), recipe, out, nodes);
+        machines.wait();
+        machines
+    }
+
+    /// Sets up all three nodes without starting any.
+    #[track_caller]
+    pub fn switched_off(recipe: &Path, out: &Path) -> Self {
         let dir = scratch();
+        for (name, _) in NODES {
+            fs_err::create_dir(dir.path().join(name)).unwrap();
+            fs_err::write(dir.path().join(name).join("off"), "").unwrap();
+        }
+        Self::set_up(dir, recipe, out, &NODES)
+    }
+
+    #[track_caller]
+    fn set_up(dir: tempfile::TempDir, recipe: &Path, out: &Path, nodes: &[(&str, &str)]) -> Self {
         let mut holder = Command::new("unshare");
         holder.args(["--net", "--mount", "--pid", "--fork", "--kill-child"]);
         holder.args(["--mount-proc", "sh"]);
@@ -58,7 +75,6 @@ impl Machines {
             assert!(Instant::now() < deadline, "the nodes do not start");
             std::thread::sleep(Duration::from_millis(100));
         }
-        machines.wait();
         machines
     }
 

@@ -163,7 +163,7 @@ for node; do
     rest=${node#*=}
     names="$names $name"
     plug "$name" "${rest%%=*}" "${rest#*=}"
-    start "$name"
+    [ -e "$dir/$name/off" ] || start "$name"
 done
 : >"$dir/ready"
 while :; do

@@ -199,6 +199,14 @@ fn next_step(built: &Built, format: Format, invocation: &CliInvocation) -> Strin
                         "next: write each node's card: {flash}\nor try the images first: {run}\n"
                     )
                 }
+                (Board::Vm, Some(first)) if built.recipe.image.hardware.is_physical() => {
+                    let install = format!("install NAME {} root@{}", first.name, first.address);
+                    let install = invocation.command(&install);
+                    format!(
+                        "next: boot each machine into a rescue or live system, then: {install}\n\
+                         or try the images first: {run}\n"
+                    )
+                }
                 _ => format!(
                     "next: write each image to its card or disk, or try them first: {run}\n"
                 ),
