@@ -150,6 +150,10 @@ fn recovers_from_the_loss_of_all_disks() {
             .then_some(())
             .ok_or(status)
     });
+    // The primary now has WAL that it cannot archive.
+    order(&db, "d");
+    db.run(&format!("imgbuild reboot db {primary} --yes"));
+    assert_eq!(db.query(ROWS), "a b c d");
 }
 
 #[track_caller]

@@ -35,6 +35,7 @@ extract_boot() {
 
 stop_all() {
     echo 1 >"$cgroup/cgroup.kill"
+    rm -f "$dir/pid" "$dir"/*/pid
     while grep -q 'populated 1' "$cgroup/cgroup.events"; do sleep 0.1; done
     sed -n 's/^usage_usec \(.*\)......$/the nodes used \1 CPU seconds/p' "$cgroup/cpu.stat" >"$dir/usage"
     find "$cgroup" -depth -type d -delete
