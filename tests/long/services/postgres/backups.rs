@@ -175,7 +175,7 @@ fn await_refusal(db: &Database, reason: &str) {
 }
 
 fn failed_recoveries_leave_nothing(db: &Database) {
-    let recover = "imgbuild ssh db db-0 -- postgres-backup recover 2099-01-01T00:00:00Z";
+    let recover = "imgbuild ssh db db-0 -- postgres-backup recover $(date -u +%FT%TZ)";
     db.on("db-0", "postgres-backup set-aside");
     assert_says(&db.fail(recover), &["Patroni still runs on db-"]);
     for node in NODES {

@@ -34,6 +34,7 @@ extract_boot() {
 }
 
 stop_all() {
+    trap '' HUP INT TERM
     echo 1 >"$cgroup/cgroup.kill"
     rm -f "$dir/pid" "$dir"/*/pid
     while grep -q 'populated 1' "$cgroup/cgroup.events"; do sleep 0.1; done
