@@ -288,10 +288,21 @@ impl<'a> Table<'a> {
         text: &'static str,
     ) -> Result<Located<T>, Reported> {
         let path = self.path_of(&key.spec);
-        match DeValue::parse(self.checker.default_of(&path, text)) {
-            Ok(value) => Ok(Located::by_default(self.read(key, &value)?, self.span())),
-            Err(_) => Err(self.missing(&key.spec)),
+        let locked = self.checker.default_of(&path, text);
+        let value = DeValue::parse(locked).map_err(|_| self.missing(&key.spec))?;
+        if let (Shape::Choice(choices), Some(word)) =
+            (key.spec.form.shape(), value.get_ref().as_str())
+            && locked != text
+            && choices.iter().all(|choice| choice.name != word)
+        {
+            let message =
+                format!("the lock sets `{path}` to {locked}, which this imgbuild does not support");
+            let help = "use the imgbuild that wrote the lock, or set the key in the recipe";
+            return Err(self
+                .checker
+                .report(mistake(self.span(), message).help(help)));
         }
+        Ok(Located::by_default(self.read(key, &value)?, self.span()))
     }
 
     /// Whether a misspelling of this key has already been reported.

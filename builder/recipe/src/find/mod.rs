@@ -84,12 +84,13 @@ impl RecipeSource {
         self.settle_with(self.locked_inputs().as_ref())
     }
 
-    /// Like `settle`, but uses the current defaults, for creating a new lock.
+    /// Like `settle`, but uses the current defaults, for creating a new lock. The suite stays
+    /// that of the old lock: a routine update must not move nodes to the next Debian release.
     ///
     /// # Errors
     /// Returns [`RecipeErrors`] with every error found.
     pub fn settle_with_current_defaults(&self) -> Result<LoadedRecipe, RecipeErrors> {
-        self.settle_with(None)
+        self.settle_with(self.locked_inputs().map(LockInputs::suite_only).as_ref())
     }
 
     fn settle_with(&self, lock: Option<&LockInputs>) -> Result<LoadedRecipe, RecipeErrors> {

@@ -2,7 +2,7 @@
 
 use crate::lock::former_defaults::{FORMER, Former};
 use crate::lock::inputs::LockInputs;
-use crate::resolved::{Board, Edition, Hardware};
+use crate::resolved::{Board, Edition, Hardware, Suite};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use toml::Value;
@@ -33,8 +33,12 @@ impl LockedDefaults {
         let board = Board::ALL
             .into_iter()
             .find(|known| board == Some(known.as_str()));
+        let suite = lock
+            .get(Suite::KEY)
+            .filter(|_| find(recipe, Suite::KEY).is_none())
+            .map(|suite| (Suite::KEY, Value::from(suite).to_string()));
         let Some(board) = board else {
-            return Self::default();
+            return Self(suite.into_iter().collect());
         };
         // A lock's cloud kernel must not keep a recipe that has become physical from loading.
         let is_physical = find(recipe, "image.hardware").and_then(DeValue::as_str)
@@ -44,7 +48,7 @@ impl LockedDefaults {
             .filter(|former| find(recipe, former.key).is_none())
             .filter(|former| !(is_physical && former.key == "image.kernel"))
             .map(|former| (former.key, default(former, board, recipe, lock)));
-        Self(decided.collect())
+        Self(decided.chain(suite).collect())
     }
 
     /// Returns the default for `key`, if the lock pins one.

@@ -35,6 +35,11 @@ fn shown(value: &Option<String>) -> String {
 }
 
 impl LockInputs {
+    pub(crate) fn suite_only(mut self) -> Self {
+        self.0.retain(|key, _| key == Suite::KEY);
+        self
+    }
+
     /// Extracts the lock inputs from a recipe.
     pub fn of(recipe: &Recipe) -> Self {
         let image = &recipe.image;
@@ -43,7 +48,7 @@ impl LockInputs {
         let mut inputs: BTreeMap<String, String> = [
             ("image.board", image.board.as_str().to_owned()),
             ("image.arch", image.arch.debian().to_owned()),
-            ("image.suite", image.suite.as_str().to_owned()),
+            (Suite::KEY, image.suite.as_str().to_owned()),
             (
                 "image.components",
                 words(image.components.iter().map(|one| one.as_str()).collect()),

@@ -365,6 +365,7 @@ pub enum Suite {
 
 impl Suite {
     pub const ALL: [Self; 1] = [Self::Trixie];
+    pub(crate) const KEY: &'static str = "image.suite";
 
     /// Returns the name under the archive's `dists/`.
     pub const fn as_str(self) -> &'static str {

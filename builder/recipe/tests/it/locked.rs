@@ -146,6 +146,21 @@ fn key_recorded_in_lock_gets_the_locked_value() {
 }
 
 #[test]
+fn only_the_recipe_can_change_the_locked_suite() {
+    let inputs = [("image.suite", "forky")];
+    let source = Locked::new("", &NODES, &inputs);
+    for result in [
+        source.source().settle(),
+        source.source().settle_with_current_defaults(),
+    ] {
+        let error = format!("{:?}", result.unwrap_err());
+        assert!(error.contains("forky") && error.contains("lock"), "{error}");
+    }
+    let explicit = Locked::new("suite = 'trixie'", &NODES, &inputs);
+    assert_eq!(explicit.recipe().image.suite.as_str(), "trixie");
+}
+
+#[test]
 fn lock_never_overrides_an_explicit_value() {
     let locked = Locked::new("essential = true", &NODES, &[]);
     assert_eq!(essential(&locked.recipe()), [true, true]);
