@@ -2,6 +2,16 @@
 
 use std::fmt;
 
+/// An expanded command can hold a whole program, or thousands of file names.
+const MAX_QUOTED_CHARS: usize = 200;
+
+fn shorten(text: &str) -> String {
+    match text.char_indices().nth(MAX_QUOTED_CHARS) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
+    }
+}
+
 /// A script's name and, for a maintainer script, its package.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Script {
@@ -51,7 +61,7 @@ pub enum RefusalReason {
     },
     #[error("imgbuild does not implement this command")]
     Unknown,
-    #[error("imgbuild's {command} does not support {argument}")]
+    #[error("imgbuild's {command} does not support {}", shorten(argument))]
     Argument {
         command: String,
         /// The option or argument as written.
@@ -67,7 +77,7 @@ pub enum RefusalReason {
 
 /// A command that imgbuild cannot interpret.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{at}: `{command}` cannot be interpreted: {reason}")]
+#[error("{at}: `{}` cannot be interpreted: {reason}", shorten(command))]
 pub struct Uninterpretable {
     pub at: ScriptLine,
     /// The command with its arguments, after expansion.
@@ -91,4 +101,30 @@ pub enum InterpretError {
     Uninterpretable(Box<Uninterpretable>),
     #[error(transparent)]
     Limit(Box<LimitReached>),
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_commands_and_arguments_are_cut() {
+        for (length, ellipses) in [(200, 0), (201, 2), (5000, 2)] {
+            let script = Script {
+                package: None,
+                name: "postinst".to_owned(),
+            };
+            let message = Uninterpretable {
+                at: ScriptLine { script, line: 1 },
+                command: "ä".repeat(length),
+                reason: RefusalReason::Argument {
+                    command: "sed".to_owned(),
+                    argument: "ö".repeat(length),
+                },
+            }
+            .to_string();
+            let counts = ['ä', 'ö', '…'].map(|c| message.matches(c).count());
+            assert_eq!(counts, [200, 200, ellipses]);
+        }
+    }
 }
