@@ -2,7 +2,7 @@
 
 use crate::api::{AlarmKind, MemberId, WRONG_CLUSTER_HINT, is_untrusted_certificate};
 use crate::kept_files;
-use crate::node::{NodeState, Problem, ProblemKind};
+use crate::node::{NodeState, PROTOCOL_VERSION, Problem, ProblemKind};
 use crate::survey::{MemberStatus, Survey, SurveyedMember};
 use imgbuild_base::{ByteSize, Epoch};
 use std::collections::{BTreeMap, BTreeSet};
@@ -293,6 +293,13 @@ fn node(name: &str, state: &NodeState, recipe: &str, all: &mut Vec<Advice>) {
             remedy,
         });
     };
+    if state.protocol < PROTOCOL_VERSION {
+        let version = env!("CARGO_PKG_VERSION");
+        add(
+            format!("{name} was built by an older imgbuild, and lacks the fixes in {version}"),
+            format!("read the changelog's upgrade steps, then `imgbuild deploy {recipe}`"),
+        );
+    }
     if state.on_trial {
         add(
             format!("{name} runs generation {} on trial", state.running),
@@ -366,11 +373,31 @@ mod tests {
         assert!(about("a ").contains("secret fingerprint home"), "{all:?}");
         assert!(about("b ").contains("journalctl"), "{all:?}");
     }
+
+    fn with_protocol(version: u32) -> NodeState {
+        NodeState::parse(&format!("protocol {version}")).unwrap()
+    }
+
+    #[test]
+    fn only_a_node_with_an_older_agent_needs_a_deploy() {
+        let mut all = Vec::new();
+        for (name, version) in [
+            ("older", PROTOCOL_VERSION - 1),
+            ("current", PROTOCOL_VERSION),
+            ("newer", PROTOCOL_VERSION + 1),
+        ] {
+            node(name, &with_protocol(version), "home", &mut all);
+        }
+        assert_eq!(all.len(), 1, "{all:?}");
+        assert_eq!(all[0].urgency, Urgency::Soon);
+        assert!(all[0].finding.starts_with("older was built"), "{all:?}");
+    }
+
     #[test]
     fn unreachable_node_without_etcd_is_urgent() {
         let nodes = [
             ("ns1".to_owned(), Err("Connection refused".to_owned())),
-            ("ns2".to_owned(), Ok(NodeState::default())),
+            ("ns2".to_owned(), Ok(with_protocol(PROTOCOL_VERSION))),
         ];
         let expected = ExpectedCluster {
             nodes: &nodes.into(),

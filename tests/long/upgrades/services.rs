@@ -60,6 +60,7 @@ fn node_built_by_5ac7da5f_takes_every_operation() {
         assert_says(&events, &[&format!("<{expected}>")]);
     };
 
+    assert_says(&must(&mut command("status")), &["older imgbuild"]);
     for line in ["logs etcd-0", "shutdown etcd-0 --yes"] {
         assert_says(&must_fail(&mut command(line), 9), &["imgbuild deploy"]);
     }
@@ -69,6 +70,7 @@ fn node_built_by_5ac7da5f_takes_every_operation() {
     fs_err::write(&recipe, text.replace("#new ", "")).unwrap();
     assert_eq!(done(&mut command("deploy --yes"))["reboots"], true);
     assert_events("line-1 before line-1 after");
+    assert!(!must(&mut command("status")).contains("older imgbuild"));
 
     assert_eq!(done(&mut command("renew"))["effect"], "certificates");
     replace_in(&recipe, "line-1", "line-2");

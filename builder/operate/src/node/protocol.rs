@@ -1,7 +1,7 @@
 //! The agent's protocol version, and the kinds of errors that it reports. See `docs/boot-partition.md`.
 
 /// The protocol version of the current agent. Agents that do not report a version are treated as
-/// version 0.
+/// version 0. A release that fixes nodes' scripts increases it, so that `status` asks for a deploy.
 pub const PROTOCOL_VERSION: u32 = 4;
 
 /// Exit statuses since version 1: `EX_USAGE` and `EX_TEMPFAIL` of sysexits.h.
