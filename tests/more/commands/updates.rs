@@ -289,6 +289,7 @@ fn five_nodes_update_themselves_one_at_a_time() {
     look("not signed by the key");
     fs_err::write(good.join("SHA256SUMS"), sums).unwrap();
     let list = fs_err::read_to_string(good.join("nodes/etcd-0")).unwrap();
+    assert!(list.contains("\ndebian 13\n"), "{list}");
     // Nodes don't fetch files they already have, so corrupt the new command line, which they lack.
     let changed = list
         .lines()

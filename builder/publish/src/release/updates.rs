@@ -4,7 +4,7 @@
 //!
 //! A list has one entry per line:
 //!
-//! - `cluster NAME`, `time SECONDS` (from the lock), `etcd VERSION`
+//! - `cluster NAME`, `time SECONDS` (from the lock), `debian MAJOR`, `etcd VERSION`
 //! - `signer SHA256` if the cluster uses its own Secure Boot keys; `encrypt HOW` for an encrypted
 //!   node
 //! - `words …`, the kernel command line
@@ -74,9 +74,10 @@ pub(super) fn write(
                 continue;
             }
             let mut list = format!(
-                "cluster {}\ntime {}\n",
+                "cluster {}\ntime {}\ndebian {}\n",
                 recipe.cluster.name,
-                assembly.plan().epoch
+                assembly.plan().epoch,
+                recipe.image.suite.version()
             );
             if let Some(version) = node.programs().and_then(|(source, _)| source.version()) {
                 // Writing to a string cannot fail.

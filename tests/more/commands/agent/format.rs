@@ -1,6 +1,6 @@
 //! Checks that the agent and the initramfs match `imgbuild_formats::boot_partition` byte for byte.
 
-use super::machine::{Machine, PI_SETTINGS, Release, TRIAL, upload};
+use super::machine::{Machine, PI_SETTINGS, Release, TRIAL, refusal, upload};
 use crate::support::nodes::sandbox::{AGENT, BOOT, Files, Sandbox};
 use imgbuild_formats::boot_partition::{
     BootAttempts, Choice, FIRST_START, FileRole, GenerationList, NODE_LAYER_PREFIX,
@@ -174,6 +174,18 @@ fn pi_refuses_an_update_with_a_new_kernel() {
     assert!(
         !output.status.success() && stderr.contains("it has a new kernel"),
         "{stderr}"
+    );
+}
+
+#[test]
+fn update_to_a_different_debian_release_is_refused() {
+    let node = Machine::Uefi.node();
+    let list = Release::of(&Machine::Uefi.system(0, 1)).list;
+    let error = refusal(&node, "stage", &format!("debian 14\n{list}"));
+    assert!(error.contains("it has Debian 14 instead of 13."), "{error}");
+    assert!(
+        node.call("stage", format!("debian 13\n{list}"))
+            .starts_with("missing ")
     );
 }
 
