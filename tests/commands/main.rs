@@ -14,3 +14,4 @@ mod init;
 mod keys;
 mod secret_file;
 mod sudo;
+mod version;

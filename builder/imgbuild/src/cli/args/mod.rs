@@ -85,7 +85,7 @@ fn without_empty_variables(grammar: clap::Command) -> clap::Command {
 /// images of a recipe; NAME is a recipe file, a name under recipes/, or a built-in recipe
 /// (`imgbuild recipes` lists them).
 #[derive(Parser, Debug)]
-#[command(name = "imgbuild", version)]
+#[command(name = "imgbuild", version = env!("VERSION_WITH_COMMIT"))]
 pub(crate) struct Cli {
     /// The recipe to build.
     #[arg(long, short, value_name = "NAME", add = complete::recipes())]
