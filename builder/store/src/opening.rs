@@ -144,3 +144,18 @@ fn remove_leftovers(layout: &StoreLayout, events: &Events) -> Result<(), StoreEr
     }
     Ok(())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn relative_store_has_absolute_scratch_directories() {
+        let dir = tempfile::tempdir().unwrap();
+        let depth = std::env::current_dir().unwrap().components().count();
+        let relative = Path::new(&"../".repeat(depth)).join(dir.path().strip_prefix("/").unwrap());
+        let store = Store::open(&relative, &Events::none()).unwrap();
+        let scratch = store.scratch().unwrap();
+        assert!(scratch.path().is_absolute() && scratch.path().is_dir());
+    }
+}

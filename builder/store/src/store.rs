@@ -137,6 +137,8 @@ impl Store {
     /// Fails if the store cannot be written to.
     pub fn scratch(&self) -> Result<Scratch, StoreError> {
         let path = self.directory.temporary("running a step")?;
+        // The programs have their own working directory, and Go refuses a relative GOPATH.
+        let path = std::path::absolute(&path).map_err(StoreError::at("resolving", &path))?;
         fs_err::create_dir(&path).map_err(StoreError::at("creating", &path))?;
         Ok(Scratch {
             path,
