@@ -183,7 +183,7 @@ fn hints_for_flashing_to_a_file_can_be_pasted() {
         let (_, line) = error.split_once("truncate ").unwrap();
         let line = format!("truncate {}", line.lines().next().unwrap());
         must(&mut case.paste(&line));
-        if says.starts_with("there") {
+        if says.ends_with("does not exist") {
             must(&mut case.paste("truncate --size=5M '../the card.img'"));
         }
     }
