@@ -284,7 +284,10 @@ fn routes(node: &Node, link: Interface<'_>, networks: &[IpNet]) -> Vec<Value> {
         .filter(|route| node.interface_for(route) == Some(link))
         .map(|route| {
             // networkd cannot check a gateway against an address that it has yet to lease.
-            let is_leased = link == Interface::Own && network.addressing == Addressing::Dhcp;
+            let is_leased = match link {
+                Interface::Own => network.addressing == Addressing::Dhcp,
+                Interface::Extra(extra) => extra.networks().is_empty(),
+            };
             context! {
                 destination => route.destination.to_string(),
                 gateway => route.gateway.to_string(),
