@@ -13,7 +13,7 @@ fn all() -> Vec<(String, String)> {
     let mut all: Vec<_> = builtin::ALL
         .iter()
         .map(|one| one.source())
-        .map(|one| (one.name, one.text))
+        .map(|one| (one.name.clone(), one.settle().unwrap().text))
         .collect();
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/recipes");
     for entry in fs_err::read_dir(dir).unwrap() {

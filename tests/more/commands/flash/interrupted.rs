@@ -83,7 +83,7 @@ fn failed_flash_leaves_the_card_unbootable() {
         .spawn()
         .unwrap();
     let until = Instant::now() + Duration::from_secs(120);
-    while bytes(&card, 4 * MIB, MIB) == vec![0xEE; 1 << 20] {
+    while bytes(&card, 16 * MIB, MIB) == vec![0xEE; 1 << 20] {
         assert!(Instant::now() < until && flash.try_wait().unwrap().is_none());
         std::thread::sleep(Duration::from_millis(50));
     }
