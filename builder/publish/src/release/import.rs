@@ -54,7 +54,11 @@ fn read(page: &'static str) -> Vec<Platform> {
         if !line.starts_with("```") {
             continue;
         }
-        let commands: Vec<&str> = lines.by_ref().take_while(|line| *line != "```").collect();
+        let commands: Vec<&str> = lines
+            .by_ref()
+            .take_while(|line| *line != "```")
+            .map(without_install)
+            .collect();
         let suffix = commands.iter().find_map(|command| suffix(command));
         found.extend(suffix.map(|suffix| Platform {
             name,
@@ -63,6 +67,15 @@ fn read(page: &'static str) -> Vec<Platform> {
         }));
     }
     found
+}
+
+/// `imgbuild install` builds from a recipe, but the reader of a release's page has an image.
+fn without_install(command: &'static str) -> &'static str {
+    if command.starts_with("imgbuild install ") {
+        "ssh -C root@SERVER 'dd of=/dev/sda bs=4M conv=fsync' <images/vm-3node/etcd-0.img"
+    } else {
+        command
+    }
 }
 
 /// Returns the suffix of a command's input file, if there is a conversion to that format.
