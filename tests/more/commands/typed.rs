@@ -87,8 +87,8 @@ fn commands(script: &str) -> impl Iterator<Item = &str> {
             let mut words = line.split_whitespace().filter(|word| *word != "sudo");
             match words.next()? {
                 "imgbuild" => words.next(),
-                // This only sources a settings file.
-                "." => None,
+                // These only set variables.
+                "." | "export" => None,
                 program => Some(program),
             }
         })
