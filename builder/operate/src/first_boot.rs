@@ -33,7 +33,7 @@ pub fn reboot_and_wait(
 ) -> Result<FirstBoot, AnyError> {
     let (name, events) = (node.name.as_str(), &request.events);
     let mut cluster = ClusterAccess::find(request)?;
-    // The same recipe may also be running under `imgbuild run`.
+    // Use the real addresses, even if `imgbuild run` is running this recipe.
     cluster.addresses = addresses::of_recipe(&request.project.recipe)?;
     let obstacle = with_progress("looking for the cluster", events, || {
         membership_obstacle(&cluster, node)
