@@ -55,10 +55,15 @@ impl Repository {
     pub fn make(&self, path: &str, made: &Made<'_>) {
         let dir = scratch();
         let root = dir.path().join("root");
+        // The directory makes the package unique. Otherwise another test could put the same bytes
+        // into the shared store, and imgbuild would not fetch them from this repository.
         let control = format!(
             "Package: {}\nVersion: {}\nArchitecture: all\nMaintainer: Acme <acme@example.org>\n\
-             Description: made by the tests\n{}",
-            made.name, made.version, made.fields
+             Description: made by the tests in {}\n{}",
+            made.name,
+            made.version,
+            self.dir.display(),
+            made.fields
         );
         for (path, text) in [("DEBIAN/control", control.as_str())]
             .iter()
