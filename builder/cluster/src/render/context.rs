@@ -6,7 +6,7 @@ use crate::config;
 use imgbuild_base::TreePath;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{Addressing, Node};
-use imgbuild_recipe::values::{Var, Vars};
+use imgbuild_recipe::values::{Var, Vars, link_name};
 use ipnet::IpNet;
 use minijinja::Value;
 use std::net::IpAddr;
@@ -137,6 +137,7 @@ fn node(recipe: &Recipe, node: &Node) -> Item {
         Addressing::Static { gateway } => gateway,
         Addressing::Dhcp => None,
     };
+    let link = link_name(&node.network.interface, node.network.vlan);
     let member = node.member();
     let client_url = member.and_then(|member| config::client_urls(member).next());
     let peer_url = member.and_then(|member| config::peer_urls(member).next());
@@ -149,6 +150,7 @@ fn node(recipe: &Recipe, node: &Node) -> Item {
         ("member", Item::value(member.is_some())),
         ("arch", Item::text(recipe.image.arch.debian())),
         ("interface", Item::text(&node.network.interface)),
+        ("link", Item::text(link)),
         ("gateway", Item::optional(gateway)),
         ("dns", Item::texts(&node.network.dns)),
         ("domain", Item::optional(node.network.domain.as_ref())),
