@@ -30,6 +30,7 @@ mod install;
 mod interruptions;
 mod judges;
 mod kubeadm;
+mod kubernetes;
 mod large_files;
 mod layers;
 mod live;

@@ -1,25 +1,21 @@
-//! The recipe kubernetes-3node.
+//! The first boot in QEMU, on Debian's kernel and with cgroup controllers.
 
-use crate::support::fixtures::inputs::{assert_says, new_ssh_key, recipe_copy};
+use super::build::{NO_FLAGS, WORKER, add_worker, build, program, recipe_with};
+use crate::support::fixtures::inputs::{assert_says, new_ssh_key};
 use crate::support::servers::cache_storage::free_port;
 use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
 use crate::support::vm::qemu::ChangedQemu;
-use crate::support::{extract_layer, imgbuild, must, must_within, repository, run, scratch, tool};
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use crate::support::{imgbuild, run, scratch};
+use std::path::PathBuf;
+use std::process::Command;
 use std::time::{Duration, Instant};
 
-const RECIPE: &str = "kubernetes-3node";
-const NODES: [&str; 3] = ["kube-0", "kube-1", "kube-2"];
+/// Each of the two needs a processor of the host.
+const NODES: [&str; 2] = ["kube-0", WORKER];
+
 /// The limit for each step, on emulated processors that the nodes share.
 const TIMEOUT: Duration = Duration::from_secs(3600);
-
-/// The limit for a build. Compiling Kubernetes takes about 25 CPU minutes.
-const BUILD_TIMEOUT: Duration = Duration::from_secs(3 * 3600);
-
-const NO_FLAGS: &str =
-    "flags = { apiserver = [], controller_manager = [], scheduler = [], kubelet = [], proxy = [] }";
 
 /// Emulated nodes miss the default deadlines, and take many minutes to start all controllers.
 const SLOW_FLAGS: &str = r#"
@@ -32,6 +28,7 @@ flags.controller_manager = [
 flags.scheduler = ["--leader-elect-lease-duration=10m", "--leader-elect-renew-deadline=8m", "--leader-elect-retry-period=30s"]
 flags.kubelet = ["--runtime-request-timeout=10m"]
 flags.proxy = []
+flags.drain = []
 "#;
 
 const DAEMON_SET: &str = "
@@ -46,55 +43,12 @@ spec:
       containers: [{name: sleeper, image: 'localhost/pause:1', imagePullPolicy: Never}]
 ";
 
-/// Copies the recipe with its files into `dir`, and makes the `changes`.
-fn recipe_with(dir: &Path, changes: &[(&str, &str)]) -> PathBuf {
-    let recipe = recipe_copy(dir, RECIPE);
-    let files = repository().join("recipes").join(RECIPE);
-    must(
-        Command::new("cp")
-            .arg("-rT")
-            .arg(files)
-            .arg(dir.join(RECIPE)),
-    );
-    let mut text = fs_err::read_to_string(&recipe).unwrap();
-    for (from, to) in changes {
-        assert!(text.contains(from), "{from}");
-        text = text.replacen(from, to, 1);
-    }
-    fs_err::write(&recipe, text).unwrap();
-    recipe
-}
-
-/// Builds a recipe into `out`, next to it, and returns that directory.
-fn build(recipe: &Path, options: &[&str]) -> PathBuf {
-    let out = recipe.with_file_name("out");
-    let mut build = imgbuild();
-    build.arg("build").arg(recipe).arg("--out").arg(&out);
-    must_within(build.args(options), BUILD_TIMEOUT);
-    out
-}
-
-/// Extracts one of Kubernetes' programs from the images in `out`.
-fn program(out: &Path, name: &str, dir: &Path) -> PathBuf {
-    let (layer, to) = (extract_layer(out, "12-kubernetes", dir), dir.join(name));
-    let path = format!("usr/local/bin/{name}");
-    must(
-        Command::new("unsquashfs")
-            .args(["-q", "-n", "-d"])
-            .arg(&to)
-            .arg(layer)
-            .arg(&path),
-    );
-    to.join(path)
-}
-
-/// Access to the first node: ssh, and the API server through a tunnel.
+/// Access to the first node: ssh, and the API server through a forwarded port.
 struct Access {
     cluster: Cluster,
     key: String,
     kubectl: PathBuf,
     port: u16,
-    tunnel: Option<Child>,
 }
 
 impl Access {
@@ -136,9 +90,7 @@ impl Access {
             .arg("--cache-dir")
             .arg(self.kubectl.with_file_name("cache"));
         kubectl.arg(format!("--server=https://127.0.0.1:{}", self.port));
-        kubectl
-            .arg("--tls-server-name=10.40.0.10")
-            .args(line.split(' '));
+        kubectl.args(line.split(' '));
         kubectl
     }
 
@@ -147,20 +99,6 @@ impl Access {
     fn until(&mut self, mut command: Command, holds: impl Fn(&str) -> bool) -> String {
         let started = Instant::now();
         loop {
-            if self
-                .tunnel
-                .as_mut()
-                .is_none_or(|ssh| ssh.try_wait().unwrap().is_some())
-            {
-                let mut ssh = self.ssh();
-                ssh.arg("-NL").arg(format!("{}:127.0.0.1:6443", self.port));
-                self.tunnel = Some(
-                    ssh.stdin(Stdio::null())
-                        .stderr(Stdio::null())
-                        .spawn()
-                        .unwrap(),
-                );
-            }
             let output = run(&mut command);
             let text = String::from_utf8_lossy(&output.stdout).into_owned();
             if output.status.success() && holds(&text) {
@@ -176,15 +114,6 @@ impl Access {
                 );
             }
             std::thread::sleep(Duration::from_secs(10));
-        }
-    }
-}
-
-impl Drop for Access {
-    fn drop(&mut self) {
-        if let Some(mut tunnel) = self.tunnel.take() {
-            let _ = tunnel.kill();
-            let _ = tunnel.wait();
         }
     }
 }
@@ -205,11 +134,14 @@ fn nodes_become_ready_and_run_pods() {
         (NO_FLAGS, SLOW_FLAGS),
     ];
     let recipe = recipe_with(dir, &changes);
+    add_worker(&recipe, 1);
     let out = build(&recipe, &[]);
     let kubectl = program(&out, "kubectl", dir);
     // The API server exits if its start-up hooks take more than a minute.
     let qemu = ChangedQemu::with_counted_time("qemu-system-x86_64");
-    let (work, options) = (scratch(), ["--memory", "2048"]);
+    let (work, port) = (scratch(), free_port());
+    let forward = format!("{port}:kube-0:6443");
+    let options = ["--memory", "4096", "--forward", &forward];
     let mut cluster = Cluster::start_by(qemu.imgbuild(), work.path(), &recipe, &out, &options);
     cluster.wait("ssh is forwarded", TIMEOUT.as_secs(), |nodes| {
         nodes
@@ -220,8 +152,7 @@ fn nodes_become_ready_and_run_pods() {
         cluster,
         key,
         kubectl,
-        port: free_port(),
-        tunnel: None,
+        port,
     };
     let on_all = |word: &'static str| move |text: &str| text.matches(word).count() == NODES.len();
     let any = |_: &str| true;
@@ -266,36 +197,19 @@ fn nodes_become_ready_and_run_pods() {
 
     // The API server reaches the kubelets, a node the pods of another, and kube-proxy a service.
     access.until(access.kubectl("logs daemonset/sleeper"), any);
-    let address =
-        "get pods --field-selector=spec.nodeName=kube-1 --output=jsonpath={.items[0].status.podIP}";
+    let address = "get pods --field-selector=spec.nodeName=worker-0 --output=jsonpath={.items[0].status.podIP}";
     let address = access.until(access.kubectl(address), |text| {
-        text.starts_with("10.244.11.")
+        text.starts_with("10.244.20.")
     });
     let knock = format!("curl -sv --max-time 60 http://{address} 2>&1 | grep 'Connection refused'");
     access.until(access.shell(&knock), any);
     let service = "curl -fsS --max-time 60 --cacert /etc/kubernetes/pki/kubernetes-ca.crt https://10.96.0.1/readyz";
     access.until(access.shell(service), |text| text == "ok");
-    access.cluster.wait_healthy(&NODES, TIMEOUT.as_secs());
-}
 
-#[test]
-fn builds_for_a_64_bit_raspberry_pi() {
-    let dir = scratch();
-    let pi = [(
-        "board = \"vm\"\narch = \"amd64\"",
-        "board = \"raspberry-pi\"\narch = \"arm64\"",
-    )];
-    let recipe = recipe_with(dir.path(), &pi);
-    must(imgbuild().arg("lock").arg(&recipe));
-    let out = build(&recipe, &[]);
-    let kubelet = program(&out, "kubelet", dir.path());
-    let kind = tool("file", &["--brief", kubelet.to_str().unwrap()]);
-    assert_says(&kind, &["ARM aarch64", "statically linked"]);
-}
-
-/// `--check` builds everything a second time, Kubernetes included, and compares the images.
-#[test]
-fn two_builds_are_identical() {
-    let dir = scratch();
-    build(&recipe_with(dir.path(), &[]), &["--check"]);
+    // The recipe's checks cover the other components.
+    let mut status = imgbuild();
+    status.arg("status").arg(&recipe);
+    status.arg("--out").arg(&out);
+    access.cluster.assert_running();
+    access.until(status, any);
 }

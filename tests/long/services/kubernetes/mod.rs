@@ -1,0 +1,6 @@
+//! The recipe kubernetes-3node.
+
+mod build;
+mod cluster;
+mod emulated;
+mod operations;
