@@ -2,5 +2,6 @@
 
 mod build;
 mod cluster;
+mod conformance;
 mod emulated;
 mod operations;

@@ -1,10 +1,11 @@
 //! The operations of docs/kubernetes-recipe.md.
 
-use super::build::{NODES, WORKER};
+use super::build::{BUILD_TIMEOUT, NODES, WORKER, build};
 use super::cluster::Cluster;
 use crate::support::fixtures::inputs::{assert_says, replace_in};
-use crate::support::must;
 use crate::support::nodes::containers::{eventually, output};
+use crate::support::{imgbuild, must, must_within};
+use std::path::Path;
 use std::time::Duration;
 
 const ADDRESSES: [&str; 3] = ["10.40.0.10", "10.40.0.11", "10.40.0.12"];
@@ -130,6 +131,17 @@ fn two_api_servers_answer_throughout_renew() {
 }
 
 #[test]
+fn two_api_servers_answer_while_the_ca_is_replaced() {
+    let cluster = Cluster::start();
+    for step in ["", "--switch", "--finish"] {
+        let line = format!("renew --yes --ca {step}");
+        assert_eq!(fewest_answering(&cluster, API, &line), 2, "{line}");
+    }
+    start_web_on(&cluster, NODES[1]);
+    cluster.until("exec deployment/web -- curl -fsS http://web");
+}
+
+#[test]
 fn new_worker_runs_pods_and_outlives_a_control_plane() {
     let cluster = Cluster::start_with_new_worker();
     let boots = cluster.boot_ids();
@@ -157,10 +169,11 @@ fn new_worker_runs_pods_and_outlives_a_control_plane() {
 
     let has_address =
         |node: &&str| must(&mut cluster.nodes.shell(node, "ip address")).contains("10.40.0.9/");
-    cluster
-        .nodes
-        .power_off(NODES.into_iter().find(has_address).unwrap());
+    let lost = NODES.into_iter().find(has_address).unwrap();
+    cluster.nodes.power_off(lost);
     cluster.until(from_pod);
+    // Until Kubernetes notices the loss, it would move the worker's pods there.
+    cluster.until(&format!("cordon {lost}"));
     must(&mut cluster.nodes.shell(WORKER, "kubernetes-node drain"));
     let pods = format!("get pods --field-selector=spec.nodeName={WORKER} --output=name");
     assert_eq!(cluster.until(&pods), "");
@@ -198,4 +211,41 @@ fn secrets_stay_readable_while_the_encryption_key_is_replaced() {
     deploy(&added, &preferred, "first");
     cluster.until(REWRITE);
     deploy(&preferred, NEW, "second");
+}
+
+/// Changes Kubernetes' version, without its first number, in parts of the recipe.
+fn change_version(recipe: &Path, parts: &[&str], from: &str, to: &str) {
+    for part in parts {
+        let part = recipe.with_extension("").join(part);
+        let text = fs_err::read_to_string(&part).unwrap();
+        assert_eq!(text.matches(from).count(), 3);
+        fs_err::write(part, text.replace(from, to)).unwrap();
+    }
+    must_within(imgbuild().arg("lock").arg(recipe), BUILD_TIMEOUT);
+}
+
+#[test]
+fn upgrade_from_the_previous_minor_version_keeps_a_service_available() {
+    const OLD: &str = ".36.3";
+    const NEW: &str = ".37.3";
+    const PARTS: [&str; 2] = ["control-plane.toml", "kubelet.toml"];
+    let cluster = Cluster::start_with(|recipe| change_version(recipe, &PARTS, NEW, OLD));
+    let assert_versions = |api_server: &str, kubelet: &str| {
+        for node in NODES {
+            let version = cluster.until(&format!("get --raw /version --context={node}"));
+            assert_says(&version, &[&format!("v1{api_server}")]);
+            let status = cluster.until(&format!("get node {node}"));
+            assert_says(&status, &[" Ready ", &format!("v1{kubelet}")]);
+        }
+    };
+    assert_versions(OLD, OLD);
+    start_web_on(&cluster, NODES[1]);
+
+    for (part, kubelet) in PARTS.into_iter().zip([OLD, NEW]) {
+        change_version(&cluster.recipe, &[part], OLD, NEW);
+        // The nodes' network has no access to Go modules.
+        build(&cluster.recipe, &[]);
+        assert!(fewest_answering(&cluster, WEB, "deploy --yes") >= 2);
+        assert_versions(NEW, kubelet);
+    }
 }
