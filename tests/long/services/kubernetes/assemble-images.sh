@@ -18,6 +18,8 @@ write_layer() {
     rm -rf root/dev/* root/usr/share/doc root/usr/share/locale root/usr/share/man root/var/cache root/var/lib/apt root/var/run
     ln -s ../run root/var/run
     ln -s nc.openbsd root/usr/bin/nc
+    # Unlike the shell of upstream's image, Debian's busybox drops variables with names such as `data-1`.
+    ln -s bash root/usr/bin/sh
     for applet in $(chroot root busybox --list); do
         [ -L "root/usr/bin/$applet" ] || [ -e "root/usr/bin/$applet" ] || ln -s busybox "root/usr/bin/$applet"
     done
