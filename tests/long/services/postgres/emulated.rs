@@ -1,14 +1,12 @@
 //! The manual's first steps, in QEMU.
 
-use super::database::copy_recipe;
+use super::database::{NODES, copy_recipe};
 use super::manual;
 use crate::support::nodes::containers::{eventually, output};
 use crate::support::scratch;
 use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
 use std::process::Command;
-
-const NODES: [&str; 3] = ["db-0", "db-1", "db-2"];
 
 #[test]
 fn first_psql_command_works_under_run() {
