@@ -4,6 +4,21 @@ use crate::support::fixtures::inputs::{assert_says, recipe_copy};
 use crate::support::nodes::namespaces::Machines;
 use crate::support::program::paused::Halted;
 use crate::support::{build, must, must_fail, run, scratch};
+use std::process::Stdio;
+use std::time::Duration;
+
+fn kill_deploy_during_trial(nodes: &Machines, node: &str) {
+    let trial = nodes.root(node).join("run/imgbuild/trial");
+    assert!(!trial.exists());
+    let mut deploy = nodes.imgbuild(&format!("deploy --node {node}"));
+    let mut deploy = deploy.stdin(Stdio::null()).spawn().unwrap();
+    while !trial.exists() {
+        assert_eq!(deploy.try_wait().unwrap(), None, "the deploy ended early");
+        std::thread::sleep(Duration::from_millis(20));
+    }
+    deploy.kill().unwrap();
+    deploy.wait().unwrap();
+}
 
 #[test]
 fn recovers_from_interruptions_and_a_full_database() {
@@ -35,8 +50,7 @@ fn recovers_from_interruptions_and_a_full_database() {
         fs_err::write(&recipe, format!("{text}{kernel}")).unwrap();
     };
     write("first");
-    let mut deploy = nodes.imgbuild("deploy --node etcd-1");
-    Halted::when(&mut deploy, "restarting etcd-1", 0).end("KILL");
+    kill_deploy_during_trial(&nodes, "etcd-1");
     write("second");
     let error = must_fail(&mut nodes.imgbuild("deploy"), 9);
     assert_says(
