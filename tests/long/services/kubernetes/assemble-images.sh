@@ -18,12 +18,13 @@ write_layer() {
     rm -rf root/dev/* root/usr/share/doc root/usr/share/locale root/usr/share/man root/var/cache root/var/lib/apt root/var/run
     ln -s ../run root/var/run
     ln -s nc.openbsd root/usr/bin/nc
-    # Unlike the shell of upstream's image, Debian's busybox drops variables with names such as `data-1`.
-    ln -s bash root/usr/bin/sh
     for applet in $(chroot root busybox --list); do
         [ -L "root/usr/bin/$applet" ] || [ -e "root/usr/bin/$applet" ] || ln -s busybox "root/usr/bin/$applet"
     done
     mkdir -p root/uploads root/usr/local/bin
+    # Unlike upstream's, Debian's busybox drops variables with names such as `data-1`. Tests of those run `sh`, while a
+    # test that expects busybox's error message runs /bin/sh.
+    ln -s /usr/bin/bash root/usr/local/bin/sh
     cp bin/agnhost bin/sample-apiserver source/test/images/agnhost/porter/localhost.* source/test/images/nautilus/html/* root
     ln -s agnhost root/agnhost-2
     install -m 4755 bin/nonewprivs root/usr/local/bin
