@@ -177,7 +177,7 @@ fn foreign_states(node: &mut SecuredNode) {
     refused(node, "was changed");
     node.shell(&exchange(luks));
     node.boot(LOCKED);
-    node.type_key("thief", NOT_KEPT);
+    node.type_key("thief", "contains unknown data, not this node's ext4");
     node.restore("good");
 }
 
