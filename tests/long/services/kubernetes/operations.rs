@@ -174,6 +174,12 @@ fn new_worker_runs_pods_and_outlives_a_control_plane() {
     cluster.until(from_pod);
     // Until Kubernetes notices the loss, it would move the worker's pods there.
     cluster.until(&format!("cordon {lost}"));
+    // A request can fail until the worker's haproxy has noticed it too.
+    let mut log = cluster.nodes.shell(
+        WORKER,
+        &format!("journalctl -u haproxy -g 'api/{lost} is' -n 1 | grep DOWN"),
+    );
+    eventually("haproxy's health check", || output(&mut log));
     must(&mut cluster.nodes.shell(WORKER, "kubernetes-node drain"));
     let pods = format!("get pods --field-selector=spec.nodeName={WORKER} --output=name");
     assert_eq!(cluster.until(&pods), "");
