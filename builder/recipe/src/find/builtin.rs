@@ -126,3 +126,20 @@ pub static ALL: [Builtin; 15] = [
     builtin!("vm-1node-arm64"),
     builtin!("vm-3node"),
 ];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Every new cluster starts from a copy of these locks.
+    #[test]
+    fn locks_have_no_cluster_history() {
+        for builtin in &ALL {
+            let lock: toml::Table = builtin.lock.parse().unwrap();
+            for key in ["secret", "keys", "certificates-before"] {
+                let name = builtin.name;
+                assert!(!lock.contains_key(key), "remove `{key}` from {name}.lock");
+            }
+        }
+    }
+}
