@@ -15,7 +15,8 @@ fn cargo_install_produces_an_optimised_binary() {
     let args = line.unwrap().split(' ').skip(1);
     // Reused between runs, because compiling takes many minutes.
     let root = Path::new(env!("CARGO_TARGET_TMPDIR")).join("install");
-    let output = Command::new(env!("CARGO"))
+    // From PATH, so that rustup picks one toolchain. Otherwise a dependency's rust-toolchain.toml applies.
+    let output = Command::new("cargo")
         .args(args.map(|arg| if arg == "URL" { url.as_str() } else { arg }))
         .arg("--force")
         .env("CARGO_INSTALL_ROOT", &root)
