@@ -83,7 +83,9 @@ impl Cluster {
         options: &[&str],
     ) -> Self {
         let printed = fs_err::File::create(work.join("run.log")).unwrap();
-        if *KVM_UNUSABLE.get_or_init(|| choose(Arch::Amd64, work) == Accelerator::Tcg) {
+        if std::env::var_os("IMGBUILD_ACCELERATOR").is_none()
+            && *KVM_UNUSABLE.get_or_init(|| choose(Arch::Amd64, work) == Accelerator::Tcg)
+        {
             program.env("IMGBUILD_ACCELERATOR", "tcg");
         }
         let mut child = program
