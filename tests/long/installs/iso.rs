@@ -19,7 +19,7 @@ const PROMPT: &str = "type the name of the disk for a";
 
 fn pc_with_media(node_keys: &str) -> Pc {
     let pc = Pc::new(node_keys);
-    must(&mut pc.imgbuild("build physical.toml --format iso --out out"));
+    pc.build(&["--format", "iso"]);
     pc.sh("ln -s out/a.iso cd; truncate -s 4G target spare stick");
     must(&mut pc.imgbuild("flash --image out/a.iso stick --yes"));
     pc

@@ -132,7 +132,7 @@ fn interrupt(pc: &Pc, arguments: &str) {
 #[test]
 fn installs_from_a_rescue_system_and_ends_healthy() {
     let pc = Pc::new(&format!("# network.mac = \"{MAC}\""));
-    let built = must(&mut pc.imgbuild("build physical.toml --out out"));
+    let built = pc.build(&[]);
     assert_says(&built, &["install physical.toml a root@203.0.113.5"]);
     fs_err::os::unix::fs::symlink(rescue_system(&pc.path("physical.lock")), pc.path("rescue"))
         .unwrap();

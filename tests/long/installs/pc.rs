@@ -1,7 +1,7 @@
 //! A PC in QEMU. In a private network namespace, its ports are at the node's real address.
 
 use crate::support::fixtures::inputs::{first_nodes, own_recipe};
-use crate::support::{must, scratch, shared_store};
+use crate::support::{imgbuild, must, scratch, shared_store};
 use imgbuild_base::Arch;
 use imgbuild_lab::accel::Accelerator;
 use std::io::{Read as _, Write as _};
@@ -66,6 +66,14 @@ impl Pc {
         let mut command = self.command(env!("CARGO_BIN_EXE_imgbuild"));
         command.args(arguments.split_whitespace());
         command
+    }
+
+    /// Builds the recipe into `out`. This runs outside the namespace, because it may download.
+    #[track_caller]
+    pub(super) fn build(&self, options: &[&str]) -> String {
+        let mut build = imgbuild();
+        build.args(["build", "physical.toml", "--out", "out"]);
+        must(build.args(options).current_dir(self.dir.path()))
     }
 
     /// Returns the time of the last write to each disk.
