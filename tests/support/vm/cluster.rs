@@ -1,6 +1,7 @@
 //! A cluster under `imgbuild run`, driven through its standard input and JSON output, and queried
 //! with curl over mutual TLS.
 
+use crate::support::nodes::containers::eventually;
 use crate::support::{imgbuild, must, run};
 use imgbuild_base::Arch;
 use imgbuild_lab::accel::{Accelerator, choose};
@@ -162,11 +163,18 @@ impl Cluster {
             \x20 if data[at + 4:at + 8] == b'IDAT': body += data[at + 8:at + 8 + length]\n\
             \x20 at += length + 12\n\
             print(max(zlib.decompress(body)))";
-        let shown = self.ask_lab(&["screen", node]);
-        let (text, picture) = shown.trim().rsplit_once("picture: ").unwrap();
-        crate::support::fixtures::inputs::assert_says(text, words);
+        // etcd can be healthy before the node has finished booting.
+        let picture = eventually(&format!("{words:?} on the screen of {node}"), || {
+            let shown = self.ask_lab(&["screen", node]);
+            let (text, picture) = shown.trim().rsplit_once("picture: ").unwrap();
+            if words.iter().all(|word| text.contains(word)) {
+                Ok(picture.to_owned())
+            } else {
+                Err(text.to_owned())
+            }
+        });
         // In a black PNG, the only non-zero bytes are the filter types, which are at most 4.
-        let brightest = must(Command::new("python3").args(["-c", COLOURS, picture]));
+        let brightest = must(Command::new("python3").args(["-c", COLOURS, &picture]));
         assert!(
             brightest.trim().parse::<u8>().unwrap() > 4,
             "{picture} is black"
