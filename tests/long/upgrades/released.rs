@@ -7,7 +7,7 @@ use crate::support::fixtures::released_version::Older;
 use crate::support::nodes::first_year::{Year, done, etcd_started};
 use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
-use crate::support::vm::secured_node::SecuredNode;
+use crate::support::vm::secured_node::{SecuredNode, add_shell};
 use crate::support::{imgbuild, must, must_fail, scratch};
 use std::process::Command;
 
@@ -91,8 +91,10 @@ fn renew_deploy_and_roll_back(commit: &str) {
 fn signed_node_from_2e30602_gains_the_modules_layer_and_rolls_back() {
     let _turn = boot_slots::machine();
     let older = Older::compile("2e30602");
-    let one_node = |text: String| first_nodes(&text, 1).to_owned();
-    let mut node = SecuredNode::start_with(older.imgbuild(), &[], one_node);
+    let dir = scratch();
+    let recipe = older.recipe_copy(&dir.path().join("recipes"), "secure-3node");
+    add_shell(&recipe, |text| first_nodes(&text, 1).to_owned());
+    let mut node = SecuredNode::start_in(dir, recipe, older.imgbuild(), &[]);
     node.fill();
 
     let deployed = done(&mut node.imgbuild("deploy --yes"));

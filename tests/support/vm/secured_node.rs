@@ -251,7 +251,7 @@ impl SecuredNode {
     }
 }
 
-fn add_shell(recipe: &Path, change: impl Fn(String) -> String) {
+pub fn add_shell(recipe: &Path, change: impl Fn(String) -> String) {
     let text = fs_err::read_to_string(recipe).unwrap();
     let text = text.replace("[access]\n", "[access]\nconsole = \"shell\"\n");
     fs_err::write(recipe, change(text)).unwrap();
