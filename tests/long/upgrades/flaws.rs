@@ -93,9 +93,10 @@ fn cluster_built_by_2e30602_is_repaired_without_downtime() {
         &["backup: this deploy removes", keep],
     );
     interrupt_deploy(&nodes);
-    // Old and new members form one cluster.
+    // Old and new members form one cluster. The second one may or may not have been told to reboot.
     nodes.wait();
-    assert_eq!(open_ports(), 1);
+    let old_members = open_ports();
+    assert!(matches!(old_members, 1 | 2), "{old_members} old members");
     must(&mut nodes.imgbuild("deploy"));
     writer.end().assert_kept(&nodes);
     assert_eq!(open_ports(), 0);
