@@ -2,7 +2,7 @@
 
 use super::pc::{ADDRESS, MAC, Pc};
 use crate::support::fixtures::inputs::{assert_says, object, own_recipe, packages, replace_in};
-use crate::support::{must, must_fail, repository, run, shared_store};
+use crate::support::{build, must, must_fail, repository, run, shared_store};
 use imgbuild_base::Digest;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -96,7 +96,9 @@ fn refusals_change_nothing(pc: &Pc) {
         "physical.toml a --disk TARGET",
         &["several network cards", &format!("mac = \"{MAC}\"")],
     );
-    own_recipe(&pc.path(""), "hybrid");
+    // Fetch its packages now: `install` runs in a namespace without a network.
+    let hybrid = own_recipe(&pc.path(""), "hybrid");
+    build(hybrid.to_str().unwrap(), &pc.path("hybrid"));
     let physical = "hardware = \"physical\"";
     refused(
         &format!("hybrid.toml etcd-0 --disk {usb}"),
