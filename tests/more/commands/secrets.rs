@@ -66,7 +66,9 @@ impl Needles {
             .lines()
             .filter(|line| !line.starts_with("-----"))
             .collect();
-        for line in body.iter().filter(|line| line.len() >= 40) {
+        // Every OpenSSH ed25519 key starts with the same line, including those in Go's modules.
+        let header = usize::from(pem.contains("OPENSSH"));
+        for line in body[header..].iter().filter(|line| line.len() >= 40) {
             self.put(name, "PEM", line.as_bytes());
         }
         let der = unbase64(&body.concat());
