@@ -3,6 +3,7 @@
 //! count.
 
 use crate::support::fixtures::inputs::sums;
+use crate::support::fixtures::pi_card::recipe_without_etcd;
 use crate::support::{extract_boot, imgbuild, must, must_fail, scratch, shared_scratch, tool};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
@@ -431,11 +432,11 @@ fn removes_stale_files_from_earlier_builds() {
 #[test]
 fn os_list_for_raspberry_pi_imager_is_accurate() {
     let dir = scratch();
-    let recipe = recipe(dir.path(), "pi-3node");
+    let recipe = recipe_without_etcd(dir.path(), "pi-3node", &[""; 2]);
     let out = dir.path().join("out");
     // xz is slow, so build only one node.
     let mut list = build(&recipe, &out, "os-list");
-    list.args(["--node", "pi-1"]);
+    list.args(["--node", "n1"]);
     must(list.args(["--base-url", "https://images.example.org/home"]));
     let list: Value =
         serde_json::from_slice(&fs_err::read(out.join("os-list.json")).unwrap()).unwrap();

@@ -2,6 +2,7 @@
 //! initramfs and boot files.
 
 use crate::support::fixtures::inputs::{files_below, recipe_copy, sums};
+use crate::support::fixtures::pi_card::recipe_without_etcd;
 use crate::support::tools::loop_device::Loop;
 use crate::support::{
     any_image, boot_offset, extract_boot, imgbuild, must, must_fail, scratch, shared_scratch, tool,
@@ -19,9 +20,9 @@ pub(super) struct Built {
 }
 
 impl Built {
-    fn of(recipe: &str) -> Self {
+    fn of(write_recipe: impl FnOnce(&Path) -> PathBuf) -> Self {
         let dir = shared_scratch();
-        let file = recipe_copy(&dir.join("recipe"), recipe);
+        let file = write_recipe(&dir.join("recipe"));
         let out = dir.join("out");
         must(imgbuild().arg("build").arg(file).arg("--out").arg(&out));
         sums(&out);
@@ -32,17 +33,19 @@ impl Built {
 
     pub(super) fn vm() -> &'static Self {
         static BUILT: OnceLock<Built> = OnceLock::new();
-        BUILT.get_or_init(|| Self::of("vm-3node"))
+        BUILT.get_or_init(|| Self::of(|dir| recipe_copy(dir, "vm-3node")))
     }
 
     pub(super) fn pi() -> &'static Self {
         static BUILT: OnceLock<Built> = OnceLock::new();
-        BUILT.get_or_init(|| Self::of("pi-2node"))
+        BUILT.get_or_init(|| Self::of(|dir| recipe_copy(dir, "pi-2node")))
     }
 
+    /// Has no etcd, which would take minutes to compile for a third architecture.
+    /// `tests/long/builds/architectures.rs` checks that one.
     fn pi64() -> &'static Self {
         static BUILT: OnceLock<Built> = OnceLock::new();
-        BUILT.get_or_init(|| Self::of("pi-3node"))
+        BUILT.get_or_init(|| Self::of(|dir| recipe_without_etcd(dir, "pi-3node", &[""; 3])))
     }
 
     fn images(&self) -> Vec<PathBuf> {
@@ -77,6 +80,16 @@ pub(super) fn assert_has(text: &str, words: &[&str]) {
     for word in words {
         assert!(text.contains(word), "{word:?} is not in:\n{text}");
     }
+}
+
+/// Returns each build with the prefixes of its layers' names.
+fn builds_and_layers() -> [(&'static Built, &'static [&'static str]); 3] {
+    const ALL: &[&str] = &["00-base-", "05-modules-", "10-etcd-", "20-"];
+    [
+        (Built::vm(), ALL),
+        (Built::pi(), ALL),
+        (Built::pi64(), &["00-base-", "05-modules-", "20-"]),
+    ]
 }
 
 #[test]
@@ -120,7 +133,7 @@ fn partition_tables_are_valid() {
     // The image has the size set in the recipe, but is mostly sparse.
     assert_eq!(fs_err::metadata(&vm[0]).unwrap().len(), 384 << 20);
     // Limits on the allocated size, in MB.
-    for (images, most) in [(&vm, 75), (&pi, 120), (&pi64, 150)] {
+    for (images, most) in [(&vm, 75), (&pi, 120), (&pi64, 130)] {
         for image in images {
             let used = tool("du", &["--block-size=1", text(image)]);
             let used: u64 = used.split_whitespace().next().unwrap().parse().unwrap();
@@ -132,7 +145,7 @@ fn partition_tables_are_valid() {
 
 #[test]
 fn boot_volumes_are_valid() {
-    for built in [Built::vm(), Built::pi(), Built::pi64()] {
+    for (built, layers) in builds_and_layers() {
         for image in built.images() {
             let dir = scratch();
             let volume = dir.path().join("volume");
@@ -159,7 +172,7 @@ fn boot_volumes_are_valid() {
             let hidden = format!("hidden sectors {}", boot_offset(&image) / 512);
             assert_has(&kind, &[&hidden]);
             let listing = tool("mdir", &["-/", "-b", "-i", text(&volume), "::"]);
-            for layer in ["00-base-", "05-modules-", "10-etcd-", "20-"] {
+            for layer in layers {
                 let path = format!("::/layers/{layer}");
                 let count = listing
                     .lines()
@@ -173,8 +186,8 @@ fn boot_volumes_are_valid() {
 
 #[test]
 fn layers_are_valid_squashfs() {
-    for built in [Built::vm(), Built::pi(), Built::pi64()] {
-        for begins in ["00-base-", "05-modules-", "10-etcd-", "20-"] {
+    for (built, layers) in builds_and_layers() {
+        for begins in layers {
             let layer = built.layer(begins);
             let info = tool("unsquashfs", &["-s", text(&layer)]);
             assert_has(
@@ -208,11 +221,7 @@ fn layers_are_valid_squashfs() {
 
 #[test]
 fn binaries_match_the_target_architecture() {
-    for (built, machine) in [
-        (Built::vm(), "x86-64"),
-        (Built::pi(), "ARM, EABI5"),
-        (Built::pi64(), "ARM aarch64"),
-    ] {
+    for (built, machine) in [(Built::vm(), "x86-64"), (Built::pi(), "ARM, EABI5")] {
         let dir = scratch();
         let to = dir.path().join("etcd");
         let mut unpack = Command::new("unsquashfs");

@@ -1,9 +1,10 @@
 //! Switching a Raspberry Pi from wired networking to Wi-Fi.
 
 use crate::private_inputs::search::{assert_nothing_published, search};
-use crate::support::fixtures::inputs::{assert_says, packages, write_secret};
+use crate::support::fixtures::inputs::{assert_says, packages};
+use crate::support::fixtures::pi_card::recipe_without_etcd;
 use crate::support::{
-    extract_layer, imgbuild, must, must_fail, repository, run, scratch, tool, unsquash, variant,
+    extract_layer, imgbuild, must, must_fail, repository, run, scratch, tool, unsquash,
 };
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
@@ -11,14 +12,12 @@ use std::process::Command;
 
 /// Creates and locks a variant of `pi-3node` that uses Wi-Fi.
 fn on_wifi(dir: &Path) -> PathBuf {
-    let recipe = variant(dir, "pi-3node", "wifi", |text| {
-        format!(
-            "{text}\n[network.wifi]\ncountry = \"DE\"\nssid = \"home\"\n\
-             passphrase_file = \"wifi.passphrase\"\n"
-        )
-    });
+    let recipe = recipe_without_etcd(dir, "pi-3node", &[""]);
+    let text = fs_err::read_to_string(&recipe).unwrap()
+        + "\n[network.wifi]\ncountry = \"DE\"\nssid = \"home\"\n\
+           passphrase_file = \"wifi.passphrase\"\n";
+    fs_err::write(&recipe, text).unwrap();
     must(imgbuild().arg("lock").arg(&recipe));
-    write_secret(&dir.join("wifi.secret"));
     recipe
 }
 
@@ -64,7 +63,7 @@ fn enabling_wifi_adds_the_expected_packages_and_files() {
     fs_err::write(&passphrase, "correct horse battery\n").unwrap();
     let shared = std::fs::Permissions::from_mode(0o644);
     fs_err::set_permissions(&passphrase, shared).unwrap();
-    let output = run(build().args(["--node", "pi-0"]));
+    let output = run(&mut build());
     let printed = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{printed}");
     assert_says(&printed, &["warning: other users can read", "chmod 600"]);
@@ -92,7 +91,7 @@ fn enabling_wifi_adds_the_expected_packages_and_files() {
             assert!(base.contains(&format!("/{name}\n")), "{link} leads nowhere");
         }
     }
-    let own = files("20-pi-0");
+    let own = files("20-n0");
     let config = own
         .lines()
         .find(|line| line.ends_with("/wpa_supplicant-wlan0.conf"));
@@ -114,9 +113,9 @@ fn assert_key_stays_private(dir: &Path, out: &Path) {
         .find_map(|line| line.trim().strip_prefix("psk="))
         .unwrap();
     fs_err::write(dir.join("markers"), format!("correct horse\n{key}\n")).unwrap();
-    unsquash(&extract_layer(out, "20-pi-0", dir), &dir.join("node"));
+    unsquash(&extract_layer(out, "20-n0", dir), &dir.join("node"));
     assert_says(&search(dir, &["node"]), &["wpa_supplicant-wlan0.conf"]);
-    assert_nothing_published(dir, "wifi", "");
+    assert_nothing_published(dir, "pi-3node", "");
 }
 
 /// The packages that Wi-Fi adds to `pi-3node`.
