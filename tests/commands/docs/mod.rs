@@ -258,6 +258,7 @@ fn every_first_year_command_is_tested() {
         "long/clusters/virtual_machines.rs",
         "more/boots/deploy.rs",
         "long/operations/first_year.rs",
+        "long/operations/single_node.rs",
         "more/commands/upgrade.rs",
     ]
     .map(|file| committed(&format!("tests/{file}")))

@@ -1,3 +1,5 @@
-//! Tests that go from a release archive to a healthy cluster on freshly installed distributions.
+//! Tests on hosts unlike the developer's: freshly installed distributions, and hosts without apt
+//! sources or a recent Go.
 
 mod distributions;
+mod tour;

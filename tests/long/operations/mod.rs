@@ -1,8 +1,9 @@
-//! Operations on running nodes in namespaces: a first year, clients, failures and migrations.
+//! Operations on running nodes, mostly in namespaces: a first year, clients, failures and migrations.
 
 mod clients;
 mod first_year;
 mod moving;
 mod others;
 mod recovery;
+mod single_node;
 mod troubles;

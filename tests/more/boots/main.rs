@@ -6,7 +6,6 @@
 mod support;
 
 mod deploy;
-mod live_changes;
 mod local_users;
 mod node_access;
 mod raspberry_pi;

@@ -1,12 +1,12 @@
 //! Boot tests for the `secure-3node` recipe. `tests/long/secured` covers more attacks, power cuts
 //! and the cluster lifecycle.
 
-use crate::live_changes;
 use crate::local_users::assert_private;
 use crate::support::fixtures::inputs::{assert_says, recipe_copy};
 use crate::support::nodes::first_year::done;
 use crate::support::vm::boot_slots;
 use crate::support::vm::console::Console;
+use crate::support::vm::live_changes;
 use crate::support::vm::power_cut::SYSTEMD;
 use crate::support::vm::secured_node::{LOCKED, NODE, SEALING, SecuredNode, secrets_on};
 use crate::support::{imgbuild, must_fail, scratch};

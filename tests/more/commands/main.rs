@@ -71,7 +71,6 @@ mod sync_state;
 mod templates;
 mod terminals;
 mod test_runners;
-mod tour;
 mod typed;
 mod units;
 mod update_hooks;

@@ -60,7 +60,7 @@ fn types() -> BTreeSet<String> {
 }
 
 /// Some message types are covered elsewhere. Commands for running clusters are tested in `operate`
-/// and `tests/more/boots/deploy.rs`. `node`, `answer` and `healthy` are checked by `support::cluster`, which
+/// and the boot tests. `node`, `answer` and `healthy` are checked by `support::cluster`, which
 /// validates every line of `imgbuild run`. `reproduce` is checked by the tests that reproduce a
 /// release.
 #[test]

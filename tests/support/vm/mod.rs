@@ -5,6 +5,7 @@ pub mod board;
 pub mod boot_slots;
 pub mod cluster;
 pub mod console;
+pub mod live_changes;
 pub mod plain_debian;
 pub mod platform;
 pub mod power_cut;

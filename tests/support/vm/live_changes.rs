@@ -3,6 +3,7 @@
 use crate::support::fixtures::inputs::{assert_says, first_nodes, keep_few_modules, replace_in};
 use crate::support::must_fail;
 use crate::support::nodes::first_year::done;
+use crate::support::vm::cluster::Cluster;
 use crate::support::vm::console::Console;
 use std::path::Path;
 use std::process::Command;
@@ -65,20 +66,36 @@ ExecStop=sh -c 'echo -%N >>/run/log.worker'
 "#;
 
 /// Prints a checksum of the files that [`assert_applied`] changes.
-pub(crate) const FILES: &str = "set -- /etc/app/* /etc/systemd/system/worker* /etc/systemd/system/*/worker*; \
+pub const FILES: &str = "set -- /etc/app/* /etc/systemd/system/worker* /etc/systemd/system/*/worker*; \
                                 { stat -c '%N %f %u %g' $@; cat $@; } | md5sum";
 
-/// Reduces a built-in recipe to its first node, and adds [`SERVICES`]. Returns the new text.
-pub(crate) fn add_services(recipe: &Path) -> String {
+/// Reduces a built-in recipe to its first node, and adds [`SERVICES`].
+pub fn add_services(recipe: &Path) {
     keep_few_modules(recipe);
     let text = fs_err::read_to_string(recipe).unwrap();
     let text = format!("{}{SERVICES}", first_nodes(&text, 1));
-    fs_err::write(recipe, &text).unwrap();
-    text
+    fs_err::write(recipe, text).unwrap();
+}
+
+/// Boots the first node of a copy of `vm-3node` under Secure Boot, with [`SERVICES`] and a shell on
+/// its console.
+pub fn start(recipe: &Path, out: &Path) -> Cluster {
+    add_services(recipe);
+    replace_in(recipe, "[access]\n", "[access]\nconsole = \"shell\"\n");
+    // Leave space for two copies of the member's data.
+    let options = [
+        "--memory",
+        "256",
+        "--disk-size",
+        "1G",
+        "--firmware",
+        "secure-boot",
+    ];
+    Cluster::start(recipe.to_str().unwrap(), out, &options)
 }
 
 /// Changes a line, a mode and a PEM file of [`SERVICES`], and replaces a unit.
-pub(crate) fn assert_applied(recipe: &Path, deploy: &mut Command, console: &mut Console) {
+pub fn assert_applied(recipe: &Path, deploy: &mut Command, console: &mut Console) {
     console.run("boot=$(cat /proc/sys/kernel/random/boot_id)");
     for (old, new) in [
         ("line-1", "line-2"),
@@ -98,7 +115,7 @@ pub(crate) fn assert_applied(recipe: &Path, deploy: &mut Command, console: &mut 
 }
 
 /// Deploys a line with which the service crashes, and then restores the recipe.
-pub(crate) fn assert_crash_loop_rolls_back(recipe: &Path, deploy: &mut Command) {
+pub fn assert_crash_loop_rolls_back(recipe: &Path, deploy: &mut Command) {
     let crash = "echo unknown setting >&2; exit 1";
     replace_in(recipe, "echo line-2", crash);
     let error = must_fail(deploy.args(["--rollback-after", "90"]), 9);
