@@ -34,7 +34,7 @@ MORE_PACKAGES = ansible-core chromium chromium-driver containerd device-tree-com
 LONG_PACKAGES = buildah containernetworking-plugins postgresql-client runc slurm-client slurmctld slurmd
 LONG_PACKAGES += $(if $(shell command -v npm),,npm)
 
-.PHONY: all build quick install images test test-more test-long test-long-pending test-fast test-packages test-conda fuzz check check-style check-docs audit bench dist dist-test docs book recording clean
+.PHONY: all build quick install images test test-more test-long test-long-pending test-fast test-packages test-conda fuzz check check-style check-docs clippy audit bench dist dist-test docs book recording clean
 
 all: build
 
@@ -67,7 +67,7 @@ TEST += --config 'target."cfg(all())".runner = ["$(CURDIR)/tests/timed", "run"]'
 endif
 
 # These mostly run once, in a new clone, where incremental compilation only costs time.
-test test-more test-long test-long-pending check: export CARGO_INCREMENTAL ?= 0
+test test-more test-long test-long-pending check clippy: export CARGO_INCREMENTAL ?= 0
 
 test: test-packages
 	$(TEST) --lib --bin imgbuild --test commands --test boots
@@ -127,9 +127,11 @@ check-style: test-packages
 	$(CARGO) fmt --all --check
 	tests/shellcheck
 
-check: check-style check-docs $(DENY)
+check: check-style check-docs clippy $(DENY)
 	$(CARGO) fetch --locked
 	$(DENY) --frozen check licenses bans sources
+
+clippy:
 	$(CARGO) clippy --workspace --all-targets --locked -- -D warnings
 	$(CARGO) clippy --workspace --test '*' --locked -- -D warnings
 
