@@ -154,7 +154,7 @@ dist:
 
 dist-test: dist test-packages
 	IMGBUILD_DIST_BINARY=$$(realpath dist/imgbuild-*-$$(uname -m)) \
-	  $(CARGO) test --workspace --locked --test more_commands dist::
+	  $(CARGO) test --workspace --locked --test long artifacts::dist::
 
 # The committed copies of what the program says of itself, which a test compares; then the book.
 docs: quick

@@ -1,8 +1,12 @@
-//! Full compilations, and caches in object storage.
+//! Full compilations and installations, interrupted builds, third-party repositories, and caches in
+//! object storage.
 
 mod architectures;
 mod compiled;
 mod etcdctl;
 mod install;
+mod interruptions;
 mod object_storage;
+mod oracle;
+mod repositories;
 mod reproduce;

@@ -4,4 +4,5 @@ mod life;
 mod modes;
 mod recovery;
 mod released;
+mod tampering;
 mod threats;

@@ -1,5 +1,5 @@
-//! Differential tests. The interpreter is compared with dash and the real commands, and whole
-//! installations are compared with mmdebstrap, which actually runs the scripts.
+//! Compares the interpreter with dash and the real commands. `tests/long/builds/oracle` compares
+//! whole installations with mmdebstrap.
 #![allow(
     clippy::unwrap_used,
     reason = "a test ends where something is not as it must be"
@@ -7,4 +7,3 @@
 
 mod dash;
 mod endless;
-mod oracle;

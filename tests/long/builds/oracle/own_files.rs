@@ -3,7 +3,7 @@
 use imgbuild_base::{Arch, Epoch, Meta, Tree, TreePath};
 use imgbuild_scripts::install::update_certificates;
 
-const CERTIFICATE: &str = include_str!("../../../../../tests/recipes/files/own-ca.crt");
+const CERTIFICATE: &str = include_str!("../../../recipes/files/own-ca.crt");
 const PATH: &str = "usr/local/share/ca-certificates/Own CA.crt";
 const LIST: &str = "etc/ca-certificates.conf";
 /// The start of the names of the certificates that the recipe distrusts.

@@ -1,0 +1,5 @@
+//! What leaves the build machine: images in every format, releases, and imgbuild's own archive.
+
+mod dist;
+mod formats;
+mod publishing;
