@@ -2,4 +2,5 @@
 
 mod dist;
 mod formats;
+mod names;
 mod publishing;

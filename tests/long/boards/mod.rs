@@ -1,5 +1,6 @@
 //! Raspberry Pi tests.
 
+mod cards;
 mod clocks;
 mod device_trees;
 mod hardware;

@@ -1,12 +1,16 @@
-//! Full compilations and installations, interrupted builds, third-party repositories, and caches in
-//! object storage.
+//! Slow tests of building: compilers, maintainer scripts, repositories, the store and caches.
 
 mod architectures;
+mod cache;
 mod compiled;
+mod etcd_releases;
 mod etcdctl;
 mod install;
 mod interruptions;
 mod object_storage;
 mod oracle;
+mod overrides;
 mod repositories;
 mod reproduce;
+mod sizes;
+mod store;
