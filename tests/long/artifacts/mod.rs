@@ -1,4 +1,4 @@
-//! What leaves the build machine: images in every format, releases, and imgbuild's own archive.
+//! Tests of image formats, releases and imgbuild's own archive.
 
 mod dist;
 mod formats;

@@ -41,8 +41,8 @@ impl Built {
         BUILT.get_or_init(|| Self::of(|dir| recipe_copy(dir, "pi-2node")))
     }
 
-    /// Has no etcd, which would take minutes to compile for a third architecture.
-    /// `tests/long/builds/architectures.rs` checks that one.
+    /// Builds without etcd, because compiling it for a third architecture takes minutes.
+    /// `tests/long/builds/architectures.rs` checks the arm64 binaries.
     fn pi64() -> &'static Self {
         static BUILT: OnceLock<Built> = OnceLock::new();
         BUILT.get_or_init(|| Self::of(|dir| recipe_without_etcd(dir, "pi-3node", &[""; 3])))
