@@ -76,6 +76,7 @@ fn is_interruption(error: &io::Error) -> bool {
 /// Takes the exclusive lock at `path` for building `what`. If it has to wait, reports the holder
 /// recorded in the lock file.
 pub(crate) fn exclusive(path: &Path, what: &str, events: &Events) -> Result<StepLock, StoreError> {
+    let label = format!("process {}", std::process::id());
     let mut file = open(path)?;
     if !attempt(&file, LockMode::Exclusive)? {
         let mut holder = String::new();
@@ -84,19 +85,19 @@ pub(crate) fn exclusive(path: &Path, what: &str, events: &Events) -> Result<Step
         let _ = Read::by_ref(&mut file)
             .take(200)
             .read_to_string(&mut holder);
-        let by = match holder.trim() {
-            "" => String::new(),
-            holder => format!(" ({holder})"),
+        let holder = match holder.trim() {
+            "" => "another imgbuild process".to_owned(),
+            // Two programs from one Go module share a workspace, for example.
+            holder if holder == label => "another step".to_owned(),
+            holder => format!("another imgbuild process ({holder})"),
         };
-        events.note(format!(
-            "waiting for another imgbuild process{by} to finish {what}"
-        ));
+        events.note(format!("waiting for {holder} to finish {what}"));
         wait(&file, LockMode::Exclusive)?;
     }
     // Best effort: on a full disk, the lock still works without its label.
     let _ = file
         .set_len(0)
         .and_then(|()| file.rewind())
-        .and_then(|()| writeln!(file, "process {}", std::process::id()));
+        .and_then(|()| writeln!(file, "{label}"));
     Ok(StepLock { _file: file })
 }

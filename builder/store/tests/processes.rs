@@ -3,7 +3,7 @@
 
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
-use imgbuild_base::{Digest, Events};
+use imgbuild_base::{Digest, Event, Events};
 use imgbuild_store::{
     ExpectedObject, StepKey, StepKind, StepOutput, StepResult, Store, StoreError,
 };
@@ -12,6 +12,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdout, Command, Stdio};
+use std::sync::mpsc;
+use std::time::Duration;
 
 fn main() {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
@@ -21,10 +23,11 @@ fn main() {
         return play(part, Path::new(path));
     }
     type Test = (&'static str, fn());
-    let tests: [Test; 5] = [
+    let tests: [Test; 6] = [
         ("a killed run leaves the store sound", killed),
         ("racing processes build a step once", racing),
         ("a killed builder's lock is free", killed_builder),
+        ("a waiting process names the lock's holder", waiting),
         ("a store without rights is read, not written", no_rights),
         ("an object that cannot be read is made again", unreadable),
     ];
@@ -80,7 +83,7 @@ fn play(part: &str, path: &Path) {
             ready();
             let built = store.realise(&step(), "etcd", || {
                 println!("built");
-                std::thread::sleep(std::time::Duration::from_millis(50));
+                std::thread::sleep(Duration::from_millis(50));
                 let object = store.put(b"etcd")?;
                 Ok::<_, StoreError>(StepResult {
                     what: "etcd".to_owned(),
@@ -237,6 +240,30 @@ fn killed_builder() {
     child.kill().unwrap();
     child.wait().unwrap();
     drop(store.lock(&step(), "etcd").unwrap());
+}
+
+fn waiting() {
+    let directory = tempfile::tempdir().unwrap();
+    let (mut child, _output) = start("builder", directory.path());
+    let (sender, notes) = mpsc::channel();
+    let events = Events::new(move |event| {
+        if let Event::Note(text) = event {
+            sender.send(text).unwrap();
+        }
+    });
+    let store = Store::open(directory.path(), &events).unwrap();
+    let note = std::thread::scope(|scope| {
+        scope.spawn(|| drop(store.lock(&step(), "etcd").unwrap()));
+        let note = notes.recv_timeout(Duration::from_secs(60));
+        child.kill().unwrap();
+        note
+    });
+    child.wait().unwrap();
+    let expected = format!(
+        "waiting for another imgbuild process (process {}) to finish etcd",
+        child.id()
+    );
+    assert_eq!(note, Ok(expected));
 }
 
 fn no_rights() {

@@ -160,7 +160,7 @@ fn concurrent_threads_build_a_step_once() {
 }
 
 #[test]
-fn waiting_for_a_lock_is_reported() {
+fn waiting_for_a_step_of_the_same_process_is_reported() {
     let directory = tempfile::tempdir().unwrap();
     let notes = Arc::new(Mutex::new(Vec::new()));
     let heard = notes.clone();
@@ -179,10 +179,7 @@ fn waiting_for_a_lock_is_reported() {
         }
         drop(held);
     });
-    let expected = format!(
-        "waiting for another imgbuild process (process {}) to finish the disk of n1",
-        std::process::id()
-    );
+    let expected = "waiting for another step to finish the disk of n1";
     assert_eq!(*notes.lock().unwrap(), [expected]);
 }
 
