@@ -285,13 +285,17 @@ fresh_copies() {
 
 measure_mmdebstrap() {
   need mmdebstrap mmdebstrap
-  local names
+  local names sources=()
+  # Given a mirror, mmdebstrap no longer adds updates, and the lock's kernel may be one.
+  if [ -n "${BENCH_MIRROR:-}" ]; then
+    sources=("deb $BENCH_MIRROR trixie main" "deb $BENCH_MIRROR trixie-updates main"
+      "deb $BENCH_MIRROR-security trixie-security main")
+  fi
   names=$(awk '/^\[\[debian.package\]\]/ { package = 1 }
     package && $1 == "name" { gsub(/"/, "", $3); print $3; package = 0 }' \
     "$dir/recipes/vm-3node.lock" | paste -sd,)
   rm -f "$dir/root.tar"
-  timed mmdebstrap --variant=essential --include="$names" trixie "$dir/root.tar" \
-    ${BENCH_MIRROR:+"$BENCH_MIRROR"}
+  timed mmdebstrap --variant=essential --include="$names" trixie "$dir/root.tar" "${sources[@]}"
   report "mmdebstrap: one root as tar, download included"
   rm -f "$dir/root.tar"
   # The same of ours: a store with etcd and no package.
