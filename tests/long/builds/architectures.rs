@@ -1,6 +1,7 @@
-//! Checks that each recipe's etcd is built for the architecture of its images.
+//! Builds with etcd for every architecture, which would take too long in the gate.
 
-use crate::support::{build, extract_layer, must, scratch};
+use crate::support::{any_image, build, extract_layer, must, scratch};
+use std::os::unix::fs::MetadataExt;
 use std::process::Command;
 
 #[test]
@@ -31,4 +32,12 @@ fn binaries_match_the_image_architecture() {
             assert!(kind.contains("statically linked"), "{recipe}: {kind}");
         }
     }
+}
+
+#[test]
+fn card_of_a_64_bit_pi_holds_at_most_150_mb() {
+    let dir = scratch();
+    let image = any_image(&build("pi-3node", &dir.path().join("out")));
+    let used = fs_err::metadata(image).unwrap().blocks() * 512;
+    assert!(used <= 150_000_000, "the image holds {used} bytes");
 }
