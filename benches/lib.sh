@@ -289,7 +289,7 @@ measure_mmdebstrap() {
   # Given a mirror, mmdebstrap no longer adds updates, and the lock's kernel may be one.
   if [ -n "${BENCH_MIRROR:-}" ]; then
     sources=("deb $BENCH_MIRROR trixie main" "deb $BENCH_MIRROR trixie-updates main"
-      "deb $BENCH_MIRROR-security trixie-security main")
+      "deb ${BENCH_MIRROR%/}-security trixie-security main")
   fi
   names=$(awk '/^\[\[debian.package\]\]/ { package = 1 }
     package && $1 == "name" { gsub(/"/, "", $3); print $3; package = 0 }' \
