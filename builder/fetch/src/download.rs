@@ -335,7 +335,7 @@ impl DownloadContext {
         let client = self.client.get(&self.options, &self.events)?;
         let request =
             |url: &Url| Ok(http::request(client, url, offset).headers(self.headers.get(url)));
-        http::follow(self.options.stall_timeout, url, request).await
+        http::follow(self.options.stall_timeout, url, |_| false, request).await
     }
 
     /// Whether an attempt was fast enough to justify resuming from the same location.

@@ -6,6 +6,7 @@ use crate::internal;
 use crate::length::Length;
 use crate::options::FetchOptions;
 use crate::sink::PartialFile;
+use hyper_util::client::proxy::matcher::Matcher;
 use imgbuild_base::event::Task;
 use reqwest::header::{CONTENT_RANGE, DATE, HeaderMap, LOCATION, RANGE, RETRY_AFTER};
 use reqwest::{Client, RequestBuilder, Response, StatusCode, Url};
@@ -106,10 +107,12 @@ fn retry_after(headers: &HeaderMap) -> Option<Duration> {
 }
 
 /// Follows redirects and returns the final response. `request` is called for each URL, so that
-/// credentials need not follow a redirect to a different server.
+/// credentials need not follow a redirect to a different server. `ignores_proxies` tells for which URLs
+/// its client does that.
 pub(crate) async fn follow(
     stall: Duration,
     asked: &Url,
+    ignores_proxies: fn(&Url) -> bool,
     request: impl Fn(&Url) -> Result<RequestBuilder, MirrorFault>,
 ) -> Result<Response, MirrorFault> {
     let mut url = asked.clone();
@@ -117,7 +120,8 @@ pub(crate) async fn follow(
         let request = request(&url)?;
         let response = timeout(stall, request.send()).await;
         let response = response.map_err(|_| stalled(stall))?;
-        let response = response.map_err(|error| sending(&error))?;
+        let response = response
+            .map_err(|error| sending(&error, Some(&url).filter(|url| !ignores_proxies(url))))?;
         let Some(to) = target_of(&response)? else {
             return Ok(response);
         };
@@ -217,12 +221,23 @@ fn range_start(response: &Response) -> Option<u64> {
     start.parse().ok()
 }
 
-fn sending(error: &reqwest::Error) -> MirrorFault {
-    if error.is_connect() {
-        MirrorFault::Connect(reason(error))
-    } else {
-        MirrorFault::Protocol(reason(error))
+/// Classifies a failed request. `proxied` is its URL, unless the client ignores proxies.
+fn sending(error: &reqwest::Error, proxied: Option<&Url>) -> MirrorFault {
+    let mut why = reason(error);
+    if let Some(proxy) = proxied.and_then(find_proxy) {
+        why = format!("{why}, through the proxy {proxy} that the environment sets");
     }
+    if error.is_connect() {
+        MirrorFault::Connect(why)
+    } else {
+        MirrorFault::Protocol(why)
+    }
+}
+
+/// Returns the address of the proxy that reqwest chooses for `url`, without credentials.
+fn find_proxy(url: &Url) -> Option<String> {
+    let proxy = Matcher::from_system().intercept(&url.as_str().parse().ok()?)?;
+    Some(proxy.uri().to_string().trim_end_matches('/').to_owned())
 }
 
 /// Returns the root cause, since the outer errors add no information.

@@ -44,7 +44,7 @@ impl Connection {
         url: &Url,
         request: impl Fn(&Client, &Url) -> RequestBuilder,
     ) -> Result<Response, MirrorFault> {
-        http::follow(self.options.stall_timeout, url, |url| {
+        http::follow(self.options.stall_timeout, url, is_loopback, |url| {
             let client = if is_loopback(url) {
                 &self.local
             } else {

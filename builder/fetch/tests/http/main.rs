@@ -1,6 +1,7 @@
 //! Download tests against a loopback server with scripted misbehaviour.
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
+mod proxies;
 mod redirects;
 mod server;
 mod sinks;
