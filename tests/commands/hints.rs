@@ -103,11 +103,10 @@ fn build_hints_work_outside_the_recipe_directory() {
     assert_says(&error, &["qemu"]);
     assert_eq!(fs_err::read_dir(case.path("here")).unwrap().count(), 1);
 
-    // Relocking fails offline, but the error shows that the command targets the right lock.
-    let line = one(&output, " lock ");
-    assert!(line.contains("--renew"), "{line}");
-    let error = must_fail(&mut case.paste(&format!("{line} --offline")), 5);
-    assert_says(&error, &["trixie", "offline"]);
+    let line = one(&output, " --renew");
+    must(&mut case.paste(&format!("{line} --offline")));
+    let lock = fs_err::read_to_string(case.recipe.with_extension("lock")).unwrap();
+    assert!(lock.contains("\ncertificates = "), "{line}");
 
     // The last hint must work without etcdctl on the host. Use a subcommand that doesn't need a
     // running cluster.

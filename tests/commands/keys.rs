@@ -103,15 +103,15 @@ fn client_certificate_outliving_the_ca_reports_dates_and_days() {
         issue.arg(days.to_string());
         issue
     };
-    // The lock is dated 2026-09-21, and the CA is valid for 3650 days.
+    // The lock is dated 2026-09-21, and the CA is valid for 7300 days.
     let printed = must_fail(&mut issue(9000), 3);
     assert_says(
         &printed,
-        &["2051-05-13", "2036-09-18", "at least 5350 days"],
+        &["2051-05-13", "2046-09-16", "at least 1700 days"],
     );
     assert!(!printed.contains("since 1970"), "{printed}");
-    must_fail(&mut issue(9000 - 5350 + 1), 3);
-    must(&mut issue(9000 - 5350));
+    must_fail(&mut issue(9000 - 1700 + 1), 3);
+    must(&mut issue(9000 - 1700));
 }
 
 #[test]
@@ -155,11 +155,11 @@ fn reports_timestamps_that_yield_invalid_certificates() {
     assert_eq!(in_1980(&["pki", "home.toml", "client", "me"]), Some(0));
     let lock = home.join("home.lock");
     let text = fs_err::read_to_string(&lock).unwrap();
-    fs_err::write(&lock, text.replace("1790000000", "1600000000")).unwrap();
+    fs_err::write(&lock, text.replace("1790000000", "1200000000")).unwrap();
     let output = run(&mut home.build());
     let printed = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{printed}");
-    assert_says(&printed, &["expired on 2021-09-13", "lock", "--renew"]);
+    assert_says(&printed, &["expired on 2018-01-07", "lock", "--renew"]);
 }
 
 #[test]

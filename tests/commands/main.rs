@@ -8,6 +8,7 @@ mod support;
 mod boards;
 mod completions;
 mod docs;
+mod expiry;
 mod extends;
 mod hints;
 mod init;

@@ -124,6 +124,8 @@ pub(crate) struct IssueContext<'a> {
     pub(crate) services: &'a ServiceAuthorities,
     /// The generation of the CAs that sign.
     pub(crate) generation: u32,
+    /// The validity in days that ends with the CA's if necessary. Others must fit.
+    pub(crate) default_days: Option<u32>,
 }
 
 /// The subject of a certificate.
@@ -192,7 +194,13 @@ impl IssueContext<'_> {
     /// Returns a certificate's validity period.
     pub(crate) fn validity(&self, leaf: LeafPki) -> Result<Validity, ComposeNodeError> {
         let wanted = Validity::starting(self.issuance.from, leaf.days)?;
-        Ok(wanted.not_before_that_of(self.authority.certificate().validity()))
+        let authority = self.authority.certificate().validity();
+        let wanted = wanted.not_before_that_of(authority);
+        Ok(if Some(leaf.days) == self.default_days {
+            wanted.not_after_that_of(authority)
+        } else {
+            wanted
+        })
     }
 
     /// Issues a client certificate defined in the recipe. It is identical wherever it is installed.

@@ -72,7 +72,7 @@ mod updates;
 
 pub use client_request::ClientRequest;
 pub use clock::{CLOCK_FLOOR, ClockError, certificates, check_clock, leaves};
-pub use composer::{CERTIFICATES_UNTIL, CONFIG_TXT, Composer, Secrets};
+pub use composer::{CERTIFICATES_UNTIL, CONFIG_TXT, Composer, PACKAGES_LOCKED, Secrets};
 pub use contents::{Contents, Data, FileEntry};
 pub use data_dir::{directories, log_dir};
 pub use editions::edition_warnings;

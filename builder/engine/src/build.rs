@@ -92,6 +92,8 @@ fn build_into(request: &Request, private: impl Fn(PrivateFile<'_>)) -> Result<Bu
         admin,
         secret: (file.path().to_owned(), new_secret),
         facts: composer.facts()?,
+        expiry: request.expiry.clone(),
+        packages_locked: request.lock.epoch,
         steps: assembly.steps(),
         took: started.elapsed(),
     })

@@ -2,7 +2,8 @@
 
 use crate::graph::StepCount;
 use crate::output::names::OutputNames;
-use imgbuild_base::{Digest, NodeName};
+use crate::project::expiry::Expiry;
+use imgbuild_base::{Digest, Epoch, NodeName};
 use imgbuild_cluster::ClusterSummary;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::Format;
@@ -58,6 +59,9 @@ pub struct Built {
     /// Path of the secret file, and whether this build created it.
     pub secret: (PathBuf, bool),
     pub facts: ClusterSummary,
+    pub expiry: Expiry,
+    /// The time at which the packages were locked.
+    pub packages_locked: Epoch,
     /// Number of steps run and reused.
     pub steps: StepCount,
     pub took: Duration,

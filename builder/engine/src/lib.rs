@@ -61,6 +61,7 @@
 //! # }
 //! ```
 
+pub mod boot_loader;
 pub mod build;
 pub mod built;
 pub mod checks;

@@ -6,6 +6,7 @@ use crate::signatures::Signatures;
 use imgbuild_base::{
     AnyError, Arch, ByteSize, Digest, Epoch, EtcdNote, Failure, Tree, TreePath, quoted, with_causes,
 };
+use imgbuild_cluster::CERTIFICATES_UNTIL;
 use imgbuild_cluster::identity::NODE_IDENTITY;
 use imgbuild_formats::boot_partition::{LAYERS, is_node_layer};
 use imgbuild_formats::source::Source;
@@ -264,6 +265,16 @@ impl Inspection {
     pub fn until(&self) -> Option<Epoch> {
         self.certificates.iter().map(|one| one.until).min()
     }
+}
+
+/// Returns the expiry in the topmost layer, which is the node's own or one of renewed certificates.
+pub(crate) fn read_expiry<S: Source>(disk: &Opened<S>) -> Option<Epoch> {
+    let layer = disk.layers().into_iter().last()?;
+    let wanted =
+        |path: &TreePath, size| path.as_str() == CERTIFICATES_UNTIL && size <= MAX_FILE_SIZE;
+    let tree = squashfs::read_where(&disk.source(layer.content), &LIMITS, wanted).ok()?;
+    let text = std::str::from_utf8(tree.file(CERTIFICATES_UNTIL)?).ok()?;
+    text.trim().parse().ok().map(Epoch::from_u32)
 }
 
 fn damaged(error: &dyn Error) -> AnyError {

@@ -2,7 +2,8 @@
 
 use crate::advice::{Advice, Urgency};
 use crate::node::Protection;
-use imgbuild_base::{AnyError, Failure, Untrusted};
+use imgbuild_base::{AnyError, Digest, Failure, Untrusted};
+use imgbuild_engine::boot_loader::SignedLoader;
 use imgbuild_engine::images::node_disk::NodeSystem;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{Encryption, Node};
@@ -35,6 +36,32 @@ pub(crate) fn check_kind(system: &NodeSystem, has: &Protection) -> Result<(), An
     let text =
         format!("`image.{key}` has changed for {node}, and cannot be changed on a running node");
     Err(Failure::Recipe.error(text).hint(remedy))
+}
+
+/// Reports a node whose shim or systemd-boot differs from the lock's. `locked` returns the digest of
+/// the lock's program, if it is available. The remedy uses `NAME` as a placeholder for the recipe.
+pub fn compare_loaders(
+    node: &str,
+    has: &Protection,
+    locked: impl Fn(SignedLoader) -> Option<Digest>,
+) -> Option<Advice> {
+    let differs = |loader: &SignedLoader| {
+        let running = has.signed_loaders.get(loader.as_str());
+        running.is_some_and(|running| locked(*loader).is_some_and(|locked| locked != *running))
+    };
+    let different = SignedLoader::ALL.into_iter().filter(differs);
+    let names: Vec<&str> = different.map(SignedLoader::as_str).collect();
+    (!names.is_empty()).then(|| Advice {
+        urgency: Urgency::Soon,
+        finding: format!(
+            "{node} boots with a different {} than the lock's; Secure Boot stops it once that is revoked",
+            names.join(" and ")
+        ),
+        remedy: format!(
+            "`deploy` keeps Debian's boot loaders: replace them with `imgbuild flash NAME {node} \
+             --keep-state`, before you update the machine's firmware or its dbx"
+        ),
+    })
 }
 
 /// Reports where a node has less protection than its recipe requires. Remedies use `NAME` as a

@@ -3,7 +3,7 @@
 //! A snapshot is a member's database followed by its SHA-256. It contains every key of the cluster,
 //! so only its owner may read it. It gets its final name only once it is complete.
 
-use crate::api::{Endpoint, EtcdClient};
+use crate::api::{EXPIRED_HINT, Endpoint, EtcdClient};
 use crate::survey::{MemberRole, Survey, SurveyedMember};
 use imgbuild_base::{AnyError, Digest, Events, Failure, Hashed, Hasher, event::Unit, with_causes};
 use imgbuild_engine::output::PendingFile;
@@ -131,7 +131,12 @@ fn source(survey: &Survey) -> Result<(&SurveyedMember, &Endpoint), AnyError> {
                 Some(format!("{}: {reason}", member.name))
             })
             .collect();
-        Failure::Cluster.error(format!("no member responds: {}", reasons.join("; ")))
+        let error = Failure::Cluster.error(format!("no member responds: {}", reasons.join("; ")));
+        if survey.members.iter().any(|it| it.expired_on().is_some()) {
+            error.hint(EXPIRED_HINT)
+        } else {
+            error
+        }
     })
 }
 

@@ -3,7 +3,7 @@
 use crate::addresses::MemberAddress;
 use crate::api::{
     Alarm, AlarmKind, ApiError, ConnectionInfo, Endpoint, EndpointStatus, EtcdClient, Member,
-    MemberId,
+    MemberId, expiry_date,
 };
 use imgbuild_cluster::Quorum;
 
@@ -82,6 +82,11 @@ impl SurveyedMember {
     /// Returns the member's role, if it responded.
     pub fn role(&self) -> Option<MemberRole> {
         self.answer.as_ref().ok().map(MemberStatus::role)
+    }
+
+    /// Returns the date on which its certificate expired, if that is why it cannot be queried.
+    pub(crate) fn expired_on(&self) -> Option<&str> {
+        expiry_date(self.answer.as_ref().err()?)
     }
 
     /// Returns the member's ID, if known.

@@ -32,6 +32,7 @@ pub struct UpgradeOptions {
 }
 
 /// Changes the etcd version in the recipe, in the lock and on the nodes, after saving a snapshot.
+/// Debian's packages stay as they are.
 pub fn run(
     source: &RequestSource<'_>,
     options: UpgradeOptions,
@@ -62,7 +63,7 @@ pub fn run(
         backup::save(&request, &client, &survey, &name, report)?;
     }
     let lock_options = LockOptions {
-        update: UpdatePolicy::Keep,
+        update: UpdatePolicy::Freeze,
         renew: false,
         skip: Vec::new(),
         keyring: options.keyring,

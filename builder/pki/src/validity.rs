@@ -50,6 +50,14 @@ impl Validity {
         }
     }
 
+    /// Clamps the end to that of `authority`.
+    pub fn not_after_that_of(self, authority: Self) -> Self {
+        Self {
+            not_before: self.not_before,
+            not_after: self.not_after.min(authority.not_after),
+        }
+    }
+
     /// Creates a period from the times in a certificate.
     pub(crate) const fn read(not_before: Epoch, not_after: Epoch) -> Self {
         Self {

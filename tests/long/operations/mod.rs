@@ -1,6 +1,7 @@
 //! Operations on running nodes, mostly in namespaces: a first year, clients, failures and migrations.
 
 mod clients;
+mod expiry;
 mod first_year;
 mod moving;
 mod others;

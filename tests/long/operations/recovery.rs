@@ -56,7 +56,7 @@ fn documented_recovery_steps_work() {
 
     install_expired_certificates(&nodes, &dir.path().join("expired"));
     let error = must_fail(&mut nodes.imgbuild("snapshot unused.db"), 9);
-    assert_says(&error, &["no member responds"]);
+    assert_says(&error, &["no member responds", "certificate expired on"]);
     must(&mut nodes.imgbuild("renew"));
     nodes.wait();
     assert_eq!(state(&nodes), "new");
@@ -78,7 +78,10 @@ fn install_expired_certificates(nodes: &Machines, dir: &Path) {
     replace_in(&recipe.with_extension("lock"), "\nepoch = ", &issued);
     for node in NODES {
         let mut layer = imgbuild();
-        layer.arg("node-layer").arg(&recipe).args([node, "--out"]);
+        layer
+            .arg("node-layer")
+            .arg(&recipe)
+            .args([node, "--allow-expired", "--out"]);
         let layer = must(layer.arg(dir.join(node)));
         for name in ["server", "peer", "healthcheck-client"] {
             let path = format!("etc/kubernetes/pki/etcd/{name}.crt");

@@ -197,7 +197,7 @@ fn rejects_firmware_that_cannot_boot_the_image() {
         let mut run = imgbuild();
         run.arg("run")
             .arg(&recipe)
-            .args(["--quiet", "--firmware", firmware]);
+            .args(["--quiet", "--allow-expired", "--firmware", firmware]);
         let output = must_fail(run.arg("--out").arg(out.path()), 9);
         assert!(output.contains(why), "{output}");
     }

@@ -206,7 +206,7 @@ fn monitors_snapshots_and_defragments_a_cluster() {
     for member in status["members"].as_array().unwrap() {
         let until = member["answer"]["certificate_until"].as_u64().unwrap();
         assert!(
-            until.abs_diff(cluster.epoch + 365 * 86_400) < 2 * 86_400,
+            until.abs_diff(cluster.epoch + 3650 * 86_400) < 2 * 86_400,
             "{member}"
         );
         assert_eq!(member["answer"]["quota"], QUOTA);

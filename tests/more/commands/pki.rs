@@ -45,7 +45,7 @@ fn lists_and_issues_certificates() {
             .unwrap_or_else(|| panic!("{file} is not in {table}"))
     };
     assert!(line("backup.crt").ends_with("ended"), "{table}");
-    assert!(line("client.crt").contains("324 days") || line("client.crt").contains("325 days"));
+    assert!(line("client.crt").contains("3609 days") || line("client.crt").contains("3610 days"));
     assert!(
         line("/etc/kubernetes/pki/etcd/server.crt").contains("CN=etcd-0"),
         "{table}"
@@ -59,7 +59,7 @@ fn lists_and_issues_certificates() {
         "--organisation",
         "ops",
         "--days",
-        "90",
+        "3600",
         "--out",
     ];
     let issue = |out: &Path| must(pki(&words).arg(out));

@@ -1,11 +1,13 @@
 //! Upgrades etcd on a running node, then rolls back.
 
-use crate::support::fixtures::apt_sources::AptSources;
-use crate::support::fixtures::inputs::{assert_says, first_nodes, recipe_copy};
+use crate::support::fixtures::etcd_archive::lock as lock_command;
+use crate::support::fixtures::inputs::{
+    assert_says, first_nodes, package, packages, recipe_copy, replace_in,
+};
 use crate::support::fixtures::relock::{Inputs, OLDER};
 use crate::support::nodes::namespaces::Machines;
 use crate::support::program::json_output::message;
-use crate::support::servers::snapshot::Snapshot;
+use crate::support::servers::debian_archive::{Archive, now};
 use crate::support::{imgbuild, must, must_fail, scratch, shared_store};
 use imgbuild_base::Events;
 use imgbuild_engine::project::request::{BuildOptions, RequestSource};
@@ -71,6 +73,72 @@ fn roll_back(recipe: &Path, out: &Path) {
     assert_eq!(stages.into_inner(), expected);
 }
 
+/// Returns an archive whose index lists a newer version of one package instead of the locked one.
+fn archive_with_newer(dir: &Path, lock: &Path, name: &str, arch: &str) -> Archive {
+    let (old, newer) = (package(lock, name), dir.with_extension("lock"));
+    fs_err::copy(lock, &newer).unwrap();
+    let entry = format!("name = \"{name}\"\nversion = \"{}", old.version);
+    replace_in(&newer, &entry, &format!("{entry}.1"));
+    replace_in(&newer, &old.sha256, &"1".repeat(64));
+    Archive::of_lock(dir, &newer, arch)
+}
+
+/// A Raspberry Pi refuses a deploy that changes its kernel.
+#[test]
+fn upgrade_and_renewal_keep_the_kernel_of_a_raspberry_pi() {
+    const KERNEL: &str = "linux-image-arm64";
+    let dir = scratch();
+    let recipe = recipe_copy(dir.path(), "pi-3node");
+    let lock = recipe.with_extension("lock");
+    let site = dir.path().join("site");
+    for version in ["3.6.16", "3.7.1"] {
+        let release = site.join(format!("v{version}"));
+        fs_err::create_dir_all(&release).unwrap();
+        let sums = format!("{}  etcd-v{version}-linux-arm64.tar.gz\n", "2".repeat(64));
+        fs_err::write(release.join("SHA256SUMS"), sums).unwrap();
+    }
+    replace_in(&recipe, "source = \"build\"", "source = \"release\"");
+    replace_in(
+        &lock,
+        "\"etcd.source\" = \"build\"",
+        "\"etcd.source\" = \"release\"",
+    );
+    let archive = archive_with_newer(&dir.path().join("archive"), &lock, KERNEL, "arm64");
+    let changes = |command: &mut Command| -> Vec<(String, String)> {
+        let locked = message(&must(command.arg("--etcd-mirror").arg(&site).arg("--json")));
+        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+        let changes = locked["data"]["changes"].as_array().unwrap().iter();
+        changes
+            .map(|it| (text(&it["what"]), text(&it["new"])))
+            .collect()
+    };
+    // This pins the release instead of the modules.
+    changes(&mut lock_command(&recipe, &archive, &["--renew"]));
+    let updates = changes(&mut lock_command(&recipe, &archive, &["--diff"]));
+    assert!(
+        updates.iter().any(|(name, _)| name == KERNEL),
+        "{updates:?}"
+    );
+
+    // The members are unreachable from a new network namespace, which a dry run accepts.
+    let mut upgrade = Command::new("unshare");
+    upgrade.arg("--net").arg(imgbuild().get_program());
+    upgrade
+        .arg("upgrade")
+        .arg(&recipe)
+        .args(["3.7.1", "--dry-run"]);
+    upgrade.current_dir(&dir).arg("--store").arg(shared_store());
+    upgrade.args(["--mirror", &archive.mirror(), "--keyring"]);
+    let etcd = ("etcd".to_owned(), "3.7.1 release".to_owned());
+    assert_eq!(changes(upgrade.arg(archive.keyring())), [etcd]);
+
+    archive.sign(now() - 9 * 86_400, now() - 2 * 86_400);
+    assert_eq!(
+        changes(&mut lock_command(&recipe, &archive, &["--renew"])),
+        []
+    );
+}
+
 #[test]
 fn upgrades_etcd_with_a_full_database_and_rolls_back() {
     let (dir, out) = (scratch(), scratch());
@@ -98,13 +166,16 @@ fn upgrades_etcd_with_a_full_database_and_rolls_back() {
     assert_eq!(fs_err::read_to_string(&recipe).unwrap(), text);
     assert_eq!(fs_err::read(recipe.with_extension("lock")).unwrap(), lock);
 
-    // Upgrade on a host with no Debian mirror configured. The recipe and lock get the new version.
-    let snapshot = nodes.visit(|| Snapshot::start(&dir.path().join("archive")));
-    let mut command = AptSources::none(&dir.path().join("apt")).wrap(&upgrade());
-    command.arg("--keyring").arg(inputs.archive.keyring());
-    command.arg("--etcd-mirror").arg(&inputs.releases);
-    must(snapshot.add_to(&mut command).arg("--yes"));
-    assert!(!snapshot.asked().is_empty());
+    // The recipe and lock get the new version, but not Debian's new package.
+    let lock = recipe.with_extension("lock");
+    let pinned = || Vec::from_iter(packages(&lock).into_iter().map(|it| it.sha256));
+    let before = pinned();
+    let newer = archive_with_newer(&dir.path().join("newer"), &lock, "base-files", "amd64");
+    let mut command = upgrade();
+    command.arg("--keyring").arg(newer.keyring());
+    command.args(["--mirror", &newer.mirror(), "--yes"]);
+    must(command.arg("--etcd-mirror").arg(&inputs.releases));
+    assert_eq!(pinned(), before);
     assert!(version(&nodes).contains("\"3.6.16\""));
     let text = text.replace(OLDER, "3.6.16");
     assert_eq!(fs_err::read_to_string(&recipe).unwrap(), text);

@@ -40,6 +40,7 @@ pub struct Composer<'a> {
     secrets: SecretValues,
     issuance: Issuance,
     lock_time: Epoch,
+    packages_locked: Option<Epoch>,
     sources: &'a RecipeFiles,
     passphrases: Passphrases,
     origin: JoinMode,
@@ -48,6 +49,10 @@ pub struct Composer<'a> {
 /// File in a node's layer with the earliest certificate expiry, as a Unix timestamp. The node uses
 /// it to show a reminder on its console.
 pub const CERTIFICATES_UNTIL: &str = "usr/lib/imgbuild/certificates-until";
+
+/// File in a node's layer with the time at which the packages below it were locked, as a Unix
+/// timestamp. The agent reports it. A renewal that keeps the packages must keep this file, too.
+pub const PACKAGES_LOCKED: &str = "usr/lib/imgbuild/packages-locked";
 
 /// Incremented for each security fix to node layers. The agent reports it so that `status` can warn
 /// about outdated layers.
@@ -126,6 +131,7 @@ impl<'a> Composer<'a> {
             authority,
             issuance,
             lock_time: issuance.from,
+            packages_locked: None,
             sources,
             passphrases: Passphrases::new(),
             origin: JoinMode::Founds,
@@ -135,6 +141,14 @@ impl<'a> Composer<'a> {
     /// Sets the lock's timestamp, which predates any renewed certificates.
     pub fn with_lock_time(self, lock_time: Epoch) -> Self {
         Self { lock_time, ..self }
+    }
+
+    /// Sets the time for [`PACKAGES_LOCKED`].
+    pub fn with_packages_locked(self, time: Epoch) -> Self {
+        Self {
+            packages_locked: Some(time),
+            ..self
+        }
     }
 
     /// Sets the passphrases of the recipe's wireless networks. They are required to build the layer
@@ -172,6 +186,7 @@ impl<'a> Composer<'a> {
             issuance: self.issuance,
             services: &self.services,
             generation: self.issuance.keys.authority,
+            default_days: self.recipe.default_leaf_days(),
         }
     }
 
@@ -244,6 +259,9 @@ impl<'a> Composer<'a> {
         reload::add(&mut layer, self.recipe, node)?;
         let until = summary::node_until(self.recipe, node, &self.issuing())?;
         layer.text(CERTIFICATES_UNTIL, format!("{until}\n"))?;
+        if let Some(time) = self.packages_locked {
+            layer.text(PACKAGES_LOCKED, format!("{time}\n"))?;
+        }
         if !node.checks.is_empty() {
             let checks = node.checks.iter().map(|check| format!("{check}\n"));
             layer.text(CHECKS, checks.collect::<String>())?;

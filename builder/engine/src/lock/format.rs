@@ -190,6 +190,17 @@ impl Lock {
         }
     }
 
+    /// Returns the lock with the recipe's current inputs and these versions of etcd.
+    pub(crate) fn with_etcds(self, recipe: &Recipe, etcds: Vec<EtcdLock>) -> Self {
+        let mut etcds = etcds.into_iter();
+        Self {
+            inputs: LockInputs::of(recipe),
+            etcd: etcds.next(),
+            further_etcd: etcds.collect(),
+            ..self
+        }
+    }
+
     pub(crate) fn with_content(self, content: &ContentLock) -> Self {
         Self {
             content: content.clone(),

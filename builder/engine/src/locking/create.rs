@@ -1,6 +1,7 @@
 //! Locks a recipe: pins its inputs and test-installs them to check that they are compatible.
 
 use super::pin_content::ContentPinner;
+use super::pin_etcd::EtcdPinner;
 use super::pin_ids::IdPinner;
 use super::repositories;
 use super::resolve::{Locked, Resolver, snapshot_time};
@@ -14,9 +15,10 @@ use crate::project::authority::{self, AuthorityFiles};
 use crate::project::epoch;
 use crate::project::own_packages;
 use crate::resources::{ResourceOptions, Resources};
-use imgbuild_base::{AnyError, Events, Failure, with_causes};
+use imgbuild_base::{AnyError, Epoch, Events, Failure, with_causes};
 use imgbuild_debian::release::Keyring;
 use imgbuild_fetch::mirrors::SnapshotTime;
+use imgbuild_recipe::LockInputs;
 use std::error::Error;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -72,60 +74,27 @@ impl NewLock {
     ) -> Result<Self, AnyError> {
         let path = project.lock_path()?;
         let old = project.lock()?;
-        let resource_options = ResourceOptions {
+        let resources = ResourceOptions {
             // The trial installation does not produce reusable results.
             cache: None,
             ..resources.clone()
         };
-        let now = epoch::now(events)?;
-        let snapshot = SnapshotTime::Present(snapshot_time(now)?);
-        let resources = Resources::new(&resource_options, &project.recipe, Some(snapshot), events)?;
-        let keyring = keyring(options.keyring.as_deref())?;
-        let content = ContentPinner {
+        let locker = Locker {
             project,
-            old: old.as_ref().map(|old| &old.content),
-            update: &options.update,
             resources: &resources,
+            options,
+            now: epoch::now(events)?,
             events,
-        }
-        .pin()?;
-        let mut others = repositories::indexes(project, &resources, now, events)?;
-        others.extend(own_packages::index(project, &resources, events)?);
-        let Locked { mut lock, archive } = Resolver {
-            others: &others,
-            content: &content,
-            recipe: &project.recipe,
-            old: old.as_ref(),
-            update: &options.update,
-            renew: options.renew,
-            skip: &options.skip,
-            keyring: &keyring,
-            resources: &resources,
-            now,
-            events,
-        }
-        .lock()?;
-        let resources =
-            resources.with_kernel_snapshot(&resource_options, &project.recipe, &lock)?;
-        let is_same = |old: &Lock| {
-            old.debian == lock.debian && old.inputs == lock.inputs && old.content == lock.content
         };
-        let is_same = old.as_ref().is_some_and(is_same);
-        if !options.diff_only {
-            lock.ids.pin_users(&project.recipe);
-        }
-        let new = if options.diff_only || is_same {
-            lock
-        } else {
-            let pinner = IdPinner {
-                project,
-                resources: &resources,
-                events,
-            };
-            pinner.pin(&mut lock, old.as_ref(), &resource_options)?;
-            install_check::install(project, lock, &archive, &resources, events)?
+        let is_frozen = options.update == UpdatePolicy::Freeze;
+        let new = match &old {
+            Some(old) if is_frozen && locker.has_packages(old) => locker.keep_packages(old)?,
+            Some(old) if is_frozen => {
+                events.note("the recipe's inputs have changed, so its packages are resolved again");
+                locker.resolve(Some(old))?
+            }
+            old => locker.resolve(old.as_ref())?,
         };
-        repositories::warn_of_deletion(&project.recipe, old.as_ref(), &new, events);
         authority::check(project, &AuthorityFiles::default(), new.certificates())?;
         let outcome = match (
             project.written_lock()?.as_ref() == Some(&new),
@@ -153,6 +122,103 @@ impl NewLock {
             LockOutcome::Written => put_text(&self.report.path, &self.text),
             LockOutcome::UpToDate | LockOutcome::LeftAsItIs => Ok(()),
         }
+    }
+}
+
+/// The inputs of a new lock.
+struct Locker<'a> {
+    project: &'a Project,
+    resources: &'a ResourceOptions,
+    options: &'a LockOptions,
+    now: Epoch,
+    events: &'a Events,
+}
+
+impl Locker<'_> {
+    /// Whether `old` pins everything that the recipe needs, apart from a different version of etcd.
+    fn has_packages(&self, old: &Lock) -> bool {
+        LockInputs::of(&self.project.recipe).differs_only_in_etcd(&old.inputs)
+    }
+
+    /// Changes only etcd and the certificates. Without a new etcd, this needs no network.
+    fn keep_packages(&self, old: &Lock) -> Result<Lock, AnyError> {
+        let recipe = &self.project.recipe;
+        let pinner = EtcdPinner {
+            recipe,
+            old: Some(old),
+            update: &self.options.update,
+            resources: &Resources::of_lock(self.resources, recipe, old, self.events)?,
+            events: self.events,
+        };
+        let etcds = pinner.pin()?;
+        let is_renewed = self.options.renew || !old.etcds().eq(&etcds);
+        let mut lock = old.clone().with_etcds(recipe, etcds);
+        if !self.options.diff_only {
+            lock.ids.pin_users(recipe);
+        }
+        Ok(if is_renewed {
+            lock.renewed(self.now)
+        } else {
+            lock
+        })
+    }
+
+    /// Pins all inputs from the mirrors' current indexes.
+    fn resolve(&self, old: Option<&Lock>) -> Result<Lock, AnyError> {
+        let Self {
+            project,
+            options,
+            now,
+            events,
+            ..
+        } = *self;
+        let snapshot = SnapshotTime::Present(snapshot_time(now)?);
+        let resources = Resources::new(self.resources, &project.recipe, Some(snapshot), events)?;
+        let keyring = keyring(options.keyring.as_deref())?;
+        let content = ContentPinner {
+            project,
+            old: old.map(|old| &old.content),
+            update: &options.update,
+            resources: &resources,
+            events,
+        }
+        .pin()?;
+        let mut others = repositories::indexes(project, &resources, now, events)?;
+        others.extend(own_packages::index(project, &resources, events)?);
+        let Locked { mut lock, archive } = Resolver {
+            others: &others,
+            content: &content,
+            recipe: &project.recipe,
+            old,
+            update: &options.update,
+            renew: options.renew,
+            skip: &options.skip,
+            keyring: &keyring,
+            resources: &resources,
+            now,
+            events,
+        }
+        .lock()?;
+        let resources = resources.with_kernel_snapshot(self.resources, &project.recipe, &lock)?;
+        let is_same = old.is_some_and(|old| {
+            old.debian == lock.debian && old.inputs == lock.inputs && old.content == lock.content
+        });
+        if !options.diff_only {
+            lock.ids.pin_users(&project.recipe);
+        }
+        let new = if options.diff_only || is_same {
+            lock
+        } else {
+            let pinner = IdPinner {
+                project,
+                resources: &resources,
+                events,
+            };
+            pinner.pin(&mut lock, old, self.resources)?;
+            install_check::install(project, lock, &archive, &resources, events)?
+        };
+        repositories::warn_of_deletion(&project.recipe, old, &new, events);
+        Ok(new)
     }
 }
 

@@ -1,6 +1,6 @@
 //! Creates and updates [locks](crate::lock).
 //!
-//! [`create`] is the entry point. It uses [`resolve`] for Debian's packages and etcd, and the
+//! [`create`] is the entry point. It uses [`resolve`] for Debian's packages, and the
 //! `pin_*` modules for all other inputs.
 
 pub mod create;
@@ -9,6 +9,7 @@ mod held_kernel;
 pub(crate) mod host_client;
 mod indexes;
 mod pin_content;
+mod pin_etcd;
 mod pin_go;
 pub mod pin_ids;
 mod pin_image;

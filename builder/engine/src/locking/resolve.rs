@@ -4,21 +4,20 @@
 use super::error::LockingError;
 use super::held_kernel;
 use super::indexes::{IndexSource, Indexes};
-use super::pin_go;
+use super::pin_etcd::EtcdPinner;
 use super::update_policy::UpdatePolicy;
 use crate::lock::selection::{for_users, selection};
 use crate::lock::sets::{BasePackages, combine};
-use crate::lock::{ContentLock, Debian, EtcdLock, Lock};
-use crate::realise::fetching::fetch_to_file;
+use crate::lock::{ContentLock, Debian, Lock};
 use crate::resources::Resources;
 use imgbuild_base::event::Unit;
-use imgbuild_base::{Epoch, EtcdVersion, Events, PackageOrigin};
+use imgbuild_base::{Epoch, Events, PackageOrigin};
 use imgbuild_debian::index::{Index, IndexRecord, VerifiedIndex};
 use imgbuild_debian::lock::SuiteName;
 use imgbuild_debian::relation::{Dependency, PackageName};
 use imgbuild_debian::release::Keyring;
 use imgbuild_debian::resolve::{Pin, Resolution, ResolveError, ResolveOptions, resolve as solve};
-use imgbuild_etcd::{BuildLock, build, debian, release};
+use imgbuild_etcd::debian;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{ArchiveComponent, BaseSpec, Board, EtcdSource};
 use std::collections::{BTreeMap, BTreeSet};
@@ -82,15 +81,14 @@ impl Resolver<'_> {
 
     fn lock_of(&self, debian: Debian) -> Result<Lock, LockingError> {
         self.check_names(&debian)?;
-        let etcds: Vec<EtcdLock> = self
-            .recipe
-            .etcd_sources()
-            .into_iter()
-            .map(|source| self.etcd(source))
-            .collect::<Result<Vec<_>, LockingError>>()?
-            .into_iter()
-            .flatten()
-            .collect();
+        let pinner = EtcdPinner {
+            old: self.old,
+            recipe: self.recipe,
+            update: self.update,
+            resources: self.resources,
+            events: self.events,
+        };
+        let etcds = pinner.pin()?;
         let same_packages = |old: &&Lock| {
             old.debian.packages == debian.packages
                 && old.debian.whole == debian.whole
@@ -397,48 +395,6 @@ impl Resolver<'_> {
             .collect();
         pins.extend(chosen);
         Ok(pins)
-    }
-
-    /// Pins one etcd source. Returns `None` for the Debian package.
-    fn etcd(&self, source: EtcdSource) -> Result<Option<EtcdLock>, LockingError> {
-        let Some(version) = source.version() else {
-            return Ok(None);
-        };
-        let old = self
-            .old
-            .and_then(|lock| lock.etcds().find(|old| old.is(source)));
-        match (source, old) {
-            (_, Some(old)) if !self.update.updates("etcd") => Ok(Some(old.clone())),
-            (EtcdSource::Build { .. }, _) => self.build_lock(version, old).map(Some),
-            (EtcdSource::Release { .. }, _) => self.release_lock(version).map(Some),
-            (EtcdSource::Debian, _) => Ok(None),
-        }
-    }
-
-    fn build_lock(
-        &self,
-        version: EtcdVersion,
-        old: Option<&EtcdLock>,
-    ) -> Result<EtcdLock, LockingError> {
-        let old = match old {
-            Some(EtcdLock::Build(old)) => Some(&old.go),
-            Some(EtcdLock::Release(_)) | None => None,
-        };
-        let modules = build::modules(version);
-        let (go, ()) = pin_go::pin(self.resources, self.events, old, &|_| None, |resolver| {
-            Ok((resolver.modules(&build::request(&modules))?, ()))
-        })
-        .map_err(|source| LockingError::Modules { version, source })?;
-        Ok(EtcdLock::Build(BuildLock { version, go }))
-    }
-
-    fn release_lock(&self, version: EtcdVersion) -> Result<EtcdLock, LockingError> {
-        let scratch = self.resources.store.scratch()?;
-        let fetch = fetch_to_file(&self.resources.fetcher);
-        let arches = [self.recipe.image.arch];
-        let locations = &self.resources.etcd;
-        let lock = release::resolve(version, &arches, locations, &fetch, scratch.path())?;
-        Ok(EtcdLock::Release(lock))
     }
 }
 

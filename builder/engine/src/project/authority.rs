@@ -54,10 +54,15 @@ fn missing(what: &str, option: &str) -> AnyError {
 
 /// Checks that a user-supplied CA can sign everything the cluster needs at `epoch`, if its files
 /// are on this machine. This depends only on names and validity periods, so no secret is needed.
-pub fn check(project: &Project, given: &AuthorityFiles, epoch: Epoch) -> Result<(), AnyError> {
+/// Returns the end of that CA's validity.
+pub fn check(
+    project: &Project,
+    given: &AuthorityFiles,
+    epoch: Epoch,
+) -> Result<Option<Epoch>, AnyError> {
     let files = own_files(project, given).ok().flatten();
     if !files.is_some_and(|files| files.cert.exists() && files.key.exists()) {
-        return Ok(());
+        return Ok(None);
     }
     let mut project = project.clone();
     with_quick_keys(&mut project.recipe);
@@ -67,7 +72,8 @@ pub fn check(project: &Project, given: &AuthorityFiles, epoch: Epoch) -> Result<
     for node in &project.recipe.nodes {
         composer.certificates(node)?;
     }
-    Ok(())
+    let validity = composer.authority().certificate().validity();
+    Ok(Some(validity.not_after()))
 }
 
 /// Switches all keys but the CA's to P-256. RSA keys take seconds each to generate, and the key type makes

@@ -1,8 +1,7 @@
-//! The timestamps used in build outputs, and checks that the resulting certificates are still
-//! valid.
+//! The timestamps used in build outputs.
 
 use crate::lock::Lock;
-use imgbuild_base::{AnyError, Epoch, Events, Failure, counted, date};
+use imgbuild_base::{AnyError, Epoch, Events, Failure, date};
 use imgbuild_cluster::Issuance;
 use imgbuild_recipe::Recipe;
 use std::error::Error;
@@ -13,9 +12,6 @@ const DAY: u64 = 24 * 60 * 60;
 /// Maximum difference in days between `SOURCE_DATE_EPOCH` and the lock's time before a warning is
 /// shown.
 const MAX_SKEW_DAYS: u64 = 30;
-
-/// Warn about certificates that expire within this many days.
-const EXPIRY_WARNING_DAYS: u64 = 30;
 
 /// Returns `SOURCE_DATE_EPOCH` (see reproducible-builds.org). An empty value counts as unset.
 ///
@@ -103,18 +99,10 @@ impl Times {
     }
 }
 
-/// Returns the timestamps for a build, from `SOURCE_DATE_EPOCH` or else from the lock. Warns if
-/// they are far from the lock's, and fails if the certificates would have expired before the lock
-/// was created.
-pub fn settle(recipe: &Recipe, lock: &Lock, events: &Events) -> Result<Times, AnyError> {
-    let times = Times::checked(recipe, lock, events)?;
-    // The clock is only used for this warning and never affects the output.
-    if let Ok(now) = SystemTime::now().duration_since(UNIX_EPOCH)
-        && let Some(warning) = expiry(recipe, times.certificates, now.as_secs())
-    {
-        events.warn(warning);
-    }
-    Ok(times)
+/// Returns this machine's time. It serves for warnings and refusals, and never affects an output.
+pub fn clock() -> Epoch {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH);
+    Epoch::try_from(since.map_or(0, |since| since.as_secs())).unwrap_or(Epoch::ZERO)
 }
 
 /// Returns `SOURCE_DATE_EPOCH` if it is set, and the system time otherwise.
@@ -172,7 +160,7 @@ fn judge(recipe: &Recipe, lock: Epoch, given: Epoch, events: &Events) -> Result<
 }
 
 /// Returns the shortest certificate lifetime, in days.
-fn shortest(recipe: &Recipe) -> u32 {
+pub(super) fn shortest(recipe: &Recipe) -> u32 {
     let nodes = recipe.nodes.iter().map(|node| node.pki.leaf.days);
     let others = recipe.pki.extra_leaves().map(|leaf| leaf.days);
     nodes
@@ -180,28 +168,6 @@ fn shortest(recipe: &Recipe) -> u32 {
         .chain([recipe.pki.leaf.days])
         .min()
         .unwrap_or(recipe.pki.leaf.days)
-}
-
-/// Returns a warning if certificates have expired or are about to expire at `now` (in Unix
-/// seconds).
-fn expiry(recipe: &Recipe, epoch: Epoch, now: u64) -> Option<String> {
-    let end = epoch.seconds() + u64::from(shortest(recipe)) * DAY;
-    let when = Epoch::try_from(end).map(date).ok()?;
-    let what = if end <= now {
-        format!("certificates in these images expired on {when}")
-    } else if end <= now + EXPIRY_WARNING_DAYS * DAY {
-        let days = (end - now) / DAY;
-        format!(
-            "certificates in these images expire on {when}, in {}",
-            counted(days, "day")
-        )
-    } else {
-        return None;
-    };
-    Some(format!(
-        "{what}, by this machine's clock: run `imgbuild lock --renew`, or increase `leaf_days` in \
-         [pki]"
-    ))
 }
 
 #[cfg(test)]
@@ -249,20 +215,5 @@ mod tests {
             "{message}"
         );
         assert_eq!(far_from_clock(LOCK, clock + DAY), None);
-    }
-
-    #[test]
-    fn warns_about_expiring_certificates() {
-        let end = LOCK.seconds() + 365 * DAY;
-        let warning = |now| expiry(&recipe(), LOCK, now);
-        assert_eq!(warning(LOCK.seconds()), None);
-        assert_eq!(warning(end - 31 * DAY), None);
-        let soon = warning(end - 29 * DAY).unwrap();
-        assert!(soon.contains("2027-09-21, in 29 days"), "{soon}");
-        assert!(
-            warning(end + DAY)
-                .unwrap()
-                .contains("expired on 2027-09-21")
-        );
     }
 }

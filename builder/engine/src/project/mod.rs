@@ -4,6 +4,7 @@ pub mod authority;
 pub mod base_url;
 pub mod boot_keys;
 pub mod epoch;
+pub mod expiry;
 pub mod formats;
 pub(crate) mod local_content;
 pub(crate) mod own_packages;
@@ -16,6 +17,7 @@ pub mod secret_files;
 pub mod secret_record;
 mod source_tree;
 mod underline;
+pub mod upkeep;
 
 use crate::lock::{Lock, LockError};
 use imgbuild_base::{AnyError, Classified, ErrorClass, Failure, NodeName};
@@ -93,8 +95,7 @@ impl Classified for ProjectError {
                 Failure::Lock.hint("run `imgbuild lock NAME` to pin the inputs again")
             }
             Self::BuiltinLock(name) => Failure::Lock.hint(format!(
-                "to pin other inputs, copy the recipe with `imgbuild init --from {name}`, and lock \
-                 the copy"
+                "copy the recipe with `imgbuild init --from {name}`, then run this command again"
             )),
         }
     }

@@ -11,7 +11,10 @@ use imgbuild_base::date;
 use imgbuild_base::{ByteSize, NodeName, counted, quoted};
 use imgbuild_engine::build;
 use imgbuild_engine::built::Built;
+use imgbuild_engine::project::epoch;
+use imgbuild_engine::project::expiry::OnExpiry;
 use imgbuild_engine::project::request::Request;
+use imgbuild_engine::project::upkeep::describe_old_lock;
 use imgbuild_recipe::resolved::{Board, Format};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
@@ -24,7 +27,7 @@ pub(super) fn build(
     args: &BuildArgs,
     timings: &TimingsArgs,
 ) -> Result<()> {
-    let request = request(terminal, global, name, args)?;
+    let request = request(terminal, global, name, &args.with_expiry(OnExpiry::Warn))?;
     let began = Instant::now();
     let built = build::build(&request)?;
     let timings = match &timings.timings {
@@ -44,6 +47,14 @@ pub(super) fn build(
     let mut text = text(&built, args.check, terminal.invocation());
     if let Some(page) = timings {
         text.push_str(&format!("\ntimings: {}", quoted(&page)));
+    }
+    let expiry = &built.expiry;
+    if expiry.first <= epoch::clock() {
+        text.push_str(&format!(
+            "\nthe certificates expired on {}: {}",
+            date(expiry.first),
+            expiry.remedy()
+        ));
     }
     terminal.summary(&text);
     Ok(())
@@ -133,8 +144,7 @@ fn text(built: &Built, checked: bool, invocation: &CliInvocation) -> String {
     let mut text = format!("\n{}\n\n", table(&head, &rows));
     let quorum = &built.facts.quorum;
     text.push_str(&format!(
-        "{} built in {:.2} s: {} done, {} found in the store{}\n{quorum}\n\
-         certificates expire on {}; before then, run `imgbuild lock --renew` and build again\n",
+        "{} built in {:.2} s: {} done, {} found in the store{}\n{quorum}\n",
         built.name,
         built.took.as_secs_f64(),
         counted(built.steps.done, "step"),
@@ -144,8 +154,21 @@ fn text(built: &Built, checked: bool, invocation: &CliInvocation) -> String {
         } else {
             ""
         },
-        date(built.facts.certificates_until),
     ));
+    let (expiry, now) = (&built.expiry, epoch::clock());
+    if expiry.first > now {
+        text.push_str(&format!(
+            "certificates expire on {}; before then, {}\n",
+            date(expiry.first),
+            expiry.remedy()
+        ));
+    }
+    if let Some(when) = describe_old_lock(built.packages_locked, now) {
+        let update = expiry.upkeep.change_lock("`imgbuild lock NAME --all`");
+        text.push_str(&format!(
+            "the packages were locked {when}; for Debian's security fixes, {update}\n"
+        ));
+    }
     for (boards, nodes) in &built.boards {
         let names: Vec<&str> = nodes.iter().map(NodeName::as_str).collect();
         text.push_str(&if built.boards.len() == 1 {
@@ -160,6 +183,10 @@ fn text(built: &Built, checked: bool, invocation: &CliInvocation) -> String {
             "created a new cluster secret: back up {}, every key is derived from it\n",
             quoted(secret)
         ));
+    }
+    if expiry.on_nodes <= now {
+        // Such images must not get to a node.
+        return text.trim_end().to_owned();
     }
     let mut next: Vec<String> = Vec::new();
     for format in Format::ALL {

@@ -9,9 +9,11 @@ use crate::failure::{PrintError, Result};
 use crate::messages::{self, Message};
 use crate::terminal::{Terminal, ask_passphrase};
 use imgbuild_base::{Failure, Untrusted, counted};
+use imgbuild_engine::project::expiry::OnExpiry;
 use imgbuild_engine::project::request::RequestSource;
 use imgbuild_engine::project::secret::identities;
 use imgbuild_operate::addresses::check_members;
+use imgbuild_operate::member::MemberChange;
 use imgbuild_operate::restore::{self, RestoreSource};
 use imgbuild_operate::snapshot::OpenSnapshot;
 use imgbuild_operate::stage::Report;
@@ -68,7 +70,10 @@ fn with_source(
 }
 
 pub(crate) fn member(terminal: &Terminal, global: &GlobalArgs, args: &MemberArgs) -> Result<()> {
-    let build = args.nodes.build(vec![args.node.clone()]);
+    let mut build = args.nodes.build(vec![args.node.clone()]);
+    if args.change() == MemberChange::Remove {
+        build.on_expiry = OnExpiry::Warn;
+    }
     let request = request(terminal, global, &args.nodes.name, &build)?;
     let members = member::run(&request, args.change())?;
     let members: Vec<String> = members.iter().map(ToString::to_string).collect();

@@ -12,6 +12,7 @@ use imgbuild_engine::graph::{ResultStorage, StepView, stored_steps};
 use imgbuild_engine::images::summary::{self, Description, StepRecord};
 use imgbuild_engine::output::DESCRIPTION;
 use imgbuild_engine::plan::Plan;
+use imgbuild_engine::project::expiry::OnExpiry;
 use imgbuild_engine::project::request::Request;
 use std::collections::BTreeMap;
 
@@ -39,7 +40,7 @@ pub(crate) fn show(
     let request = Request::new(
         project,
         &global.resources()?,
-        &build.options(),
+        &build.with_expiry(OnExpiry::Warn).options(),
         terminal.events(),
     );
     let shown = match request {

@@ -5,7 +5,8 @@ use super::request::request;
 use crate::failure::{PrintError, Result};
 use crate::messages::{self, Message};
 use crate::terminal::{Terminal, table};
-use imgbuild_base::{ByteSize, Failure, counted};
+use imgbuild_base::{ByteSize, Epoch, Failure, counted, date};
+use imgbuild_engine::project::epoch;
 use imgbuild_engine::{build, checks::previous_images};
 use imgbuild_media::flash::content::{DiskContent, ImageFile};
 use imgbuild_media::flash::host::{BlockDevice, PathKind, SysRoot};
@@ -54,13 +55,16 @@ pub(crate) fn flash(terminal: &Terminal, global: &GlobalArgs, args: &FlashArgs) 
             let most = device.and_then(|path| flash::free_space(&session.host, Path::new(path)));
             let content = ImageFile::open(file, most.unwrap_or(LARGEST))?;
             flash::check_image(file, &content, device.map(Path::new))?;
-            let old_data = flash::old_data_for_image(file);
+            let properties = flash::examine_image(file);
             task.done();
+            if !args.expiry.allow_expired {
+                refuse_expired(file, properties.certificates_until)?;
+            }
             session.one(&SourceDisk {
                 name: file.display().to_string(),
                 node: None,
                 content: Box::new(content),
-                old_data,
+                old_data: properties.old_data,
             })
         }
         FlashSource::Node(recipe, node) => {
@@ -86,6 +90,19 @@ pub(crate) fn flash(terminal: &Terminal, global: &GlobalArgs, args: &FlashArgs) 
             Ok(())
         }
     }
+}
+
+fn refuse_expired(image: &Path, certificates_until: Option<Epoch>) -> Result<()> {
+    let Some(until) = certificates_until.filter(|until| *until <= epoch::clock()) else {
+        return Ok(());
+    };
+    let error = Failure::Lock.error(format!(
+        "the certificates in {} expired on {}, by this machine's clock",
+        image.display(),
+        date(until)
+    ));
+    Err(error
+        .hint("build the image again from a renewed lock. To use it anyway, pass --allow-expired"))
 }
 
 /// Returns the source and the device, or `None` if neither is given.
@@ -146,7 +163,8 @@ impl Session<'_> {
     /// the last build's images if the store lacks their parts. An unwritable device is rejected
     /// before anything is built.
     fn disks(&self, global: &GlobalArgs, name: &str, build: &BuildArgs) -> Result<Vec<SourceDisk>> {
-        let request = request(self.terminal, global, name, build)?;
+        let build = build.with_expiry(self.args.expiry.policy());
+        let request = request(self.terminal, global, name, &build)?;
         if let Some(device) = &self.device {
             let largest = request
                 .nodes()

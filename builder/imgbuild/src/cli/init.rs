@@ -9,6 +9,7 @@ use imgbuild_base::{AnyError, Events, Failure, counted};
 use imgbuild_cluster::Quorum;
 use imgbuild_engine::output::gitignore::{PrivateFile, keep_out_of_git};
 use imgbuild_engine::output::{put_new_file, put_text};
+use imgbuild_engine::project::secret_record::SecretRecord;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::builtin::Builtin;
 use std::io;
@@ -43,7 +44,7 @@ pub(crate) fn init(terminal: &Terminal, args: &InitArgs) -> Result<()> {
             file.display()
         )
     });
-    finish(terminal, &recipe, path, passphrase);
+    finish(terminal, &recipe, path, Start::New(passphrase));
     Ok(())
 }
 
@@ -75,16 +76,54 @@ fn copy(terminal: &Terminal, args: &InitArgs, builtin: &Builtin) -> Result<()> {
     {
         return Err(exists(file));
     }
+    let is_continued = name.as_str() == builtin.name && continue_cluster(terminal, builtin, &path)?;
     for (file, text) in &missing {
         write(file, text, args.force)?;
     }
-    let edit = "edit its board, network and nodes".to_owned();
-    finish(terminal, &recipe, path, Some(edit));
+    let start = if is_continued {
+        Start::Continued
+    } else {
+        Start::New(Some("edit its board, network and nodes".to_owned()))
+    };
+    finish(terminal, &recipe, path, start);
     Ok(())
 }
 
-/// Reports the new recipe and the next steps, beginning with `first`.
-fn finish(terminal: &Terminal, recipe: &Recipe, path: PathBuf, first: Option<String>) {
+/// Gives the copy at `path` the lock and the secret of a built-in recipe that was built in this
+/// directory, so that it describes the same cluster. Returns whether there is such a cluster.
+fn continue_cluster(terminal: &Terminal, builtin: &Builtin, path: &Path) -> Result<bool> {
+    let secret = PathBuf::from(format!("{}.secret", builtin.name));
+    let is_built = SecretRecord::of_output(&Path::new("images").join(builtin.name)).is_some();
+    let (lock, copy) = (path.with_extension("lock"), path.with_extension("secret"));
+    // With --force, the recipe replaces an earlier copy, which has its own lock and secret.
+    if path.exists() || !is_built && !secret.is_file() {
+        return Ok(false);
+    }
+    if !lock.exists() {
+        write(&lock, builtin.lock, false)?;
+    }
+    if secret.is_file() && !copy.exists() {
+        keep_out_of_git(PrivateFile::File(&copy), &terminal.events());
+        put_new_file(&copy, &fs_err::read(&secret)?, 0o600)?;
+        terminal.events().note(format!(
+            "copied the cluster's secret from {} to {}",
+            secret.display(),
+            copy.display()
+        ));
+    }
+    Ok(true)
+}
+
+/// The state in which a new recipe starts.
+enum Start {
+    /// It has no lock yet. The text is a step that comes first.
+    New(Option<String>),
+    /// It describes a cluster that was built from the built-in recipe.
+    Continued,
+}
+
+/// Reports the new recipe and the next steps.
+fn finish(terminal: &Terminal, recipe: &Recipe, path: PathBuf, start: Start) {
     keep_private(&path, &terminal.events());
     for warning in recipe.warned() {
         terminal.events().warn(warning);
@@ -96,9 +135,19 @@ fn finish(terminal: &Terminal, recipe: &Recipe, path: PathBuf, first: Option<Str
         path.display().to_string()
     };
     let invocation = terminal.invocation().with_recipe(&argument);
-    let mut next = Vec::from_iter(first);
-    next.push(format!("next: {}", invocation.command("lock NAME")));
-    next.push(format!("then: {}", invocation.command("build NAME")));
+    let next: Vec<String> = match start {
+        Start::New(first) => first
+            .into_iter()
+            .chain([
+                format!("next: {}", invocation.command("lock NAME")),
+                format!("then: {}", invocation.command("build NAME")),
+            ])
+            .collect(),
+        Start::Continued => vec![format!(
+            "it continues the cluster that was built here, with the same lock. After an edit: {}",
+            invocation.command("lock NAME")
+        )],
+    };
     terminal.summary(&format!(
         "wrote {}: {}. {}\n{}",
         path.display(),

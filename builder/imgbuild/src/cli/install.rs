@@ -20,12 +20,9 @@ use std::time::Duration;
 
 /// Runs `imgbuild install`.
 pub(crate) fn install(terminal: &Terminal, global: &GlobalArgs, args: &InstallArgs) -> Result<()> {
-    let request = request(
-        terminal,
-        global,
-        &args.name,
-        &args.keys.build(vec![args.node.clone()]),
-    )?;
+    let build = args.keys.build(vec![args.node.clone()]);
+    let build = build.with_expiry(args.expiry.policy());
+    let request = request(terminal, global, &args.name, &build)?;
     if request.project.recipe.image.board == Board::RaspberryPi {
         let error =
             Failure::Recipe.error("`install` is for PCs and servers, not for a Raspberry Pi");

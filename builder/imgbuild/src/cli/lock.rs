@@ -9,17 +9,18 @@ use imgbuild_engine::locking::create::{LockOptions, NewLock};
 use imgbuild_engine::locking::update_policy::UpdatePolicy;
 use imgbuild_operate::stage::Stage;
 
-/// Converts `--update` and `--all` to an update policy.
-pub(crate) fn update_policy(update: Vec<String>, all: bool) -> UpdatePolicy {
+/// Converts `--update`, `--all` and `--renew` to an update policy.
+pub(crate) fn update_policy(update: Vec<String>, all: bool, renew: bool) -> UpdatePolicy {
     match (all, update.is_empty()) {
         (true, _) => UpdatePolicy::All,
+        (false, true) if renew => UpdatePolicy::Freeze,
         (false, true) => UpdatePolicy::Keep,
         (false, false) => UpdatePolicy::Update(update.into_iter().collect()),
     }
 }
 
 /// Locks a recipe with the current defaults, and reports each default that changed since the
-/// previous lock.
+/// previous lock. A mere renewal keeps the defaults.
 pub(crate) fn lock(
     terminal: &Terminal,
     global: &GlobalArgs,
@@ -27,13 +28,26 @@ pub(crate) fn lock(
     options: &LockOptions,
 ) -> Result<()> {
     let (project, events) = (project(terminal, name)?, terminal.events());
-    let new = project.with_new_defaults()?;
+    let new = if options.update == UpdatePolicy::Freeze {
+        project.clone()
+    } else {
+        project.with_new_defaults()?
+    };
     for (key, former) in project.former_defaults(&new) {
         let (section, name) = key.split_once('.').unwrap_or(("", key));
         events.note(format!(
             "the default of {key} has changed since this recipe was locked; to keep the old one, set \
              `{name} = {former}` in [{section}]"
         ));
+    }
+    if project
+        .defaults()
+        .iter()
+        .any(|it| it == ("pki.leaf_days", "365"))
+    {
+        events.note(
+            "this lock keeps its certificates of one year; for ten years, set `leaf_days = 3650` in [pki]",
+        );
     }
     let lock = NewLock::create(&new, &global.resources()?, options, &events)?;
     lock.write()?;

@@ -43,6 +43,7 @@ use crate::interrupt;
 use crate::terminal::{Style, Terminal};
 use args::{Cli, CliCommand, Topic};
 use imgbuild_engine::locking::create::LockOptions;
+use imgbuild_engine::project::expiry::OnExpiry;
 use imgbuild_engine::resources;
 use imgbuild_recipe::resolved::Format;
 use request::request;
@@ -122,7 +123,7 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
             diff,
         } => {
             let options = LockOptions {
-                update: lock::update_policy(update, all),
+                update: lock::update_policy(update, all, renew),
                 renew,
                 skip: skip_suite,
                 keyring: global.keyring.clone(),
@@ -137,10 +138,12 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
             None => explain::show(terminal, &global, &name, &build),
         },
         CliCommand::Why { name, step, build } => {
+            let build = build.with_expiry(OnExpiry::Warn);
             explain::why(terminal, &request(terminal, &global, &name, &build)?, &step)
         }
         CliCommand::Graph(args) => {
-            let request = request(terminal, &global, &args.name, &args.build())?;
+            let build = args.build().with_expiry(OnExpiry::Warn);
+            let request = request(terminal, &global, &args.name, &build)?;
             explain::graph(terminal, &request, args.form())
         }
         CliCommand::Store(command) => store::store(terminal, &global, &command),
@@ -148,7 +151,8 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
         CliCommand::Fleet(command) => fleet::fleet(terminal, &global, &command),
         CliCommand::Run(args) if !args.attach.is_empty() => run::attach(terminal, &args),
         CliCommand::Run(args) => {
-            let mut request = request(terminal, &global, &args.name, &args.build)?;
+            let build = args.build.with_expiry(args.expiry.policy());
+            let mut request = request(terminal, &global, &args.name, &build)?;
             // `run` boots raw images, whatever other formats are requested.
             request.formats.insert(Format::Img);
             run::check(&args, &request)?;
@@ -156,7 +160,7 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
             run::run(terminal, &args, &request, &built)
         }
         CliCommand::Secret(command) => secret::secret(terminal, &command),
-        CliCommand::Status(args) => status::status(terminal, &args),
+        CliCommand::Status(args) => status::status(terminal, &global, &args),
         CliCommand::Logs(args) => node::logs(terminal, &args),
         CliCommand::Ssh(args) => node::ssh(terminal, &global, &args),
         CliCommand::Etcdctl(args) => etcdctl::etcdctl(terminal, &global, &args),

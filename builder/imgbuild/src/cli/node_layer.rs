@@ -17,6 +17,7 @@ pub(crate) fn node_layer(
     args: &NodeLayerArgs,
 ) -> Result<()> {
     let build = args.keys.build(vec![args.node.clone()]);
+    let build = build.with_expiry(args.expiry.policy());
     let request = request(terminal, global, &args.name, &build)?;
     let out = args
         .out

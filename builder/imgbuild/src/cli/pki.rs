@@ -13,11 +13,11 @@ use imgbuild_engine::project::authority;
 use imgbuild_engine::project::epoch::{self, Times};
 use imgbuild_engine::project::secret::SecretFile;
 use imgbuild_engine::project::secret_record::SecretRecord;
+use imgbuild_engine::project::upkeep::Upkeep;
 use imgbuild_pki::Certificate;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{ClientAccess, ROOT};
 use std::path::Path;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 /// Runs `imgbuild pki`.
 pub(crate) fn pki(terminal: &Terminal, args: &PkiArgs) -> Result<()> {
@@ -26,7 +26,7 @@ pub(crate) fn pki(terminal: &Terminal, args: &PkiArgs) -> Result<()> {
     let issuance = Times::of(&lock)?.issuance(&lock);
     if args.command.is_some()
         && let Some(given) = epoch::source_date_epoch()?
-        && let Some(warning) = epoch::far_from_clock(given, self::now())
+        && let Some(warning) = epoch::far_from_clock(given, epoch::clock().seconds())
     {
         terminal.events().warn(warning);
     }
@@ -70,16 +70,9 @@ pub(crate) fn pki(terminal: &Terminal, args: &PkiArgs) -> Result<()> {
     }
 }
 
-/// Returns the local time in Unix seconds, used only to report expiry.
-fn now() -> u64 {
-    SystemTime::now()
-        .duration_since(UNIX_EPOCH)
-        .map_or(0, |since| since.as_secs())
-}
-
 fn days_left(until: Epoch) -> i64 {
     let signed = |seconds: u64| i64::try_from(seconds).unwrap_or(i64::MAX);
-    (signed(until.seconds()) - signed(now())).div_euclid(86_400)
+    (signed(until.seconds()) - signed(epoch::clock().seconds())).div_euclid(86_400)
 }
 
 fn show(terminal: &Terminal, project: &Project, composer: &Composer<'_>) -> Result<()> {
@@ -189,8 +182,9 @@ fn client(
     if days_left(until) < 0 {
         terminal.events().warn(format!(
             "the certificate expired on {}: its validity starts at the lock's epoch; use a larger \
-             --days, or run `imgbuild lock --renew`",
-            date(until)
+             --days, or {}",
+            date(until),
+            Upkeep::of(project).change_lock("`imgbuild lock NAME --renew`")
         ));
     }
     let (ca, bundle) = composer

@@ -6,6 +6,7 @@ use crate::failure::{PrintError, Result};
 use crate::messages::{Message, deploy::PoweredNodes};
 use crate::terminal::Terminal;
 use imgbuild_base::Failure;
+use imgbuild_engine::project::expiry::OnExpiry;
 use imgbuild_engine::project::request::Request;
 use imgbuild_operate::{reboot, shutdown};
 
@@ -39,7 +40,12 @@ pub(crate) fn shutdown(
 
 fn select_nodes(terminal: &Terminal, global: &GlobalArgs, args: &PowerArgs) -> Result<Request> {
     let build = args.nodes.build(args.node.iter().cloned().collect());
-    request(terminal, global, &args.nodes.name, &build)
+    request(
+        terminal,
+        global,
+        &args.nodes.name,
+        &build.with_expiry(OnExpiry::Warn),
+    )
 }
 
 fn confirm(terminal: &Terminal, args: &PowerArgs, action: &str) -> Result<()> {

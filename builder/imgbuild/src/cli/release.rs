@@ -38,6 +38,7 @@ pub(crate) fn release(terminal: &Terminal, global: &GlobalArgs, args: &ReleaseAr
         let own = BuildOptions {
             secret: args.opening.options(args.secret.as_ref()),
             authority: args.authority.files(),
+            on_expiry: args.expiry.policy(),
             ..BuildOptions::default()
         };
         let mut build = request::Request::new(project, &resources, &own, events)?;

@@ -1,6 +1,6 @@
 //! `imgbuild status`: reports a running cluster's health and recommends actions.
 
-use super::args::StatusArgs;
+use super::args::{GlobalArgs, StatusArgs};
 use super::operate::{self, ClusterConnection};
 use super::stage;
 use crate::failure::Result;
@@ -11,7 +11,9 @@ use imgbuild_base::{ByteSize, Epoch, Failure, Untrusted, date};
 use imgbuild_cluster::admin;
 use imgbuild_engine::lock::Lock;
 use imgbuild_engine::project::Project;
-use imgbuild_operate::advice::{ExpectedCluster, Urgency, advice};
+use imgbuild_engine::project::epoch::clock;
+use imgbuild_engine::project::upkeep::Upkeep;
+use imgbuild_operate::advice::{Advice, ExpectedCluster, Urgency, advice, packages};
 use imgbuild_operate::flaws;
 use imgbuild_operate::interrupted_restore::InterruptedRestore;
 use imgbuild_operate::node::{LastSnapshot, NodeState};
@@ -21,7 +23,7 @@ use imgbuild_recipe::Recipe;
 use indicatif::{ProgressBar, ProgressStyle};
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 /// Polling interval for `--watch`.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -30,7 +32,7 @@ const NODES_INTERVAL: Duration = Duration::from_secs(60);
 const DAY: u64 = 86_400;
 
 /// Runs `imgbuild status`.
-pub(crate) fn status(terminal: &Terminal, args: &StatusArgs) -> Result<()> {
+pub(crate) fn status(terminal: &Terminal, global: &GlobalArgs, args: &StatusArgs) -> Result<()> {
     let cluster = ClusterConnection::new(terminal, &args.cluster)?;
     let others: Vec<&str> = cluster.others().collect();
     let project = Project::find(&args.cluster.name)?;
@@ -38,10 +40,19 @@ pub(crate) fn status(terminal: &Terminal, args: &StatusArgs) -> Result<()> {
     let restore = InterruptedRestore::of(&out.unwrap_or_else(|| project.out_path()));
     // A machine used only for monitoring may not have the lock.
     let lock = project.matching_lock().ok();
+    let (upkeep, administrator_until) = (Upkeep::of(&project), cluster.credentials.until());
     let look = |nodes: Option<&Answers>| {
         let (is_asked, none) = (nodes.is_some(), Answers::new());
         let nodes = nodes.unwrap_or(&none);
-        let mut now = check_status(&cluster.survey(), nodes, &others, &args.cluster.name);
+        let survey = cluster.survey();
+        let expected = ExpectedCluster {
+            nodes,
+            recipe: &args.cluster.name,
+            upkeep: &upkeep,
+            administrator_until,
+            now: clock(),
+        };
+        let mut now = check_status(&survey, &others, expected);
         if let Some(file) = restore.snapshot()
             && now.members.iter().all(|member| member.answer.is_none())
         {
@@ -60,6 +71,7 @@ pub(crate) fn status(terminal: &Terminal, args: &StatusArgs) -> Result<()> {
             now.to_do.extend(unchecked(&project.recipe, nodes));
         }
         unprotected(&project.recipe, nodes, &args.cluster.name, &mut now);
+        outdated(lock.as_ref(), global, expected, &mut now);
         elsewhere(&project.recipe, lock.as_ref(), &args.cluster.name, &mut now);
         now
     };
@@ -121,13 +133,6 @@ fn watch(terminal: &Terminal, look: impl Fn() -> messages::Status) -> ! {
     }
 }
 
-/// Returns the local time, which certificates and node clocks are compared with.
-fn now() -> Epoch {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH);
-    let seconds = since.map_or(0, |since| since.as_secs());
-    Epoch::try_from(seconds).unwrap_or(Epoch::ZERO)
-}
-
 /// Returns a finding if the checks of some nodes were not run.
 fn unchecked(recipe: &Recipe, nodes: &Answers) -> Option<messages::ToDo> {
     let with_checks = recipe.nodes.iter().filter(|node| !node.checks.is_empty());
@@ -151,12 +156,41 @@ fn unprotected(recipe: &Recipe, nodes: &Answers, name: &str, status: &mut messag
         let all = protection::advice(recipe, node, &state.protection)
             .into_iter()
             .chain(flaws::advice(recipe, node, &state.protection));
-        status.to_do.extend(all.map(|advice| messages::ToDo {
-            urgent: advice.urgency == Urgency::Now,
-            finding: advice.finding,
-            remedy: advice.remedy.replace("NAME", name),
-        }));
+        status.to_do.extend(all.map(|advice| to_do(advice, name)));
     }
+}
+
+/// Converts advice that uses `NAME` as a placeholder for the recipe.
+fn to_do(advice: Advice, name: &str) -> messages::ToDo {
+    messages::ToDo {
+        urgent: advice.urgency == Urgency::Now,
+        finding: advice.finding,
+        remedy: advice.remedy.replace("NAME", name),
+    }
+}
+
+/// Adds the age of the packages, and findings for old packages and boot loaders.
+fn outdated(
+    lock: Option<&Lock>,
+    global: &GlobalArgs,
+    expected: ExpectedCluster<'_>,
+    status: &mut messages::Status,
+) {
+    let locked = lock.map(|lock| lock.epoch);
+    status.packages_locked = packages::find_oldest(expected)
+        .or(locked)
+        .map(Epoch::seconds);
+    let loaders = expected.nodes.iter().filter_map(|(name, state)| {
+        protection::compare_loaders(name, &state.as_ref().ok()?.protection, |loader| {
+            loader.find_digest(lock?, global.store.as_deref())
+        })
+    });
+    let all = packages::check_age(expected, locked)
+        .into_iter()
+        .chain(loaders);
+    status
+        .to_do
+        .extend(all.map(|advice| to_do(advice, expected.recipe)));
 }
 
 /// Adds the files that other machines hold copies of, and findings if those need to be replaced.
@@ -175,9 +209,9 @@ fn elsewhere(recipe: &Recipe, lock: Option<&Lock>, name: &str, status: &mut mess
         .certificates_before()
         .map(Epoch::seconds)
         .map(|from| from + u64::from(days) * DAY);
-    status.copies_until = until.filter(|until| *until > now().seconds());
+    status.copies_until = until.filter(|until| *until > clock().seconds());
     if let Some(until) = status.copies_until {
-        let left = (until - now().seconds()) / DAY;
+        let left = (until - clock().seconds()) / DAY;
         if left < EXPIRY_WARNING_DAYS {
             status.to_do.push(messages::ToDo {
                 urgent: false,
@@ -211,15 +245,10 @@ type Answers = BTreeMap<String, Result<NodeState, String>>;
 /// Builds the status report and recommendations from a survey. `others` are the non-member nodes.
 pub(super) fn check_status(
     survey: &Survey,
-    nodes: &Answers,
     others: &[&str],
-    recipe: &str,
+    expected: ExpectedCluster<'_>,
 ) -> messages::Status {
-    let expected = ExpectedCluster {
-        nodes,
-        recipe,
-        now: now(),
-    };
+    let nodes = expected.nodes;
     let to_do: Vec<messages::ToDo> = advice(survey, expected)
         .into_iter()
         .map(|advice| messages::ToDo {
@@ -240,6 +269,7 @@ pub(super) fn check_status(
         to_do,
         copies: Vec::new(),
         copies_until: None,
+        packages_locked: None,
     }
 }
 
@@ -303,6 +333,8 @@ fn node((name, answer): (&String, &Result<NodeState, String>)) -> Option<message
         on_trial: state.on_trial,
         given_up: state.failed_trials().collect(),
         kernel: state.kernel.clone(),
+        packages_locked: state.packages_locked.map(Epoch::seconds),
+        certificates_until: state.certificates_until.map(Epoch::seconds),
         secure_boot: state.protection.verified_by(),
         encrypt: state.protection.encryption.as_str(),
         uptime: state.uptime,
@@ -320,7 +352,7 @@ fn node((name, answer): (&String, &Result<NodeState, String>)) -> Option<message
 
 /// Formats the status as text.
 fn text(status: &messages::Status) -> String {
-    let now = now().seconds();
+    let now = clock().seconds();
     let rows: Vec<Vec<String>> = status
         .members
         .iter()

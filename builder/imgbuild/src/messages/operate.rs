@@ -32,6 +32,9 @@ pub(crate) struct Status {
     /// Expiry time of copies made before the last certificate renewal, in seconds since 1970; null
     /// if there are none.
     pub(crate) copies_until: Option<u64>,
+    /// When the oldest running packages were locked, in seconds since 1970. If no node reports it, the
+    /// time of the recipe's lock; null without one.
+    pub(crate) packages_locked: Option<u64>,
 }
 
 /// A member.
@@ -94,6 +97,11 @@ pub(crate) struct NodeState {
     pub(crate) given_up: Vec<u32>,
     /// The kernel's version.
     pub(crate) kernel: String,
+    /// When its packages were locked, in seconds since 1970; null if the node is too old to report it.
+    pub(crate) packages_locked: Option<u64>,
+    /// When its first certificate expires, in seconds since 1970; null if the node is too old to report
+    /// it.
+    pub(crate) certificates_until: Option<u64>,
     /// The keys that verified its boot: `own`, `debian` or `off`; null if the node is too old to
     /// report it.
     pub(crate) secure_boot: Option<&'static str>,

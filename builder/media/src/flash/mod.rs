@@ -22,13 +22,13 @@ mod write;
 pub use imgbuild_formats::install_plan::OldData;
 pub use old_disk::OldDisk;
 
-use crate::inspect::NodeIdentity;
+use crate::inspect::{NodeIdentity, read_expiry};
 use crate::medium::{LARGEST, Medium};
 use crate::opened::Opened;
 use content::DiskContent;
 use device::OpenDevice;
 use host::{DiskRefusal, PathKind, SysRoot};
-use imgbuild_base::{AnyError, ByteSize, Events, Failure, quoted, with_causes};
+use imgbuild_base::{AnyError, ByteSize, Epoch, Events, Failure, quoted, with_causes};
 use imgbuild_formats::boot_partition::{PI_COMMAND_LINE, VM_COMMAND_LINE};
 use keep_state::SystemImage;
 use preparation::{Preparation, unreadable_image};
@@ -97,22 +97,38 @@ pub fn check_image(
     }
 }
 
-/// Returns [`OldData::Erase`] if the image is for an encrypted node, or if it cannot be unpacked to
-/// check.
-pub fn old_data_for_image(path: &Path) -> OldData {
-    let Ok(medium) = Medium::open(path, LARGEST) else {
-        return OldData::Erase;
+/// The properties of an image file that matter before it is written.
+#[derive(Clone, Copy, Debug)]
+pub struct ImageProperties {
+    /// [`OldData::Erase`] if the image is for an encrypted node, or if it cannot be unpacked to check.
+    pub old_data: OldData,
+    /// When the first certificate expires, if the image has a node layer.
+    pub certificates_until: Option<Epoch>,
+}
+
+/// Reads an image's properties. It need not be one of imgbuild's.
+pub fn examine_image(path: &Path) -> ImageProperties {
+    let unknown = |old_data| ImageProperties {
+        old_data,
+        certificates_until: None,
     };
-    let is_encrypted = Opened::new(&medium).is_ok_and(|disk| {
-        [VM_COMMAND_LINE, PI_COMMAND_LINE]
-            .into_iter()
-            .filter_map(|file| disk.text(file).ok().flatten())
-            .any(|line| line.contains("imgbuild.encrypt="))
-    });
-    if is_encrypted {
-        OldData::Erase
-    } else {
-        OldData::Leave
+    let Ok(medium) = Medium::open(path, LARGEST) else {
+        return unknown(OldData::Erase);
+    };
+    let Ok(disk) = Opened::new(&medium) else {
+        return unknown(OldData::Leave);
+    };
+    let is_encrypted = [VM_COMMAND_LINE, PI_COMMAND_LINE]
+        .into_iter()
+        .filter_map(|file| disk.text(file).ok().flatten())
+        .any(|line| line.contains("imgbuild.encrypt="));
+    ImageProperties {
+        old_data: if is_encrypted {
+            OldData::Erase
+        } else {
+            OldData::Leave
+        },
+        certificates_until: read_expiry(&disk),
     }
 }
 

@@ -1,15 +1,18 @@
 //! Derives problems and their remedies from a cluster's state.
 
-use crate::api::{AlarmKind, MemberId, WRONG_CLUSTER_HINT, is_untrusted_certificate};
+mod certificates;
+mod finding;
+pub mod packages;
+
+pub use finding::{Advice, ExpectedCluster, Urgency};
+
+use crate::api::{AlarmKind, MemberId};
 use crate::kept_files;
 use crate::node::{NodeState, PROTOCOL_VERSION, Problem, ProblemKind};
 use crate::survey::{MemberStatus, Survey, SurveyedMember};
-use imgbuild_base::{ByteSize, Epoch};
-use std::collections::{BTreeMap, BTreeSet};
+use imgbuild_base::ByteSize;
+use std::collections::BTreeSet;
 
-const DAY: u64 = 24 * 60 * 60;
-/// Days before a certificate expires at which it gets a warning, and at which that becomes urgent.
-const CERTIFICATE_DAYS: (u64, u64) = (30, 7);
 /// Tolerated clock skew in seconds. Certificates are backdated by a day, but leases and logs need
 /// accurate time.
 const MAX_CLOCK_SKEW: u64 = 10;
@@ -17,56 +20,29 @@ const MAX_CLOCK_SKEW: u64 = 10;
 /// unused.
 const DEFRAG_THRESHOLD: u64 = 64 << 20;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Urgency {
-    /// Something is broken, or will break within days.
-    Now,
-    /// The cluster still works, but needs attention.
-    Soon,
-}
-
-/// A problem and its remedy.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Advice {
-    pub urgency: Urgency,
-    pub finding: String,
-    pub remedy: String,
-}
-
-/// Context for assessing a cluster.
-#[derive(Clone, Copy, Debug)]
-pub struct ExpectedCluster<'a> {
-    /// The state of each node that can be queried, or the reason why it does not respond.
-    pub nodes: &'a BTreeMap<String, Result<NodeState, String>>,
-    /// The recipe's name as given on the command line.
-    pub recipe: &'a str,
-    pub now: Epoch,
-}
-
 /// Returns all problems with their remedies, most urgent first.
 pub fn advice(survey: &Survey, expected: ExpectedCluster<'_>) -> Vec<Advice> {
-    let mut all = Vec::new();
-    quorum(survey, &mut all);
+    let mut all = certificates::check_expiry(survey, expected);
+    // Members that cannot be queried for this reason may be running, and a restart would also end the
+    // connections that still work.
+    let is_locked_out = |member| certificates::is_locked_out(member, expected);
+    if !survey.members.iter().any(is_locked_out) {
+        quorum(survey, &mut all);
+    }
     alarms(survey, expected, &mut all);
     for member in &survey.members {
         match &member.answer {
             Ok(answer) => about(member, answer, expected, consent(survey), &mut all),
+            Err(_) if is_locked_out(member) => {}
             Err(reason) => all.push(Advice {
                 urgency: Urgency::Now,
                 finding: format!("{} does not respond: {reason}", member.name),
-                remedy: if is_untrusted_certificate(reason) {
-                    format!(
-                        "{WRONG_CLUSTER_HINT} (`imgbuild secret fingerprint {}`)",
-                        expected.recipe
-                    )
-                } else {
+                remedy: certificates::explain_refusal(reason, expected).unwrap_or_else(|| {
                     "check its console, or its log over ssh: journalctl -u etcd".to_owned()
-                },
+                }),
             }),
         }
-        if let Some(late) = late(member, expected) {
-            all.push(late);
-        }
+        all.extend(certificates::check_clock(member, expected));
     }
     versions(survey, expected, &mut all);
     for (name, answer) in expected.nodes {
@@ -83,24 +59,6 @@ pub fn advice(survey: &Survey, expected: ExpectedCluster<'_>) -> Vec<Advice> {
     }
     all.sort_by_key(|advice| advice.urgency);
     all
-}
-
-/// Detects a member that is unreachable because its clock predates the other members' certificates.
-/// This happens if it was off during a renewal and has no time server.
-fn late(member: &SurveyedMember, expected: ExpectedCluster<'_>) -> Option<Advice> {
-    let time = expected.nodes.get(&member.name)?.as_ref().ok()?.time?;
-    let days = expected.now.seconds().checked_sub(time.seconds())? / DAY;
-    (member.answer.is_err() && days > 0).then(|| Advice {
-        urgency: Urgency::Now,
-        finding: format!(
-            "the clock of {} is {days} days behind, so it considers the other members' certificates not yet valid",
-            member.name
-        ),
-        remedy: format!(
-            "`imgbuild renew {}` sets the clock and installs the certificates that the node has missed",
-            expected.recipe
-        ),
-    })
 }
 
 fn quorum(survey: &Survey, all: &mut Vec<Advice>) {
@@ -182,25 +140,6 @@ fn about(
                 expected.recipe
             ),
         );
-    }
-    if let Some(until) = answer.connection.certificate_until {
-        let days = until.seconds().saturating_sub(expected.now.seconds()) / DAY;
-        let (soon, now) = CERTIFICATE_DAYS;
-        if days < soon {
-            add(
-                if days < now {
-                    Urgency::Now
-                } else {
-                    Urgency::Soon
-                },
-                format!("the certificate of {name} expires in {days} days"),
-                format!(
-                    "`imgbuild renew {}`; if that is not possible, run `imgbuild lock --renew`, \
-                     build, and replace the nodes' layers",
-                    expected.recipe
-                ),
-            );
-        }
     }
     if let Some(ahead) = answer.clock_ahead
         && ahead.unsigned_abs() > MAX_CLOCK_SKEW
@@ -340,29 +279,104 @@ fn node(name: &str, state: &NodeState, recipe: &str, all: &mut Vec<Advice>) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use imgbuild_base::Epoch;
+    use imgbuild_engine::project::upkeep::Upkeep;
+    use std::collections::BTreeMap;
 
-    #[test]
-    fn untrusted_certificate_is_not_reported_as_an_outage() {
-        let member = |name: &str, reason: &str| SurveyedMember {
+    static UPKEEP: Upkeep = Upkeep {
+        builtin: None,
+        can_deploy: true,
+    };
+
+    /// Returns the context of a cluster on 2026-09-21.
+    fn expected(nodes: &BTreeMap<String, Result<NodeState, String>>) -> ExpectedCluster<'_> {
+        ExpectedCluster {
+            nodes,
+            recipe: "home",
+            upkeep: &UPKEEP,
+            administrator_until: None,
+            now: Epoch::from_u32(1_790_000_000),
+        }
+    }
+
+    /// Returns a survey in which the members a and b fail for these reasons.
+    fn failing(reasons: [&str; 2]) -> Survey {
+        let member = |(name, reason): (&str, &str)| SurveyedMember {
             name: name.to_owned(),
             endpoint: None,
             listed: None,
             answer: Err(reason.to_owned()),
         };
-        let survey = Survey {
-            members: vec![
-                member("a", "invalid peer certificate: UnknownIssuer"),
-                member("b", "connection refused"),
-            ],
-            leader: None,
-            alarms: Vec::new(),
-        };
+        Survey {
+            members: ["a", "b"].into_iter().zip(reasons).map(member).collect(),
+            ..Survey::default()
+        }
+    }
+
+    #[test]
+    fn expired_member_does_not_hide_one_that_is_down() {
+        let survey = failing([
+            "its certificate expired on 2026-09-01",
+            "connection refused",
+        ]);
+        let all = advice(&survey, expected(&BTreeMap::new()));
+        let findings: Vec<&str> = all.iter().map(|one| one.finding.as_str()).collect();
+        let expired = "the certificates expired on 2026-09-01 (a)";
+        assert_eq!(
+            findings,
+            [expired, "b does not respond: connection refused"]
+        );
+        assert_eq!(all[0].remedy, "run `imgbuild renew home`");
+    }
+
+    #[test]
+    fn expired_administrator_is_not_reported_as_an_outage() {
+        let survey = failing(["received fatal alert: CertificateExpired", "broken pipe"]);
+        let nodes = BTreeMap::new();
         let expected = ExpectedCluster {
-            nodes: &BTreeMap::new(),
-            recipe: "home",
-            now: Epoch::ZERO,
+            administrator_until: Some(Epoch::from_u32(1_789_000_000)),
+            ..expected(&nodes)
         };
         let all = advice(&survey, expected);
+        assert_eq!(all.len(), 1, "{all:?}");
+        assert_eq!(
+            all[0].finding,
+            "the administrator's certificate expired on 2026-09-10"
+        );
+    }
+
+    #[test]
+    fn node_without_etcd_reports_its_own_expiry() {
+        let node = |name: &str, until: u32| {
+            let text = format!("protocol {PROTOCOL_VERSION}\ncertificates-until {until}");
+            (name.to_owned(), Ok(NodeState::parse(&text).unwrap()))
+        };
+        let nodes = [
+            node("late", 1_789_000_000),
+            node("near", 1_791_000_000),
+            node("safe", 1_800_000_000),
+        ];
+        let all = advice(&Survey::default(), expected(&nodes.into()));
+        let found: Vec<_> = all.iter().map(|one| (one.urgency, &*one.finding)).collect();
+        assert_eq!(
+            found,
+            [
+                (
+                    Urgency::Now,
+                    "the certificates expired on 2026-09-10 (late)"
+                ),
+                (Urgency::Soon, "the certificate of near expires in 11 days")
+            ]
+        );
+    }
+
+    #[test]
+    fn untrusted_certificate_is_not_reported_as_an_outage() {
+        let survey = failing([
+            "invalid peer certificate: UnknownIssuer",
+            "connection refused",
+        ]);
+        let all = advice(&survey, expected(&BTreeMap::new()));
         let about = |name: &str| {
             all.iter()
                 .find(|one| one.finding.starts_with(name))
@@ -399,12 +413,7 @@ mod tests {
             ("ns1".to_owned(), Err("Connection refused".to_owned())),
             ("ns2".to_owned(), Ok(with_protocol(PROTOCOL_VERSION))),
         ];
-        let expected = ExpectedCluster {
-            nodes: &nodes.into(),
-            recipe: "dns",
-            now: Epoch::ZERO,
-        };
-        let all = advice(&Survey::default(), expected);
+        let all = advice(&Survey::default(), expected(&nodes.into()));
         assert_eq!(all.len(), 1, "{all:?}");
         assert_eq!(all[0].urgency, Urgency::Now);
         assert_eq!(all[0].finding, "ns1 does not respond: Connection refused");

@@ -1,4 +1,5 @@
-use imgbuild_base::AnyError;
+use imgbuild_base::{AnyError, Epoch};
+use imgbuild_pki::Certificate;
 use std::path::Path;
 
 /// TLS credentials for requests to members, in PEM.
@@ -19,5 +20,11 @@ impl Credentials {
             certificate: read("client.crt")?,
             key: read("client.key")?,
         })
+    }
+
+    /// Returns the time at which the client certificate expires.
+    pub fn until(&self) -> Option<Epoch> {
+        let chain = Certificate::parse_all(std::str::from_utf8(&self.certificate).ok()?).ok()?;
+        Some(chain.first()?.validity().not_after())
     }
 }

@@ -1,5 +1,5 @@
 use super::endpoint::Endpoint;
-use imgbuild_base::{Classified, ErrorClass, Failure};
+use imgbuild_base::{Classified, Epoch, ErrorClass, Failure, date};
 use std::error::Error;
 
 /// The credentials cannot be used.
@@ -21,7 +21,7 @@ impl Classified for CredentialsError {
 pub enum ApiError {
     #[error("the recipe has no members")]
     Nobody,
-    #[error("{at} does not respond: {}", innermost(.source))]
+    #[error("{at} does not respond: {}", describe(.source))]
     Silent {
         at: Endpoint,
         source: reqwest::Error,
@@ -81,7 +81,7 @@ impl ApiError {
     /// Returns the cause of the error, without the endpoint.
     pub fn reason(&self) -> String {
         match self {
-            Self::Silent { source, .. } => innermost(source),
+            Self::Silent { source, .. } => describe(source),
             Self::Nobody => self.to_string(),
             Self::Refused { why, .. } => why.clone(),
             Self::Strange { source, .. } => innermost(source.as_ref()),
@@ -100,6 +100,9 @@ impl Classified for ApiError {
 
 impl ApiError {
     fn hint(&self) -> Option<String> {
+        if expiry_date(&self.reason()).is_some() {
+            return Some(EXPIRED_HINT.to_owned());
+        }
         if is_untrusted_certificate(&self.reason()) {
             return Some(WRONG_CLUSTER_HINT.to_owned());
         }
@@ -114,6 +117,37 @@ impl ApiError {
 /// The explanation for a member that presents a foreign certificate.
 pub(crate) const WRONG_CLUSTER_HINT: &str = "another machine has this address, or this is a different \
                                    cluster's secret";
+
+/// The way to renew depends on the recipe, which `status` reads.
+pub(crate) const EXPIRED_HINT: &str =
+    "run `imgbuild status NAME` to see how to renew the certificates";
+
+const EXPIRED: &str = "its certificate expired on ";
+const NOT_YET_VALID: &str = "its certificate is not valid before ";
+
+/// Returns the date from the reason of a member that presents an expired certificate.
+pub(crate) fn expiry_date(reason: &str) -> Option<&str> {
+    reason.strip_prefix(EXPIRED)
+}
+
+pub(crate) fn is_not_yet_valid(reason: &str) -> bool {
+    reason.starts_with(NOT_YET_VALID)
+}
+
+/// Returns the reason for a failed connection, with dates where rustls has Unix times.
+fn describe(error: &reqwest::Error) -> String {
+    let reason = innermost(error);
+    let reword = |(sign, words): (&str, &str)| {
+        let (_, rest) = reason.split_once(sign)?;
+        let seconds: u64 = rest.split(' ').next()?.parse().ok()?;
+        Some(format!("{words}{}", date(Epoch::try_from(seconds).ok()?)))
+    };
+    let signs = [
+        ("certificate is not valid after ", EXPIRED),
+        ("certificate is not valid before ", NOT_YET_VALID),
+    ];
+    signs.into_iter().find_map(reword).unwrap_or(reason)
+}
 
 /// Whether rustls reports a server certificate that the cluster's CA has not signed.
 pub(crate) fn is_untrusted_certificate(reason: &str) -> bool {

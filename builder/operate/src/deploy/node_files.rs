@@ -5,8 +5,8 @@ use crate::stage::{RebootReason, UnitAction};
 use imgbuild_base::{Kind, Tree};
 use imgbuild_cluster::live::{LIVE_RULES, LiveRules, PathRule, UnitKind, UnitState};
 use imgbuild_cluster::{
-    AFTER_RESTART, BEFORE_RESTART, CERTIFICATES_UNTIL, CLOCK_FLOOR, ETCD_USERS, LOCK_TIME, secrets,
-    trust,
+    AFTER_RESTART, BEFORE_RESTART, CERTIFICATES_UNTIL, CLOCK_FLOOR, ETCD_USERS, LOCK_TIME,
+    PACKAGES_LOCKED, secrets, trust,
 };
 use std::collections::BTreeSet;
 use std::mem::discriminant;
@@ -42,7 +42,7 @@ fn is_stamp(path: &str) -> bool {
 
 /// Whether the file only describes other files.
 pub(super) fn is_metadata(path: &str) -> bool {
-    is_stamp(path) || secrets::is_marker(path) || path == LIVE_RULES
+    is_stamp(path) || secrets::is_marker(path) || [LIVE_RULES, PACKAGES_LOCKED].contains(&path)
 }
 
 fn rule<'l>(layer: &'l LayerEntries, path: &str) -> Option<&'l PathRule> {

@@ -9,7 +9,7 @@ use super::node_files::{Activation, LayerComparison};
 use crate::node::{Generation, NodeState, RemoteNode};
 use imgbuild_base::{AnyError, Body, Epoch, Failure, Kind, Tree, TreePath, with_causes};
 use imgbuild_cluster::live::PathRule;
-use imgbuild_cluster::{CLOCK_FLOOR, UPDATE_PROGRAM};
+use imgbuild_cluster::{CLOCK_FLOOR, PACKAGES_LOCKED, UPDATE_PROGRAM};
 use imgbuild_engine::images::node_disk::NodeSystem;
 use imgbuild_formats::squashfs;
 use imgbuild_system::boot::signed;
@@ -80,9 +80,13 @@ impl Renewal {
             )));
         }
         let changed = layers.changed();
-        // The settings of etcd may be those for a different version.
-        let is_renewed =
-            |path: &&str| layers.is_renewable(path) && layers.activation(path) != Activation::Etcd;
+        // The settings of etcd may be those for a different version, and the packages stay as old as
+        // they are.
+        let is_renewed = |path: &&str| {
+            layers.is_renewable(path)
+                && layers.activation(path) != Activation::Etcd
+                && *path != PACKAGES_LOCKED
+        };
         // Older nodes do not report modes and owners, so an edit of those would go unnoticed.
         if let Some(layer) = system.layers.last()
             && before.rules.is_some()

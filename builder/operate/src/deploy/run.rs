@@ -4,6 +4,7 @@ use super::boot_chain::SignerChange;
 use super::gateway::warn_of_first_users;
 use super::plan::DeployPlanner;
 use super::rollout::{RolloutRecorder, refuse_new_pi_kernel, roll};
+use super::source::DeploySource;
 use super::{DeployGoal, DeployOptions, NodePlan, check_versions, space};
 use crate::cluster_access::ClusterAccess;
 use crate::defrag;
@@ -11,9 +12,9 @@ use crate::node::{FIRST_BOOT_TIMEOUT, NodeError, ask_each};
 use crate::rollout::ChangedNode;
 use crate::stage::{DeployReport, NodeReport, Report, Stage};
 use crate::survey::Survey;
-use imgbuild_base::{AnyError, Failure};
-use imgbuild_cluster::admin;
+use imgbuild_base::{AnyError, Epoch, Failure, date};
 use imgbuild_cluster::config::JoinMode;
+use imgbuild_cluster::{CERTIFICATES_UNTIL, admin};
 use imgbuild_engine::build::{self, ADMIN};
 use imgbuild_engine::project::request::Request;
 use std::time::Duration;
@@ -89,6 +90,41 @@ fn unreachable(nodes: &[String]) -> AnyError {
     error.hint("the other nodes are done: run the same command again once all nodes are reachable")
 }
 
+/// Warns if the nodes' certificates would expire earlier than they do now, as with a lock from before
+/// the last renewal.
+fn warn_of_older_certificates(request: &Request, plans: &[NodePlan<'_>], survey: &Survey) {
+    let shortened = plans.iter().find_map(|plan| {
+        let DeploySource::Built(system) = &plan.source else {
+            return None;
+        };
+        let text = std::str::from_utf8(system.own.file(CERTIFICATES_UNTIL)?).ok()?;
+        let new = Epoch::from_u32(text.trim().parse().ok()?);
+        // The server certificate need not be the first to expire, so it only stands in for older agents.
+        let served = || {
+            let answer = survey.named(plan.name())?.answer.as_ref().ok()?;
+            let until = answer.connection.certificate_until?;
+            let has_services = request
+                .project
+                .recipe
+                .pki
+                .pairs_of(&system.node)
+                .next()
+                .is_some();
+            (!has_services).then_some(until)
+        };
+        let old = plan.state.certificates_until.or_else(served)?;
+        (date(new) < date(old)).then_some((plan.name(), old, new))
+    });
+    if let Some((node, old, new)) = shortened {
+        request.events.warn(format!(
+            "the certificates of {node} are valid until {}, but this deploy installs ones that expire on \
+             {}: if they were renewed in a different checkout, use its lock",
+            date(old),
+            date(new)
+        ));
+    }
+}
+
 /// Plans the deploy and, unless it is a dry run, applies it. `record` is called before the first
 /// node changes.
 pub(crate) fn change_nodes(
@@ -160,6 +196,9 @@ pub(crate) fn change_nodes(
         }
     };
     warn_of_first_users(&request.project.recipe, &planned, events)?;
+    if options.goal == DeployGoal::Built {
+        warn_of_older_certificates(request, &planned, &survey);
+    }
     let older: Vec<&str> = planned
         .iter()
         .filter(|planned| planned.is_renewal())

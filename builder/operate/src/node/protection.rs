@@ -34,6 +34,9 @@ pub struct Protection {
     pub layer_revision: u32,
     /// The digests of the boot loader and of the db that it enrols, by path.
     pub(crate) chain: BTreeMap<String, Digest>,
+    /// The digests of shim and systemd-boot, by name, if Secure Boot has verified Debian's signatures
+    /// on them. Older agents do not report them.
+    pub signed_loaders: BTreeMap<String, Digest>,
     /// The firmware's signature database.
     pub(crate) db: Vec<SignatureList>,
 }
@@ -73,6 +76,10 @@ impl Protection {
             }
             ["chain", digest, path] => {
                 self.chain.insert(path.to_owned(), digest.parse().ok()?);
+            }
+            ["signed-loader", name, digest] => {
+                self.signed_loaders
+                    .insert(name.to_owned(), digest.parse().ok()?);
             }
             ["db", lists] => self.db = SignatureList::split(&STANDARD.decode(lists).ok()?)?,
             // Ignore lines from newer agents.

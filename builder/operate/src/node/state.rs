@@ -66,6 +66,10 @@ pub struct NodeState {
     pub uptime: u64,
     /// The node's current time. Older agents do not report it.
     pub time: Option<Epoch>,
+    /// When the node's first certificate expires. Older agents do not report it.
+    pub certificates_until: Option<Epoch>,
+    /// When the running packages were locked. Older agents and node layers do not report it.
+    pub packages_locked: Option<Epoch>,
     /// Total and available memory, in bytes.
     pub memory: (u64, u64),
     /// Total and free space in /var, in bytes.
@@ -116,6 +120,7 @@ impl NodeState {
             let wrong = || StateError(line.to_owned());
             let words: Vec<&str> = line.split(' ').collect();
             let number = |at: usize| words.get(at).and_then(|word| word.parse::<u64>().ok());
+            let time = || number(1).and_then(|time| Epoch::try_from(time).ok());
             match words[..] {
                 ["running", generation] => {
                     state.running = generation.parse().map_err(|_| wrong())?;
@@ -175,7 +180,10 @@ impl NodeState {
                     let gid = gid.parse().map_err(|_| wrong())?;
                     state.groups.insert(name.to_owned(), gid);
                 }
-                ["time", _] => state.time = number(1).and_then(|time| Epoch::try_from(time).ok()),
+                ["time", _] => state.time = time(),
+                ["certificates-until", _] => state.certificates_until = time(),
+                // The node layer and an automatic update each have one.
+                ["packages-locked", _] => state.packages_locked = state.packages_locked.max(time()),
                 ["snapshot", key, value] => state.snapshots.read(key, value),
                 ["uptime", _] => state.uptime = number(1).unwrap_or(0),
                 ["MemTotal", _] => state.memory.0 = number(1).unwrap_or(0),

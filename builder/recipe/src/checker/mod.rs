@@ -71,6 +71,10 @@ impl Checker {
         Self { defaults, ..self }
     }
 
+    pub(crate) const fn defaults(&self) -> &LockedDefaults {
+        &self.defaults
+    }
+
     /// Returns the locked default for the dotted `key`, or `today` if the lock has none.
     pub(crate) fn default_of<'d>(&'d self, key: &str, today: &'d str) -> &'d str {
         // Node sections use the same keys as cluster sections.

@@ -85,12 +85,13 @@ impl RecipeSource {
     }
 
     /// Like `settle`, but uses the current defaults, for creating a new lock. The suite stays
-    /// that of the old lock: a routine update must not move nodes to the next Debian release.
+    /// that of the old lock: a routine update must not move nodes to the next Debian release. So does
+    /// the validity of certificates.
     ///
     /// # Errors
     /// Returns [`RecipeErrors`] with every error found.
     pub fn settle_with_current_defaults(&self) -> Result<LoadedRecipe, RecipeErrors> {
-        self.settle_with(self.locked_inputs().map(LockInputs::suite_only).as_ref())
+        self.settle_with(self.locked_inputs().map(LockInputs::lasting).as_ref())
     }
 
     fn settle_with(&self, lock: Option<&LockInputs>) -> Result<LoadedRecipe, RecipeErrors> {

@@ -278,9 +278,11 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
     firewall?;
     etcd?;
 
+    let (cluster, image) = (cluster?, image?.image);
     let mut recipe = Recipe {
-        cluster: cluster?,
-        image: image?.image,
+        cluster,
+        defaults: checker.defaults().settings(image.board),
+        image,
         pki,
         rights: rights?,
         secrets: secrets?,

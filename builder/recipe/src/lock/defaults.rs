@@ -1,6 +1,6 @@
 //! Defaults that a recipe's lock pins.
 
-use crate::lock::former_defaults::{FORMER, Former};
+use crate::lock::former_defaults::{FORMER, Former, SETTINGS};
 use crate::lock::inputs::LockInputs;
 use crate::resolved::{Board, Edition, Hardware, Suite};
 use serde::Deserialize;
@@ -11,7 +11,12 @@ use toml::de::{DeTable, DeValue};
 /// The defaults that a lock was created with, as TOML values by dotted key. They replace the
 /// current defaults; see [`crate::lock::former_defaults`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct LockedDefaults(BTreeMap<&'static str, String>);
+pub struct LockedDefaults {
+    /// Only for keys that the recipe omits.
+    omitted: BTreeMap<&'static str, String>,
+    /// Those of [`SETTINGS`] in lock notation, even for keys that the recipe sets.
+    settings: BTreeMap<&'static str, String>,
+}
 
 /// The part of the lock file needed here. The engine defines the full format.
 #[derive(Deserialize)]
@@ -29,16 +34,26 @@ pub(crate) fn inputs(lock: &str) -> Option<LockInputs> {
 impl LockedDefaults {
     /// Returns the locked defaults for the keys that `recipe` omits.
     pub(crate) fn of(recipe: &DeTable<'_>, lock: &LockInputs) -> Self {
-        let board = lock.get("image.board");
-        let board = Board::ALL
-            .into_iter()
-            .find(|known| board == Some(known.as_str()));
+        let board = lock.board();
         let suite = lock
             .get(Suite::KEY)
             .filter(|_| find(recipe, Suite::KEY).is_none())
             .map(|suite| (Suite::KEY, Value::from(suite).to_string()));
+        let settings: BTreeMap<_, _> = SETTINGS
+            .iter()
+            .filter_map(|setting| {
+                let value = lock.get(setting.key).or(board.map(setting.former))?;
+                Some((setting.key, value.to_owned()))
+            })
+            .collect();
+        let mut omitted: BTreeMap<_, _> = settings
+            .iter()
+            .filter(|(key, _)| find(recipe, key).is_none())
+            .map(|(key, value)| (*key, to_toml(value)))
+            .chain(suite)
+            .collect();
         let Some(board) = board else {
-            return Self(suite.into_iter().collect());
+            return Self { omitted, settings };
         };
         // A lock's cloud kernel must not keep a recipe that has become physical from loading.
         let is_physical = find(recipe, "image.hardware").and_then(DeValue::as_str)
@@ -48,12 +63,23 @@ impl LockedDefaults {
             .filter(|former| find(recipe, former.key).is_none())
             .filter(|former| !(is_physical && former.key == "image.kernel"))
             .map(|former| (former.key, default(former, board, recipe, lock)));
-        Self(decided.chain(suite).collect())
+        omitted.extend(decided);
+        Self { omitted, settings }
+    }
+
+    /// Returns the default of each of [`SETTINGS`]: the lock's, or else the current one.
+    pub(crate) fn settings(&self, board: Board) -> BTreeMap<&'static str, String> {
+        let mut all: BTreeMap<_, _> = SETTINGS
+            .iter()
+            .map(|setting| (setting.key, (setting.current)(board).to_owned()))
+            .collect();
+        all.extend(self.settings.clone());
+        all
     }
 
     /// Returns the default for `key`, if the lock pins one.
     pub(crate) fn get(&self, key: &str) -> Option<&str> {
-        self.0.get(key).map(String::as_str)
+        self.omitted.get(key).map(String::as_str)
     }
 
     /// Returns the edition of `recipe`. It is needed before validation, to merge the recipe's files.
@@ -68,7 +94,17 @@ impl LockedDefaults {
     }
 
     pub fn iter(&self) -> impl Iterator<Item = (&'static str, &str)> {
-        self.0.iter().map(|(key, value)| (*key, value.as_str()))
+        self.omitted
+            .iter()
+            .map(|(key, value)| (*key, value.as_str()))
+    }
+}
+
+/// Converts a setting's value from lock notation.
+fn to_toml(value: &str) -> String {
+    match value.parse::<u32>() {
+        Ok(number) => number.to_string(),
+        Err(_) => Value::from(value).to_string(),
     }
 }
 

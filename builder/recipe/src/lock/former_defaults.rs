@@ -8,7 +8,11 @@
 //! 2. Make sure that [`crate::LockInputs`] records the key through [`recorded`], which omits the
 //!    value in that row.
 //! 3. Change the default in `keys/`. Recipes with older locks then get the row's value.
+//!
+//! A key that affects nothing that a lock pins needs only a row in [`SETTINGS`]. Locks record its
+//! default rather than its value, so a recipe can set, change or omit it without a new lock.
 
+use crate::keys::pki::days::{DEFAULT_CA_DAYS, DEFAULT_LEAF_DAYS};
 use crate::resolved::{Board, Edition};
 
 /// A key whose default has changed or will change.
@@ -36,6 +40,54 @@ pub(crate) static FORMER: [Former; 5] = [
         ..Former::new("image.firmware", |_| "uefi")
     },
 ];
+
+/// A key that affects no pinned input, and whose default has changed. Values are in lock notation: a
+/// number, or a string without quotes.
+pub(crate) struct Setting {
+    /// The dotted key.
+    pub(crate) key: &'static str,
+    /// The default implied by a lock that omits the key.
+    pub(crate) former: fn(Board) -> &'static str,
+    /// The default in `keys/`.
+    pub(crate) current: fn(Board) -> &'static str,
+    pub(crate) on_relock: Relock,
+}
+
+/// What `imgbuild lock` does with the default of an existing lock.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Relock {
+    Keep,
+    #[expect(dead_code, reason = "all current settings are kept")]
+    Update,
+}
+
+/// A routine update of packages must not lengthen the life of a cluster's certificates.
+pub(crate) static SETTINGS: [Setting; 3] = [
+    Setting {
+        key: "pki.leaf_days",
+        former: |_| "365",
+        current: |_| DEFAULT_LEAF_DAYS,
+        on_relock: Relock::Keep,
+    },
+    Setting {
+        key: "pki.ca_days",
+        former: |_| "3650",
+        current: |_| DEFAULT_CA_DAYS,
+        on_relock: Relock::Keep,
+    },
+    Setting {
+        key: "pki.authority.days",
+        former: |_| "3650",
+        current: |_| DEFAULT_CA_DAYS,
+        on_relock: Relock::Keep,
+    },
+];
+
+impl Setting {
+    pub(crate) fn find(key: &str) -> Option<&'static Self> {
+        SETTINGS.iter().find(|setting| setting.key == key)
+    }
+}
 
 impl Former {
     const fn new(key: &'static str, value: fn(Board) -> &'static str) -> Self {

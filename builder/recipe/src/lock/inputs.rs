@@ -1,6 +1,6 @@
 //! The part of a recipe that its lock depends on.
 
-use crate::lock::former_defaults::recorded;
+use crate::lock::former_defaults::{Relock, SETTINGS, Setting, recorded};
 use crate::resolved::{BaseSpec, Board, Edition, EtcdSource, Firmware, Recipe, RunMode, Suite};
 use imgbuild_base::{Digest, Hasher, credentials};
 use serde::{Deserialize, Serialize};
@@ -35,9 +35,23 @@ fn shown(value: &Option<String>) -> String {
 }
 
 impl LockInputs {
-    pub(crate) fn suite_only(mut self) -> Self {
-        self.0.retain(|key, _| key == Suite::KEY);
-        self
+    /// Returns the defaults that also apply to the recipe's next lock.
+    pub(crate) fn lasting(self) -> Self {
+        let suite = self.get(Suite::KEY).map(|suite| (Suite::KEY, suite));
+        let kept = SETTINGS
+            .iter()
+            .filter(|setting| setting.on_relock == Relock::Keep)
+            .filter_map(|setting| {
+                let former = self.board().map(setting.former);
+                Some((setting.key, self.get(setting.key).or(former)?))
+            });
+        let all = kept.chain(suite);
+        Self(all.map(|(key, value)| (key.into(), value.into())).collect())
+    }
+
+    pub(crate) fn board(&self) -> Option<Board> {
+        let board = self.get("image.board")?;
+        Board::ALL.into_iter().find(|known| known.as_str() == board)
     }
 
     /// Extracts the lock inputs from a recipe.
@@ -70,6 +84,12 @@ impl LockInputs {
             "2"
         };
         inputs.extend(recorded(Edition::KEY, edition.to_owned(), image.board));
+        for setting in &SETTINGS {
+            let default = recipe.defaults.get(setting.key);
+            if let Some(default) = default.filter(|it| *it != (setting.former)(image.board)) {
+                inputs.insert(setting.key.to_owned(), default.clone());
+            }
+        }
         // Rarely used settings are recorded only when enabled.
         if recipe.any_login() {
             inputs.insert("access.login".to_owned(), "yes".to_owned());
@@ -246,11 +266,24 @@ impl LockInputs {
             .collect()
     }
 
-    /// Returns the differences that need a new lock. The edition affects nothing that is pinned.
+    /// Returns the differences that need a new lock. The edition and the settings affect nothing
+    /// that is pinned.
     pub fn conflicts(&self, locked: &Self) -> Vec<InputDifference> {
         let mut differences = self.differences(locked);
-        differences.retain(|difference| difference.key != Edition::KEY);
+        differences.retain(|it| it.key != Edition::KEY && Setting::find(&it.key).is_none());
         differences
+    }
+
+    /// Whether `locked` needs no change other than different versions of upstream's etcd.
+    pub fn differs_only_in_etcd(&self, locked: &Self) -> bool {
+        self.conflicts(locked).iter().all(|it| {
+            let values = [it.recipe.as_deref(), it.lock.as_deref()];
+            // A node's entries exist only while it differs from the first node.
+            let is_of_node = it.key.starts_with("node.")
+                && (it.key.ends_with(".etcd.version") || it.key.ends_with(".etcd.source"))
+                && !values.contains(&Some(EtcdSource::Debian.as_str()));
+            is_of_node || it.key == "etcd.version" && !values.contains(&None)
+        })
     }
 
     /// Iterates over the keys and values, sorted by key.

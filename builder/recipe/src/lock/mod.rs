@@ -1,5 +1,5 @@
 //! The inputs that a recipe's lock depends on, and the defaults that it pins.
 
 pub(crate) mod defaults;
-mod former_defaults;
+pub(crate) mod former_defaults;
 pub(crate) mod inputs;

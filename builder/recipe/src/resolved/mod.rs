@@ -82,6 +82,7 @@ use crate::values::{ClusterToken, KeyGlob, Vars};
 use imgbuild_base::ClusterName;
 use ipnet::IpNet;
 use serde::{Serialize, Serializer};
+use std::collections::BTreeMap;
 
 /// A validated recipe, ready to build.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -118,6 +119,10 @@ pub struct Recipe {
     /// The nodes in source order. There is at least one, and their names, host names and addresses
     /// are unique.
     pub nodes: Vec<Node>,
+    /// The defaults that a lock records although they affect no pinned input, by dotted key. They
+    /// are listed even if the recipe sets the key.
+    #[serde(skip)]
+    pub defaults: BTreeMap<&'static str, String>,
     /// Non-fatal problems to show to the user.
     pub warnings: Vec<Warning>,
 }
@@ -131,6 +136,11 @@ impl Recipe {
     /// Returns the nodes that are cluster members.
     pub fn members(&self) -> impl DoubleEndedIterator<Item = MemberNode<'_>> + Clone {
         self.nodes.iter().filter_map(Node::member)
+    }
+
+    /// Returns the default of `pki.leaf_days`, which depends on the lock.
+    pub fn default_leaf_days(&self) -> Option<u32> {
+        self.defaults.get("pki.leaf_days")?.parse().ok()
     }
 
     /// Looks up a secret by its name in the recipe or in templates.

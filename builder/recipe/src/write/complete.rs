@@ -9,8 +9,9 @@ use crate::keys::RECIPE;
 use crate::language::{DefaultSpec, Section, Shape};
 use crate::load::load;
 use crate::lock::defaults::LockedDefaults;
+use crate::lock::former_defaults::Setting;
 use crate::print::{KeyLocations, print};
-use toml::Table;
+use toml::{Table, Value};
 
 /// Returns the effective recipe: the explicit settings plus the defaults of the cluster's sections.
 /// Nodes show only their own settings. Comments are dropped, but each value in `places` gets a
@@ -28,8 +29,15 @@ pub fn complete(
     // The text was just loaded, so parsing cannot fail.
     let mut document: Table = text.parse().unwrap_or_default();
     for (key, value) in defaults.iter() {
-        let (section, name) = key.split_once('.').unwrap_or(("", key));
-        insert(&mut document, &[section], name, value);
+        let (section, name) = key.rsplit_once('.').unwrap_or(("", key));
+        let path: Vec<&str> = section.split('.').collect();
+        let mut with = document.clone();
+        insert(&mut with, &path, name, value);
+        // A setting's default may not apply, such as the validity of a CA that the user brings.
+        let is_valid = || load(&print(&with, &written, &KeyLocations::new()), file_name).is_ok();
+        if Setting::find(key).is_none() || is_valid() {
+            document = with;
+        }
     }
     let recipe = load(&print(&document, &written, &KeyLocations::new()), file_name)?;
     let same = |document: &Table| {
@@ -93,12 +101,18 @@ fn is_written(document: &Table, path: &[&str]) -> bool {
     found.is_some()
 }
 
-/// Inserts a key unless it is already set. `value` is TOML.
-fn insert(document: &mut Table, path: &[&str], name: &str, value: &str) -> Option<()> {
-    let mut table = document;
-    for section in path {
-        let inner = table.entry(*section).or_insert_with(|| Table::new().into());
-        table = inner.as_table_mut()?;
+/// Inserts a key unless it is already set, into each element of a repeated section. `value` is TOML.
+fn insert(table: &mut Table, path: &[&str], name: &str, value: &str) -> Option<()> {
+    if let [section, rest @ ..] = path {
+        return match table.entry(*section).or_insert_with(|| Table::new().into()) {
+            Value::Array(all) => {
+                for one in all.iter_mut().filter_map(Value::as_table_mut) {
+                    insert(one, rest, name, value);
+                }
+                Some(())
+            }
+            inner => insert(inner.as_table_mut()?, rest, name, value),
+        };
     }
     if table.contains_key(name) {
         return None;

@@ -49,7 +49,7 @@ fn defaults_are_printed_once_for_all_nodes() {
         "arch = \"amd64\"",
         "zstd_level = 9",
         "heartbeat_ms = 100",
-        "leaf_days = 365",
+        "leaf_days = 3650",
         "dir = \"/etc/kubernetes/pki\"",
         "mode = \"static\"",
         "console = \"log\"",

@@ -146,6 +146,49 @@ fn key_recorded_in_lock_gets_the_locked_value() {
 }
 
 #[test]
+fn next_lock_keeps_the_default_validity_of_certificates() {
+    for (inputs, days) in [(&[][..], 365), (&[("pki.leaf_days", "3650")], 3650)] {
+        let locked = Locked::new("", &NODES, inputs);
+        let next = locked.source().settle_with_current_defaults().unwrap();
+        assert_eq!(next.recipe.pki.leaf.days, days);
+        let recorded = LockInputs::of(&next.recipe);
+        assert_eq!(recorded.get("pki.leaf_days"), inputs.first().map(|it| it.1));
+    }
+}
+
+#[test]
+fn lock_records_the_default_validity_and_not_the_recipes() {
+    let locked = Locked::new(
+        "[pki]\nleaf_days = 90",
+        &NODES,
+        &[("pki.leaf_days", "3650")],
+    );
+    let recipe = locked.recipe();
+    assert_eq!(recipe.pki.leaf.days, 90);
+    assert_eq!(LockInputs::of(&recipe).get("pki.leaf_days"), Some("3650"));
+}
+
+#[test]
+fn printed_recipe_has_the_validity_of_an_older_lock() {
+    for pki in [
+        "[[pki.authority]]\nname = 'web'",
+        "[pki]\nca_days = 100",
+        "[pki]\nca_cert = 'ca.crt'",
+    ] {
+        let locked = Locked::new(pki, &NODES, &[]);
+        let settled = locked.source().settle().unwrap();
+        let shown = complete(
+            &settled.text,
+            "home.toml",
+            &settled.places,
+            &settled.defaults,
+        );
+        let shown = imgbuild_recipe::load(&shown.unwrap(), "home.toml").unwrap();
+        assert_eq!(shown.pki, settled.recipe.pki, "{pki}");
+    }
+}
+
+#[test]
 fn only_the_recipe_can_change_the_locked_suite() {
     let inputs = [("image.suite", "forky")];
     let source = Locked::new("", &NODES, &inputs);

@@ -236,7 +236,7 @@ fn resolves_every_kind_of_certificate() {
         PkiAuthority::Derived {
             common_name: "etcd-ca",
             key: KeyKind::Rsa4096,
-            days: 3650
+            days: 7300
         }
     );
     let (first, second) = (recipe.nodes[0].pki.leaf, recipe.nodes[1].pki.leaf);
@@ -246,7 +246,7 @@ fn resolves_every_kind_of_certificate() {
     );
     assert_eq!(
         (second.key, second.generation, second.days),
-        (KeyKind::Ed25519, 1, 365)
+        (KeyKind::Ed25519, 1, 3650)
     );
     assert_eq!(recipe.nodes[0].pki.files.ca.as_str(), "our-ca.crt");
     assert_eq!(

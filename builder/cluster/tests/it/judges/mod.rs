@@ -302,7 +302,7 @@ fn certificates_must_be_valid_at_the_clock_floor() {
         tree.put_file(floor.clone(), meta, "");
         check_clock(&tree)
     };
-    // Certificates start a day before the lock's epoch and end 365 days after it.
+    // Certificates start a day before the lock's epoch and end 3650 days after it.
     assert_eq!(at(NOW - 86_400), Ok(()));
     assert!(matches!(
         at(NOW - 86_401),
@@ -350,7 +350,7 @@ fn summary_reports_quorum_warnings_and_expiry() {
         assert_eq!(facts.warnings.len(), 2);
         assert_eq!(
             facts.certificates_until,
-            Epoch::from_u32(NOW + 365 * 86_400)
+            Epoch::from_u32(NOW + 3650 * 86_400)
         );
     });
 }

@@ -12,6 +12,7 @@ use crate::project::authority::{self, AuthorityFiles};
 use crate::project::base_url::BaseUrl;
 use crate::project::boot_keys;
 use crate::project::epoch::{self, Times};
+use crate::project::expiry::{Expiry, OnExpiry};
 use crate::project::formats;
 use crate::project::local_content;
 use crate::project::own_packages;
@@ -51,6 +52,7 @@ pub struct BuildOptions {
     pub base_url: Option<BaseUrl>,
     /// Overrides the recipe's CA.
     pub authority: AuthorityFiles,
+    pub on_expiry: OnExpiry,
 }
 
 /// The inputs to a request, kept so that it can be recreated after the recipe or lock has been
@@ -93,6 +95,7 @@ pub struct Request {
     /// Timestamps for the outputs: the lock's, unless SOURCE_DATE_EPOCH overrides them (see
     /// reproducible-builds.org).
     pub times: Times,
+    pub expiry: Expiry,
     /// Indices of the selected nodes in the recipe.
     wanted: Vec<usize>,
     /// Output formats to write for each node.
@@ -134,14 +137,19 @@ impl Request {
         formats::check_subnet(&formats, &project.recipe)?;
         let resources = Resources::of_lock(resources, &project.recipe, &lock, &events)?;
         own_packages::provide(&project, &lock, &resources)?;
-        let times = epoch::settle(&project.recipe, &lock, &events)?;
-        authority::check(&project, &options.authority, times.certificates)?;
+        let times = Times::checked(&project.recipe, &lock, &events)?;
+        let own_authority = authority::check(&project, &options.authority, times.certificates)?;
+        let expiry = Expiry::new(&project, times.certificates, own_authority);
+        if let Some(warning) = expiry.check(epoch::clock(), options.on_expiry)? {
+            events.warn(warning);
+        }
         let out = options.out.clone().unwrap_or_else(|| project.out_path());
         let template = options.names.clone().or_else(|| output::template(&out));
         let sources = project.sources()?;
         check_private_files(&project, &sources, &events)?;
         Ok(Self {
             times,
+            expiry,
             sources,
             local: local_content::read(&project)?,
             out,
@@ -168,7 +176,12 @@ impl Request {
     ) -> Result<Self, AnyError> {
         project.private_files.clone_from(&resources.private_files);
         let local = local_content::read(&project)?;
-        Self::shared_parts(project, local, resources, events)
+        let request = Self::shared_parts(project, local, resources, events)?;
+        // The shared parts contain no certificates, but a pipeline may be all that still runs.
+        if let Some(warning) = request.expiry.check(epoch::clock(), OnExpiry::Warn)? {
+            request.events.warn(warning);
+        }
+        Ok(request)
     }
 
     /// Creates a request that rebuilds a release. `layers` stand in for the recipe's local files.
@@ -196,8 +209,10 @@ impl Request {
         let lock = project.matching_lock()?;
         let resources = Resources::of_lock(resources, &project.recipe, &lock, &events)?;
         own_packages::provide(&project, &lock, &resources)?;
+        let times = Times::checked(&project.recipe, &lock, &events)?;
         Ok(Self {
-            times: epoch::settle(&project.recipe, &lock, &events)?,
+            times,
+            expiry: Expiry::new(&project, times.certificates, None),
             sources: RecipeFiles::default(),
             local,
             out: project.out_path(),
@@ -228,6 +243,7 @@ impl Request {
             project: self.project.clone(),
             lock: self.lock.clone(),
             times: self.times,
+            expiry: self.expiry.clone(),
             wanted: self.wanted.clone(),
             formats: self.formats.clone(),
             names: self.names.clone(),
@@ -308,6 +324,7 @@ impl Request {
             &self.sources,
         )
         .map(|composer| composer.with_lock_time(self.times.now))
+        .map(|composer| composer.with_packages_locked(self.lock.epoch))
     }
 
     /// Reads the secrets that the user brings.

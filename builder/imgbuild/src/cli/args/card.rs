@@ -1,6 +1,6 @@
 //! Options of `node-layer`, `flash`, `install` and `inspect`.
 
-use super::common::KeyArgs;
+use super::common::{ExpiryArgs, KeyArgs};
 use super::complete;
 use super::secret::SecretArgs;
 use super::values::number;
@@ -21,6 +21,9 @@ pub(crate) struct NodeLayerArgs {
     /// The output directory [default: images/NAME/layers].
     #[arg(long, short, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
+
+    #[command(flatten)]
+    pub(crate) expiry: ExpiryArgs,
 
     #[command(flatten)]
     pub(crate) keys: KeyArgs,
@@ -57,6 +60,9 @@ pub(crate) struct FlashArgs {
     /// Allow writing to a fixed disk.
     #[arg(long)]
     pub(crate) allow_fixed: bool,
+
+    #[command(flatten)]
+    pub(crate) expiry: ExpiryArgs,
 
     #[command(flatten)]
     pub(crate) keys: KeyArgs,
@@ -106,6 +112,9 @@ pub(crate) struct InstallArgs {
     /// Time for the node to boot, and again to become healthy.
     #[arg(long, value_name = "SECONDS", default_value_t = 900, value_parser = number::<u64>(1, 86_400))]
     pub(crate) timeout: u64,
+
+    #[command(flatten)]
+    pub(crate) expiry: ExpiryArgs,
 
     #[command(flatten)]
     pub(crate) keys: KeyArgs,

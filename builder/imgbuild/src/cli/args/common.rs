@@ -10,6 +10,7 @@ use clap::{ArgMatches, Args};
 use imgbuild_engine::output::names::NameTemplate;
 use imgbuild_engine::project::authority::AuthorityFiles;
 use imgbuild_engine::project::base_url::BaseUrl;
+use imgbuild_engine::project::expiry::OnExpiry;
 use imgbuild_engine::project::request::BuildOptions;
 use imgbuild_engine::project::secret::SecretOptions;
 use imgbuild_engine::resources::ResourceOptions;
@@ -118,7 +119,7 @@ pub(super) fn used_by(command: &str) -> Vec<&'static str> {
             "offline",
             "keyring",
         ],
-        "show" | "why" | "graph" | "store" => &["store"],
+        "show" | "why" | "graph" | "store" | "status" => &["store"],
         "cache" => &[
             "store",
             "cache",
@@ -210,9 +211,21 @@ pub(crate) struct BuildArgs {
 
     #[command(flatten)]
     pub(crate) authority: AuthorityArgs,
+
+    /// Set by the commands that accept expired certificates.
+    #[arg(skip)]
+    pub(crate) on_expiry: OnExpiry,
 }
 
 impl BuildArgs {
+    /// Returns the arguments with a different treatment of expired certificates.
+    pub(crate) fn with_expiry(&self, on_expiry: OnExpiry) -> Self {
+        Self {
+            on_expiry,
+            ..self.clone()
+        }
+    }
+
     /// Converts the arguments to build options.
     pub(crate) fn options(&self) -> BuildOptions {
         BuildOptions {
@@ -224,6 +237,25 @@ impl BuildArgs {
             names: self.name_template.clone(),
             base_url: self.base_url.clone(),
             authority: self.authority.files(),
+            on_expiry: self.on_expiry,
+        }
+    }
+}
+
+/// The option of commands that may put expired certificates on a disk.
+#[derive(Args, Debug, Clone, Default)]
+pub(crate) struct ExpiryArgs {
+    /// Continue even if the certificates have expired.
+    #[arg(long)]
+    pub(crate) allow_expired: bool,
+}
+
+impl ExpiryArgs {
+    pub(crate) const fn policy(&self) -> OnExpiry {
+        if self.allow_expired {
+            OnExpiry::Warn
+        } else {
+            OnExpiry::RefuseUnlessAllowed
         }
     }
 }

@@ -132,8 +132,8 @@ pub(crate) enum CliCommand {
         /// Update everything to the newest version.
         #[arg(long)]
         all: bool,
-        /// Make certificates valid from now, even if nothing else has changed. The next build
-        /// rebuilds only the node layers.
+        /// Make certificates valid from now, and keep everything else. This needs no network, and the
+        /// next build rebuilds only the node layers.
         #[arg(long)]
         renew: bool,
         /// Skip a suite, such as trixie-updates, if its index on the mirrors does not match its signed

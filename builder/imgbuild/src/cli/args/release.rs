@@ -1,6 +1,6 @@
 //! Options of `release` and `verify`.
 
-use super::common::{AuthorityArgs, IdentityArgs};
+use super::common::{AuthorityArgs, ExpiryArgs, IdentityArgs};
 use super::complete;
 use clap::{Args, ValueEnum};
 use imgbuild_attest::manifest::Packing;
@@ -48,6 +48,9 @@ pub(crate) struct ReleaseArgs {
     /// Also include each node's own image, with its private keys, as NODE.SECRET.img….
     #[arg(long)]
     pub(crate) with_secrets: bool,
+
+    #[command(flatten)]
+    pub(crate) expiry: ExpiryArgs,
 
     /// The cluster's secret, for --with-secrets and for your own Secure Boot keys [default:
     /// NAME.secret next to the recipe].

@@ -1,6 +1,6 @@
 //! Options of `run`.
 
-use super::common::BuildArgs;
+use super::common::{BuildArgs, ExpiryArgs};
 use super::complete;
 use super::machine::{MachineChoice, MachineParser};
 use super::values::number;
@@ -17,6 +17,9 @@ pub(crate) struct RunArgs {
 
     #[command(flatten)]
     pub(crate) build: BuildArgs,
+
+    #[command(flatten)]
+    pub(crate) expiry: ExpiryArgs,
 
     /// Serve a local web page that shows and controls the nodes.
     #[arg(long)]

@@ -8,6 +8,7 @@ use crate::terminal::Terminal;
 use imgbuild_base::{Failure, counted};
 use imgbuild_engine::checks::audit::{self, Sample};
 use imgbuild_engine::project::Project;
+use imgbuild_engine::project::expiry::OnExpiry;
 use imgbuild_engine::project::request::{BuildOptions, Request};
 
 /// Runs `imgbuild cache audit`.
@@ -20,7 +21,10 @@ pub(super) fn audit(
     let request = Request::new(
         Project::find(name)?,
         &global.resources()?,
-        &BuildOptions::default(),
+        &BuildOptions {
+            on_expiry: OnExpiry::Warn,
+            ..BuildOptions::default()
+        },
         terminal.events(),
     )?;
     let audited = audit::audit(&request, sample)?;

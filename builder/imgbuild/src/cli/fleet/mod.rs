@@ -13,6 +13,7 @@ use imgbuild_engine::build;
 use imgbuild_engine::fleet::{self, Fleet, Shard, ShardError};
 use imgbuild_engine::images::assembly::Assembly;
 use imgbuild_engine::project::Project;
+use imgbuild_engine::project::expiry::OnExpiry;
 use imgbuild_engine::project::request::{BuildOptions, Request};
 use imgbuild_engine::resources::ResourceOptions;
 use imgbuild_publish::release::{self, ReleaseRequest};
@@ -108,6 +109,7 @@ fn build_one(
     let options = BuildOptions {
         out: Some(out),
         secret: args.opening.options(None),
+        on_expiry: OnExpiry::Warn,
         ..BuildOptions::default()
     };
     let request = Request::new(project.clone(), resources, &options, terminal.events())?;

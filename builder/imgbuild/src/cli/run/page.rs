@@ -9,8 +9,10 @@ use super::{actions, states};
 use crate::cli::status;
 use crate::messages::run;
 use imgbuild_engine::built::Built;
+use imgbuild_engine::project::epoch;
 use imgbuild_lab::{Lab, NodeStatus};
 use imgbuild_operate::access::Credentials;
+use imgbuild_operate::advice::ExpectedCluster;
 use imgbuild_operate::api::EtcdClient;
 use imgbuild_operate::survey::Survey;
 use serde::Serialize;
@@ -179,6 +181,7 @@ fn watch_members(built: &Built, status: &[NodeStatus], board: &Arc<Dashboard>) {
         return;
     };
     let (addresses, name) = (states::addresses(status), built.name.clone());
+    let upkeep = built.expiry.upkeep.clone();
     let board = Arc::downgrade(board);
     std::thread::spawn(move || {
         loop {
@@ -187,7 +190,14 @@ fn watch_members(built: &Built, status: &[NodeStatus], board: &Arc<Dashboard>) {
             // Poll only while a client is connected. The page's own threads hold three references.
             if Arc::strong_count(&board) > 3 {
                 let survey = Survey::take(&client, &addresses.members);
-                let seen = status::check_status(&survey, &BTreeMap::new(), &[], &name);
+                let expected = ExpectedCluster {
+                    nodes: &BTreeMap::new(),
+                    recipe: &name,
+                    upkeep: &upkeep,
+                    administrator_until: None,
+                    now: epoch::clock(),
+                };
+                let seen = status::check_status(&survey, &[], expected);
                 let seen = serde_json::to_value(seen).unwrap_or_default();
                 board.change(|state| state.cluster = seen);
             }

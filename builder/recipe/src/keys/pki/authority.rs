@@ -1,5 +1,6 @@
 //! Keys of `[[pki.authority]]`.
 
+use super::days::DEFAULT_CA_DAYS;
 use crate::checker::{Between, Key, ListOf, Located, OneOf, Optional, Required};
 use crate::keys::forms::{
     ACCOUNT_REF, COMMON_NAME as COMMON_NAME_FORM, DAYS as DAYS_FORM, HOST, PATH, UNIT,
@@ -75,7 +76,7 @@ pub(crate) static COMMON_NAME: Key<SubjectName, Optional> = Key::optional(
 pub(crate) static DAYS: Key<u32, Required> = Key::default(
     "days",
     &DAYS_FORM,
-    "3650",
+    DEFAULT_CA_DAYS,
     "Its validity in days, from the lock's epoch.",
 )
 .aka(&["ca_days"]);

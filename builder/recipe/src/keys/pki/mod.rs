@@ -2,6 +2,7 @@
 
 pub(crate) mod authority;
 pub(crate) mod client;
+pub(crate) mod days;
 pub(crate) mod files;
 pub(crate) mod server;
 
@@ -14,6 +15,7 @@ use crate::keys::texts::{AbsolutePath, CertificateName};
 use crate::language::{DefaultPerWord, DefaultSpec, Section};
 use crate::resolved::KeyKind;
 use crate::values::BesidePath;
+use days::{DEFAULT_CA_DAYS, DEFAULT_LEAF_DAYS};
 
 pub(crate) static PKI: Section = Section {
     name: "pki",
@@ -86,15 +88,16 @@ pub(crate) static AUTHORITY_KEY: Key<KeyKind, Optional> = Key::optional(
 pub(crate) static LEAF_DAYS: Key<u32, Required> = Key::default(
     "leaf_days",
     &DAYS,
-    "365",
-    "Validity of the nodes' certificates in days, from the lock's epoch.",
+    DEFAULT_LEAF_DAYS,
+    "Validity of the nodes' certificates in days, from the lock's epoch. The default ends no later \
+     than the CA.",
 )
 .aka(&["days", "validity"]);
 
 pub(crate) static CA_DAYS: Key<u32, Required> = Key::default(
     "ca_days",
     &DAYS,
-    "3650",
+    DEFAULT_CA_DAYS,
     "Validity of the CA certificate in days. Not allowed with your own CA.",
 )
 .never_of_nodes(ONE_CA);

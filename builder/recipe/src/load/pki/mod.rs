@@ -35,10 +35,13 @@ pub(super) fn read(table: &Table<'_>, has_etcd: bool) -> Result<ClusterPki, Repo
     };
     let leaves = key.as_ref().ok().map(|key| key.value);
     let authority = read_authority(table, common_name, leaves);
-    let days = table.get(&keys::LEAF_DAYS);
+    let mut days = table.get(&keys::LEAF_DAYS);
     let generation = table.get(&keys::GENERATION);
     let most = ca_validity_days(&authority);
-    if let Ok(days) = &days {
+    if let Ok(days) = &mut days {
+        if !days.written {
+            days.value = days.value.min(most.unwrap_or(u32::MAX));
+        }
         check_days(table, &keys::LEAF_DAYS, days, most);
     }
     let leaf = match (&key, &days, &generation) {

@@ -1,0 +1,72 @@
+//! Pins etcd's release archives or Go modules.
+
+use super::error::LockingError;
+use super::pin_go;
+use super::update_policy::UpdatePolicy;
+use crate::lock::{EtcdLock, Lock};
+use crate::realise::fetching::fetch_to_file;
+use crate::resources::Resources;
+use imgbuild_base::{EtcdVersion, Events};
+use imgbuild_etcd::{BuildLock, build, release};
+use imgbuild_recipe::Recipe;
+use imgbuild_recipe::resolved::EtcdSource;
+
+pub(super) struct EtcdPinner<'a> {
+    pub(super) recipe: &'a Recipe,
+    pub(super) old: Option<&'a Lock>,
+    pub(super) update: &'a UpdatePolicy,
+    pub(super) resources: &'a Resources,
+    pub(super) events: &'a Events,
+}
+
+impl EtcdPinner<'_> {
+    /// Pins each etcd that does not come from Debian, ordered by the first node that uses it.
+    pub(super) fn pin(&self) -> Result<Vec<EtcdLock>, LockingError> {
+        let sources = self.recipe.etcd_sources().into_iter();
+        sources
+            .filter_map(|source| self.etcd(source).transpose())
+            .collect()
+    }
+
+    /// Pins one etcd source. Returns `None` for the Debian package.
+    fn etcd(&self, source: EtcdSource) -> Result<Option<EtcdLock>, LockingError> {
+        let Some(version) = source.version() else {
+            return Ok(None);
+        };
+        let old = self
+            .old
+            .and_then(|lock| lock.etcds().find(|old| old.is(source)));
+        match (source, old) {
+            (_, Some(old)) if !self.update.updates("etcd") => Ok(Some(old.clone())),
+            (EtcdSource::Build { .. }, _) => self.build_lock(version, old).map(Some),
+            (EtcdSource::Release { .. }, _) => self.release_lock(version).map(Some),
+            (EtcdSource::Debian, _) => Ok(None),
+        }
+    }
+
+    fn build_lock(
+        &self,
+        version: EtcdVersion,
+        old: Option<&EtcdLock>,
+    ) -> Result<EtcdLock, LockingError> {
+        let old = match old {
+            Some(EtcdLock::Build(old)) => Some(&old.go),
+            Some(EtcdLock::Release(_)) | None => None,
+        };
+        let modules = build::modules(version);
+        let (go, ()) = pin_go::pin(self.resources, self.events, old, &|_| None, |resolver| {
+            Ok((resolver.modules(&build::request(&modules))?, ()))
+        })
+        .map_err(|source| LockingError::Modules { version, source })?;
+        Ok(EtcdLock::Build(BuildLock { version, go }))
+    }
+
+    fn release_lock(&self, version: EtcdVersion) -> Result<EtcdLock, LockingError> {
+        let scratch = self.resources.store.scratch()?;
+        let fetch = fetch_to_file(&self.resources.fetcher);
+        let arches = [self.recipe.image.arch];
+        let locations = &self.resources.etcd;
+        let lock = release::resolve(version, &arches, locations, &fetch, scratch.path())?;
+        Ok(EtcdLock::Release(lock))
+    }
+}

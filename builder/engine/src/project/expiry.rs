@@ -1,0 +1,158 @@
+//! Keeps expired certificates away from nodes.
+//!
+//! A lock builds the same bytes at any time, so its certificates eventually come out expired. Every
+//! request is checked here, and only commands that ask for it go on with such certificates.
+
+use crate::project::Project;
+use crate::project::epoch::shortest;
+use crate::project::upkeep::Upkeep;
+use imgbuild_base::{AnyError, Epoch, Failure, counted, date};
+use imgbuild_recipe::Recipe;
+
+const DAY: u64 = 24 * 60 * 60;
+
+/// Warn about certificates that expire within this many days.
+const WARNING_DAYS: u64 = 30;
+
+/// How a request treats expired certificates.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum OnExpiry {
+    #[default]
+    Refuse,
+    /// Refuse, and name the command's `--allow-expired`.
+    RefuseUnlessAllowed,
+    /// For commands that put no certificates on nodes, and after `--allow-expired`.
+    Warn,
+}
+
+/// The end of a lock's certificates.
+#[derive(Clone, Debug)]
+pub struct Expiry {
+    /// When the first certificate expires.
+    pub first: Epoch,
+    /// When the first one expires that nodes hold, or that imgbuild needs to reach them.
+    pub on_nodes: Epoch,
+    /// When the CA expires, if the user brings it. No renewal leads past that.
+    own_authority: Option<Epoch>,
+    pub upkeep: Upkeep,
+}
+
+impl Expiry {
+    /// `from` is the start of the certificates' validity.
+    pub(crate) fn new(project: &Project, from: Epoch, own_authority: Option<Epoch>) -> Self {
+        let end = |days: u32| {
+            let end = Epoch::try_from(from.seconds() + u64::from(days) * DAY);
+            let end = end.unwrap_or(Epoch::from_u32(u32::MAX));
+            own_authority.map_or(end, |authority| end.min(authority))
+        };
+        Self {
+            first: end(shortest(&project.recipe)),
+            on_nodes: end(shortest_on_nodes(&project.recipe)),
+            own_authority,
+            upkeep: Upkeep::of(project),
+        }
+    }
+
+    /// Returns a warning if a certificate has expired at `now` or is about to.
+    ///
+    /// # Errors
+    /// Fails if nodes would get an expired certificate, and `policy` refuses that.
+    pub(crate) fn check(&self, now: Epoch, policy: OnExpiry) -> Result<Option<String>, AnyError> {
+        if self.on_nodes <= now && policy != OnExpiry::Warn {
+            let error = Failure::Lock.error(format!(
+                "the lock's certificates expired on {}, by this machine's clock",
+                date(self.on_nodes)
+            ));
+            let mut hint = self.remedy();
+            if self.upkeep.builtin.is_none() {
+                hint.push_str(". If they were renewed in a different checkout, use its lock");
+            }
+            if policy == OnExpiry::RefuseUnlessAllowed {
+                hint.push_str(". To use them anyway, pass --allow-expired");
+            }
+            return Err(error.hint(hint));
+        }
+        let (when, left) = (
+            date(self.first),
+            self.first.seconds().saturating_sub(now.seconds()),
+        );
+        let what = match left {
+            0 => format!("expired on {when}"),
+            _ if left <= WARNING_DAYS * DAY => {
+                format!("expire on {when}, in {}", counted(left / DAY, "day"))
+            }
+            _ => return Ok(None),
+        };
+        Ok(Some(format!(
+            "certificates in these images {what}, by this machine's clock: {}",
+            self.remedy()
+        )))
+    }
+
+    /// Returns the instruction that renews the certificates.
+    pub fn remedy(&self) -> String {
+        let renew = self.upkeep.renew();
+        if self.own_authority == Some(self.first) {
+            format!("renew your own CA, which limits them, and {renew}")
+        } else {
+            renew
+        }
+    }
+}
+
+/// Returns the shortest lifetime in days, without clients that only the admin bundle has.
+fn shortest_on_nodes(recipe: &Recipe) -> u32 {
+    let leaves = recipe.nodes.iter().flat_map(|node| {
+        let services = recipe.pki.pairs_of(&node.name).map(|pair| pair.leaf);
+        services.chain([node.pki.leaf])
+    });
+    leaves.fold(recipe.pki.leaf.days, |days, leaf| days.min(leaf.days))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn day(number: u32) -> Epoch {
+        Epoch::from_u32(1_790_000_000 + number * 86_400)
+    }
+
+    fn expiry(pki: &str, own_authority: Option<Epoch>) -> Expiry {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("home.toml");
+        let text = format!(
+            "cluster.name = 'home'\nimage.board = 'vm'\nnetwork.subnet = '10.0.0.0/24'\n\
+             node = [{{ name = 'a', address = '10.0.0.10' }}]\n[pki]\n{pki}"
+        );
+        fs_err::write(&path, text).unwrap();
+        let project = Project::find(path.to_str().unwrap()).unwrap();
+        Expiry::new(&project, day(0), own_authority)
+    }
+
+    #[test]
+    fn warns_for_30_days_and_then_refuses() {
+        let expiry = expiry("leaf_days = 365", None);
+        let check = |number| expiry.check(day(number), OnExpiry::Refuse);
+        assert_eq!(check(334).unwrap(), None);
+        let soon = check(336).unwrap().unwrap();
+        assert!(soon.contains("2027-09-21, in 29 days"), "{soon}");
+        assert!(check(365).is_err());
+        let late = expiry.check(day(366), OnExpiry::Warn).unwrap().unwrap();
+        assert!(late.contains("expired on 2027-09-21"), "{late}");
+    }
+
+    #[test]
+    fn expired_client_is_refused_only_if_a_node_holds_it() {
+        let client = "[[pki.client]]\nname = 'guest'\ndays = 1\n";
+        let check = |pki: &str| expiry(pki, None).check(day(2), OnExpiry::Refuse);
+        assert!(check(client).unwrap().unwrap().contains("expired on"));
+        assert!(check(&format!("{client}dir = '/etc/guest'")).is_err());
+    }
+
+    #[test]
+    fn own_ca_limits_the_certificates_and_their_renewal() {
+        let expiry = expiry("", Some(day(100)));
+        assert!(expiry.check(day(101), OnExpiry::Refuse).is_err());
+        assert!(expiry.remedy().starts_with("renew your own CA"));
+    }
+}

@@ -1,0 +1,42 @@
+//! The form of advice, and the context that it depends on.
+
+use crate::node::NodeState;
+use imgbuild_base::Epoch;
+use imgbuild_engine::project::upkeep::Upkeep;
+use std::collections::BTreeMap;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Urgency {
+    /// Something is broken, or will break within days.
+    Now,
+    /// The cluster still works, but needs attention.
+    Soon,
+}
+
+/// A problem and its remedy.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Advice {
+    pub urgency: Urgency,
+    pub finding: String,
+    pub remedy: String,
+}
+
+/// Context for assessing a cluster.
+#[derive(Clone, Copy, Debug)]
+pub struct ExpectedCluster<'a> {
+    /// The state of each node that can be queried, or the reason why it does not respond.
+    pub nodes: &'a BTreeMap<String, Result<NodeState, String>>,
+    /// The recipe's name as given on the command line.
+    pub recipe: &'a str,
+    pub upkeep: &'a Upkeep,
+    /// When the certificate expires with which the members were queried.
+    pub administrator_until: Option<Epoch>,
+    pub now: Epoch,
+}
+
+impl ExpectedCluster<'_> {
+    /// Fills the recipe into an instruction from [`Upkeep`].
+    pub(super) fn complete(&self, instruction: &str) -> String {
+        instruction.replace("NAME", self.recipe)
+    }
+}
