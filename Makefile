@@ -65,6 +65,10 @@ TEST = $(CARGO) test --workspace --locked --no-fail-fast
 ifdef TEST_TIMES
 TEST += --config 'target."cfg(all())".runner = ["$(CURDIR)/tests/timed", "run"]'
 endif
+# With TEST_CLOCK=+5y, the tests run that far in the future. It needs the package faketime.
+ifdef TEST_CLOCK
+TEST += --config 'target."cfg(all())".runner = ["faketime", "-m", "--exclude-monotonic", "-f", "$(TEST_CLOCK)"]'
+endif
 
 # These mostly run once, in a new clone, where incremental compilation only costs time.
 test test-more test-long test-long-pending check clippy: export CARGO_INCREMENTAL ?= 0

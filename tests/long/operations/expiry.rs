@@ -124,12 +124,13 @@ fn status_reports_the_packages_and_boot_loader_that_a_node_runs() {
     let to_do = || status(&nodes)["to_do"].to_string();
     set_secure_boot(1);
     assert!(!to_do().contains("boots with"), "{}", to_do());
-    // The node itself has the partition read-only.
-    let loaders = root.with_file_name("boot").join("EFI/BOOT");
+    let loaders = root.join("run/initramfs/boot/EFI/BOOT");
     for (file, finding) in [
         ("grubx64.efi", "a different systemd-boot than"),
         ("BOOTX64.EFI", "a different shim and systemd-boot than"),
     ] {
+        // Each call of the agent leaves the partition read-only.
+        must(&mut nodes.shell(NODES[0], "root", "mount -o remount,rw /run/initramfs/boot"));
         fs_err::write(loaders.join(file), "an older version").unwrap();
         assert_says(&to_do(), &[finding, "--keep-state"]);
     }

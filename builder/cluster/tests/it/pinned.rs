@@ -4,6 +4,7 @@
 use crate::common::{self, NOW};
 use imgbuild_base::{Digest, Epoch, Tree};
 use imgbuild_formats::squashfs::{self, SquashOptions};
+use imgbuild_recipe::{LockInputs, Recipe};
 use std::io::Cursor;
 
 fn image(tree: &Tree) -> Vec<u8> {
@@ -14,9 +15,25 @@ fn image(tree: &Tree) -> Vec<u8> {
     image.into_inner()
 }
 
+/// Loads a recipe with a lock that records no validity of certificates, as version 0.2.0 wrote it.
+fn load_with_older_lock(text: &str) -> Recipe {
+    let dir = tempfile::tempdir().unwrap();
+    let inputs = LockInputs::of(&common::recipe(text));
+    let lines: String = inputs
+        .iter()
+        .filter(|(key, _)| !key.starts_with("pki."))
+        .map(|(key, value)| format!("{key:?} = {value:?}\n"))
+        .collect();
+    fs_err::write(dir.path().join("old.lock"), format!("[inputs]\n{lines}")).unwrap();
+    let path = dir.path().join("old.toml");
+    fs_err::write(&path, text).unwrap();
+    let source = imgbuild_recipe::find(path.to_str().unwrap(), dir.path()).unwrap();
+    source.settle().unwrap().recipe
+}
+
 #[test]
 fn layers_are_pinned() {
-    let recipes = [common::vm_3node(), common::pi_2node()];
+    let recipes = [common::VM_3NODE, common::PI_2NODE].map(load_with_older_lock);
     let found: Vec<String> = recipes
         .iter()
         .flat_map(common::layers)

@@ -141,7 +141,7 @@ mistakes! {
     client_forms: [
         (
             "[etcd]",
-            "[[pki.client]]\nname = \"A B\"\ncommon_name = \" \"\norganisation = \"\\n\"\ndays = 4000\n\
+            "[[pki.client]]\nname = \"A B\"\ncommon_name = \" \"\norganisation = \"\\n\"\ndays = 8000\n\
              owner = \"no body\"\nmode = \"0644\"\ndir = \"/var/p\"\n[etcd]",
         ),
     ];
@@ -149,7 +149,7 @@ mistakes! {
         (
             "[etcd]",
             "[[pki.server]]\nname = \"web\"\n[[pki.server]]\nname = \"web\"\ndir = \"/run/web\"\n\
-             dns_names = [\"a\"]\ndays = 4000\nmode = \"0644\"\nreload = [\"nginx\"]\n[etcd]",
+             dns_names = [\"a\"]\ndays = 8000\nmode = \"0644\"\nreload = [\"nginx\"]\n[etcd]",
         ),
     ];
     server_on_unknown_node: [
@@ -175,8 +175,8 @@ mistakes! {
         ),
     ];
     users_of_a_node: [("10.0.0.10\"", "10.0.0.10\"\n[[node.etcd.user]]\nname = \"a\"")];
-    client_outlives_ca: [("[etcd]", "[[pki.client]]\nname = \"p\"\ndays = 4000\n[etcd]")];
-    node_leaf_outlives_ca: [("10.0.0.10\"", "10.0.0.10\"\n[node.pki]\nleaf_days = 4000")];
+    client_outlives_ca: [("[etcd]", "[[pki.client]]\nname = \"p\"\ndays = 8000\n[etcd]")];
+    node_leaf_outlives_ca: [("10.0.0.10\"", "10.0.0.10\"\n[node.pki]\nleaf_days = 8000")];
     node_pki_of_shared: [
         ("[etcd]", "[pki]\nlayout = \"shared\"\n[etcd]"),
         ("10.0.0.10\"", "10.0.0.10\"\n[node.pki]\ngeneration = 2"),

@@ -42,9 +42,9 @@ groups:
         annotations:
           summary: "The disk at {% raw %}{{ $labels.instance }}{% endraw %} takes more than half a second per write"
       - alert: EtcdCertificatesEnd
-        # They expire at {{ until }} seconds since 1970. `imgbuild renew` writes the new time here: copy this
+        # They expire at {{ until }} seconds since 1970. A renewal writes the new time here: copy this
         # file and the certificates again, and reload Prometheus.
         expr: vector(time()) > {{ until }} - 30 * 86400
         labels: { severity: warning }
         annotations:
-          summary: "Certificates of {{ cluster }} expire within 30 days: run imgbuild renew, then copy its files here again"
+          summary: "Certificates of {{ cluster }} expire within 30 days: renew them as imgbuild status shows, then copy the new files here"

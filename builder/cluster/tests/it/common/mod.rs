@@ -42,7 +42,7 @@ pub fn member(node: &mut Node) -> &mut MemberSettings {
     }
 }
 
-const VM_3NODE: &str = r#"
+pub const VM_3NODE: &str = r#"
 [cluster]
 name = "vm-3node"
 
@@ -95,8 +95,10 @@ pub fn vm_3node_where(n2: &str) -> Recipe {
 
 /// Two 32-bit Raspberry Pis with one certificate pair and flags in the unit.
 pub fn pi_2node() -> Recipe {
-    recipe(
-        r#"
+    recipe(PI_2NODE)
+}
+
+pub const PI_2NODE: &str = r#"
 [cluster]
 name = "pi-2node"
 token = "etcd-cluster-0"
@@ -122,9 +124,7 @@ address = "192.168.1.20"
 [[node]]
 name = "controller-1"
 address = "192.168.1.40"
-"#,
-    )
-}
+"#;
 
 /// The recipes from docs/walkthroughs.md that run etcd under systemd.
 pub const WALKTHROUGHS: [&str; 4] = ["pi-2node", "kubeadm-3node", "envfile-3node", "debian-3node"];

@@ -97,8 +97,8 @@ fn certificate_fields_match_kubeadm() {
             let mut expected = vec![
                 "Version: 3 (0x2)".to_owned(),
                 "Issuer: CN = etcd-ca Validity".to_owned(),
-                // One year, as with kubeadm, starting a day before the lock's epoch.
-                "Not Before: May 27 20:26:40 2026 GMT Not After : May 28 20:26:40 2027 GMT"
+                // 3650 days, starting a day before the lock's epoch.
+                "Not Before: May 27 20:26:40 2026 GMT Not After : May 25 20:26:40 2036 GMT"
                     .to_owned(),
                 format!("Subject: CN = {common_name} Subject Public Key Info"),
                 format!("X509v3 Key Usage: critical {usage} X509v3"),
@@ -126,7 +126,7 @@ fn certificate_fields_match_kubeadm() {
         // etcd-ca. A CA that only signs leaves has no need to match that.
         for expected in [
             "Subject: CN = etcd-ca Subject",
-            "Not After : May 25 20:26:40 2036 GMT",
+            "Not After : May 23 20:26:40 2046 GMT",
             "X509v3 Basic Constraints: critical CA:TRUE, pathlen:0",
             "Certificate Sign, CRL Sign",
         ] {

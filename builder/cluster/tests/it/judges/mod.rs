@@ -309,7 +309,7 @@ fn certificates_must_be_valid_at_the_clock_floor() {
         Err(ClockError::NotYetValid { .. })
     ));
     assert!(matches!(
-        at(NOW + 366 * 86_400),
+        at(NOW + 3651 * 86_400),
         Err(ClockError::Expired { .. })
     ));
     tree.remove(&floor);
