@@ -22,7 +22,7 @@ pub(crate) const EXIT_CODES: [(Failure, u8, &str); 10] = [
     (
         Failure::Lock,
         4,
-        "the lock is missing or does not match its recipe",
+        "the lock is missing or does not match its recipe, or its certificates have expired",
     ),
     (
         Failure::Fetch,

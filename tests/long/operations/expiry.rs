@@ -1,7 +1,7 @@
 //! A cluster that was left alone for more than a year, on nodes in namespaces.
 
 use crate::support::fixtures::inputs::{assert_says, first_nodes, recipe_copy, replace_in};
-use crate::support::fixtures::old_lock::{DAY, day, expire, set_epoch};
+use crate::support::fixtures::old_lock::{DAY, day, expire, remove_age, set_epoch};
 use crate::support::nodes::containers::eventually;
 use crate::support::nodes::namespaces::Machines;
 use crate::support::program::json_output::message;
@@ -65,7 +65,9 @@ fn renew_repairs_an_expired_cluster() {
         "the running packages were locked on {}, 400 days ago",
         day(epoch)
     );
-    assert_says(&must(&mut nodes.imgbuild("status")), &[&age, "--all"]);
+    let printed = must(&mut nodes.imgbuild("status"));
+    assert_says(&printed, &[&age, "--all"]);
+    assert!(!remove_age(&printed).contains("imgbuild"), "{printed}");
 
     // A checkout from before the renewal can neither undo it, nor mistake it for an outage.
     fs_err::write(&lock, expired_lock).unwrap();

@@ -2,6 +2,7 @@
 //! changelog.
 
 use crate::support::fixtures::inputs::assert_says;
+use crate::support::fixtures::old_lock::remove_age;
 use crate::support::fixtures::released_version::Older;
 use crate::support::nodes::key_holders::Holder;
 use crate::support::nodes::namespaces::Machines;
@@ -101,7 +102,7 @@ fn cluster_built_by_2e30602_is_repaired_without_downtime() {
     writer.end().assert_kept(&nodes);
     assert_eq!(open_ports(), 0);
     assert!(!nodes.root("backup").join(API_SERVER_KEY).exists());
-    let status = must(&mut nodes.imgbuild("status"));
+    let status = remove_age(&must(&mut nodes.imgbuild("status")));
     assert!(!status.contains("imgbuild deploy"), "{status}");
 
     // A member that rolls back is still accepted.

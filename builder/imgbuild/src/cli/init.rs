@@ -95,8 +95,11 @@ fn continue_cluster(terminal: &Terminal, builtin: &Builtin, path: &Path) -> Resu
     let secret = PathBuf::from(format!("{}.secret", builtin.name));
     let is_built = SecretRecord::of_output(&Path::new("images").join(builtin.name)).is_some();
     let (lock, copy) = (path.with_extension("lock"), path.with_extension("secret"));
-    // With --force, the recipe replaces an earlier copy, which has its own lock and secret.
-    if path.exists() || !is_built && !secret.is_file() {
+    // An earlier copy has its own lock and secret, and the images may be its own.
+    let is_in_use = imgbuild_recipe::find(builtin.name, Path::new(""))?
+        .lock_path()
+        .is_none();
+    if path.exists() || !is_in_use || !is_built && !secret.is_file() {
         return Ok(false);
     }
     if !lock.exists() {

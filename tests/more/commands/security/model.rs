@@ -3,6 +3,7 @@
 use super::cluster::{Cluster, Keys, MEMBERS, NODES, SERVICE_SECRET, node_of};
 use crate::etcd_tls::{lay_out, recipe, today};
 use crate::support::fixtures::inputs::{assert_says, secret};
+use crate::support::fixtures::old_lock::remove_age;
 use crate::support::nodes::key_holders::Holder;
 use crate::support::nodes::namespaces::Machines;
 use crate::support::{must, repository, run};
@@ -184,7 +185,7 @@ fn every_key_grants_exactly_the_documented_access() {
     assert_eq!(out.permissions().mode() & 0o077, 0);
 
     check_limits(nodes, &keys);
-    let status = must(&mut nodes.imgbuild("status"));
+    let status = remove_age(&must(&mut nodes.imgbuild("status")));
     assert!(!status.contains("imgbuild deploy"), "{status}");
     deploy_announces_the_removal_of_an_api_server_key(&cluster);
 }

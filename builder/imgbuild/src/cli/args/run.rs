@@ -52,7 +52,7 @@ pub(crate) struct RunArgs {
     #[arg(long, value_name = "MIB", value_parser = number::<u32>(64, 1 << 20))]
     pub(crate) memory: Option<u32>,
 
-    /// CPUs per node; at most 4 on an emulated Raspberry Pi.
+    /// CPUs per node; at most 4 on an emulated Pi.
     #[arg(long, default_value_t = 1, value_name = "N", value_parser = number::<u16>(1, 8))]
     pub(crate) cpus: u16,
 
