@@ -23,13 +23,12 @@ spec:
 {%- for argument in arguments %}
         - {{ argument }}
 {%- endfor %}
-{%- if environment %}
+      # The copy that podman runs also has the limits for this machine here.
       env:
 {%- for variable in environment %}
         - name: {{ variable.name }}
           value: {{ variable.value }}
 {%- endfor %}
-{%- endif %}
       # Run as the etcd user, which can only read its keys and write its data.
       securityContext:
         runAsUser: {{ uid }}

@@ -4,18 +4,22 @@
 //! environment file or a YAML file, so all three are always equivalent. The recipe's options are
 //! appended, or replace the setting of the same name. etcd is insecure by default, so certificate
 //! authentication is required for both clients and peers. All implicit settings are supported by
-//! 3.5, 3.6 and 3.7.
+//! 3.5, 3.6 and 3.7. The node adds the [limits](crate::limits) that the recipe does not set.
 
 use crate::ComposeNodeError;
 use crate::data_dir;
 use crate::layer::plain;
 use crate::layout::CertificatePaths;
+use crate::limits;
+use crate::option_names::{variable_name, yaml_key};
 use crate::peer_port::PEER_SAN;
 use crate::quote;
 use imgbuild_base::NodeName;
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::etcd_options::{self, ConfigFileKey, OptionKind, OptionValue};
-use imgbuild_recipe::resolved::{ConfigStyle, Etcd, MemberNode, Node, PEER_HOSTS, PEER_NAMES};
+use imgbuild_recipe::etcd_options::{self, OptionKind, OptionValue};
+use imgbuild_recipe::resolved::{
+    ConfigStyle, Etcd, MemberNode, Node, PEER_HOSTS, PEER_NAMES, RunMode,
+};
 use imgbuild_recipe::values::{AdvertisedUrl, AutoCompaction, ListenAddress};
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -79,14 +83,15 @@ pub struct EtcdSetting {
     pub value: SettingValue,
 }
 
-/// Returns the files in a node's layer that only affect etcd's startup: its unit and, if there is
-/// one, its configuration file.
+/// Returns the files in a node's layer that only affect etcd's startup: its unit, the settings of
+/// its limits and, if there is one, its configuration file.
 pub fn files(etcd: &Etcd) -> impl Iterator<Item = String> {
     etcd.config_path
         .as_ref()
         .map(ToString::to_string)
         .into_iter()
         .chain([UNIT.to_owned()])
+        .chain((etcd.run == RunMode::Service).then(|| limits::SETTINGS.to_owned()))
 }
 
 /// The way a member without data enters its cluster.
@@ -167,9 +172,13 @@ pub fn settings(
         yes("peer-client-cert-auth"),
         number("heartbeat-interval", u64::from(tuning.heartbeat_ms)),
         number("election-timeout", u64::from(tuning.election_ms)),
-        number("snapshot-count", tuning.snapshot_count),
-        number("quota-backend-bytes", tuning.quota.get()),
     ];
+    if let Some(count) = tuning.snapshot_count {
+        settings.push(number(limits::SNAPSHOT_COUNT, count));
+    }
+    if let Some(quota) = tuning.quota {
+        settings.push(number(limits::QUOTA, quota.get()));
+    }
     match tuning.auto_compaction {
         AutoCompaction::Off => {}
         AutoCompaction::Periodic { minutes } => settings.extend([
@@ -326,7 +335,7 @@ pub fn render(etcd: &Etcd, settings: &[EtcdSetting]) -> Result<Rendered, Compose
     Ok(Rendered {
         file: Some((path.to_string(), text)),
         arguments: (!in_environment)
-            .then(|| format!("--config-file={absolute}"))
+            .then(|| format!("--config-file={}{absolute}", limits::OUTPUT))
             .into_iter()
             .collect(),
         environment_file: in_environment.then_some(absolute),
@@ -344,22 +353,12 @@ fn flag(setting: &EtcdSetting) -> String {
 fn environment(settings: &[EtcdSetting]) -> String {
     let mut out = String::from("# etcd's settings; see etcd --help for each.\n");
     for setting in settings {
-        let name = setting.name.to_ascii_uppercase().replace('-', "_");
+        let name = variable_name(setting.name);
         let value = quote::environment_file(&setting.value.plain());
         // Writing to a string cannot fail.
-        let _ = writeln!(out, "ETCD_{name}={value}");
+        let _ = writeln!(out, "{name}={value}");
     }
     out
-}
-
-/// Returns a setting's section and key in the YAML file. The default is its flag name at the top
-/// level.
-fn yaml_key(name: &'static str) -> (Option<&'static str>, &'static str) {
-    match etcd_options::find(name).map(|option| option.place) {
-        Some(ConfigFileKey::In(section, inner)) => (Some(section), inner),
-        Some(ConfigFileKey::Named(other)) => (None, other),
-        Some(ConfigFileKey::Top | ConfigFileKey::Nowhere) | None => (None, name),
-    }
 }
 
 /// Renders YAML with all strings quoted, so that a member can be named `1e3` or `null`. Each

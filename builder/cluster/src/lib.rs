@@ -11,7 +11,8 @@
 //!   issued with.
 //! - [`secrets`]: the values of `[[secret]]`.
 //! - [`config`]: etcd's settings, as flags, an environment file or a configuration file.
-//! - [`unit`](mod@unit) or [`pod`] runs etcd, and [`first_start`] runs before it.
+//! - [`unit`](mod@unit) or [`pod`] runs etcd, and [`first_start`] runs before it. So does
+//!   [`limits`], which fits etcd to the machine according to the [`budget`].
 //! - [`etcdctl`], [`network`], [`identity`], [`access`]: the other files of a layer. The recipe's
 //!   own additions come last: users, files ([`RecipeFiles`]), directories, units and kernel
 //!   settings. They are validated against the [`LowerLayers`]. [`Contents`] renders their templates.
@@ -27,6 +28,7 @@ pub mod access;
 mod accounts;
 pub mod admin;
 mod authorities;
+pub mod budget;
 mod client_request;
 mod clock;
 mod composer;
@@ -44,10 +46,12 @@ mod issuance;
 mod kernel;
 mod layer;
 pub mod layout;
+pub mod limits;
 pub mod live;
 mod logins;
 mod lower_layers;
 pub mod network;
+mod option_names;
 pub mod overlay;
 mod peer_port;
 mod permissions;

@@ -11,7 +11,7 @@ use crate::config::Rendered;
 use crate::layer::{LayerTree, SystemIds};
 use crate::layout::CertificatePaths;
 use crate::template::{Template, overlay};
-use crate::{ComposeNodeError, first_start, quote};
+use crate::{ComposeNodeError, first_start, limits, quote};
 use imgbuild_base::{Arch, TreePath};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::MemberNode;
@@ -45,7 +45,8 @@ impl Pod<'_> {
             name => self.node.name.as_str(),
             cluster => self.recipe.cluster.name.as_str(),
             guard => first_start::command(self.node.etcd)?,
-            manifest => format!("/{MANIFEST_PATH}"),
+            limits => limits::command(),
+            manifest => format!("{}/{MANIFEST_PATH}", limits::OUTPUT),
         })?;
         layer.text(KUBE_PATH, kube)?;
         layer.text("etc/containers/storage.conf", STORAGE.to_owned())?;

@@ -5,6 +5,7 @@ use crate::config::Rendered;
 use crate::data_dir::{directories, kept};
 use crate::first_start;
 use crate::layer::plain;
+use crate::limits;
 use crate::quote;
 use crate::template::{Template, overlay};
 use imgbuild_base::Arch;
@@ -59,6 +60,8 @@ pub fn unit(
         environment,
         environment_file => config.environment_file,
         guard => first_start::command(node.etcd)?,
+        limits => limits::command(),
+        limits_environment => format!("{}/environment", limits::OUTPUT),
         exec => exec.join(" \\\n    "),
         data_dir => plain(data, "the data directory")?,
         state_directories => states.join(" "),

@@ -1,7 +1,6 @@
 //! Reports the files of the image that a node did not update, because it has changed them.
 
-use crate::node::{NodeState, RemoteNode};
-use imgbuild_base::Events;
+use crate::node::NodeState;
 
 pub(crate) const REMEDY: &str = "on the node, `/usr/lib/imgbuild/sync-state reset PATH` restores \
     the image's version at the next boot, and `keep PATH` accepts the node's";
@@ -18,12 +17,4 @@ pub(crate) fn describe(name: &str, state: &NodeState) -> Option<String> {
         let paths = paths.join(", ");
         format!("files that were changed on {name} are not updated from the image: {paths}")
     })
-}
-
-/// The deploy has succeeded at this point, so a node that does not answer is not an error.
-pub(crate) fn warn_about_kept_files(node: &RemoteNode<'_>, name: &str, events: &Events) {
-    let state = node.health().ok();
-    if let Some(finding) = state.and_then(|state| describe(name, &state)) {
-        events.warn(format!("{finding}; {REMEDY}"));
-    }
 }

@@ -31,8 +31,31 @@ fn built(dir: &Path, keys: &str, tables: &str) -> (u64, u64) {
 #[test]
 fn default_size_grows_with_the_boot_partition() {
     let dir = scratch();
-    assert_eq!(built(dir.path(), "boot_reserve = \"100M\"", "").0, 384);
-    let (size, boot) = built(dir.path(), "boot_reserve = \"290M\"", "");
+    assert_eq!(built(dir.path(), "boot_reserve = \"100M\"", "").0, 1024);
+    let (size, boot) = built(dir.path(), "boot_reserve = \"500M\"", "");
+    assert!((1024 - 680..1024 - 144).contains(&boot), "{boot}");
+    assert_eq!(size, 1280);
+}
+
+#[test]
+fn older_lock_keeps_its_default_size_and_gets_a_warning() {
+    let dir = scratch();
+    let build_older = |keys: &str| {
+        let (recipe, out) = (recipe(dir.path(), keys, ""), dir.path().join("out"));
+        replace_in(
+            &recipe.with_extension("lock"),
+            "\"image.size\" = \"1G\"\n",
+            "",
+        );
+        let output = run(imgbuild().arg("build").arg(recipe).arg("--out").arg(&out));
+        let printed = String::from_utf8_lossy(&output.stderr);
+        assert_says(&printed, &["etcd may run out of space"]);
+        let image = any_image(&out);
+        let size = fs_err::metadata(&image).unwrap().len();
+        (size >> 20, boot_range(&image).end >> 20)
+    };
+    assert_eq!(build_older("boot_reserve = \"100M\"").0, 384);
+    let (size, boot) = build_older("boot_reserve = \"290M\"");
     assert!((384 - 144..384).contains(&boot), "{boot}");
     assert_eq!(size, 640);
 }

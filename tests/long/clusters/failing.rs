@@ -65,16 +65,12 @@ fn smallest_buildable_image_becomes_healthy() {
             out.path(),
         )))
     };
-    // Choose a reserve that leaves 144 MiB of the default size free.
-    let reserve = 200 + 384 - 144 - built("size = \"fit\"\nboot_reserve = \"200M\"");
-    let reserve = (reserve - 2..=reserve)
-        .rfind(|reserve| built(&format!("boot_reserve = \"{reserve}M\"")) == 384)
-        .unwrap();
+    let least = built("size = \"fit\"") + 144;
     let mut run = imgbuild();
     run.arg("run")
-        .arg(recipe(&format!("boot_reserve = \"{reserve}M\"")))
+        .arg(recipe(&format!("size = \"{least}M\"")))
         .args(["--until", "healthy", "--timeout", "600", "--work-dir"])
         .arg(work.path());
     must(run.arg("--out").arg(out.path()));
-    assert_eq!(mib(&work.path().join("etcd-0/disk.img")), 384);
+    assert_eq!(mib(&work.path().join("etcd-0/disk.img")), least);
 }

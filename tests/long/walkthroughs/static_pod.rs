@@ -67,6 +67,10 @@ fn pod_gets_new_certificates_and_settings() {
     let node = POD.nodes[0].0;
     let mut console = POD.verify(&mut cluster);
     check_pod(&mut console);
+    let limits = console.run(
+        "cat /proc/$(podman inspect --format '{{.State.Pid}}' etcd-etcd)/environ | tr '\\0' ' '",
+    );
+    assert!(limits.contains("ETCD_MAX_WALS=1 "), "{limits}");
 
     let year = Year::new(&recipe, out.path());
     let old = cluster.served_until(node);

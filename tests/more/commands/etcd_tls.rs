@@ -126,7 +126,7 @@ pub(super) fn start_program(
         let file = node.join(path.as_str());
         let text = here(&fs_err::read_to_string(&file).unwrap());
         fs_err::write(&file, &text).unwrap();
-        if unit.contains("EnvironmentFile=-/") {
+        if unit.contains(&format!("EnvironmentFile=-/{path}")) {
             let variables = text.lines().filter(|line| !line.starts_with('#'));
             command.envs(variables.map(|line| {
                 let (name, value) = line.split_once('=').unwrap();

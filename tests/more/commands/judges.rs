@@ -131,7 +131,7 @@ fn partition_tables_are_valid() {
         assert_eq!(whole.unwrap() % (1 << 20), 0, "whole mebibytes");
     }
     // The image has the size set in the recipe, but is mostly sparse.
-    assert_eq!(fs_err::metadata(&vm[0]).unwrap().len(), 384 << 20);
+    assert_eq!(fs_err::metadata(&vm[0]).unwrap().len(), 1 << 30);
     // Limits on the allocated size, in MB.
     for (images, most) in [(&vm, 75), (&pi, 120), (&pi64, 130)] {
         for image in images {

@@ -13,8 +13,8 @@ pub(crate) fn project(keys: &str) -> tempfile::TempDir {
     let recipe = recipe_copy(&dir.path().join("recipes"), "secure-3node");
     let text = fs_err::read_to_string(&recipe).unwrap();
     let text = first_nodes(&text, 1).replace(
-        "size = \"384M\"",
-        &format!("size = \"fit\"\nboot_reserve = \"20M\"\n{keys}"),
+        "[image]\n",
+        &format!("[image]\nsize = \"fit\"\nboot_reserve = \"20M\"\n{keys}\n"),
     );
     fs_err::write(recipe, text).unwrap();
     dir

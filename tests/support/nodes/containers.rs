@@ -3,6 +3,7 @@
 //! Everything above the kernel and the initramfs is real, except that layers are unpacked instead of mounted. A power
 //! cut loses no cached writes. See `containers/run.sh`.
 
+use crate::support::nodes::namespaces::in_network_of;
 use crate::support::{imgbuild, must, repository, run, scratch};
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
@@ -26,8 +27,26 @@ impl Containers {
     /// Starts nodes from their raw images in `out`. `gateway` is the bridge's address, such as `10.40.0.1/24`.
     #[track_caller]
     pub fn start(recipe: &Path, out: &Path, gateway: &str, nodes: &[&str]) -> Self {
+        Self::start_by(Command::new("sh"), recipe, out, gateway, nodes)
+    }
+
+    /// Like `start`, but each node has a disk of its image's size, and reports the memory of a machine with 256 MB.
+    #[track_caller]
+    pub fn start_small(recipe: &Path, out: &Path, gateway: &str, nodes: &[&str]) -> Self {
+        let mut shell = Command::new("unshare");
+        shell.args(["--mount", "sh"]).env("MEMORY_KB", "215000");
+        Self::start_by(shell, recipe, out, gateway, nodes)
+    }
+
+    #[track_caller]
+    fn start_by(
+        mut supervisor: Command,
+        recipe: &Path,
+        out: &Path,
+        gateway: &str,
+        nodes: &[&str],
+    ) -> Self {
         let dir = scratch();
-        let mut supervisor = Command::new("sh");
         supervisor.arg(repository().join("tests/support/nodes/containers/run.sh"));
         supervisor.arg(dir.path()).arg(out).arg(gateway).args(nodes);
         let mut containers = Self {
@@ -50,6 +69,11 @@ impl Containers {
         let mut command = Command::new("nsenter");
         command.args(["--target", &pid, "--net", "--"]).arg(program);
         command
+    }
+
+    /// Runs a closure on the bridge.
+    pub fn visit<T: Send>(&self, act: impl FnOnce() -> T + Send) -> T {
+        in_network_of(&read_pid(self.dir.path()).unwrap(), act)
     }
 
     /// Like `command`, but in the recipe's directory and with the environment of [`imgbuild`].

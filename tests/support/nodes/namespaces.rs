@@ -15,6 +15,19 @@ const NODES: [(&str, &str); 3] = [
     ("etcd-2", "10.40.0.12"),
 ];
 
+/// Runs a closure in the network namespace of a process.
+pub fn in_network_of<T: Send>(pid: &str, act: impl FnOnce() -> T + Send) -> T {
+    let network = fs_err::File::open(format!("/proc/{pid}/ns/net")).unwrap();
+    std::thread::scope(|scope| {
+        // Only this thread and the threads it spawns enter the namespace.
+        let visitor = scope.spawn(move || {
+            setns(network, CloneFlags::CLONE_NEWNET).unwrap();
+            act()
+        });
+        visitor.join().unwrap()
+    })
+}
+
 /// Running nodes, stopped on drop.
 pub struct Machines {
     dir: tempfile::TempDir,
@@ -136,15 +149,7 @@ impl Machines {
 
     /// Runs a closure in the nodes' network namespace, without spawning a process.
     pub fn visit<T: Send>(&self, act: impl FnOnce() -> T + Send) -> T {
-        let network = fs_err::File::open(format!("/proc/{}/ns/net", self.init_pid())).unwrap();
-        std::thread::scope(|scope| {
-            // Only this thread and the threads it spawns enter the namespace.
-            let visitor = scope.spawn(move || {
-                setns(network, CloneFlags::CLONE_NEWNET).unwrap();
-                act()
-            });
-            visitor.join().unwrap()
-        })
+        in_network_of(&self.init_pid(), act)
     }
 
     /// Returns the PID of the process inside the namespaces, which is the only child of `unshare`.

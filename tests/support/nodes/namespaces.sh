@@ -123,6 +123,12 @@ case "$*" in
             case "$line" in ExecStart=*) program=${line#ExecStart=} ;; esac
         done </etc/systemd/system/etcd.service
         mkdir -p -m 700 /var/lib/etcd
+        # Released versions have no limits.
+        if [ -x /usr/local/lib/imgbuild/etcd-limits ]; then
+            /usr/local/lib/imgbuild/etcd-limits start || exit
+            set -a
+            . /run/imgbuild-etcd/environment
+        fi
         setsid sh -c "echo \$\$ >/run/etcd.pid; exec $program" </dev/null >>/var/etcd.log 2>&1 9>&- &
         ;;
 esac

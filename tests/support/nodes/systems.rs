@@ -347,7 +347,10 @@ impl<'a> Node<'a> {
         let log = fs_err::File::create(self.dir.join("etcd.log")).unwrap();
         let mut etcd = self.chroot();
         etcd.args(["sh", "-c"]);
-        etcd.arg(format!("mkdir -p -m 700 /var/lib/etcd; exec {program}"));
+        let limits = imgbuild_cluster::limits::PROGRAM;
+        etcd.arg(format!(
+            "mkdir -p -m 700 /var/lib/etcd; /{limits} start; exec {program}"
+        ));
         etcd.stdin(Stdio::null()).stdout(Stdio::null());
         self.etcd = Some(etcd.stderr(log.into_parts().0).spawn().unwrap());
     }

@@ -13,11 +13,12 @@ use crate::contents::Contents;
 use crate::layer::{LayerTree, Owner};
 use crate::layout::{CertificateHolder, IssueContext};
 use crate::template::{Template, overlay};
-use crate::{ComposeNodeError, Quorum, access};
+use crate::{ComposeNodeError, Quorum, access, budget};
 use imgbuild_pki::{Issued, KeyLabel};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{ClientAccess, ClusterRole, MemberNode, Node, PkiClient, ROOT};
 use minijinja::{Value, context};
+use std::net::SocketAddr;
 
 const ENV: Template = overlay!("node/admin/env");
 const PROMETHEUS: Template = overlay!("node/admin/prometheus/prometheus.yml");
@@ -224,6 +225,20 @@ fn add_ssh(
     )
 }
 
+/// Returns the addresses at which nodes serve their own metrics.
+fn list_exporters(recipe: &Recipe) -> Vec<String> {
+    const PACKAGE: &str = "prometheus-node-exporter";
+    const PORT: u16 = 9100;
+    let has_exporter = |node: &&Node| {
+        let mut packages = node.system.base.named_packages();
+        packages.any(|name| name.as_str() == PACKAGE)
+    };
+    let nodes = recipe.nodes.iter().filter(has_exporter);
+    nodes
+        .map(|node| SocketAddr::new(node.address, PORT).to_string())
+        .collect()
+}
+
 /// Adds a Prometheus configuration that monitors the members, and its alert rules.
 fn add_prometheus(
     layer: &mut LayerTree,
@@ -251,6 +266,11 @@ fn add_prometheus(
         client => copies::prometheus_client(recipe),
         targets,
         hidden => hidden.join(", "),
+        exporters => list_exporters(recipe),
+        min_quota => budget::min_quota().get(),
+        log_backlog => budget::log_backlog().get(),
+        // The next log file, and one more to leave time.
+        low_space => 2 * budget::log_file().get(),
         majority => Quorum::of(recipe.members().count()).majority(),
         until => until.seconds(),
     };

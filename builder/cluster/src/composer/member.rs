@@ -2,10 +2,12 @@
 
 use super::Composer;
 use crate::layer::LayerTree;
+use crate::limits::Target;
 use crate::lower_layers::KeyOwners;
-use crate::pod::Pod;
+use crate::pod::{MANIFEST_PATH, Pod};
 use crate::{
-    ComposeNodeError, config, etcdctl, first_start, layout, overlay, rights, snapshots, unit,
+    ComposeNodeError, config, etcdctl, first_start, layout, limits, overlay, rights, snapshots,
+    unit,
 };
 use imgbuild_base::Tree;
 use imgbuild_recipe::resolved::{MemberNode, Node, RunMode};
@@ -28,7 +30,7 @@ impl Composer<'_> {
         let settings = config::settings(self.recipe, node, &files, &self.origin)?;
         let rendered = config::render(node.etcd, &settings)?;
         layout::add(layer, self.recipe, &node, &self.issuing(), owners)?;
-        match (run, node.etcd.container_image()) {
+        let target = match (run, node.etcd.container_image()) {
             (RunMode::StaticPod, Some(image)) => {
                 let pod = Pod {
                     recipe: self.recipe,
@@ -39,17 +41,23 @@ impl Composer<'_> {
                     ids: owners.ids(),
                 };
                 pod.add(layer)?;
+                Target::Pod(MANIFEST_PATH)
             }
             _ => {
                 let text = unit::unit(self.recipe, node, &rendered)?;
                 layer.text(config::UNIT, text)?;
                 layer.enable("etcd.service", "/etc/systemd/system")?;
+                match (&rendered.file, &rendered.environment_file) {
+                    (Some((path, _)), None) => Target::File(path),
+                    _ => Target::Environment,
+                }
             }
-        }
-        if let Some((path, text)) = rendered.file {
-            layer.text(&path, text)?;
+        };
+        if let Some((path, text)) = &rendered.file {
+            layer.text(path, text.clone())?;
         }
         first_start::add(layer)?;
+        limits::add(layer, self.recipe, node, target)?;
         if let Some(wished) = &self.recipe.snapshots {
             snapshots::add(layer, &node, wished, self.sources)?;
         }

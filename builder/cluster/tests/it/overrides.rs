@@ -94,7 +94,7 @@ fn override_changes_only_that_nodes_layer() {
 fn disk_and_version_overrides_do_not_change_the_layer() {
     let plain = layers(&vm_3node());
     for says in [
-        "image.size = \"1G\"",
+        "image.size = \"2G\"",
         "image.boot_reserve = \"80M\"",
         "etcd.version = \"3.6.15\"",
     ] {

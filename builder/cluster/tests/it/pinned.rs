@@ -42,11 +42,11 @@ fn layers_are_pinned() {
     assert_eq!(
         found,
         [
-            "n1 a36c92c6",
-            "n2 03bddc27",
-            "n3 c9ce6b58",
-            "controller-0 4db4f508",
-            "controller-1 fb0fa045"
+            "n1 ccdea4a7",
+            "n2 91431444",
+            "n3 09609eba",
+            "controller-0 b84990b9",
+            "controller-1 53a88f60"
         ],
         "this changes every node's layer"
     );

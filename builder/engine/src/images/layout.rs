@@ -79,6 +79,8 @@ pub struct Disk {
     /// Byte offset of the node-specific part. Everything before it is identical for all nodes of a
     /// cluster.
     pub own: u64,
+    /// The space that is left for the state partition.
+    pub state: ByteSize,
 }
 
 /// Free space for node layers and their listings, in addition to the space for a second system.
@@ -127,6 +129,7 @@ pub fn disk(
     Ok(Disk {
         image: image.map_err(|error| Failure::Other.error(error))?,
         own,
+        state: ByteSize::bytes(size.get() - least.get()),
     })
 }
 

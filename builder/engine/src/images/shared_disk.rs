@@ -5,13 +5,14 @@
 use crate::graph::StepHandle;
 use crate::images::layout::{self, Disk, LayerFile, SharedContent};
 use crate::images::shared_layer::SharedLayer;
-use crate::images::size::least_state;
+use crate::images::size::{check_budget, largest_budget, least_state};
 use crate::images::stack::Stack;
 use crate::plan::{Plan, PlatformSteps};
 use crate::project::Project;
 use crate::realise::{Realisation, StepError};
 use crate::steps::boot_files::{BootDigests, MakeBootFiles};
 use imgbuild_base::{AccountIds, AnyError, ByteSize, Digest, Hasher, NodeName, Tree};
+use imgbuild_cluster::budget::Budget;
 use imgbuild_formats::Library;
 use imgbuild_pki::BootKeys;
 use imgbuild_recipe::resolved::{DiskSize, Firmware};
@@ -32,6 +33,7 @@ pub struct SharedDisk {
     pub(super) stack: Stack,
     pub(super) boot_keys: Option<Arc<BootKeys>>,
     options: layout::LayoutOptions,
+    budget: Option<Budget>,
     boot: StepHandle<MakeBootFiles>,
     boot_digests: BootDigests,
     run: Arc<Realisation>,
@@ -93,6 +95,7 @@ impl SharedDisk {
             layers,
             stack,
             options,
+            budget: largest_budget(recipe, steps.image, &steps.boot.work().args),
             boot: steps.boot.clone(),
             boot_digests,
             run: Arc::clone(run),
@@ -139,7 +142,13 @@ impl SharedDisk {
             options.image.size = DiskSize::Exactly(size);
             options.least_state = ByteSize::bytes(0);
         }
-        layout::disk(&options, self.content()?, Some(own))
+        let disk = layout::disk(&options, self.content()?, Some(own))?;
+        if let (Some(budget), None) = (self.budget, size)
+            && let Some(warning) = check_budget(budget, disk.image.size(), disk.state)
+        {
+            self.run.events.warn_once(warning);
+        }
+        Ok(disk)
     }
 
     /// Returns the disk's content, reading it on first use. Corrupt store objects are rebuilt,

@@ -3,8 +3,10 @@
 mod certificates;
 mod finding;
 pub mod packages;
+mod space;
 
 pub use finding::{Advice, ExpectedCluster, Urgency};
+pub(crate) use space::check_sizes;
 
 use crate::api::{AlarmKind, MemberId};
 use crate::kept_files;
@@ -23,6 +25,7 @@ const DEFRAG_THRESHOLD: u64 = 64 << 20;
 /// Returns all problems with their remedies, most urgent first.
 pub fn advice(survey: &Survey, expected: ExpectedCluster<'_>) -> Vec<Advice> {
     let mut all = certificates::check_expiry(survey, expected);
+    all.extend(space::check_disks(survey, expected));
     // Members that cannot be queried for this reason may be running, and a restart would also end the
     // connections that still work.
     let is_locked_out = |member| certificates::is_locked_out(member, expected);
@@ -89,8 +92,9 @@ fn alarms(survey: &Survey, expected: ExpectedCluster<'_>, all: &mut Vec<Advice>)
             AlarmKind::NoSpace => (
                 format!("the database of {name} has reached its quota: writes fail"),
                 format!(
-                    "raise etcd.quota and `imgbuild deploy {recipe}{yes}`; or delete unneeded keys, \
-                     then `imgbuild defrag {recipe} --compact{yes}`. Either clears the alarm"
+                    "{}. A deploy or defrag clears the alarm, and so does `imgbuild etcdctl {recipe} \
+                     alarm disarm`",
+                    space::describe_quota_remedy(&name, expected, yes)
                 ),
             ),
             AlarmKind::Corrupt if alarm.member == MemberId::UNKNOWN => (
@@ -152,15 +156,16 @@ fn about(
             "make sure that both can reach a time server (network.ntp)".to_owned(),
         );
     }
-    if status.quota > 0 && status.size > status.quota / 5 * 4 {
-        let [size, quota] = [status.size, status.quota].map(ByteSize::bytes);
+    let quota = match status.quota {
+        0 => space::find_quota(name, expected).map_or(0, |quota| quota.bytes),
+        quota => quota,
+    };
+    if quota > 0 && status.size > quota / 5 * 4 {
+        let [size, quota] = [status.size, quota].map(ByteSize::bytes);
         add(
             Urgency::Soon,
             format!("the database of {name} uses {size} of its {quota} quota"),
-            format!(
-                "delete unneeded keys, or increase etcd.quota and `imgbuild deploy {}{yes}`",
-                expected.recipe
-            ),
+            space::describe_quota_remedy(name, expected, yes),
         );
     }
     let waste = status.size.saturating_sub(status.in_use);
@@ -266,13 +271,6 @@ fn node(name: &str, state: &NodeState, recipe: &str, all: &mut Vec<Advice>) {
                 format!("check its log: `imgbuild logs {recipe} {name} etcd-snapshot`"),
             );
         }
-    }
-    let (size, free) = state.state;
-    if free < size / 10 {
-        add(
-            format!("/var on {name} has only {} free", ByteSize::bytes(free)),
-            "delete unneeded files, or enlarge the disk".to_owned(),
-        );
     }
 }
 

@@ -2,9 +2,9 @@
 
 use super::new_generation::NewGeneration;
 use super::{Effect, NodePlan, clocks};
-use crate::kept_files::warn_about_kept_files;
 use crate::node::{BootAttempts, Loader, RemoteNode};
 use crate::rollout::{Change, ChangedNode, Impact, Rollout, RolloutContext};
+use crate::{advice, kept_files};
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_cluster::ETCD_USERS;
 use std::cell::Cell;
@@ -138,13 +138,27 @@ impl Change for NodeDeploy<'_> {
     fn confirm(&self, target: &NewGeneration, number: u32) -> Result<(), AnyError> {
         if self.impact().is_trial {
             self.select(target, number, BootAttempts::Unlimited)?;
-            warn_about_kept_files(&self.plan.node, self.plan.name(), self.cx.events);
+            self.warn_about_state();
         }
         self.prune_other_generations(number)
     }
 }
 
 impl NodeDeploy<'_> {
+    /// The deploy has succeeded at this point, so a node that does not answer is not an error.
+    fn warn_about_state(&self) {
+        let (name, events) = (self.plan.name(), self.cx.events);
+        let Ok(state) = self.plan.node.health() else {
+            return;
+        };
+        if let Some(finding) = kept_files::describe(name, &state) {
+            events.warn(format!("{finding}; {}", kept_files::REMEDY));
+        }
+        for advice in advice::check_sizes(name, &state) {
+            events.warn(format!("{}; {}", advice.finding, advice.remedy));
+        }
+    }
+
     /// Makes the uploaded files a generation, and returns its number.
     fn store_list(&self, target: &NewGeneration) -> Result<u32, AnyError> {
         if self.impact().is_resumed {

@@ -16,6 +16,7 @@ mod protection;
 mod protocol;
 mod signer;
 mod snapshots;
+mod space;
 mod state;
 mod switch;
 
@@ -36,6 +37,7 @@ pub(crate) use protection::own_directory;
 pub use protection::{DbUpdate, Protection};
 pub use protocol::{PROTOCOL_VERSION, Refusal};
 pub use snapshots::{LastSnapshot, NodeSnapshots};
+pub use space::{EtcdDisk, NodeSpace, Quota, QuotaLimit};
 pub use state::{BootState, NodeState, StateError, StoredFile};
 
 use crate::addresses::Addresses;

@@ -2,7 +2,7 @@
 
 /// The protocol version of the current agent. Agents that do not report a version are treated as
 /// version 0. A release that fixes nodes' scripts increases it, so that `status` asks for a deploy.
-pub const PROTOCOL_VERSION: u32 = 4;
+pub const PROTOCOL_VERSION: u32 = 5;
 
 /// Exit statuses since version 1: `EX_USAGE` and `EX_TEMPFAIL` of sysexits.h.
 const EXIT_UNKNOWN_ACTION: i32 = 64;

@@ -4,6 +4,7 @@ use super::generation::{Generation, Loader};
 use super::problem::Problem;
 use super::protection::Protection;
 use super::snapshots::NodeSnapshots;
+use super::space::NodeSpace;
 use imgbuild_base::{Digest, Epoch};
 use imgbuild_formats::boot_partition::systemd_boot::parse_entry_name;
 use imgbuild_formats::boot_partition::{
@@ -74,6 +75,7 @@ pub struct NodeState {
     pub memory: (u64, u64),
     /// Total and free space in /var, in bytes.
     pub state: (u64, u64),
+    pub space: NodeSpace,
     /// Bytes written to /var's file system since it was created.
     pub written: u64,
     pub snapshots: NodeSnapshots,
@@ -190,6 +192,9 @@ impl NodeState {
                 ["MemAvailable", _] => state.memory.1 = number(1).unwrap_or(0),
                 ["state", _, _] => {
                     state.state = (number(1).unwrap_or(0), number(2).unwrap_or(0));
+                }
+                ["inodes" | "etcd-quota" | "etcd-disk", ..] => {
+                    state.space.read(&words).ok_or_else(wrong)?;
                 }
                 ["failed", unit] => {
                     state.failed.insert(unit.to_owned());

@@ -254,14 +254,14 @@ pub(crate) static SIZE: Key<DiskSizeText, DefaultPerWord<Board>> = Key::by(
     "size",
     &DISK,
     &DefaultPerWord(|board| match board {
-        Board::Vm => "\"384M\"",
+        Board::Vm => "\"1G\"",
         Board::RaspberryPi => "\"fit\"",
     }),
     "Size of the image file in whole MiB. On first boot, the state partition takes all space after the \
-     boot partition, including any space on the medium beyond the image. To give etcd more space, \
-     enlarge a VM's disk before its first boot. `fit`: only the boot partition, for cards. With all \
-     kernel modules the default is \"512M\". The default grows when the content leaves too little space \
-     for the state partition; an explicit size that is too small is an error.",
+     boot partition, including any space on the medium beyond the image. It grows again when \
+     the disk is enlarged. `fit`: only the boot partition, for cards. The default grows when the content \
+     leaves too little space for the state partition. An explicit size is an error if the node could not \
+     start with it, and gets a warning if etcd could fill it.",
 )
 .aka(&["disk_size", "disk"]);
 

@@ -298,7 +298,7 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
     };
     artifacts::assign(&artifacts?, &mut recipe.nodes)?;
     secrets::check_files(&root, &recipe.secrets)?;
-    image::enlarge_default_disks(&root, &root.sections(&keys::NODE)?, &mut recipe);
+    image::enlarge_default_disks(&mut recipe);
     recipe.warnings = warnings(&recipe);
     let together = consistency::check(&root, &recipe)?;
     recipe.warnings.extend(together);
@@ -370,10 +370,12 @@ fn warnings(recipe: &Recipe) -> Vec<Warning> {
                 node: node.name.clone(),
             });
         }
-        if node.tuning.quota > ByteSize::mib(8 << 10) {
+        if let Some(quota) = node.tuning.quota
+            && quota > ByteSize::mib(8 << 10)
+        {
             warnings.push(Warning::LargeQuota {
                 node: node.name.clone(),
-                quota: node.tuning.quota,
+                quota,
             });
         }
     }

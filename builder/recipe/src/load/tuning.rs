@@ -12,7 +12,6 @@ use std::collections::BTreeMap;
 /// Tuning defaults, and the constraints that tuning must satisfy.
 pub(super) struct Defaults {
     heartbeat_ms: u32,
-    quota: ByteSize,
     arch: Option<Arch>,
     etcd: options::OptionsVersion,
     plain_local_listener: bool,
@@ -27,10 +26,8 @@ impl Defaults {
         etcd: Option<&Etcd>,
     ) -> Result<Self, Reported> {
         let heartbeat = table.default_by(&keys::HEARTBEAT_MS, board.unwrap_or(Board::Vm))?;
-        let quota = table.default_by(&keys::QUOTA, arch.unwrap_or(Arch::Amd64))?;
         Ok(Self {
             heartbeat_ms: heartbeat.value,
-            quota: quota.value,
             arch,
             etcd: options::OptionsVersion::of(etcd),
             plain_local_listener: etcd.is_some_and(|etcd| etcd.plain_local_listener),
@@ -54,14 +51,14 @@ pub(super) struct ClusterTuning {
 }
 
 pub(super) fn read(table: &Table<'_>, defaults: &Defaults) -> Result<ClusterTuning, Reported> {
-    let snapshot_count = table.get(&keys::SNAPSHOT_COUNT);
+    let snapshot_count = table.given(&keys::SNAPSHOT_COUNT);
     let auto_compaction = table.get(&keys::AUTO_COMPACTION);
     let log_level = table.get(&keys::LOG_LEVEL);
     let metrics = table
         .get(&keys::METRICS)
         .and_then(|found| check_metrics(table, found));
     let pace = read_raft_timing(table, None, defaults.heartbeat_ms);
-    let quota = read_quota(table, defaults.quota, defaults.arch);
+    let quota = read_quota(table, defaults.arch);
     let listeners = listeners::read(table, None, defaults.plain_local_listener);
     let advertised = listeners::read_patterns(table);
     let options = options::read(table, defaults.etcd, BTreeMap::new());
@@ -70,7 +67,7 @@ pub(super) fn read(table: &Table<'_>, defaults: &Defaults) -> Result<ClusterTuni
     let tuning = Tuning {
         heartbeat_ms,
         election_ms,
-        snapshot_count: snapshot_count?.value,
+        snapshot_count: snapshot_count?.map(|found| found.value),
         quota: quota?,
         auto_compaction: auto_compaction?.value,
         log_level: log_level?.value,
@@ -114,18 +111,16 @@ pub(super) fn read_node(
         inherited.ok(),
         inherited.map_or(defaults.heartbeat_ms, |tuning| tuning.heartbeat_ms),
     );
-    let quota = read_quota(
-        table,
-        inherited.map_or(defaults.quota, |tuning| tuning.quota),
-        defaults.arch,
-    );
+    let quota = read_quota(table, defaults.arch);
     let (patterns, cluster) = (&cluster?.advertised, inherited?);
     let (heartbeat_ms, election_ms) = pace?;
     let tuning = Tuning {
         heartbeat_ms,
         election_ms,
-        snapshot_count: snapshot_count?.map_or(cluster.snapshot_count, |found| found.value),
-        quota: quota?,
+        snapshot_count: snapshot_count?
+            .map(|found| found.value)
+            .or(cluster.snapshot_count),
+        quota: quota?.or(cluster.quota),
         auto_compaction: auto_compaction?.map_or(cluster.auto_compaction, |found| found.value),
         log_level: log_level?.map_or(cluster.log_level, |found| found.value),
         metrics: metrics?.map_or(cluster.metrics, |listen| listen.0),
@@ -199,15 +194,11 @@ fn read_raft_timing(
     ))
 }
 
-fn read_quota(
-    table: &Table<'_>,
-    default: ByteSize,
-    arch: Option<Arch>,
-) -> Result<ByteSize, Reported> {
+fn read_quota(table: &Table<'_>, arch: Option<Arch>) -> Result<Option<ByteSize>, Reported> {
     const SMALLEST: ByteSize = ByteSize::mib(16);
     const LARGEST_32: ByteSize = ByteSize::mib(1024);
     let Some(quota) = table.given(&keys::QUOTA)? else {
-        return Ok(default);
+        return Ok(None);
     };
     let (message, help) = if quota.value < SMALLEST {
         ("is too small to be useful", "expected at least 16 MiB")
@@ -217,13 +208,13 @@ fn read_quota(
             "expected at most 1 GiB on armhf",
         )
     } else {
-        return Ok(quota.value);
+        return Ok(Some(quota.value));
     };
     let message = format!("`{}`: {} {message}", table.path(&keys::QUOTA), quota.value);
     Err(table.checker().report(
         mistake(quota.span.clone(), message)
             .label(help)
-            .help("the default is 2G, or 512M on armhf"),
+            .help("remove it to let each node choose a quota that fits"),
     ))
 }
 

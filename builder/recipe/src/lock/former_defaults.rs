@@ -57,12 +57,23 @@ pub(crate) struct Setting {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Relock {
     Keep,
-    #[expect(dead_code, reason = "all current settings are kept")]
     Update,
 }
 
-/// A routine update of packages must not lengthen the life of a cluster's certificates.
-pub(crate) static SETTINGS: [Setting; 3] = [
+pub(crate) static SETTINGS: [Setting; 4] = [
+    Setting {
+        key: "image.size",
+        former: |board| match board {
+            Board::Vm => "384M",
+            Board::RaspberryPi => "fit",
+        },
+        current: |board| match board {
+            Board::Vm => "1G",
+            Board::RaspberryPi => "fit",
+        },
+        on_relock: Relock::Update,
+    },
+    // A routine update of packages must not lengthen the life of a cluster's certificates.
     Setting {
         key: "pki.leaf_days",
         former: |_| "365",

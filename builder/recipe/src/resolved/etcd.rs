@@ -174,10 +174,10 @@ pub struct Tuning {
     /// Milliseconds without a heartbeat before a follower starts an election. Must be at least five
     /// heartbeats and at most 50,000, or etcd refuses to start.
     pub election_ms: u32,
-    /// Committed transactions between snapshots to disk.
-    pub snapshot_count: u64,
-    /// Size of the database at which etcd stops accepting writes.
-    pub quota: ByteSize,
+    /// Committed transactions between snapshots to disk. `None` lets the node choose.
+    pub snapshot_count: Option<u64>,
+    /// Size of the database at which etcd stops accepting writes. `None` lets the node choose.
+    pub quota: Option<ByteSize>,
     /// The policy for compacting old revisions.
     pub auto_compaction: AutoCompaction,
     /// etcd's `log-level`.

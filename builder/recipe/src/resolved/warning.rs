@@ -325,15 +325,6 @@ pub enum Warning {
          wpa_supplicant lacks; let the access point accept WPA2 as well, and set security = \"wpa2\""
     )]
     Wpa3 { node: NodeName },
-    #[error(
-        "{node}: at its quota, etcd's database and its snapshots need {needed}, but `image.size` is {disk}; \
-         lower `snapshots.keep` or `etcd.quota`, or use a larger disk"
-    )]
-    SnapshotsExceedDisk {
-        node: NodeName,
-        needed: ByteSize,
-        disk: ByteSize,
-    },
     #[error("{node}: the quota of {quota} is above 8 GiB, the maximum that etcd recommends")]
     LargeQuota { node: NodeName, quota: ByteSize },
 }

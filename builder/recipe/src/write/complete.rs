@@ -28,7 +28,8 @@ pub fn complete(
     let written = load(text, file_name)?;
     // The text was just loaded, so parsing cannot fail.
     let mut document: Table = text.parse().unwrap_or_default();
-    for (key, value) in defaults.iter() {
+    // Unlike an explicit size, the default grows with the image.
+    for (key, value) in defaults.iter().filter(|(key, _)| *key != "image.size") {
         let (section, name) = key.rsplit_once('.').unwrap_or(("", key));
         let path: Vec<&str> = section.split('.').collect();
         let mut with = document.clone();

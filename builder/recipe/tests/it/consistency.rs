@@ -486,23 +486,3 @@ fn warns_if_sibling_recipes_share_a_cluster_name() {
     );
     assert_eq!(of("c.toml"), []);
 }
-
-#[test]
-fn warns_if_snapshots_may_exceed_a_known_disk() {
-    let warns = |rest: &str| {
-        let text = format!(
-            "cluster.name = 'a'\nnetwork.subnet = '10.0.0.0/24'\nimage.board = 'vm'\n\
-             snapshots.every = 'daily'\n{rest}\n[[node]]\nname = 'a'\naddress = '10.0.0.10'\n"
-        );
-        let warnings = imgbuild_recipe::load(&text, "a.toml").unwrap().warnings;
-        warnings
-            .iter()
-            .any(|it| it.to_string().contains("snapshots need 18"))
-    };
-    assert!(warns("image.size = '17G'"));
-    assert!(!warns("image.size = '18G'"));
-    assert!(!warns(""));
-    assert!(!warns(
-        "image.size = '1G'\nkernel.args = ['imgbuild.state=other-disk']"
-    ));
-}

@@ -113,12 +113,12 @@ fn node_overrides_host_name() {
 fn node_overrides_image_settings() {
     let [a, b] = nodes(
         "[firewall]",
-        "[node.image]\nsize = \"1G\"\nboot_reserve = \"128M\"\nfirmware = \"uefi\"",
+        "[node.image]\nsize = \"2G\"\nboot_reserve = \"128M\"\nfirmware = \"uefi\"",
     );
-    assert_eq!(a.image.size, DiskSize::AtLeast(ByteSize::mib(384)));
+    assert_eq!(a.image.size, DiskSize::AtLeast(ByteSize::mib(1024)));
     assert_eq!(a.image.boot_reserve, None);
     assert_eq!(a.image.firmware, Firmware::Hybrid);
-    assert_eq!(b.image.size, DiskSize::Exactly(ByteSize::mib(1024)));
+    assert_eq!(b.image.size, DiskSize::Exactly(ByteSize::mib(2048)));
     assert_eq!(b.image.boot_reserve, Some(ByteSize::mib(128)));
     assert_eq!(b.image.firmware, Firmware::Uefi);
 }

@@ -52,7 +52,7 @@ fn defaults_depend_on_the_machine() {
     assert_eq!(vm.image.arch, Arch::Amd64);
     assert_eq!(
         vm.nodes[0].image.size,
-        DiskSize::AtLeast(ByteSize::mib(384))
+        DiskSize::AtLeast(ByteSize::mib(1024))
     );
     assert_eq!(vm.image.components, [ArchiveComponent::Main]);
     assert!(matches!(
@@ -61,7 +61,7 @@ fn defaults_depend_on_the_machine() {
     ));
     let tuning = vm.nodes[0].member().unwrap().tuning;
     assert_eq!((tuning.heartbeat_ms, tuning.election_ms), (100, 1000));
-    assert_eq!(tuning.quota, ByteSize::mib(2048));
+    assert_eq!(tuning.quota, None);
 
     let pi = smallest("board = \"raspberry-pi\"\narch = \"armhf\"", "");
     assert_eq!(pi.nodes[0].image.size, DiskSize::Fit);
@@ -75,7 +75,6 @@ fn defaults_depend_on_the_machine() {
     ));
     let tuning = pi.nodes[0].member().unwrap().tuning;
     assert_eq!((tuning.heartbeat_ms, tuning.election_ms), (500, 5000));
-    assert_eq!(tuning.quota, ByteSize::mib(512));
 
     let debian = smallest("board = \"vm\"\n[etcd]\nsource = \"debian\"", "");
     assert_eq!(
@@ -119,7 +118,7 @@ fn node_overrides_cluster_settings() {
             San::Ip("10.0.0.99".parse().unwrap())
         ]
     );
-    assert_eq!(first.tuning.quota, ByteSize::mib(4096));
+    assert_eq!(first.tuning.quota, Some(ByteSize::mib(4096)));
     let count = NonZeroU64::new(1000).unwrap();
     assert_eq!(
         first.tuning.auto_compaction,
@@ -127,7 +126,7 @@ fn node_overrides_cluster_settings() {
     );
     assert_eq!(
         (first.tuning.metrics, first.tuning.snapshot_count),
-        (None, 5)
+        (None, Some(5))
     );
     assert_eq!(
         (first.tuning.heartbeat_ms, first.tuning.election_ms),
@@ -140,7 +139,7 @@ fn node_overrides_cluster_settings() {
         (second.tuning.heartbeat_ms, second.tuning.election_ms),
         (70, 700)
     );
-    assert_eq!(second.tuning.quota, ByteSize::mib(2048));
+    assert_eq!(second.tuning.quota, None);
 }
 
 #[test]

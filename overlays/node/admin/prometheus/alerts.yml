@@ -33,6 +33,52 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The database at {% raw %}{{ $labels.instance }}{% endraw %} has reached 80% of its quota"
+          description: >-
+            At the quota, writes fail. Delete keys and run imgbuild defrag --compact; or give the node more disk
+            space and memory, which the quota follows unless the recipe sets etcd.quota.
+      - alert: EtcdDatabaseFillingUp
+        expr: >-
+          predict_linear(etcd_mvcc_db_total_size_in_bytes{job="{{ job }}"}[1h], 4 * 3600)
+          > etcd_server_quota_backend_bytes{job="{{ job }}"}
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The database at {% raw %}{{ $labels.instance }}{% endraw %} will reach its quota within four hours"
+          description: "Shorten etcd.auto_compaction, delete keys, or enlarge the disk and reboot."
+      - alert: EtcdDiskTooSmall
+        # A node chooses this quota if its disk is too small for any.
+        expr: etcd_server_quota_backend_bytes{job="{{ job }}"} == {{ min_quota }}
+        labels: { severity: warning }
+        annotations:
+          summary: "The disk at {% raw %}{{ $labels.instance }}{% endraw %} is too small for etcd"
+          description: "Enlarge the disk, and reboot."
+      - alert: EtcdWritesOutrunDisk
+        # etcd deletes old log files every 30 s. Until then, they can use the space of the database and its copy.
+        expr: >-
+          30 * rate(etcd_disk_wal_write_bytes_total{job="{{ job }}"}[2m])
+          > {{ log_backlog }} + 2 * (etcd_server_quota_backend_bytes{job="{{ job }}"}
+          - etcd_mvcc_db_total_size_in_bytes{job="{{ job }}"})
+        labels: { severity: warning }
+        annotations:
+          summary: "The log at {% raw %}{{ $labels.instance }}{% endraw %} grows fast enough to fill its disk"
+          description: "Write less, or enlarge the disk and reboot."
+      - alert: EtcdRestarting
+        expr: changes(process_start_time_seconds{job="{{ job }}"}[15m]) > 2
+        labels: { severity: warning }
+        annotations:
+          summary: "etcd at {% raw %}{{ $labels.instance }}{% endraw %} keeps restarting"
+          description: "Its disk or memory may be full: imgbuild status shows the cause."
+      - alert: NodeDiskNearlyFull
+        # Only nodes with the package prometheus-node-exporter report this.
+        expr: >-
+          node_filesystem_avail_bytes{job="{{ job }}-nodes", mountpoint="/var"} < {{ low_space }}
+          or node_filesystem_avail_bytes{job="{{ job }}-nodes", mountpoint="/var"}
+          < 0.1 * node_filesystem_size_bytes{job="{{ job }}-nodes", mountpoint="/var"}
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "/var at {% raw %}{{ $labels.instance }}{% endraw %} is almost full"
+          description: "Delete unneeded files, or enlarge the disk and reboot."
       - alert: EtcdSlowDisk
         expr: >-
           histogram_quantile(0.99,

@@ -19,3 +19,12 @@ scrape_configs:
           - "{{ target }}"
 {%- else %} []
 {%- endfor %}
+{%- if exporters %}
+  - job_name: "{{ job }}-nodes"
+    scrape_interval: 30s
+    static_configs:
+      - targets:
+{%- for target in exporters %}
+          - "{{ target }}"
+{%- endfor %}
+{%- endif %}

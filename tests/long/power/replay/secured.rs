@@ -88,7 +88,10 @@ fn interrupted_deploy_boots_the_old_or_the_new_system() {
 fn recorded_node(recorder: &Recorder) -> SecuredNode {
     // A small partition is faster to check.
     let small = |text: String| {
-        first_nodes(&text, 1).replace("[image]\n", "[image]\nboot_reserve = \"24M\"\n")
+        first_nodes(&text, 1).replace(
+            "[image]\n",
+            "[image]\nsize = \"384M\"\nboot_reserve = \"24M\"\n",
+        )
     };
     let mut node = SecuredNode::start_with(recorder.imgbuild(), &["--disk-size", "384M"], small);
     node.fill();

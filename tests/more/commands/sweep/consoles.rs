@@ -46,6 +46,21 @@ fn report_outlives_failing_queries() {
 }
 
 #[test]
+fn report_warns_in_the_journal_of_certificates_that_expire() {
+    let node = node();
+    node.stub("sleep", "kill $PPID");
+    node.stub("systemctl", "echo running");
+    for (seconds, expected) in [(-60, "have expired"), (3 * 86400 + 600, "expire in 3 days")] {
+        let journal = node.sh(&format!(
+            "echo $(($(date +%s) + {seconds})) >/usr/lib/imgbuild/certificates-until
+            /usr/lib/imgbuild/report 2>&1"
+        ));
+        let warning = format!("<4>the certificates of a {expected}: imgbuild status shows how");
+        assert_says(&journal, &[&warning]);
+    }
+}
+
+#[test]
 fn emergency_outlives_failing_queries() {
     let node = node();
     node.stub("systemctl", "exit 1");

@@ -12,5 +12,6 @@ mod images;
 mod initramfs;
 mod install;
 mod rollout;
+mod space;
 mod switch;
 mod update;

@@ -45,6 +45,7 @@ mount_kernel_dirs() {
     cat /proc/sys/kernel/random/uuid >run/boot_id
     mount --bind run/boot_id root/proc/sys/kernel/random/boot_id
     mount --bind /dev/null root/proc/cmdline
+    [ ! -e "$shared/meminfo" ] || mount --bind "$shared/meminfo" root/proc/meminfo
     # With a read-only /sys, systemd does not expect udev.
     mount -t sysfs -o ro sys root/sys
     mount -t cgroup2 cgroup root/sys/fs/cgroup

@@ -10,8 +10,9 @@ mac=$(printf 02:00:00:00:00:%02x "$3")
 
 write_disk() {
     ! mountpoint -q boot || umount -l boot
-    rm -rf var new
+    rm -f new
     mkdir -p boot var run root
+    find var -mindepth 1 -delete
     # The agent syncs the partition's device, which must therefore exist.
     mount -t tmpfs -o mode=700 /etc/hostname boot
     cp -r image/. boot

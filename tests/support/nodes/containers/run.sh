@@ -11,6 +11,9 @@
 #   DIR/NODE/off   create it to cut the power, and remove it to start the node
 #   DIR/NODE/new   create it to give the node a newly written disk at its next start
 #   DIR/NODE/var   the node's /var
+#
+# With MEMORY_KB, the nodes see that much memory, although nothing enforces it, and /var is an ext4 of the size that
+# it would have on a disk of the image's size. Run it in a private mount namespace then.
 set -eu
 dir=$1 images=$2 gateway=$3
 shift 3
@@ -33,6 +36,22 @@ extract_boot() {
     mcopy -s -n -Q -i "$images/$1.img@@$((sector * 512))" '::*' "$dir/$1/image"
 }
 
+# Formats /var with the initramfs' own function.
+make_var() (
+    mkdir -p "$dir/$1/var"
+    end=$(partx --noheadings --output END --nr 1 "$images/$1.img")
+    # Partitions are aligned to 1 MiB, and the backup of the partition table takes the last.
+    mib=$((($(stat -c %s "$images/$1.img") >> 20) - (end + 2048) / 2048 - 1))
+    STATE=$dir/$1/var.img
+    truncate --size "${mib}M" "$STATE"
+    MIB=$mib STATE=$STATE sh -euc '. "$0"
+        sectors() { echo $((MIB * 2048)); }
+        in_root() { "$@"; }
+        for name in say claim remove_claim sync; do eval "$name() { :; }"; done
+        make_file_system' "$(dirname "$0")/../../../../overlays/initramfs/state"
+    mount -o "loop,noatime,resuid=$FIRST_ID" "$STATE" "$dir/$1/var"
+)
+
 stop_all() {
     trap '' HUP INT TERM
     echo 1 >"$cgroup/cgroup.kill"
@@ -48,6 +67,10 @@ spawn() {
 
 copy_tools
 for node; do extract_boot "$node"; done
+if [ -n "${MEMORY_KB-}" ]; then
+    printf '%s: %s kB\n' MemTotal "$MEMORY_KB" MemAvailable $((MEMORY_KB / 2)) >"$dir/shared/meminfo"
+    for node; do make_var "$node"; done
+fi
 
 hierarchy=$(findmnt --noheadings --first-only --types cgroup2 --output TARGET)
 cgroup=$hierarchy$(sed -n 's/^0:://p' /proc/self/cgroup)/imgbuild-test-$$

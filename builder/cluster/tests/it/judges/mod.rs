@@ -83,10 +83,15 @@ fn systemd_accepts_the_unit() {
             .unwrap();
         let guard = TreePath::new(first_start::GUARD).unwrap();
         let mut here = text(&layers(&recipe)[0].1, "etc/systemd/system/etcd.service");
-        for (key, program) in [("ExecStart", &etcd), ("ExecStartPre", &guard)] {
+        let limits = TreePath::new(imgbuild_cluster::limits::PROGRAM).unwrap();
+        for (key, program) in [
+            ("ExecStart=", &etcd),
+            ("ExecStartPre=", &guard),
+            ("ExecStartPre=+", &limits),
+        ] {
             let path = desk.path().join(program.as_str());
             let (there, path) = (program.absolute(), path.display());
-            let named = here.replace(&format!("{key}={there}"), &format!("{key}={path}"));
+            let named = here.replace(&format!("{key}{there}"), &format!("{key}{path}"));
             assert_ne!(here, named, "{key} does not run {there}");
             here = named;
         }

@@ -39,10 +39,27 @@ pub(super) fn in_lines(status: &[NodeStatus]) -> String {
     lines.join("\n")
 }
 
-/// Describes a node's state, including whether it is disconnected.
+/// Describes a node's state, including whether its disk is full and whether it is disconnected.
 pub(super) fn state(node: &NodeStatus) -> String {
     let cut = if node.cut { ", disconnected" } else { "" };
-    format!("{}{cut}", describe(&node.phase))
+    let is_full = node
+        .report
+        .as_ref()
+        .is_some_and(|it| it.contains(" disk=full"));
+    // A failing etcd gives it as its reason.
+    let full = match node.phase {
+        Phase::Healthy { .. }
+        | Phase::Unhealthy(_)
+        | Phase::Running
+        | Phase::Degraded(_)
+        | Phase::System
+            if is_full =>
+        {
+            ", but the disk is full"
+        }
+        _ => "",
+    };
+    format!("{}{full}{cut}", describe(&node.phase))
 }
 
 /// Converts a node's status to its JSON form. `seconds` is the time since the start.

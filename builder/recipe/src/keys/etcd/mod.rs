@@ -162,20 +162,17 @@ pub(crate) static ELECTION_MS: Key<u32, Optional> = Key::optional(
 )
 .aka(&["election", "election_timeout"]);
 
-pub(crate) static SNAPSHOT_COUNT: Key<u64, Required> = Key::default(
+pub(crate) static SNAPSHOT_COUNT: Key<u64, Optional> = Key::optional(
     "snapshot_count",
     &Between(1, 10_000_000),
-    "10000",
+    "what fits the node's disk and memory, up to 10000",
     "Transactions between snapshots of the log to disk.",
 );
 
-pub(crate) static QUOTA: Key<ByteSize, DefaultPerWord<Arch>> = Key::by(
+pub(crate) static QUOTA: Key<ByteSize, Optional> = Key::optional(
     "quota",
     &SIZE,
-    &DefaultPerWord(|arch| match arch {
-        Arch::Amd64 | Arch::Arm64 => "\"2G\"",
-        Arch::Armhf => "\"512M\"",
-    }),
+    "what fits the node's disk and memory, up to 2G, or 512M on armhf",
     "Size of the database at which etcd stops accepting writes. The address space of armhf holds \
      at most 1G.",
 )

@@ -15,7 +15,7 @@ use imgbuild_base::{Arch, ByteSize};
 use own::BoardAndArch;
 use std::collections::BTreeSet;
 
-/// The default disk size for a virtual machine with all kernel modules.
+/// The least default size of a virtual machine with all kernel modules. Only older locks have less.
 const WITH_ALL_MODULES: ByteSize = ByteSize::mib(512);
 
 /// The `[image]` settings, both those common to all nodes and those that nodes can override.
@@ -103,17 +103,13 @@ pub(super) fn read(table: &Table<'_>) -> Result<ClusterImage, Reported> {
 
 /// Enlarges VM disks that have all kernel modules and no explicit `size`. The modules take twice
 /// their space, because a later generation includes them too.
-pub(super) fn enlarge_default_disks(root: &Table<'_>, nodes: &[Table<'_>], recipe: &mut Recipe) {
-    let is_sized = |table: Result<Table<'_>, Reported>| {
-        table.is_ok_and(|table| table.written_at(&keys::SIZE).is_some())
-    };
-    let usual = recipe.image.board != Board::Vm || is_sized(root.section(&crate::keys::IMAGE));
-    if usual || !recipe.has_all_modules() {
+pub(super) fn enlarge_default_disks(recipe: &mut Recipe) {
+    if !recipe.has_all_modules() {
         return;
     }
-    for (node, table) in recipe.nodes.iter_mut().zip(nodes) {
-        if !is_sized(table.section(&crate::keys::node::IMAGE)) {
-            node.image.size = DiskSize::AtLeast(WITH_ALL_MODULES);
+    for node in &mut recipe.nodes {
+        if let DiskSize::AtLeast(size) = &mut node.image.size {
+            *size = WITH_ALL_MODULES.max(*size);
         }
     }
 }

@@ -1,0 +1,98 @@
+//! The script that fits etcd to its machine before every start, `overlays/etcd/limits`, and its
+//! settings. It chooses each limit that the recipe does not set.
+
+use crate::budget::{self, Budget};
+use crate::layer::{LayerTree, Owner};
+use crate::option_names::{variable_name, yaml_key};
+use crate::template::{Template, overlay};
+use crate::{ComposeNodeError, data_dir};
+use imgbuild_base::{Arch, ByteSize};
+use imgbuild_recipe::Recipe;
+use imgbuild_recipe::etcd_options::Series;
+use imgbuild_recipe::resolved::MemberNode;
+use minijinja::context;
+
+const SCRIPT: &str = include_str!("../../../overlays/etcd/limits");
+const TEMPLATE: Template = overlay!("etcd/limits.conf");
+
+/// Root-relative path of the script.
+pub const PROGRAM: &str = "usr/local/lib/imgbuild/etcd-limits";
+pub(crate) const SETTINGS: &str = "usr/local/lib/imgbuild/etcd-limits.conf";
+/// The directory of the script's results. A copy of a file has the original's path below it.
+pub(crate) const OUTPUT: &str = "/run/imgbuild-etcd";
+
+pub(crate) const QUOTA: &str = "quota-backend-bytes";
+pub(crate) const SNAPSHOT_COUNT: &str = "snapshot-count";
+const CATCH_UP: &str = "snapshot-catchup-entries";
+const OLD_CATCH_UP: &str = "experimental-snapshot-catchup-entries";
+const HEAP: &str = "GOMEMLIMIT";
+
+/// The way in which etcd gets the limits.
+#[derive(Clone, Copy)]
+pub(crate) enum Target<'a> {
+    Environment,
+    /// A copy of the configuration file at this root-relative path.
+    File(&'a str),
+    /// A copy of the pod's manifest at this root-relative path.
+    Pod(&'a str),
+}
+
+/// Adds the script and its settings to a member's layer.
+pub(crate) fn add(
+    layer: &mut LayerTree,
+    recipe: &Recipe,
+    node: MemberNode<'_>,
+    target: Target<'_>,
+) -> Result<(), ComposeNodeError> {
+    let tuning = &node.tuning;
+    let name_unless = |is_set: bool, flag| match target {
+        _ if is_set => String::new(),
+        Target::File(_) => yaml_key(flag).1.to_owned(),
+        Target::Environment | Target::Pod(_) => variable_name(flag),
+    };
+    let has_option = |flag| tuning.options.contains_key(flag);
+    let catch_up = match node.etcd.series() {
+        Some(Series::V3_5) => OLD_CATCH_UP,
+        _ => CATCH_UP,
+    };
+    let has_heap = tuning.environment.keys().any(|name| name.as_str() == HEAP);
+    let (format, source) = match target {
+        Target::Environment => ("environment", String::new()),
+        Target::File(path) => ("file", format!("/{path}")),
+        Target::Pod(path) => ("pod", format!("/{path}")),
+    };
+    let data = data_dir::kept(&node.etcd.data_dir)?;
+    let log_home = data_dir::directories(node.etcd).last();
+    let settings = TEMPLATE.render(context! {
+        log => data_dir::log_dir(node.etcd).unwrap_or_else(|| format!("{data}/member/wal")),
+        log_home => data_dir::kept(log_home.unwrap_or(&node.etcd.data_dir))?,
+        data,
+        output => OUTPUT,
+        format,
+        source,
+        quota_name => name_unless(tuning.quota.is_some(), QUOTA),
+        max_wals_name => name_unless(has_option(budget::MAX_WALS), budget::MAX_WALS),
+        snapshot_count_name => name_unless(tuning.snapshot_count.is_some(), SNAPSHOT_COUNT),
+        catch_up_name => name_unless(has_option(CATCH_UP) || has_option(OLD_CATCH_UP), catch_up),
+        heap_name => if has_heap { "" } else { HEAP },
+        max_quota => tuning.quota.unwrap_or_else(|| largest_quota(recipe.image.arch)).get(),
+        max_wals => budget::max_wals(node).unwrap_or(0),
+        copies => Budget::of(recipe, node).copies,
+        budget => budget::FIGURES,
+    })?;
+    layer.file(PROGRAM, 0o755, Owner::ROOT, SCRIPT)?;
+    layer.text(SETTINGS, settings)
+}
+
+/// Returns etcd's default, or what leaves space in a 32-bit address space.
+const fn largest_quota(arch: Arch) -> ByteSize {
+    match arch {
+        Arch::Amd64 | Arch::Arm64 => ByteSize::mib(2048),
+        Arch::Armhf => ByteSize::mib(512),
+    }
+}
+
+/// Returns the command line for `ExecStartPre=`.
+pub(crate) fn command() -> String {
+    format!("/{PROGRAM} start")
+}

@@ -1,0 +1,190 @@
+//! Disk space and etcd's quota. `overlays/base/usr/lib/imgbuild/disk` has the same rules for a node's
+//! screen.
+
+use super::finding::{Advice, ExpectedCluster, Urgency};
+use crate::node::{EtcdDisk, NodeState, Quota, QuotaLimit};
+use crate::survey::{Survey, SurveyedMember};
+use imgbuild_base::ByteSize;
+use imgbuild_cluster::budget::{self, Budget};
+
+const MIB: u64 = 1 << 20;
+/// Below this, etcd's default of 5,000 log entries in memory is a risk.
+const SMALL_MEMORY: u64 = 1024 * MIB;
+
+/// Returns the most urgent problem of each node's disks.
+pub(super) fn check_disks(survey: &Survey, expected: ExpectedCluster<'_>) -> Vec<Advice> {
+    let mut all = Vec::new();
+    for (name, state) in expected.nodes {
+        let Ok(state) = state else { continue };
+        let member = survey.named(name);
+        let is_down = member.is_some_and(|member| member.answer.is_err());
+        let quota = state.space.quota;
+        for disk in list_disks(state) {
+            all.extend(check_disk(name, &disk, quota, is_down));
+        }
+        all.extend(check_inodes(name, state));
+        all.extend(member.and_then(|member| check_limits(member, state, expected.recipe)));
+    }
+    all
+}
+
+/// Returns advice for each disk of a node that is too small for etcd.
+pub(crate) fn check_sizes(name: &str, state: &NodeState) -> Vec<Advice> {
+    let disks = list_disks(state).into_iter();
+    disks
+        .filter_map(|disk| check_size(name, &disk, state.space.quota))
+        .collect()
+}
+
+/// Returns etcd's file systems, and /var if it is not among them.
+fn list_disks(state: &NodeState) -> Vec<EtcdDisk> {
+    let (size, free) = state.state;
+    let mut disks = state.space.disks.clone();
+    match disks.iter_mut().find(|disk| disk.size == size) {
+        Some(disk) => "/var".clone_into(&mut disk.dir),
+        None if size == 0 => {}
+        None => disks.push(EtcdDisk {
+            dir: "/var".to_owned(),
+            size,
+            free,
+            needed_size: 0,
+            needed_free: 0,
+        }),
+    }
+    disks
+}
+
+fn check_disk(name: &str, disk: &EtcdDisk, quota: Option<Quota>, is_down: bool) -> Option<Advice> {
+    check_full(name, disk, is_down)
+        .or_else(|| check_size(name, disk, quota))
+        .or_else(|| check_free(name, disk))
+}
+
+fn check_full(name: &str, disk: &EtcdDisk, is_down: bool) -> Option<Advice> {
+    // A failing etcd frees a little at each start.
+    let least = if is_down {
+        budget::log_file().get()
+    } else {
+        MIB
+    };
+    (disk.free < least).then(|| Advice {
+        urgency: Urgency::Now,
+        finding: format!("{} on {name} is full", disk.dir),
+        remedy:
+            "delete unneeded files, but none of etcd's; or enlarge the disk, and reboot. Services \
+                 then start on their own: see docs/space.md"
+                .to_owned(),
+    })
+}
+
+fn check_size(name: &str, disk: &EtcdDisk, quota: Option<Quota>) -> Option<Advice> {
+    let missing = disk.needed_size.checked_sub(disk.size + 1)? / MIB + 1;
+    let alternative = match quota {
+        Some(quota) if quota.limited_by == QuotaLimit::Recipe => {
+            "; or remove etcd.quota, and deploy"
+        }
+        _ => "",
+    };
+    Some(Advice {
+        urgency: Urgency::Soon,
+        finding: format!(
+            "the disk of {name} is too small: etcd may fill {} before it reaches its quota",
+            disk.dir
+        ),
+        remedy: format!("enlarge the disk by at least {missing} MiB, and reboot{alternative}"),
+    })
+}
+
+fn check_free(name: &str, disk: &EtcdDisk) -> Option<Advice> {
+    let [free, needed] = [disk.free, disk.needed_free].map(ByteSize::bytes);
+    let effect = if free < needed {
+        format!(", but etcd may need {needed}")
+    } else if disk.free < disk.size / 10 {
+        String::new()
+    } else {
+        return None;
+    };
+    Some(Advice {
+        urgency: Urgency::Soon,
+        finding: format!("{} on {name} has only {free} free{effect}", disk.dir),
+        remedy: "delete unneeded files, or enlarge the disk and reboot".to_owned(),
+    })
+}
+
+fn check_inodes(name: &str, state: &NodeState) -> Option<Advice> {
+    let (total, free) = state.space.inodes;
+    (free < total / 10).then(|| Advice {
+        urgency: Urgency::Soon,
+        finding: format!("/var on {name} has inodes for only {free} more files"),
+        remedy: "delete unneeded files, or enlarge the disk and reboot".to_owned(),
+    })
+}
+
+/// Reports a member of an older version whose machine is too small for etcd's defaults.
+fn check_limits(member: &SurveyedMember, state: &NodeState, recipe: &str) -> Option<Advice> {
+    let database = ByteSize::bytes(member.answer.as_ref().ok()?.status.size);
+    let lacking = if state.state.0 < Budget::without_limits(database).file_system_size().get() {
+        "disk space"
+    } else if state.memory.0 < SMALL_MEMORY {
+        "memory"
+    } else {
+        return None;
+    };
+    state.space.quota.is_none().then(|| Advice {
+        urgency: Urgency::Soon,
+        finding: format!(
+            "etcd on {} has no limits, and will run out of {lacking} under steady writes",
+            member.name
+        ),
+        remedy: format!("run `imgbuild deploy {recipe}` now"),
+    })
+}
+
+/// Returns the quota that a member's node reports. etcd 3.5 does not report it itself.
+pub(super) fn find_quota(name: &str, expected: ExpectedCluster<'_>) -> Option<Quota> {
+    expected.nodes.get(name)?.as_ref().ok()?.space.quota
+}
+
+/// Returns the two ways to make space in a member's database. `yes` is the flag for consent, if needed.
+pub(super) fn describe_quota_remedy(
+    name: &str,
+    expected: ExpectedCluster<'_>,
+    yes: &str,
+) -> String {
+    let recipe = expected.recipe;
+    let deploy = format!("raise etcd.quota and `imgbuild deploy {recipe}{yes}`");
+    let raise = match find_quota(name, expected).map(|quota| quota.limited_by) {
+        Some(QuotaLimit::Disk) => format!("enlarge the disk of {name}, and reboot it"),
+        Some(QuotaLimit::Memory) => format!("restart {name} with more memory"),
+        Some(QuotaLimit::Recipe | QuotaLimit::Default) => deploy,
+        None => format!("enlarge the disk and reboot, or if it has space, {deploy}"),
+    };
+    format!("{raise}; or delete unneeded keys, then `imgbuild defrag {recipe} --compact{yes}`")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn describe(lines: &str, is_down: bool) -> Vec<String> {
+        let state = NodeState::parse(lines).unwrap();
+        let check = |disk| Some(check_disk("a", &disk, None, is_down)?.finding);
+        list_disks(&state).into_iter().filter_map(check).collect()
+    }
+
+    #[test]
+    fn older_member_that_is_down_has_a_full_disk_without_space_for_a_log_file() {
+        let state = "state 259000000 40000000";
+        assert_eq!(describe(state, false), [""; 0]);
+        assert_eq!(describe(state, true), ["/var on a is full"]);
+    }
+
+    #[test]
+    fn each_file_system_of_etcd_is_checked() {
+        let state = "state 900000000 800000000\n\
+                     etcd-disk 900000000 800000000 900000000 1000 /var/lib/etcd\n\
+                     etcd-disk 400000000 104857600 340000000 134217728 /var/wal";
+        let expected = "/var/wal on a has only 100 MiB free, but etcd may need 128 MiB";
+        assert_eq!(describe(state, false), [expected]);
+    }
+}
