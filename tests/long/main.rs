@@ -9,6 +9,7 @@ mod artifacts;
 mod boards;
 mod builds;
 mod clusters;
+mod endurance;
 mod hosts;
 mod installs;
 mod nodes;

@@ -120,6 +120,38 @@ fn bios_node_rolls_back_a_generation_that_fails_to_boot() {
     cluster.quit();
 }
 
+/// Debian has replaced the kernel in the released lock, and a Pi would refuse a new one.
+#[test]
+fn pi_upgrades_etcd_to_the_next_series_and_keeps_its_kernel() {
+    const NODE: &str = "controller-0";
+    let _turn = boot_slots::machine();
+    let (dir, out) = (scratch(), scratch());
+    let recipe = recipe_copy(dir.path(), "pi-2node");
+    let text = fs_err::read_to_string(&recipe).unwrap();
+    let text = first_nodes(&text, 1).replace("[pki]\n", "[pki]\nleaf_days = 3650\n");
+    fs_err::write(&recipe, text).unwrap();
+    let released = repository().join("tests/released/v0.2.0/recipes/pi-2node.lock");
+    fs_err::copy(released, recipe.with_extension("lock")).unwrap();
+    let newer = must(imgbuild().arg("lock").arg(&recipe).arg("--diff"));
+    assert_says(&newer, &["linux-image-armmp"]);
+    let node = Deployed {
+        recipe: &recipe,
+        out: out.path(),
+    };
+    let mut cluster = Cluster::start(recipe.to_str().unwrap(), out.path(), &[]);
+    cluster.wait_healthy(&[NODE], 900);
+    cluster.put(NODE, "kept", "by 3.7");
+    let kernel = node.kernel();
+
+    let mut upgrade = node.command("upgrade");
+    must(upgrade.current_dir(&dir).args(["3.7.2", "--yes"]));
+    let version = must(&mut cluster.curl(NODE, "/version"));
+    assert_says(&version, &[r#""etcdserver":"3.7.2""#]);
+    assert_eq!(node.kernel(), kernel);
+    assert_eq!(cluster.get(NODE, "kept").as_deref(), Some("by 3.7"));
+    cluster.quit();
+}
+
 #[test]
 fn secure_boot_accepts_a_different_debian_kernel() {
     const NODE: &str = "etcd-0";

@@ -1,0 +1,5 @@
+//! Members under more writes than their disks hold, and with full disks.
+
+mod booted;
+mod cluster;
+mod formats;
