@@ -24,7 +24,7 @@ fn change_var(cluster: &mut Cluster, script: &str) {
     cluster.command(&format!("power-off {NODE}"));
     await_state(cluster, "off");
     let (disk, var) = (cluster.disk(NODE), scratch());
-    let mount = r#"start=$(partx --noheadings --output START --nr 2 "$1")
+    let mount = r#"start=$(partx --noheadings --output START "$1" | sort -n | tail -n 1)
         mount -o "loop,offset=$((start * 512))" "$1" "$2"; cd "$2"; eval "$3"; cd /; umount "$2""#;
     let mut shell = Command::new("unshare");
     shell.args(["--mount", "sh", "-ec", mount, "sh"]);
@@ -47,7 +47,7 @@ fn default_image_endures_steady_writes_and_a_full_disk() {
     let fill = "rm .reserve lib/etcd/.reserve lib/etcd/member/wal/*.tmp; cat /dev/zero >hog || :";
     change_var(&mut cluster, fill);
     await_state(&mut cluster, "the disk is full");
-    cluster.assert_screen(NODE, &["the disk is", "Delete unneeded files"]);
+    cluster.await_console(NODE, 0, "the disk is full. Delete unneeded files", 300);
     change_var(&mut cluster, "rm hog");
     cluster.wait_healthy(&[NODE], 900);
     load.assert_kept();
@@ -86,7 +86,7 @@ fn small_node_of_fcdc6802_gets_limits_from_one_deploy() {
     for text in [String::from_utf8(deploy.stderr).unwrap(), status(&year)] {
         assert_says(&text, &["the disk of etcd-0 is too small"]);
     }
-    cluster.assert_screen(NODE, &["too small for etcd", "Enlarge the disk"]);
+    cluster.await_console(NODE, 0, "too small for etcd. Enlarge the disk", 300);
     // More than its /var holds.
     load.write_steadily(260 * MB, MB, &[20 * KB]);
     let mut console = Console::connect(&cluster.console_socket(NODE), 300);

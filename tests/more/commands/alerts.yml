@@ -10,7 +10,7 @@ tests:
       - { series: 'node_filesystem_avail_bytes{job="etcd-tls-nodes", instance="healthy", mountpoint="/var"}', values: 300000000x30 }
       - { series: 'etcd_server_quota_backend_bytes{job="etcd-tls", instance="growing"}', values: 224395264x30 }
       - { series: 'etcd_mvcc_db_total_size_in_bytes{job="etcd-tls", instance="growing"}', values: 0+1000000x30 }
-      - { series: 'etcd_server_quota_backend_bytes{job="etcd-tls", instance="small"}', values: 33554432x30 }
+      - { series: 'etcd_server_quota_backend_bytes{job="etcd-tls", instance="small"}', values: 16777216x30 }
       - { series: 'etcd_server_quota_backend_bytes{job="etcd-tls", instance="busy"}', values: 224395264x30 }
       - { series: 'etcd_mvcc_db_total_size_in_bytes{job="etcd-tls", instance="busy"}', values: 170000000x30 }
       - { series: 'etcd_disk_wal_write_bytes_total{job="etcd-tls", instance="busy"}', values: 0+600000000x30 }

@@ -54,7 +54,7 @@ fn store(node: &Sandbox, mib: u64) {
 #[test]
 fn limits_follow_the_machine_up_to_etcds_defaults() {
     for (var, memory, expected) in [
-        (247, 210, "quota=32 wals=1 count=688 catch-up=688 heap=84"),
+        (247, 210, "quota=16 wals=1 count=688 catch-up=688 heap=84"),
         (860, 210, "quota=214 wals=1 count=688 catch-up=688 heap=84"),
         (860, 4000, "quota=214 wals=1 count=1600 catch-up=1600"),
         (8000, 210, "quota=420 wals=5 count=688 catch-up=688 heap=84"),
@@ -85,7 +85,7 @@ fn quota_stays_above_existing_data_but_does_not_grow_with_restarts() {
     store(&node, 60);
     assert_says(&choose(&node), &["quota=60 "]);
     store(&node, 10);
-    assert_says(&choose(&node), &["quota=32 "]);
+    assert_says(&choose(&node), &["quota=16 "]);
     node.sh("mount -o remount,size=860M /var");
     assert_says(&choose(&node), &["quota=214 "]);
 }

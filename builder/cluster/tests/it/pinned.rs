@@ -42,11 +42,11 @@ fn layers_are_pinned() {
     assert_eq!(
         found,
         [
-            "n1 ccdea4a7",
-            "n2 91431444",
-            "n3 09609eba",
-            "controller-0 b84990b9",
-            "controller-1 53a88f60"
+            "n1 483dd591",
+            "n2 d43c5b21",
+            "n3 619c2b48",
+            "controller-0 42ac2fe7",
+            "controller-1 490a118f"
         ],
         "this changes every node's layer"
     );

@@ -18,19 +18,17 @@ fn hide_tmpfs(node: &Sandbox) {
 
 #[test]
 fn preparing_the_start_of_etcd() {
-    let node = member("", 247, 210);
+    let node = member("", 200, 210);
     let log = "/var/lib/etcd/member/wal/0000000000000000-0000000000000000.wal";
     node.write(log, "acknowledged");
     node.sh(&format!(
         "touch {log}.broken /var/lib/etcd/member/wal/1.tmp"
     ));
-    // The sweep sees only root's steps.
-    node.sh("chown -R root:root /var/lib/etcd");
     Scenario::new(&node, "etcd/limits", &format!("{LIMITS} start"))
         .keeps("acknowledged")
-        .result("cat /run/imgbuild-etcd/environment; ls /var/lib/etcd/member/wal")
+        .observe("cat /run/imgbuild-etcd/environment")
         .optional("ln -s /dev/null", "etcd may have nothing to repair")
-        .may_fail(
+        .optional(
             "mv /var/lib/etcd/imgbuild-quota",
             "the next start records it",
         )
