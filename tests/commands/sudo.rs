@@ -60,7 +60,7 @@ fn flash_uses_the_invoking_users_build() {
     let mut written = Vec::new();
     for says in ["", "the store no longer has its parts"] {
         let file = fs_err::File::create(&card).unwrap();
-        file.set_len(512 << 20).unwrap();
+        file.set_len(1 << 30).unwrap();
         let words = ["flash", "vm-1node", "etcd-0", "card", "--yes", "--offline"];
         let output = run(&mut under_sudo(dir.path(), &words));
         let printed = String::from_utf8_lossy(&output.stderr);

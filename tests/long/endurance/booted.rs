@@ -2,12 +2,13 @@
 
 use crate::support::fixtures::inputs::{assert_says, first_nodes};
 use crate::support::fixtures::released_version::Older;
+use crate::support::nodes::containers::eventually;
 use crate::support::nodes::first_year::{Year, done, etcd_started};
 use crate::support::nodes::load::{KB, Load, MB};
 use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
 use crate::support::vm::console::Console;
-use crate::support::{must, run, scratch, tool};
+use crate::support::{imgbuild, must, run, scratch, tool};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -87,17 +88,24 @@ fn small_node_of_fcdc6802_gets_limits_from_one_deploy() {
         assert_says(&text, &["the disk of etcd-0 is too small"]);
     }
     cluster.await_console(NODE, 0, "too small for etcd. Enlarge the disk", 300);
-    // More than its /var holds.
-    load.write_steadily(260 * MB, MB, &[20 * KB]);
+    // Without limits, it dies after 191 MB in all.
+    load.write_steadily(190 * MB, MB, &[20 * KB]);
     let mut console = Console::connect(&cluster.console_socket(NODE), 300);
     let restarts = console.run("systemctl show --value --property=NRestarts etcd");
     assert_eq!(restarts, "0");
 
-    console.run("systemd-run -u hog sh -c 'while :; do cat /dev/zero >>/var/hog; sleep 0.3; done'");
-    load.write_until_failure(200 * MB, 100 * KB);
-    await_state(&mut cluster, "etcd does not start: the disk is full");
+    console.run("systemd-run -u hog sh -c 'while :; do cat /dev/zero >>/var/hog; sleep 1; done'");
+    // A write may also time out, before etcd has met the full disk.
+    eventually("etcd to fail", || {
+        load.write_until_failure(200 * MB, 100 * KB);
+        let state = cluster.node(NODE).state;
+        let is_failing = state.contains("etcd does not start: the disk is full");
+        is_failing.then_some(()).ok_or(state)
+    });
     assert_says(&status(&year), &["/var on etcd-0 is full"]);
-    let logs = must(&mut year.command("imgbuild logs vm-3node etcd-0 etcd"));
+    let mut logs = imgbuild();
+    logs.arg("logs").arg(&recipe).args([NODE, "etcd", "--out"]);
+    let logs = must(logs.arg(out.path()));
     assert_says(&logs, &["no space left on device"]);
     console.run("systemctl stop hog; rm /var/hog");
     load.assert_kept();
