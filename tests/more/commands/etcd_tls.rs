@@ -238,7 +238,7 @@ fn etcd_accepts_every_key_type_and_rejects_untrusted_clients() {
         assert!(!taken, "{kind}: of a service: {printed}");
 
         let past = scratch();
-        lay_out(&recipe, [7; 32], today() - 366 * DAY, past.path());
+        lay_out(&recipe, [7; 32], today() - 3651 * DAY, past.path());
         let ended = identity(&ca, &past.path().join("admin"), "client");
         let (taken, printed) = etcd.ctl(&words(&ended), &["get", "k"]);
         assert!(!taken, "{kind}: ended: {printed}");

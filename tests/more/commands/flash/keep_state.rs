@@ -1,7 +1,7 @@
 //! `flash --keep-state` replaces the system on a card that a node has used.
 
-use super::{built, bytes, card};
-use crate::support::fixtures::inputs::{assert_says, recipe_copy};
+use super::{built, bytes, card, small_recipe};
+use crate::support::fixtures::inputs::assert_says;
 use crate::support::{boot_range, extract_boot, imgbuild, must, must_fail, run, scratch, tool};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
@@ -16,7 +16,7 @@ pub(super) fn flash(recipe: &Path, card: &Path) -> Command {
 
 /// Copies `vm-3node` to `dir`, with more keys in `[image]`.
 fn with_image_keys(dir: &Path, keys: &str) -> PathBuf {
-    let recipe = recipe_copy(dir, "vm-3node");
+    let recipe = small_recipe(dir);
     let text = fs_err::read_to_string(&recipe).unwrap();
     let text = text.replacen("[image]\n", &format!("[image]\n{keys}\n"), 1);
     fs_err::write(&recipe, text).unwrap();
@@ -92,7 +92,7 @@ fn preserves_the_nodes_data() {
     assert!(bytes(&card, 0, state) == before, "it was written to");
 
     // Flash a different system for the same node.
-    let changed = recipe_copy(&dir.path().join("changed"), "vm-3node");
+    let changed = small_recipe(&dir.path().join("changed"));
     let text = fs_err::read_to_string(&changed).unwrap();
     fs_err::write(&changed, text + "\n[kernel]\nargs = [\"quiet\"]\n").unwrap();
     must(flash(&changed, &card).arg("--keep-state"));
@@ -140,7 +140,10 @@ fn larger_system_gets_the_free_space_that_is_left() {
 fn firmware_may_change() {
     let dir = scratch();
     let hybrid = &built().recipe;
-    let uefi = &with_image_keys(&dir.path().join("uefi"), "firmware = \"uefi\"");
+    let uefi = &with_image_keys(
+        &dir.path().join("uefi"),
+        "firmware = \"uefi\"\nsize = \"384M\"",
+    );
     must(imgbuild().arg("lock").arg(uefi));
     for (old, new) in [(hybrid, uefi), (uefi, hybrid)] {
         let (card, state, data) = card_with_state(dir.path(), old);

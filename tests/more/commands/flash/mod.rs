@@ -7,7 +7,7 @@ mod keep_state;
 mod refusals;
 mod state_from;
 
-use crate::support::fixtures::inputs::{assert_says, recipe_copy};
+use crate::support::fixtures::inputs::{assert_says, recipe_copy, replace_in};
 use crate::support::tools::loop_device::Loop;
 use crate::support::{boot_offset, imgbuild, must, must_fail, run, scratch, shared_scratch, tool};
 use std::io::Write as _;
@@ -27,11 +27,22 @@ struct Built {
     out: PathBuf,
 }
 
+/// Copies `vm-3node` with a default size of 384 MiB, because the tests fill whole cards.
+fn small_recipe(dir: &Path) -> PathBuf {
+    let recipe = recipe_copy(dir, "vm-3node");
+    replace_in(
+        &recipe.with_extension("lock"),
+        "\"image.size\" = \"1G\"\n",
+        "",
+    );
+    recipe
+}
+
 fn built() -> &'static Built {
     static BUILT: OnceLock<Built> = OnceLock::new();
     BUILT.get_or_init(|| {
         let dir = shared_scratch();
-        let recipe = recipe_copy(&dir.join("recipe"), "vm-3node");
+        let recipe = small_recipe(&dir.join("recipe"));
         let out = dir.join("out");
         must(imgbuild().arg("build").arg(&recipe).arg("--out").arg(&out));
         Built { recipe, out }
