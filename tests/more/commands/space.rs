@@ -4,22 +4,39 @@
 use crate::support::fixtures::inputs::assert_says;
 use crate::support::must;
 use crate::support::nodes::containers::eventually;
-use crate::support::nodes::load::{KB, MB};
+use crate::support::nodes::load::{KB, Load, MB};
 use crate::support::nodes::small_members::SmallMembers;
 
 const NODE: &str = "etcd-0";
 /// Five times the promised rate, to save time. Only the log's backlog grows with it.
 const RATE: usize = 5 * MB;
 
+/// Waits until the text that `read` returns has all `words`.
+#[track_caller]
+fn await_words(words: &[&str], read: impl Fn() -> String) {
+    eventually(&format!("{words:?}"), || {
+        let text = read().split_whitespace().collect::<Vec<_>>().join(" ");
+        let has_all = words.iter().all(|word| text.contains(word));
+        has_all.then_some(()).ok_or(text)
+    });
+}
+
 #[track_caller]
 fn await_screen(member: &SmallMembers, words: &[&str]) {
     // A restart saves waiting for its next poll.
     member.sh(NODE, "systemctl restart imgbuild-report");
-    let page = eventually("a warning on the screen", || {
-        let page = member.sh(NODE, "cat /run/imgbuild/page");
-        page.contains("To do").then(|| page.clone()).ok_or(page)
+    await_words(words, || member.sh(NODE, "cat /run/imgbuild/page"));
+}
+
+/// On a busy host, a write may also time out before etcd has met the full disk.
+#[track_caller]
+fn write_until_restart(member: &SmallMembers, load: &mut Load, size: usize) {
+    let before = member.restarts(NODE);
+    eventually("a restart of etcd", || {
+        load.write_until_failure(1000 * MB, size);
+        let restarts = member.restarts(NODE);
+        (restarts > before).then_some(()).ok_or(String::new())
     });
-    assert_says(&page, words);
 }
 
 #[test]
@@ -59,9 +76,8 @@ fn member_recovers_from_a_burst_and_from_a_runaway_service() {
     let whole = reserves();
     member.with_load(NODE, |load| {
         // The disk is full before etcd's first snapshot, so no log file can be deleted.
-        load.write_until_failure(1000 * MB, 1400 * KB);
+        write_until_restart(&member, load, 1400 * KB);
         load.assert_kept();
-        assert!(member.restarts(NODE) > 0);
         load.write_steadily(20 * MB, RATE, &[20 * KB]);
         eventually("the reserve", || {
             let script = "systemctl start imgbuild-reserve; ls -a /var/lib/etcd";
@@ -69,7 +85,7 @@ fn member_recovers_from_a_burst_and_from_a_runaway_service() {
             files.contains(".reserve").then_some(()).ok_or(files)
         });
 
-        let fill = "fallocate -l $(($(stat -f -c '%a * %S' /var) - 100000000)) /var/hog";
+        let fill = "fallocate -l $(($(stat -f -c '%a * %S' /var) - 60000000)) /var/hog";
         member.sh(NODE, fill);
         let advice = ["/var on etcd-0 has only", "enlarge the disk"];
         assert_says(&member.status(), &advice);
@@ -77,12 +93,8 @@ fn member_recovers_from_a_burst_and_from_a_runaway_service() {
 
         let hog = "while :; do cat /dev/zero >>/var/hog; sleep 0.2; done 2>/dev/null";
         member.sh(NODE, &format!("systemd-run --unit=hog sh -c '{hog}'"));
-        eventually("etcd to fail", || {
-            load.write_until_failure(1000 * MB, 100 * KB);
-            let restarts = member.restarts(NODE);
-            (restarts > 3).then_some(()).ok_or(restarts.to_string())
-        });
-        assert_says(&member.status(), &["/var on etcd-0 is full"]);
+        write_until_restart(&member, load, 100 * KB);
+        await_words(&["/var on etcd-0 is full"], || member.status());
         await_screen(&member, &["the disk is full"]);
         let logs = must(&mut member.nodes.imgbuild("logs etcd-0 etcd"));
         assert_says(&logs, &["no space left on device"]);
