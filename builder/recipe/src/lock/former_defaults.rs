@@ -12,7 +12,7 @@
 //! A key that affects nothing that a lock pins needs only a row in [`SETTINGS`]. Locks record its
 //! default rather than its value, so a recipe can set, change or omit it without a new lock.
 
-use crate::keys::pki::days::{DEFAULT_CA_DAYS, DEFAULT_LEAF_DAYS};
+use crate::lock::validity::{DEFAULT_CA_DAYS, DEFAULT_LEAF_DAYS};
 use crate::resolved::{Board, Edition};
 
 /// A key whose default has changed or will change.

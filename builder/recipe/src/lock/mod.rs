@@ -3,3 +3,4 @@
 pub(crate) mod defaults;
 pub(crate) mod former_defaults;
 pub(crate) mod inputs;
+pub(crate) mod validity;

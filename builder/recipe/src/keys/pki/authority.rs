@@ -1,12 +1,12 @@
 //! Keys of `[[pki.authority]]`.
 
-use super::days::DEFAULT_CA_DAYS;
 use crate::checker::{Between, Key, ListOf, Located, OneOf, Optional, Required};
 use crate::keys::forms::{
     ACCOUNT_REF, COMMON_NAME as COMMON_NAME_FORM, DAYS as DAYS_FORM, HOST, PATH, UNIT,
 };
 use crate::keys::texts::AbsolutePath;
 use crate::language::Section;
+use crate::lock::validity::DEFAULT_CA_DAYS;
 use crate::resolved::{KeyKind, KeyMode};
 use crate::values::{AccountRef, SubjectName, UnitName};
 use imgbuild_base::{HostName, NodeName};

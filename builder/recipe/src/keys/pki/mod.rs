@@ -2,7 +2,6 @@
 
 pub(crate) mod authority;
 pub(crate) mod client;
-pub(crate) mod days;
 pub(crate) mod files;
 pub(crate) mod server;
 
@@ -13,9 +12,9 @@ use crate::checker::{
 };
 use crate::keys::texts::{AbsolutePath, CertificateName};
 use crate::language::{DefaultPerWord, DefaultSpec, Section};
+use crate::lock::validity::{DEFAULT_CA_DAYS, DEFAULT_LEAF_DAYS};
 use crate::resolved::KeyKind;
 use crate::values::BesidePath;
-use days::{DEFAULT_CA_DAYS, DEFAULT_LEAF_DAYS};
 
 pub(crate) static PKI: Section = Section {
     name: "pki",
