@@ -7,7 +7,7 @@ use crate::support::{build, must, run, scratch};
 use std::path::PathBuf;
 
 const NODES: [&str; 3] = ["etcd-0", "etcd-1", "etcd-2"];
-/// What a machine with 256 MB has left for etcd.
+/// The memory that a machine with 256 MB has left for etcd.
 const MAX_MEMORY: usize = 150 * MB;
 
 pub struct SmallMembers {

@@ -71,7 +71,7 @@ pub(crate) fn status(terminal: &Terminal, global: &GlobalArgs, args: &StatusArgs
             now.to_do.extend(unchecked(&project.recipe, nodes));
         }
         unprotected(&project.recipe, nodes, &args.cluster.name, &mut now);
-        outdated(lock.as_ref(), global, expected, &mut now);
+        add_age_findings(lock.as_ref(), global, expected, &mut now);
         elsewhere(&project.recipe, lock.as_ref(), &args.cluster.name, &mut now);
         now
     };
@@ -170,7 +170,7 @@ fn to_do(advice: Advice, name: &str) -> messages::ToDo {
 }
 
 /// Adds the age of the packages, and findings for old packages and boot loaders.
-fn outdated(
+fn add_age_findings(
     lock: Option<&Lock>,
     global: &GlobalArgs,
     expected: ExpectedCluster<'_>,

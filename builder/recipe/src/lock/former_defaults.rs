@@ -53,7 +53,7 @@ pub(crate) struct Setting {
     pub(crate) on_relock: Relock,
 }
 
-/// What `imgbuild lock` does with the default of an existing lock.
+/// The effect of `imgbuild lock` on the default in an existing lock.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Relock {
     Keep,
