@@ -16,26 +16,47 @@ choose_limits() { # VAR_MIB MEMORY_KB
     awk -F ': ' 'NF == 1 { print; next } { gsub("-", "_", $1); print "ETCD_" toupper($1) "=" $2 }'
 }
 
-# Starts a new member with these variables, and sets `rate` to its writes per second, from 32 clients.
-measure_writes() { # VARIABLE=VALUE...
-  local etcd url=http://127.0.0.1:23790
-  rm -rf data
-  env "$@" etcd/usr/local/bin/etcd --data-dir data --listen-client-urls $url --advertise-client-urls $url \
-    --listen-peer-urls http://127.0.0.1:23800 >etcd.log 2>&1 &
-  etcd=$!
-  etcd/usr/local/bin/etcdctl --endpoints $url --dial-timeout 30s --command-timeout 30s endpoint health >/dev/null 2>&1
-  rate=$(h2load --requests 50000 --clients 4 --max-concurrent-streams 8 --data put \
-    --header 'content-type: application/grpc' $url/etcdserverpb.KV/Put | awk '/^finished/ { print $4 }')
-  # gRPC reports errors with status 200.
-  etcd/usr/local/bin/etcdctl --endpoints $url get k --write-out fields >answer
-  kill $etcd
-  wait $etcd || :
-  grep -qx '"Version" : 50000' answer
+# Starts a new member on this port and the next, with these variables.
+start_member() { # PORT VARIABLE=VALUE...
+  local port=$1 url=http://127.0.0.1:$1
+  shift
+  rm -rf "data-$port"
+  env "$@" etcd/usr/local/bin/etcd --data-dir "data-$port" --listen-client-urls "$url" --advertise-client-urls "$url" \
+    --listen-peer-urls "http://127.0.0.1:$((port + 1))" >"etcd-$port.log" 2>&1 &
+  members+=($!)
+  etcd/usr/local/bin/etcdctl --endpoints "$url" --dial-timeout 30s --command-timeout 30s endpoint health >/dev/null 2>&1
+}
+
+# Writes 2,000 values from 32 clients, and adds the microseconds that this takes to `spent[PORT]`.
+time_writes() { # PORT
+  local rate
+  rate=$(h2load --requests 2000 --clients 4 --max-concurrent-streams 8 --data put \
+    --header 'content-type: application/grpc' "http://127.0.0.1:$1/etcdserverpb.KV/Put" | awk '/^finished/ { print $4 }')
+  spent[$1]=$((spent[$1] + 2000 * 1000000 / ${rate%.*}))
+}
+
+# The members take short turns, so that a change in the machine's speed affects them alike.
+compare_members() { # PORT...
+  local port
+  for _ in $(seq 25); do
+    for port in $(shuf --echo "$@"); do time_writes "$port"; done
+  done
+  for port; do
+    # gRPC reports errors with status 200.
+    etcd/usr/local/bin/etcdctl --endpoints "http://127.0.0.1:$port" get k --write-out fields >answer
+    grep -qx '"Version" : 50000' answer
+  done
+}
+
+stop_members() {
+  [ ${#members[@]} = 0 ] || kill "${members[@]}"
+  wait
+  members=()
 }
 
 measure_limits() (
-  local name ample small
-  local -A best=([defaults]=0 [ample]=0 [small]=0)
+  members=() spent=([23790]=0 [23792]=0 [23794]=0)
+  trap stop_members EXIT
   need h2load nghttp2-client
   rm -rf "$dir/limits"
   "$imgbuild" --store "$store" build vm-1node --quiet --secret "$dir/vm-1node.secret" --format layers \
@@ -49,16 +70,13 @@ measure_limits() (
   mapfile -t small < <(choose_limits 860 215000)
   printf '  8 GiB and 4 GiB: %s\n  default image and 256 MB: %s\n' "${ample[*]:?}" "${small[*]:?}"
   for _ in $(seq "$runs"); do
-    for name in defaults ample small; do
-      case $name in
-        defaults) measure_writes ;;
-        ample) measure_writes "${ample[@]}" ;;
-        small) measure_writes "${small[@]}" ;;
-      esac
-      [ "${rate%.*}" -le "${best[$name]}" ] || best[$name]=${rate%.*}
-    done
+    start_member 23790
+    start_member 23792 "${ample[@]}"
+    start_member 23794 "${small[@]}"
+    compare_members "${!spent[@]}"
+    stop_members
   done
-  printf '  %-46s %7d\n' "writes per second with etcd's defaults" "${best[defaults]}"
-  ratio "a large machine's limits / defaults" "${best[ample]}" "${best[defaults]}"
-  ratio "a default image's limits / defaults" "${best[small]}" "${best[defaults]}"
+  printf '  %-46s %7d\n' "writes per second with etcd's defaults" $((runs * 50000 * 1000000 / spent[23790]))
+  ratio "a large machine's limits / defaults" "${spent[23790]}" "${spent[23792]}"
+  ratio "a default image's limits / defaults" "${spent[23790]}" "${spent[23794]}"
 )
