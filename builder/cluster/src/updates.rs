@@ -59,9 +59,11 @@ pub(crate) fn add(
         "node {}\ncluster {}\nurl {}\nkey {}\n",
         node.name, recipe.cluster.name, updates.url, updates.key
     );
-    // Only these nodes publish their health.
+    // A member counts even without checks, because it reboots if it is on trial and fails.
     let peers = recipe.nodes.iter().filter(|peer| {
-        peer.name != node.name && !(peer.checks.is_empty() && peer.after_restart.is_empty())
+        let is_member = recipe.members().any(|member| member.name == peer.name);
+        let has_commands = !(peer.checks.is_empty() && peer.after_restart.is_empty());
+        peer.name != node.name && (is_member || has_commands)
     });
     settings.extend(peers.map(|peer| format!("peer {}\n", peer.name)));
     // The URL may have a password.

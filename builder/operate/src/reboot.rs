@@ -1,8 +1,8 @@
 //! Reboots nodes one at a time, without changing their system.
 
 use crate::cluster_access::ClusterAccess;
-use crate::node::{BootState, NodeState, RemoteNode, ask_each};
-use crate::rollout::{Change, Impact, Rollout, RolloutOptions};
+use crate::node::{BootAttempts, BootState, NodeState, RemoteNode, ask_each};
+use crate::rollout::{Change, Impact, Rollout, RolloutOptions, RolloutProgress};
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_engine::output::{make_private_dir, put_text};
 use imgbuild_engine::project::request::Request;
@@ -17,15 +17,16 @@ const MAX_RESUME_AGE: Duration = Duration::from_secs(24 * 60 * 60);
 /// Reboots the request's nodes, and returns their names in that order.
 pub fn run(request: &Request, options: &RolloutOptions) -> Result<Vec<String>, AnyError> {
     let access = ClusterAccess::find(request)?;
-    let nodes = access.nodes(request)?;
-    for claimed in ask_each(&nodes, claim) {
-        claimed?;
-    }
+    let chosen = options.choose_nodes(request)?;
+    let mut nodes = access.nodes(request)?;
+    nodes.retain(|node| chosen.iter().any(|it| it.name.as_str() == node.name));
+    let states = ask_each(&nodes, claim).into_iter();
+    let states: Vec<NodeState> = states.collect::<Result<_, _>>()?;
     let rollout = Rollout::begin(access.rollout(request, options), "imgbuild reboot")?;
     let progress = (nodes.len() > 1).then(|| Progress::open(&request.out));
     let progress = progress.transpose()?;
     let mut reboots = Vec::new();
-    for node in nodes {
+    for (node, state) in nodes.into_iter().zip(states) {
         let boot = node.boot_state()?;
         let progress = progress.as_ref();
         let is_done = progress.is_some_and(|it| it.has_rebooted(node.name, &boot));
@@ -35,14 +36,16 @@ pub fn run(request: &Request, options: &RolloutOptions) -> Result<Vec<String>, A
         }
         reboots.push(Reboot {
             node,
+            state,
             boot,
             progress,
             is_done,
         });
     }
-    let done = rollout.run(&reboots)?;
+    let mut finished = RolloutProgress::default();
+    rollout.run(&reboots, &mut finished)?;
     progress.as_ref().map(Progress::remove).transpose()?;
-    Ok(done.into_iter().map(|done| done.node).collect())
+    Ok(finished.done.into_iter().map(|done| done.node).collect())
 }
 
 /// Locks a node, and makes sure that it will boot the generation that it runs.
@@ -52,7 +55,7 @@ pub(crate) fn claim(node: &RemoteNode<'_>) -> Result<NodeState, AnyError> {
     node.boot_state()?;
     node.hold()?;
     let state = node.health()?;
-    if state.on_trial || state.next() != state.running {
+    if state.is_on_deploy_trial() || state.next() != state.running {
         let name = node.name;
         let error = Failure::Cluster.error(format!(
             "{name} is in the middle of a deploy, and would boot a different generation"
@@ -106,6 +109,7 @@ impl Progress {
 
 struct Reboot<'a> {
     node: RemoteNode<'a>,
+    state: NodeState,
     boot: BootState,
     progress: Option<&'a Progress>,
     /// Whether an earlier run has rebooted the node, so that only the later steps remain.
@@ -117,6 +121,10 @@ impl Change for Reboot<'_> {
 
     fn node(&self) -> RemoteNode<'_> {
         self.node
+    }
+
+    fn planned_state(&self) -> &NodeState {
+        &self.state
     }
 
     fn impact(&self) -> Impact {
@@ -153,7 +161,12 @@ impl Change for Reboot<'_> {
         Ok(self.boot.generation)
     }
 
-    fn confirm(&self, (): &(), _generation: u32) -> Result<(), AnyError> {
+    fn confirm(&self, (): &(), generation: u32) -> Result<(), AnyError> {
+        // The node would confirm its first boot on its own, but only after the next one's turn has begun.
+        if self.node.health()?.first_boot.is_some() {
+            self.node
+                .set_next_generation(generation, BootAttempts::Unlimited, "")?;
+        }
         Ok(())
     }
 }

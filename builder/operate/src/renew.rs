@@ -1,6 +1,6 @@
 //! Renews the certificates, keys or CA of a running cluster.
 
-use crate::deploy::run::{DeployOutcome, change_nodes};
+use crate::deploy::run::{Callbacks, DeployOutcome, change_nodes};
 use crate::deploy::{DeployGoal, DeployOptions};
 use crate::host_keys;
 use crate::rollout::RolloutOptions;
@@ -165,7 +165,8 @@ fn deploy(
     let project = source.project()?.with_lock(lock)?;
     let (path, text) = (project.lock_path()?, lock.to_text()?);
     let request = source.request_for(project)?;
-    let done = change_nodes(&request, options, &|| put_text(&path, &text), report)?;
+    let record = || put_text(&path, &text);
+    let done = change_nodes(&request, options, Callbacks::recording(&record, report))?;
     Ok((request, done))
 }
 

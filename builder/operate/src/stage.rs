@@ -58,6 +58,8 @@ pub struct NodeReport {
     pub stored: ByteSize,
     /// The running generation.
     pub generation: u32,
+    /// Whether it gets older packages or certificates than it has.
+    pub gets_older_lock: bool,
     /// Duration of the deploy, or `None` if the node was not changed.
     pub took: Option<Duration>,
 }

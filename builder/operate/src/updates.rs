@@ -79,6 +79,18 @@ pub fn hold(client: &EtcdClient, addresses: &[MemberAddress], why: &str) -> Resu
     first(addresses, |at| client.put(at, HOLD, why))
 }
 
+/// Keeps all nodes from installing a release that `node` no longer runs.
+pub(crate) fn block(
+    client: &EtcdClient,
+    addresses: &[MemberAddress],
+    release: &str,
+    node: &str,
+) -> Result<(), ApiError> {
+    first(addresses, |at| {
+        client.put(at, &format!("{BAD}{release}"), node)
+    })
+}
+
 /// Resumes updates, and allows releases that were rolled back to be tried again.
 pub fn release(client: &EtcdClient, addresses: &[MemberAddress]) -> Result<(), ApiError> {
     first(addresses, |at| client.delete(at, HOLD))?;

@@ -3,7 +3,7 @@
 use crate::addresses::{Addresses, check_members};
 use crate::backup;
 use crate::cluster_access::ClusterAccess;
-use crate::deploy::run::run_with_record;
+use crate::deploy::run::{Callbacks, run_with_callbacks};
 use crate::deploy::{DeployOptions, VersionChangeError, check_versions};
 use crate::downgrade;
 use crate::rollout::{ClientOrder, RolloutOptions};
@@ -97,7 +97,8 @@ pub fn run(
         },
         ..DeployOptions::default()
     };
-    let done = run_with_record(&upgraded, deploy_options, &record, report);
+    let callbacks = Callbacks::recording(&record, report);
+    let done = run_with_callbacks(&upgraded, deploy_options, callbacks);
     if done.is_err() && is_written.get() {
         source.events.warn(format!(
             "{} and its lock now have etcd {version}, but not all nodes run it yet. To resume, run the \

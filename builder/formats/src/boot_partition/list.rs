@@ -9,7 +9,10 @@ use std::fmt;
 
 /// The first word of the line that marks a generation as a rollback.
 pub const ROLLBACK_LINE: &str = "back";
-const RELEASE_LINE: &str = "release";
+/// The first word of the line that names the release of an automatic update.
+pub const RELEASE_LINE: &str = "release";
+/// The first word of the line that identifies a deploy.
+pub const DEPLOY_LINE: &str = "deploy";
 
 /// The purpose of a file in a generation. Lists are sorted in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -78,6 +81,8 @@ pub struct GenerationList {
     pub is_rollback: bool,
     /// The rest of the `release` line, which identifies the release of an automatic update.
     pub release: Option<String>,
+    /// The rest of the `deploy` line, which is the same on all nodes of one deploy.
+    pub deploy: Option<String>,
 }
 
 impl GenerationList {
@@ -98,6 +103,8 @@ impl GenerationList {
                 list.is_rollback = true;
             } else if kind == RELEASE_LINE {
                 list.release = Some(rest.to_owned());
+            } else if kind == DEPLOY_LINE {
+                list.deploy = Some(rest.to_owned());
             }
         }
         Some(list)
@@ -130,6 +137,9 @@ impl fmt::Display for GenerationList {
         if let Some(release) = &self.release {
             lines.push(format!("{RELEASE_LINE} {release}\n"));
         }
+        if let Some(deploy) = &self.deploy {
+            lines.push(format!("{DEPLOY_LINE} {deploy}\n"));
+        }
         let body = lines.concat();
         writeln!(f, "{body}end {}", Digest::of(body.as_bytes()))
     }
@@ -147,14 +157,16 @@ mod tests {
             ],
             is_rollback: true,
             release: Some("3f2 -".to_owned()),
+            deploy: Some("9c1".to_owned()),
         }
     }
 
     #[test]
     fn list_ends_with_digest_of_preceding_lines() {
         let (one, two) = (Digest::of(b"1"), Digest::of(b"2"));
-        let body =
-            format!("kernel {one} store/a.efi\nlayer {two} layers/b\nback - -\nrelease 3f2 -\n");
+        let body = format!(
+            "kernel {one} store/a.efi\nlayer {two} layers/b\nback - -\nrelease 3f2 -\ndeploy 9c1\n"
+        );
         let text = format!("{body}end {}\n", Digest::of(body.as_bytes()));
         assert_eq!(example().to_string(), text);
         assert_eq!(GenerationList::parse(&text), Some(example()));

@@ -23,6 +23,7 @@ use std::path::Path;
 pub(crate) fn deploy(terminal: &Terminal, global: &GlobalArgs, args: &DeployArgs) -> Result<()> {
     let build = args.nodes.build(args.node.clone());
     let report: Report<'_> = &|done| stage::print(terminal, done);
+    let consent = || ask_to_continue(terminal, args);
     if args.keep_ids {
         let source = RequestSource {
             recipe: &args.nodes.name,
@@ -30,10 +31,25 @@ pub(crate) fn deploy(terminal: &Terminal, global: &GlobalArgs, args: &DeployArgs
             build: &build.options(),
             events: &terminal.events(),
         };
-        return deploy::run_keeping_ids(&source, args.options(), report);
+        return deploy::run_keeping_ids(&source, args.options(), &consent, report);
     }
     let request = request(terminal, global, &args.nodes.name, &build)?;
-    deploy::run(&request, args.options(), report)
+    deploy::run(&request, args.options(), &consent, report)
+}
+
+/// Asks only on a terminal: a script may deploy an older lock on purpose.
+fn ask_to_continue(terminal: &Terminal, args: &DeployArgs) -> Result<()> {
+    if args.yes || !terminal.can_ask() {
+        return Ok(());
+    }
+    let answer = terminal
+        .ask("Continue anyway? [y/N] ")
+        .map_err(PrintError::Ask)?;
+    if matches!(&*answer.unwrap_or_default().to_lowercase(), "y" | "yes") {
+        return Ok(());
+    }
+    let error = Failure::Usage.error("no node was changed");
+    Err(error.hint("to continue without this question, pass --yes"))
 }
 
 pub(crate) fn renew(terminal: &Terminal, global: &GlobalArgs, args: &RenewArgs) -> Result<()> {

@@ -92,7 +92,11 @@ fn planned(nodes: &[NodeReport]) -> String {
         vec![
             node.node.clone(),
             node.generation.to_string(),
-            effect.to_owned(),
+            if node.gets_older_lock {
+                format!("{effect}, with an older lock")
+            } else {
+                effect.to_owned()
+            },
             node.size.to_string(),
             abridged(&node.changes),
         ]

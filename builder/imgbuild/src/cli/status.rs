@@ -16,7 +16,9 @@ use imgbuild_engine::project::upkeep::Upkeep;
 use imgbuild_operate::advice::{Advice, ExpectedCluster, Urgency, advice, packages};
 use imgbuild_operate::flaws;
 use imgbuild_operate::interrupted_restore::InterruptedRestore;
-use imgbuild_operate::node::{LastSnapshot, NodeState};
+use imgbuild_operate::node::{
+    FirstBoot, GenerationState, LastSnapshot, NodeState, STATES_PROTOCOL,
+};
 use imgbuild_operate::protection;
 use imgbuild_operate::survey::{MemberRole, Survey, SurveyedMember};
 use imgbuild_recipe::Recipe;
@@ -327,10 +329,16 @@ fn node((name, answer): (&String, &Result<NodeState, String>)) -> Option<message
         age: last.age,
         overdue: state.snapshots.is_overdue(last, state.uptime),
     };
+    let running = state.generations.get(&state.running);
+    let is_booted = running.is_some_and(|it| it.state == GenerationState::Booted);
     Some(messages::NodeState {
         node: name.clone(),
         generation: state.running,
         on_trial: state.on_trial,
+        booted: (state.protocol >= STATES_PROTOCOL).then_some(is_booted),
+        fallback: running.and_then(|it| it.fallback),
+        waits_for_peers: state.first_boot == Some(FirstBoot::WaitingForPeers),
+        next_generation: state.next(),
         given_up: state.failed_trials().collect(),
         kernel: state.kernel.clone(),
         packages_locked: state.packages_locked.map(Epoch::seconds),
@@ -440,10 +448,10 @@ fn nodes(nodes: &[messages::NodeState]) -> String {
         .map(|node| {
             vec![
                 node.node.clone(),
-                if node.on_trial {
-                    format!("{} on trial", node.generation)
-                } else {
-                    node.generation.to_string()
+                match (node.on_trial, node.fallback) {
+                    (true, _) => format!("{} on trial", node.generation),
+                    (false, Some(_)) => format!("{} never booted", node.generation),
+                    (false, None) => node.generation.to_string(),
                 },
                 node.kernel.clone(),
                 format!("{} h", node.uptime / 3600),

@@ -46,6 +46,8 @@ pub(crate) struct Node {
     pub(crate) changes: Vec<String>,
     /// The Debian packages that are added, removed or changed, and `etcd`, sorted by name.
     pub(crate) packages: Vec<PackageChange>,
+    /// Whether the node gets older packages or certificates than it has.
+    pub(crate) older_lock: bool,
     /// Bytes to send to the node.
     pub(crate) size: u64,
     /// Bytes of new files on the node, including the blocks that it copies from its own files.
@@ -177,6 +179,7 @@ impl From<&stage::NodeReport> for Node {
             units: report.units.iter().map(Into::into).collect(),
             changes: report.changes.clone(),
             packages: report.packages.iter().map(Into::into).collect(),
+            older_lock: report.gets_older_lock,
             size: report.size.get(),
             stored: report.stored.get(),
             generation: report.generation,

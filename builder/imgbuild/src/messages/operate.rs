@@ -93,7 +93,16 @@ pub(crate) struct NodeState {
     pub(crate) generation: u32,
     /// Whether the running generation is still on trial.
     pub(crate) on_trial: bool,
-    /// Generations that failed their trial.
+    /// Whether the running generation has booted and was confirmed after that; null if the node is too
+    /// old to report it.
+    pub(crate) booted: Option<bool>,
+    /// The generation that boots instead if the running one's first boot fails.
+    pub(crate) fallback: Option<u32>,
+    /// Whether its trial is a first boot that waits for other nodes, and has no time limit.
+    pub(crate) waits_for_peers: bool,
+    /// The generation that the next boot runs.
+    pub(crate) next_generation: u32,
+    /// Generations that failed their trial or their first boot.
     pub(crate) given_up: Vec<u32>,
     /// The kernel's version.
     pub(crate) kernel: String,

@@ -10,7 +10,7 @@ pub(crate) use space::check_sizes;
 
 use crate::api::{AlarmKind, MemberId};
 use crate::kept_files;
-use crate::node::{NodeState, PROTOCOL_VERSION, Problem, ProblemKind};
+use crate::node::{FirstBoot, NodeState, PROTOCOL_VERSION, Problem, ProblemKind};
 use crate::survey::{MemberStatus, Survey, SurveyedMember};
 use imgbuild_base::ByteSize;
 use std::collections::BTreeSet;
@@ -244,7 +244,32 @@ fn node(name: &str, state: &NodeState, recipe: &str, all: &mut Vec<Advice>) {
             format!("read the changelog's upgrade steps, then `imgbuild deploy {recipe}`"),
         );
     }
-    if state.on_trial {
+    let (running, next) = (state.running, state.next());
+    let fallback = |number| state.generations.get(&number)?.fallback;
+    if let Some((first_boot, fallback)) = state.first_boot.zip(fallback(running)) {
+        let finding = format!("{name} has booted generation {running} for the first time");
+        match first_boot {
+            FirstBoot::Timed => add(
+                finding,
+                format!(
+                    "it confirms itself once it is healthy, and otherwise falls back to generation {fallback}"
+                ),
+            ),
+            FirstBoot::WaitingForPeers => add(
+                format!("{finding}, and is waiting for other nodes"),
+                "start them: it neither confirms itself nor falls back until then".to_owned(),
+            ),
+        }
+    } else if state.is_changing() && !state.on_trial {
+        let finding = match state.applying {
+            Some(number) => format!("{name} has only some files of generation {number}"),
+            None => format!("{name} runs generation {running}, but would boot generation {next}"),
+        };
+        add(
+            finding,
+            format!("finish the interrupted deploy: `imgbuild deploy {recipe}`"),
+        );
+    } else if state.on_trial {
         add(
             format!("{name} runs generation {} on trial", state.running),
             format!(
@@ -253,8 +278,10 @@ fn node(name: &str, state: &NodeState, recipe: &str, all: &mut Vec<Advice>) {
         );
     }
     for given_up in state.failed_trials() {
+        let is_boot = state.has_failed_first_boot(given_up);
+        let what = if is_boot { "first boot" } else { "trial" };
         add(
-            format!("generation {given_up} of {name} failed its trial and was rolled back"),
+            format!("generation {given_up} of {name} failed its {what} and was rolled back"),
             format!(
                 "fix the recipe and deploy again; `imgbuild logs {recipe} {name} --previous` shows the previous boot"
             ),

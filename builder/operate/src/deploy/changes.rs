@@ -300,9 +300,7 @@ mod tests {
             ]
             .map(|role| (role, digest(role.name()), role.name().to_owned()))
             .into(),
-            tries: None,
-            words: String::new(),
-            is_rollback: false,
+            ..Generation::default()
         };
         let target = NewGeneration::for_tests(vec![
             GenerationFile::for_tests(FileRole::Kernel, digest(kernel)),
@@ -331,9 +329,7 @@ mod tests {
                 .into_iter()
                 .map(|digest| (FileRole::Layer, digest, digest.to_string()))
                 .collect(),
-            tries: None,
-            words: String::new(),
-            is_rollback: false,
+            ..Generation::default()
         };
         let target = NewGeneration::for_tests(
             digests(new)

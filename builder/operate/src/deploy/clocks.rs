@@ -17,7 +17,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 /// those certificates would start. Slightly slow clocks are left alone: certificates are backdated,
 /// and older agents cannot set the clock.
 pub(super) fn advance(
-    nodes: &[NodePlan<'_>],
+    nodes: &[&NodePlan<'_>],
     survey: &Survey,
     addresses: &Addresses,
 ) -> Result<(), NodeError> {

@@ -1,7 +1,7 @@
 //! `deploy --keep-ids`: pins the numbers that the nodes' users and groups already have.
 
 use super::accounts::add_groups;
-use super::{DeployOptions, run};
+use super::{Consent, DeployOptions, run};
 use crate::cluster_access::ClusterAccess;
 use crate::node::{FIRST_BOOT_TIMEOUT, RemoteNode};
 use crate::stage::Report;
@@ -15,11 +15,12 @@ use std::collections::BTreeMap;
 pub fn run_keeping_ids(
     source: &RequestSource<'_>,
     options: DeployOptions,
+    consent: Consent<'_>,
     report: Report<'_>,
 ) -> Result<(), AnyError> {
     let request = source.request()?;
     let path = request.project.lock_path()?;
-    let lock = adopt_ids(&request, &running_ids(&request)?)?;
+    let lock = adopt_ids(&request, &running_ids(&request, &options)?)?;
     if !options.dry_run && lock != request.lock {
         put_text(&path, &lock.to_text()?)?;
         request.events.note(format!(
@@ -28,13 +29,16 @@ pub fn run_keeping_ids(
         ));
     }
     let request = source.request_for(request.project.with_lock(&lock)?)?;
-    run::run(&request, options, report)
+    run::run(&request, options, consent, report)
 }
 
-fn running_ids(request: &Request) -> Result<BTreeMap<NodeName, AccountIds>, AnyError> {
+fn running_ids(
+    request: &Request,
+    options: &DeployOptions,
+) -> Result<BTreeMap<NodeName, AccountIds>, AnyError> {
     let access = ClusterAccess::find(request)?;
     let mut all = BTreeMap::new();
-    for wanted in request.nodes() {
+    for wanted in options.rollout.choose_nodes(request)? {
         let node = RemoteNode::find(wanted.name.as_str(), &access.addresses, &access.keys)?;
         node.wait(FIRST_BOOT_TIMEOUT, &request.events)?;
         let mut state = node.state()?;

@@ -10,14 +10,17 @@ mod boot_chain;
 mod changes;
 mod clocks;
 mod device_trees;
+mod doubts;
 mod gateway;
 mod generation_file;
 mod keep_ids;
+mod machine;
 mod new_generation;
 mod node_files;
 mod packages;
 mod plan;
 mod renewal;
+mod rollback;
 mod rollout;
 pub(crate) mod run;
 mod source;
@@ -28,7 +31,7 @@ mod versions;
 pub use crate::stage::{Effect, PackageChange, PackageChangeKind};
 pub use keep_ids::run_keeping_ids;
 pub use new_generation::NewGeneration;
-pub use run::run;
+pub use run::{Consent, run};
 pub use versions::VersionChangeError;
 
 use crate::node::{NodeState, RemoteNode};
@@ -52,9 +55,19 @@ pub enum DeployGoal {
     Before,
 }
 
+/// The requested nodes that a deploy changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DeployScope {
+    /// For new keys and a new etcd, which every node must get.
+    All,
+    /// See [`RolloutOptions::choose_nodes`].
+    WithoutIgnored,
+}
+
 #[derive(Clone, Debug)]
 pub struct DeployOptions {
     pub goal: DeployGoal,
+    pub scope: DeployScope,
     /// Whether to plan only, without changing any node.
     pub dry_run: bool,
     /// Whether nodes reboot even for changes that could be applied while they run.
@@ -69,6 +82,7 @@ impl Default for DeployOptions {
     fn default() -> Self {
         Self {
             goal: DeployGoal::Built,
+            scope: DeployScope::All,
             dry_run: false,
             always_reboot: false,
             may_change_kernel: false,
@@ -115,6 +129,7 @@ impl NodePlan<'_> {
             size: upload.map_or(ByteSize::bytes(0), UploadPlan::sent),
             stored: upload.map_or(ByteSize::bytes(0), UploadPlan::stored),
             generation: self.state.running,
+            gets_older_lock: false,
             took: None,
         }
     }

@@ -14,7 +14,7 @@ use imgbuild_formats::boot_partition::{
 };
 use std::time::Duration;
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct NewGeneration {
     /// The kernel and its files (if the boot loader can select a kernel), then the layers, lowest
     /// first.
@@ -24,6 +24,10 @@ pub struct NewGeneration {
     is_rollback: bool,
     /// Whether only the certificates differ from the running generation.
     pub(super) is_renewal: bool,
+    /// See [`Generation::release`].
+    release: Option<String>,
+    /// See [`Generation::deploy`].
+    pub(super) deploy: Option<String>,
 }
 
 impl NewGeneration {
@@ -94,8 +98,7 @@ impl NewGeneration {
         Ok(Self {
             parts,
             words,
-            is_rollback: false,
-            is_renewal: false,
+            ..Self::default()
         })
     }
 
@@ -114,7 +117,8 @@ impl NewGeneration {
             parts: parts.collect(),
             words: systemd_boot::without_generation_options(&generation.words),
             is_rollback: true,
-            is_renewal: false,
+            deploy: generation.deploy.clone(),
+            ..Self::default()
         }
     }
 
@@ -135,6 +139,7 @@ impl NewGeneration {
             .retain(|part| state.loader != Loader::None || part.role == FileRole::Layer);
         target.parts.push(own_part(&renewal.layer, ending, state));
         target.is_rollback = running.is_rollback;
+        target.release.clone_from(&running.release);
         target.is_renewal = true;
         target
     }
@@ -212,7 +217,8 @@ impl NewGeneration {
                 .map(|part| (part.role, part.digest, part.path.clone()))
                 .collect(),
             is_rollback: self.is_rollback,
-            release: None,
+            release: self.release.clone(),
+            deploy: self.deploy.clone(),
         };
         list.to_string()
     }
@@ -274,8 +280,7 @@ impl NewGeneration {
         Self {
             parts,
             words: "quiet".to_owned(),
-            is_rollback: false,
-            is_renewal: false,
+            ..Self::default()
         }
     }
 }
@@ -288,9 +293,8 @@ mod tests {
     fn rollback_gets_a_new_generation_number() {
         let old = Generation {
             parts: vec![(FileRole::Kernel, Digest::of(b"k"), "k.efi".to_owned())],
-            tries: None,
             words: "quiet imgbuild.generation=1 imgbuild.trial=600 a=b".to_owned(),
-            is_rollback: false,
+            ..Generation::default()
         };
         let again = NewGeneration::from_existing(&old);
         assert!(again.is(&old));

@@ -8,23 +8,22 @@ use super::changes::UntrustedCa;
 use super::node_files::LayerComparison;
 use super::packages::{Layer, PackageComparison};
 use super::renewal::Renewal;
-use super::source::{DeploySource, no_previous_generation};
+use super::source::DeploySource;
 use super::space::Placement;
 use super::upload::UploadPlan;
-use super::{Changes, Effect, NewGeneration, NodePlan, accounts, versions};
+use super::{Changes, Effect, NewGeneration, NodePlan, accounts, machine};
 use crate::addresses::Addresses;
-use crate::node::{BootAttempts, FileRole, NodeError, NodeState, RemoteNode, SshKeys};
+use crate::node::{BootAttempts, NodeError, NodeState, RemoteNode, SshKeys};
 use crate::patience::with_progress;
 use crate::stage::{PackageChange, RebootReason};
-use crate::survey::{Survey, SurveyedMember};
-use imgbuild_base::{AnyError, EtcdNote, Events, Failure, event::Unit};
+use crate::survey::Survey;
+use imgbuild_base::{AnyError, Events, Failure, event::Unit};
 use imgbuild_cluster::layout::withheld_files;
 use imgbuild_cluster::pod::MANIFEST_PATH;
 use imgbuild_cluster::{CONFIG_TXT, config};
 use imgbuild_engine::images::node_disk::NodeSystem;
 use imgbuild_engine::resources::Resources;
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::values::EtcdVersion;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -55,6 +54,7 @@ impl<'a> DeployPlanner<'a> {
     /// Inspects a node and plans its deploy.
     pub(super) fn plan(&self, system: &'a NodeSystem) -> Result<NodePlan<'a>, AnyError> {
         let (node, state) = self.inspect_node(system.node.as_str())?;
+        machine::check(&self.recipe.image, node.name, &state)?;
         self.check_membership(&node, &state, system)?;
         boot_chain::check(system, &state.protection, self.signer_change)?;
         self.warn_of_withheld(&node, &state, system, "this deploy removes")?;
@@ -82,7 +82,7 @@ impl<'a> DeployPlanner<'a> {
     }
 
     /// Completes a plan with the bytes to send and the space that they need.
-    fn with_upload(&self, mut plan: NodePlan<'a>) -> Result<NodePlan<'a>, AnyError> {
+    pub(super) fn with_upload(&self, mut plan: NodePlan<'a>) -> Result<NodePlan<'a>, AnyError> {
         if matches!(
             plan.changes.effect,
             Effect::Nothing | Effect::AwaitConfirmation
@@ -100,7 +100,7 @@ impl<'a> DeployPlanner<'a> {
     }
 
     /// Compares the packages that the node runs with those of `target`.
-    fn packages(
+    pub(super) fn packages(
         &self,
         node: &RemoteNode<'_>,
         state: &NodeState,
@@ -211,6 +211,7 @@ impl<'a> DeployPlanner<'a> {
         system: &'a NodeSystem,
     ) -> Result<NodePlan<'a>, AnyError> {
         let (node, state) = self.inspect_node(system.node.as_str())?;
+        machine::check(&self.recipe.image, node.name, &state)?;
         boot_chain::check(system, &state.protection, SignerChange::Refuse)?;
         let withheld = self.warn_of_withheld(&node, &state, system, "`renew` does not renew")?;
         let is_enough = |changes: &Changes| changes.effect != Effect::Restart && !changes.has_edits;
@@ -218,7 +219,7 @@ impl<'a> DeployPlanner<'a> {
             Ok(planned) if is_enough(&planned.changes) => return self.with_upload(planned),
             // Renewing would confirm the edits, or cancel their rollback.
             Ok(planned)
-                if state.on_trial
+                if state.is_on_deploy_trial()
                     && planned.changes.effect == Effect::Live
                     && is_deploying(&state) =>
             {
@@ -245,41 +246,10 @@ impl<'a> DeployPlanner<'a> {
         self.with_upload(planned(node, state, source, system)?)
     }
 
-    /// Plans a rollback to the previous generation. A node that has already rolled back needs
-    /// nothing.
-    pub(super) fn plan_rollback(&self, name: &'a str) -> Result<NodePlan<'a>, AnyError> {
-        let (node, state) = self.inspect_node(name)?;
-        let running = state.generations.get(&state.running);
-        let (number, changes) = if running.is_some_and(|running| running.is_rollback) {
-            let effect = if state.on_trial {
-                Effect::AwaitConfirmation
-            } else {
-                Effect::Nothing
-            };
-            (state.running, Changes::new(effect))
-        } else {
-            let before = state
-                .fallback(state.running)
-                .ok_or_else(|| no_previous_generation(name))?;
-            self.check_version(&node, &state, before)?;
-            let mut changes = Changes::new(Effect::Restart);
-            changes.what.push(format!("back to generation {before}"));
-            changes.require_reboot(RebootReason::Rollback, None);
-            (before, changes)
-        };
-        let target = state.generations.get(&number).map(Layer::of_generation);
-        self.with_upload(NodePlan {
-            packages: self.packages(&node, &state, &target.unwrap_or_default())?,
-            node,
-            state,
-            source: DeploySource::Before(number),
-            boot_chain: BootChainUpdate::default(),
-            upload: None,
-            changes,
-        })
-    }
-
-    fn inspect_node(&self, name: &'a str) -> Result<(RemoteNode<'a>, NodeState), AnyError> {
+    pub(super) fn inspect_node(
+        &self,
+        name: &'a str,
+    ) -> Result<(RemoteNode<'a>, NodeState), AnyError> {
         let node = RemoteNode::find(name, self.addresses, self.keys)?;
         let answers = self
             .survey
@@ -302,47 +272,6 @@ impl<'a> DeployPlanner<'a> {
         task.done();
         Ok((node, state))
     }
-
-    /// Rejects an earlier generation whose etcd cannot read the current data.
-    fn check_version(
-        &self,
-        node: &RemoteNode<'_>,
-        state: &NodeState,
-        before: u32,
-    ) -> Result<(), AnyError> {
-        let seen = self
-            .survey
-            .members
-            .iter()
-            .find(|member: &&SurveyedMember| member.name == node.name);
-        let answer = seen.and_then(|seen| seen.answer.as_ref().ok());
-        let layers = |number| -> Vec<_> {
-            let generation = state.generations.get(&number);
-            generation
-                .into_iter()
-                .flat_map(|it| &it.parts)
-                .filter(|(role, ..)| *role == FileRole::Layer)
-                .collect()
-        };
-        let running: Vec<_> = layers(state.running).iter().map(|part| part.1).collect();
-        for (_, digest, path) in layers(before) {
-            if running.contains(digest) {
-                continue;
-            }
-            let note = node.origin(path, state)?;
-            if let (Some(answer), Some(to)) = (answer, note.as_deref().and_then(version)) {
-                versions::check(&answer.status, to)?;
-            }
-        }
-        Ok(())
-    }
-}
-
-/// Parses the upstream version from a layer's etcd origin note.
-fn version(note: &str) -> Option<EtcdVersion> {
-    serde_json::from_str::<EtcdNote>(note)
-        .ok()?
-        .upstream_version()
 }
 
 fn planned<'a>(
@@ -386,19 +315,21 @@ fn changes(
         return Ok(Changes::new(Effect::Restart));
     };
     if state.on_trial && state.applying.is_none() {
-        return if target.is(running) {
-            Ok(Changes::new(Effect::AwaitConfirmation))
-        } else {
+        if target.is(running) {
+            return Ok(Changes::new(Effect::AwaitConfirmation));
+        }
+        // A first boot may be waiting for this very repair.
+        if state.is_on_deploy_trial() {
             let (node, number) = (node.name, state.running);
             let error = Failure::Cluster.error(format!(
                     "{node} is running generation {number} on trial from an interrupted deploy, and the \
                      recipe has changed since"
                 ));
-            Err(error.hint(format!(
+            return Err(error.hint(format!(
                 "roll it back with `imgbuild deploy NAME --node {node} --rollback`, then deploy \
                      again. To keep that generation, deploy the earlier version of the recipe"
-            )))
-        };
+            )));
+        }
     }
     let mut changes = Changes::new(Effect::Nothing);
     for number in left_in_system(state) {
@@ -419,7 +350,7 @@ fn changes(
         changes.include(more);
     }
     if state.applying.is_some() {
-        changes.include(Changes::new(if state.on_trial {
+        changes.include(Changes::new(if state.is_on_deploy_trial() {
             Effect::Etcd
         } else {
             Effect::Certificates

@@ -193,7 +193,7 @@ mod tests {
                 .collect(),
             tries: Some(BootAttempts::Unlimited),
             words: "quiet imgbuild.generation=1 imgbuild.trial=600".to_owned(),
-            is_rollback: false,
+            ..Generation::default()
         }
     }
 
@@ -219,7 +219,7 @@ mod tests {
                 .collect(),
             tries: Some(BootAttempts::Unlimited),
             words: "quiet".to_owned(),
-            is_rollback: false,
+            ..Generation::default()
         };
         let state = NodeState {
             loader: Loader::SystemdBoot,

@@ -1,11 +1,12 @@
 //! Turns the plans of a deploy into changes for the [rollout loop](crate::rollout).
 
 use super::new_generation::NewGeneration;
+use super::source::DeploySource;
 use super::{Effect, NodePlan, clocks};
-use crate::node::{BootAttempts, Loader, RemoteNode};
-use crate::rollout::{Change, ChangedNode, Impact, Rollout, RolloutContext};
-use crate::{advice, kept_files};
-use imgbuild_base::{AnyError, Failure};
+use crate::node::{BootAttempts, Loader, NodeState, RemoteNode};
+use crate::rollout::{Change, Ending, Impact, Rollout, RolloutContext, RolloutProgress};
+use crate::{advice, kept_files, updates};
+use imgbuild_base::{AnyError, Epoch, Failure, Untrusted, with_causes};
 use imgbuild_cluster::ETCD_USERS;
 use std::cell::Cell;
 use std::io;
@@ -13,31 +14,59 @@ use std::io;
 /// Records the deploy locally, before the first node changes.
 pub(super) type RolloutRecorder<'a> = &'a dyn Fn() -> io::Result<()>;
 
-/// Applies the plans to the nodes. `record` is called just before the first change, so not at all
-/// if preparation fails.
-pub(super) fn roll(
-    mut plans: Vec<NodePlan<'_>>,
-    cx: RolloutContext<'_>,
-    record: RolloutRecorder<'_>,
-) -> Result<Vec<ChangedNode>, AnyError> {
-    let record = Cell::new(Some(record));
-    let record_once = || {
-        let recorded = record.take().map_or(Ok(()), |record| record());
+/// The context of a deploy's changes.
+pub(super) struct DeployRollout<'a> {
+    pub(super) cx: RolloutContext<'a>,
+    /// See [`crate::node::Generation::deploy`].
+    pub(super) id: &'a str,
+    pub(super) lock_time: Epoch,
+    /// Called just before the first change, so not at all if preparation fails.
+    pub(super) record: Cell<Option<RolloutRecorder<'a>>>,
+}
+
+impl DeployRollout<'_> {
+    /// Applies the plans to the nodes.
+    pub(super) fn roll(
+        &self,
+        plans: &[NodePlan<'_>],
+        progress: &mut RolloutProgress,
+    ) -> Result<Ending, AnyError> {
+        let (changed, unchanged): (Vec<_>, Vec<_>) = plans
+            .iter()
+            .partition(|plan| plan.changes.effect != Effect::Nothing || plan.state.in_rollout);
+        unchanged.into_iter().try_for_each(remove_rejected)?;
+        if changed.is_empty() {
+            return self.record_once().map(|()| Ending::Finished);
+        }
+        let rollout = Rollout::begin(self.cx, "imgbuild deploy")?;
+        clocks::advance(&changed, &rollout.survey, self.cx.addresses)?;
+        let deploys = changed.iter().map(|plan| NodeDeploy { plan, deploy: self });
+        let ending = rollout.run(&deploys.collect::<Vec<_>>(), progress)?;
+        if ending == Ending::Finished {
+            let expected = plans.iter().map(|plan| (plan.node, plan.state.running));
+            rollout.verify(expected, progress)?;
+        }
+        Ok(ending)
+    }
+
+    fn record_once(&self) -> Result<(), AnyError> {
+        let recorded = self.record.take().map_or(Ok(()), |record| record());
         recorded
             .map_err(|error| AnyError::from(error).while_doing("nothing was changed on the nodes"))
-    };
-    plans.retain(|plan| plan.changes.effect != Effect::Nothing || plan.state.in_rollout);
-    if plans.is_empty() {
-        return record_once().map(|()| Vec::new());
     }
-    let rollout = Rollout::begin(cx, "imgbuild deploy")?;
-    clocks::advance(&plans, &rollout.survey, cx.addresses)?;
-    let deploys = plans.iter().map(|plan| NodeDeploy {
-        plan,
-        cx,
-        record: &record_once,
-    });
-    rollout.run(&deploys.collect::<Vec<_>>())
+}
+
+/// Once the recipe is back to what the node runs, `status` need not report the failure any more.
+fn remove_rejected(plan: &NodePlan<'_>) -> Result<(), AnyError> {
+    let state = &plan.state;
+    if matches!(plan.source, DeploySource::Built(_)) && state.failed_trials().next().is_some() {
+        let kept: Vec<u32> = [state.running]
+            .into_iter()
+            .chain(state.fallback(state.running))
+            .collect();
+        plan.node.prune_generations(&kept)?;
+    }
+    Ok(())
 }
 
 pub(super) fn refuse_new_pi_kernel(plans: &[NodePlan<'_>]) -> Result<(), AnyError> {
@@ -56,17 +85,20 @@ pub(super) fn refuse_new_pi_kernel(plans: &[NodePlan<'_>]) -> Result<(), AnyErro
     ))
 }
 
-struct NodeDeploy<'a> {
+struct NodeDeploy<'a, 'd> {
     plan: &'a NodePlan<'a>,
-    cx: RolloutContext<'a>,
-    record: &'a dyn Fn() -> Result<(), AnyError>,
+    deploy: &'a DeployRollout<'d>,
 }
 
-impl Change for NodeDeploy<'_> {
+impl Change for NodeDeploy<'_, '_> {
     type Prepared = NewGeneration;
 
     fn node(&self) -> RemoteNode<'_> {
         self.plan.node
+    }
+
+    fn planned_state(&self) -> &NodeState {
+        &self.plan.state
     }
 
     fn impact(&self) -> Impact {
@@ -98,18 +130,22 @@ impl Change for NodeDeploy<'_> {
     }
 
     fn prepare(&self) -> Result<NewGeneration, AnyError> {
-        match &self.plan.upload {
-            Some(upload) => upload.run(self.plan.recipient(), self.cx.events),
-            None => self.plan.source.target(&self.plan.node, &self.plan.state),
+        let mut target = match &self.plan.upload {
+            Some(upload) => upload.run(self.plan.recipient(), self.deploy.cx.events)?,
+            None => self.plan.source.target(&self.plan.node, &self.plan.state)?,
+        };
+        if matches!(self.plan.source, DeploySource::Built(_)) {
+            target.deploy = Some(self.deploy.id.to_owned());
         }
+        Ok(target)
     }
 
     fn apply(&self, target: &NewGeneration) -> Result<u32, AnyError> {
         let NodePlan { node, state, .. } = self.plan;
-        // Not before the hand-over, which may fail: with GRUB and on a Pi, a generation that has a
-        // list passes for a rollback target.
+        // Not before the hand-over, which may fail: to older versions, a generation that has a list
+        // passes for a rollback target.
         let number = self.store_list(target)?;
-        (self.record)()?;
+        self.deploy.record_once()?;
         match self.plan.changes.effect {
             Effect::Nothing | Effect::AwaitConfirmation => {}
             Effect::Certificates => {
@@ -119,14 +155,15 @@ impl Change for NodeDeploy<'_> {
             }
             Effect::Etcd => {
                 self.copy_files(target, number)?;
-                node.restart_etcd(self.cx.options.patience)?;
+                node.restart_etcd(self.deploy.cx.options.patience)?;
             }
             Effect::Live => node.switch(
                 number,
-                self.cx.options.patience,
+                self.deploy.cx.options.patience,
                 &self.plan.changes.orders(),
             )?,
             Effect::Restart => {
+                self.block_replaced_release(target);
                 self.plan.boot_chain.apply(node, [state.running, number])?;
                 self.select(target, number, BootAttempts::Some(1))?;
                 node.reboot()?;
@@ -144,10 +181,10 @@ impl Change for NodeDeploy<'_> {
     }
 }
 
-impl NodeDeploy<'_> {
+impl NodeDeploy<'_, '_> {
     /// The deploy has succeeded at this point, so a node that does not answer is not an error.
     fn warn_about_state(&self) {
-        let (name, events) = (self.plan.name(), self.cx.events);
+        let (name, events) = (self.plan.name(), self.deploy.cx.events);
         let Ok(state) = self.plan.node.health() else {
             return;
         };
@@ -156,6 +193,35 @@ impl NodeDeploy<'_> {
         }
         for advice in advice::check_sizes(name, &state) {
             events.warn(format!("{}; {}", advice.finding, advice.remedy));
+        }
+    }
+
+    /// Keeps the next automatic update from undoing this deploy. Nodes refuse the release of an older
+    /// lock in any case.
+    fn block_replaced_release(&self, target: &NewGeneration) {
+        let (state, cx) = (&self.plan.state, self.deploy.cx);
+        let running = state.generations.get(&state.running);
+        let replaced = running.filter(|running| !target.has_same_system(running));
+        let Some((release, time)) = replaced.and_then(|it| it.release.as_ref()?.split_once(' '))
+        else {
+            return;
+        };
+        let is_older = time
+            .parse()
+            .is_ok_and(|it: u64| it < self.deploy.lock_time.seconds());
+        if is_older && matches!(self.plan.source, DeploySource::Built(_)) {
+            return;
+        }
+        let release = Untrusted(release).to_string();
+        match updates::block(cx.client, &cx.addresses.members, &release, self.plan.name()) {
+            Ok(()) => cx.events.warn_once(format!(
+                "no node will install release {release} again, until `imgbuild updates NAME resume`"
+            )),
+            Err(error) => cx.events.warn(format!(
+                "cannot keep the nodes from installing release {release} again: {}. Run `imgbuild \
+                 updates NAME pause`",
+                with_causes(&error)
+            )),
         }
     }
 
@@ -177,7 +243,7 @@ impl NodeDeploy<'_> {
         number: u32,
         tries: BootAttempts,
     ) -> Result<(), AnyError> {
-        let entry = target.entry(number, self.cx.options.patience);
+        let entry = target.entry(number, self.deploy.cx.options.patience);
         Ok(self.plan.node.set_next_generation(number, tries, &entry)?)
     }
 

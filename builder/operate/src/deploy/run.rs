@@ -3,43 +3,74 @@
 use super::boot_chain::SignerChange;
 use super::gateway::warn_of_first_users;
 use super::plan::DeployPlanner;
-use super::rollout::{RolloutRecorder, refuse_new_pi_kernel, roll};
-use super::source::DeploySource;
-use super::{DeployGoal, DeployOptions, NodePlan, check_versions, space};
+use super::rollout::{DeployRollout, RolloutRecorder, refuse_new_pi_kernel};
+use super::{DeployGoal, DeployOptions, DeployScope, NodePlan, check_versions, doubts, space};
 use crate::cluster_access::ClusterAccess;
 use crate::defrag;
 use crate::node::{FIRST_BOOT_TIMEOUT, NodeError, ask_each};
-use crate::rollout::ChangedNode;
+use crate::rollout::{Ending, RolloutProgress};
 use crate::stage::{DeployReport, NodeReport, Report, Stage};
 use crate::survey::Survey;
-use imgbuild_base::{AnyError, Epoch, Failure, date};
+use imgbuild_base::{AnyError, Digest, Events, Failure};
+use imgbuild_cluster::admin;
 use imgbuild_cluster::config::JoinMode;
-use imgbuild_cluster::{CERTIFICATES_UNTIL, admin};
 use imgbuild_engine::build::{self, ADMIN};
+use imgbuild_engine::images::node_disk::NodeSystem;
 use imgbuild_engine::project::request::Request;
+use imgbuild_recipe::resolved::Node;
+use std::cell::Cell;
 use std::time::Duration;
 
 /// How long a renewal waits for an unresponsive node before going on without it.
 const RENEW_SSH_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Deploys to the request's nodes.
-pub fn run(request: &Request, options: DeployOptions, report: Report<'_>) -> Result<(), AnyError> {
-    run_with_record(request, options, &|| Ok(()), report)
+/// Called after warnings about the plan, before any node changes. An error ends the deploy.
+pub type Consent<'a> = &'a dyn Fn() -> Result<(), AnyError>;
+
+#[derive(Clone, Copy)]
+pub(crate) struct Callbacks<'a> {
+    pub(crate) record: RolloutRecorder<'a>,
+    pub(crate) consent: Consent<'a>,
+    pub(crate) report: Report<'a>,
 }
 
-/// Like [`run`], but calls `record` before the first node changes.
-pub(crate) fn run_with_record(
+impl<'a> Callbacks<'a> {
+    /// For commands that write the lock which they deploy, and ask nothing.
+    pub(crate) fn recording(record: RolloutRecorder<'a>, report: Report<'a>) -> Self {
+        Self {
+            record,
+            consent: &|| Ok(()),
+            report,
+        }
+    }
+}
+
+/// Deploys to the request's nodes.
+pub fn run(
     request: &Request,
     options: DeployOptions,
-    record: RolloutRecorder<'_>,
+    consent: Consent<'_>,
     report: Report<'_>,
 ) -> Result<(), AnyError> {
-    let mut outcome = change_nodes(request, &options, record, report)?;
+    let callbacks = Callbacks {
+        record: &|| Ok(()),
+        consent,
+        report,
+    };
+    run_with_callbacks(request, options, callbacks)
+}
+
+pub(crate) fn run_with_callbacks(
+    request: &Request,
+    options: DeployOptions,
+    callbacks: Callbacks<'_>,
+) -> Result<(), AnyError> {
+    let mut outcome = change_nodes(request, &options, callbacks)?;
     // Every new lock reissues the certificates.
     if options.goal == DeployGoal::Built && !options.dry_run && request.out.join(ADMIN).is_dir() {
         outcome.renew_admin(request)?;
     }
-    outcome.finish(request, report)
+    outcome.finish(request, callbacks.report)
 }
 
 /// The result of a deploy, before it is reported.
@@ -90,74 +121,95 @@ fn unreachable(nodes: &[String]) -> AnyError {
     error.hint("the other nodes are done: run the same command again once all nodes are reachable")
 }
 
-/// Warns if the nodes' certificates would expire earlier than they do now, as with a lock from before
-/// the last renewal.
-fn warn_of_older_certificates(request: &Request, plans: &[NodePlan<'_>], survey: &Survey) {
-    let shortened = plans.iter().find_map(|plan| {
-        let DeploySource::Built(system) = &plan.source else {
-            return None;
-        };
-        let text = std::str::from_utf8(system.own.file(CERTIFICATES_UNTIL)?).ok()?;
-        let new = Epoch::from_u32(text.trim().parse().ok()?);
-        // The server certificate need not be the first to expire, so it only stands in for older agents.
-        let served = || {
-            let answer = survey.named(plan.name())?.answer.as_ref().ok()?;
-            let until = answer.connection.certificate_until?;
-            let has_services = request
-                .project
-                .recipe
-                .pki
-                .pairs_of(&system.node)
-                .next()
-                .is_some();
-            (!has_services).then_some(until)
-        };
-        let old = plan.state.certificates_until.or_else(served)?;
-        (date(new) < date(old)).then_some((plan.name(), old, new))
-    });
-    if let Some((node, old, new)) = shortened {
-        request.events.warn(format!(
-            "the certificates of {node} are valid until {}, but this deploy installs ones that expire on \
-             {}: if they were renewed in a different checkout, use its lock",
-            date(old),
-            date(new)
-        ));
-    }
-}
-
-/// Plans the deploy and, unless it is a dry run, applies it. `record` is called before the first
-/// node changes.
+/// Plans the deploy and, unless it is a dry run, applies it.
 pub(crate) fn change_nodes(
     request: &Request,
     options: &DeployOptions,
-    record: RolloutRecorder<'_>,
-    report: Report<'_>,
+    callbacks: Callbacks<'_>,
 ) -> Result<DeployOutcome, AnyError> {
     let access = ClusterAccess::find(request)?;
-    let ClusterAccess {
-        secret,
-        keys,
-        client,
-        addresses,
-    } = &access;
-    let events = &request.events;
-    let survey = Survey::take(client, &addresses.members);
+    let (events, report) = (&request.events, callbacks.report);
+    let chosen = match options.scope {
+        DeployScope::All => request.nodes(),
+        DeployScope::WithoutIgnored => options.rollout.choose_nodes(request)?,
+    };
+    let survey = Survey::take(&access.client, &access.addresses.members);
     if options.goal == DeployGoal::Built {
-        check_versions(&request.nodes(), &survey)?;
+        check_versions(&chosen, &survey)?;
     }
-    let systems = match options.goal {
+    let mut systems = match options.goal {
         DeployGoal::Before => Vec::new(),
         DeployGoal::Built | DeployGoal::Certificates => {
-            build::systems(request, secret, &JoinMode::Founds)?
+            build::systems(request, &access.secret, &JoinMode::Founds)?
         }
     };
-    let nodes = request.nodes();
-    let planner = DeployPlanner {
+    let id = identify_deploy(&systems);
+    systems.retain(|system| chosen.iter().any(|node| node.name == system.node));
+    let planner = create_planner(request, &access, &survey, options);
+    let plan = || plan_nodes(&planner, options.goal, &chosen, &systems);
+    let (mut planned, away) = plan()?;
+    warn_of_first_users(&request.project.recipe, &planned, events)?;
+    note_renewals(&planned, events);
+    let (mut nodes, doubts) = describe_plans(request, options.goal, &planned, &survey);
+    report(Stage::Planned(&nodes));
+    doubts.iter().for_each(|doubt| events.warn(doubt));
+    let uploads = planned.iter().filter_map(|plan| plan.upload.as_ref());
+    space::check(uploads.map(|upload| &upload.placement))?;
+    if !options.dry_run {
+        if !options.may_change_kernel {
+            refuse_new_pi_kernel(&planned)?;
+        }
+        if !doubts.is_empty() {
+            (callbacks.consent)()?;
+        }
+        let deploy = DeployRollout {
+            cx: access.rollout(request, &options.rollout),
+            id: &id,
+            lock_time: request.times.now,
+            record: Cell::new(Some(callbacks.record)),
+        };
+        let mut progress = RolloutProgress::default();
+        while deploy.roll(&planned, &mut progress)? == Ending::Postponed {
+            (planned, _) = plan()?;
+        }
+        for done in &progress.done {
+            if let Some(known) = nodes.iter_mut().find(|known| known.node == done.node) {
+                known.generation = done.generation;
+                known.took = Some(done.took);
+            }
+        }
+        report(Stage::Updated(progress.done.len()));
+        clear_alarms(&access, &survey, events)?;
+    }
+    Ok(DeployOutcome {
+        result: DeployReport {
+            dry_run: options.dry_run,
+            nodes,
+            copies: Vec::new(),
+        },
+        away,
+    })
+}
+
+/// Returns an ID that a resumed run has too.
+fn identify_deploy(systems: &[NodeSystem]) -> String {
+    let layers = systems.iter().flat_map(|system| &system.layers);
+    let digests: String = layers.map(|it| it.body.digest().to_string()).collect();
+    format!("{:.12}", Digest::of(digests.as_bytes()).to_string())
+}
+
+fn create_planner<'a>(
+    request: &'a Request,
+    access: &'a ClusterAccess,
+    survey: &'a Survey,
+    options: &DeployOptions,
+) -> DeployPlanner<'a> {
+    DeployPlanner {
         recipe: &request.project.recipe,
-        addresses,
-        keys,
+        addresses: &access.addresses,
+        keys: &access.keys,
         resources: &request.resources,
-        survey: &survey,
+        survey,
         looks_only: options.dry_run,
         always_reboots: options.always_reboot,
         patience: match options.goal {
@@ -168,87 +220,87 @@ pub(crate) fn change_nodes(
             Some(key) if key.unfinished => SignerChange::Allow,
             _ => SignerChange::Refuse,
         },
-        events,
-    };
-    let mut away = Vec::new();
-    let planned: Vec<NodePlan<'_>> = match options.goal {
-        DeployGoal::Before => ask_each(&nodes, |node| planner.plan_rollback(node.name.as_str()))
-            .into_iter()
-            .collect::<Result<_, _>>()?,
-        DeployGoal::Built => ask_each(&systems, |system| planner.plan(system))
-            .into_iter()
-            .collect::<Result<_, _>>()?,
-        DeployGoal::Certificates => {
-            let mut planned = Vec::new();
-            for plan in ask_each(&systems, |system| planner.plan_certificates(system)) {
-                match plan {
-                    Ok(plan) => planned.push(plan),
-                    Err(error) => match error.downcast_ref() {
-                        Some(NodeError::Unreachable { node, .. }) => away.push(node.clone()),
-                        _ => return Err(error),
-                    },
-                }
-            }
-            if planned.is_empty() {
-                return Err(unreachable(&away));
-            }
-            planned
-        }
-    };
-    warn_of_first_users(&request.project.recipe, &planned, events)?;
-    if options.goal == DeployGoal::Built {
-        warn_of_older_certificates(request, &planned, &survey);
+        events: &request.events,
     }
-    let older: Vec<&str> = planned
-        .iter()
-        .filter(|planned| planned.is_renewal())
-        .map(NodePlan::name)
-        .collect();
-    if !older.is_empty() {
+}
+
+/// Returns the plans, and the nodes that a renewal cannot reach.
+fn plan_nodes<'a>(
+    planner: &DeployPlanner<'a>,
+    goal: DeployGoal,
+    nodes: &'a [&'a Node],
+    systems: &'a [NodeSystem],
+) -> Result<(Vec<NodePlan<'a>>, Vec<String>), AnyError> {
+    let results = match goal {
+        DeployGoal::Before => ask_each(nodes, |node| planner.plan_rollback(node.name.as_str())),
+        DeployGoal::Built => ask_each(systems, |system| planner.plan(system)),
+        DeployGoal::Certificates => ask_each(systems, |system| planner.plan_certificates(system)),
+    };
+    let (mut planned, mut away) = (Vec::new(), Vec::new());
+    for result in results {
+        match result {
+            Ok(plan) => planned.push(plan),
+            Err(error) => match error.downcast_ref() {
+                Some(NodeError::Unreachable { node, .. }) if goal == DeployGoal::Certificates => {
+                    away.push(node.clone());
+                }
+                _ => return Err(error),
+            },
+        }
+    }
+    if planned.is_empty() && !away.is_empty() {
+        return Err(unreachable(&away));
+    }
+    Ok((planned, away))
+}
+
+fn note_renewals(planned: &[NodePlan<'_>], events: &Events) {
+    let renewals = planned.iter().filter(|planned| planned.is_renewal());
+    let names: Vec<&str> = renewals.map(NodePlan::name).collect();
+    if !names.is_empty() {
         events.note(format!(
             "{}: only the certificates are renewed. `imgbuild deploy` applies the other changes since the \
              last deploy",
-            older.join(", ")
+            names.join(", ")
         ));
     }
+}
+
+/// Returns each node's report, and the reasons to ask before going on.
+fn describe_plans(
+    request: &Request,
+    goal: DeployGoal,
+    planned: &[NodePlan<'_>],
+    survey: &Survey,
+) -> (Vec<NodeReport>, Vec<String>) {
     let mut nodes: Vec<NodeReport> = planned.iter().map(NodePlan::report).collect();
-    report(Stage::Planned(&nodes));
-    let uploads = planned.iter().filter_map(|plan| plan.upload.as_ref());
-    space::check(uploads.map(|upload| &upload.placement))?;
-    if !options.dry_run {
-        if !options.may_change_kernel {
-            refuse_new_pi_kernel(&planned)?;
-        }
-        let done = roll(planned, access.rollout(request, &options.rollout), record)?;
-        for ChangedNode {
-            node,
-            generation,
-            took,
-        } in &done
-        {
-            if let Some(known) = nodes.iter_mut().find(|known| known.node == *node) {
-                known.generation = *generation;
-                known.took = Some(*took);
+    let doubts = match goal {
+        DeployGoal::Certificates => Vec::new(),
+        DeployGoal::Before => doubts::check_rollback(planned),
+        DeployGoal::Built => {
+            let mut first = None;
+            for (node, plan) in nodes.iter_mut().zip(planned) {
+                let doubt = doubts::compare_locks(request, plan, survey);
+                node.gets_older_lock = doubt.is_some();
+                first = first.or(doubt);
             }
+            first.into_iter().collect()
         }
-        report(Stage::Updated(done.len()));
-        if !survey.alarms.is_empty() {
-            // A larger quota may have resolved NOSPACE alarms.
-            for alarm in defrag::disarm(client, &addresses.members)? {
-                events.note(format!(
-                    "cleared the alarm {} of {}",
-                    alarm.kind.as_str(),
-                    survey.name_of(alarm.member)
-                ));
-            }
-        }
+    };
+    (nodes, doubts)
+}
+
+/// A larger quota may have resolved NOSPACE alarms.
+fn clear_alarms(access: &ClusterAccess, survey: &Survey, events: &Events) -> Result<(), AnyError> {
+    if survey.alarms.is_empty() {
+        return Ok(());
     }
-    Ok(DeployOutcome {
-        result: DeployReport {
-            dry_run: options.dry_run,
-            nodes,
-            copies: Vec::new(),
-        },
-        away,
-    })
+    for alarm in defrag::disarm(&access.client, &access.addresses.members)? {
+        events.note(format!(
+            "cleared the alarm {} of {}",
+            alarm.kind.as_str(),
+            survey.name_of(alarm.member)
+        ));
+    }
+    Ok(())
 }

@@ -113,7 +113,10 @@ fn pruning_stages(recipient: Recipient<'_>) -> Vec<Vec<u32>> {
 
 /// Returns `state` with the files and the free space that the agent's `keep` would leave.
 fn after_pruning(state: &NodeState, kept: &[u32]) -> NodeState {
-    let kept: Vec<u32> = kept.iter().copied().chain(state.booted).collect();
+    let mut kept: Vec<u32> = kept.iter().copied().chain(state.booted).collect();
+    let fallback = |number| state.generations.get(number)?.fallback;
+    let fallbacks: Vec<u32> = kept.iter().filter_map(fallback).collect();
+    kept.extend(fallbacks);
     let used: BTreeSet<&String> = kept
         .iter()
         .filter_map(|number| state.generations.get(number))

@@ -35,6 +35,8 @@ pub enum NodeError {
         /// The last lines that the command printed.
         output: String,
     },
+    #[error("{0} has changed since this command inspected it")]
+    Changed(String),
     #[error("{node}: {source}")]
     Answer { node: String, source: StateError },
 }
@@ -98,6 +100,14 @@ impl NodeError {
             } => {
                 "wait for it to finish, then retry. If it has lost its connection, the node \
                  notices within a minute"
+            }
+            Self::Changed(_)
+            | Self::Refused {
+                kind: Refusal::HoldLost,
+                ..
+            } => {
+                "the node has rebooted, or another command may have changed it meanwhile. Check \
+                 `imgbuild status NAME`, then run the same command again"
             }
             Self::Hook {
                 hook: Hook::AfterRestart,
@@ -165,7 +175,7 @@ impl NodeError {
     }
 
     /// Returns the cause of the error, without the node's name.
-    pub(super) fn reason(&self) -> String {
+    pub(crate) fn reason(&self) -> String {
         match self {
             Self::Unreachable { message, .. } | Self::Refused { message, .. } => message.clone(),
             other => with_causes(other),
@@ -173,7 +183,7 @@ impl NodeError {
     }
 
     /// Whether the error may be temporary because the node is still booting.
-    pub(super) fn is_transient(&self) -> bool {
+    pub(crate) fn is_transient(&self) -> bool {
         match self {
             Self::Unreachable { message, .. } => {
                 !message.contains(KEY_REJECTED) && !message.contains(HOST_KEY_MISMATCH)

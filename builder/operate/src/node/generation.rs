@@ -32,8 +32,59 @@ impl Loader {
     }
 }
 
+/// How far a generation has come. `agent.d/states` defines these.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum GenerationState {
+    #[default]
+    Staged,
+    Trial,
+    /// It was healthy. Older agents do not report whether it has also booted.
+    Confirmed,
+    Booted,
+    Rejected,
+}
+
+impl GenerationState {
+    const ALL: [Self; 5] = [
+        Self::Staged,
+        Self::Trial,
+        Self::Confirmed,
+        Self::Booted,
+        Self::Rejected,
+    ];
+
+    /// A state that a later agent adds counts as not confirmed.
+    pub(super) fn parse(word: &str) -> Self {
+        let found = Self::ALL.into_iter().find(|state| state.as_str() == word);
+        found.unwrap_or_default()
+    }
+
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Staged => "staged",
+            Self::Trial => "trial",
+            Self::Confirmed => "confirmed",
+            Self::Booted => "booted",
+            Self::Rejected => "rejected",
+        }
+    }
+
+    pub const fn is_confirmed(self) -> bool {
+        matches!(self, Self::Confirmed | Self::Booted)
+    }
+}
+
+/// The trial of a generation that was confirmed without a reboot, and has now booted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FirstBoot {
+    /// It falls back unless it is healthy in time.
+    Timed,
+    /// The timer is stopped until the other nodes are back.
+    WaitingForPeers,
+}
+
 /// A generation on a node's boot partition.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Generation {
     /// The role, digest and path of each file. For generation 0, these are the files that shipped
     /// with the image.
@@ -44,6 +95,13 @@ pub struct Generation {
     pub words: String,
     /// Whether the node rolled back to it on request.
     pub is_rollback: bool,
+    pub state: GenerationState,
+    /// The generation that boots instead if this one's first boot fails.
+    pub fallback: Option<u32>,
+    /// `NAME TIME`, if an automatic update installed it.
+    pub release: Option<String>,
+    /// Identifies the deploy that installed it. Older versions did not record that.
+    pub deploy: Option<String>,
 }
 
 /// Returns the number of node layers, given the path of the topmost layer.

@@ -64,6 +64,14 @@ impl Held {
         self.with(|nodes| nodes.remove(node));
     }
 
+    /// Whether the connection that holds a node is still open, as far as this machine can tell.
+    pub(super) fn is_connected(&self, node: &str) -> bool {
+        self.with(|nodes| {
+            let holding = nodes.get_mut(node);
+            holding.is_some_and(|holding| matches!(holding.ssh.try_wait(), Ok(None)))
+        })
+    }
+
     pub(super) fn contains(&self, node: &str) -> bool {
         self.with(|nodes| nodes.contains_key(node))
     }

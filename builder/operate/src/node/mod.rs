@@ -5,6 +5,7 @@ mod entries;
 mod error;
 mod generation;
 mod held;
+mod history;
 mod keys;
 mod lifecycle;
 mod logins;
@@ -24,7 +25,7 @@ pub(crate) use entries::Content;
 pub use entries::LayerEntries;
 pub use error::{Hook, NodeError};
 pub(crate) use generation::own_layers;
-pub use generation::{Generation, Loader};
+pub use generation::{FirstBoot, Generation, GenerationState, Loader};
 pub use imgbuild_formats::boot_partition::{BootAttempts, FileRole};
 pub use keys::SshKeys;
 pub(crate) use logins::Logins;
@@ -35,7 +36,7 @@ pub use parallel::healths;
 pub use problem::{Problem, ProblemKind};
 pub(crate) use protection::own_directory;
 pub use protection::{DbUpdate, Protection};
-pub use protocol::{PROTOCOL_VERSION, Refusal};
+pub use protocol::{PROTOCOL_VERSION, Refusal, STATES_PROTOCOL};
 pub use snapshots::{LastSnapshot, NodeSnapshots};
 pub use space::{EtcdDisk, NodeSpace, Quota, QuotaLimit};
 pub use state::{BootState, NodeState, StateError, StoredFile};
@@ -147,6 +148,28 @@ impl<'a> RemoteNode<'a> {
         match self.judge(login, &output) {
             Err(error) if error.is_unknown() => Ok(()),
             answer => answer.map(drop),
+        }
+    }
+
+    /// Locks the node again if the lock was lost, and returns its health. The lock lasts from then on,
+    /// or else the agent refuses all changes.
+    pub(crate) fn renew_hold(&self) -> Result<NodeState, NodeError> {
+        let state = self.health()?;
+        let is_reported = state.is_held || state.protocol < STATES_PROTOCOL;
+        if is_reported && self.keys.held.is_connected(self.name) {
+            return Ok(state);
+        }
+        self.keys.held.end(self.name);
+        self.hold()?;
+        self.health()
+    }
+
+    /// Like [`Self::renew_hold`], but fails unless the node's generations are those of `planned`.
+    pub(crate) fn hold_unchanged(&self, planned: &NodeState) -> Result<(), NodeError> {
+        if planned.has_same_generations(&self.renew_hold()?) {
+            Ok(())
+        } else {
+            Err(NodeError::Changed(self.name.to_owned()))
         }
     }
 

@@ -2,11 +2,15 @@
 
 /// The protocol version of the current agent. Agents that do not report a version are treated as
 /// version 0. A release that fixes nodes' scripts increases it, so that `status` asks for a deploy.
-pub const PROTOCOL_VERSION: u32 = 5;
+pub const PROTOCOL_VERSION: u32 = 6;
+/// The first version in which the agent reports the states of generations, and who holds the node.
+pub const STATES_PROTOCOL: u32 = 6;
 
 /// Exit statuses since version 1: `EX_USAGE` and `EX_TEMPFAIL` of sysexits.h.
 const EXIT_UNKNOWN_ACTION: i32 = 64;
 const EXIT_BUSY: i32 = 75;
+/// Since version 6.
+const EXIT_HOLD_LOST: i32 = 76;
 
 /// Version 0 agents exit with 1 for every error, so errors can only be classified by their message.
 const LEGACY_UNKNOWN_ACTION: [&str; 2] = ["does not know", "unknown command"];
@@ -19,6 +23,8 @@ pub enum Refusal {
     UnknownAction,
     /// Another process holds the node's lock.
     Busy,
+    /// This process no longer holds the node's lock.
+    HoldLost,
     Other,
 }
 
@@ -29,6 +35,7 @@ impl Refusal {
             return match status {
                 Some(EXIT_UNKNOWN_ACTION) => Self::UnknownAction,
                 Some(EXIT_BUSY) => Self::Busy,
+                Some(EXIT_HOLD_LOST) => Self::HoldLost,
                 _ => Self::Other,
             };
         }

@@ -1,15 +1,14 @@
 //! Parses the output of a node's agent.
 
-use super::generation::{Generation, Loader};
+use super::generation::{FirstBoot, Generation, GenerationState, Loader};
 use super::problem::Problem;
 use super::protection::Protection;
 use super::snapshots::NodeSnapshots;
 use super::space::NodeSpace;
-use imgbuild_base::{Digest, Epoch};
+use imgbuild_base::{Arch, Digest, Epoch};
 use imgbuild_formats::boot_partition::systemd_boot::parse_entry_name;
 use imgbuild_formats::boot_partition::{
-    BASE_LAYER, BootAttempts, CERTIFICATES_EXTENSION, Choice, FileRole, NODE_LAYER_PREFIX,
-    ROLLBACK_LINE, next_generation,
+    Choice, DEPLOY_LINE, FileRole, RELEASE_LINE, ROLLBACK_LINE,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -39,6 +38,14 @@ pub struct NodeState {
     pub booted: Option<u32>,
     /// Whether the node will reboot unless it is confirmed as healthy.
     pub on_trial: bool,
+    /// Set if that trial is the first boot of a generation that was confirmed without a reboot.
+    pub first_boot: Option<FirstBoot>,
+    /// Older agents leave it to the client to work out: see [`Self::next`].
+    pub(super) reported_next: Option<u32>,
+    /// Whether this process still holds the node's lock. Older agents do not report it.
+    pub(super) is_held: bool,
+    /// `None` if an older agent runs a kernel that is not named like Debian's.
+    pub arch: Option<Arch>,
     /// A generation whose files were only partly copied into the running system, or with which etcd
     /// has not been restarted yet.
     pub applying: Option<u32>,
@@ -117,7 +124,9 @@ impl NodeState {
         let mut state = Self::default();
         let mut entries = Vec::new();
         let mut parts: BTreeMap<u32, Vec<(FileRole, Digest, String)>> = BTreeMap::new();
-        let mut back = BTreeSet::new();
+        // The rest of each generation, apart from its files and its entry.
+        let mut marks: BTreeMap<u32, Generation> = BTreeMap::new();
+        let (mut states, mut last_good) = (BTreeMap::new(), None);
         for line in text.lines() {
             let wrong = || StateError(line.to_owned());
             let words: Vec<&str> = line.split(' ').collect();
@@ -129,10 +138,26 @@ impl NodeState {
                 }
                 ["protocol", version] => state.protocol = version.parse().map_err(|_| wrong())?,
                 ["trial"] => state.on_trial = true,
+                ["first-boot", "waiting"] => state.first_boot = Some(FirstBoot::WaitingForPeers),
+                ["first-boot", _] => state.first_boot = Some(FirstBoot::Timed),
+                ["generation", generation, word, ref fallback @ ..] => {
+                    let generation = generation.parse().map_err(|_| wrong())?;
+                    states.insert(generation, GenerationState::parse(word));
+                    marks.entry(generation).or_default().fallback =
+                        fallback.first().and_then(|it| it.parse().ok());
+                }
+                ["next", generation] => state.reported_next = generation.parse().ok(),
+                ["held"] => state.is_held = true,
+                ["machine", name] => state.arch = parse_arch(name),
                 ["rollout"] => state.in_rollout = true,
                 ["generation-0", word] => state.is_factory_removed = Some(word == "removed"),
                 ["applying", generation] => state.applying = generation.parse().ok(),
-                ["kernel", version] => version.clone_into(&mut state.kernel),
+                ["kernel", version] => {
+                    version.clone_into(&mut state.kernel);
+                    state.arch = state
+                        .arch
+                        .or_else(|| version.split('-').find_map(parse_arch));
+                }
                 ["free", _] => state.free = number(1).ok_or_else(wrong)?,
                 ["leftovers", _] => state.leftovers = number(1),
                 ["booted", generation] => state.booted = generation.parse().ok(),
@@ -148,6 +173,7 @@ impl NodeState {
                 ["chosen", good, next, tries] => {
                     let [good, next, tries] = [good, next, tries].map(|word| word.parse().ok());
                     let good = good.ok_or_else(wrong)?;
+                    last_good = Some(good);
                     let mut choice = Choice::confirmed(good);
                     if let (Some(next), Some(tries)) = (next, tries) {
                         (choice.next, choice.tries) = (next, tries);
@@ -163,8 +189,21 @@ impl NodeState {
                     };
                     state.files.insert(path.to_owned(), file);
                 }
-                ["part", generation, ROLLBACK_LINE, ..] => {
-                    back.extend(generation.parse::<u32>());
+                [
+                    "part",
+                    generation,
+                    kind @ (ROLLBACK_LINE | RELEASE_LINE | DEPLOY_LINE),
+                    ref rest @ ..,
+                ] => {
+                    if let Ok(generation) = generation.parse() {
+                        let marked = marks.entry(generation).or_default();
+                        let rest = Some(rest.join(" ").trim_end().to_owned());
+                        match kind {
+                            RELEASE_LINE => marked.release = rest,
+                            DEPLOY_LINE => marked.deploy = rest,
+                            _ => marked.is_rollback = true,
+                        }
+                    }
                 }
                 ["part", generation, role, digest, path] => {
                     if let (Ok(generation), Some(role), Ok(digest)) =
@@ -209,11 +248,14 @@ impl NodeState {
         parts.insert(0, state.first());
         for (number, parts) in parts {
             let entry = entries.iter().find(|(of, ..)| *of == number);
+            let tries = entry.map(|(_, tries, _)| *tries);
+            let inferred = || state.infer_state(number, tries, last_good);
             let generation = Generation {
                 parts,
-                tries: entry.map(|(_, tries, _)| *tries),
+                tries,
+                state: states.get(&number).copied().unwrap_or_else(inferred),
                 words: entry.map_or_else(String::new, |(.., words)| words.clone()),
-                is_rollback: back.contains(&number),
+                ..marks.remove(&number).unwrap_or_default()
             };
             state.generations.insert(number, generation);
         }
@@ -246,101 +288,6 @@ impl NodeState {
         factory.found != Some(factory.kept) || is_listed_wrongly
     }
 
-    /// Returns the generation that will boot next.
-    pub fn next(&self) -> u32 {
-        let attempts = self
-            .generations
-            .iter()
-            .filter_map(|(number, generation)| Some((*number, generation.tries?)));
-        next_generation(attempts).unwrap_or(self.running)
-    }
-
-    /// Returns the rollback target for a new generation: the running one, if it is confirmed as
-    /// healthy.
-    pub fn proven(&self) -> Option<u32> {
-        let running = self.generations.get(&self.running);
-        match running.map(|running| running.tries) {
-            Some(Some(BootAttempts::Some(_))) => self.fallback(self.running),
-            _ if self.next() == self.running => Some(self.running),
-            _ => self.fallback(self.running),
-        }
-    }
-
-    /// Returns the newest complete and confirmed generation other than `number`.
-    pub fn fallback(&self, number: u32) -> Option<u32> {
-        self.generations
-            .iter()
-            .rev()
-            .find(|(other, generation)| {
-                let is_well = match generation.tries {
-                    Some(tries) => tries == BootAttempts::Unlimited,
-                    // Without boot counting, only the selected generation has a recorded status.
-                    None => self.loader != Loader::SystemdBoot,
-                };
-                **other != number && is_well && (**other != 0 || self.is_factory_complete())
-            })
-            .map(|(number, _)| *number)
-    }
-
-    /// Whether generation 0 still has all its layers.
-    ///
-    /// Generation 0 has no file list, and when the agent discards it, layers used by later
-    /// generations stay in place. With an older agent, the remaining layers are the only evidence.
-    fn is_factory_complete(&self) -> bool {
-        let layers = |generation: &Generation| -> Vec<String> {
-            generation
-                .parts
-                .iter()
-                .filter(|(role, _, path)| {
-                    *role == FileRole::Layer && !path.ends_with(CERTIFICATES_EXTENSION)
-                })
-                .map(|(.., path)| path.clone())
-                .collect()
-        };
-        let of = |number| {
-            self.generations
-                .get(&number)
-                .map(layers)
-                .unwrap_or_default()
-        };
-        let factory = of(0);
-        let has = |prefix: &str| {
-            factory
-                .iter()
-                .any(|path| path.contains(&format!("/{prefix}")))
-        };
-        if !has(BASE_LAYER) || !has(NODE_LAYER_PREFIX) {
-            return false;
-        }
-        if let Some(is_removed) = self.is_factory_removed {
-            return !is_removed;
-        }
-        let used_later: Vec<String> = self
-            .generations
-            .range(1..)
-            .flat_map(|(_, later)| layers(later))
-            .collect();
-        // Discarding generation 0 removes its boot entry and any layers that no other generation
-        // uses.
-        let has_entry = self
-            .generations
-            .get(&0)
-            .is_some_and(|factory| factory.tries.is_some());
-        has_entry
-            || factory.iter().any(|path| !used_later.contains(path))
-            || factory.len() >= of(self.running).len()
-    }
-
-    /// Returns the generations that failed their trial.
-    pub fn failed_trials(&self) -> impl Iterator<Item = u32> {
-        self.generations
-            .iter()
-            .filter(|(number, generation)| {
-                **number != self.running && generation.tries == Some(BootAttempts::Some(0))
-            })
-            .map(|(number, _)| *number)
-    }
-
     /// Returns the files of the flashed image, with the layers sorted by name.
     fn first(&self) -> Vec<(FileRole, Digest, String)> {
         let mut parts: Vec<_> = self
@@ -350,6 +297,16 @@ impl NodeState {
             .collect();
         parts.sort_by_key(|(role, ..)| *role);
         parts
+    }
+}
+
+/// Parses the output of `uname -m`, or the flavour in the name of a Debian kernel.
+fn parse_arch(name: &str) -> Option<Arch> {
+    match name {
+        "x86_64" | "amd64" => Some(Arch::Amd64),
+        "aarch64" | "arm64" => Some(Arch::Arm64),
+        "armv7l" | "armmp" => Some(Arch::Armhf),
+        _ => None,
     }
 }
 
@@ -371,6 +328,7 @@ pub(super) fn sums(text: &str) -> BTreeMap<String, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use imgbuild_formats::boot_partition::BootAttempts;
 
     #[test]
     fn parses_the_agents_state() {
@@ -418,7 +376,7 @@ mod tests {
             "running 2\nloader systemd-boot\n{factory}{entries}{}part 2 back - -\n",
             lists(&[1, 2, 3])
         ));
-        assert_eq!((uefi.fallback(2), uefi.fallback(1)), (Some(1), Some(2)));
+        assert_eq!((uefi.fallback(2), uefi.fallback(1)), (Some(1), None));
         assert!(uefi.generations[&2].is_rollback && !uefi.generations[&1].is_rollback);
         let pi = state(format!(
             "running 2\nchosen 2 2 0\n{factory}{}",

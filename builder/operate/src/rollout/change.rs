@@ -2,9 +2,11 @@
 
 use crate::addresses::{Addresses, MemberAddress};
 use crate::api::{EndpointStatus, EtcdClient};
-use crate::node::{RemoteNode, SshKeys};
-use imgbuild_base::{AnyError, Events};
+use crate::node::{NodeState, RemoteNode, SshKeys};
+use imgbuild_base::{AnyError, Events, Failure};
+use imgbuild_engine::project::request::Request;
 use imgbuild_recipe::Recipe;
+use imgbuild_recipe::resolved::Node;
 use std::time::Duration;
 
 /// When non-members are changed, relative to the members.
@@ -20,7 +22,7 @@ pub enum ClientOrder {
 pub struct RolloutOptions {
     /// Whether the cluster may become unavailable if it has no member to spare.
     pub may_interrupt: bool,
-    /// Nodes whose failed checks do not keep others from stopping.
+    /// Nodes that do not keep others from stopping, whatever their state.
     pub ignore_unhealthy: Vec<String>,
     /// Whether nodes restart without running their `before_restart` commands.
     pub skip_before_restart: bool,
@@ -38,6 +40,40 @@ impl Default for RolloutOptions {
             patience: Duration::from_secs(600),
             clients: ClientOrder::First,
         }
+    }
+}
+
+impl RolloutOptions {
+    pub(super) fn ignores(&self, node: &str) -> bool {
+        self.ignore_unhealthy.iter().any(|name| name == node)
+    }
+
+    /// Returns the request's nodes. If that is the whole cluster, the ignored ones are left out.
+    pub(crate) fn choose_nodes<'r>(&self, request: &'r Request) -> Result<Vec<&'r Node>, AnyError> {
+        self.check_names(&request.project.recipe)?;
+        let mut nodes = request.nodes();
+        let is_ignored = |node: &&Node| self.ignores(node.name.as_str());
+        if nodes.len() < request.project.recipe.nodes.len() || nodes.iter().all(is_ignored) {
+            return Ok(nodes);
+        }
+        for node in nodes.extract_if(.., |node| is_ignored(node)) {
+            let text = format!("leaving out {}, as --ignore-unhealthy names it", node.name);
+            request.events.warn_once(text);
+        }
+        Ok(nodes)
+    }
+
+    pub(super) fn check_names(&self, recipe: &Recipe) -> Result<(), AnyError> {
+        let names: Vec<&str> = recipe.nodes.iter().map(|it| it.name.as_str()).collect();
+        let mut ignored = self.ignore_unhealthy.iter();
+        let Some(unknown) = ignored.find(|name| !names.contains(&name.as_str())) else {
+            return Ok(());
+        };
+        let error = Failure::Usage.error(format!("the recipe has no node {unknown}"));
+        Err(error.hint(format!(
+            "pass one of these to --ignore-unhealthy: {}",
+            names.join(", ")
+        )))
     }
 }
 
@@ -101,6 +137,9 @@ pub(crate) trait Change {
     type Prepared;
 
     fn node(&self) -> RemoteNode<'_>;
+
+    /// The state for which the change was planned. It is not made in any other.
+    fn planned_state(&self) -> &NodeState;
 
     fn impact(&self) -> Impact;
 

@@ -2,11 +2,13 @@
 //! Automatic updates take the same steps on the node (`overlays/updates/update`).
 
 mod change;
+mod progress;
 mod spare;
 mod wait;
 
 pub(crate) use change::{Change, Impact, RolloutContext};
 pub use change::{ClientOrder, RolloutOptions};
+pub(crate) use progress::{Ending, RolloutProgress};
 
 use crate::leadership::move_leader;
 use crate::maintenance_lock::{MaintenanceLock, MaintenanceLockError};
@@ -15,15 +17,9 @@ use crate::patience::with_progress;
 use crate::survey::{Survey, SurveyedMember};
 use crate::unfinished::Unfinished;
 use imgbuild_base::{AnyError, Failure, event::Unit, with_causes};
-use std::time::{Duration, Instant};
+use progress::ChangedNode;
+use std::time::Instant;
 use wait::{Baseline, Verdict};
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct ChangedNode {
-    pub(crate) node: String,
-    pub(crate) generation: u32,
-    pub(crate) took: Duration,
-}
 
 /// A rollout in progress. It holds the maintenance lock until it is dropped.
 pub(crate) struct Rollout<'a> {
@@ -37,7 +33,7 @@ pub(crate) struct Rollout<'a> {
 impl<'a> Rollout<'a> {
     /// Takes the maintenance lock in the name of `command`.
     pub(crate) fn begin(cx: RolloutContext<'a>, command: &str) -> Result<Self, AnyError> {
-        check_ignored_nodes(cx)?;
+        cx.options.check_names(cx.recipe)?;
         let unfinished = Unfinished::begin();
         let survey = Survey::take(cx.client, &cx.addresses.members);
         let lock = acquire_lock(cx, &survey, command)?;
@@ -50,24 +46,62 @@ impl<'a> Rollout<'a> {
     }
 
     /// Makes the changes, and stops at the first failure. Finished nodes stay finished.
-    pub(crate) fn run(&self, changes: &[impl Change]) -> Result<Vec<ChangedNode>, AnyError> {
-        let mut done = Vec::new();
-        for change in self.order(changes) {
+    pub(crate) fn run(
+        &self,
+        changes: &[impl Change],
+        progress: &mut RolloutProgress,
+    ) -> Result<Ending, AnyError> {
+        let ordered = self.order(changes, &progress.postponed);
+        for (index, (change, _)) in ordered.iter().enumerate() {
             let (node, started) = (change.node(), Instant::now());
-            let generation = self.roll(change)?;
+            let mut unrepaired = Vec::new();
+            let generation = match self.roll(*change, &mut unrepaired) {
+                Ok(generation) => generation,
+                Err(error) => {
+                    let rest = ordered.iter().skip(index + 1);
+                    let rest = rest.map(|(other, problems)| (other.node().name, &problems[..]));
+                    return progress.postpone(node.name, &unrepaired, rest, error, self.cx.events);
+                }
+            };
             self.unfinished.done(node.name);
-            done.push(ChangedNode {
+            progress.done.push(ChangedNode {
                 node: node.name.to_owned(),
                 generation,
                 took: started.elapsed(),
             });
         }
-        Ok(done)
+        Ok(Ending::Finished)
     }
 
-    fn roll(&self, change: &impl Change) -> Result<u32, AnyError> {
+    /// Fails if a node no longer runs its new generation, or else the given one. Its lock may have
+    /// been lost while the others were changed.
+    pub(crate) fn verify<'n>(
+        &self,
+        expected: impl Iterator<Item = (RemoteNode<'n>, u32)>,
+        progress: &RolloutProgress,
+    ) -> Result<(), AnyError> {
+        let expected: Vec<_> = expected.collect();
+        if expected.len() == 1 {
+            return Ok(());
+        }
+        let states = ask_each(&expected, |(node, _)| node.health());
+        for ((node, unchanged), state) in expected.iter().zip(states) {
+            let done = progress.done.iter().rfind(|done| done.node == node.name);
+            let generation = done.map_or(*unchanged, |done| done.generation);
+            let state = state?;
+            if state.running != generation || state.is_changing() {
+                return Err(NodeError::Changed(node.name.to_owned()).into());
+            }
+        }
+        Ok(())
+    }
+
+    /// Changes one node. If it rolls back only because of checks that it failed before too, those are
+    /// put into `unrepaired`.
+    fn roll(&self, change: &impl Change, unrepaired: &mut Vec<Problem>) -> Result<u32, AnyError> {
         let (node, impact) = (change.node(), change.impact());
         let problems = self.check_spare(&node, impact)?;
+        node.hold_unchanged(change.planned_state())?;
         let prepared = change.prepare()?;
         let record = self.record(&node, impact, problems)?;
         let generation = self.finish_on_error(&node, || {
@@ -77,8 +111,10 @@ impl<'a> Rollout<'a> {
             let generation = change.apply(&prepared)?;
             let verdict = self.wait(&node, generation, impact, &record);
             if matches!(verdict, Verdict::Healthy | Verdict::Irreversible(_)) {
-                self.reclaim(&node, impact, &record)?;
+                self.reclaim(change, generation, &record)?;
                 change.confirm(&prepared, generation)?;
+            } else if impact.is_trial {
+                *unrepaired = verdict.unrepaired_checks(&record.baseline);
             }
             verdict.into_result(node.name, impact)?;
             task.done();
@@ -100,10 +136,15 @@ impl<'a> Rollout<'a> {
         })
     }
 
-    /// Orders the changes: interrupted ones, unhealthy nodes, non-members, and the leader last.
-    fn order<'c, C: Change>(&self, changes: &'c [C]) -> Vec<&'c C> {
+    /// Orders the changes: interrupted ones, unhealthy nodes, non-members, the leader, and last the
+    /// postponed ones. Each comes with its node's problems.
+    fn order<'c, C: Change>(
+        &self,
+        changes: &'c [C],
+        postponed: &[String],
+    ) -> Vec<(&'c C, Vec<Problem>)> {
         if let [only] = changes {
-            return vec![only];
+            return vec![(only, Vec::new())];
         }
         let nodes: Vec<_> = changes.iter().map(Change::node).collect();
         let problems = with_progress("checking the nodes", self.cx.events, || {
@@ -122,9 +163,20 @@ impl<'a> Rollout<'a> {
             let leader = self.survey.leader;
             let leads = leader.is_some() && member.and_then(SurveyedMember::id) == leader;
             let is_new = !change.impact().is_resumed;
-            (is_new, !is_down, !is_unhealthy, is_late, leads)
+            let is_postponed = postponed.iter().any(|it| it == name);
+            // A node on trial keeps all others from stopping.
+            let can_wait = !change.planned_state().on_trial;
+            (
+                is_postponed,
+                can_wait,
+                is_new,
+                !is_down,
+                !is_unhealthy,
+                is_late,
+                leads,
+            )
         });
-        ordered.into_iter().map(|(change, _)| change).collect()
+        ordered
     }
 
     /// Fails unless the cluster can spare the node. Returns the node's problems.
@@ -250,11 +302,18 @@ impl<'a> Rollout<'a> {
     /// agent could not keep it.
     fn reclaim(
         &self,
-        node: &RemoteNode<'_>,
-        impact: Impact,
+        change: &impl Change,
+        generation: u32,
         record: &Record,
     ) -> Result<(), NodeError> {
-        node.hold()?;
+        let (node, impact) = (change.node(), change.impact());
+        let state = node.renew_hold()?;
+        // Another command may have taken over while the node was not locked.
+        if state.running != generation
+            || state.next() > generation.max(change.planned_state().next())
+        {
+            return Err(NodeError::Changed(node.name.to_owned()));
+        }
         if record.is_missing && (impact.stops_services || impact.is_resumed) {
             node.schedule_after_restart()?;
         }
@@ -288,19 +347,6 @@ struct Record {
     current: Vec<Problem>,
     /// Whether the node does not know that it is in a rollout.
     is_missing: bool,
-}
-
-fn check_ignored_nodes(cx: RolloutContext<'_>) -> Result<(), AnyError> {
-    let names: Vec<&str> = cx.recipe.nodes.iter().map(|it| it.name.as_str()).collect();
-    let mut ignored = cx.options.ignore_unhealthy.iter();
-    let Some(unknown) = ignored.find(|name| !names.contains(&name.as_str())) else {
-        return Ok(());
-    };
-    let error = Failure::Usage.error(format!("the recipe has no node {unknown}"));
-    Err(error.hint(format!(
-        "pass one of these to --ignore-unhealthy: {}",
-        names.join(", ")
-    )))
 }
 
 /// There is no lock without a quorum, when no other process can take it either, and none with

@@ -1,6 +1,6 @@
 //! Decides whether the cluster can do without a node for a while.
 
-use super::change::{Impact, RolloutContext};
+use super::change::{Impact, RolloutContext, RolloutOptions};
 use crate::api::AlarmKind;
 use crate::node::{Problem, ProblemKind, RemoteNode, ask_each};
 use crate::patience::{Waited, wait_for};
@@ -29,7 +29,8 @@ pub(super) fn check_etcd(
         if survey.named(node).is_some_and(|own| own.answer.is_err()) {
             return Waited::Done(false);
         }
-        etcd_trouble(&survey).map_or(Waited::Done(survey.spare() == Some(0)), Waited::NotYet)
+        etcd_trouble(&survey, cx.options)
+            .map_or(Waited::Done(survey.spare() == Some(0)), Waited::NotYet)
     })
     .map_err(|why| {
         let error = Failure::Cluster.error(format!("the cluster is not healthy: {why}"));
@@ -71,7 +72,10 @@ pub(super) fn check_peers(
         }
         return Ok(());
     }
-    let look = || find_unhealthy().map_or(Waited::Done(()), Waited::NotYet);
+    let look = || {
+        let found = find_unhealthy().or_else(|| find_trial(cx, node, &peers));
+        found.map_or(Waited::Done(()), Waited::NotYet)
+    };
     wait_for("checking the other nodes", UNHEALTHY_GRACE, cx.events, look).map_err(
         |(peer, problem)| {
             let error = Failure::Cluster.error(format!(
@@ -83,6 +87,40 @@ pub(super) fn check_peers(
             ))
         },
     )
+}
+
+/// Returns a member or one of `peers` that is on trial, and so may reboot at any moment.
+fn find_trial<'a>(
+    cx: RolloutContext<'a>,
+    node: &str,
+    peers: &[RemoteNode<'a>],
+) -> Option<(&'a str, Problem)> {
+    let is_up = |name| cx.member_status(name).is_some();
+    let (is_member, is_needed) = (cx.member(node).is_some(), is_up(node));
+    // Restarting a member that is already down does no harm.
+    if is_member && !is_needed {
+        return None;
+    }
+    let others = cx.recipe.nodes.iter().filter_map(|other| {
+        let name = other.name.as_str();
+        let counts =
+            peers.iter().any(|it| it.name == name) || is_member && cx.member(name).is_some();
+        let is_asked = counts && other.access.deploy && name != node && !cx.options.ignores(name);
+        is_asked.then(|| RemoteNode::find(name, cx.addresses, cx.keys).ok())?
+    });
+    let others: Vec<RemoteNode<'a>> = others.collect();
+    let states = ask_each(&others, RemoteNode::health);
+    others.iter().zip(states).find_map(|(other, state)| {
+        let why = match state {
+            Ok(state) if state.on_trial => format!("generation {} is on trial", state.running),
+            // The change on trial may be what keeps ssh from responding.
+            Err(error) if error.is_transient() && is_up(other.name) => {
+                format!("cannot check whether it is on trial: {}", error.reason())
+            }
+            _ => return None,
+        };
+        Some((other.name, Problem::new(ProblemKind::Unfinished, why)))
+    })
 }
 
 /// Whether a node with this problem keeps the others from stopping.
@@ -98,8 +136,10 @@ fn peers<'a>(cx: RolloutContext<'a>, node: &str) -> Result<Vec<RemoteNode<'a>>, 
     let mut peers = Vec::new();
     for peer in &cx.recipe.nodes {
         let name = peer.name.as_str();
-        let is_ignored = cx.options.ignore_unhealthy.iter().any(|it| it == name);
-        if name == node || is_ignored || peer.checks.is_empty() && peer.after_restart.is_empty() {
+        if name == node
+            || cx.options.ignores(name)
+            || peer.checks.is_empty() && peer.after_restart.is_empty()
+        {
             continue;
         }
         // `imgbuild run --node` starts only some nodes.
@@ -115,14 +155,16 @@ fn peers<'a>(cx: RolloutContext<'a>, node: &str) -> Result<Vec<RemoteNode<'a>>, 
 }
 
 /// Returns the reason why no member may be stopped now, if any.
-fn etcd_trouble(survey: &Survey) -> Option<String> {
+fn etcd_trouble(survey: &Survey, options: &RolloutOptions) -> Option<String> {
     // Ignore NOSPACE: a full database accepts no writes anyway, and the deploy may be raising its
     // quota.
     let is_corrupt = |kind| kind == AlarmKind::Corrupt;
     if survey.alarms.iter().any(|alarm| is_corrupt(alarm.kind)) {
         return Some("a member's data is inconsistent with the others".to_owned());
     }
-    if let Some(silent) = survey.members.iter().find(|member| member.answer.is_err()) {
+    let is_silent =
+        |member: &&SurveyedMember| member.answer.is_err() && !options.ignores(&member.name);
+    if let Some(silent) = survey.members.iter().find(is_silent) {
         return Some(format!("{} does not respond", silent.name));
     }
     let is_learner = |member: &&SurveyedMember| {

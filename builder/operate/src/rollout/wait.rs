@@ -40,7 +40,7 @@ impl Baseline {
     }
 }
 
-/// The end of a wait. Each variant but the first has the problems that were last seen.
+/// The end of a wait. The problems are those that were last seen.
 pub(super) enum Verdict {
     Healthy,
     /// The node is back on this generation.
@@ -48,12 +48,30 @@ pub(super) enum Verdict {
     /// The previous etcd could no longer read the data, so the generation must be kept.
     Irreversible(Vec<Problem>),
     Unhealthy(Vec<Problem>),
+    /// Another command has changed the node.
+    Replaced,
 }
 
 impl Verdict {
+    /// Returns the checks that caused a rollback, if the node failed all of them before too.
+    pub(super) fn unrepaired_checks(&self, baseline: &Baseline) -> Vec<Problem> {
+        let Self::RolledBack(_, problems) = self else {
+            return Vec::new();
+        };
+        // Other kinds of problems appear whenever a node goes down to roll back.
+        let mut causes = problems.clone();
+        causes.retain(|it| it.kind == ProblemKind::Check || it.kind.is_unit());
+        let is_old = |it: &Problem| !it.kind.is_unit() && it.is_among(&baseline.problems);
+        if !causes.iter().all(is_old) {
+            causes.clear();
+        }
+        causes
+    }
+
     pub(super) fn into_result(self, node: &str, impact: Impact) -> Result<(), AnyError> {
         let (what, problems, boot) = match self {
             Self::Healthy => return Ok(()),
+            Self::Replaced => return Err(NodeError::Changed(node.to_owned()).into()),
             Self::RolledBack(to, problems) => {
                 let what = format!("rolled back to generation {to}");
                 (what, problems, " --previous")
@@ -119,6 +137,9 @@ pub(super) fn until_healthy(
             continue;
         };
         let has_rebooted = now.id != baseline.boot_id;
+        if now.generation > generation {
+            return Verdict::Replaced;
+        }
         if has_rebooted && now.generation != generation {
             return Verdict::RolledBack(now.generation, seen);
         }

@@ -4,7 +4,7 @@ use super::common::{BuildArgs, KeyArgs};
 use super::complete;
 use super::values::number;
 use clap::{Args, ValueEnum};
-use imgbuild_operate::deploy::{DeployGoal, DeployOptions};
+use imgbuild_operate::deploy::{DeployGoal, DeployOptions, DeployScope};
 use imgbuild_operate::member::MemberChange;
 use imgbuild_operate::renew::{RenewOptions, ReplaceCa};
 use imgbuild_operate::rollout::RolloutOptions;
@@ -152,7 +152,9 @@ impl NodesArgs {
 /// Options of the commands that stop one node at a time.
 #[derive(Args, Debug, Clone)]
 pub(crate) struct UnhealthyArgs {
-    /// Stop other nodes even if this one fails its checks; can be repeated.
+    /// Proceed although this node is unhealthy or off; can be repeated.
+    ///
+    /// `deploy` and `reboot` of the whole cluster leave it out.
     #[arg(long, value_name = "NODE", add = complete::nodes())]
     ignore_unhealthy: Vec<String>,
 }
@@ -228,6 +230,7 @@ impl DeployArgs {
             } else {
                 DeployGoal::Built
             },
+            scope: DeployScope::WithoutIgnored,
             always_reboot: self.reboot,
             dry_run: self.dry_run,
             may_change_kernel: self.allow_kernel_change,

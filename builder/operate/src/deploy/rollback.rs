@@ -1,0 +1,90 @@
+//! Plans the rollback of a node.
+
+use super::boot_chain::BootChainUpdate;
+use super::packages::Layer;
+use super::plan::DeployPlanner;
+use super::source::{DeploySource, no_previous_generation};
+use super::{Changes, Effect, NodePlan, versions};
+use crate::node::{FileRole, NodeState, RemoteNode};
+use crate::stage::RebootReason;
+use crate::survey::SurveyedMember;
+use imgbuild_base::{AnyError, EtcdNote};
+use imgbuild_recipe::values::EtcdVersion;
+
+impl<'a> DeployPlanner<'a> {
+    /// Plans to undo the unfinished change of a node, or else its last one. A node that has already
+    /// rolled back on request needs nothing.
+    pub(super) fn plan_rollback(&self, name: &'a str) -> Result<NodePlan<'a>, AnyError> {
+        let (node, state) = self.inspect_node(name)?;
+        let running = state.generations.get(&state.running);
+        let is_rollback = running.is_some_and(|running| running.is_rollback);
+        let (number, changes) = if is_rollback && state.on_trial && state.applying.is_none() {
+            (state.running, Changes::new(Effect::AwaitConfirmation))
+        } else if is_rollback && !state.is_changing() {
+            (state.running, Changes::new(Effect::Nothing))
+        } else {
+            let before = if state.is_changing() {
+                state.proven()
+            } else {
+                state.fallback(state.running)
+            };
+            let before = before.ok_or_else(|| no_previous_generation(name))?;
+            self.check_version(&node, &state, before)?;
+            let mut changes = Changes::new(Effect::Restart);
+            changes.what.push(format!("back to generation {before}"));
+            changes.require_reboot(RebootReason::Rollback, None);
+            (before, changes)
+        };
+        let target = state.generations.get(&number).map(Layer::of_generation);
+        self.with_upload(NodePlan {
+            packages: self.packages(&node, &state, &target.unwrap_or_default())?,
+            node,
+            state,
+            source: DeploySource::Before(number),
+            boot_chain: BootChainUpdate::default(),
+            upload: None,
+            changes,
+        })
+    }
+
+    /// Rejects an earlier generation whose etcd cannot read the current data.
+    fn check_version(
+        &self,
+        node: &RemoteNode<'_>,
+        state: &NodeState,
+        before: u32,
+    ) -> Result<(), AnyError> {
+        let seen = self
+            .survey
+            .members
+            .iter()
+            .find(|member: &&SurveyedMember| member.name == node.name);
+        let answer = seen.and_then(|seen| seen.answer.as_ref().ok());
+        let layers = |number| -> Vec<_> {
+            let generation = state.generations.get(&number);
+            generation
+                .into_iter()
+                .flat_map(|it| &it.parts)
+                .filter(|(role, ..)| *role == FileRole::Layer)
+                .collect()
+        };
+        let running: Vec<_> = layers(state.running).iter().map(|part| part.1).collect();
+        for (_, digest, path) in layers(before) {
+            if running.contains(digest) {
+                continue;
+            }
+            let note = node.origin(path, state)?;
+            if let (Some(answer), Some(to)) = (answer, note.as_deref().and_then(version)) {
+                versions::check(&answer.status, to)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Parses the upstream version from a layer's etcd origin note.
+fn version(note: &str) -> Option<EtcdVersion> {
+    serde_json::from_str::<EtcdNote>(note)
+        .ok()?
+        .upstream_version()
+}
