@@ -18,6 +18,7 @@ mod pipelines;
 mod platforms;
 mod power;
 mod secured;
+mod sequences;
 mod services;
 mod upgrades;
 mod walkthroughs;

@@ -41,7 +41,7 @@ fn failing_command_stops_the_deploy_before_the_restart() {
     ];
     assert_says(&error, &expected);
     assert_eq!(nodes.get("imgbuild/updates/turn"), "");
-    assert_eq!(on_node("ls /run/initramfs/boot/generations"), "1\n");
+    assert_eq!(on_node("ls /run/initramfs/boot/generations"), "1\nstates\n");
 
     assert_eq!(deploy("--skip-before-restart")["generation"], 2);
     on_node("touch /var/replica");

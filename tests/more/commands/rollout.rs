@@ -221,3 +221,37 @@ fn reboot_resumes_and_shutdown_hands_over() {
         &["etcd-0 does not respond", "etcd-1 does not respond"],
     );
 }
+
+#[test]
+fn repair_of_a_shared_fault_finds_its_order_and_ignored_nodes_are_left_out() {
+    let cluster = Cluster::start(3);
+    // Every node needs the repair on etcd-2, as a replica needs its primary. A failure ends a trial.
+    let check = "if [ -e /etc/repaired ] && [ $(cat /etc/hostname) = etcd-2 ]; then etcdctl put primary up; fi; \
+                 [ -z \"$(etcdctl get primary)\" ] || exit 0; \
+                 if [ -e /run/asked ]; then systemctl reboot; fi; \
+                 [ ! -e /run/imgbuild/trial ] || : >/run/asked; false";
+    let names = ["etcd-0", "etcd-1", "etcd-2"];
+    for node in names {
+        cluster.sh(node, &format!("echo '{check}' >/var/check"));
+    }
+    cluster.extend_recipe("[[file]]\npath = '/etc/repaired'\ncontent = 'yes'\nrestart = []\n");
+    let output = run(&mut cluster.nodes.imgbuild("deploy"));
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{printed}");
+    assert_says(
+        &printed,
+        &[
+            "rolled back to generation 0",
+            "may have to be repaired first",
+        ],
+    );
+    for node in names {
+        assert_eq!(cluster.sh(node, "cat /etc/repaired; rm /var/check"), "yes");
+    }
+
+    cluster.nodes.switch_off("etcd-2");
+    cluster.extend_recipe("[[file]]\npath = '/etc/repaired'\ncontent = 'again'\nrestart = []\n");
+    let deployed = cluster.json("deploy --ignore-unhealthy etcd-2");
+    assert_eq!(deployed["nodes"].as_array().unwrap().len(), 2);
+    assert_eq!(cluster.sh("etcd-1", "cat /etc/repaired"), "again");
+}

@@ -56,7 +56,7 @@ fn roll_back(recipe: &Path, out: &Path) {
         ..DeployOptions::default()
     };
     let stages = RefCell::new(Vec::new());
-    let done = deploy::run(&source.request().unwrap(), options, &|stage| {
+    let done = deploy::run(&source.request().unwrap(), options, &|| Ok(()), &|stage| {
         stages.borrow_mut().push(match stage {
             Stage::Planned([node]) => format!("{} of {}", node.changes.join(", "), node.node),
             Stage::Updated(count) => format!("{count} updated"),

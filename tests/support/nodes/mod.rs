@@ -9,6 +9,7 @@ pub mod loopback;
 pub mod namespaces;
 pub mod programs;
 pub mod sandbox;
+pub mod sequences;
 pub mod small_members;
 pub mod systems;
 pub mod writing_client;

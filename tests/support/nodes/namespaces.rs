@@ -1,5 +1,5 @@
 //! Runs the nodes of vm-3node or a similar recipe in namespaces instead of VMs. They start within
-//! seconds, and commands such as `imgbuild deploy` manage them over ssh. See `namespaces.sh`.
+//! seconds, and commands such as `imgbuild deploy` manage them over ssh. See `namespaces/run.sh`.
 
 use crate::support::{extract_boot, imgbuild, must, repository, run, scratch};
 use nix::sched::{CloneFlags, setns};
@@ -9,7 +9,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 /// Node names and addresses from the recipe.
-const NODES: [(&str, &str); 3] = [
+pub const NODES: [(&str, &str); 3] = [
     ("etcd-0", "10.40.0.10"),
     ("etcd-1", "10.40.0.11"),
     ("etcd-2", "10.40.0.12"),
@@ -53,6 +53,25 @@ impl Machines {
         machines
     }
 
+    /// Starts all three nodes, each with `uefi` or `bios`, and shortens the pauses of their scripts.
+    /// Does not wait for etcd.
+    #[track_caller]
+    pub fn start_in_a_hurry(recipe: &Path, images: &Path, firmware: [&str; 3]) -> Self {
+        let dir = scratch();
+        fs_err::write(dir.path().join("hurry"), "").unwrap();
+        for ((name, _), firmware) in NODES.into_iter().zip(firmware) {
+            fs_err::create_dir(dir.path().join(name)).unwrap();
+            fs_err::write(
+                dir.path().join(name).join("firmware"),
+                format!("{firmware}\n"),
+            )
+            .unwrap();
+        }
+        let mut machines = Self::set_up(dir, recipe, images, &NODES);
+        machines.out = recipe.with_file_name("out");
+        machines
+    }
+
     /// Sets up all three nodes without starting any.
     #[track_caller]
     pub fn switched_off(recipe: &Path, out: &Path) -> Self {
@@ -69,7 +88,7 @@ impl Machines {
         let mut holder = Command::new("unshare");
         holder.args(["--net", "--mount", "--pid", "--fork", "--kill-child"]);
         holder.args(["--mount-proc", "sh"]);
-        holder.arg(repository().join("tests/support/nodes/namespaces.sh"));
+        holder.arg(repository().join("tests/support/nodes/namespaces/run.sh"));
         holder.arg(dir.path()).arg("10.40.0.1");
         for (name, address) in nodes {
             let boot = dir.path().join(format!("{name}.boot"));
@@ -184,6 +203,35 @@ impl Machines {
     /// Powers a node back on.
     pub fn switch_on(&self, name: &str) {
         fs_err::remove_file(self.dir.path().join(name).join("off")).unwrap();
+    }
+
+    pub fn is_switched_off(&self, name: &str) -> bool {
+        self.dir.path().join(name).join("off").exists()
+    }
+
+    /// Whether a node has booted, and has not begun to go down.
+    pub fn is_on(&self, name: &str) -> bool {
+        self.dir.path().join(name).join("on").exists()
+    }
+
+    /// Lets the timer of a node's trial expire: that of the initramfs, or else systemd's.
+    pub fn end_trial(&self, name: &str) {
+        let script = "if [ -p /run/imgbuild/trial ]; then : >/run/reboot; else sh /run/timer; fi";
+        let mut shell = self.command_from(name, "chroot");
+        shell.arg(self.dir.path().join(name).join("root"));
+        // The reboot may kill it.
+        run(shell
+            .args(["/bin/sh", "-c", script])
+            .env("PATH", "/usr/sbin:/usr/bin"));
+    }
+
+    /// Returns a line `NODE OTHER` for each time since the last call that a command has stopped a node
+    /// while another was down or on trial.
+    pub fn take_risky_stops(&self) -> String {
+        let file = self.dir.path().join("stops");
+        let stops = fs_err::read_to_string(&file).unwrap_or_default();
+        let _ = fs_err::remove_file(file);
+        stops
     }
 
     /// Waits until `status` reports no urgent problems.

@@ -1,25 +1,23 @@
-//! Runs each node's real system from its image in namespaces on the host, without a VM. The
-//! firmware, boot loader and initramfs are emulated following systemd-boot(7) and
-//! `overlays/initramfs/init`, as is systemd starting etcd and the update health check. This lets
-//! many nodes update concurrently, and be powered off at critical moments, for only the cost of
-//! their processes.
+//! Nodes in namespaces without an ssh server, whose every step the test takes itself. This lets many
+//! nodes update concurrently, and be powered off at critical moments. See `namespaces/node.sh`.
 
 use crate::support::fixtures::inputs::files_below;
-use crate::support::{extract_boot, must, run, unsquash};
+use crate::support::{extract_boot, must, repository, run};
 use std::collections::BTreeSet;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
+
+fn node_script() -> PathBuf {
+    repository().join("tests/support/nodes/namespaces/node.sh")
+}
 
 /// The nodes' shared namespaces: a network that has the router's address, and all mounts.
 pub struct Site {
     dir: tempfile::TempDir,
     holder: Child,
-    /// Names of the layers that are already unpacked.
-    unpacked: Mutex<BTreeSet<String>>,
     away: AtomicUsize,
     /// Peak number of nodes that were down at once.
     most: AtomicUsize,
@@ -28,15 +26,7 @@ pub struct Site {
 impl Site {
     /// Creates a network with the given router address.
     pub fn new(dir: tempfile::TempDir, router: &str) -> Self {
-        let script = r#"
-            mkdir -p /run/netns
-            mount -t tmpfs names /run/netns
-            ip link set lo up
-            ip addr add "$2/32" dev lo
-            echo 1 >/proc/sys/net/ipv4/ip_forward
-            touch "$1"
-            exec sleep infinity
-        "#;
+        let script = r#"sh "$3" router "$2"; touch "$1"; exec sleep infinity"#;
         let ready = dir.path().join("ready");
         let holder = Command::new("unshare")
             .args([
@@ -50,6 +40,7 @@ impl Site {
             .args(["sh", "-euc", script, "sh"])
             .arg(&ready)
             .arg(router)
+            .arg(node_script())
             .stdin(Stdio::null())
             .spawn()
             .unwrap();
@@ -61,7 +52,6 @@ impl Site {
         Self {
             dir,
             holder,
-            unpacked: Mutex::default(),
             away: AtomicUsize::new(0),
             most: AtomicUsize::new(0),
         }
@@ -111,23 +101,12 @@ impl Site {
 
     /// Returns the last lines of each member's log.
     fn logs(&self) -> String {
-        let script = "tail -n 3 \"$1\"/*/etcd.log";
+        let script = "tail -n 3 \"$1\"/*/var/etcd.log";
         must(
             Command::new("sh")
                 .args(["-c", script, "sh"])
                 .arg(self.path()),
         )
-    }
-
-    fn unpack(&self, layer: &Path) -> PathBuf {
-        let name = layer.file_name().unwrap().to_str().unwrap().to_owned();
-        fs_err::create_dir_all(self.path().join("layers")).unwrap();
-        let to = self.path().join("layers").join(&name);
-        let mut unpacked = self.unpacked.lock().unwrap();
-        if unpacked.insert(name) {
-            unsquash(layer, &to);
-        }
-        to
     }
 }
 
@@ -144,8 +123,6 @@ pub struct Node<'a> {
     site: &'a Site,
     pub name: String,
     dir: PathBuf,
-    etcd: Option<Child>,
-    pub generation: u32,
     pub words: String,
     /// An older update script that the node was built with. Releases replace only the agent.
     pub older: Option<PathBuf>,
@@ -166,39 +143,14 @@ impl<'a> Node<'a> {
     pub fn new(site: &'a Site, name: &str, address: &str, image: &Path) -> Self {
         let dir = site.path().join(name);
         extract_boot(image, &dir.join("card"));
-        for empty in ["boot", "root", "var"] {
-            fs_err::create_dir_all(dir.join(empty)).unwrap();
-        }
-        // Use a separate file system so that it can be remounted. The agent syncs its device, which
-        // must therefore exist.
-        let script = r#"
-            mount -t tmpfs /etc/hostname "$1/boot"
-            cp -r "$1/card/." "$1/boot"
-            ip netns add "$2"
-            ip link add "$2" type veth peer name eth0 netns "$2"
-            ip link set "$2" up
-            ip route add "$3" dev "$2"
-            router=$(ip -o -4 addr show dev lo scope global)
-            router=${router#*inet }
-            router=${router%%/*}
-            on() { nsenter --net="/run/netns/$node" "$@"; }
-            node=$2
-            on ip link set lo up
-            on ip addr add "$3/32" dev eth0
-            on ip link set eth0 up
-            on ip route add "$router" dev eth0
-            on ip route add default via "$router"
-        "#;
         let mut plug = site.command("sh");
-        plug.args(["-euc", script, "sh"]).arg(&dir);
-        must(plug.args([name, address]));
+        plug.arg(node_script()).arg("plug").arg(&dir);
+        must(plug.arg(address).arg(dir.join("card")));
         fs_err::remove_dir_all(dir.join("card")).unwrap();
         Self {
             site,
             name: name.to_owned(),
             dir,
-            etcd: None,
-            generation: 0,
             words: String::new(),
             older: None,
             publishes: false,
@@ -212,101 +164,19 @@ impl<'a> Node<'a> {
         Path::new(&root).join(below).join("boot")
     }
 
-    /// Selects a boot entry like systemd-boot does and counts the attempt. Returns whether the
-    /// entry is on trial.
-    fn choose(&mut self) -> bool {
-        let entries = self.boot().join("loader/entries");
-        let names = fs_err::read_dir(&entries).unwrap();
-        let mut found: Vec<(bool, u32, String)> = names
-            .map(|entry| entry.unwrap().file_name().into_string().unwrap())
-            .filter_map(|name| {
-                let plain = name.strip_suffix(".conf")?;
-                let (number, tries) = plain.split_once('+').unwrap_or((plain, "-"));
-                Some((!tries.starts_with('0'), number.parse().ok()?, name))
-            })
-            .collect();
-        found.sort();
-        let (_, number, name) = found.pop().unwrap();
-        let on_trial = name.contains('+');
-        let mut path = entries.join(&name);
-        if on_trial {
-            assert!(name.contains("+1."), "{name}: one try is given");
-            let counted = entries.join(format!("{number}+0-1.conf"));
-            fs_err::rename(&path, &counted).unwrap();
-            path = counted;
-        }
-        let entry = fs_err::read_to_string(path).unwrap();
-        let words = entry.lines().find_map(|line| line.strip_prefix("options "));
-        self.words = words.unwrap().to_owned();
-        self.generation = number;
-        on_trial
-    }
-
-    /// Returns the layers of the selected generation, lowest first.
-    fn layers(&self) -> Vec<PathBuf> {
-        let boot = self.boot();
-        if self.generation == 0 {
-            let entries = fs_err::read_dir(boot.join("layers")).unwrap();
-            let mut layers: Vec<PathBuf> = entries.map(|entry| entry.unwrap().path()).collect();
-            layers.sort();
-            return layers;
-        }
-        let list = boot.join(format!("generations/{}", self.generation));
-        let list = fs_err::read_to_string(list).unwrap();
-        list.lines()
-            .filter_map(|line| line.strip_prefix("layer "))
-            .map(|line| boot.join(line.split_once(' ').unwrap().1))
-            .collect()
+    fn switch(&self, action: &str) {
+        let mut shell = self.site.command("sh");
+        must(shell.arg(node_script()).arg(action).arg(&self.dir));
     }
 
     /// Powers the node on. A kernel with the argument `broken` fails to boot, which reboots the
     /// machine.
     pub fn start(&mut self) {
-        // The firmware can write to the partition even if the system left it read-only.
-        let mut writable = self.site.command("mount");
-        must(
-            writable
-                .args(["-o", "remount,rw"])
-                .arg(self.dir.join("boot")),
-        );
-        let mut on_trial = self.choose();
-        while self.words.contains("broken") {
-            on_trial = self.choose();
-        }
-        let layers = self.layers();
-        let lower: Vec<String> = layers
-            .iter()
-            .rev()
-            .map(|layer| self.site.unpack(layer).display().to_string())
-            .collect();
-        let script = r#"
-            cd "$1"
-            mkdir -p changes
-            mount -t tmpfs changes changes
-            mkdir changes/upper changes/work
-            mount -t overlay -o "lowerdir=$2,upperdir=changes/upper,workdir=changes/work" root root
-            mount --rbind /dev root/dev
-            mount -t proc proc root/proc
-            mount --bind var root/var
-            mount -t tmpfs run root/run
-            mkdir -p root/run/initramfs/boot root/run/imgbuild root/sys/firmware/efi root/tmp
-            mount --bind boot root/run/initramfs/boot
-            echo "$3" >root/run/imgbuild/generation
-            [ "$4" = false ] || : >root/run/imgbuild/trial
-            printf '#!/bin/sh\ncase "$*" in *reboot) : >/run/reboot ;; is-system-running) echo running ;; esac\n' >changes/systemctl
-            chmod 755 changes/systemctl
-            mount --bind changes/systemctl root/usr/bin/systemctl
-        "#;
-        must(
-            self.site
-                .command("sh")
-                .args(["-euc", script, "sh"])
-                .arg(&self.dir)
-                .arg(lower.join(":"))
-                .args([&self.generation.to_string(), &on_trial.to_string()]),
-        );
+        self.switch("start");
+        self.words = fs_err::read_to_string(self.root().join("run/booted/options")).unwrap();
         self.shorten();
-        self.start_etcd();
+        let _ = fs_err::remove_file(self.etcd_log());
+        must(self.chroot().args(["systemctl", "start", "etcd.service"]));
         if self.publishes {
             let program = self.program_of("imgbuild-update-health.service");
             let script = format!("{program} >/var/health.log 2>&1 &");
@@ -342,17 +212,8 @@ impl<'a> Node<'a> {
         self.boot().with_file_name("root")
     }
 
-    fn start_etcd(&mut self) {
-        let program = self.program_of("etcd.service");
-        let log = fs_err::File::create(self.dir.join("etcd.log")).unwrap();
-        let mut etcd = self.chroot();
-        etcd.args(["sh", "-c"]);
-        let limits = imgbuild_cluster::limits::PROGRAM;
-        etcd.arg(format!(
-            "mkdir -p -m 700 /var/lib/etcd; /{limits} start; exec {program}"
-        ));
-        etcd.stdin(Stdio::null()).stdout(Stdio::null());
-        self.etcd = Some(etcd.stderr(log.into_parts().0).spawn().unwrap());
+    fn etcd_log(&self) -> PathBuf {
+        self.dir.join("var/etcd.log")
     }
 
     /// Returns the `ExecStart` command of one of the node's units.
@@ -445,7 +306,7 @@ impl<'a> Node<'a> {
     /// Waits until the member logs that it is ready. etcdctl may only notice seconds later, by
     /// which time another node may have seen it and gone down.
     fn await_member(&self) {
-        let log = self.dir.join("etcd.log");
+        let log = self.etcd_log();
         let deadline = Instant::now() + Duration::from_secs(60);
         while !fs_err::read_to_string(&log).is_ok_and(|log| log.contains("ready to serve client")) {
             assert!(Instant::now() < deadline, "{}", self.site.logs());
@@ -454,23 +315,7 @@ impl<'a> Node<'a> {
     }
 
     pub fn stop(&mut self) {
-        let script = r#"
-            for process in /proc/[0-9]*; do
-                [ "$(readlink "$process/root")" != "$1/root" ] || kill -9 "${process#/proc/}"
-            done
-            cd "$1"
-            umount -R -l root
-            umount -l changes
-        "#;
-        must(
-            self.site
-                .command("sh")
-                .args(["-uc", script, "sh"])
-                .arg(&self.dir),
-        );
-        if let Some(mut etcd) = self.etcd.take() {
-            let _ = etcd.wait();
-        }
+        self.switch("stop");
     }
 
     /// Whether the node has requested a reboot.

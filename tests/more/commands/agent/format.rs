@@ -17,6 +17,12 @@ const ON_TRIAL: Choice = Choice {
     trial_seconds: Some(TRIAL.as_secs()),
 };
 
+const STATES: &str = "generations/states";
+
+fn pad_states(lines: &str) -> Vec<u8> {
+    format!("{lines:511}\n").into()
+}
+
 fn assert_boot_partition(node: &Sandbox, expected: &Files, when: &str) {
     let text = |files: &Files| -> BTreeMap<String, String> {
         files
@@ -64,18 +70,6 @@ fn run_pi_initramfs(node: &Sandbox) -> (String, Vec<String>) {
     (lines.next().unwrap(), lines.collect())
 }
 
-/// Simulates a trial boot of generation 1, which uses up its boot attempt.
-fn boot_on_trial(machine: Machine, node: &Sandbox) {
-    match machine {
-        Machine::Pi => assert_eq!(run_pi_initramfs(node).0, "1 yes 900"),
-        // Mirrors `overlays/vm/grub.cfg`.
-        Machine::Bios => node.edit_boot("sed -i s/^tries=1/tries=0/ loader/grubenv"),
-        // systemd-boot(7), "Boot counting".
-        _ => node.edit_boot("mv loader/entries/1+1.conf loader/entries/1+0-1.conf"),
-    }
-    node.write("/run/imgbuild/generation", "1\n");
-}
-
 /// Installs a release the way an automatic update does. After each step, compares the whole boot
 /// partition with the files that the Rust code writes for the same system.
 fn update_matches_rust(machine: Machine, kernel: u32, loader: Loader) {
@@ -110,12 +104,13 @@ fn update_matches_rust(machine: Machine, kernel: u32, loader: Loader) {
         _ => (trial_entry.as_str(), entry.clone()),
     };
     expected.insert(path.to_owned(), text.into());
+    expected.insert(STATES.to_owned(), pad_states("0 booted\n1 staged\n"));
     node.call("try 1 900", "");
     assert_boot_partition(&node, &expected, "on trial");
     assert_next(&node, 1);
     assert_eq!(confirmed(&node), Some(0));
 
-    boot_on_trial(machine, &node);
+    machine.boot(&node);
     assert_next(&node, 0);
 
     let choice = Choice::confirmed(1);
@@ -136,6 +131,7 @@ fn update_matches_rust(machine: Machine, kernel: u32, loader: Loader) {
         let environment = grub::environment(&choice, start, start);
         expected.insert(grub::ENVIRONMENT.to_owned(), environment.into());
     }
+    expected.insert(STATES.to_owned(), pad_states("0 booted\n1 booted\n"));
     node.call("take 1", "");
     assert_boot_partition(&node, &expected, "confirmed");
     assert_next(&node, 1);
@@ -224,6 +220,7 @@ fn pi_boots_a_deployed_kernel_once_and_then_rolls_back() {
     );
 
     // Simulate a power failure between the two writes that confirm a generation.
+    node.write("/run/imgbuild/generation", "1\n");
     node.call("take 1", "");
     node.edit_boot("dd if=loader/factory.cfg of=config.txt conv=notrunc status=none");
     assert_eq!(run_pi_initramfs(&node).0, "reboot");
@@ -253,8 +250,8 @@ fn failed_generation_never_becomes_the_fallback() {
         let node = machine.node();
         let failed = upload(&node, &machine.system(1, 1), 1);
         node.call("try 1", failed.entry(1, TRIAL));
-        boot_on_trial(machine, &node);
-        node.write("/run/imgbuild/generation", "0\n");
+        machine.boot(&node);
+        machine.boot(&node);
         assert_eq!(
             node.state().failed_trials().collect::<Vec<_>>(),
             [1],

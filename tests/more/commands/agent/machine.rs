@@ -90,6 +90,20 @@ impl Machine {
         }
     }
 
+    /// Cuts the node's power, and boots it.
+    pub(crate) fn boot(self, node: &Sandbox) {
+        let firmware = match self {
+            Self::Pi => "pi",
+            Self::Bios => "bios",
+            Self::Uefi | Self::Signed | Self::Hybrid => "uefi",
+        };
+        node.write("/boot.sh", include_str!("../../../support/nodes/boot.sh"));
+        node.edit_boot(&format!(
+            "for file in /run/imgbuild/*; do [ $file = /run/imgbuild/signer ] || rm -r $file; done
+            sh /boot.sh /overlays/initramfs /run/initramfs /run {firmware}"
+        ));
+    }
+
     /// Creates a node that has booted `system(0, 0)` from its image.
     pub(crate) fn node(self) -> Sandbox {
         let system = self.system(0, 0);

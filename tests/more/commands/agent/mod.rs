@@ -8,6 +8,7 @@ pub(crate) mod machine;
 mod protocol;
 mod rollback;
 mod space;
+pub(crate) mod states;
 pub(crate) mod switch;
 pub(crate) mod update;
 

@@ -32,11 +32,25 @@ fn squash(tree: &Tree) -> Vec<u8> {
 
 /// Stores a generation of a base layer and a node layer, and returns their paths.
 pub(crate) fn store(node: &Sandbox, number: u32, layers: [&Tree; 2]) -> Vec<String> {
-    store_images(node, number, layers.map(squash))
+    store_on(Machine::Uefi, node, number, layers)
 }
 
-fn store_images(node: &Sandbox, number: u32, images: [Vec<u8>; 2]) -> Vec<String> {
-    let mut system = Machine::Uefi.system(0, 0);
+pub(super) fn store_on(
+    machine: Machine,
+    node: &Sandbox,
+    number: u32,
+    layers: [&Tree; 2],
+) -> Vec<String> {
+    store_images(machine, node, number, layers.map(squash))
+}
+
+fn store_images(
+    machine: Machine,
+    node: &Sandbox,
+    number: u32,
+    images: [Vec<u8>; 2],
+) -> Vec<String> {
+    let mut system = machine.system(0, 0);
     system.layers.remove(1);
     for (layer, image) in system.layers.iter_mut().zip(images) {
         layer.body = Body::new(image);
@@ -152,7 +166,7 @@ fn refused_switch_changes_nothing() {
     // A digit of the root hash, in the trailer's first line.
     altered[signed.len() - 4096 + 40] ^= 1;
     for (number, image) in [(1, squash(&own)), (2, altered), (3, signed)] {
-        store_images(&node, number, [squash(&base), image]);
+        store_images(Machine::Uefi, &node, number, [squash(&base), image]);
     }
     node.write("/srv/other/conf", "old");
     node.sh("ln -s other /srv/app");

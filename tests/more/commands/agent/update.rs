@@ -35,10 +35,12 @@ pub(crate) fn node() -> Sandbox {
 
 /// Uses up the boot attempt of generation 1, and runs `generation`.
 pub(crate) fn boot(node: &Sandbox, generation: u32) {
-    node.edit_boot("mv loader/entries/1+1.conf loader/entries/1+0-1.conf");
-    node.write("/run/imgbuild/generation", &format!("{generation}\n"));
-    if generation == 1 {
-        node.write("/run/imgbuild/trial", "");
+    Machine::Uefi.boot(node);
+    if generation == 0 {
+        Machine::Uefi.boot(node);
+    } else {
+        // The sweep copies the node's files, and cannot copy a pipe.
+        node.sh("cd /run/imgbuild; rm trial; : >trial");
     }
 }
 

@@ -63,7 +63,7 @@ fn on(machine: Machine, scenario: Scenario<'_>) -> Scenario<'_> {
 }
 
 /// Like [`on`], for actions that write to the boot partition.
-fn writing(machine: Machine, scenario: Scenario<'_>) -> Scenario<'_> {
+pub(super) fn writing(machine: Machine, scenario: Scenario<'_>) -> Scenario<'_> {
     let reason = "everything is synced, and the next call tries again";
     on(machine, scenario).optional("mount -o remount,ro", reason)
 }
@@ -288,7 +288,7 @@ fn applying_a_layer() {
     );
     node.write("/srv/a", "old\n");
     node.write("/srv/c", "old\n");
-    on(machine, Scenario::agent(&node, "apply 1 store/new"))
+    writing(machine, Scenario::agent(&node, "apply 1 store/new"))
         .input("srv/a\nsrv/pki/b\nsrv/c\n")
         .always("the file is whole", "grep -qxE 'old|new a' /srv/a")
         .stride(2)

@@ -7,6 +7,7 @@ mod coverage;
 mod etcd_data;
 mod etcd_upkeep;
 mod files;
+mod first_boot;
 mod harness;
 mod images;
 mod initramfs;

@@ -39,7 +39,7 @@ fn node() -> (Sandbox, String) {
     (node, path)
 }
 
-/// A switch writes only to memory, so a power cut leaves nothing of it.
+/// Apart from its state, a switch writes only to memory, so a power cut leaves nothing of it.
 fn in_memory(scenario: Scenario<'_>) -> Scenario<'_> {
     scenario
         .without(Fault::PowerCut)
@@ -60,6 +60,7 @@ fn switching() {
     let (node, _) = node();
     in_memory(Scenario::agent(&node, "switch 1 60"))
         .input(ORDERS)
+        .optional("mount -o remount,ro", "the next call tries again")
         .result(RESULT)
         .always(
             "the new generation runs only on trial",

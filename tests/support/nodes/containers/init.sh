@@ -1,7 +1,7 @@
 #!/bin/sh
 # usage: init.sh CGROUP
 #
-# A node's first process. It follows overlays/initramfs/init, and systemd's CONTAINER_INTERFACE.md.
+# A node's first process. It mounts the layers that ../boot.sh has chosen, and follows systemd's CONTAINER_INTERFACE.md.
 set -eu
 if [ $# = 1 ]; then
     echo 0 >"$1/cgroup.procs"
@@ -10,23 +10,14 @@ fi
 shared=${PWD%/*}/shared
 media=$PWD/run/initramfs
 
-list_layers() {
-    read -r generation <run/imgbuild/generation
-    if [ "$generation" = 0 ]; then
-        ls boot/layers/*.squashfs
-    else
-        sed -n 's|^layer [0-9a-f]* |boot/|p' "boot/generations/$generation"
-    fi
-}
-
 mount_root() {
     lower=
-    for layer in $(list_layers); do
+    while read -r layer; do
         target=$media/layers/$(basename "$layer" .squashfs)
         mkdir -p "$target"
         sh "$shared/mount.sh" -t squashfs -o ro,loop "$layer" "$target"
         lower=$target${lower:+:$lower}
-    done
+    done <run/booted/layers
     mount --mkdir -t tmpfs -o mode=755 changes "$media/changes"
     mkdir "$media/changes/upper" "$media/changes/work"
     mount -t overlay -o "userxattr,lowerdir=$lower,upperdir=$media/changes/upper,workdir=$media/changes/work" root root

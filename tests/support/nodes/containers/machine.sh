@@ -1,7 +1,7 @@
 #!/bin/sh
 # usage: machine.sh DIR CGROUP INDEX
 #
-# A node's hardware and boot loader: its power, disk and cable, and systemd-boot's choice of a generation.
+# A node's hardware: its power, disk and cable.
 set -eu
 cd "$1"
 cgroup=$2
@@ -18,27 +18,9 @@ write_disk() {
     cp -r image/. boot
 }
 
-# Sets `generation`, and `trial` to the seconds that it has to become healthy, if it is not confirmed.
-choose_generation() {
-    generation=-1 trial=
-    for entry in boot/loader/entries/*.conf; do
-        name=${entry##*/}
-        case "$name" in *+0*) continue ;; esac
-        [ "${name%%[+.]*}" -le "$generation" ] || generation=${name%%[+.]*} chosen=$entry
-    done
-    case "$chosen" in *+1.conf)
-        trial=$(sed -n 's/.*imgbuild\.trial=\([0-9]*\).*/\1/p' "$chosen")
-        trial=${trial:-600}
-        mount --options-mode ignore -o remount,rw "$PWD/boot"
-        mv "$chosen" "boot/loader/entries/$generation+0-1.conf"
-        ;;
-    esac
-    mount --options-mode ignore -o remount,ro "$PWD/boot"
-}
-
 # Like `watch_trial` in overlays/initramfs/generations.
 watch_trial() {
-    mkfifo -m 600 run/imgbuild/trial
+    read -r trial <run/booted/seconds
     (
         echo 0 >"$cgroup/timer/cgroup.procs"
         timeout "$trial" head -n 1 <>run/imgbuild/trial >/dev/null || : >run/reset
@@ -46,12 +28,12 @@ watch_trial() {
 }
 
 start() {
-    choose_generation
     mkdir -p "$cgroup/node" "$cgroup/timer"
     mount -t tmpfs -o mode=755 run run
-    mkdir run/imgbuild
-    echo "$generation" >run/imgbuild/generation
-    [ -z "$trial" ] || watch_trial
+    mount --options-mode ignore -o remount,rw "$PWD/boot"
+    sh ../shared/boot.sh ../shared "$PWD" "$PWD/run" uefi
+    mount --options-mode ignore -o remount,ro "$PWD/boot"
+    [ ! -e run/imgbuild/trial ] || watch_trial
     unshare --mount --net --uts --ipc --pid --fork sh ../shared/init.sh "$cgroup/node" &
     parent=$! init=
     while [ -z "$init" ]; do init=$(tr -d ' ' <"/proc/$parent/task/$parent/children"); done

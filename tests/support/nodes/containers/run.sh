@@ -24,7 +24,9 @@ ID_COUNT=16777216
 # Nodes need unsquashfs too, and have different libraries.
 copy_tools() {
     mkdir -p "$dir/shared/lib" "$dir/shared/layers"
-    cp "$(dirname "$0")"/*.sh "$dir/shared"
+    here=$(dirname "$0")
+    initramfs=$here/../../../../overlays/initramfs
+    cp "$here"/*.sh "$here/../boot.sh" "$initramfs/generations" "$initramfs/raspberry-pi" "$dir/shared"
     program=$(command -v unsquashfs)
     cp "$program" "$dir/shared"
     ldd "$program" | grep -o '/[^ ]*' | xargs cp -t "$dir/shared/lib"

@@ -6,7 +6,7 @@ mod state;
 
 use super::harness::Fault;
 use crate::support::fixtures::inputs::assert_says;
-use machine::Machine;
+use machine::{Machine, only};
 
 /// Returns a machine that also has a generation 1, which a Raspberry Pi would try with a new kernel.
 fn deployed() -> Machine {
@@ -69,6 +69,60 @@ fn trial_rolls_back_without_a_working_console() {
     let script = "exec >/dev/full 2>&1; switch_root() { wait; leave 0; }; . /init";
     machine.run(script).unwrap();
     assert_eq!(machine.node.read("/run/proc/sysrq-trigger"), "s\nb\n");
+}
+
+/// Returns a machine whose confirmed generation 1 has never booted, and has this long for it.
+fn never_booted(seconds: u32) -> Machine {
+    let machine = deployed();
+    machine.options("imgbuild.generation=1");
+    machine.node.edit_boot(&format!(
+        "printf '%-511s\\n' '0 booted\n1 confirmed 0 2 {seconds}\n' >generations/states"
+    ));
+    machine
+}
+
+#[test]
+fn first_boot_is_counted_and_timed_unless_the_card_is_worn() {
+    let machine = never_booted(1);
+    let boots = |generation: &str| {
+        let console = machine.boot().unwrap();
+        assert_eq!(console.lines().last(), Some(generation), "{console}");
+    };
+    machine.node.write("/run/read-only", "");
+    boots("generation 1");
+    machine.node.sh("rm /run/read-only");
+    boots("generation 1 on trial for 1 s");
+    // The time before systemd starts does not count.
+    let slow = "remove_note() { command sleep 5; [ ! -s /proc/sysrq-trigger ]; }";
+    let script = format!("sed -i 's,^remove_note$,{slow}; &,' /init");
+    machine.node.sh(&script);
+    machine
+        .run("switch_root() { wait; leave 0; }; . /init")
+        .unwrap();
+    assert_eq!(machine.node.read("/run/proc/sysrq-trigger"), "s\nb\n");
+    machine
+        .node
+        .sh("cp /overlays/initramfs/init /; sed -i 's/^exec switch_root/switch_root/' /init");
+    boots("generation 0");
+}
+
+#[test]
+fn counting_a_first_boot() {
+    let machine = never_booted(900);
+    let reason = "the confirmed generation then boots without a trial";
+    let states = "/run/initramfs/boot/generations/states";
+    machine
+        .scenario(&only("GENERATION=1; choose_generation; echo $GENERATION"))
+        .always(
+            "the fallback stays",
+            &format!("grep -qx '1 confirmed 0 [12] 900' {states}"),
+        )
+        .result("")
+        .may_fail("sed", reason)
+        .may_fail("mount -o remount,rw", reason)
+        .may_fail("dd", reason)
+        .sweep();
+    assert_says(&machine.node.read(states), &["1 confirmed 0 1 900"]);
 }
 
 #[test]

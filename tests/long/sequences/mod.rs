@@ -1,0 +1,4 @@
+//! Sequences of events: random ones on nodes in namespaces, and the worst ones on booted nodes.
+
+mod booted;
+mod random;

@@ -1,0 +1,109 @@
+//! The truth about a node, read from its files instead of from its agent.
+
+use super::event::{Fault, Version};
+use crate::support::nodes::namespaces::Machines;
+use crate::support::{must, repository, scratch};
+use std::path::Path;
+use std::process::Command;
+
+const CERTIFICATE: &str = "etc/kubernetes/pki/etcd/server.crt";
+const FILES: [&str; 5] = [
+    "etc/live",
+    "etc/public",
+    "etc/failed-units",
+    "etc/hangs",
+    CERTIFICATE,
+];
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct System {
+    pub(super) generation: u32,
+    pub(super) version: Version,
+    pub(super) certificate: Option<String>,
+}
+
+impl System {
+    fn read(root: &Path, run: &Path) -> Option<Self> {
+        let text = |path: &Path| fs_err::read_to_string(path).ok();
+        let number = |path| text(&root.join(path))?.parse().ok();
+        let faults = [
+            ("etc/failed-units", Fault::FailsAUnit),
+            ("etc/hangs", Fault::HangsAtBoot),
+        ];
+        let fault = faults
+            .into_iter()
+            .find(|(path, _)| root.join(path).exists());
+        Some(Self {
+            generation: text(&run.join("imgbuild/generation"))?
+                .trim()
+                .parse()
+                .ok()?,
+            version: Version {
+                live: number("etc/live")?,
+                public: number("etc/public")?,
+                fault: fault.map(|(_, fault)| fault),
+            },
+            certificate: text(&root.join(CERTIFICATE)),
+        })
+    }
+}
+
+/// A node that is switched on.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Observation {
+    pub(super) system: System,
+    pub(super) has_ssh: bool,
+    pub(super) on_trial: bool,
+    /// Whether a timer would end the trial.
+    pub(super) is_timed: bool,
+    pub(super) is_first_boot: bool,
+    pub(super) is_waiting: bool,
+    /// Whether it is in the middle of a live change, or about to go down.
+    pub(super) is_busy: bool,
+}
+
+impl Observation {
+    /// Returns `None` while the node is off or rebooting.
+    pub(super) fn of(nodes: &Machines, name: &str) -> Option<Self> {
+        let root = nodes.root(name);
+        let run = root.join("run");
+        let has = |path| run.join(path).exists();
+        let boot = || fs_err::read(root.join("proc/sys/kernel/random/boot_id")).ok();
+        let before = nodes.is_on(name).then(boot)??;
+        let trial = fs_err::metadata(run.join("imgbuild/trial")).ok();
+        let seen = Self {
+            system: System::read(&root, &run)?,
+            has_ssh: has("has-ssh"),
+            on_trial: trial.is_some(),
+            is_timed: trial.is_some_and(|trial| !trial.is_file() || has("timer")),
+            is_first_boot: has("imgbuild/first-boot"),
+            is_waiting: has("imgbuild/first-boot.waiting"),
+            is_busy: ["reboot", "poweroff", "imgbuild/switch.orders"]
+                .into_iter()
+                .any(has),
+        };
+        (nodes.is_on(name) && boot()? == before).then_some(seen)
+    }
+
+    pub(super) fn is_working(&self) -> bool {
+        self.has_ssh && self.system.version.fault != Some(Fault::FailsAUnit)
+    }
+}
+
+/// Boots a copy of a node's boot partition, and returns the system that it would run.
+pub(super) fn predict_boot(nodes: &Machines, name: &str, firmware: &str) -> System {
+    let script = r#"mkdir boot; cp -r "$1/loader" boot; ln -s "$1/layers" "$1/store" boot
+        [ ! -e "$1/generations" ] || cp -r "$1/generations" boot
+        sh "$2/tests/support/nodes/boot.sh" "$2/overlays/initramfs" "$PWD" "$PWD/run" "$3"
+        shift 3
+        # The public files are directly below the node's own layers.
+        for layer in $(tail -n 3 run/booted/layers); do
+            unsquashfs -q -n -f -p 1 -da 1 -fr 1 -d root "$layer" "$@" >/dev/null
+        done"#;
+    let dir = scratch();
+    let mut shell = Command::new("sh");
+    shell.current_dir(&dir).args(["-ec", script, "sh"]);
+    shell.arg(nodes.root(name).with_file_name("boot"));
+    must(shell.arg(repository()).arg(firmware).args(FILES));
+    System::read(&dir.path().join("root"), &dir.path().join("run")).unwrap()
+}
