@@ -163,7 +163,7 @@ impl Change for Reboot<'_> {
 
     fn confirm(&self, (): &(), generation: u32) -> Result<(), AnyError> {
         // The node would confirm its first boot on its own, but only after the next one's turn has begun.
-        if self.node.health()?.first_boot.is_some() {
+        if self.node.generations()?.first_boot.is_some() {
             self.node
                 .set_next_generation(generation, BootAttempts::Unlimited, "")?;
         }

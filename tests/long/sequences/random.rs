@@ -10,5 +10,5 @@ fn random_sequences_break_no_rule() {
     }
     let seeds = std::env::var("SEEDS").unwrap_or_else(|_| "3..203".to_owned());
     let (first, end) = seeds.split_once("..").unwrap();
-    assert_seeds_hold(first.parse().unwrap()..end.parse().unwrap(), 4);
+    assert_seeds_hold(first.parse().unwrap()..end.parse().unwrap(), 3);
 }

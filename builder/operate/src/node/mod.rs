@@ -151,17 +151,17 @@ impl<'a> RemoteNode<'a> {
         }
     }
 
-    /// Locks the node again if the lock was lost, and returns its health. The lock lasts from then on,
+    /// Locks the node again if the lock was lost, and returns its generations. The lock lasts from then on,
     /// or else the agent refuses all changes.
     pub(crate) fn renew_hold(&self) -> Result<NodeState, NodeError> {
-        let state = self.health()?;
+        let state = self.generations()?;
         let is_reported = state.is_held || state.protocol < STATES_PROTOCOL;
         if is_reported && self.keys.held.is_connected(self.name) {
             return Ok(state);
         }
         self.keys.held.end(self.name);
         self.hold()?;
-        self.health()
+        self.generations()
     }
 
     /// Like [`Self::renew_hold`], but fails unless the node's generations are those of `planned`.
@@ -182,6 +182,14 @@ impl<'a> RemoteNode<'a> {
     pub fn health(&self) -> Result<NodeState, NodeError> {
         let message = self.ask("health")?;
         NodeState::parse(&message).map_err(|source| self.wrong(source))
+    }
+
+    /// Like [`Self::health`], but only the generations and their states are certain to be set.
+    pub(crate) fn generations(&self) -> Result<NodeState, NodeError> {
+        match self.ask("generations") {
+            Err(error) if error.is_unknown() => self.health(),
+            answer => NodeState::parse(&answer?).map_err(|source| self.wrong(source)),
+        }
     }
 
     /// Returns the node's full state. This hashes its files, which takes a few seconds on a small
@@ -401,7 +409,10 @@ impl<'a> RemoteNode<'a> {
         let send = || self.send(words, &mut io::empty(), None);
         // The running generation may differ from the recipe in which user name it accepts.
         // After a hang-up the action may have run, so only queries are repeated.
-        let is_query = matches!(words, "running" | "health" | "state" | "problems");
+        let is_query = matches!(
+            words,
+            "running" | "generations" | "health" | "state" | "problems"
+        );
         let is_refusal = |error: &NodeError| error.is_denied() || is_query && error.is_hang_up();
         let denied = match send() {
             Err(error) if is_refusal(&error) => error,

@@ -84,7 +84,7 @@ impl<'a> Rollout<'a> {
         if expected.len() == 1 {
             return Ok(());
         }
-        let states = ask_each(&expected, |(node, _)| node.health());
+        let states = ask_each(&expected, |(node, _)| node.generations());
         for ((node, unchanged), state) in expected.iter().zip(states) {
             let done = progress.done.iter().rfind(|done| done.node == node.name);
             let generation = done.map_or(*unchanged, |done| done.generation);
@@ -332,7 +332,7 @@ impl<'a> Rollout<'a> {
     ) -> Result<T, AnyError> {
         steps().inspect_err(|_| {
             // A node that is unreachable or still on trial finishes on its own.
-            let is_ready = node.health().is_ok_and(|state| !state.on_trial);
+            let is_ready = node.generations().is_ok_and(|state| !state.on_trial);
             if is_ready && let Err(error) = self.finish(node) {
                 self.cx.events.warn(error.to_string());
             }

@@ -109,7 +109,7 @@ fn find_trial<'a>(
         is_asked.then(|| RemoteNode::find(name, cx.addresses, cx.keys).ok())?
     });
     let others: Vec<RemoteNode<'a>> = others.collect();
-    let states = ask_each(&others, RemoteNode::health);
+    let states = ask_each(&others, RemoteNode::generations);
     others.iter().zip(states).find_map(|(other, state)| {
         let why = match state {
             Ok(state) if state.on_trial => format!("generation {} is on trial", state.running),

@@ -252,6 +252,7 @@ fn reporting_the_state() {
     let node = Machine::Bios.node();
     // The output has the time and the free memory, so only ignored failures are looked for.
     let state = Scenario::agent(&node, "state").covers("agent health");
+    let state = state.covers("agent generations");
     assert!(
         state
             .result("")

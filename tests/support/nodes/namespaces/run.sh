@@ -9,7 +9,7 @@
 #   DIR/NAME/root   the node's root directory, in this mount namespace
 #   DIR/stops       a line `NAME OTHER` for each other node that was down or on trial when a command stopped NAME
 #
-# With DIR/hurry, no script on a node sleeps for longer than a second.
+# With DIR/hurry, no script on a node sleeps for longer than two seconds.
 set -eu
 script=$(dirname "$0")/node.sh
 dir=$1
@@ -20,7 +20,7 @@ start() {
     sh "$script" start "$dir/$1"
     if [ -e "$dir/hurry" ]; then
         # shellcheck disable=SC2016 # For the node's shell.
-        printf '#!/bin/sh\ncase $1 in *.*) ;; *) set -- 1 ;; esac\nexec /usr/bin/sleep "$1"\n' >"$dir/$1/root/usr/sbin/sleep"
+        printf '#!/bin/sh\ncase $1 in *.*) ;; *) set -- 2 ;; esac\nexec /usr/bin/sleep "$1"\n' >"$dir/$1/root/usr/sbin/sleep"
         chmod 755 "$dir/$1/root/usr/sbin/sleep"
     fi
     nsenter --net="/run/netns/$1" chroot "$dir/$1/root" /usr/bin/systemctl default

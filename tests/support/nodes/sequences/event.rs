@@ -162,7 +162,7 @@ fn choose_stop(random: &mut StdRng, verb: Verb, is_for_all: bool) -> Stop {
     let actions = [
         own,
         own,
-        &["hold", "health", "problems", "record", "finish"],
+        &["hold", "generations", "problems", "record", "finish"],
     ]
     .concat();
     Stop {

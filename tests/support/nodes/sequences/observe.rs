@@ -90,20 +90,40 @@ impl Observation {
     }
 }
 
-/// Boots a copy of a node's boot partition, and returns the system that it would run.
-pub(super) fn predict_boot(nodes: &Machines, name: &str, firmware: &str) -> System {
-    let script = r#"mkdir boot; cp -r "$1/loader" boot; ln -s "$1/layers" "$1/store" boot
-        [ ! -e "$1/generations" ] || cp -r "$1/generations" boot
-        sh "$2/tests/support/nodes/boot.sh" "$2/overlays/initramfs" "$PWD" "$PWD/run" "$3"
-        shift 3
-        # The public files are directly below the node's own layers.
-        for layer in $(tail -n 3 run/booted/layers); do
-            unsquashfs -q -n -f -p 1 -da 1 -fr 1 -d root "$layer" "$@" >/dev/null
-        done"#;
-    let dir = scratch();
-    let mut shell = Command::new("sh");
-    shell.current_dir(&dir).args(["-ec", script, "sh"]);
-    shell.arg(nodes.root(name).with_file_name("boot"));
-    must(shell.arg(repository()).arg(firmware).args(FILES));
-    System::read(&dir.path().join("root"), &dir.path().join("run")).unwrap()
+/// The next boot of a node, played on a copy of its boot partition.
+pub(super) struct NextBoot(tempfile::TempDir);
+
+impl NextBoot {
+    pub(super) fn of(nodes: &Machines, name: &str, firmware: &str) -> Self {
+        let script = r#"mkdir boot; ln -s "$1/layers" "$1/store" boot; cp -r "$1/loader" boot
+            [ ! -e "$1/generations" ] || cp -r "$1/generations" boot
+            exec sh "$2/tests/support/nodes/boot.sh" "$2/overlays/initramfs" "$PWD" "$PWD/run" "$3""#;
+        let dir = scratch();
+        let mut shell = Command::new("sh");
+        shell.current_dir(&dir).args(["-ec", script, "sh"]);
+        shell.arg(nodes.root(name).with_file_name("boot"));
+        must(shell.arg(repository()).arg(firmware));
+        Self(dir)
+    }
+
+    fn read(&self, path: &str) -> String {
+        fs_err::read_to_string(self.0.path().join("run").join(path)).unwrap()
+    }
+
+    pub(super) fn generation(&self) -> u32 {
+        self.read("imgbuild/generation").trim().parse().unwrap()
+    }
+
+    pub(super) fn unpack(&self) -> System {
+        let (root, layers) = (self.0.path().join("root"), self.read("booted/layers"));
+        // The lowest three are the base, the modules and etcd.
+        for layer in layers.lines().skip(3) {
+            let mut unsquashfs = Command::new("unsquashfs");
+            unsquashfs
+                .args(["-q", "-n", "-f", "-p", "1", "-d"])
+                .arg(&root);
+            must(unsquashfs.arg(layer).args(FILES));
+        }
+        System::read(&root, &self.0.path().join("run")).unwrap()
+    }
 }

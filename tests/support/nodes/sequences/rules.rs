@@ -1,7 +1,7 @@
 //! The rules that must hold after every event, and the history that they need.
 
 use super::event::{Invocation, Verb, Version};
-use super::observe::{Observation, predict_boot};
+use super::observe::{NextBoot, Observation};
 use super::world::{FIRMWARE, Outcome, Snapshot};
 use crate::support::nodes::namespaces::{Machines, NODES};
 use serde_json::{Value, json};
@@ -132,7 +132,7 @@ impl Ledger {
             };
             require(is_as_asked, || wrong("runs something else"))?;
             require(!seen.on_trial, || wrong("is on trial"))?;
-            let next = predict_boot(nodes, name, FIRMWARE[node]);
+            let next = NextBoot::of(nodes, name, FIRMWARE[node]).unpack();
             require(next == seen.system, || {
                 format!("{}, and would boot {next:?}", wrong("would change"))
             })?;
@@ -191,7 +191,7 @@ impl Ledger {
                 let failed = timed_out
                     .filter(|(of, _)| *of == node)
                     .map(|(_, generation)| generation);
-                let next = predict_boot(nodes, name, FIRMWARE[node]).generation;
+                let next = NextBoot::of(nodes, name, FIRMWARE[node]).generation();
                 check_status(&report["data"], name, seen, next, failed)?;
             }
         }

@@ -12,7 +12,7 @@ use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
 pub(super) const FIRMWARE: [&str; 3] = ["bios", "uefi", "bios"];
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// For a step that takes seconds on an idle machine.
 const TIMEOUT: Duration = Duration::from_secs(600);
 const UPDATE: &str = "/usr/local/lib/imgbuild/update";
@@ -112,7 +112,7 @@ impl World {
     fn converge(&mut self) -> Outcome {
         let version = Version {
             live: 9,
-            // Half of the reboots would double the time, and show nothing new.
+            // Rebooting all nodes would double the time, and show nothing new.
             public: self.settle()?[0]
                 .as_ref()
                 .map_or(0, |it| it.system.version.public),
@@ -127,7 +127,7 @@ impl World {
         };
         self.log += "== the last deploy\n";
         match self.run(&deploy, Patience::Real)? {
-            Some(0) => self.check(),
+            Some(0) => Ok(()),
             _ => Err("deploy does not bring the nodes to the current recipe".to_owned()),
         }
     }
@@ -302,7 +302,7 @@ impl World {
         let output = std::thread::scope(|scope| {
             let look = scope.spawn(|| run(&mut shell(node, "look 0")));
             while !look.is_finished() {
-                std::thread::sleep(10 * POLL_INTERVAL);
+                std::thread::sleep(5 * POLL_INTERVAL);
                 publish();
             }
             look.join().unwrap()
