@@ -40,7 +40,10 @@ struct Project {
 
 impl Project {
     fn new(recipe: PathBuf, nodes: usize) -> Self {
-        keep_few_modules(&recipe);
+        // A Raspberry Pi has no such setting.
+        if !recipe.ends_with("pi-2node.toml") {
+            keep_few_modules(&recipe);
+        }
         let text = fs_err::read_to_string(&recipe).unwrap();
         let project = Self {
             // Ten heartbeats a second would take much of an emulated processor.

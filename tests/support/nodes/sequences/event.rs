@@ -82,98 +82,134 @@ pub enum Event {
 
 /// Returns a sequence that depends only on the seed.
 pub fn generate(seed: u64) -> Vec<Event> {
-    let random = &mut StdRng::seed_from_u64(seed);
-    let mut events = Vec::new();
-    if random.gen_bool(0.3) {
-        events.push(Event::Publish(random.gen_range(1..3)));
-    }
-    let has_release = !events.is_empty();
+    let mut random = StdRng::seed_from_u64(seed);
+    let mut dice = Dice {
+        favourite: random.gen_range(0..3),
+        has_release: random.gen_bool(0.25),
+        random,
+    };
+    let mut events = Vec::from_iter(dice.has_release.then_some(Event::Publish(1)));
     // Most events are only interesting after a change.
-    let first = Verb::Deploy(choose_version(random));
-    events.push(Event::Run(choose_invocation(random, first, false)));
-    for _ in 0..random.gen_range(2..5) {
-        events.push(choose_event(random, has_release, false));
+    let first = Verb::Deploy(dice.choose_version());
+    events.push(Event::Run(dice.choose_invocation(first, false)));
+    for _ in 0..dice.random.gen_range(1..4) {
+        events.push(dice.choose_event(false));
     }
     events
 }
 
-fn choose_version(random: &mut StdRng) -> Version {
-    let faults = [
-        None,
-        None,
-        Some(Fault::FailsAUnit),
-        Some(Fault::HangsAtBoot),
-    ];
-    Version {
-        live: random.gen_range(1..4),
-        public: *[0, 0, 0, 0, 1, 3].choose(random).unwrap(),
-        fault: *faults.choose(random).unwrap(),
-    }
+struct Dice {
+    random: StdRng,
+    /// Most events happen to this node, because most faults need several on the same one.
+    favourite: usize,
+    has_release: bool,
 }
 
-fn choose_event(random: &mut StdRng, has_release: bool, is_nested: bool) -> Event {
-    let node = random.gen_range(0..3);
-    if has_release && random.gen_bool(0.3) {
-        return Event::Window(node);
+impl Dice {
+    fn choose<T: Copy>(&mut self, choices: &[T]) -> T {
+        *choices.choose(&mut self.random).unwrap()
     }
-    let verb = match random.gen_range(0..21) {
-        0..2 => return Event::PowerCut(vec![node]),
-        2..4 => return Event::PowerCut(vec![0, 1, 2]),
-        4 => return Event::SwitchOff(node),
-        5 => return Event::SwitchOn,
-        6 => return Event::Wait,
-        7 => return Event::Publish(random.gen_range(1..3)),
-        8..13 => Verb::Deploy(choose_version(random)),
-        13..16 => Verb::Rollback,
-        16 | 17 => Verb::Renew,
-        18 => Verb::Reboot,
-        _ => Verb::Shutdown,
-    };
-    Event::Run(choose_invocation(random, verb, is_nested))
-}
 
-fn choose_invocation(random: &mut StdRng, verb: Verb, is_nested: bool) -> Invocation {
-    let node = match verb {
-        Verb::Renew => None,
-        Verb::Shutdown => Some(random.gen_range(0..3)),
-        _ => random.gen_bool(0.5).then(|| random.gen_range(0..3)),
-    };
-    let may_ignore = node.is_none() && verb != Verb::Renew;
-    let stops = !is_nested && random.gen_bool(0.5);
-    Invocation {
-        verb,
-        node,
-        ignore: (may_ignore && random.gen_bool(0.15)).then(|| random.gen_range(0..3)),
-        colleague: is_nested || random.gen_bool(0.2),
-        stop: stops.then(|| choose_stop(random, verb, node.is_none())),
+    fn choose_node(&mut self) -> usize {
+        self.choose(&[
+            0,
+            1,
+            2,
+            self.favourite,
+            self.favourite,
+            self.favourite,
+            self.favourite,
+        ])
     }
-}
 
-fn choose_stop(random: &mut StdRng, verb: Verb, is_for_all: bool) -> Stop {
-    let own: &[&str] = match verb {
-        Verb::Deploy(Version { public: 0, .. }) => {
-            &["state", "put", "list", "switch", "take", "take", "keep"]
+    fn choose_version(&mut self) -> Version {
+        let changes_public = self
+            .random
+            .gen_bool(if self.has_release { 0.6 } else { 0.15 });
+        Version {
+            live: self.random.gen_range(1..4),
+            public: if changes_public {
+                self.choose(&[1, 3, 3])
+            } else {
+                0
+            },
+            fault: self.choose(&[
+                None,
+                None,
+                Some(Fault::FailsAUnit),
+                Some(Fault::HangsAtBoot),
+            ]),
         }
-        Verb::Deploy(_) | Verb::Rollback => &["list", "try", "reboot", "take", "take", "keep"],
-        Verb::Renew => &["put", "list", "take", "apply", "keep"],
-        Verb::Reboot => &["before-restart", "reboot"],
-        Verb::Shutdown => &["before-restart", "poweroff"],
-    };
-    let actions = [
-        own,
-        own,
-        &["hold", "generations", "problems", "record", "finish"],
-    ]
-    .concat();
-    Stop {
-        action: (*actions.choose(random).unwrap()).to_owned(),
-        count: if is_for_all {
-            random.gen_range(1..4)
-        } else {
-            1
-        },
-        meanwhile: random
-            .gen_bool(0.4)
-            .then(|| Box::new(choose_event(random, false, true))),
+    }
+
+    /// An event that is nested happens while a client is suspended.
+    fn choose_event(&mut self, is_nested: bool) -> Event {
+        let node = self.choose_node();
+        if self.has_release && self.random.gen_bool(0.4) {
+            return Event::Window(node);
+        }
+        let verb = match self.random.gen_range(if is_nested { 0..26 } else { 0..21 }) {
+            0..3 => return Event::PowerCut(vec![node]),
+            3 | 4 => return Event::PowerCut(vec![0, 1, 2]),
+            5 => return Event::SwitchOff(self.choose(&[0, 1, 2])),
+            6 => return Event::SwitchOn,
+            7 => return Event::Wait,
+            8 => return Event::Publish(self.choose(&[1, 2])),
+            9..13 => Verb::Rollback,
+            13 | 14 => Verb::Renew,
+            15 => Verb::Reboot,
+            16 | 17 => Verb::Shutdown,
+            _ => Verb::Deploy(self.choose_version()),
+        };
+        Event::Run(self.choose_invocation(verb, is_nested))
+    }
+
+    fn choose_invocation(&mut self, verb: Verb, is_nested: bool) -> Invocation {
+        let node = match verb {
+            Verb::Renew => None,
+            Verb::Shutdown => Some(self.choose(&[0, 1, 2])),
+            _ => self.random.gen_bool(0.8).then(|| self.choose_node()),
+        };
+        let ignores = node.is_none() && verb != Verb::Renew && self.random.gen_bool(0.2);
+        let stops = !is_nested && self.random.gen_bool(0.5);
+        Invocation {
+            verb,
+            node,
+            ignore: ignores.then(|| self.choose(&[0, 1, 2])),
+            colleague: is_nested || self.random.gen_bool(0.2),
+            stop: stops.then(|| self.choose_stop(verb, node.is_none())),
+        }
+    }
+
+    fn choose_stop(&mut self, verb: Verb, is_for_all: bool) -> Stop {
+        let own: &[&str] = match verb {
+            Verb::Deploy(Version { public: 0, .. }) => {
+                &["put", "list", "switch", "take", "take", "keep"]
+            }
+            Verb::Deploy(_) | Verb::Rollback => &["list", "try", "reboot", "take", "take", "keep"],
+            Verb::Renew => &["put", "list", "take", "apply", "keep"],
+            Verb::Reboot => &["before-restart", "reboot"],
+            Verb::Shutdown => &["before-restart", "poweroff"],
+        };
+        let common = [
+            "hold",
+            "state",
+            "generations",
+            "problems",
+            "record",
+            "finish",
+        ];
+        Stop {
+            action: self.choose(&[own, own, own, &common].concat()).to_owned(),
+            count: if is_for_all {
+                self.choose(&[1, 2, 3])
+            } else {
+                1
+            },
+            meanwhile: self
+                .random
+                .gen_bool(0.4)
+                .then(|| Box::new(self.choose_event(true))),
+        }
     }
 }

@@ -110,13 +110,13 @@ impl World {
     }
 
     fn converge(&mut self) -> Outcome {
+        let seen = self.settle()?;
+        let versions: Vec<Version> = seen.iter().flatten().map(|it| it.system.version).collect();
+        // Changing nodes that agree already would take time, and show nothing new.
+        let count = |version: &&Version| versions.iter().filter(|it| it == version).count();
         let version = Version {
-            live: 9,
-            // Rebooting all nodes would double the time, and show nothing new.
-            public: self.settle()?[0]
-                .as_ref()
-                .map_or(0, |it| it.system.version.public),
             fault: None,
+            ..*versions.iter().max_by_key(count).unwrap()
         };
         let deploy = Invocation {
             verb: Verb::Deploy(version),
