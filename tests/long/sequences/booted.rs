@@ -40,7 +40,7 @@ struct Project {
 
 impl Project {
     fn new(recipe: PathBuf, nodes: usize) -> Self {
-        // A Raspberry Pi has no such setting.
+        // That lock does not pin the choice of modules.
         if !recipe.ends_with("pi-2node.toml") {
             keep_few_modules(&recipe);
         }

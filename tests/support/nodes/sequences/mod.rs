@@ -10,7 +10,6 @@ mod rules;
 mod world;
 
 use event::Event;
-use std::ops::Range;
 use std::sync::Mutex;
 use world::World;
 
@@ -32,7 +31,7 @@ pub fn assert_holds(sequence: &str) {
 
 /// Plays the sequence of each seed, `clusters` of them at a time, because they often wait.
 #[track_caller]
-pub fn assert_seeds_hold(seeds: Range<u64>, clusters: usize) {
+pub fn assert_seeds_hold(seeds: impl Iterator<Item = u64> + Send, clusters: usize) {
     let (seeds, failures) = (Mutex::new(seeds), Mutex::new(Vec::new()));
     let take_seed = || seeds.lock().unwrap().next();
     std::thread::scope(|scope| {

@@ -3,6 +3,7 @@
 use super::event::{Fault, Version};
 use crate::support::nodes::namespaces::Machines;
 use crate::support::{must, repository, scratch};
+use imgbuild_base::Digest;
 use std::path::Path;
 use std::process::Command;
 
@@ -19,7 +20,7 @@ const FILES: [&str; 5] = [
 pub(super) struct System {
     pub(super) generation: u32,
     pub(super) version: Version,
-    pub(super) certificate: Option<String>,
+    pub(super) certificate: Option<Digest>,
 }
 
 impl System {
@@ -43,7 +44,7 @@ impl System {
                 public: number("etc/public")?,
                 fault: fault.map(|(_, fault)| fault),
             },
-            certificate: text(&root.join(CERTIFICATE)),
+            certificate: text(&root.join(CERTIFICATE)).map(|it| Digest::of(it.as_bytes())),
         })
     }
 }

@@ -74,17 +74,11 @@ impl Ledger {
             .stop
             .as_ref()
             .is_none_or(|stop| stop.meanwhile.is_none());
-        for (node, name, seen) in each_node(after).filter(|_| is_alone) {
+        for (node, _, seen) in each_node(after).filter(|_| is_alone) {
             let (Some(old), new) = (&before[node], seen.system.version) else {
                 continue;
             };
             let is_new = seen.system.generation > old.system.generation;
-            let is_rollback = invocation.verb == Verb::Rollback && is_new;
-            require(!is_rollback || self.confirmed[node].contains(&new), || {
-                format!(
-                    "a rollback has installed a system that was never confirmed: {name} runs {new:?}"
-                )
-            })?;
             if new.public != old.system.version.public {
                 self.is_deployed[node] = is_new && !seen.on_trial;
             }
@@ -93,6 +87,17 @@ impl Ledger {
             self.is_deployed = [false; 3];
         }
         Ok(())
+    }
+
+    /// Checks the nodes at any moment of a rollback, because a wrong system may not survive its trial.
+    pub(super) fn check_rollback(&self, before: &Snapshot, now: &Snapshot) -> Outcome {
+        each_node(now).try_for_each(|(node, name, seen)| {
+            let (old, new) = (before[node].as_ref(), seen.system.version);
+            let is_new = old.is_some_and(|old| seen.system.generation > old.system.generation);
+            require(!is_new || self.confirmed[node].contains(&new), || {
+                format!("a rollback has installed a system that was never confirmed: {name} runs {new:?}")
+            })
+        })
     }
 
     /// Checks that each chosen node runs what was asked, and would after a reboot.

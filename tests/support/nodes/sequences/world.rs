@@ -137,7 +137,10 @@ impl World {
         let before = self.settle()?;
         let recipe = &self.recipes[usize::from(invocation.colleague)];
         let mut client = Client::start(&self.nodes, recipe, invocation, patience);
-        let mut code = self.wait_for_client(&mut client)?;
+        let mut code = self.wait_for_client(&mut client, |now| match invocation.verb {
+            Verb::Rollback => self.ledger.check_rollback(&before, now),
+            _ => Ok(()),
+        })?;
         let mut excused = false;
         if let (None, Some(stop)) = (code, &invocation.stop) {
             client.suspend();
@@ -155,7 +158,7 @@ impl World {
                 self.apply(event)?;
                 self.log += "== the client wakes up\n";
                 client.resume();
-                code = self.wait_for_client(&mut client)?;
+                code = self.wait_for_client(&mut client, |_| Ok(()))?;
             }
         }
         self.log += &format!("{}exit code {code:?}\n", client.output());
@@ -173,11 +176,18 @@ impl World {
     }
 
     /// Waits until the client ends or reaches its stop. Trials that cannot succeed end meanwhile.
-    fn wait_for_client(&self, client: &mut Client) -> Result<Option<i32>, String> {
+    fn wait_for_client(
+        &self,
+        client: &mut Client,
+        check: impl Fn(&Snapshot) -> Outcome,
+    ) -> Result<Option<i32>, String> {
         let mut hopeless_since = [None; 3];
         let ended = poll("the command", || {
             let seen = self.observe();
-            let has_quorum = seen.iter().flatten().filter(|it| it.has_ssh).count() > 1;
+            if let Err(rule) = check(&seen) {
+                return Some(Err(rule));
+            }
+            let has_quorum = has_quorum(&seen);
             for (node, seen) in seen.iter().enumerate() {
                 let is_hopeless =
                     |it: &Observation| it.is_timed && !(it.is_working() && has_quorum);
@@ -191,9 +201,11 @@ impl World {
                 }
             }
             let code = client.exit_code();
-            (code.is_some() || client.has_reached_its_stop()).then_some(code)
+            (code.is_some() || client.has_reached_its_stop()).then_some(Ok(code))
         });
-        ended.map_err(|error| format!("{error}\n{}", client.output()))
+        ended
+            .flatten()
+            .map_err(|error| format!("{error}\n{}", client.output()))
     }
 
     fn observe(&self) -> Snapshot {
@@ -204,7 +216,7 @@ impl World {
     fn settle(&self) -> Result<Snapshot, String> {
         let settled = poll("the nodes", || {
             let seen = self.observe();
-            let has_quorum = seen.iter().flatten().filter(|it| it.has_ssh).count() > 1;
+            let has_quorum = has_quorum(&seen);
             let is_settled = |((name, _), seen): (&(&str, &str), &Option<Observation>)| {
                 let Some(seen) = seen else {
                     return self.nodes.is_switched_off(name) && !self.nodes.is_on(name);
@@ -318,6 +330,10 @@ impl Drop for World {
             let _ = server.wait();
         }
     }
+}
+
+fn has_quorum(seen: &Snapshot) -> bool {
+    seen.iter().flatten().filter(|it| it.has_ssh).count() > 1
 }
 
 fn poll<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> Result<T, String> {
