@@ -56,7 +56,7 @@ fn update_undoes_neither_a_deploy_nor_a_rollback() {
 #[test]
 fn suspended_deploy_leaves_the_generation_of_a_colleague_alone() {
     assert_holds(
-        r#"[{"run": {"verb": {"deploy": {"live": 1}}, "node": 2, "stop": {"action": "list", "count": 1, "meanwhile":
+        r#"[{"run": {"verb": {"deploy": {"live": 1}}, "node": 2, "stop": {"action": "put", "count": 1, "meanwhile":
                 {"run": {"verb": {"deploy": {"fault": "hangs-at-boot"}}, "node": 2, "colleague": true}}}}}]"#,
     );
 }

@@ -59,6 +59,7 @@ pub(super) struct Observation {
     pub(super) is_timed: bool,
     pub(super) is_first_boot: bool,
     pub(super) is_waiting: bool,
+    has_failed_switch: bool,
     /// Whether it is in the middle of a live change, or about to go down.
     pub(super) is_busy: bool,
 }
@@ -72,6 +73,9 @@ impl Observation {
         let boot = || fs_err::read(root.join("proc/sys/kernel/random/boot_id")).ok();
         let before = nodes.is_on(name).then(boot)??;
         let trial = fs_err::metadata(run.join("imgbuild/trial")).ok();
+        let is_switching = has("imgbuild/switch.orders");
+        let errors = fs_err::metadata(run.join("imgbuild/switch.errors"));
+        let has_failed_switch = is_switching && errors.is_ok_and(|errors| errors.len() > 0);
         let seen = Self {
             system: System::read(&root, &run)?,
             has_ssh: has("has-ssh"),
@@ -79,15 +83,16 @@ impl Observation {
             is_timed: trial.is_some_and(|trial| !trial.is_file() || has("timer")),
             is_first_boot: has("imgbuild/first-boot"),
             is_waiting: has("imgbuild/first-boot.waiting"),
-            is_busy: ["reboot", "poweroff", "imgbuild/switch.orders"]
-                .into_iter()
-                .any(has),
+            has_failed_switch,
+            is_busy: has("reboot") || has("poweroff") || is_switching && !has_failed_switch,
         };
         (nodes.is_on(name) && boot()? == before).then_some(seen)
     }
 
     pub(super) fn is_working(&self) -> bool {
-        self.has_ssh && self.system.version.fault != Some(Fault::FailsAUnit)
+        self.has_ssh
+            && !self.has_failed_switch
+            && self.system.version.fault != Some(Fault::FailsAUnit)
     }
 }
 
