@@ -9,19 +9,21 @@ use crate::item::FetchItem;
 use crate::length::Length;
 use crate::location::Location;
 use crate::options::FetchOptions;
+use crate::outage::{Outages, ServerState};
 use crate::registry::Sessions;
 use crate::sink::PartialFile;
 use crate::throttle::{Throttle, Throttles};
 use crate::{http, local};
-use backon::BackoffBuilder as _;
 use imgbuild_base::event::{Events, Task, Unit};
 use reqwest::{Response, Url};
-use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Instant;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 /// Maximum number of resumes per location and round, provided each attempt makes enough progress.
 const MAX_RESUMES: u32 = 20;
+
+/// Limits the delay between rounds to eight times the first.
+const MAX_DOUBLINGS: usize = 3;
 
 /// State shared by all downloads.
 pub(crate) struct DownloadContext {
@@ -31,29 +33,8 @@ pub(crate) struct DownloadContext {
     pub(crate) options: FetchOptions,
     pub(crate) events: Events,
     pub(crate) told: FaultLog,
-    pub(crate) unreachable: Unreachable,
+    pub(crate) outages: Outages,
     pub(crate) throttles: Throttles,
-}
-
-/// Servers that were unreachable in every round for some file. Later files try them once without
-/// retrying, so an offline machine does not wait for every package.
-#[derive(Default)]
-pub(crate) struct Unreachable(Mutex<BTreeSet<String>>);
-
-impl Unreachable {
-    fn servers(&self) -> MutexGuard<'_, BTreeSet<String>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Whether retrying the location may succeed after this fault.
-    fn may_recover(&self, place: &Location, fault: &MirrorFault) -> bool {
-        let is_known = matches!(fault, MirrorFault::Connect(_))
-            && place
-                .server()
-                .is_some_and(|server| self.servers().contains(&server));
-        // Throttled locations are retried on a separate schedule.
-        fault.is_transient() && !fault.is_throttled() && !is_known
-    }
 }
 
 /// A file to download.
@@ -61,7 +42,7 @@ pub(crate) struct DownloadRequest<'a> {
     pub(crate) what: &'a str,
     pub(crate) places: &'a [Location],
     pub(crate) length: Length,
-    /// Whether the digest is known. Only then may the file be assembled from several responses.
+    /// Whether the digest is known. Only then may the file be assembled from several servers.
     pub(crate) pinned: bool,
 }
 
@@ -78,12 +59,10 @@ impl MirrorHistory {
         )
     }
 
-    /// Returns the servers that could not be reached.
-    fn unreached(&self) -> impl Iterator<Item = String> {
-        self.0
-            .iter()
-            .filter(|(_, _, fault)| matches!(fault, Some(MirrorFault::Connect(_))))
-            .filter_map(|(place, _, _)| place.server())
+    /// Returns the locations that have failed, each with its latest fault.
+    fn faults(&self) -> impl Iterator<Item = (&Location, &MirrorFault)> {
+        let all = self.0.iter();
+        all.filter_map(|(place, _, fault)| Some((place, fault.as_ref()?)))
     }
 
     fn into_error(self, what: &str, offline: bool) -> ItemError {
@@ -162,10 +141,6 @@ impl DownloadContext {
         task.advance(target.len());
         let mut history = MirrorHistory::new(wanted.places);
         let mut round = 1;
-        let mut pauses = backon::ExponentialBuilder::default()
-            .with_min_delay(self.options.pause)
-            .with_max_times(self.options.retries)
-            .build();
         let mut ask_again: fn(&MirrorFault) -> bool = MirrorFault::is_transient;
         loop {
             for (place, times, fault) in &mut history.0 {
@@ -173,9 +148,14 @@ impl DownloadContext {
                 if offline || fault.as_ref().is_some_and(|fault| !ask_again(fault)) {
                     continue;
                 }
-                let tried = self
-                    .place(wanted, place, times, target, &check, &task)
-                    .await;
+                let tried = match self.outages.state(place) {
+                    ServerState::Abandoned(latest) => Err(latest.into()),
+                    ServerState::Down(latest) if round == 1 => Err(latest.into()),
+                    ServerState::Up | ServerState::Down(_) => {
+                        self.place(wanted, place, times, target, &check, &task)
+                            .await
+                    }
+                };
                 match tried {
                     Ok(()) => {
                         let from = place.clone();
@@ -205,22 +185,41 @@ impl DownloadContext {
                 continue;
             }
             ask_again = MirrorFault::is_transient;
-            let hope = history.0.iter().any(|(place, _, fault)| {
-                let fault = fault.as_ref();
-                fault.is_some_and(|fault| self.unreachable.may_recover(place, fault))
-            });
-            match pauses.next().filter(|_| hope) {
-                Some(pause) => {
-                    round += 1;
-                    self.told.retrying(what, round, self.options.retries + 1);
-                    tokio::time::sleep(pause).await;
+            let Some(pause) = self.choose_pause(what, &history, round) else {
+                for (place, fault) in history.faults() {
+                    if matches!(fault, MirrorFault::Connect(_)) {
+                        self.outages.abandon(place);
+                    }
                 }
-                None => {
-                    self.unreachable.servers().extend(history.unreached());
-                    return Err(history.into_error(what, self.options.offline));
+                return Err(history.into_error(what, self.options.offline));
+            };
+            round += 1;
+            tokio::time::sleep(pause).await;
+        }
+    }
+
+    /// Returns the delay after a failed round, or `None` if another round is pointless.
+    fn choose_pause(&self, what: &str, history: &MirrorHistory, round: usize) -> Option<Duration> {
+        let pause = self.options.pause * (1 << (round - 1).min(MAX_DOUBLINGS));
+        let mut may_recover = false;
+        // Throttled locations are retried on a separate schedule.
+        let faults = history.faults();
+        for (place, _) in faults.filter(|(_, it)| it.is_transient() && !it.is_throttled()) {
+            match self.outages.state(place) {
+                ServerState::Abandoned(_) => {}
+                // A machine without a network should not wait that long.
+                ServerState::Down(latest) if !latest.is_unreachable() => {
+                    self.told.report_outage(place, &latest, self.options.outage);
+                    return Some(pause);
                 }
+                ServerState::Up | ServerState::Down(_) => may_recover = true,
             }
         }
+        (may_recover && round <= self.options.retries).then(|| {
+            self.told
+                .retrying(what, round + 1, self.options.retries + 1);
+            pause
+        })
     }
 
     /// Returns the throttle that reopens first, among the servers that throttled this file and are
@@ -254,9 +253,22 @@ impl DownloadContext {
                 .await;
         };
         let _permit = throttle.admit().await?;
+        let begun = Instant::now();
         let result = self
             .transfer(wanted, place, times, target, check, task)
             .await;
+        let fault = match &result {
+            Err(AttemptError::Fault(fault)) => Some(fault),
+            Ok(()) | Err(AttemptError::Sink(_)) => None,
+        };
+        // A long transfer that stalls in the end was no outage until then.
+        let begun = begun.max(
+            Instant::now()
+                .checked_sub(self.options.stall_timeout)
+                .unwrap_or(begun),
+        );
+        self.outages
+            .record(place, fault, begun, self.options.outage);
         match &result {
             Err(AttemptError::Fault(MirrorFault::Throttled { code, retry_after })) => {
                 throttle.refused(*code, *retry_after, &self.options);
@@ -278,16 +290,25 @@ impl DownloadContext {
         task: &Task,
     ) -> Result<(), AttemptError> {
         let length = wanted.length;
-        let mut resumes = if wanted.pinned { 0 } else { MAX_RESUMES };
+        let mut resumes = 0;
+        // Without a digest, only the server's validator shows that two parts are of the same file.
+        let mut validator = None;
+        if !wanted.pinned && !target.is_empty() {
+            target.restart().map_err(AttemptError::Sink)?;
+        }
         loop {
-            if !wanted.pinned && !target.is_empty() {
-                target.restart().map_err(AttemptError::Sink)?;
-            }
             let (before, begun) = (target.len(), Instant::now());
             *times += 1;
             let tried = match (place.as_url(), place.as_path()) {
                 (Some(url), _) => match self.request(url, before).await {
+                    Ok(response)
+                        if !wanted.pinned
+                            && http::is_other_version(&response, validator.as_ref()) =>
+                    {
+                        Err(MirrorFault::WrongPart.into())
+                    }
                     Ok(response) => {
+                        validator = http::read_validator(&response).cloned();
                         http::receive(response, &self.options, length, target, task).await
                     }
                     Err(fault) => Err(AttemptError::Fault(fault)),
@@ -302,7 +323,9 @@ impl DownloadContext {
             let tried = tried.and_then(|()| check(target));
             match tried {
                 Err(AttemptError::Fault(MirrorFault::Cut { .. } | MirrorFault::Stalled { .. }))
-                    if self.is_progress(target.len(), before, begun) && resumes < MAX_RESUMES =>
+                    if (wanted.pinned || validator.is_some())
+                        && self.is_progress(target.len(), before, begun)
+                        && resumes < MAX_RESUMES =>
                 {
                     resumes += 1;
                 }

@@ -5,7 +5,7 @@ use std::io;
 use std::time::Duration;
 
 /// A failure at one location.
-#[derive(Debug, thiserror::Error)]
+#[derive(Clone, Debug, thiserror::Error)]
 pub enum MirrorFault {
     #[error("the server returned {code}{}", reason.as_deref().map(|it| format!(" {it}")).unwrap_or_default())]
     Status {
@@ -23,6 +23,9 @@ pub enum MirrorFault {
         code: u16,
         retry_after: Option<Duration>,
     },
+    /// Status 509, with the server's explanation, which may be empty.
+    #[error("the server has blocked this address (status 509){}{}", if .0.is_empty() { "" } else { ": " }, .0)]
+    Blocked(String),
     /// The connection failed: unknown host, no server listening, or an untrusted certificate.
     #[error("cannot connect: {0}")]
     Connect(String),
@@ -77,7 +80,7 @@ pub enum MirrorFault {
 }
 
 /// A request on the way to a manifest or blob. Servers are given by their origin.
-#[derive(Debug, thiserror::Error)]
+#[derive(Clone, Debug, thiserror::Error)]
 pub enum RegistryStep {
     #[error("requesting /v2/")]
     Ping,
@@ -127,6 +130,7 @@ impl MirrorFault {
         match self {
             Self::Status { .. } => "status",
             Self::Throttled { .. } => "throttled",
+            Self::Blocked(_) => "blocked",
             Self::Connect(_) => "connect",
             Self::Cut { .. } => "cut",
             Self::Stalled { .. } | Self::TooSlow { .. } => "slow",
@@ -142,10 +146,28 @@ impl MirrorFault {
 
     /// Whether the fault affects the whole server, not just one file.
     const fn is_server_wide(&self) -> bool {
-        matches!(
-            self,
-            Self::Throttled { .. } | Self::Connect(_) | Self::Stalled { .. } | Self::Offline
-        )
+        self.is_outage() || matches!(self, Self::Throttled { .. } | Self::Offline)
+    }
+
+    /// Whether the server did not work at all for this request.
+    pub(crate) const fn is_outage(&self) -> bool {
+        match self {
+            Self::Registry { fault, .. } => fault.is_outage(),
+            Self::Status { code, .. } => *code >= 500,
+            Self::Blocked(_) | Self::Connect(_) | Self::Stalled { .. } => true,
+            _ => false,
+        }
+    }
+
+    pub(crate) const fn is_unreachable(&self) -> bool {
+        match self {
+            Self::Registry { fault, .. } => fault.is_unreachable(),
+            _ => matches!(self, Self::Connect(_)),
+        }
+    }
+
+    pub(crate) const fn is_blocked(&self) -> bool {
+        matches!(self, Self::Blocked(_))
     }
 
     /// Whether the location does not have the file. Object storage returns 403 if listing is not
@@ -185,6 +207,7 @@ impl MirrorFault {
             | Self::TooLong { .. }
             | Self::WrongBytes { .. }
             | Self::WrongPart
+            | Self::Blocked(_)
             | Self::Redirect { .. }
             | Self::Local(_)
             | Self::Offline => false,
@@ -265,14 +288,12 @@ impl Classified for ItemError {
 }
 
 impl ItemError {
-    /// Returns the item and its attempts if all of them failed at the server level.
+    /// Returns the item and its attempts if a server failed, and no other location has the file.
     fn unreached(&self) -> Option<(&str, &[Attempt])> {
         match self {
             Self::Failed { what, tries } | Self::Offline { what, tries } => {
-                let server = |one: &Attempt| {
-                    one.fault.is_server_wide() || matches!(one.fault, MirrorFault::Local(_))
-                };
-                let any = tries.iter().any(|one| one.location.server().is_some());
+                let server = |one: &Attempt| one.fault.is_server_wide() || one.fault.is_missing();
+                let any = tries.iter().any(|one| one.fault.is_server_wide());
                 let all = any && tries.iter().all(server);
                 all.then_some((what.as_str(), tries.as_slice()))
             }
@@ -293,7 +314,10 @@ fn together(errors: &[&ItemError]) -> String {
     }
     text.push(':');
     let mut told = Vec::new();
-    for one in all.iter().flat_map(|(_, tries)| *tries) {
+    let mut tries: Vec<&Attempt> = all.iter().flat_map(|(_, tries)| *tries).collect();
+    // A server's failure explains more than a file that it lacks.
+    tries.sort_by_key(|one| one.fault.is_missing());
+    for one in tries {
         if let Some(server) = one.location.server()
             && !told.contains(&server)
         {
@@ -330,11 +354,25 @@ impl FetchError {
 
     /// Whether a server throttled requests for longer than the fetcher waits.
     pub fn is_throttled(&self) -> bool {
+        self.has_fault(MirrorFault::is_throttled)
+    }
+
+    /// Whether a server refuses all requests from this address.
+    pub fn is_blocked(&self) -> bool {
+        self.has_fault(MirrorFault::is_blocked)
+    }
+
+    /// Whether a server that may have the file was unreachable, silent or out of order.
+    pub fn is_outage(&self) -> bool {
+        self.has_fault(MirrorFault::is_outage)
+    }
+
+    fn has_fault(&self, matches: fn(&MirrorFault) -> bool) -> bool {
         let Self::Items(errors) = self else {
             return false;
         };
         errors.iter().any(|error| {
-            matches!(error, ItemError::Failed { tries, .. } if tries.iter().any(|one| one.fault.is_throttled()))
+            matches!(error, ItemError::Failed { tries, .. } if tries.iter().any(|one| matches(&one.fault)))
         })
     }
 

@@ -6,6 +6,7 @@ use crate::location::Location;
 use imgbuild_base::Events;
 use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
 
 /// Failures that were already reported.
 pub(crate) struct FaultLog {
@@ -41,6 +42,18 @@ impl FaultLog {
                 } => self.events.note(text),
                 _ => self.events.warn(text),
             }
+        }
+    }
+
+    /// Reports once for each server that files are waiting for it.
+    pub(crate) fn report_outage(&self, place: &Location, fault: &MirrorFault, limit: Duration) {
+        let server = place.server().unwrap_or_default();
+        let mut told = self.faults.lock().unwrap_or_else(PoisonError::into_inner);
+        if told.insert((server.clone(), "outage")) {
+            let seconds = limit.as_secs();
+            self.events.note(format!(
+                "{server} is unavailable, retrying for up to {seconds} s: {fault}"
+            ));
         }
     }
 

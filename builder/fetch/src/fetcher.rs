@@ -1,5 +1,5 @@
 use crate::client::LazyClient;
-use crate::download::{DownloadContext, DownloadRequest, Unreachable};
+use crate::download::{DownloadContext, DownloadRequest};
 use crate::error::{FetchError, ItemError};
 use crate::fault_log::FaultLog;
 use crate::headers::ScopedHeaders;
@@ -7,6 +7,7 @@ use crate::item::FetchItem;
 use crate::length::Length;
 use crate::location::Location;
 use crate::options::FetchOptions;
+use crate::outage::Outages;
 use crate::registry::{self, Repository, Session, Sessions};
 use crate::sink::{MemoryFile, MemorySink, PartialFile, Sink, ToFile};
 use crate::throttle::Throttles;
@@ -53,7 +54,7 @@ impl Fetcher {
                 options,
                 events: events.clone(),
                 told: FaultLog::new(events),
-                unreachable: Unreachable::default(),
+                outages: Outages::default(),
                 throttles: Throttles::default(),
             }),
         })

@@ -7,14 +7,20 @@ use crate::length::Length;
 use crate::options::FetchOptions;
 use crate::sink::PartialFile;
 use hyper_util::client::proxy::matcher::Matcher;
+use imgbuild_base::Untrusted;
 use imgbuild_base::event::Task;
-use reqwest::header::{CONTENT_RANGE, DATE, HeaderMap, LOCATION, RANGE, RETRY_AFTER};
+use reqwest::header::{
+    CONTENT_RANGE, DATE, ETAG, HeaderMap, HeaderValue, LAST_MODIFIED, LOCATION, RANGE, RETRY_AFTER,
+};
 use reqwest::{Client, RequestBuilder, Response, StatusCode, Url};
 use std::time::{Duration, Instant, SystemTime};
 use tokio::time::timeout;
 
 /// Maximum number of consecutive redirects. RFC 9110, section 15.4, leaves this to the client.
 const MAX_REDIRECTS: usize = 10;
+
+/// The unofficial status with which Debian's snapshot archive refuses an address, for hours or days.
+const BLOCKED: u16 = 509;
 
 /// Creates the request for a file from `offset` on.
 ///
@@ -52,6 +58,11 @@ pub(crate) async fn receive<T: PartialFile>(
         StatusCode::RANGE_NOT_SATISFIABLE if offset > 0 => {
             return Err(MirrorFault::WrongPart.into());
         }
+        status if status.as_u16() == BLOCKED => {
+            let page = timeout(options.stall_timeout, response.chunk()).await;
+            let page = page.ok().and_then(Result::ok).flatten().unwrap_or_default();
+            return Err(MirrorFault::Blocked(summarise_page(&page)).into());
+        }
         _ => return Err(refusal(&response).into()),
     }
     if let Some(len) = response.content_length() {
@@ -74,6 +85,35 @@ pub(crate) async fn receive<T: PartialFile>(
         task.advance(len);
         pace.brought(len)?;
     }
+}
+
+/// Returns the beginning of an error page as one line, without HTML tags.
+fn summarise_page(page: &[u8]) -> String {
+    const MAX_CHARACTERS: usize = 300;
+    let page = String::from_utf8_lossy(page);
+    let texts = page
+        .split('<')
+        .map(|part| part.split_once('>').map_or(part, |(_, text)| text));
+    let line = texts
+        .flat_map(str::split_whitespace)
+        .collect::<Vec<_>>()
+        .join(" ");
+    let line: String = line.chars().take(MAX_CHARACTERS).collect();
+    Untrusted(line.as_str()).to_string()
+}
+
+/// Returns the header that changes with a file's content (RFC 9110, section 8.8).
+pub(crate) fn read_validator(response: &Response) -> Option<&HeaderValue> {
+    let headers = response.headers();
+    let strong = headers
+        .get(ETAG)
+        .filter(|tag| !tag.as_bytes().starts_with(b"W/"));
+    strong.or_else(|| headers.get(LAST_MODIFIED))
+}
+
+/// Whether the response continues a different file than the one with `validator`.
+pub(crate) fn is_other_version(response: &Response, validator: Option<&HeaderValue>) -> bool {
+    response.status() == StatusCode::PARTIAL_CONTENT && read_validator(response) != validator
 }
 
 pub(crate) fn refusal(response: &Response) -> MirrorFault {

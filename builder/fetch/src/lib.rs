@@ -30,6 +30,9 @@
 //! too much data or sends the wrong content. If all locations fail but one might recover, another
 //! round starts after a delay. The error lists every location and its failure.
 //!
+//! A server that is silent or fails with 5xx is waited for once, up to [`FetchOptions::outage`], and
+//! then gets no more requests. Neither does one that has blocked this address.
+//!
 //! A server that throttles requests is skipped until its `Retry-After` has elapsed. Files that are
 //! not available elsewhere wait for it, up to [`FetchOptions::patience`].
 
@@ -49,6 +52,7 @@ mod location;
 pub mod mirrors;
 pub mod netrc;
 mod options;
+mod outage;
 mod registry;
 mod registry_paths;
 mod sink;

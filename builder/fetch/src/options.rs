@@ -20,6 +20,8 @@ pub struct FetchOptions {
     pub pause: Duration,
     /// Maximum time to wait for a throttling server, measured from the last request that it served.
     pub patience: Duration,
+    /// Maximum time to wait for a server that is silent or fails every request.
+    pub outage: Duration,
     /// The `User-Agent` header.
     pub user_agent: String,
     pub registries: RegistryPaths,
@@ -45,6 +47,7 @@ impl Default for FetchOptions {
             retries: 3,
             pause: Duration::from_secs(1),
             patience: Duration::from_secs(600),
+            outage: Duration::from_secs(60),
             user_agent: concat!("imgbuild/", env!("CARGO_PKG_VERSION")).to_owned(),
             registries: RegistryPaths::new(|name| std::env::var_os(name)),
         }

@@ -1,6 +1,7 @@
 //! Download tests against a loopback server with scripted misbehaviour.
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
+mod outages;
 mod proxies;
 mod redirects;
 mod server;
@@ -391,7 +392,33 @@ fn offline_mode_only_uses_local_directories() {
 }
 
 #[test]
-fn unpinned_file_is_unverified_and_never_resumed() {
+fn unpinned_file_is_resumed_only_if_it_has_not_changed() {
+    const OTHER: &[u8] = b"THE QUICK BROWN FOX JUMPS OVER THE LAZY DOG";
+    let cut = Reply::Tagged(BODY, 30, "\"1\"");
+    for (then, expected, ranges) in [
+        (
+            Reply::Tagged(BODY, 99, "\"1\""),
+            BODY,
+            &[None, Some(30)][..],
+        ),
+        (
+            Reply::Tagged(OTHER, 99, "\"2\""),
+            OTHER,
+            &[None, Some(30), None],
+        ),
+    ] {
+        let server = Server::start([("/fox", vec![cut, then])]);
+        let (file, _) = fetcher()
+            .get_unpinned("fox", &[server.at("fox")], 99)
+            .unwrap();
+        assert_eq!(file.verify(Ok::<_, ()>).unwrap(), expected);
+        let asked: Vec<_> = server.asked().into_iter().map(|it| it.range).collect();
+        assert_eq!(asked, ranges);
+    }
+}
+
+#[test]
+fn unpinned_file_is_unverified_and_not_resumed_without_a_validator() {
     let server = Server::start([
         ("/huge", vec![Reply::Endless]),
         ("/cut", vec![Reply::Cut(b"other words altogether", 12)]),

@@ -67,6 +67,7 @@ impl User {
     fn pull(&self, host: &str) -> Result<(), String> {
         let options = FetchOptions {
             pause: Duration::from_millis(1),
+            outage: Duration::ZERO,
             registries: RegistryPaths::new(|name| self.variable(name)),
             ..FetchOptions::default()
         };

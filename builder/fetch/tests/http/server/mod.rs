@@ -18,6 +18,10 @@ pub(crate) enum Reply {
     Rangeless(&'static [u8]),
     /// Like `Whole`, but closes the connection after the given number of body bytes.
     Cut(&'static [u8], usize),
+    /// Like `Cut`, with an `ETag`.
+    Tagged(&'static [u8], usize, &'static str),
+    /// Sends a status with a body.
+    Page(u16, &'static str),
     /// Like `Whole`, but stalls after the given number of body bytes.
     Stall(&'static [u8], usize),
     /// Sends the whole body with chunked encoding and no length.
@@ -153,7 +157,7 @@ async fn answer(stream: &mut TcpStream, reply: Reply, range: Option<usize>) -> s
     let (body, range, sent, stall) = match reply {
         Reply::Whole(body) => (body, range, usize::MAX, false),
         Reply::Rangeless(body) => (body, None, usize::MAX, false),
-        Reply::Cut(body, sent) => (body, range, sent, false),
+        Reply::Cut(body, sent) | Reply::Tagged(body, sent, _) => (body, range, sent, false),
         Reply::Stall(body, sent) => (body, range, sent, true),
         Reply::OtherPart(body) => (body, Some(1), usize::MAX, false),
         Reply::Unannounced(body) => {
@@ -202,6 +206,12 @@ async fn answer(stream: &mut TcpStream, reply: Reply, range: Option<usize>) -> s
             let head = format!("HTTP/1.1 {code} As told\r\n{close}Content-Length: 0\r\n\r\n");
             return stream.write_all(head.as_bytes()).await;
         }
+        Reply::Page(code, page) => {
+            let length = page.len();
+            let all =
+                format!("HTTP/1.1 {code} No\r\n{close}Content-Length: {length}\r\n\r\n{page}");
+            return stream.write_all(all.as_bytes()).await;
+        }
         Reply::RetryAfter(code, value) => {
             let head = format!(
                 "HTTP/1.1 {code} Later\r\n{close}Retry-After: {value}\r\nContent-Length: 0\r\n\r\n"
@@ -230,6 +240,9 @@ async fn answer(stream: &mut TcpStream, reply: Reply, range: Option<usize>) -> s
         let (last, all) = (body.len() - 1, body.len());
         head = head.replace("200 OK", "206 Partial Content");
         head.push_str(&format!("Content-Range: bytes {start}-{last}/{all}\r\n"));
+    }
+    if let Reply::Tagged(_, _, tag) = reply {
+        head.push_str(&format!("ETag: {tag}\r\n"));
     }
     head.push_str("\r\n");
     if !(stall && sent == 0) {

@@ -1,0 +1,66 @@
+//! Servers that are silent, out of order, or block this address.
+
+use crate::server::{Reply, Server};
+use crate::{BODY, item, options};
+use imgbuild_base::Events;
+use imgbuild_fetch::{FetchError, FetchOptions, Fetcher};
+use std::time::Duration;
+
+const FILES: usize = 40;
+const JOBS: usize = 4;
+
+/// Fetches many files, each from the path /fox of `servers`.
+fn fetch_many(servers: &[&Server], outage: Duration) -> Result<(), FetchError> {
+    let options = FetchOptions {
+        jobs: JOBS,
+        outage,
+        ..options()
+    };
+    let file = item(servers.iter().map(|server| server.at("fox")).collect());
+    let fetcher = Fetcher::new(options, &Events::none()).unwrap();
+    fetcher.fetch_bytes(vec![file; FILES]).map(drop)
+}
+
+fn serve(replies: Vec<Reply>) -> Server {
+    Server::start([("/fox", replies)])
+}
+
+#[test]
+fn blocking_server_gets_no_further_requests() {
+    let page = "<html><h1>Blocked</h1>\n<p>abusive network requests</p></html>";
+    let (mirror, archive) = (serve(vec![]), serve(vec![Reply::Page(509, page)]));
+    let error = fetch_many(&[&mirror, &archive], Duration::MAX).unwrap_err();
+    assert!(archive.asked().len() <= JOBS, "{:?}", archive.paths());
+    let text = error.to_string();
+    assert!(error.is_blocked() && text.lines().count() == 3, "{text}");
+    assert!(
+        text.contains("509): Blocked abusive network requests"),
+        "{text}"
+    );
+}
+
+#[test]
+fn short_outage_is_waited_out() {
+    // Many more failures than the retries of the first files would cover.
+    let mut replies = vec![Reply::Status(503); 6 * JOBS];
+    replies.push(Reply::Whole(BODY));
+    fetch_many(&[&serve(replies)], Duration::MAX).unwrap();
+}
+
+#[test]
+fn failing_or_silent_server_is_abandoned_once() {
+    for reply in [Reply::Status(503), Reply::Stall(BODY, 0)] {
+        let server = serve(vec![reply]);
+        let error = fetch_many(&[&server], Duration::ZERO).unwrap_err();
+        assert!(server.asked().len() <= 2 * JOBS, "{:?}", server.paths());
+        let text = error.to_string();
+        assert!(error.is_outage() && text.lines().count() == 2, "{text}");
+    }
+}
+
+#[test]
+fn silent_mirror_delays_only_the_first_files() {
+    let silent = serve(vec![Reply::Stall(BODY, 0)]);
+    fetch_many(&[&silent, &serve(vec![Reply::Whole(BODY)])], Duration::MAX).unwrap();
+    assert!(silent.asked().len() < FILES / 2, "{:?}", silent.paths());
+}
