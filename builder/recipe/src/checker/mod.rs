@@ -3,6 +3,7 @@
 //! Validation continues after an error. A reader that cannot continue returns [`Reported`], which
 //! only this module can construct, so every missing value has a matching error.
 
+mod duplicate;
 mod forms;
 mod found;
 mod key;
@@ -21,8 +22,10 @@ use crate::language::Section;
 use crate::language::old_names;
 use crate::lock::defaults::LockedDefaults;
 use crate::resolved::{Edition, Warning};
+use duplicate::Duplicate;
 use std::borrow::Cow;
 use std::cell::{OnceCell, RefCell};
+use std::collections::BTreeSet;
 use std::ops::Range;
 use toml::Spanned;
 use toml::de::DeTable;
@@ -155,8 +158,27 @@ pub(crate) fn parse<'a>(
     let (mut document, errors) = DeTable::parse_recoverable(text);
     old_names::replace(document.get_mut(), language);
     let mut whole = Ok(());
+    let mut repeated = BTreeSet::new();
     for error in errors {
         let at = error.span().unwrap_or(0..0);
+        if error.message() == "duplicate key"
+            && let Some(duplicate) = Duplicate::find(text, &at)
+        {
+            // Every `[[node]]` after a `[node]` is an error, but they have one cause.
+            if duplicate
+                .first
+                .as_ref()
+                .is_none_or(|first| repeated.insert(first.start))
+            {
+                let error = mistake(at, duplicate.message).label("again");
+                let error = error.help(duplicate.help);
+                whole = Err(checker.report(match duplicate.first {
+                    Some(first) => error.also(first, "first here"),
+                    None => error,
+                }));
+            }
+            continue;
+        }
         let message: Cow<'_, str> = match error.message() {
             "" => "invalid TOML".into(),
             message => message.into(),

@@ -1,7 +1,7 @@
 //! etcd's native options (`etcd --help`): the series that support them, their types, and their keys
 //! in the configuration file.
 //!
-//! The [`ALL`] table follows the flag definitions of upstream 3.5.35, 3.6.16 and 3.7.3; Debian
+//! The [`ALL`] table follows the flag definitions of the [`LATEST_RELEASES`]; Debian
 //! trixie's 3.5.16 has the same flags as 3.5.35. A test compares it with the help text of the built
 //! etcd.
 
@@ -13,6 +13,9 @@ pub use option::{ConfigFileKey, EtcdOption, OptionKind, OptionOwner, Series};
 pub use table::ALL;
 pub(crate) use value::nanoseconds;
 pub use value::{OptionValue, ValueMistake};
+
+/// The newest known release of each series.
+pub const LATEST_RELEASES: [&str; 3] = ["3.5.35", "3.6.16", "3.7.3"];
 
 /// Looks up an option by name, in any series.
 pub fn find(name: &str) -> Option<&'static EtcdOption> {

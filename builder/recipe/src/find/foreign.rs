@@ -197,8 +197,7 @@ fn members_of(text: &str) -> Vec<(&str, IpAddr)> {
     text.split(',')
         .filter_map(|member| {
             let (name, url) = member.trim().split_once('=')?;
-            let host = url.split_once("://")?.1.rsplit_once(':')?.0;
-            let address = host.trim_matches(['[', ']']).parse().ok()?;
+            let address = crate::values::web::parse_origin(url)?.0.parse().ok()?;
             is_word(name).then_some((name, address))
         })
         .collect()

@@ -10,6 +10,7 @@ use crate::keys::unit;
 use crate::resolved::{ContentSource, FileContent, FileReaders, UserFile};
 use crate::values::UnitName;
 use imgbuild_base::{NodeName, TreePath};
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// Directories that are symlinks into /usr (Debian's merged /usr). A file below one of them would
@@ -65,21 +66,26 @@ pub(super) fn read(
     tables: &[Table<'_>],
     known: Option<&[NodeName]>,
 ) -> Result<Vec<(UserFile, Selection)>, Reported> {
-    let mut seen: Vec<(Located<TreePath>, Selection)> = Vec::new();
+    let mut seen: BTreeMap<TreePath, Vec<(Range<usize>, Selection)>> = BTreeMap::new();
     let mut files = Vec::new();
     for table in tables {
         let nodes = Selection::read(table, &keys::NODES, known);
-        let rivals: Vec<Located<TreePath>> = seen
-            .iter()
-            .filter(|(_, other)| nodes.as_ref().is_ok_and(|nodes| nodes.overlaps(other)))
-            .map(|(path, _)| path.clone())
-            .collect();
+        let find_rival = |path: &TreePath| {
+            let nodes = nodes.as_ref().ok()?;
+            let rival = seen
+                .get(path)?
+                .iter()
+                .find(|(_, other)| nodes.overlaps(other));
+            rival.map(|(span, _)| span.clone())
+        };
         let path = table
             .get(&keys::PATH)
-            .and_then(|found| check_path(table, found, &rivals));
+            .and_then(|found| check_path(table, found, find_rival));
         let file = read_one(table, path.as_ref());
         files.push(file.and_then(|file| Ok((file, nodes.clone()?))));
-        seen.extend(path.ok().zip(nodes.ok()));
+        if let (Ok(path), Ok(nodes)) = (path, nodes) {
+            seen.entry(path.value).or_default().push((path.span, nodes));
+        }
     }
     files.into_iter().collect()
 }
@@ -357,21 +363,21 @@ pub(super) fn check_destination(
 fn check_path(
     table: &Table<'_>,
     found: Located<FilePath>,
-    seen: &[Located<TreePath>],
+    find_rival: impl Fn(&TreePath) -> Option<Range<usize>>,
 ) -> Result<Located<TreePath>, Reported> {
     let span = found.span.clone();
     let path = found.value.0;
     let path = resolve_home(&path);
     check_destination(table, &keys::PATH, &path, &span)?;
     let key = table.path(&keys::PATH);
-    if let Some(first) = seen.iter().find(|first| first.value == path) {
+    if let Some(first) = find_rival(&path) {
         return Err(table.checker().report(
             mistake(
                 span,
                 format!("`{key}`: the file {} is defined twice", path.absolute()),
             )
             .label("again")
-            .also(first.span.clone(), "first here")
+            .also(first, "first here")
             .help("remove one of them"),
         ));
     }

@@ -1,6 +1,6 @@
 //! The part of a recipe that its lock depends on.
 
-use crate::lock::former_defaults::{Relock, SETTINGS, Setting, recorded};
+use crate::lock::former_defaults::{FORMER, Relock, SETTINGS, Setting, recorded};
 use crate::resolved::{BaseSpec, Board, Edition, EtcdSource, Firmware, Recipe, RunMode, Suite};
 use imgbuild_base::{Digest, Hasher, credentials};
 use serde::{Deserialize, Serialize};
@@ -260,10 +260,19 @@ impl LockInputs {
             .filter(|key| self.0.get(*key) != locked.0.get(*key))
             .map(|key| InputDifference {
                 key: key.clone(),
-                recipe: self.0.get(key).cloned(),
-                lock: locked.0.get(key).cloned(),
+                recipe: self.get_or_implied(key),
+                lock: locked.get_or_implied(key),
             })
             .collect()
+    }
+
+    /// Returns the value of `key`, or the former default that its absence stands for.
+    fn get_or_implied(&self, key: &str) -> Option<String> {
+        let implied = || {
+            let former = FORMER.iter().find(|former| former.key == key)?;
+            Some((former.value)(self.board()?))
+        };
+        self.get(key).or_else(implied).map(str::to_owned)
     }
 
     /// Returns the differences that need a new lock. The edition and the settings affect nothing

@@ -186,6 +186,18 @@ pub struct UnitChange {
     pub public: bool,
 }
 
+impl UnitChange {
+    /// Returns the path and the content of the unit or drop-in that the section writes, if any.
+    pub fn file(&self) -> Option<(TreePath, &ContentSource)> {
+        let name = match &self.action {
+            UnitAction::DropIn { name, .. } => format!("{}.d/{name}.conf", self.name),
+            _ => self.name.to_string(),
+        };
+        let path = TreePath::new(&format!("{}/{name}", imgbuild_systemd::ADMIN_DIR));
+        Some((path.ok()?, self.action.content()?))
+    }
+}
+
 /// The kind of change made to a unit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case", tag = "kind")]

@@ -245,6 +245,11 @@ pub enum Warning {
     )]
     NoTime { node: NodeName },
     #[error(
+        "{node}: it has no gateway, so it cannot reach Debian's time servers, and a Raspberry Pi has \
+         no real-time clock: add `gateway` to [network], or `ntp` with a server in its subnet"
+    )]
+    NoRouteToTime { node: NodeName },
+    #[error(
         "{node}: its firewall blocks ssh from everywhere, so neither logins nor `imgbuild deploy` \
          will work: add networks to `firewall.ssh`"
     )]

@@ -95,10 +95,10 @@ impl FromStr for MirrorUrl {
     type Err = ValueError;
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
-        web::directory(text).map(Self).ok_or_else(|| {
+        web::parse_directory(text).map(Self).ok_or_else(|| {
             wrong(
                 text,
-                "a mirror URL: expected http:// or https://, a host and a path",
+                "a mirror URL: expected http:// or https://, a host, an optional :PORT and a path",
             )
         })
     }

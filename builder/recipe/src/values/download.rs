@@ -1,6 +1,6 @@
 //! Value types for downloads and other artifacts.
 
-use super::{ValueError, serialize_as_text, wrong};
+use super::{ValueError, serialize_as_text, web, wrong};
 use imgbuild_base::{Digest, TreePath};
 use std::str::FromStr;
 
@@ -65,16 +65,8 @@ impl FromStr for DownloadUrl {
     type Err = ValueError;
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
-        let visible = |byte: u8| byte.is_ascii_graphic() && !matches!(byte, b'#' | b'"' | b'\\');
-        let rest = text
-            .strip_prefix("http://")
-            .or_else(|| text.strip_prefix("https://"));
-        match rest.and_then(|rest| rest.split_once('/')) {
-            Some((host, path))
-                if !host.is_empty() && !path.is_empty() && text.bytes().all(visible) =>
-            {
-                Ok(Self(text.to_owned()))
-            }
+        match web::parse_url(text) {
+            Some(url) if url.path() != "/" || url.query().is_some() => Ok(Self(text.to_owned())),
             // The text may contain a password.
             _ => Err(wrong(
                 text.rsplit('@').next().unwrap_or(text),

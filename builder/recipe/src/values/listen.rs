@@ -98,15 +98,9 @@ impl FromStr for AdvertisedUrl {
     fn from_str(text: &str) -> Result<Self, ValueError> {
         const EXPECTED: &str = "an https URL with a host and a port";
         let bad = || wrong(text, EXPECTED);
-        let rest = text.strip_prefix("https://").ok_or_else(bad)?;
-        let (host, port) = rest.rsplit_once(':').ok_or_else(bad)?;
-        let port: u16 = port.parse().map_err(|_| bad())?;
-        let bare = match host.strip_prefix('[').map(|host| host.strip_suffix(']')) {
-            Some(Some(inner)) if inner.contains(':') => inner,
-            None if !host.contains(':') => host,
-            _ => return Err(bad()),
-        };
-        let host: San = bare.parse().map_err(|_| bad())?;
+        let origin = super::web::parse_origin(text).filter(|_| text.starts_with("https:"));
+        let (host, port) = origin.ok_or_else(bad)?;
+        let host: San = host.parse().map_err(|_| bad())?;
         if port == 0 || matches!(host, San::Ip(address) if address.is_unspecified()) {
             return Err(bad());
         }

@@ -27,7 +27,7 @@ mod unit;
 mod update;
 mod variable;
 mod vars;
-mod web;
+pub(crate) mod web;
 mod wifi;
 
 pub use access::{PasswordHash, SshKey};

@@ -18,14 +18,8 @@ impl DirectoryUrl {
 
     /// Returns the server's name or address, or `None` if it is not a valid one.
     pub fn host(&self) -> Option<San> {
-        let (_, rest) = self.0.split_once("://")?;
-        let authority = rest.split('/').next()?;
-        let (_, host) = authority.rsplit_once('@').unwrap_or(("", authority));
-        let host = match host.strip_prefix('[') {
-            Some(six) => six.split(']').next()?,
-            None => host.split(':').next()?,
-        };
-        host.to_ascii_lowercase().parse().ok()
+        let url = web::parse_url(&self.0)?;
+        url.host_str()?.trim_matches(['[', ']']).parse().ok()
     }
 }
 
@@ -33,10 +27,10 @@ impl FromStr for DirectoryUrl {
     type Err = ValueError;
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
-        web::directory(text).map(Self).ok_or_else(|| {
+        web::parse_directory(text).map(Self).ok_or_else(|| {
             wrong(
                 text,
-                "a directory URL: expected http:// or https://, a host and a path",
+                "a directory URL: expected http:// or https://, a host, an optional :PORT and a path",
             )
         })
     }

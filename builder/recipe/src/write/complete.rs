@@ -11,7 +11,11 @@ use crate::load::load;
 use crate::lock::defaults::LockedDefaults;
 use crate::lock::former_defaults::Setting;
 use crate::print::{KeyLocations, print};
+use crate::resolved::Recipe;
 use toml::{Table, Value};
+
+/// Enough for most clusters to be their own sample.
+const SAMPLE_NODES: usize = 5;
 
 /// Returns the effective recipe: the explicit settings plus the defaults of the cluster's sections.
 /// Nodes show only their own settings. Comments are dropped, but each value in `places` gets a
@@ -40,13 +44,42 @@ pub fn complete(
             document = with;
         }
     }
-    let recipe = load(&print(&document, &written, &KeyLocations::new()), file_name)?;
-    let same = |document: &Table| {
-        let again = load(&print(document, &written, &KeyLocations::new()), file_name);
-        again.is_ok_and(|again| again == recipe)
-    };
+    let reload =
+        |document: &Table| load(&print(document, &written, &KeyLocations::new()), file_name);
+    let recipe = reload(&document)?;
+    // Each default costs one load, so look for them in a smaller recipe and confirm them together.
+    for max_nodes in [SAMPLE_NODES, usize::MAX] {
+        if let Some(filled) = fill_from_sample(&document, max_nodes, &reload)
+            && reload(&filled).is_ok_and(|again| again == recipe)
+        {
+            return Ok(print(&filled, &written, places));
+        }
+    }
+    let same = |document: &Table| reload(document).is_ok_and(|again| again == recipe);
     fill(&mut document, &RECIPE, &mut Vec::new(), &same);
     Ok(print(&document, &written, places))
+}
+
+/// Returns `document` with the defaults of a sample that has no `[[file]]` and only the first nodes,
+/// or `None` if that is not a valid recipe.
+fn fill_from_sample(
+    document: &Table,
+    max_nodes: usize,
+    reload: &dyn Fn(&Table) -> Result<Recipe, RecipeErrors>,
+) -> Option<Table> {
+    const SHORTENED: [&str; 2] = ["file", "node"];
+    let mut sample = document.clone();
+    sample.remove("file");
+    sample.get_mut("node")?.as_array_mut()?.truncate(max_nodes);
+    let recipe = reload(&sample).ok()?;
+    let same = |sample: &Table| reload(sample).is_ok_and(|again| again == recipe);
+    fill(&mut sample, &RECIPE, &mut Vec::new(), &same);
+    sample.extend(
+        SHORTENED
+            .iter()
+            .filter_map(|key| Some(((*key).to_owned(), document.get(*key)?.clone()))),
+    );
+    Some(sample)
 }
 
 /// Recursively inserts a section's defaults, keeping only those for which `same` confirms that the

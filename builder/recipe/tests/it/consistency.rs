@@ -399,6 +399,23 @@ fn warns_if_a_pi_cannot_reach_a_time_server() {
     assert_eq!(warned("ntp = [\"10.0.0.1\"]"), 0);
 }
 
+#[test]
+fn warns_if_a_pi_has_no_route_to_the_default_time_servers() {
+    let is_warned = |board: &str, network: &str| {
+        let text = format!(
+            "cluster.name = \"a\"\nimage.board = \"{board}\"\n\
+             node = [{{ name = \"a\", address = \"10.0.0.5\" }}]\n\
+             [network]\nsubnet = \"10.0.0.0/24\"\ndns = [\"10.0.0.1\"]\n{network}\n"
+        );
+        let warnings = load(&text, "good.toml").unwrap().warnings;
+        (warnings.iter()).any(|it| matches!(it, Warning::NoRouteToTime { .. }))
+    };
+    assert!(is_warned("raspberry-pi", ""));
+    assert!(!is_warned("raspberry-pi", "gateway = \"10.0.0.1\""));
+    assert!(!is_warned("raspberry-pi", "ntp = [\"10.0.0.1\"]"));
+    assert!(!is_warned("vm", ""));
+}
+
 /// An error or warning in `[etcd]` is reported once, however many nodes inherit it.
 #[test]
 fn shared_problems_are_reported_once() {

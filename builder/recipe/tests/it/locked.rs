@@ -209,7 +209,7 @@ fn lock_never_overrides_an_explicit_value() {
     assert_eq!(essential(&locked.recipe()), [true, true]);
     assert_eq!(
         locked.differences(),
-        ["image.essential is \"yes\" in the recipe and absent in the lock"]
+        ["image.essential is \"yes\" in the recipe and \"no\" in the lock"]
     );
 }
 

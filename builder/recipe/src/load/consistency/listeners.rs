@@ -6,6 +6,7 @@ use crate::etcd_options::OptionValue;
 use crate::keys::etcd;
 use crate::resolved::{ExtraAddressing, MemberNode, Warning};
 use crate::values::ListenAddress;
+use crate::values::web::parse_origin;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 const HTTP: &str = "listen-client-http-urls";
@@ -142,12 +143,10 @@ fn usual(node: MemberNode<'_>) -> Vec<(SocketAddr, &'static str)> {
 /// Returns the address that etcd binds for a URL, which needs `localhost` or an IP address, and a
 /// port (embed's `checkBindURLs`).
 fn socket(url: &str) -> Option<SocketAddr> {
-    let rest = url
-        .strip_prefix("http://")
-        .or_else(|| url.strip_prefix("https://"))?;
-    let rest = rest.strip_suffix('/').unwrap_or(rest);
-    match rest.strip_prefix("localhost:") {
-        Some(port) => Some(SocketAddr::from((Ipv4Addr::LOCALHOST, port.parse().ok()?))),
-        None => rest.parse().ok(),
-    }
+    let (host, port) = parse_origin(url.strip_suffix('/').unwrap_or(url))?;
+    let address = match host.as_str() {
+        "localhost" => Ipv4Addr::LOCALHOST.into(),
+        host => host.parse().ok()?,
+    };
+    Some(SocketAddr::new(address, port))
 }

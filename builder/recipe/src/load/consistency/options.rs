@@ -6,6 +6,7 @@ use crate::checker::mistake;
 use crate::error::nearest;
 use crate::etcd_options::{OptionValue, Series};
 use crate::resolved::{KeyKind, Warning};
+use crate::values::web::parse_origin;
 
 const SUITES: &str = "cipher-suites";
 const MIN: &str = "tls-min-version";
@@ -370,18 +371,8 @@ fn check_durations(at: &OneMember<'_>) {
 /// Checks `cors`. etcd accepts `*` or URLs with a port and no path (`types.NewURLs`).
 fn check_origins(at: &OneMember<'_>) {
     const CORS: &str = "cors";
-    let is_origin = |text: &str| {
-        let rest = text
-            .strip_prefix("http://")
-            .or_else(|| text.strip_prefix("https://"));
-        let host = rest.and_then(|rest| rest.rsplit_once(':'));
-        host.is_some_and(|(host, port)| {
-            let plain = |byte: u8| byte.is_ascii_alphanumeric() || b".-:[]".contains(&byte);
-            !host.is_empty() && host.bytes().all(plain) && port.parse::<u16>().is_ok()
-        })
-    };
     for origin in list(at, CORS) {
-        if origin != "*" && !is_origin(origin) {
+        if origin != "*" && parse_origin(origin).is_none() {
             refuse(
                 at,
                 CORS,

@@ -3,10 +3,16 @@
 use super::one_node::OneNode;
 use crate::checker::{KeyDeclaration, mistake};
 use crate::keys::network;
-use crate::resolved::{Addressing, ExtraAddressing, Warning};
+use crate::resolved::{Addressing, Board, ExtraAddressing, Warning};
 use crate::values::San;
 use ipnet::IpNet;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+
+/// Documentation addresses (RFC 5737, RFC 3849) that stand for any server on the internet.
+const INTERNET: [IpAddr; 2] = [
+    IpAddr::V4(Ipv4Addr::new(198, 51, 100, 123)),
+    IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0xffff, 0, 0, 0, 0, 0x123)),
+];
 
 /// Debian packages that provide a local DNS resolver.
 const RESOLVERS: [&str; 9] = [
@@ -43,6 +49,12 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
             server,
             address,
         }));
+    }
+    let needs_internet = at.recipe().image.board == Board::RaspberryPi && own.ntp.is_empty();
+    if needs_internet && !INTERNET.iter().any(|address| can_reach(at, *address)) {
+        warnings.push(Warning::NoRouteToTime {
+            node: at.node.name.clone(),
+        });
     }
     let packages = &at.recipe().image.packages;
     let resolves = |known: &&str| packages.iter().any(|package| package.as_str() == *known);

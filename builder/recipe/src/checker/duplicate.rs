@@ -1,0 +1,81 @@
+//! Explains a key or section that occurs twice. The TOML parser reports only the second place.
+
+use std::ops::Range;
+
+pub(super) struct Duplicate {
+    pub(super) message: String,
+    pub(super) help: String,
+    /// `None` if it is not at the start of a line.
+    pub(super) first: Option<Range<usize>>,
+}
+
+/// A line without its indentation and comment.
+struct Line<'t> {
+    text: &'t str,
+    span: Range<usize>,
+}
+
+impl<'t> Line<'t> {
+    /// Returns the name in `[name]` or `[[name]]`.
+    fn section(&self) -> Option<&'t str> {
+        let name = self.text.strip_prefix('[')?.strip_suffix(']')?;
+        Some(name.trim_matches(['[', ']', ' ']))
+    }
+
+    fn is_repeatable(&self) -> bool {
+        self.text.starts_with("[[")
+    }
+
+    /// Whether the line sets `key`, or a key below it.
+    fn sets(&self, key: &str) -> bool {
+        let rest = self.text.strip_prefix(key);
+        rest.is_some_and(|rest| rest.trim_start().starts_with(['=', '.']))
+    }
+}
+
+impl Duplicate {
+    /// `second` is the span of the repeated key in `text`.
+    pub(super) fn find(text: &str, second: &Range<usize>) -> Option<Self> {
+        let key = text.get(second.clone())?;
+        let mut lines = split_lines(text);
+        lines.retain(|line| line.span.start <= second.start);
+        let own = lines.pop()?;
+        let Some(name) = own.section() else {
+            let mut in_section = lines.iter().rev().take_while(|it| it.section().is_none());
+            let first = in_section.find(|line| line.sets(key) && own.sets(key));
+            return Some(Self {
+                message: format!("`{key}` is set twice"),
+                help: "remove one of them".to_owned(),
+                first: first.map(|line| line.span.clone()),
+            });
+        };
+        let is_first = |line: &&Line<'_>| line.section() == Some(name) || line.sets(name);
+        let first = lines.iter().rfind(is_first);
+        let is_mixed = |first: &Line<'_>| {
+            first.section().is_some() && first.is_repeatable() != own.is_repeatable()
+        };
+        Some(Self {
+            message: format!("the section `{name}` is defined twice"),
+            help: if first.is_some_and(is_mixed) {
+                format!("write [[{name}]] each time, since [{name}] cannot be repeated")
+            } else {
+                "move its keys to the first one".to_owned()
+            },
+            first: first.map(|line| line.span.clone()),
+        })
+    }
+}
+
+fn split_lines(text: &str) -> Vec<Line<'_>> {
+    let mut offset = 0;
+    let lines = text.split_inclusive('\n').map(|whole| {
+        let start = offset + whole.len() - whole.trim_start().len();
+        offset += whole.len();
+        let text = whole.split('#').next().unwrap_or_default().trim();
+        Line {
+            text,
+            span: start..start + text.len(),
+        }
+    });
+    lines.filter(|line| !line.text.is_empty()).collect()
+}
