@@ -18,8 +18,9 @@ use imgbuild_recipe::resolved::ROOT;
 use std::error::Error;
 use std::io::{self, Read};
 use std::net::{Ipv4Addr, TcpListener};
+use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
 /// Enough to load the largest database from a slow disk.
@@ -44,26 +45,46 @@ const SERVER_ARGS: [&str; 8] = [
     "--log-level=error",
 ];
 
-/// A private directory that is removed on drop and on Ctrl-C.
-struct WorkDir(PathBuf);
+/// Waits for the end of its input. etcd dies at the same moment, and may still create a file.
+const REMOVER: &str =
+    r#"trap '' INT TERM HUP; read -r _; rm -rf "$1" || { sleep 1; rm -rf "$1"; }"#;
+
+/// A private directory that is removed however this process ends.
+struct WorkDir {
+    path: PathBuf,
+    /// Outlives even a `kill -9`, which closes its input.
+    remover: Child,
+}
 
 impl WorkDir {
     const NAME: &str = ".imgbuild-restore";
 
     fn create(out: &Path) -> io::Result<Self> {
-        let path = out.join(Self::NAME);
+        let path = std::path::absolute(out.join(Self::NAME))?;
         make_private_dir(&path)?;
         let on_interrupt = path.clone();
         release_at_end(Some(Box::new(|| {
             drop(fs_err::remove_dir_all(on_interrupt))
         })));
-        Ok(Self(path))
+        let remover = Command::new("/bin/sh")
+            .args(["-c", REMOVER, "sh"])
+            .arg(&path)
+            .env_clear()
+            .process_group(0)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .spawn()?;
+        Ok(Self { path, remover })
     }
 
     fn spawn(&self, command: &mut Command) -> io::Result<ChildProcess> {
-        let (log, _) = fs_err::File::create(self.0.join("log"))?.into_parts();
+        let (log, _) = fs_err::File::create(self.path.join("log"))?.into_parts();
         // etcd also takes its settings from the environment.
-        command.env_clear().current_dir(&self.0).args(MEMBER_ARGS);
+        command
+            .env_clear()
+            .current_dir(&self.path)
+            .args(MEMBER_ARGS);
         ChildProcess::start(
             command
                 .stdin(Stdio::null())
@@ -74,7 +95,7 @@ impl WorkDir {
 
     /// Returns an error with the last line that the program has printed.
     fn failure(&self, what: &str) -> AnyError {
-        let log = fs_err::read_to_string(self.0.join("log")).unwrap_or_default();
+        let log = fs_err::read_to_string(self.path.join("log")).unwrap_or_default();
         let last = log.lines().next_back().unwrap_or("no error message");
         Failure::Other.error(format!("{what}: {}", Untrusted(last)))
     }
@@ -82,12 +103,12 @@ impl WorkDir {
 
 impl Drop for WorkDir {
     fn drop(&mut self) {
-        // The next restore tries again.
-        let _ = fs_err::remove_dir_all(&self.0);
+        // This closes its input first. After a failure, the next restore tries again.
+        let _ = self.remover.wait();
     }
 }
 
-/// Removes the data that a killed run has left in the output directory.
+/// Removes the data that a power cut has left in the output directory.
 pub(super) fn remove_leftovers(out: &Path) -> io::Result<()> {
     match fs_err::remove_dir_all(out.join(WorkDir::NAME)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -111,7 +132,7 @@ impl LocalEtcd {
             host_etcd::etcd_and_etcdutl(request, &std::path::absolute(programs.path())?)?;
         let dir = WorkDir::create(&request.out)?;
 
-        let copy = dir.0.join("snapshot");
+        let copy = dir.path.join("snapshot");
         io::copy(snapshot, &mut fs_err::File::create(&copy)?)?;
         etcdutl.args(["snapshot", "restore", "snapshot"]);
         if !dir.spawn(&mut etcdutl)?.wait()?.success() {
@@ -120,9 +141,9 @@ impl LocalEtcd {
         fs_err::remove_file(copy)?;
 
         let credentials = issue_credentials().map_err(|error| Failure::Other.error(error))?;
-        fs_err::write(dir.0.join("ca.crt"), &credentials.ca)?;
-        fs_err::write(dir.0.join("root.crt"), &credentials.certificate)?;
-        fs_err::write(dir.0.join("root.key"), &credentials.key)?;
+        fs_err::write(dir.path.join("ca.crt"), &credentials.ca)?;
+        fs_err::write(dir.path.join("root.crt"), &credentials.certificate)?;
+        fs_err::write(dir.path.join("root.key"), &credentials.key)?;
         let free = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?;
         let at = Endpoint::loopback(free.port());
         etcd.args(SERVER_ARGS)
@@ -187,4 +208,34 @@ fn issue_credentials() -> Result<Credentials, Box<dyn Error + Send + Sync>> {
         certificate: issued.pem().into(),
         key: issued.key.expose().into(),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use nix::sys::signal::{Signal, raise};
+    use std::os::unix::process::ExitStatusExt as _;
+
+    /// Set for the copy of the test that gets killed.
+    const VICTIM: &str = "RESTORE_TEST_DIRECTORY";
+
+    #[test]
+    fn work_directory_is_removed_after_kill_9() {
+        if let Some(out) = std::env::var_os(VICTIM) {
+            let dir = WorkDir::create(Path::new(&out)).unwrap();
+            fs_err::write(dir.path.join("snapshot"), "private").unwrap();
+            raise(Signal::SIGKILL).unwrap();
+        }
+        let out = tempfile::tempdir().unwrap();
+        let victim = Command::new(std::env::current_exe().unwrap())
+            .arg("work_directory_is_removed_after_kill_9")
+            .env(VICTIM, out.path())
+            .output();
+        assert_eq!(victim.unwrap().status.signal(), Some(9));
+        let deadline = Instant::now() + Duration::from_secs(120);
+        while out.path().join(WorkDir::NAME).exists() {
+            assert!(Instant::now() < deadline, "it is still there");
+            std::thread::sleep(POLL_INTERVAL);
+        }
+    }
 }
