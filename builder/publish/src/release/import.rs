@@ -54,11 +54,7 @@ fn read(page: &'static str) -> Vec<Platform> {
         if !line.starts_with("```") {
             continue;
         }
-        let commands: Vec<&str> = lines
-            .by_ref()
-            .take_while(|line| *line != "```")
-            .map(without_install)
-            .collect();
+        let commands: Vec<&str> = lines.by_ref().take_while(|line| *line != "```").collect();
         let suffix = commands.iter().find_map(|command| suffix(command));
         found.extend(suffix.map(|suffix| Platform {
             name,
@@ -69,17 +65,12 @@ fn read(page: &'static str) -> Vec<Platform> {
     found
 }
 
-/// `imgbuild install` builds from a recipe, but the reader of a release's page has an image.
-fn without_install(command: &'static str) -> &'static str {
-    if command.starts_with("imgbuild install ") {
-        "ssh -C root@SERVER 'dd of=/dev/sda bs=4M conv=fsync' <images/vm-3node/etcd-0.img"
-    } else {
-        command
-    }
-}
-
 /// Returns the suffix of a command's input file, if there is a conversion to that format.
 fn suffix(command: &'static str) -> Option<&'static str> {
+    // It assembles the raw disk itself, and checks the machine and its disk first.
+    if command.starts_with("imgbuild install ") {
+        return Some(".img");
+    }
     let rest = RECIPES.iter().find_map(|recipe| {
         let (_, rest) = command.split_once(&format!("images/{recipe}/{NODE}"))?;
         Some(rest)
@@ -184,6 +175,22 @@ mod tests {
         assert!(limited.iter().all(|name| names.contains(name)));
         let count = |arch| platforms(arch).count();
         assert_eq!((count(Arch::Amd64), count(Arch::Arm64)), (12, 9));
+    }
+
+    #[test]
+    fn hetzner_is_installed_as_in_the_manual() {
+        let recipe = imgbuild_recipe::find("vm-3node", std::path::Path::new("")).unwrap();
+        let node = &recipe.settle().unwrap().recipe.nodes[1];
+        let hetzner = platforms(Arch::Amd64).find(|it| it.name == "Hetzner Cloud");
+        let text = hetzner
+            .unwrap()
+            .commands("mine", Arch::Amd64, node)
+            .join("\n");
+        assert!(
+            text.contains("imgbuild install mine etcd-1 root@SERVER"),
+            "{text}"
+        );
+        assert!(!text.contains("dd "), "{text}");
     }
 
     #[test]

@@ -115,12 +115,13 @@ fn sums(
         if let Some((key, signature)) = signature {
             signature.verify(|signature| {
                 let signature = String::from_utf8_lossy(&signature);
+                key.check(&text, &signature)?;
                 if let Some(line) = key.foreign_first_line(&signature) {
                     events.warn(format!(
                         "the untrusted comment of {SIGNATURE} was not written by imgbuild: {line:?}"
                     ));
                 }
-                key.check(&text, &signature)
+                Ok::<_, VerifyError>(())
             })?;
         }
         Ok(String::from_utf8_lossy(&text).parse()?)
