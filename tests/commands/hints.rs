@@ -101,7 +101,8 @@ fn build_hints_work_outside_the_recipe_directory() {
     let line = one(&output, " run ");
     let error = must_fail(case.paste(&line).env("PATH", "/nowhere"), 9);
     assert_says(&error, &["qemu"]);
-    assert_eq!(fs_err::read_dir(case.path("here")).unwrap().count(), 1);
+    // The images, and the .gitignore for them.
+    assert_eq!(fs_err::read_dir(case.path("here")).unwrap().count(), 2);
 
     let line = one(&output, " --renew");
     must(&mut case.paste(&format!("{line} --offline")));

@@ -97,7 +97,7 @@ fn creates_a_recipe_from_flags() {
     let left = fs_err::read_dir(dir.path().join("recipes"))
         .unwrap()
         .count();
-    assert_eq!(left, 1, "something is left beside the recipe");
+    assert_eq!(left, 2, "more than the recipe and a .gitignore");
 }
 
 #[test]
@@ -196,6 +196,7 @@ fn prompts_again_after_an_invalid_answer() {
         "toaster",
         "",
         "arm64",
+        "none",
         "10.3.0.1 here",
         "10.3.0.1",
         "x",
@@ -234,6 +235,20 @@ fn prompts_again_after_an_invalid_answer() {
         ],
     );
     assert!(!recipe.contains("10.3.0.12"), "{recipe}");
+}
+
+#[test]
+fn default_answers_give_nodes_a_gateway_and_the_time() {
+    let dir = scratch();
+    let mut answers = vec!["home", "raspberry-pi", "", "192.168.1.0/24"];
+    answers.extend([""; 7]);
+    let printed = interview(dir.path(), "", &answers);
+    assert!(!printed.contains("warning"), "{printed}");
+    let recipe = fs_err::read_to_string(dir.path().join("recipes/home.toml")).unwrap();
+    assert_says(
+        &recipe,
+        &["\ngateway = \"192.168.1.1\"", "\ndns = [\"192.168.1.1\"]"],
+    );
 }
 
 #[test]

@@ -6,6 +6,7 @@
 mod support;
 
 mod boards;
+mod check;
 mod completions;
 mod docs;
 mod expiry;
@@ -14,5 +15,6 @@ mod hints;
 mod init;
 mod keys;
 mod secret_file;
+mod shorthand;
 mod sudo;
 mod version;

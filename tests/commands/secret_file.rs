@@ -314,6 +314,82 @@ fn git_ignores_secrets_images_and_admin_bundles() {
     assert!(lines.starts_with("/store\n/mirror\n"), "{lines}");
 }
 
+#[test]
+fn git_ignores_keys_even_if_it_comes_after_the_build() {
+    let home = Small::new();
+    let git = |args: &[&str]| must(Command::new("git").current_dir(home.path()).args(args));
+    must(&mut home.build());
+    must(&mut home.imgbuild(&["pki", "home.toml", "client", "me", "--out", "clients"]));
+    git(&["init", "-q"]);
+    git(&["add", "--all", ":!store", ":!mirror"]);
+    let taken = git(&["ls-files"]);
+    let taken: Vec<&str> = taken.lines().collect();
+    assert_eq!(
+        taken,
+        [".gitignore", "home.lock", "home.toml", "images/.gitignore"]
+    );
+
+    // A cluster of an older version has no such files.
+    git(&["rm", "-qf", ".gitignore", "images/.gitignore"]);
+    must(&mut home.build());
+    git(&["check-ignore", "-q", "home.secret"]);
+    git(&["check-ignore", "-q", "images/home/admin/client.key"]);
+}
+
+#[test]
+fn warns_while_git_tracks_a_plain_secret() {
+    let home = Small::new();
+    let git = |args: &[&str]| must(Command::new("git").current_dir(home.path()).args(args));
+    let is_warned = |mut command: Command| {
+        must_fail(&mut command, 0).contains("git tracks the secret home.secret unencrypted")
+    };
+    let check = || home.imgbuild(&["check"]);
+    git(&["init", "-q"]);
+    assert!(!is_warned(home.build()));
+    git(&["add", "-f", "home.secret"]);
+    assert!(is_warned(home.build()) && is_warned(check()));
+
+    let key = home.join("key");
+    tool(
+        "ssh-keygen",
+        &["-q", "-t", "ed25519", "-N", "", "-f", key.to_str().unwrap()],
+    );
+    must(&mut home.imgbuild(&["secret", "encrypt", "--recipient", "key.pub"]));
+    assert!(is_warned(check()), "the plain one is still staged");
+    git(&["add", "-f", "home.secret"]);
+    assert!(!is_warned(check()));
+    must(&mut home.imgbuild(&["secret", "decrypt", "--identity", "key"]));
+    assert!(is_warned(check()), "`git commit -a` would take it");
+}
+
+/// A colleague has built from a lock that recorded no secret, and then gets the right one.
+#[test]
+fn stray_images_are_blamed_instead_of_the_locked_secret() {
+    let (home, colleague) = (Small::new(), Small::new());
+    must(&mut home.build());
+    must(&mut colleague.build());
+    must(&mut home.imgbuild(&["secret", "pin"]));
+    let pull = |file: &str| fs_err::copy(home.join(file), colleague.join(file)).unwrap();
+    pull("home.lock");
+    let warned = must_fail(&mut colleague.build(), 0);
+    assert_says(
+        &warned,
+        &["warning", "home.lock records", &home.fingerprint()],
+    );
+    pull("home.secret");
+    let error = must_fail(&mut colleague.build(), 7);
+    assert_says(
+        &error,
+        &[
+            "images belong to a different cluster",
+            "move their directory",
+        ],
+    );
+    assert!(!error.contains("another cluster's secret"), "{error}");
+    fs_err::remove_dir_all(colleague.join("images/home")).unwrap();
+    must(&mut colleague.build());
+}
+
 /// A directory or an endless file must not be read forever or accepted as a secret.
 #[test]
 fn rejects_a_directory_or_endless_file_as_secret() {

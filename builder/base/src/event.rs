@@ -50,6 +50,8 @@ pub enum Event {
 pub struct TimeSpan {
     /// The store's name for the step kind, such as "unpack".
     pub kind: &'static str,
+    /// The progress line that the step belongs to.
+    pub task: &'static str,
     /// The step's subject, such as a package or an output file.
     pub subject: String,
     /// Start time, excluding any time spent queued.

@@ -3,10 +3,10 @@
 use crate::layer::WHITEOUT;
 use crate::render::context::{self, Scope};
 use crate::render::credentials::SecretRef;
-use crate::render::{Reveal, Settings, placeholder, render};
+use crate::render::{Rendered, Reveal, Settings, placeholder, render};
 use crate::{ComposeNodeError, RecipeFiles};
 use bytes::Bytes;
-use imgbuild_base::{Body, Kind, TreePath};
+use imgbuild_base::{Body, Digest, Kind, TreePath};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{ContentSource, Edition, FileContent, Node, UserFile};
 use imgbuild_recipe::values::{FileMode, SecretName, SourcePath};
@@ -26,13 +26,18 @@ pub struct Data {
     pub uses_secrets: bool,
     /// Whether it changes with a secret, if only by having its public key.
     pub follows_secrets: bool,
+    /// Known for a source, which all nodes share.
+    digest: Option<Digest>,
 }
 
 impl Data {
     pub fn into_entry(self, path: TreePath, mode: FileMode) -> FileEntry {
         FileEntry {
             path,
-            kind: Kind::File(Body::new(self.bytes)),
+            kind: Kind::File(match self.digest {
+                Some(digest) => Body::known(self.bytes, digest),
+                None => Body::new(self.bytes),
+            }),
             mode,
             uses_secrets: self.uses_secrets,
             follows_secrets: self.follows_secrets,
@@ -122,14 +127,7 @@ impl<'a> Contents<'a> {
             ContentSource::Source(path) => (read(path)?, false, false),
             ContentSource::Secret(name) => (self.secret(name)?, true, true),
             ContentSource::Template(path) => {
-                let context = context::of(self.recipe, self.scope, at);
-                let rendered = render(
-                    &path.to_string(),
-                    &read(path)?,
-                    &context,
-                    Settings::of(self.recipe),
-                    self.reveal,
-                )?;
+                let rendered = self.render_template(path, &read(path)?, at)?;
                 (
                     rendered.text.into(),
                     rendered.uses_secrets,
@@ -141,7 +139,32 @@ impl<'a> Contents<'a> {
             bytes,
             uses_secrets,
             follows_secrets,
+            digest: match content {
+                ContentSource::Source(path) => self.sources.digest(path),
+                _ => None,
+            },
         })
+    }
+
+    fn render_template(
+        &self,
+        path: &SourcePath,
+        source: &[u8],
+        at: Option<&TreePath>,
+    ) -> Result<Rendered, ComposeNodeError> {
+        let at = at.filter(|_| context::may_read(source, "file"));
+        let key = (self.scope.node()).map(|node| (node.name.clone(), path.clone(), at.cloned()));
+        let known = key.as_ref().and_then(|key| self.sources.find_rendered(key));
+        if let Some(known) = known.filter(|it| self.reveal.is_none() || !it.follows_secrets) {
+            return Ok(known);
+        }
+        let context = context::of(self.recipe, self.scope, at, source);
+        let settings = Settings::of(self.recipe);
+        let rendered = render(&path.to_string(), source, &context, settings, self.reveal)?;
+        if let Some(key) = key.filter(|_| self.reveal.is_none()) {
+            self.sources.remember_rendered(key, &rendered);
+        }
+        Ok(rendered)
     }
 
     fn secret(&self, name: &SecretName) -> Result<Bytes, ComposeNodeError> {
@@ -222,15 +245,15 @@ impl<'a> Contents<'a> {
 
 impl RecipeFiles {
     /// Renders every template for every node, so that errors are found before a build starts.
-    ///
-    /// # Errors
-    /// Returns the first error in a template.
-    pub fn check_templates(&self, recipe: &Recipe) -> Result<(), ComposeNodeError> {
-        let masked = |scope| Contents::masked(self, recipe, scope);
+    pub fn find_template_errors<'a>(
+        &'a self,
+        recipe: &'a Recipe,
+    ) -> impl Iterator<Item = ComposeNodeError> {
+        let masked = move |scope| Contents::masked(self, recipe, scope);
         let of_nodes =
-            (recipe.nodes.iter()).flat_map(|node| masked(Scope::Node(node)).all_of(node));
+            (recipe.nodes.iter()).flat_map(move |node| masked(Scope::Node(node)).all_of(node));
         let of_admin =
-            (recipe.admin_files.iter()).map(|file| masked(Scope::Admin).data(&file.content));
-        of_nodes.chain(of_admin).try_for_each(|data| data.map(drop))
+            (recipe.admin_files.iter()).map(move |file| masked(Scope::Admin).data(&file.content));
+        of_nodes.chain(of_admin).filter_map(Result::err)
     }
 }

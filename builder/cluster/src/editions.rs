@@ -24,7 +24,7 @@ pub fn edition_warnings(
             && !changes.contains_key(template)
             && let Some(source) = read(template)
         {
-            let context = context::of(recipe, scope, path);
+            let context = context::of(recipe, scope, path, &source);
             let [old, new] = [Edition::First, Edition::Second].map(|edition| {
                 render(
                     "",

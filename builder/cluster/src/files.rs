@@ -4,7 +4,9 @@ use crate::contents::{Contents, FileEntry};
 use crate::layer::LayerTree;
 use crate::lower_layers::LowerLayers;
 use crate::permissions::Permissions;
-use crate::{ComposeNodeError, secrets};
+use crate::render::context::Scope;
+use crate::sshd::Sshd;
+use crate::{ComposeNodeError, RecipeFiles, secrets};
 use imgbuild_base::{Kind, TreePath};
 use imgbuild_recipe::content::check;
 use imgbuild_recipe::resolved::{ContentSource, FileContent, Node, UserFile};
@@ -59,6 +61,27 @@ pub(crate) fn add(
         }
     }
     Ok(())
+}
+
+/// Returns the errors in the content of a node's files that do not depend on the layers below.
+/// Skips files that cannot be read or rendered.
+pub fn find_content_errors(
+    sources: &RecipeFiles,
+    recipe: &Recipe,
+    node: &Node,
+) -> Vec<ComposeNodeError> {
+    let contents = Contents::masked(sources, recipe, Scope::Node(node));
+    let mut errors = Vec::new();
+    for file in &node.system.files {
+        let entries = contents.entries(file).unwrap_or_default();
+        errors.extend(
+            entries
+                .iter()
+                .filter_map(|entry| check_content(file, entry).err()),
+        );
+    }
+    errors.extend(Sshd::read(node, &contents).err());
+    errors
 }
 
 fn check_content(file: &UserFile, entry: &FileEntry) -> Result<(), ComposeNodeError> {

@@ -81,6 +81,7 @@ pub use contents::{Contents, Data, FileEntry};
 pub use data_dir::{directories, log_dir};
 pub use editions::edition_warnings;
 pub use error::ComposeNodeError;
+pub use files::find_content_errors;
 pub use hooks::{AFTER_RESTART, BEFORE_RESTART};
 pub use issuance::{BootKeyGeneration, Exchange, HostKeyGenerations, Issuance, KeyGenerations};
 pub use layer::{Owner, SystemIds};

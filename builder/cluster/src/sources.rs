@@ -1,15 +1,22 @@
 //! The files and directories next to the recipe that it references.
 
+use crate::render::Rendered;
 use bytes::Bytes;
-use imgbuild_base::{Kind, TreePath};
+use imgbuild_base::{Body, Digest, Kind, NodeName, TreePath};
 use imgbuild_recipe::values::SourcePath;
 use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// A node, a template, and the path of its `[[file]]` if the template reads that.
+pub(crate) type RenderKey = (NodeName, SourcePath, Option<TreePath>);
 
 /// Contents of the files that the recipe references.
 #[derive(Clone, Debug, Default)]
 pub struct RecipeFiles {
-    files: BTreeMap<SourcePath, Bytes>,
+    files: BTreeMap<SourcePath, Body>,
     trees: BTreeMap<SourcePath, Vec<SourceEntry>>,
+    /// Templates as rendered with masked secrets.
+    rendered: Option<Arc<Mutex<BTreeMap<RenderKey, Rendered>>>>,
 }
 
 /// A file, directory or link in a directory that the recipe references.
@@ -22,11 +29,43 @@ pub struct SourceEntry {
 }
 
 impl RecipeFiles {
-    pub const fn new(files: BTreeMap<SourcePath, Bytes>) -> Self {
+    pub fn new(files: BTreeMap<SourcePath, Bytes>) -> Self {
         Self {
-            files,
-            trees: BTreeMap::new(),
+            files: files
+                .into_iter()
+                .map(|(path, bytes)| (path, Body::new(bytes)))
+                .collect(),
+            ..Self::default()
         }
+    }
+
+    /// Renders each template only once for each node. From now on, the files must be used with a
+    /// single recipe.
+    pub fn for_one_recipe(self) -> Self {
+        Self {
+            rendered: Some(Arc::default()),
+            ..self
+        }
+    }
+
+    pub(crate) fn find_rendered(&self, key: &RenderKey) -> Option<Rendered> {
+        let all = self.rendered.as_ref()?.lock();
+        all.unwrap_or_else(PoisonError::into_inner)
+            .get(key)
+            .cloned()
+    }
+
+    pub(crate) fn remember_rendered(&self, key: RenderKey, rendered: &Rendered) {
+        if let Some(all) = &self.rendered {
+            all.lock()
+                .unwrap_or_else(PoisonError::into_inner)
+                .insert(key, rendered.clone());
+        }
+    }
+
+    /// Returns the digest of the file at `path`, which is computed once.
+    pub fn digest(&self, path: &SourcePath) -> Option<Digest> {
+        self.files.get(path).map(Body::digest)
     }
 
     /// Sets the directories. Each lists parents before their entries.
@@ -36,7 +75,7 @@ impl RecipeFiles {
 
     /// Returns the contents of the file at `path`, if it was read.
     pub fn get(&self, path: &SourcePath) -> Option<&Bytes> {
-        self.files.get(path)
+        self.files.get(path).map(Body::bytes)
     }
 
     /// Returns the entries of the directory at `path`, if it was read.

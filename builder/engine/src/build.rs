@@ -9,12 +9,14 @@ use crate::images::summary;
 use crate::lock::selection::missing_for_users;
 use crate::output::gitignore::{PrivateFile, keep_out_of_git};
 use crate::output::{OutDir, make_private_dir};
+use crate::plan::Plan;
 use crate::project::request::Request;
+use crate::project::secret_choice::compare_with_lock;
 use crate::project::{boot_keys, passphrase};
 use imgbuild_base::event::Unit;
 use imgbuild_base::{AnyError, Failure, Kind};
-use imgbuild_cluster::Passphrases;
 use imgbuild_cluster::config::JoinMode;
+use imgbuild_cluster::{Composer, Passphrases};
 use imgbuild_pki::ClusterSecret;
 use imgbuild_recipe::resolved::Format;
 use imgbuild_system::boot::signed;
@@ -22,12 +24,18 @@ use std::time::Instant;
 
 /// Builds the images of a request.
 pub fn build(request: &Request) -> Result<Built, AnyError> {
-    build_into(request, |private| keep_out_of_git(private, &request.events))
+    build_into(request, Destination::Kept)
 }
 
-/// Builds the images, calling `private` for each newly created path that must not be committed.
-fn build_into(request: &Request, private: impl Fn(PrivateFile<'_>)) -> Result<Built, AnyError> {
-    let started = Instant::now();
+/// The fate of a build's output.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Destination {
+    Kept,
+    Temporary,
+}
+
+/// Plans a build, with the errors and warnings that need no secret.
+pub(crate) fn plan_checked(request: &Request) -> Result<Plan, AnyError> {
     check_overlay(request)?;
     let plan = request.plan()?;
     if !plan.platforms.is_empty() {
@@ -36,32 +44,11 @@ fn build_into(request: &Request, private: impl Fn(PrivateFile<'_>)) -> Result<Bu
         }
         warn_about_users(request)?;
     }
-    let passphrases = if request.formats.iter().any(|format| format.has_system()) {
-        passphrase::read(request)?
-    } else {
-        Passphrases::new()
-    };
-    let secret_files = request.secret_files()?;
-    let mut out = OutDir::open(&request.out, &request.events)?;
-    if out.is_new() {
-        private(PrivateFile::Directory(&request.out));
-    }
-    let record = request.secret_record();
-    let file = request.secret();
-    let (secret, new_secret) = file.read_or_make(record.clone(), &request.events)?;
-    if new_secret {
-        private(PrivateFile::File(file.path()));
-    } else if request.new_secret {
-        request.events.note(format!(
-            "using the existing {}; to create a new one, rename this file",
-            file.path().display()
-        ));
-    }
-    let composer = request
-        .composer(&secret)?
-        .with_passphrases(passphrases)
-        .with_secret_files(secret_files);
-    file.check_authority(&secret, record, composer.authority().certificate())?;
+    Ok(plan)
+}
+
+/// Warns about the ssh servers and the CA.
+pub(crate) fn warn_about_access(request: &Request, composer: &Composer<'_>) {
     let nodes = request.project.recipe.nodes.iter();
     let mut servers = nodes.filter_map(|node| composer.sshd(node).ok()?);
     if let Some(warning) = servers.find_map(|sshd| sshd.warning()) {
@@ -73,6 +60,47 @@ fn build_into(request: &Request, private: impl Fn(PrivateFile<'_>)) -> Result<Bu
              the CA that signed yours. Append its certificate to that file",
         );
     }
+}
+
+fn build_into(request: &Request, destination: Destination) -> Result<Built, AnyError> {
+    let started = Instant::now();
+    let plan = plan_checked(request)?;
+    let passphrases = if request.formats.iter().any(|format| format.has_system()) {
+        passphrase::read(&request.project, &request.nodes(), &request.events)?
+    } else {
+        Passphrases::new()
+    };
+    let secret_files = request.secret_files()?;
+    let mut out = OutDir::open(&request.out, &request.events)?;
+    if destination == Destination::Kept {
+        keep_out_of_git(PrivateFile::Directory(&request.out), &request.events);
+    }
+    let record = request.secret_record();
+    let file = request.secret();
+    let (secret, new_secret) = file.read_or_make(record.clone(), &request.events)?;
+    file.keep_out_of_git(&request.events);
+    // A secret for this one build, as in CI, is not meant to be the lock's.
+    if !request.new_secret || file.path() == request.project.secret_path() {
+        compare_with_lock(
+            &request.project,
+            &request.lock,
+            file,
+            &secret,
+            &request.events,
+        );
+    }
+    if request.new_secret && !new_secret {
+        request.events.note(format!(
+            "using the existing {}; to create a new one, rename this file",
+            file.path().display()
+        ));
+    }
+    let composer = request
+        .composer(&secret)?
+        .with_passphrases(passphrases)
+        .with_secret_files(secret_files);
+    file.check_authority(&secret, record, composer.authority().certificate())?;
+    warn_about_access(request, &composer);
     let assembly = Assembly::realise(request, plan, request.boot_keys(&secret)?)?;
     let images = formats::write(&assembly, &composer, &secret, &mut out)?;
     let admin = composer.admin_bundle()?;
@@ -200,7 +228,7 @@ fn disks<'a>(
     origin: &JoinMode,
 ) -> Result<Vec<NodeDisk<'a>>, AnyError> {
     let plan = request.plan()?;
-    let passphrases = passphrase::read(request)?;
+    let passphrases = passphrase::read(&request.project, &request.nodes(), &request.events)?;
     let secret_files = request.secret_files()?;
     let assembly = Assembly::realise(request, plan, request.boot_keys(secret)?)?;
     let composer = request
@@ -220,7 +248,7 @@ pub fn check(request: &Request, first: &Built) -> Result<(), AnyError> {
         .prefix("imgbuild-check-")
         .tempdir()?;
     let second = request.for_second_build(scratch.path())?;
-    let again = build_into(&second, |_| {})?;
+    let again = build_into(&second, Destination::Temporary)?;
     task.done();
     compare::images(first, &again)
 }

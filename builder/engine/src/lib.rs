@@ -6,8 +6,8 @@
 //! [`images`] assembles layers and disks and writes each format; and [`output`] manages the output
 //! directory. [`build`] provides the entry points, and [`resources`] the resources they use.
 //! [`locking`] pins a recipe's inputs, [`install_check`] installs them before the lock is written,
-//! and [`checks`] compares results against other builds, upstream's binaries and results from a
-//! shared cache.
+//! [`input_check`] finds errors without a build, and [`checks`] compares results against other
+//! builds, upstream's binaries and results from a shared cache.
 //!
 //! This crate has no command line or terminal code. Options are plain structs
 //! ([`project::request::BuildOptions`], [`resources::ResourceOptions`]), progress is reported
@@ -70,7 +70,9 @@ pub mod graph;
 pub mod host_etcd;
 mod identity;
 pub mod images;
+pub mod input_check;
 pub mod install_check;
+mod kept_downloads;
 pub mod lock;
 pub mod locking;
 pub mod output;

@@ -1,7 +1,8 @@
 //! The resources of a run: store, network, threads.
 
+use crate::kept_downloads::KeptDownloads;
 use crate::lock::Lock;
-use imgbuild_base::{AnyError, Events, Failure};
+use imgbuild_base::{AnyError, Digest, Events, Failure};
 use imgbuild_cache::Cache;
 use imgbuild_etcd::Locations;
 use imgbuild_fetch::mirrors::{
@@ -11,6 +12,7 @@ use imgbuild_fetch::{FetchOptions, Fetcher, Location, LocationError, netrc};
 use imgbuild_recipe::Recipe;
 use imgbuild_store::{ExpectedObject, Store, StoreError, VerifiedObject};
 use std::collections::BTreeMap;
+use std::io;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Once};
@@ -61,6 +63,8 @@ pub struct Resources {
     pub cache: Option<Arc<Cache>>,
     /// Whether building cacheable results locally is forbidden.
     pub only_own: bool,
+    /// Set while a recipe is being locked.
+    pub(crate) downloads: Option<Arc<KeptDownloads>>,
     snapshot_note: Arc<Once>,
 }
 
@@ -110,6 +114,7 @@ impl Resources {
             jobs,
             cache: options.cache.clone().filter(|_| !options.offline),
             only_own: options.only_own,
+            downloads: None,
             snapshot_note: Arc::new(Once::new()),
         })
     }
@@ -169,6 +174,18 @@ impl Resources {
             return Ok(None);
         };
         self.store.put(object.bytes()).map(Some)
+    }
+
+    /// Returns a directory for the downloads of `subject`: one that outlives an interrupted `lock`,
+    /// or else one below `scratch`.
+    pub(crate) fn download_dir(&self, subject: &str, scratch: &Path) -> io::Result<PathBuf> {
+        let parent = self
+            .downloads
+            .as_deref()
+            .map_or(scratch, KeptDownloads::path);
+        let dir = parent.join(Digest::of(subject.as_bytes()).to_string());
+        fs_err::create_dir_all(&dir)?;
+        Ok(dir)
     }
 
     /// Whether an archive has a mirror other than the snapshot archive.
@@ -235,7 +252,7 @@ fn log_in(fetcher: &Fetcher, recipe: &Recipe, events: &Events) {
 }
 
 /// Opens the store. A read-only store is enough for a build that needs nothing new.
-fn open_store(path: &Path, events: &Events) -> Result<Store, AnyError> {
+pub(crate) fn open_store(path: &Path, events: &Events) -> Result<Store, AnyError> {
     Store::open(path, events).map_err(|error| {
         Failure::Storage
             .error(error)

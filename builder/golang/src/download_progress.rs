@@ -31,7 +31,7 @@ pub(crate) fn counted<T, E>(
             let mut told = 0;
             loop {
                 let goes_on = ended.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout);
-                let arrived = archives_below(&cache);
+                let arrived = count_files(&cache, &["zip"]);
                 if arrived > told {
                     counting.advance(arrived - told);
                     told = arrived;
@@ -51,8 +51,8 @@ pub(crate) fn counted<T, E>(
     done
 }
 
-/// Counts downloaded modules by their archives, skipping unreadable entries.
-fn archives_below(dir: &Path) -> u64 {
+/// Counts the files below `dir` that have one of `extensions`, skipping unreadable entries.
+pub(crate) fn count_files(dir: &Path, extensions: &[&str]) -> u64 {
     let mut count = 0;
     let mut dirs: Vec<PathBuf> = vec![dir.to_owned()];
     while let Some(dir) = dirs.pop() {
@@ -60,7 +60,13 @@ fn archives_below(dir: &Path) -> u64 {
             let path = entry.path();
             match entry.file_type() {
                 Ok(kind) if kind.is_dir() => dirs.push(path),
-                Ok(_) if path.extension().is_some_and(|end| end == "zip") => count += 1,
+                Ok(_)
+                    if path
+                        .extension()
+                        .is_some_and(|end| extensions.iter().any(|it| end == *it)) =>
+                {
+                    count += 1
+                }
                 Ok(_) | Err(_) => {}
             }
         }

@@ -1,7 +1,7 @@
 use crate::GoLock;
 use crate::environment;
 use crate::packages::{LIST, Packages};
-use crate::stall::StallTimeout;
+use crate::retry::{DownloadFailure, RetryPolicy};
 use imgbuild_base::{AnyError, Arch, Failure};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -169,7 +169,7 @@ impl HostGo {
         let mut command = self.command(home, home, "");
         command.args(["mod", "download", "-json"]).args(modules);
         let what = format!("mod download {}", modules.join(" "));
-        Ok((run_until_stalled(&mut command, home, &what)?, what))
+        Ok((run_with_retries(&mut command, home)?, what))
     }
 
     /// Parses the `go.mod` in `dir` using `go mod edit -json`.
@@ -267,28 +267,14 @@ pub(crate) fn download(
     home: &Path,
     what: &str,
 ) -> Result<Vec<u8>, AnyError> {
-    stdout_or_error(run_until_stalled(command, home, what)?, what)
+    stdout_or_error(run_with_retries(command, home)?, what)
 }
 
-fn run_until_stalled(command: &mut Command, home: &Path, what: &str) -> Result<Output, AnyError> {
-    let output = StallTimeout::MODULE_PROXY
-        .run(command, &watched(home))
-        .map_err(|source| cannot_start(command, source))?;
-    let silent = || {
-        let StallTimeout { silence, attempts } = StallTimeout::MODULE_PROXY;
-        Failure::Other.error(format!(
-            "go {what} received no data for {} s, {attempts} times: check the proxy that `go env GOPROXY` \
-             prints",
-            silence.as_secs()
-        ))
-    };
-    output.ok_or_else(silent)
-}
-
-/// Returns the directory that receives all downloads of a [`HostGo::command`], whether archives or
-/// repository objects.
-fn watched(home: &Path) -> PathBuf {
-    home.join("mod/cache")
+fn run_with_retries(command: &mut Command, home: &Path) -> Result<Output, AnyError> {
+    RetryPolicy::MODULE_PROXY
+        .run(command, home)
+        .map_err(|source| cannot_start(command, source))?
+        .map_err(DownloadFailure::into_error)
 }
 
 fn cannot_start(command: &Command, error: io::Error) -> AnyError {
@@ -337,13 +323,14 @@ fn json_stream<T: DeserializeOwned>(text: &[u8]) -> serde_json::Result<Vec<T>> {
 mod tests {
     use super::*;
     use crate::dirhash::tests::zip_of;
+    use crate::stall::StallTimeout;
     use std::io::{BufRead as _, BufReader, Write as _};
     use std::net::TcpListener;
     use std::time::Duration;
 
     /// Starts a proxy that serves one module and returns its URL. The archive is sent in chunks
-    /// with a pause after each, and stalls after `pieces` chunks.
-    fn proxy(pause: Duration, pieces: usize) -> String {
+    /// with a pause after each, and stalls after `pieces` chunks. Its first `cuts` transfers break off.
+    fn proxy(pause: Duration, pieces: usize, mut cuts: usize) -> String {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = format!("http://{}", listener.local_addr().unwrap());
         // Hex digests compress to half their size, which still leaves more than four chunks.
@@ -369,6 +356,11 @@ mod tests {
                     body.len()
                 );
                 stream.write_all(head.as_bytes()).unwrap();
+                if body == archive && cuts > 0 {
+                    cuts -= 1;
+                    stream.write_all(&body[..1024]).unwrap();
+                    continue;
+                }
                 std::thread::spawn(move || {
                     for (at, piece) in body.chunks(1024).enumerate() {
                         if at >= pieces {
@@ -388,10 +380,13 @@ mod tests {
     }
 
     /// Runs a real `go` download against `proxy` with a short stall timeout.
-    fn downloaded(proxy: &str) -> Option<Output> {
-        let patience = StallTimeout {
-            silence: Duration::from_secs(3),
-            attempts: 2,
+    fn downloaded(proxy: &str) -> Result<Output, DownloadFailure> {
+        let patience = RetryPolicy {
+            stall: StallTimeout {
+                silence: Duration::from_secs(3),
+            },
+            pause: Duration::ZERO,
+            ..RetryPolicy::MODULE_PROXY
         };
         let home = tempfile::tempdir().unwrap();
         let go = HostGo::find().expect("go is installed");
@@ -401,7 +396,7 @@ mod tests {
             .env("GOSUMDB", "off")
             .env("NO_PROXY", "127.0.0.1")
             .args(["mod", "download", "-json", "example.org/m@v1.0.0"]);
-        patience.run(&mut command, &watched(home.path())).unwrap()
+        patience.run(&mut command, home.path()).unwrap()
     }
 
     #[test]
@@ -431,8 +426,21 @@ mod tests {
 
     #[test]
     fn waits_for_a_slow_proxy_but_not_a_stalled_one() {
-        let slow = downloaded(&proxy(Duration::from_secs(1), usize::MAX)).expect("it was heard");
+        let slow = downloaded(&proxy(Duration::from_secs(1), usize::MAX, 0)).unwrap();
         assert!(slow.status.success(), "{}", tail(&slow.stdout));
-        assert!(downloaded(&proxy(Duration::ZERO, 2)).is_none());
+        let stalled = downloaded(&proxy(Duration::ZERO, 2, 0));
+        assert!(
+            matches!(stalled, Err(DownloadFailure::Silent(_))),
+            "{stalled:?}"
+        );
+    }
+
+    #[test]
+    fn repeats_a_broken_transfer_a_few_times() {
+        let output = downloaded(&proxy(Duration::ZERO, usize::MAX, 3)).unwrap();
+        assert!(output.status.success(), "{}", tail(&output.stdout));
+        let failure = downloaded(&proxy(Duration::ZERO, usize::MAX, 20)).unwrap_err();
+        let error = failure.into_error().to_string();
+        assert!(error.contains("v1.0.0.zip\": unexpected EOF"), "{error}");
     }
 }

@@ -45,6 +45,7 @@ pub mod program;
 mod pseudo_version;
 pub mod repository;
 pub mod resolve;
+mod retry;
 pub mod sandbox;
 mod seal;
 mod stall;

@@ -17,8 +17,8 @@ use std::io;
 use std::path::Path;
 
 /// Downloads the locked modules and writes the bundle to `out`, reporting progress to `events`.
-/// `go` is the pinned binary with the user's settings (see [`HostGo::with_binary`]). `scratch` must
-/// be an existing empty directory; the caller removes it.
+/// `go` is the pinned binary with the user's settings (see [`HostGo::with_binary`]). `scratch` is
+/// an existing directory, which may have the downloads of an interrupted call with the same lock.
 ///
 /// # Errors
 /// Fails without creating `out` if a module's hash does not match.

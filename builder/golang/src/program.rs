@@ -87,7 +87,7 @@ impl Resolver<'_> {
         query: &str,
         replace: &BTreeMap<String, String>,
     ) -> Result<ResolvedProgram, AnyError> {
-        let (home, source) = (self.dir("all")?, self.dir("main")?);
+        let (home, source) = (self.download_dir("all")?, self.dir("main")?);
         let module = counted(
             self.events,
             format!("looking up {path}"),
@@ -164,7 +164,7 @@ impl Resolver<'_> {
         request: &ProgramRequest<'_>,
         module: &LocalModule,
     ) -> Result<ResolvedProgram, AnyError> {
-        let (home, copy) = (self.dir("all")?, self.dir("main")?);
+        let (home, copy) = (self.download_dir("all")?, self.dir("main")?);
         let source = copy.join(module.write(&copy)?);
         for (name, command) in request.commands {
             check_command(&source, name, command)?;
@@ -219,7 +219,7 @@ impl Resolver<'_> {
         programs: &BTreeMap<String, String>,
         locate: impl Fn(&str) -> String,
     ) -> Result<(), AnyError> {
-        let home = self.dir("all")?;
+        let home = self.download_dir("all")?;
         let list = |cgo: &str| {
             let mut command = go.list(&home, source, "-mod=readonly", request.arch, request.tags);
             command

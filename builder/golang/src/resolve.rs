@@ -56,6 +56,7 @@ pub struct Resolver<'a> {
     known: KnownToolchains<'a>,
     host: HostPlatform,
     scratch: &'a Path,
+    downloads: &'a Path,
     pub(crate) events: &'a Events,
 }
 
@@ -68,11 +69,12 @@ pub(crate) struct PinnedToolchain {
 
 impl<'a> Resolver<'a> {
     /// `scratch` is an existing empty directory for about 1 GiB of temporary files. The caller
-    /// removes it.
+    /// removes it. `downloads` may have the files of an interrupted attempt at the same request.
     pub fn new(
         sources: ToolchainSources<'a>,
         known: KnownToolchains<'a>,
         scratch: &'a Path,
+        downloads: &'a Path,
         events: &'a Events,
     ) -> Result<Self, AnyError> {
         let host = HostPlatform::current().ok_or_else(compiler::no_host)?;
@@ -85,7 +87,7 @@ impl<'a> Resolver<'a> {
                 } else {
                     events.note(format!("no go command found: fetching Go {BOOTSTRAP}"));
                     let bundle = scratch.join("bootstrap.tar");
-                    let work = subdirectory(scratch, "bootstrap-work")?;
+                    let work = subdirectory(downloads, "bootstrap")?;
                     let digest = toolchain::discover(BOOTSTRAP, host, sources, &work, &bundle)?;
                     crate::bundle::unpack(&bundle, digest, &at)?;
                 }
@@ -98,6 +100,7 @@ impl<'a> Resolver<'a> {
             known,
             host,
             scratch,
+            downloads,
             events,
         })
     }
@@ -106,13 +109,13 @@ impl<'a> Resolver<'a> {
     pub fn modules(&self, request: &ResolveRequest<'_>) -> Result<Resolved, AnyError> {
         let version = match request.go {
             Some(version) => version,
-            None => wanted_go(request, &self.go, &self.dir("ask")?)?,
+            None => wanted_go(request, &self.go, &self.download_dir("ask")?)?,
         };
         let toolchain = self.toolchain(version)?;
         let source = self.dir("main")?;
         fs_err::write(source.join("go.mod"), main_module(request, version))?;
         fs_err::write(source.join("programs.go"), imports(request))?;
-        let home = self.dir("all")?;
+        let home = self.download_dir("all")?;
         let mut tidy = toolchain.go.command(&home, &source, "-mod=mod");
         counted(self.events, "resolving Go modules", None, &home, || {
             download(tidy.args(["mod", "tidy"]), &home, "mod tidy")
@@ -138,6 +141,10 @@ impl<'a> Resolver<'a> {
         subdirectory(self.scratch, name)
     }
 
+    pub(crate) fn download_dir(&self, name: &str) -> io::Result<PathBuf> {
+        subdirectory(self.downloads, name)
+    }
+
     /// Pins a Go release for all hosts.
     pub(crate) fn toolchain(&self, version: GoVersion) -> Result<PinnedToolchain, AnyError> {
         let unpacked = self.dir("pinned")?;
@@ -158,12 +165,11 @@ impl<'a> Resolver<'a> {
         let mut bundles = BTreeMap::new();
         for platform in HostPlatform::ALL {
             let path = self.scratch.join(format!("go{version}.{platform}.tar"));
-            let work = self.dir(&format!("toolchain-{platform}"))?;
+            let work = self.download_dir(&format!("toolchain-{platform}"))?;
             let what = format!("pinning Go {version} for {platform}");
             let task = self.events.start(what, None, Unit::Items);
             let digest = toolchain::discover(version, platform, sources, &work, &path)?;
             task.done();
-            fs_err::remove_dir_all(&work)?;
             bundles.insert(platform, digest);
             if platform == self.host {
                 crate::bundle::unpack(&path, digest, &unpacked)?;
@@ -187,7 +193,7 @@ impl<'a> Resolver<'a> {
         tags: &[String],
         packages: &[&str],
     ) -> Result<(GoSum, BundleFile), AnyError> {
-        let (second, all) = (self.dir("needed")?, cache(&self.dir("all")?));
+        let (second, all) = (self.dir("needed")?, cache(&self.download_dir("all")?));
         counted(
             self.events,
             "choosing the modules to pin",

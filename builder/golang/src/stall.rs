@@ -7,32 +7,16 @@ use std::process::{Child, Command, Output, Stdio};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-/// The idle time after which a program is killed, and the maximum number of attempts.
+/// The idle time after which a program is killed.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct StallTimeout {
     pub(crate) silence: Duration,
-    pub(crate) attempts: u32,
 }
 
 impl StallTimeout {
-    /// A proxy may have to fetch an uncached module first, so the timeout is long.
-    pub(crate) const MODULE_PROXY: Self = Self {
-        silence: Duration::from_secs(180),
-        attempts: 3,
-    };
-
-    /// Runs a program to completion, restarting it if nothing arrives under `watched` for too long.
-    /// A restart continues from the existing files. Returns `None` if every attempt stalled.
+    /// Runs a program to completion. Returns `None` if it was idle for too long, and nothing arrived
+    /// under `watched`.
     pub(crate) fn run(self, command: &mut Command, watched: &Path) -> io::Result<Option<Output>> {
-        for _ in 0..self.attempts {
-            if let Some(output) = self.attempt(command, watched)? {
-                return Ok(Some(output));
-            }
-        }
-        Ok(None)
-    }
-
-    fn attempt(self, command: &mut Command, watched: &Path) -> io::Result<Option<Output>> {
         let mut child = command
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
@@ -52,9 +36,9 @@ impl StallTimeout {
                     return Err(error);
                 }
             }
-            if look.elapsed() >= self.silence / 10 {
+            if look.elapsed() >= self.silence / 25 {
                 look = Instant::now();
-                let now = Some(bytes_below(watched));
+                let now = Some((bytes_below(watched), read_cpu_time(&child)));
                 if now != seen {
                     (seen, since) = (now, Instant::now());
                 } else if since.elapsed() >= self.silence {
@@ -72,6 +56,16 @@ impl StallTimeout {
             stderr: collected(stderr)?,
         }))
     }
+}
+
+/// Returns the processor time in tenths of a second, which a waiting program hardly adds to. On a
+/// slow machine, `go` verifies and unpacks a large archive for longer than the timeout.
+fn read_cpu_time(child: &Child) -> Option<u64> {
+    let stat = fs_err::read_to_string(format!("/proc/{}/stat", child.id())).ok()?;
+    // utime and stime, fields 14 and 15 of proc_pid_stat(5), in hundredths.
+    let fields = stat.rsplit_once(") ")?.1.split(' ').skip(11).take(2);
+    let ticks: Option<u64> = fields.map(|field| field.parse::<u64>().ok()).sum();
+    Some(ticks? / 10)
 }
 
 fn end(child: &mut Child) {
@@ -117,7 +111,6 @@ mod tests {
 
     const SHORT: StallTimeout = StallTimeout {
         silence: Duration::from_secs(2),
-        attempts: 3,
     };
 
     fn shell(dir: &Path, script: &str) -> Option<Output> {
@@ -127,22 +120,22 @@ mod tests {
     }
 
     #[test]
-    fn restarts_a_stalled_program() {
+    fn kills_a_stalled_program() {
         let dir = tempfile::tempdir().unwrap();
-        let script = "echo said; if [ ! -e once ]; then echo x >once; exec sleep 60; fi; exit 3";
-        let output = shell(dir.path(), script).unwrap();
-        assert_eq!(output.status.code(), Some(3));
-        assert_eq!(output.stdout, b"said\n");
+        assert!(shell(dir.path(), "echo x >begun; exec sleep 60").is_none());
     }
 
     #[test]
-    fn gives_up_after_the_last_attempt() {
-        let dir = tempfile::tempdir().unwrap();
-        assert!(shell(dir.path(), "echo x >>begun; exec sleep 60").is_none());
-        assert_eq!(
-            fs_err::read_to_string(dir.path().join("begun")).unwrap(),
-            "x\nx\nx\n"
-        );
+    fn processor_time_counts_as_progress() {
+        let mut command = Command::new("sh");
+        let mut child = command.args(["-c", "while :; do :; done"]).spawn().unwrap();
+        let deadline = Instant::now() + Duration::from_secs(120);
+        while read_cpu_time(&child) == Some(0) && Instant::now() < deadline {
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        let time = read_cpu_time(&child);
+        end(&mut child);
+        assert!(time > Some(0), "{time:?}");
     }
 
     #[test]
@@ -152,12 +145,5 @@ mod tests {
         let output = shell(dir.path(), script).unwrap();
         assert!(output.status.success());
         assert_eq!(output.stderr, b"done\n");
-        assert_eq!(
-            fs_err::read_to_string(dir.path().join("file"))
-                .unwrap()
-                .len(),
-            16,
-            "it was begun once"
-        );
     }
 }

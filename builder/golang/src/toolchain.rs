@@ -78,9 +78,10 @@ fn unpinned(host: HostPlatform) -> AnyError {
     ))
 }
 
-/// Returns the error for an invalid Go release.
+/// Returns the error for an invalid Go release. It is not one of fetching, after which callers would
+/// keep the download.
 fn bad(why: impl Display) -> AnyError {
-    Failure::Fetch.error(format!("reading the Go release: {why}"))
+    Failure::Other.error(format!("reading the Go release: {why}"))
 }
 
 type ToolchainFiles = BTreeMap<String, Vec<u8>>;
@@ -136,7 +137,7 @@ fn from_module(module: &str, downloaded: Option<&Downloaded>) -> Result<Toolchai
     let open = || fs_err::File::open(&downloaded.zip);
     let found = H1::of_zip(io::BufReader::new(open()?))?;
     if found.to_string() != downloaded.sum {
-        return Err(Failure::Fetch.error(format!(
+        return Err(Failure::Other.error(format!(
             "the toolchain's module has hash {found}, but go reports {}",
             downloaded.sum
         )));
@@ -179,10 +180,10 @@ fn from_archive(file: impl Read) -> Result<ToolchainFiles, AnyError> {
 fn check_published(name: &str, path: &Path, fetch: Fetch<'_>) -> Result<(), AnyError> {
     let url = format!("{FILE_SERVER}/{name}.sha256");
     let checksum = path.with_extension("sha256");
-    fetch(&url, &checksum).map_err(|error| bad(with_causes(&*error)))?;
+    fetch(&url, &checksum).map_err(|error| bad(with_causes(&*error)).as_failure(Failure::Fetch))?;
     let text = fs_err::read(&checksum)?;
     let Ok(expected) = String::from_utf8_lossy(&text).trim().parse::<Digest>() else {
-        let error = Failure::Fetch.error(format!("{url} did not return a SHA-256 checksum"));
+        let error = Failure::Other.error(format!("{url} did not return a SHA-256 checksum"));
         return Err(error.hint("check whether a proxy or a login page intercepts the request"));
     };
     let mut hasher = imgbuild_base::Hasher::new();
@@ -191,7 +192,7 @@ fn check_published(name: &str, path: &Path, fetch: Fetch<'_>) -> Result<(), AnyE
     if found == expected {
         Ok(())
     } else {
-        Err(Failure::Fetch.error(format!(
+        Err(Failure::Other.error(format!(
             "{name} has SHA-256 {found}, but {url} has {expected}"
         )))
     }

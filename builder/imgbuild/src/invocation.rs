@@ -190,7 +190,10 @@ impl CliInvocation {
         }
         let takes = |command: &Command, id: &str| {
             let mut arguments = command.get_arguments();
-            arguments.any(|argument| argument.get_id() == id && !argument.is_hide_set())
+            arguments.any(|argument| {
+                let is_unused = argument.is_hide_set() && argument.is_global_set();
+                argument.get_id() == id && !is_unused
+            })
         };
         let mut line = vec![program.to_owned()];
         let mut words = words.split_whitespace().peekable();

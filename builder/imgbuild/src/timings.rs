@@ -70,6 +70,7 @@ mod tests {
         let start = Instant::now();
         spans.map(|(kind, from, to)| TimeSpan {
             kind,
+            task: "",
             subject: "a".to_owned(),
             began: start + Duration::from_secs(from),
             ended: start + Duration::from_secs(to),

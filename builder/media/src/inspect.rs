@@ -110,6 +110,12 @@ pub struct NodeIdentity {
     pub node: String,
 }
 
+impl std::fmt::Display for NodeIdentity {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} of the cluster {}", self.node, self.cluster)
+    }
+}
+
 /// A certificate found in the node layer.
 #[derive(Debug)]
 pub struct FoundCertificate {

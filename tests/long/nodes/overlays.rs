@@ -138,7 +138,11 @@ fn archives_coexist_with_images() {
     let both = sums(&out);
     assert!(both.starts_with(&image), "the image is forgotten: {both}");
     assert!(any_image(&out).exists());
-    assert_eq!(build("overlay,img").matches("unchanged").count(), 2);
+    let again = build("overlay,img");
+    assert!(
+        again.contains(": 2 files in ") && again.contains(" unchanged"),
+        "{again}"
+    );
     assert_eq!(sums(&out), both);
 }
 

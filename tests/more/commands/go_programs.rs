@@ -4,7 +4,7 @@
 use crate::downloads::{Workshop, printed, unwrapped};
 use crate::support::fixtures::inputs::{assert_says, files_below};
 use crate::support::servers::go_proxy::{Files, GoProxy, gosumdb};
-use crate::support::servers::http::{Route, Server};
+use crate::support::servers::http::{Manner, Route, Server};
 use crate::support::servers::internet::Response;
 use crate::support::{imgbuild, must, must_fail, scratch, shared_store};
 use imgbuild_base::Digest;
@@ -156,6 +156,28 @@ fn programs_are_pinned_compiled_and_released() {
     local_program(&go, dir.path());
 }
 
+/// Lets the download of one module fail, and checks that a second run requests no other again.
+#[track_caller]
+fn assert_keeps_modules(go: &GoWorkshop, command: fn(&GoWorkshop) -> Command) {
+    let (broken, other) = (
+        "example.org/greeting/@v/v1.1.0.zip",
+        "example.org/app/@v/v1.0.0.zip",
+    );
+    let before = go.proxy.times(other);
+    go.proxy
+        .always(broken, Manner::Redirect("http://127.0.0.1:1/".to_owned()));
+    let error = must_fail(&mut command(go), 5);
+    assert_says(
+        &error,
+        &["go cannot download", "finished downloads are kept"],
+    );
+    go.proxy.behave();
+    go.proxy
+        .once(broken, [Manner::Other(b"half a zip".to_vec())]);
+    must(&mut command(go));
+    assert_eq!(go.proxy.times(other), before + 1);
+}
+
 fn published_program(go: &GoWorkshop) {
     for (old, new, code, expected) in [
         ("@v1.0.0", "@v1.0.1", 5, ["`program.go`", "cannot find"]),
@@ -195,7 +217,13 @@ fn published_program(go: &GoWorkshop) {
     }
 
     go.shop.write(PUBLISHED);
-    must(&mut go.lock());
+    assert_keeps_modules(go, GoWorkshop::lock);
+    // The shared store cannot have this binary, so the build needs the modules.
+    let unique = go.shop.recipe.display().to_string();
+    go.shop.write(&PUBLISHED.replace("it's {go} 1.0", &unique));
+    go.forget_modules();
+    assert_keeps_modules(go, GoWorkshop::build);
+    go.shop.write(PUBLISHED);
     let requests = go.proxy.asked().len();
     must(go.build().arg("--offline"));
     assert_eq!(go.proxy.asked().len(), requests);

@@ -106,6 +106,7 @@ fn json_output_of_every_command_matches_the_schema() {
         ("build", offline(&["build"], &recipe, &out)),
         ("build", offline(&["--recipe"], &recipe, &out)),
         ("show", offline(&["show"], &recipe, &out)),
+        ("check", of_recipe(&["check"], &[])),
         ("graph", offline(&["graph"], &recipe, &out)),
         ("why", {
             let mut command = offline(&["why"], &recipe, &out);

@@ -17,7 +17,7 @@ use crate::{
     RecipeFiles, SystemIds, access, accounts, admin, clock, files, identity, kernel, logins,
     network, permissions, reload, state, summary, trust, units, updates,
 };
-use imgbuild_base::{Digest, Epoch, HostName, Kind, Meta, Tree};
+use imgbuild_base::{Digest, Epoch, HostName, Kind, Meta, Tree, TreePath};
 use imgbuild_pki::{Authority, Certificate, ClusterSecret, Issued, KeyLabel};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{Node, RunMode};
@@ -366,11 +366,16 @@ impl<'a> Composer<'a> {
     /// layers `below`.
     pub fn accounts(&self, node: &Node, below: &LowerLayers) -> Result<String, ComposeNodeError> {
         let mut lines = String::new();
-        for file in &node.system.files {
+        let is_read = |path: &TreePath| {
+            ["etc/sysusers.d", "usr/lib/sysusers.d"]
+                .iter()
+                .any(|dir| path.is_within(dir))
+        };
+        let files = node.system.files.iter();
+        for file in files.filter(|file| file.content.data().is_none() || is_read(&file.path)) {
             for entry in self.masked(Scope::Node(node)).entries(file)? {
-                let mut dirs = ["etc/sysusers.d", "usr/lib/sysusers.d"].into_iter();
                 if let Kind::File(body) = &entry.kind
-                    && dirs.any(|dir| entry.path.is_within(dir))
+                    && is_read(&entry.path)
                 {
                     lines.push_str(&String::from_utf8_lossy(body.bytes()));
                     lines.push('\n');

@@ -32,8 +32,18 @@ impl<'a> Scope<'a> {
     }
 }
 
-/// Returns the variables of a template. `path` is that of its `[[file]]`, if it has one.
-pub(crate) fn of(recipe: &Recipe, scope: Scope<'_>, path: Option<&TreePath>) -> Item {
+/// Whether a template may read the variable `name`. Jinja cannot look up a computed name.
+pub(crate) fn may_read(template: &[u8], name: &str) -> bool {
+    std::str::from_utf8(template).is_ok_and(|text| text.contains(name))
+}
+
+/// Returns the variables of `template`. `path` is that of its `[[file]]`, if it has one.
+pub(crate) fn of(
+    recipe: &Recipe,
+    scope: Scope<'_>,
+    path: Option<&TreePath>,
+    template: &[u8],
+) -> Item {
     let file = path.map_or(Item::Absent, |path| {
         Item::map([
             ("path", Item::text(path.absolute())),
@@ -57,14 +67,25 @@ pub(crate) fn of(recipe: &Recipe, scope: Scope<'_>, path: Option<&TreePath>) -> 
             from_subnet(recipe, |subnet| Item::value(subnet.prefix_len())),
         ),
     ]);
-    let nodes = recipe.nodes.iter().map(|one| node(recipe, one));
-    let members = recipe.members().map(|member| node(recipe, member.node));
+    // These grow with the cluster, and every node renders every template.
+    let if_read = |name, make: &dyn Fn() -> Item| {
+        (
+            name,
+            if may_read(template, name) {
+                make()
+            } else {
+                Item::Absent
+            },
+        )
+    };
+    let nodes = || Item::List(recipe.nodes.iter().map(|one| node(recipe, one)).collect());
+    let members = || Item::List(recipe.members().map(|one| node(recipe, one.node)).collect());
     Item::map([
         ("cluster", cluster),
         ("node", own),
-        ("nodes", Item::List(nodes.collect())),
-        ("members", Item::List(members.collect())),
-        ("etcd", etcd(recipe, scope)),
+        if_read("nodes", &nodes),
+        if_read("members", &members),
+        if_read("etcd", &|| etcd(recipe, scope)),
         ("pki", pki(recipe, scope.node())),
         ("secret", secrets(recipe, scope.node())),
         ("public_key", public_keys(recipe, scope.node())),

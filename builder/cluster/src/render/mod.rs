@@ -37,7 +37,7 @@ use std::sync::Arc;
 /// Derives the value of a secret.
 pub(crate) type Reveal<'a, S> = &'a dyn Fn(&S) -> Result<Value, ComposeNodeError>;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Rendered {
     pub(crate) text: String,
     pub(crate) uses_secrets: bool,

@@ -85,7 +85,10 @@ fn own_files(
     contents: &Contents<'_>,
 ) -> Result<BTreeMap<String, Kind>, ComposeNodeError> {
     let mut files = BTreeMap::new();
-    for file in node.system.files.iter().filter(|_| may_be_configured(node)) {
+    if !may_be_configured(node) {
+        return Ok(files);
+    }
+    for file in &node.system.files {
         let entries = contents.entries(file)?.into_iter();
         let entries = entries.filter(|entry| entry.kind != Kind::Directory);
         files.extend(entries.map(|entry| (entry.path.as_str().to_owned(), entry.kind)));

@@ -85,6 +85,34 @@ pub(crate) fn compose(
     })
 }
 
+/// Locates an error about the content of one of the node's files in the recipe.
+pub(crate) fn underline_compose_error(
+    project: &Project,
+    node: &Node,
+    error: ComposeNodeError,
+) -> NodeLayerError {
+    let found = match &error {
+        ComposeNodeError::FileContent { path, problem, .. } => Some(NodeMistake {
+            path: path.clone(),
+            problem: error.to_string(),
+            instead: problem.instead.clone(),
+        }),
+        ComposeNodeError::Sshd {
+            file,
+            line,
+            problem,
+            instead,
+        } => TreePath::new(file).ok().map(|path| NodeMistake {
+            path,
+            problem: format!("/{file}, line {line}: {problem}"),
+            instead: instead.clone(),
+        }),
+        _ => None,
+    };
+    let mistakes = project.underline(&node.name, found.as_slice());
+    mistakes.map_or(NodeLayerError::Compose(error), NodeLayerError::Recipe)
+}
+
 fn compose_with(
     project: &Project,
     composer: &Composer<'_>,
@@ -98,33 +126,7 @@ fn compose_with(
         composer
             .node_with(node, below, secrets)
             .and_then(|tree| Ok((composer.file_warnings(node, below, &tree)?, tree)))
-            .map_err(|error| match &error {
-                ComposeNodeError::FileContent { path, problem, .. } => {
-                    let found = NodeMistake {
-                        path: path.clone(),
-                        problem: error.to_string(),
-                        instead: problem.instead.clone(),
-                    };
-                    let mistakes = project.underline(&node.name, &[found]);
-                    mistakes.map_or(NodeLayerError::Compose(error), NodeLayerError::Recipe)
-                }
-                ComposeNodeError::Sshd {
-                    file,
-                    line,
-                    problem,
-                    instead,
-                } => {
-                    let found = TreePath::new(file).map(|path| NodeMistake {
-                        path,
-                        problem: format!("/{file}, line {line}: {problem}"),
-                        instead: instead.clone(),
-                    });
-                    let found: Vec<_> = found.into_iter().collect();
-                    let mistakes = project.underline(&node.name, &found);
-                    mistakes.map_or(NodeLayerError::Compose(error), NodeLayerError::Recipe)
-                }
-                _ => NodeLayerError::Compose(error),
-            })
+            .map_err(|error| underline_compose_error(project, node, error))
     };
     let accounts = composer.accounts(node, below)?;
     let (mut warnings, mut tree) = if accounts.trim().is_empty() {

@@ -30,7 +30,7 @@ pub struct Lock {
     version: u32,
     /// Timestamp of every file: the time at which the packages were last pinned.
     pub epoch: Epoch,
-    /// Fingerprint of the cluster secret, set by `imgbuild secret pin`.
+    /// Fingerprint of the cluster secret, set by the first lock or by `imgbuild secret pin`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret: Option<String>,
     /// Start of the certificates' validity, if different from `epoch`.

@@ -7,6 +7,7 @@ use super::repositories;
 use super::resolve::{Locked, Resolver, snapshot_time};
 use super::update_policy::UpdatePolicy;
 use crate::install_check;
+use crate::kept_downloads::KeptDownloads;
 use crate::lock::Lock;
 use crate::lock::diff::{LockChange, diff};
 use crate::output::put_text;
@@ -14,14 +15,16 @@ use crate::project::Project;
 use crate::project::authority::{self, AuthorityFiles};
 use crate::project::epoch;
 use crate::project::own_packages;
-use crate::resources::{ResourceOptions, Resources};
+use crate::resources::{ResourceOptions, Resources, open_store, store_path};
 use imgbuild_base::{AnyError, Epoch, Events, Failure, with_causes};
 use imgbuild_debian::release::Keyring;
 use imgbuild_fetch::mirrors::SnapshotTime;
+use imgbuild_pki::SecretFingerprint;
 use imgbuild_recipe::LockInputs;
 use std::error::Error;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 /// Options for locking a recipe.
 #[derive(Clone, Debug)]
@@ -46,6 +49,8 @@ pub struct LockReport {
     /// Number of pinned Debian packages.
     pub packages: usize,
     pub changes: Vec<LockChange>,
+    /// Whether the recipe had no lock before.
+    pub is_first: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,7 +84,14 @@ impl NewLock {
             cache: None,
             ..resources.clone()
         };
+        let store = open_store(&store_path(resources.store.as_deref())?, events)?;
+        let (identity, what) = (
+            project.root_owner().identity,
+            format!("locking {}", project.name()),
+        );
+        let downloads = Arc::new(KeptDownloads::open(&store, &identity, &what)?);
         let locker = Locker {
+            downloads: &downloads,
             project,
             resources: &resources,
             options,
@@ -88,13 +100,15 @@ impl NewLock {
         };
         let is_frozen = options.update == UpdatePolicy::Freeze;
         let new = match &old {
-            Some(old) if is_frozen && locker.has_packages(old) => locker.keep_packages(old)?,
+            Some(old) if is_frozen && locker.has_packages(old) => locker.keep_packages(old),
             Some(old) if is_frozen => {
                 events.note("the recipe's inputs have changed, so its packages are resolved again");
-                locker.resolve(Some(old))?
+                locker.resolve(Some(old))
             }
-            old => locker.resolve(old.as_ref())?,
+            old => locker.resolve(old.as_ref()),
         };
+        downloads.finish(&new);
+        let new = new?;
         authority::check(project, &AuthorityFiles::default(), new.certificates())?;
         let outcome = match (
             project.written_lock()?.as_ref() == Some(&new),
@@ -111,9 +125,17 @@ impl NewLock {
                 outcome,
                 packages: new.debian.packages.len(),
                 changes: diff(old.as_ref(), &new),
+                is_first: old.is_none(),
             },
             lock: new,
         })
+    }
+
+    /// Records the cluster's secret.
+    pub fn pin_secret(&mut self, fingerprint: SecretFingerprint) -> Result<(), AnyError> {
+        self.lock.secret = Some(fingerprint.to_string());
+        self.text = self.lock.to_text()?;
+        Ok(())
     }
 
     /// Writes the lock if it differs from the existing file.
@@ -129,6 +151,7 @@ impl NewLock {
 struct Locker<'a> {
     project: &'a Project,
     resources: &'a ResourceOptions,
+    downloads: &'a Arc<KeptDownloads>,
     options: &'a LockOptions,
     now: Epoch,
     events: &'a Events,
@@ -143,11 +166,13 @@ impl Locker<'_> {
     /// Changes only etcd and the certificates. Without a new etcd, this needs no network.
     fn keep_packages(&self, old: &Lock) -> Result<Lock, AnyError> {
         let recipe = &self.project.recipe;
+        let mut resources = Resources::of_lock(self.resources, recipe, old, self.events)?;
+        resources.downloads = Some(self.downloads.clone());
         let pinner = EtcdPinner {
             recipe,
             old: Some(old),
             update: &self.options.update,
-            resources: &Resources::of_lock(self.resources, recipe, old, self.events)?,
+            resources: &resources,
             events: self.events,
         };
         let etcds = pinner.pin()?;
@@ -173,7 +198,9 @@ impl Locker<'_> {
             ..
         } = *self;
         let snapshot = SnapshotTime::Present(snapshot_time(now)?);
-        let resources = Resources::new(self.resources, &project.recipe, Some(snapshot), events)?;
+        let mut resources =
+            Resources::new(self.resources, &project.recipe, Some(snapshot), events)?;
+        resources.downloads = Some(self.downloads.clone());
         let keyring = keyring(options.keyring.as_deref())?;
         let content = ContentPinner {
             project,

@@ -19,6 +19,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Debug, thiserror::Error)]
 pub enum LockingError {
+    #[error("keeping a download in the store")]
+    Keep(#[source] std::io::Error),
     /// The resolved inputs do not form a valid lock.
     #[error(transparent)]
     Lock(#[from] LockError),
@@ -93,7 +95,12 @@ impl Classified for LockingError {
         match self {
             Self::Lock(error) => error.class(),
             Self::Modules { source, .. } if source.class().failure == Failure::Storage => source.class(),
+            Self::Modules { source, .. } => ErrorClass {
+                failure: Failure::Fetch,
+                ..source.class()
+            },
             Self::Store(error) => error.class(),
+            Self::Keep(_) => Failure::Storage.into(),
             Self::NotThere(_) => {
                 Failure::Recipe.hint("add it to `image.packages`, or remove the section")
             }
@@ -130,7 +137,7 @@ impl Classified for LockingError {
                     "check the network and try again later, or pass a mirror with --mirror URL"
                 })
             }
-            Self::FetchIndex { source, .. } if source.is_throttled() => {
+            Self::FetchIndex { source, .. } if source.is_throttled() || source.is_outage() => {
                 Failure::Fetch.hint(fetch_hint(source))
             }
             // A mirror that is mid-update or broken serves an index that does not match its
@@ -139,7 +146,7 @@ impl Classified for LockingError {
                 "the mirror's files do not match its signed release: try again later, use another \
                  with --mirror URL, or skip the suite with --skip-suite {suite}"
             )),
-            Self::Location(_) | Self::Modules { .. } | Self::EtcdRelease(_) => {
+            Self::Location(_) | Self::EtcdRelease(_) => {
                 Failure::Fetch.into()
             }
             Self::Release(_) | Self::Index(_) => Failure::Verify.into(),

@@ -10,7 +10,7 @@ use imgbuild_debian::release::{
     DebianRelease, DebianReleaseError, IndexRef, Keyring, verify_inrelease,
 };
 use imgbuild_fetch::mirrors::{self, Archive, Mirror, MirrorOrigin};
-use imgbuild_fetch::{FetchError, FetchItem, Fetcher, Length, Location, LocationError};
+use imgbuild_fetch::{FetchError, FetchItem, Length, Location, LocationError};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::ArchiveComponent;
 
@@ -90,9 +90,8 @@ impl IndexSource<'_> {
                     let paths: Vec<String> = paths.collect();
                     mirrors::candidates(&mirrors, archive, paths.iter().map(String::as_str))
                 };
-                let fetcher = &self.resources.fetcher;
                 all.verified
-                    .push(fetch_index(fetcher, &index, &others, places)?);
+                    .push(fetch_index(self.resources, &index, &others, places)?);
             }
         }
         Ok(all)
@@ -225,13 +224,23 @@ const fn is_expired(error: &InReleaseError) -> bool {
 
 /// Fetches the smallest variant of an index, falling back to `others` if no mirror has it.
 pub(super) fn fetch_index(
-    fetcher: &Fetcher,
+    resources: &Resources,
     smallest: &IndexRef,
     others: &[IndexRef],
     places: impl Fn(&IndexRef) -> Result<Vec<Location>, LocationError>,
 ) -> Result<VerifiedIndex, LockingError> {
+    let kept_path = |index: &IndexRef| {
+        let dir = resources.downloads.as_deref()?.path();
+        Some(dir.join(format!("index-{}", index.sha256)))
+    };
+    for index in std::iter::once(smallest).chain(others) {
+        let kept = kept_path(index).and_then(|path| fs_err::read(path).ok());
+        if let Some(verified) = kept.and_then(|bytes| index.verify(&bytes).ok()) {
+            return Ok(verified);
+        }
+    }
     let fetch = |index: &IndexRef| -> Result<_, LocationError> {
-        Ok(fetcher.fetch_bytes(vec![FetchItem {
+        Ok(resources.fetcher.fetch_bytes(vec![FetchItem {
             what: format!("the index of {}/{}", index.suite, index.component),
             candidates: places(index)?,
             digest: index.sha256,
@@ -253,6 +262,9 @@ pub(super) fn fetch_index(
         suite: form.suite.clone(),
         source,
     })?;
+    if let Some(path) = kept_path(form) {
+        fs_err::write(path, &bytes[0]).map_err(LockingError::Keep)?;
+    }
     Ok(form.verify(&bytes[0])?)
 }
 

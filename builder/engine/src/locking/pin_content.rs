@@ -3,6 +3,7 @@
 use super::pin_go::ProgramPinner;
 use super::pin_image::ImagePinner;
 use super::update_policy::UpdatePolicy;
+use crate::kept_downloads::fetch_once;
 use crate::lock::{ContentLock, LockedDownload, LockedImage, LockedProgram};
 use crate::project::Project;
 use crate::resources::Resources;
@@ -156,58 +157,59 @@ impl ContentPinner<'_> {
             )
         })?;
         let scratch = store.scratch()?;
-        let (limit, path) = (
-            Limits::default().size.get(),
-            scratch.path().join("download"),
-        );
-        let fetched =
-            match self
-                .resources
-                .fetcher
-                .get_unpinned_file(what, &[location], limit, &path)
-            {
-                Ok((file, _)) => file,
-                Err(error) if error.is_offline() => {
-                    // Online, the store is not consulted: a new URL with an old checksum must fail.
-                    if let Some(digest) = download.sha256
-                        && let Some(file) = store.read(&ExpectedObject {
-                            digest,
-                            len: None,
-                            what,
-                        })?
-                    {
-                        return Ok(file);
-                    }
-                    let error = Failure::Fetch.error(error);
-                    return Err(error.hint("omit --offline: a new download must be fetched once"));
+        let url = download.url.as_str();
+        let dir = self.resources.download_dir(url, scratch.path())?;
+        let fetched = fetch_once(&dir, url, |path| {
+            let (fetcher, limit) = (&self.resources.fetcher, Limits::default().size.get());
+            fetcher
+                .get_unpinned_file(what, &[location], limit, path)
+                .map(drop)
+        });
+        let path = match fetched? {
+            Ok(path) => path,
+            Err(error) if error.is_offline() => {
+                // Online, the store is not consulted: a new URL with an old checksum must fail.
+                if let Some(digest) = download.sha256
+                    && let Some(file) = store.read(&ExpectedObject {
+                        digest,
+                        len: None,
+                        what,
+                    })?
+                {
+                    return Ok(file);
                 }
-                Err(error) => {
-                    let instead =
-                        "check the URL, and that this file exists for the image's architecture";
-                    let problem = with_causes(&error);
-                    return Err(mistake(
-                        Failure::Fetch,
-                        ArtifactPlace::Source,
-                        problem,
-                        instead,
-                    ));
-                }
-            };
-        // Without a checksum in the recipe, the file is trusted on first use.
-        let file = fetched.verify(|path| -> Result<VerifiedObject, AnyError> {
-            let mut writer = store.writer()?;
-            fs_err::File::open(path)
-                .and_then(|mut file| io::copy(&mut file, &mut writer))
-                .map_err(|error| Failure::Storage.error(error))?;
-            let found = writer.digest();
-            if download.sha256.is_some_and(|wanted| wanted != found) {
-                let problem = format!("{what} has the checksum {found}");
-                let instead = "compare it with the checksum that the vendor publishes for this version \
-                               and architecture; the file was not used";
-                return Err(mistake(Failure::Verify, ArtifactPlace::Checksum, problem, instead));
+                let error = Failure::Fetch.error(error);
+                return Err(error.hint("omit --offline: a new download must be fetched once"));
             }
-            Ok(writer.commit()?)
-        })?;
-        Ok(file)
+            Err(error) => {
+                let instead =
+                    "check the URL, and that this file exists for the image's architecture";
+                let problem = with_causes(&error);
+                return Err(mistake(
+                    Failure::Fetch,
+                    ArtifactPlace::Source,
+                    problem,
+                    instead,
+                ));
+            }
+        };
+        // Without a checksum in the recipe, the file is trusted on first use.
+        let mut writer = store.writer()?;
+        fs_err::File::open(path)
+            .and_then(|mut file| io::copy(&mut file, &mut writer))
+            .map_err(|error| Failure::Storage.error(error))?;
+        let found = writer.digest();
+        if download.sha256.is_some_and(|wanted| wanted != found) {
+            let problem = format!("{what} has the checksum {found}");
+            let instead = "compare it with the checksum that the vendor publishes for this version \
+                               and architecture; the file was not used";
+            return Err(mistake(
+                Failure::Verify,
+                ArtifactPlace::Checksum,
+                problem,
+                instead,
+            ));
+        }
+        Ok(writer.commit()?)
     }
 }

@@ -3,8 +3,9 @@
 use super::error::LockingError;
 use super::pin_go;
 use super::update_policy::UpdatePolicy;
+use crate::kept_downloads::discard_dir;
 use crate::lock::{EtcdLock, Lock};
-use crate::realise::fetching::fetch_to_file;
+use crate::realise::fetching::fetch_through;
 use crate::resources::Resources;
 use imgbuild_base::{EtcdVersion, Events};
 use imgbuild_etcd::{BuildLock, build, release};
@@ -54,19 +55,29 @@ impl EtcdPinner<'_> {
             Some(EtcdLock::Release(_)) | None => None,
         };
         let modules = build::modules(version);
-        let (go, ()) = pin_go::pin(self.resources, self.events, old, &|_| None, |resolver| {
-            Ok((resolver.modules(&build::request(&modules))?, ()))
-        })
+        let subject = format!("the modules of etcd {version}");
+        let (go, ()) = pin_go::pin(
+            self.resources,
+            self.events,
+            &subject,
+            old,
+            &|_| None,
+            |resolver| Ok((resolver.modules(&build::request(&modules))?, ())),
+        )
         .map_err(|source| LockingError::Modules { version, source })?;
         Ok(EtcdLock::Build(BuildLock { version, go }))
     }
 
     fn release_lock(&self, version: EtcdVersion) -> Result<EtcdLock, LockingError> {
         let scratch = self.resources.store.scratch()?;
-        let fetch = fetch_to_file(&self.resources.fetcher);
+        let subject = format!("the release of etcd {version}");
+        let downloads = self.resources.download_dir(&subject, scratch.path());
+        let downloads = downloads.map_err(LockingError::Keep)?;
+        let fetch = fetch_through(&self.resources.fetcher, &downloads);
         let arches = [self.recipe.image.arch];
         let locations = &self.resources.etcd;
-        let lock = release::resolve(version, &arches, locations, &fetch, scratch.path())?;
+        let lock = release::resolve(version, &arches, locations, &fetch, scratch.path())
+            .inspect_err(|_| discard_dir(&downloads))?;
         Ok(EtcdLock::Release(lock))
     }
 }

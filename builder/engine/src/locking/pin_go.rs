@@ -1,10 +1,11 @@
 //! Pins Go toolchains and modules, for etcd and for a recipe's programs.
 
 use crate::graph::Step as _;
+use crate::kept_downloads::{discard_dir, is_failed_download};
 use crate::lock::{EtcdLock, Lock, LockedProgram};
 use crate::project::Project;
 use crate::project::local_content::go_module;
-use crate::realise::fetching::{adopt, fetch_to_file};
+use crate::realise::fetching::{adopt, fetch_through};
 use crate::resources::Resources;
 use crate::steps::go::{FetchToolchain, store_modules};
 use imgbuild_base::{AnyError, Digest, Events, Failure};
@@ -18,9 +19,11 @@ use imgbuild_store::{ExpectedObject, StepKey, StepOutput, StepResult, Store};
 use std::path::PathBuf;
 
 /// Runs `resolve` and adds the files that it pins to the store. `old` has the pins being replaced.
+/// `subject` identifies the request, whose downloads may remain from an interrupted run.
 pub(super) fn pin<T>(
     resources: &Resources,
     events: &Events,
+    subject: &str,
     old: Option<&GoLock>,
     known: KnownToolchains<'_>,
     resolve: impl FnOnce(&Resolver<'_>) -> Result<(Resolved, T), AnyError>,
@@ -28,13 +31,23 @@ pub(super) fn pin<T>(
     let store = &resources.store;
     let scratch = store.scratch()?;
     let go = HostGo::find();
-    let fetch = fetch_to_file(&resources.fetcher);
+    let downloads = resources.download_dir(subject, scratch.path())?;
+    let fetch = fetch_through(&resources.fetcher, &downloads);
     let sources = ToolchainSources {
         go: go.as_ref(),
         fetch: &fetch,
     };
-    let resolver = Resolver::new(sources, known, scratch.path(), events)?;
-    let (resolved, details) = resolve(&resolver)?;
+    let (resolved, details) = Resolver::new(sources, known, scratch.path(), &downloads, events)
+        .and_then(|resolver| resolve(&resolver))
+        .map_err(|error| {
+            if !is_failed_download(&error) {
+                discard_dir(&downloads);
+            }
+            match error.class().failure {
+                Failure::Other => error.as_failure(Failure::Fetch),
+                _ => error,
+            }
+        })?;
     let mut lock = resolved.lock;
     // A proxy that merely compresses the modules differently must not change the lock, which would
     // change the images.
@@ -159,16 +172,18 @@ impl ProgramPinner<'_> {
         let old = old.map(|old| &old.go);
         let lock = self.project.lock()?;
         let known = |version| known_toolchain(&self.resources.store, lock.as_ref(), version);
-        let pinned = pin(self.resources, self.events, old, &known, |resolver| {
-            let resolved =
-                resolver
-                    .program(&request)
-                    .map_err(|error| match error.class().failure {
-                        Failure::Other => error.as_failure(Failure::Fetch),
-                        _ => error,
-                    })?;
-            Ok((resolved.pins, (resolved.module, resolved.version)))
-        });
+        let subject = format!("{} {requirements:?}", program.locked());
+        let pinned = pin(
+            self.resources,
+            self.events,
+            &subject,
+            old,
+            &known,
+            |resolver| {
+                let resolved = resolver.program(&request)?;
+                Ok((resolved.pins, (resolved.module, resolved.version)))
+            },
+        );
         let (go, (module, version)) =
             pinned.map_err(|error| self.project.underline_program(name, error))?;
         Ok(LockedProgram {

@@ -171,7 +171,7 @@ impl Site<'_> {
         };
         let others: Vec<IndexRef> = others.iter().map(by_name).collect();
         let places = |index: &IndexRef| index.paths().map(|path| self.place(path)).collect();
-        let index = fetch_index(&self.resources.fetcher, &by_name(smallest), &others, places);
+        let index = fetch_index(self.resources, &by_name(smallest), &others, places);
         let name = &self.repository.name;
         index.map_err(|error| {
             let failure = error.class().failure;

@@ -3,14 +3,22 @@
 //! Ignore rules follow gitignore(5): the pattern nearest to the path wins, then `info/exclude`,
 //! then the user's global file, and everything under an ignored directory is ignored. Git does not
 //! need to be installed. Paths that are not ignored yet are added to the nearest `.gitignore`.
+//!
+//! `git init` often comes after the first build. So without a checkout, a path below the working
+//! directory gets its line in a `.gitignore` next to it, which works wherever the checkout will begin.
 
 use crate::output::permissions::word;
 use crate::output::{Readers, replace_file};
 use ignore::Match;
 use ignore::gitignore::{Gitignore, GitignoreBuilder};
 use imgbuild_base::Events;
+use imgbuild_pki::{ClusterSecret, is_sealed};
+use memchr::memmem;
+use std::ffi::OsString;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use zeroize::Zeroizing;
 
 const FILE: &str = ".gitignore";
 
@@ -18,14 +26,17 @@ const FILE: &str = ".gitignore";
 #[derive(Clone, Copy, Debug)]
 pub enum PrivateFile<'a> {
     File(&'a Path),
+    /// The file next to a recipe, whose directory will be committed wherever it is.
+    NewSecret(&'a Path),
     /// A directory, including its contents.
     Directory(&'a Path),
 }
 
-/// Makes git ignore `private` if it is in a checkout, and reports the change. On failure, emits a
-/// warning with the line to add manually.
+/// Makes git ignore `private`. In a checkout, reports the change, or on failure the line to add
+/// manually.
 pub fn keep_out_of_git(private: PrivateFile<'_>, events: &Events) {
-    let (PrivateFile::File(given) | PrivateFile::Directory(given)) = private;
+    let (PrivateFile::File(given) | PrivateFile::NewSecret(given) | PrivateFile::Directory(given)) =
+        private;
     let Some(place) = CheckoutPath::find(private) else {
         return;
     };
@@ -34,6 +45,7 @@ pub fn keep_out_of_git(private: PrivateFile<'_>, events: &Events) {
     }
     let (file, line) = place.file_and_line_to_add();
     match place.add(&file, &line) {
+        _ if place.git.is_none() => {}
         Ok(()) => events.note(format!(
             "added `{line}` to {1}, so that git ignores {0}, which contains private keys",
             given.display(),
@@ -49,11 +61,33 @@ pub fn keep_out_of_git(private: PrivateFile<'_>, events: &Events) {
     }
 }
 
-/// A path in a git checkout.
+/// Warns if the next commit would contain a secret without encryption. `content` is that of the
+/// file. This asks git, if it is installed.
+pub(crate) fn warn_if_tracked(path: &Path, content: &[u8], events: &Events) {
+    let place = CheckoutPath::find(PrivateFile::File(path));
+    let Some(staged) = place.and_then(|place| place.read_staged()) else {
+        return;
+    };
+    let is_link = fs_err::symlink_metadata(path).is_ok_and(|about| about.is_symlink());
+    // Anything else in the index is the work of a filter such as git-crypt.
+    let will_be_staged = !is_link && (is_sealed(&staged) || *staged == content);
+    if memmem::find(&staged, ClusterSecret::TAG.as_ref()).is_some()
+        || will_be_staged && !is_sealed(content)
+    {
+        events.warn_once(format!(
+            "git tracks the secret {} unencrypted: run `git rm --cached {}`, or encrypt it and add it \
+             again. If it was ever pushed, treat it as leaked (see docs/security.md)",
+            path.display(),
+            word(path)
+        ));
+    }
+}
+
+/// A path in a git checkout, or in a directory that may become one.
 struct CheckoutPath {
     top: PathBuf,
     /// The git directory shared by all worktrees of the repository.
-    git: PathBuf,
+    git: Option<PathBuf>,
     /// Relative to the checkout root.
     path: PathBuf,
     is_dir: bool,
@@ -62,18 +96,50 @@ struct CheckoutPath {
 impl CheckoutPath {
     fn find(private: PrivateFile<'_>) -> Option<Self> {
         let (path, is_dir) = match private {
-            PrivateFile::File(path) => (path, false),
+            PrivateFile::File(path) | PrivateFile::NewSecret(path) => (path, false),
             PrivateFile::Directory(path) => (path, true),
         };
         let path = resolve(path)?;
         let mut above = path.ancestors().skip(1);
-        let (top, git) = above.find_map(|dir| Some((dir, git_dir(dir)?)))?;
+        let checkout = above.find_map(|dir| Some((dir, git_dir(dir)?)));
+        let (top, git) = match checkout {
+            Some((top, git)) => (top, Some(git)),
+            None => {
+                let here = std::env::current_dir().ok();
+                let mut above = path.ancestors().skip(1);
+                let anywhere = path
+                    .parent()
+                    .filter(|_| matches!(private, PrivateFile::NewSecret(_)));
+                (
+                    above
+                        .find(|dir| Some(*dir) == here.as_deref())
+                        .or(anywhere)?,
+                    None,
+                )
+            }
+        };
         Some(Self {
             path: path.strip_prefix(top).ok()?.to_owned(),
             top: top.to_owned(),
             git,
             is_dir,
         })
+    }
+
+    /// Returns the file's content in git's index, if it is tracked.
+    fn read_staged(&self) -> Option<Zeroizing<Vec<u8>>> {
+        self.git.as_ref()?;
+        let mut name = OsString::from(":0:");
+        name.push(&self.path);
+        let mut git = Command::new("git");
+        git.current_dir(&self.top)
+            .args(["cat-file", "blob"])
+            .arg(name);
+        let output = git.stdin(Stdio::null()).output().ok()?;
+        output
+            .status
+            .success()
+            .then(|| Zeroizing::new(output.stdout))
     }
 
     fn is_ignored(&self) -> bool {
@@ -93,10 +159,11 @@ impl CheckoutPath {
             .skip(1)
             .map(|dir| self.top.join(dir))
             .map(|dir| patterns(&dir, &dir.join(FILE)));
-        let exclude = patterns(&self.top, &self.git.join("info/exclude"));
+        let exclude = self.git.iter();
+        let exclude = exclude.map(|git| patterns(&self.top, &git.join("info/exclude")));
         let (own, _) = GitignoreBuilder::new(&self.top).build_global();
         let whole = self.top.join(path);
-        for patterns in nearest_first.chain([exclude, own]) {
+        for patterns in nearest_first.chain(exclude).chain([own]) {
             match patterns.matched(&whole, is_dir) {
                 Match::None => {}
                 Match::Ignore(_) => return true,
@@ -107,13 +174,13 @@ impl CheckoutPath {
     }
 
     /// Returns the `.gitignore` to edit and the line to add. Uses the nearest existing file, or
-    /// else one at the checkout root.
+    /// else one at the checkout root. Without a checkout, uses the one next to the path.
     fn file_and_line_to_add(&self) -> (PathBuf, String) {
         let dir = self
             .path
             .ancestors()
             .skip(1)
-            .find(|dir| self.top.join(dir).join(FILE).exists())
+            .find(|dir| self.git.is_none() || self.top.join(dir).join(FILE).exists())
             .unwrap_or(Path::new(""));
         let seen = self.path.strip_prefix(dir).unwrap_or(&self.path);
         let line = match (self.is_dir, seen.extension()) {
@@ -204,7 +271,6 @@ fn escaped(path: &Path) -> String {
 mod tests {
     use super::*;
     use imgbuild_base::event::Event;
-    use std::process::Command;
     use std::sync::mpsc;
 
     /// Runs git with a test configuration.

@@ -169,11 +169,6 @@ impl OutDir {
         &self.path
     }
 
-    /// Whether no build has completed in this directory yet.
-    pub fn is_new(&self) -> bool {
-        !self.path.join(STATE).exists()
-    }
-
     /// Returns the state of image `name` if it was built with `key` and has not been modified.
     pub fn unchanged(&self, name: &str, key: Digest) -> Option<&ImageState> {
         let state = self.state.images.get(name)?;

@@ -3,7 +3,7 @@
 use imgbuild_base::{Digest, Hasher, Kind};
 use imgbuild_cluster::{Contents, RecipeFiles, Scope};
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{FileContent, Node};
+use imgbuild_recipe::resolved::{ContentSource, FileContent, Node};
 use std::collections::BTreeMap;
 
 /// Returns the digests of the node's world-readable files, trees and units, by source path.
@@ -18,6 +18,9 @@ pub(super) fn public_digests(
     let units = (node.system.units.iter()).filter_map(|unit| unit.action.content());
     let singles = files().filter_map(|file| file.content.data()).chain(units);
     let singles = singles.filter_map(|content| {
+        if let ContentSource::Source(path) = content {
+            return Some((path.to_string(), sources.digest(path)?.to_string()));
+        }
         let (path, data) = (content.source()?, contents.data(content).ok()?);
         (!data.uses_secrets).then(|| (path.to_string(), Digest::of(&data.bytes).to_string()))
     });

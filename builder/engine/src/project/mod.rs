@@ -13,22 +13,24 @@ pub(crate) mod private;
 mod public_files;
 pub mod request;
 pub mod secret;
+pub mod secret_choice;
 pub mod secret_files;
 pub mod secret_record;
 mod source_tree;
+mod sources;
 mod underline;
 pub mod upkeep;
 
 use crate::lock::{Lock, LockError};
 use imgbuild_base::{AnyError, Classified, ErrorClass, Failure, NodeName};
-use imgbuild_cluster::{ComposeNodeError, RecipeFiles, SourceEntry};
+use imgbuild_cluster::ComposeNodeError;
 use imgbuild_recipe::values::{EtcdVersion, SourcePath};
 use imgbuild_recipe::{
     EditError, FindRecipeError, KeyLocations, LoadedRecipe, LockInputs, LockedDefaults,
     NodeMistake, Recipe, RecipeErrors, RecipeOrigin, RecipeSource, resolved,
 };
 use imgbuild_store::RootOwner;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -130,7 +132,7 @@ impl Project {
             imgbuild_recipe::ambiguity_warning(given, Path::new(""), &project.source);
         project.recipe.warnings.extend(ambiguity_warning);
         let of_edition = imgbuild_cluster::edition_warnings(&project.recipe, &|path| {
-            read_source(&path.below(project.source_dir()?)).ok()
+            source_tree::read_file(&path.below(project.source_dir()?)).ok()
         });
         project.recipe.warnings.extend(of_edition);
         // Commands that need the lock report its errors.
@@ -334,95 +336,6 @@ impl Project {
         }
     }
 
-    /// Reads the local files referenced by the recipe, and checks its templates.
-    pub fn sources(&self) -> Result<RecipeFiles, ProjectError> {
-        let nodes = self.recipe.nodes.iter();
-        let uploads = self
-            .recipe
-            .snapshots
-            .iter()
-            .filter_map(|snapshots| snapshots.upload.as_ref());
-        let named: BTreeSet<&SourcePath> = nodes
-            .flat_map(|node| node.system.sources())
-            .chain(uploads.map(|upload| &upload.credentials))
-            .chain(
-                self.recipe
-                    .admin_files
-                    .iter()
-                    .filter_map(|file| file.content.source()),
-            )
-            .collect();
-        let mut read = self.files(named)?;
-        // Device tree overlays are optional here, since Debian may provide them.
-        let nodes = self.recipe.nodes.iter();
-        for path in nodes.flat_map(|node| node.system.overlay_files()) {
-            let RecipeOrigin::File(recipe) = &self.source.origin else {
-                break;
-            };
-            let file = path.below(recipe.parent().unwrap_or(Path::new("")));
-            if !file.exists() || read.contains_key(&path) {
-                continue;
-            }
-            match read_source(&file) {
-                Ok(bytes) => read.insert(path, bytes.into()),
-                Err(source) => return Err(ProjectError::Source { path, source }),
-            };
-        }
-        let sources = RecipeFiles::new(read).with_trees(self.trees(&self.recipe.nodes)?);
-        sources
-            .check_templates(&self.recipe)
-            .map_err(ProjectError::Template)?;
-        Ok(sources)
-    }
-
-    /// Reads only the files and directories of the `[[file]]` and `[[unit]]` sections of `nodes`.
-    fn sources_of(&self, nodes: &[resolved::Node]) -> Result<RecipeFiles, ProjectError> {
-        let named = nodes.iter().flat_map(|node| node.system.sources());
-        Ok(RecipeFiles::new(self.files(named.collect())?).with_trees(self.trees(nodes)?))
-    }
-
-    fn files(
-        &self,
-        named: BTreeSet<&SourcePath>,
-    ) -> Result<BTreeMap<SourcePath, bytes::Bytes>, ProjectError> {
-        let mut read = BTreeMap::new();
-        for path in named {
-            let Some(dir) = self.source_dir() else {
-                return Err(ProjectError::NoDirectory {
-                    name: self.name().to_owned(),
-                    path: path.clone(),
-                });
-            };
-            let bytes = read_source(&path.below(dir)).map_err(|source| ProjectError::Source {
-                path: path.clone(),
-                source,
-            })?;
-            read.insert(path.clone(), bytes.into());
-        }
-        Ok(read)
-    }
-
-    /// Reads the local directories referenced by the recipe.
-    fn trees(
-        &self,
-        nodes: &[resolved::Node],
-    ) -> Result<BTreeMap<SourcePath, Vec<SourceEntry>>, ProjectError> {
-        let nodes = nodes.iter();
-        let named: BTreeSet<&SourcePath> = nodes.flat_map(|node| node.system.trees()).collect();
-        let read = |path: &SourcePath| {
-            let path = path.clone();
-            let Some(dir) = self.source_dir() else {
-                let name = self.name().to_owned();
-                return Err(ProjectError::NoDirectory { name, path });
-            };
-            match source_tree::read(&path.below(dir), dir) {
-                Ok(entries) => Ok((path, entries)),
-                Err(source) => Err(ProjectError::Source { path, source }),
-            }
-        };
-        named.into_iter().map(read).collect()
-    }
-
     /// Returns the default path of the cluster secret: next to the recipe, or in the working
     /// directory for a built-in recipe.
     pub fn secret_path(&self) -> PathBuf {
@@ -463,31 +376,6 @@ fn unpack(files: &[(&str, &str)]) -> io::Result<Option<Arc<TempDir>>> {
         fs_err::write(path, text)?;
     }
     Ok(Some(Arc::new(dir)))
-}
-
-/// Reads a file for a node layer. The size is limited because the layer is built in memory; larger
-/// files belong in a package.
-fn read_source(path: &Path) -> Result<Vec<u8>, AnyError> {
-    const LARGEST: u64 = 64 << 20;
-    let unreadable = |error: io::Error| Failure::Recipe.error(error);
-    let unfit = |why: &str| {
-        Failure::Recipe
-            .error(format!("{} is {why}", path.display()))
-            .hint("`source` accepts files up to 64 MiB; put larger ones into a Debian package")
-    };
-    let about = fs_err::metadata(path).map_err(unreadable)?;
-    if about.is_dir() {
-        return Err(Failure::Recipe
-            .error(format!("{} is a directory", path.display()))
-            .hint("to copy a directory, end the `source` of its [[file]] with a slash"));
-    }
-    if !about.is_file() {
-        return Err(unfit("not a regular file"));
-    }
-    if about.len() > LARGEST {
-        return Err(unfit("larger than 64 MiB"));
-    }
-    fs_err::read(path).map_err(unreadable)
 }
 
 #[cfg(test)]

@@ -1,29 +1,32 @@
 //! Wi-Fi passphrases, which are read at build time and never stored.
 
 use crate::output::permissions::warn_if_shared;
-use crate::project::request::Request;
-use imgbuild_base::{AnyError, Failure};
+use crate::project::Project;
+use imgbuild_base::{AnyError, Events, Failure};
 use imgbuild_cluster::{Passphrase, Passphrases};
-use imgbuild_recipe::resolved::PassphraseSource;
+use imgbuild_recipe::resolved::{Node, PassphraseSource};
 
-/// Reads the passphrases needed by the selected nodes.
-pub fn read(request: &Request) -> Result<Passphrases, AnyError> {
-    let nodes = request.nodes();
+/// Reads the passphrases needed by `nodes`.
+pub fn read(project: &Project, nodes: &[&Node], events: &Events) -> Result<Passphrases, AnyError> {
     let mut read = Passphrases::new();
     for wifi in nodes.iter().filter_map(|node| node.network.wifi.as_ref()) {
         let source = &wifi.passphrase;
         if !read.contains_key(source) {
-            read.insert(source.clone(), read_one(request, source)?);
+            read.insert(source.clone(), read_one(project, source, events)?);
         }
     }
     Ok(read)
 }
 
-fn read_one(request: &Request, source: &PassphraseSource) -> Result<Passphrase, AnyError> {
+fn read_one(
+    project: &Project,
+    source: &PassphraseSource,
+    events: &Events,
+) -> Result<Passphrase, AnyError> {
     let (text, place) = match source {
         PassphraseSource::File(file) => {
             let path = file.as_path().to_string_lossy();
-            let path = request.project.beside(&path);
+            let path = project.beside(&path);
             let text = fs_err::read_to_string(&path).map_err(|error| {
                 Failure::Recipe
                     .error(error)
@@ -33,7 +36,7 @@ fn read_one(request: &Request, source: &PassphraseSource) -> Result<Passphrase, 
                          with `passphrase_file` in [network.wifi]",
                     )
             })?;
-            warn_if_shared(&path, &request.events);
+            warn_if_shared(&path, events);
             (text, path.display().to_string())
         }
         PassphraseSource::Environment(name) => {

@@ -4,9 +4,10 @@
 //! a build with a missing or different secret fails before writing anything, because it would
 //! produce a different cluster.
 
+use crate::output::gitignore::{PrivateFile, keep_out_of_git, warn_if_tracked};
 use crate::output::permissions::{warn_if_shared, word};
 use crate::output::put_new_file;
-use crate::project::secret_record::{RecordedIdentity, SecretRecord};
+use crate::project::secret_record::SecretRecord;
 use imgbuild_base::{AnyError, Bounded, ByteSize, Classified, ErrorClass, Events, Failure};
 use imgbuild_pki::{
     AskPassphrase, Certificate, ClusterSecret, IdentityFile, OpenSecretError, PrivateText,
@@ -61,6 +62,13 @@ pub enum SecretFileError {
         path.display()
     )]
     Lost { path: PathBuf, record: SecretRecord },
+    #[error("the secret {} is missing, but the cluster already has one: {record}", path.display())]
+    NotCopied { path: PathBuf, record: SecretRecord },
+    #[error(
+        "the existing images belong to a different cluster than the lock and {}: {record}",
+        path.display()
+    )]
+    StrayOutput { path: PathBuf, record: SecretRecord },
     #[error(
         "{} is another cluster's secret, with the fingerprint {found}: {record}",
         path.display()
@@ -89,6 +97,9 @@ fn expected(record: Option<&SecretRecord>) -> String {
 /// Size limit for a secret file, large enough for a secret encrypted to a hundred keys.
 const MAX_FILE_SIZE: ByteSize = ByteSize::mib(1);
 
+/// The first line of a secret that `imgbuild lock` has created, before the user could choose one.
+const CREATED_BY_LOCK: &str = "# Created by `imgbuild lock`.\n";
+
 /// Hint that explains the effect of `--new-secret`.
 const NEW_SECRET_HINT: &str = "to create a new cluster instead, pass --new-secret: it replaces the existing \
                     images, certificates and admin bundle, and running nodes will not trust the new \
@@ -100,13 +111,22 @@ impl Classified for SecretFileError {
             Self::Generate(_) => Failure::Other.into(),
             Self::Keep { .. } => Failure::Storage.hint("pass a writable file with --secret FILE"),
             Self::Missing { .. } => Failure::Storage.hint(
-                "the first build creates a cluster's secret: copy it from that machine or from a \
+                "the first lock or build creates a cluster's secret: copy it from that machine or from a \
                  backup, or pass it with --secret FILE",
             ),
             Self::Lost { path, .. } => Failure::Storage.hint(format!(
                 "copy it from a backup to {}, or pass it with --secret FILE. {NEW_SECRET_HINT}",
                 word(path)
             )),
+            Self::NotCopied { path, .. } => Failure::Storage.hint(format!(
+                "copy it from a colleague or a backup to {}, or pass it with --secret FILE (see \
+                 docs/teams.md). {NEW_SECRET_HINT}",
+                word(path)
+            )),
+            Self::StrayOutput { .. } => Failure::Storage.hint(
+                "move their directory away, and build again. Nodes that were written from them cannot \
+                 join this cluster: write them again",
+            ),
             Self::Foreign { record, .. } if record.is_lock() => Failure::Storage.hint(
                 "pass the right one with --secret FILE; if this is the right one, record it in the \
                  lock with `imgbuild secret pin`",
@@ -133,6 +153,13 @@ impl Classified for SecretFileError {
                  IMGBUILD_IDENTITY",
             ),
         }
+    }
+}
+
+impl SecretFileError {
+    /// Whether an encrypted file stayed closed for want of a key or passphrase.
+    pub(crate) const fn needs_key(&self) -> bool {
+        matches!(self, Self::Open { source, .. } if matches!(source, OpenSecretError::NoIdentity | OpenSecretError::NoPassphrase))
     }
 }
 
@@ -180,22 +207,72 @@ impl SecretFile {
         record: Option<SecretRecord>,
         events: &Events,
     ) -> Result<(ClusterSecret, bool), SecretFileError> {
+        match self.read_matching(record, events)? {
+            Some(secret) => Ok((secret, false)),
+            None => self.create_file("", events),
+        }
+    }
+
+    /// Reads the secret, which must match `record`. Returns `None` if the cluster has none yet.
+    pub(crate) fn read_matching(
+        &self,
+        record: Option<SecretRecord>,
+        events: &Events,
+    ) -> Result<Option<ClusterSecret>, SecretFileError> {
         if self.is_there()? {
             let secret = self.parse(events)?;
-            return match record.and_then(|record| self.foreign(&secret, record)) {
-                Some(error) => Err(error),
-                None => Ok((secret, false)),
-            };
+            let error = record.and_then(|record| self.foreign(&secret, record));
+            return error.map_or(Ok(Some(secret)), Err);
         }
-        if let Some(record) = record {
-            return Err(SecretFileError::Lost {
-                path: self.path.clone(),
-                record,
-            });
+        let path = self.path.clone();
+        match record {
+            Some(record) if record.is_lock() => Err(SecretFileError::NotCopied { path, record }),
+            Some(record) => Err(SecretFileError::Lost { path, record }),
+            None => Ok(None),
         }
+    }
+
+    /// Generates the secret for a recipe's first lock, and returns whether it is new.
+    pub(crate) fn create_for_lock(
+        &self,
+        events: &Events,
+    ) -> Result<(ClusterSecret, bool), SecretFileError> {
+        self.create_file(CREATED_BY_LOCK, events)
+    }
+
+    /// Returns the fingerprint, if [`Self::create_for_lock`] wrote the file.
+    pub(crate) fn fingerprint_if_created_by_lock(&self) -> Option<SecretFingerprint> {
+        let bytes = self
+            .path
+            .is_file()
+            .then(|| self.bytes(&Events::none()))?
+            .ok()?;
+        let text = std::str::from_utf8(&bytes)
+            .ok()?
+            .strip_prefix(CREATED_BY_LOCK)?;
+        Some(ClusterSecret::parse(text).ok()?.fingerprint())
+    }
+
+    /// Makes git ignore the file, unless it is encrypted and so may be committed.
+    pub(crate) fn keep_out_of_git(&self, events: &Events) {
+        // A pipe can be read only once.
+        if self.path.is_file() && self.is_encrypted().is_ok_and(|is_encrypted| !is_encrypted) {
+            keep_out_of_git(PrivateFile::File(&self.path), events);
+        }
+    }
+
+    fn create_file(
+        &self,
+        comment: &str,
+        events: &Events,
+    ) -> Result<(ClusterSecret, bool), SecretFileError> {
         let secret = ClusterSecret::generate().map_err(SecretFileError::Generate)?;
-        match put_new_file(&self.path, secret.to_text().expose().as_bytes(), 0o600) {
-            Ok(()) => Ok((secret, true)),
+        let text = Zeroizing::new([comment, secret.to_text().expose()].concat());
+        match put_new_file(&self.path, text.as_bytes(), 0o600) {
+            Ok(()) => {
+                keep_out_of_git(PrivateFile::NewSecret(&self.path), events);
+                Ok((secret, true))
+            }
             // A concurrent build created the secret first, so use that one.
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
                 Ok((self.parse(events)?, false))
@@ -209,7 +286,7 @@ impl SecretFile {
 
     /// Whether the file exists. A dangling symlink is an error, since its target may be on an
     /// unmounted disk.
-    fn is_there(&self) -> Result<bool, SecretFileError> {
+    pub(crate) fn is_there(&self) -> Result<bool, SecretFileError> {
         if self.read.get().is_some() {
             return Ok(true);
         }
@@ -233,11 +310,7 @@ impl SecretFile {
     ) -> Result<(), SecretFileError> {
         match record {
             Some(record) if record.knows.is_namesake_of(authority) => {
-                Err(SecretFileError::Foreign {
-                    path: self.path.clone(),
-                    found: secret.fingerprint(),
-                    record,
-                })
+                Err(self.describe_mismatch(secret.fingerprint(), record))
             }
             _ => Ok(()),
         }
@@ -245,13 +318,20 @@ impl SecretFile {
 
     fn foreign(&self, secret: &ClusterSecret, record: SecretRecord) -> Option<SecretFileError> {
         let found = secret.fingerprint();
-        match record.knows {
-            RecordedIdentity::Secret(known) if known != found => Some(SecretFileError::Foreign {
-                path: self.path.clone(),
+        let differs = record.fingerprint().is_some_and(|known| known != found);
+        differs.then(|| self.describe_mismatch(found, record))
+    }
+
+    fn describe_mismatch(&self, found: SecretFingerprint, record: SecretRecord) -> SecretFileError {
+        let path = self.path.clone();
+        if record.locked == Some(found) {
+            SecretFileError::StrayOutput { path, record }
+        } else {
+            SecretFileError::Foreign {
+                path,
                 found,
                 record,
-            }),
-            _ => None,
+            }
         }
     }
 
@@ -278,6 +358,7 @@ impl SecretFile {
             return Ok(secret.clone());
         }
         let bytes = self.bytes(events)?;
+        warn_if_tracked(&self.path, &bytes, events);
         let parsed = if is_sealed(&bytes) {
             let opened = self.open(&bytes, events)?;
             ClusterSecret::parse(opened.expose())
@@ -308,6 +389,7 @@ impl SecretFile {
                 let hint = "write the value to that file, or remove `source` to derive one";
                 Failure::Recipe.error(error).hint(hint)
             })?;
+        warn_if_tracked(path, &bytes, events);
         if is_sealed(&bytes) {
             let failed = |source| SecretFileError::Open {
                 path: path.to_owned(),

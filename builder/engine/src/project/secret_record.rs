@@ -13,6 +13,8 @@ use std::path::{Path, PathBuf};
 pub struct SecretRecord {
     pub file: PathBuf,
     pub knows: RecordedIdentity,
+    /// The fingerprint in the lock, if the record is from elsewhere.
+    pub(crate) locked: Option<SecretFingerprint>,
 }
 
 /// Data that identifies a secret.
@@ -65,6 +67,7 @@ impl SecretRecord {
             Some(Self {
                 file,
                 knows: RecordedIdentity::Authority(Box::new(certificate)),
+                locked: None,
             })
         })
     }
@@ -74,12 +77,32 @@ impl SecretRecord {
         Self::described(dir, "manifest.json")
     }
 
-    /// Reads the record from a lock, if `imgbuild secret pin` added one.
+    /// Reads the record from a lock, if it has one.
     pub fn of_lock(project: &Project, lock: &Lock) -> Option<Self> {
         Some(Self {
             file: project.lock_path().ok()?,
             knows: RecordedIdentity::Secret(lock.secret.as_ref()?.parse().ok()?),
+            locked: None,
         })
+    }
+
+    /// Reads the record from the output directory, or else from the lock.
+    pub fn of_output_or_lock(out: &Path, project: &Project, lock: &Lock) -> Option<Self> {
+        let of_lock = Self::of_lock(project, lock);
+        match Self::of_output(out) {
+            Some(record) => Some(Self {
+                locked: of_lock.and_then(|it| it.fingerprint()),
+                ..record
+            }),
+            None => of_lock,
+        }
+    }
+
+    pub(crate) const fn fingerprint(&self) -> Option<SecretFingerprint> {
+        match &self.knows {
+            RecordedIdentity::Secret(fingerprint) => Some(*fingerprint),
+            RecordedIdentity::Authority(_) => None,
+        }
     }
 
     pub(crate) fn is_lock(&self) -> bool {
@@ -94,6 +117,7 @@ impl SecretRecord {
         Some(Self {
             file,
             knows: RecordedIdentity::Secret(fingerprint),
+            locked: None,
         })
     }
 }

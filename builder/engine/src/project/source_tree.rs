@@ -123,3 +123,28 @@ impl Reader<'_> {
         Ok(Body::new(bytes))
     }
 }
+
+/// Reads a file for a node layer. The size is limited because the layer is built in memory; larger
+/// files belong in a package.
+pub(super) fn read_file(path: &Path) -> Result<Vec<u8>, AnyError> {
+    const LARGEST: u64 = 64 << 20;
+    let unreadable = |error: std::io::Error| Failure::Recipe.error(error);
+    let unfit = |why: &str| {
+        Failure::Recipe
+            .error(format!("{} is {why}", path.display()))
+            .hint("`source` accepts files up to 64 MiB; put larger ones into a Debian package")
+    };
+    let about = fs_err::metadata(path).map_err(unreadable)?;
+    if about.is_dir() {
+        return Err(Failure::Recipe
+            .error(format!("{} is a directory", path.display()))
+            .hint("to copy a directory, end the `source` of its [[file]] with a slash"));
+    }
+    if !about.is_file() {
+        return Err(unfit("not a regular file"));
+    }
+    if about.len() > LARGEST {
+        return Err(unfit("larger than 64 MiB"));
+    }
+    fs_err::read(path).map_err(unreadable)
+}

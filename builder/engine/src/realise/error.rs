@@ -260,7 +260,10 @@ pub(crate) fn fetch_hint(error: &FetchError) -> &'static str {
         Failure::Fetch if error.is_offline() => {
             "omit --offline, or pass a directory that contains it with --mirror DIR"
         }
-        Failure::Fetch if error.is_throttled() => {
+        Failure::Fetch if error.is_blocked() => {
+            "pass a mirror with --mirror URL, or use a different network: such a block can last for days"
+        }
+        Failure::Fetch if error.is_throttled() || error.is_outage() => {
             "run the command again later (finished downloads are kept), or pass a mirror with --mirror URL"
         }
         Failure::Fetch => {

@@ -1,6 +1,7 @@
 //! Downloads into the store.
 
 use super::StepError;
+use crate::kept_downloads::fetch_once;
 use imgbuild_base::Digest;
 use imgbuild_fetch::{FetchError, FetchItem, Fetcher, ItemError, Location, PartialFile, Sink};
 use imgbuild_store::{ObjectWriter, Store, VerifiedObject};
@@ -124,6 +125,18 @@ pub(crate) fn fetch_to_file(
     move |url, path| {
         let place: Location = url.parse()?;
         fetcher.get_unpinned_file(&place.to_string(), &[place], LARGEST_ARCHIVE, path)?;
+        Ok(())
+    }
+}
+
+/// Like [`fetch_to_file`], but keeps the files in `dir` and reuses those that it has.
+pub(crate) fn fetch_through<'a>(
+    fetcher: &'a Fetcher,
+    dir: &'a Path,
+) -> impl Fn(&str, &Path) -> Result<(), Box<dyn std::error::Error + Send + Sync>> + Sync + 'a {
+    move |url, path| {
+        let kept = fetch_once(dir, url, |partial| fetch_to_file(fetcher)(url, partial))??;
+        fs_err::copy(kept, path)?;
         Ok(())
     }
 }

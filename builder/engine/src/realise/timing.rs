@@ -21,6 +21,7 @@ pub(crate) fn timed<T, E>(
 pub(crate) fn ran(events: &Events, step: &StepName, began: Instant) {
     events.send(Event::Ran(TimeSpan {
         kind: step.kind().name(),
+        task: step.kind().doing(),
         subject: step.subject().to_owned(),
         began,
         ended: Instant::now(),

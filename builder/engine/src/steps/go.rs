@@ -1,6 +1,7 @@
 //! Fetches the Go toolchain and modules pinned in the lock.
 
 use crate::graph::{Facts, Kind, ResultStorage, Step, StepHandle, StoredAs};
+use crate::kept_downloads::KeptDownloads;
 use crate::realise::StepError;
 use crate::realise::fetching::{adopt, fetch_to_file};
 use crate::realise::realisation::{FixedOutput, Realisation};
@@ -122,10 +123,11 @@ impl FetchModules {
         let scratch = run.store().scratch()?;
         let go = unpacked_go(&self.lock.toolchain, &toolchain, scratch.path())?;
         let out = scratch.path().join("modules.bundle");
-        let downloads = scratch.path().join("downloads");
-        fs_err::create_dir(&downloads)?;
-        let bundle = modules::acquire(&self.lock, &go, &downloads, &out, &run.events)
-            .map_err(StepError::fetching_go)?;
+        let identity = self.lock.go_sum.to_string();
+        let downloads = KeptDownloads::open(run.store(), &identity, "downloading Go modules")?;
+        let bundle = modules::acquire(&self.lock, &go, downloads.path(), &out, &run.events);
+        downloads.finish(&bundle);
+        let bundle = bundle.map_err(StepError::fetching_go)?;
         store_modules(run.store(), &self.lock, &bundle)
     }
 }

@@ -2,6 +2,7 @@
 
 use super::args::{BuildArgs, GlobalArgs, TimingsArgs};
 use super::request::request;
+use super::stage::announce_secret;
 use crate::drawing;
 use crate::failure::Result;
 use crate::invocation::CliInvocation;
@@ -118,8 +119,39 @@ fn message(built: &Built, checked: bool, timings: Option<PathBuf>) -> Message {
     })
 }
 
+/// Returns a line for the certificates' expiry, and one for old packages.
+fn list_reminders(built: &Built) -> String {
+    let mut text = String::new();
+    let (expiry, now) = (&built.expiry, epoch::clock());
+    if expiry.first > now {
+        text.push_str(&format!(
+            "certificates expire on {}; before then, {}\n",
+            date(expiry.first),
+            expiry.remedy()
+        ));
+    }
+    if let Some(when) = describe_old_lock(built.packages_locked, now) {
+        let update = expiry.upkeep.change_lock("`imgbuild lock NAME --all`");
+        text.push_str(&format!(
+            "the packages were locked {when}; for Debian's security fixes, {update}\n"
+        ));
+    }
+    text
+}
+
 /// Returns the human-readable summary of a build.
 fn text(built: &Built, checked: bool, invocation: &CliInvocation) -> String {
+    if !checked && built.images.iter().all(|image| image.unchanged) {
+        let text = format!(
+            "{} built in {:.2} s: {} in {} unchanged\n{}",
+            built.name,
+            built.took.as_secs_f64(),
+            counted(built.images.len(), "file"),
+            built.out.display(),
+            list_reminders(built)
+        );
+        return text.trim_end().to_owned();
+    }
     let rows: Vec<Vec<String>> = built
         .images
         .iter()
@@ -155,20 +187,7 @@ fn text(built: &Built, checked: bool, invocation: &CliInvocation) -> String {
             ""
         },
     ));
-    let (expiry, now) = (&built.expiry, epoch::clock());
-    if expiry.first > now {
-        text.push_str(&format!(
-            "certificates expire on {}; before then, {}\n",
-            date(expiry.first),
-            expiry.remedy()
-        ));
-    }
-    if let Some(when) = describe_old_lock(built.packages_locked, now) {
-        let update = expiry.upkeep.change_lock("`imgbuild lock NAME --all`");
-        text.push_str(&format!(
-            "the packages were locked {when}; for Debian's security fixes, {update}\n"
-        ));
-    }
+    text.push_str(&list_reminders(built));
     for (boards, nodes) in &built.boards {
         let names: Vec<&str> = nodes.iter().map(NodeName::as_str).collect();
         text.push_str(&if built.boards.len() == 1 {
@@ -179,12 +198,9 @@ fn text(built: &Built, checked: bool, invocation: &CliInvocation) -> String {
     }
     let (secret, new) = &built.secret;
     if *new {
-        text.push_str(&format!(
-            "created a new cluster secret: back up {}, every key is derived from it\n",
-            quoted(secret)
-        ));
+        text.push_str(&format!("{}\n", announce_secret(secret)));
     }
-    if expiry.on_nodes <= now {
+    if built.expiry.on_nodes <= epoch::clock() {
         // Such images must not get to a node.
         return text.trim_end().to_owned();
     }

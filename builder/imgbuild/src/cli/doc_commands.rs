@@ -1,8 +1,7 @@
 //! Tests that the program accepts every command line in the documentation.
 #![cfg(test)]
 
-use super::args::Cli;
-use clap::CommandFactory;
+use super::args::grammar;
 use clap::error::ErrorKind;
 use std::path::{Path, PathBuf};
 
@@ -112,8 +111,8 @@ fn shown(file: &Path) -> Vec<DocumentedCommand> {
 }
 
 /// Returns an error message if the program rejects the command.
-fn refused(shown: &DocumentedCommand) -> Option<String> {
-    let error = Cli::command().try_get_matches_from(&shown.words).err()?;
+fn refused(grammar: &mut clap::Command, shown: &DocumentedCommand) -> Option<String> {
+    let error = grammar.try_get_matches_from_mut(&shown.words).err()?;
     let named_only = [
         ErrorKind::MissingRequiredArgument,
         ErrorKind::MissingSubcommand,
@@ -141,7 +140,11 @@ fn documented_command_lines_parse() {
         let count = all.iter().filter(|it| it.file.ends_with(file)).count();
         assert!(count >= 4, "only {count} command lines found in {file}");
     }
-    let wrong: Vec<String> = all.iter().filter_map(refused).collect();
+    let mut grammar = grammar();
+    let wrong: Vec<String> = all
+        .iter()
+        .filter_map(|line| refused(&mut grammar, line))
+        .collect();
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
@@ -162,6 +165,6 @@ fn detects_invalid_command_lines() {
             words: command(line).unwrap(),
             in_a_sentence,
         };
-        assert!(refused(&shown).is_some(), "{line}");
+        assert!(refused(&mut grammar(), &shown).is_some(), "{line}");
     }
 }

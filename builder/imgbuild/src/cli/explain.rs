@@ -14,6 +14,7 @@ use imgbuild_engine::output::DESCRIPTION;
 use imgbuild_engine::plan::Plan;
 use imgbuild_engine::project::expiry::OnExpiry;
 use imgbuild_engine::project::request::Request;
+use imgbuild_engine::steps::node;
 use std::collections::BTreeMap;
 
 /// Runs `imgbuild show`, which prints the recipe with all defaults and the pending work as
@@ -47,7 +48,13 @@ pub(crate) fn show(
         Ok(request) => {
             let (steps, download) = to_do(&request)?;
             text.push_str("# what a build does\n");
+            // Only a build can tell whether a node's own layer and images have changed.
+            let of_nodes = [node::NODE_LAYER, node::DISK, node::OVERLAY].map(|kind| kind.name());
             for (kind, StepsToRun { all, to_do }) in &steps {
+                if of_nodes.contains(kind) {
+                    text.push_str(&format!("# {kind:12} {all} to build, unless up to date\n"));
+                    continue;
+                }
                 text.push_str(&format!("# {kind:12} {to_do} of {all} steps to run\n"));
             }
             text.push_str(&format!("# to download: {}", ByteSize::bytes(download)));

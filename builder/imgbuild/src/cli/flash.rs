@@ -5,7 +5,7 @@ use super::request::request;
 use crate::failure::{PrintError, Result};
 use crate::messages::{self, Message};
 use crate::terminal::{Terminal, table};
-use imgbuild_base::{ByteSize, Epoch, Failure, counted, date};
+use imgbuild_base::{AnyError, ByteSize, Epoch, Failure, Untrusted, counted, date, quoted};
 use imgbuild_engine::project::epoch;
 use imgbuild_engine::{build, checks::previous_images};
 use imgbuild_media::flash::content::{DiskContent, ImageFile};
@@ -82,10 +82,11 @@ pub(crate) fn flash(terminal: &Terminal, global: &GlobalArgs, args: &FlashArgs) 
                 ));
             }
             let build = args.keys.build(Vec::new());
+            let mut written = Vec::new();
             for disk in session.disks(global, recipe, &build)? {
-                let name = &disk.name;
-                session.ask(&format!("\nInsert the card for {name}, then press Enter "))?;
-                session.one(&disk)?;
+                let device = session.wait_for_card(&disk, &written)?;
+                session.write_card(&disk, &device)?;
+                written.extend(disk.node.map(|(node, _)| node.to_string()));
             }
             Ok(())
         }
@@ -113,6 +114,18 @@ fn selection(args: &FlashArgs) -> Result<Option<(FlashSource<'_>, Option<&str>)>
         Err(error.hint("`imgbuild show NAME` lists the recipe's nodes"))
     };
     let words: Vec<&str> = args.what.iter().map(String::as_str).collect();
+    let is_image = |word: &str| {
+        [".img", ".zst", ".xz", ".iso"]
+            .iter()
+            .any(|end| word.ends_with(end))
+    };
+    if let (None, [file, ..]) = (&args.image, &words[..])
+        && is_image(file)
+        && imgbuild_recipe::find(file, Path::new("")).is_err()
+    {
+        let error = Failure::Recipe.error(format!("{file} is not a recipe"));
+        return Err(error.hint(format!("to write an image, pass --image {}", quoted(file))));
+    }
     Ok(Some(match (&args.image, args.all, &words[..]) {
         (Some(file), false, []) => (FlashSource::Image(file), None),
         (Some(file), false, [device]) => (FlashSource::Image(file), Some(device)),
@@ -218,28 +231,64 @@ impl Session<'_> {
 
     /// Writes one card.
     fn one(&self, disk: &SourceDisk) -> Result<()> {
+        self.write_card(disk, &self.find_device(disk)?)
+    }
+
+    fn find_device(&self, disk: &SourceDisk) -> Result<PathBuf> {
+        match &self.device {
+            Some(device) => Ok(device.clone()),
+            None => self.choose(&*disk.content),
+        }
+    }
+
+    /// Asks for a node's card until the device has none of the nodes that were just `written`.
+    fn wait_for_card(&self, disk: &SourceDisk, written: &[String]) -> Result<PathBuf> {
+        let name = &disk.name;
+        self.ask(&format!("\nInsert the card for {name}, then press Enter "))?;
+        loop {
+            let device = self.find_device(disk)?;
+            let owner = flash::identify_card(&device).filter(|owner| written.contains(owner));
+            let Some(owner) = owner else {
+                return Ok(device);
+            };
+            // It may also be an older card of that node. `y` would be typed out of habit.
+            let question = format!(
+                "{} holds {owner}, which was just written. Insert the card for {name} and press \
+                 Enter, or type `overwrite`: ",
+                device.display()
+            );
+            match self
+                .terminal
+                .ask(&question)
+                .map_err(PrintError::Ask)?
+                .as_deref()
+            {
+                Some("overwrite") => return Ok(device),
+                Some(_) => {}
+                None => return Err(report_unchanged(&device)),
+            }
+        }
+    }
+
+    fn write_card(&self, disk: &SourceDisk, device: &Path) -> Result<()> {
         let (what, content) = (disk.name.as_str(), &*disk.content);
-        let device = match &self.device {
-            Some(device) => device.clone(),
-            None => self.choose(content)?,
-        };
         let found = flash::check(
             &self.host,
-            &device,
+            device,
             Some(content.size()),
             self.args.allow_fixed,
         )?;
-        let old = self.old_disk(disk, &device)?;
-        self.confirm(what, &device, &found, content)?;
+        let old = self.old_disk(disk, device)?;
+        self.confirm(what, device, &found, content)?;
         let events = self.terminal.events();
         let done = match (&old, &disk.node) {
             (Some(old), _) => {
-                flash::flash_with_state(&device, content, old, disk.old_data, &events)?
+                flash::flash_with_state(device, content, old, disk.old_data, &events)?
             }
             (None, Some((node, _))) if self.args.keep_state => {
-                flash::flash_keeping_state(&device, content, node, disk.old_data, &events)?
+                flash::flash_keeping_state(device, content, node, disk.old_data, &events)?
             }
-            (None, _) => flash::flash(&device, content, disk.old_data, &events)?,
+            (None, _) => flash::flash(device, content, disk.old_data, &events)?,
         };
         self.report(what, &done);
         Ok(())
@@ -313,9 +362,10 @@ impl Session<'_> {
             ));
             return Err(error.hint("without a terminal, confirm with --yes"));
         }
-        let about = match found {
-            PathKind::Disk(disk) => format!(" ({})", holds(disk)),
-            _ => String::new(),
+        let about = match (flash::identify_card(device), found) {
+            (Some(owner), _) => format!(", which holds {}", Untrusted(owner.as_str())),
+            (None, PathKind::Disk(disk)) => format!(" ({})", holds(disk)),
+            (None, _) => String::new(),
         };
         let fate = if self.args.keep_state {
             "The node's data in /var is kept."
@@ -329,7 +379,7 @@ impl Session<'_> {
         );
         match self.ask(&question)?.as_str() {
             "y" | "Y" | "yes" => Ok(()),
-            _ => Err(Failure::Device.error(format!("{} was not changed", device.display()))),
+            _ => Err(report_unchanged(device)),
         }
     }
 
@@ -362,6 +412,10 @@ impl Session<'_> {
             self.terminal.summary(&format!("boards: {boards}"));
         }
     }
+}
+
+fn report_unchanged(device: &Path) -> AnyError {
+    Failure::Device.error(format!("{} was not changed", device.display()))
 }
 
 /// A candidate disk, with the reason if it cannot be written.

@@ -9,7 +9,9 @@ use std::fmt::Write as _;
 const GROUPS: [(&str, &[&str]); 6] = [
     (
         "Build",
-        &["build", "lock", "init", "recipes", "show", "why", "graph"],
+        &[
+            "build", "lock", "check", "init", "recipes", "show", "why", "graph",
+        ],
     ),
     (
         "Use the images",
@@ -96,8 +98,7 @@ fn in_groups(grammar: &Command) -> String {
         }
     }
     text.push_str(
-        "\n`imgbuild help COMMAND` shows the options of a command, `imgbuild help options`\n\
-         those that many commands share.",
+        "\n`imgbuild help COMMAND` shows its options, `imgbuild help options` shared ones.",
     );
     text
 }

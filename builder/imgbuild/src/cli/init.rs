@@ -106,7 +106,7 @@ fn continue_cluster(terminal: &Terminal, builtin: &Builtin, path: &Path) -> Resu
         write(&lock, builtin.lock, false)?;
     }
     if secret.is_file() && !copy.exists() {
-        keep_out_of_git(PrivateFile::File(&copy), &terminal.events());
+        keep_out_of_git(PrivateFile::NewSecret(&copy), &terminal.events());
         put_new_file(&copy, &fs_err::read(&secret)?, 0o600)?;
         terminal.events().note(format!(
             "copied the cluster's secret from {} to {}",
@@ -168,7 +168,7 @@ fn finish(terminal: &Terminal, recipe: &Recipe, path: PathBuf, start: Start) {
 /// Makes git ignore the files that will hold the cluster's keys.
 fn keep_private(recipe: &Path, events: &Events) {
     let secret = recipe.with_extension("secret");
-    keep_out_of_git(PrivateFile::File(&secret), events);
+    keep_out_of_git(PrivateFile::NewSecret(&secret), events);
     let name = recipe.file_stem().unwrap_or_default();
     keep_out_of_git(
         PrivateFile::Directory(&Path::new("images").join(name)),

@@ -7,6 +7,8 @@ use crate::failure::Result;
 use crate::terminal::Terminal;
 use imgbuild_engine::locking::create::{LockOptions, NewLock};
 use imgbuild_engine::locking::update_policy::UpdatePolicy;
+use imgbuild_engine::project::secret::SecretOptions;
+use imgbuild_engine::project::secret_choice::FirstSecret;
 use imgbuild_operate::stage::Stage;
 
 /// Converts `--update`, `--all` and `--renew` to an update policy.
@@ -20,12 +22,13 @@ pub(crate) fn update_policy(update: Vec<String>, all: bool, renew: bool) -> Upda
 }
 
 /// Locks a recipe with the current defaults, and reports each default that changed since the
-/// previous lock. A mere renewal keeps the defaults.
+/// previous lock. A mere renewal keeps the defaults. A first lock records the `secret`.
 pub(crate) fn lock(
     terminal: &Terminal,
     global: &GlobalArgs,
     name: &str,
     options: &LockOptions,
+    secret: Option<&SecretOptions>,
 ) -> Result<()> {
     let (project, events) = (project(terminal, name)?, terminal.events());
     let new = if options.update == UpdatePolicy::Freeze {
@@ -49,8 +52,17 @@ pub(crate) fn lock(
             "this lock keeps its certificates of one year; for ten years, set `leaf_days = 3650` in [pki]",
         );
     }
-    let lock = NewLock::create(&new, &global.resources()?, options, &events)?;
+    let mut lock = NewLock::create(&new, &global.resources()?, options, &events)?;
+    let secret = secret
+        .filter(|_| lock.report.is_first && !options.diff_only)
+        .and_then(|secret| FirstSecret::find_or_create(&new, secret, &events));
+    if let Some(secret) = &secret {
+        lock.pin_secret(secret.fingerprint)?;
+    }
     lock.write()?;
     stage::print(terminal, Stage::Locked(&lock.report));
+    if let Some(path) = secret.and_then(|secret| secret.created) {
+        terminal.summary(&stage::announce_secret(&path));
+    }
     Ok(())
 }

@@ -3,6 +3,7 @@
 pub(crate) mod args;
 mod build;
 mod cache;
+mod check;
 mod deploy;
 mod doc_commands;
 mod etcdctl;
@@ -28,6 +29,7 @@ mod reproduce;
 mod request;
 mod run;
 mod secret;
+mod shorthand;
 mod show_file;
 mod signing;
 mod ssh_keys;
@@ -120,17 +122,21 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
             all,
             renew,
             skip_suite,
-            diff,
+            dry_run,
+            no_secret,
+            secret,
         } => {
             let options = LockOptions {
                 update: lock::update_policy(update, all, renew),
                 renew,
                 skip: skip_suite,
                 keyring: global.keyring.clone(),
-                diff_only: diff,
+                diff_only: dry_run,
             };
-            lock::lock(terminal, &global, &name, &options)
+            let secret = (!no_secret).then(|| secret.opening.options(secret.secret.as_ref()));
+            lock::lock(terminal, &global, &name, &options, secret.as_ref())
         }
+        CliCommand::Check(args) => check::check(terminal, &global, &args),
         CliCommand::Init(args) => init::init(terminal, &args),
         CliCommand::Recipes => program::recipes(terminal),
         CliCommand::Show { name, file, build } => match file {

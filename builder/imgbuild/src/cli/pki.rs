@@ -35,8 +35,7 @@ pub(crate) fn pki(terminal: &Terminal, args: &PkiArgs) -> Result<()> {
     };
     let secret = opening.options(args.secret.as_ref());
     let secret = SecretFile::new(&secret, project.secret_path());
-    let record = SecretRecord::of_output(&project.out_path())
-        .or_else(|| SecretRecord::of_lock(&project, &lock));
+    let record = SecretRecord::of_output_or_lock(&project.out_path(), &project, &lock);
     let secret = secret.read(record, &terminal.events())?;
     // Certificates do not depend on the recipe's source files.
     let sources = RecipeFiles::default();

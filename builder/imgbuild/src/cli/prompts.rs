@@ -19,7 +19,7 @@ const fn default_nodes(args: &InitArgs) -> u16 {
     if args.no_etcd { 1 } else { 3 }
 }
 
-/// The answer for no shared subnet, or for no name servers as with `--dns`.
+/// The answer for no shared subnet, no gateway, or no name servers as with `--dns`.
 const NONE: &str = "none";
 
 /// The handling of a value that no flag provides.
@@ -154,28 +154,38 @@ impl<'a> Interview<'a> {
 
     fn network(&mut self) -> Result<()> {
         let args = self.args;
-        if args.subnet.is_some() || self.draft.subnet.is_none() {
-            return Ok(());
-        }
         let move_nodes = |draft: &mut Draft| match args.node[..] {
             [] => renumber(draft, args.nodes.unwrap_or(1)),
             _ => Ok(()),
         };
-        let question = "Subnet, such as 192.168.1.0/24, or none if each node has its own";
-        self.settle("--subnet", question, None, &|draft, answer| {
-            draft.subnet = (answer != NONE)
-                .then(|| subnet(answer))
-                .transpose()
-                .map_err(text)?;
-            move_nodes(draft)
-        })?;
-        if args.gateway.is_none() && self.draft.subnet.is_some() {
-            self.ask_optional("Gateway address", &|draft, answer| {
-                draft.gateway = Some(address(answer).map_err(text)?);
+        if args.subnet.is_none() && self.draft.subnet.is_some() {
+            let question = "Subnet, such as 192.168.1.0/24, or none if each node has its own";
+            self.settle("--subnet", question, None, &|draft, answer| {
+                draft.subnet = (answer != NONE)
+                    .then(|| subnet(answer))
+                    .transpose()
+                    .map_err(text)?;
                 move_nodes(draft)
             })?;
         }
-        Ok(())
+        // A guessed gateway is used only if the user has seen it.
+        let is_open = args.gateway.is_none() && self.prompting == Prompting::Ask;
+        let Some(subnet) = self.draft.subnet.filter(|_| is_open) else {
+            return Ok(());
+        };
+        let first = subnet.hosts().find(|host| *host != subnet.network());
+        let default = first.map_or_else(|| NONE.to_owned(), |first| first.to_string());
+        self.ask(
+            "Gateway address, or none",
+            Some(&default),
+            &|draft, answer| {
+                draft.gateway = (answer != NONE)
+                    .then(|| address(answer))
+                    .transpose()
+                    .map_err(text)?;
+                move_nodes(draft)
+            },
+        )
     }
 
     /// Determines the name servers. The default is the gateway, since most routers also serve DNS.

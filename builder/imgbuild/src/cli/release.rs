@@ -21,7 +21,7 @@ pub(crate) fn release(terminal: &Terminal, global: &GlobalArgs, args: &ReleaseAr
     let key = args
         .sign_key
         .as_deref()
-        .map(|file| signing_key(file, args.sign_passphrase.as_deref(), &events))
+        .map(|file| signing_key(file, args.sign_passphrase.as_deref(), terminal))
         .transpose()?;
     let project = Project::find(&args.name)?;
     for warning in project.recipe.warned() {

@@ -28,11 +28,11 @@ pub(crate) fn secret(terminal: &Terminal, command: &SecretCommand) -> Result<()>
             report(terminal, file.path(), &secret, file.is_encrypted()?);
             Ok(())
         }
-        SecretCommand::Pin { name, opening } => {
+        SecretCommand::Pin { name, secret } => {
             let project = Project::find(name)?;
             let mut lock = project.matching_lock()?;
             let path = project.lock_path()?;
-            let options = opening.options(None);
+            let options = secret.opening.options(secret.secret.as_ref());
             let file = SecretFile::new(&options, project.secret_path());
             let secret = file.read(None, &terminal.events())?;
             lock.secret = Some(secret.fingerprint().to_string());
@@ -170,8 +170,10 @@ fn show(terminal: &Terminal, args: &ShowSecretArgs) -> Result<()> {
     let value = match brought {
         Some(value) => value,
         None => {
-            let locked = || SecretRecord::of_lock(&project, &project.lock().ok()??);
-            let record = SecretRecord::of_output(&project.out_path()).or_else(locked);
+            let record = match project.lock().ok().flatten() {
+                Some(lock) => SecretRecord::of_output_or_lock(&project.out_path(), &project, &lock),
+                None => SecretRecord::of_output(&project.out_path()),
+            };
             SecretValues::new(&file.read(record, &events)?, files).get(secret, node)?
         }
     };

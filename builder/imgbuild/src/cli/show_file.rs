@@ -7,7 +7,7 @@ use crate::messages::explain::ShownFile;
 use crate::terminal::Terminal;
 use imgbuild_base::{AnyError, Failure, Kind, TreePath};
 use imgbuild_cluster::{Contents, FileEntry, RecipeFiles, Scope};
-use imgbuild_recipe::resolved::{ContentSource, Node, UnitAction, UnitChange};
+use imgbuild_recipe::resolved::{ContentSource, Node, UnitChange};
 use imgbuild_recipe::values::FileMode;
 use imgbuild_recipe::{Recipe, nearest};
 
@@ -95,11 +95,8 @@ fn of_any_node(recipe: &Recipe, sources: &RecipeFiles, path: &str) -> Result<Sho
 
 /// Returns the path and the content of a section that writes a unit or a drop-in.
 fn unit_file(unit: &UnitChange) -> Option<(String, &ContentSource)> {
-    let path = match &unit.action {
-        UnitAction::DropIn { name, .. } => format!("{UNITS}/{}.d/{name}.conf", unit.name),
-        _ => format!("{UNITS}/{}", unit.name),
-    };
-    Some((path, unit.action.content()?))
+    let (path, content) = unit.file()?;
+    Some((path.absolute(), content))
 }
 
 fn paths(node: &Node) -> Vec<String> {

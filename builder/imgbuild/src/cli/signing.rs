@@ -1,9 +1,10 @@
 //! Loads user-supplied minisign keys.
 
 use crate::failure::Result;
+use crate::terminal::{Terminal, prompt_for_passphrase};
 use imgbuild_attest::PublicKey;
 use imgbuild_attest::sign::{SigningKey, SigningKeyError};
-use imgbuild_base::{AnyError, Events, Failure, with_causes};
+use imgbuild_base::{AnyError, Failure, with_causes};
 use imgbuild_engine::output::permissions::warn_if_shared;
 use std::path::{Path, PathBuf};
 use zeroize::Zeroizing;
@@ -11,14 +12,14 @@ use zeroize::Zeroizing;
 /// The environment variable that holds the signing key's passphrase.
 const PASSPHRASE: &str = "IMGBUILD_SIGN_PASSPHRASE";
 
-/// Reads a secret key. Its passphrase comes from the file `passphrase` or from the environment.
+/// Reads a secret key. Its passphrase comes from the file `passphrase`, the environment or a prompt.
 pub(super) fn signing_key(
     file: &Path,
     passphrase: Option<&Path>,
-    events: &Events,
+    terminal: &Terminal,
 ) -> Result<SigningKey> {
     for private in [Some(file), passphrase].into_iter().flatten() {
-        warn_if_shared(private, events);
+        warn_if_shared(private, &terminal.events());
     }
     let text = fs_err::read_to_string(file).map(Zeroizing::new);
     let what = format!("reading the signing key {}", file.display());
@@ -34,7 +35,14 @@ pub(super) fn signing_key(
     let line = passphrase
         .as_deref()
         .map(|text| text.trim_end_matches('\n'));
-    SigningKey::read(&text, line).map_err(|error| {
+    let mut key = SigningKey::read(&text, line);
+    if matches!(key, Err(SigningKeyError::Passphrase))
+        && terminal.can_ask()
+        && let Some(answer) = prompt_for_passphrase(&file.display().to_string())
+    {
+        key = SigningKey::read(&text, Some(&answer));
+    }
+    key.map_err(|error| {
         let failed = Failure::Other.error(format!("{what}: {}", with_causes(&error)));
         failed.hint(match error {
             SigningKeyError::Passphrase => {

@@ -2,7 +2,7 @@
 
 use crate::messages::{self, Message};
 use crate::terminal::{Terminal, table};
-use imgbuild_base::{ByteSize, Untrusted, counted};
+use imgbuild_base::{ByteSize, Untrusted, counted, quoted};
 use imgbuild_cluster::Exchange;
 use imgbuild_engine::build::ADMIN;
 use imgbuild_engine::locking::create::{LockOutcome, LockReport};
@@ -54,6 +54,13 @@ pub(super) fn saved(terminal: &Terminal, file: &Path, snapshot: &Snapshot, look:
     }));
 }
 
+pub(super) fn announce_secret(path: &Path) -> String {
+    format!(
+        "created a new cluster secret: back up {}, every key is derived from it",
+        quoted(path)
+    )
+}
+
 fn locked(terminal: &Terminal, report: &LockReport) {
     let shown = report.path.display();
     let outcome = match report.outcome {
@@ -70,7 +77,8 @@ fn locked(terminal: &Terminal, report: &LockReport) {
         .iter()
         .map(|change| vec![change.what.clone(), cell(&change.old), cell(&change.new)])
         .collect();
-    terminal.summary(&if rows.is_empty() {
+    let is_new = report.is_first && report.outcome == LockOutcome::Written;
+    terminal.summary(&if rows.is_empty() || is_new {
         outcome
     } else {
         format!("{}\n{outcome}", table(&["input", "was", "is"], &rows))

@@ -2,6 +2,7 @@
 
 use super::args::{Cli, grammar, private_files};
 use super::help;
+use super::shorthand::{expand_shorthand, explain_missing_recipe};
 use crate::failure;
 use crate::invocation::CliInvocation;
 use crate::messages::{Message, work};
@@ -14,6 +15,17 @@ use imgbuild_recipe::RecipeOrigin;
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+
+/// Commands of other tools, each with its equivalent.
+const SYNONYMS: [(&str, &str); 7] = [
+    ("list", "recipes"),
+    ("ls", "recipes"),
+    ("version", "--version"),
+    ("backup", "snapshot"),
+    ("rollback", "deploy --rollback"),
+    ("validate", "check"),
+    ("new", "init"),
+];
 
 /// Parses the command line, including the program name. Prints any error or requested help and
 /// returns its exit code.
@@ -64,6 +76,7 @@ fn parse(
     args: Vec<OsString>,
 ) -> Result<(Cli, CliInvocation), clap::Error> {
     grammar.build();
+    let args = expand_shorthand(&grammar, args, Path::new(""));
     let matches = grammar
         .try_get_matches_from_mut(&args)
         .map_err(|error| completed(error, &grammar, &args))?;
@@ -119,6 +132,20 @@ fn completed(mut error: clap::Error, grammar: &clap::Command, args: &[OsString])
             let meant = ContextValue::Strings(meant);
             error.insert(ContextKind::SuggestedSubcommand, meant);
         }
+    }
+    if let Some(ContextValue::String(name)) = error.get(ContextKind::InvalidSubcommand)
+        && let Some((_, meant)) = SYNONYMS.iter().find(|(word, _)| word == name)
+    {
+        let meant = ContextValue::Strings(vec![(*meant).to_owned()]);
+        error.insert(ContextKind::SuggestedSubcommand, meant);
+    }
+    if error.kind() == ErrorKind::MissingRequiredArgument
+        && let Some(tip) = explain_missing_recipe(grammar, args, Path::new(""))
+    {
+        error.insert(
+            ContextKind::Suggested,
+            ContextValue::StyledStrs(vec![tip.into()]),
+        );
     }
     // If a recipe is given instead of a command, suggest building it.
     if let Some(ContextValue::String(name)) = error.get(ContextKind::InvalidSubcommand)
@@ -303,6 +330,10 @@ mod tests {
             ("imgbuild verify x --key", "Usage: imgbuild verify"),
             ("imgbuild gc --older-than 30d", "store gc"),
             ("imgbuild vm-3node", "'build vm-3node'"),
+            ("imgbuild list", "'recipes'"),
+            ("imgbuild rollback", "'deploy --rollback'"),
+            ("imgbuild logs", "there is no recipe in this directory"),
+            ("imgbuild logs", "logs [OPTIONS] [NAME] <NODE> [UNIT]"),
         ] {
             let message = message(line);
             assert!(message.contains(has), "{line}: {message}");
@@ -344,11 +375,11 @@ mod tests {
         for (text, completed) in [
             (
                 "`imgbuild lock`",
-                "`./bin/imgbuild lock 'my recipes/a.toml' --store s`",
+                "`./bin/imgbuild lock 'my recipes/a.toml' --secret k --store s`",
             ),
             (
                 "`imgbuild lock --renew`",
-                "`./bin/imgbuild lock 'my recipes/a.toml' --renew --store s`",
+                "`./bin/imgbuild lock 'my recipes/a.toml' --renew --secret k --store s`",
             ),
             ("`imgbuild store gc`", "`./bin/imgbuild store gc --store s`"),
             ("`imgbuild recipes`", "`./bin/imgbuild recipes`"),
@@ -388,7 +419,10 @@ mod tests {
         };
         for (command, has, lacks) in [
             ("build", "--etcd-mirror", "--keyring"),
-            ("lock", "--keyring", "--secret"),
+            ("lock", "--keyring", "--ca-key"),
+            ("show", "--format", "--new-secret"),
+            ("graph", "--node", "--name-template"),
+            ("logs", "--secret", "--ca-key"),
             ("recipes", "--json", "--store"),
             ("inspect", "--color", "--offline"),
             ("show", "--store", "--mirror"),

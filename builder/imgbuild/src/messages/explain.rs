@@ -141,3 +141,14 @@ pub(crate) enum StepState {
     /// Written to the output directory.
     Output,
 }
+
+/// A recipe in which no errors were found.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub(crate) struct Check {
+    /// The recipe's name.
+    pub(crate) recipe: String,
+    /// The number of nodes.
+    pub(crate) nodes: usize,
+    /// Encrypted secrets that were not checked, because no key was given.
+    pub(crate) unopened: Vec<std::path::PathBuf>,
+}

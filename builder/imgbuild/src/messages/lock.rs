@@ -27,7 +27,7 @@ pub(crate) enum Outcome {
     Written,
     /// It was up to date.
     UpToDate,
-    /// It would change, but was not written (`--diff`).
+    /// It would change, but was not written (`--dry-run`).
     LeftAsItIs,
 }
 

@@ -60,6 +60,8 @@ pub(crate) enum Message {
     Show(Box<explain::Show>),
     /// `imgbuild show --file`: one of the recipe's files.
     File(explain::ShownFile),
+    /// `imgbuild check`: there are no errors. Otherwise it prints one or more of `error`.
+    Check(explain::Check),
     /// `imgbuild why`: the inputs of a step.
     Why(explain::Why),
     /// `imgbuild graph`: all steps, by name.

@@ -40,10 +40,13 @@ impl DurationHistory {
 
     /// Records the duration of `what`.
     pub(super) fn remember(&self, what: &str, took: Duration) {
+        let mut seconds = self.seconds.lock().unwrap_or_else(PoisonError::into_inner);
         if took < MIN_DURATION {
+            if seconds.remove(what).is_some() {
+                self.keep(&seconds);
+            }
             return;
         }
-        let mut seconds = self.seconds.lock().unwrap_or_else(PoisonError::into_inner);
         if seconds.len() >= MAX_ENTRIES && !seconds.contains_key(what) {
             seconds.clear();
         }

@@ -95,7 +95,9 @@ impl Terminal {
         let events = Events::new(move |event| match event {
             Event::Ran(span) => {
                 let mut steps = steps.lock().unwrap_or_else(PoisonError::into_inner);
-                steps.push(span);
+                steps.push(span.clone());
+                drop(steps);
+                events.send(Event::Ran(span));
             }
             event => events.send(event),
         });
@@ -243,9 +245,16 @@ pub(crate) const PASSPHRASE: &str = "IMGBUILD_SECRET_PASSPHRASE";
 /// Returns the passphrase of a secret or of the key that decrypts it, from the environment or from
 /// a prompt without echo.
 pub(crate) fn ask_passphrase(what: &str) -> Option<Zeroizing<String>> {
-    if let Ok(text) = std::env::var(PASSPHRASE) {
-        return Some(Zeroizing::new(text));
-    }
+    read_passphrase_variable(what).or_else(|| prompt_for_passphrase(what))
+}
+
+/// Like [`ask_passphrase`], but never prompts.
+pub(crate) fn read_passphrase_variable(_what: &str) -> Option<Zeroizing<String>> {
+    std::env::var(PASSPHRASE).ok().map(Zeroizing::new)
+}
+
+/// Returns `None` without a terminal.
+pub(crate) fn prompt_for_passphrase(what: &str) -> Option<Zeroizing<String>> {
     if !std::io::stdin().is_terminal() {
         return None;
     }

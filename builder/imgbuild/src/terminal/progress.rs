@@ -4,7 +4,9 @@
 use super::history::DurationHistory;
 use super::lines::{shown, write_err};
 use crate::duration::words;
+use crate::timings;
 use imgbuild_base::ByteSize;
+use imgbuild_base::event::TimeSpan;
 use imgbuild_base::event::{Event, Unit};
 use indicatif::{MultiProgress, ProgressBar, ProgressState, ProgressStyle};
 use std::collections::HashMap;
@@ -35,6 +37,8 @@ pub(super) struct ProgressDisplay {
     unicode: bool,
     history: DurationHistory,
     open: HashMap<u64, Work>,
+    /// The finished steps of each progress line.
+    steps: HashMap<&'static str, Vec<TimeSpan>>,
 }
 
 impl ProgressDisplay {
@@ -45,6 +49,7 @@ impl ProgressDisplay {
             unicode,
             history,
             open: HashMap::new(),
+            steps: HashMap::new(),
         }
     }
 
@@ -72,7 +77,8 @@ impl ProgressDisplay {
                     bar.finish_and_clear();
                 }
             }
-            Event::Cached { .. } | Event::Ran(_) | Event::Warning(_) | Event::Note(_) => {}
+            Event::Ran(span) => self.steps.entry(span.task).or_default().push(span),
+            Event::Cached { .. } | Event::Warning(_) | Event::Note(_) => {}
         }
     }
 
@@ -109,9 +115,12 @@ impl ProgressDisplay {
     }
 
     /// Records the task's duration, and prints a final line if it took long enough.
-    fn finish(&self, work: &Work) {
+    fn finish(&mut self, work: &Work) {
         let took = work.since.elapsed();
-        self.history.remember(&work.what, took);
+        // The line also stays open while its steps wait for others, which may be cached next time.
+        let steps = self.steps.remove(work.what.as_str());
+        let busy = steps.map(|steps| timings::by_kind(&steps).into_values().sum());
+        self.history.remember(&work.what, busy.unwrap_or(took));
         if let Some(bar) = &work.bar {
             bar.finish_and_clear();
         }
@@ -222,6 +231,25 @@ fn left(last: Option<Duration>, elapsed: Duration, eta: Duration) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn last_time_excludes_waiting_for_other_steps() {
+        let bars = MultiProgress::with_draw_target(indicatif::ProgressDrawTarget::hidden());
+        let mut display = ProgressDisplay::new(bars, false, DurationHistory::default());
+        let (task, start) = ("unpacking packages", Instant::now());
+        display.begin(1, task.to_owned(), Some(2), Unit::Items);
+        for (from, to) in [(0, 2), (60, 63)] {
+            display.show(Event::Ran(TimeSpan {
+                kind: "unpack",
+                task,
+                subject: String::new(),
+                began: start + Duration::from_secs(from),
+                ended: start + Duration::from_secs(to),
+            }));
+        }
+        display.show(Event::Finished { id: 1 });
+        assert_eq!(display.history.last(task), Some(Duration::from_secs(5)));
+    }
 
     #[test]
     fn lines_show_totals_and_durations() {

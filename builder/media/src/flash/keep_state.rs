@@ -6,6 +6,7 @@ use super::preparation::{LastPiece, Preparation};
 use super::shrink::{Shrunk, shrink};
 use crate::inspect::{LIMITS, NodeIdentity};
 use crate::luks;
+use crate::medium::Medium;
 use crate::opened::ENCRYPTED_NODE;
 use imgbuild_base::{AnyError, ByteSize, Failure, TreePath, with_causes};
 use imgbuild_cluster::identity::NODE_IDENTITY;
@@ -15,6 +16,7 @@ use imgbuild_formats::source::{Source, SourceRange};
 use imgbuild_formats::squashfs;
 use std::io;
 use std::ops::Range;
+use std::path::Path;
 
 /// Marker at the start of a boot partition that is being written, followed by the node and cluster
 /// names.
@@ -42,7 +44,7 @@ impl UsedDisk {
         // The state partition's number varies, because only some disks have a partition for GRUB.
         let later = partitions.filter(|partition| partition.start >= boot.end);
         let state = later.min_by_key(|it| it.start).ok_or_else(no_state)?;
-        let wanted = name(node);
+        let wanted = node.to_string();
         let found = match luks::uuid(card, state.start) {
             // The LUKS UUID identifies the node even if the boot partition is lost.
             Some(uuid) if uuid == luks::uuid_of(&node.cluster, &node.node) => wanted.clone(),
@@ -102,7 +104,7 @@ impl<'a> SystemImage<'a> {
             head: head.bytes,
             boot: place.clone(),
             state: old.state.start,
-            node: name(node),
+            node: node.to_string(),
         })
     }
 
@@ -189,8 +191,11 @@ fn incomparable(error: io::Error) -> AnyError {
     error.while_doing("it cannot be compared with the image")
 }
 
-fn name(node: &NodeIdentity) -> String {
-    format!("{} of the cluster {}", node.node, node.cluster)
+/// Returns the node whose disk is on a device or in a raw image, as [`NodeIdentity`] displays it.
+pub fn identify_card(path: &Path) -> Option<String> {
+    let card = Medium::open(path, ByteSize::default()).ok()?;
+    let boot = Partitions::read(&card).ok()?.ranges().into_iter().next()?;
+    owner(&card, &boot).ok()
 }
 
 /// Identifies the node that a boot partition belongs to. Every generation has a layer that names
@@ -205,12 +210,12 @@ fn owner(card: &(impl Source + ?Sized), boot: &Range<u64>) -> Result<String, Any
     let files = fat::list(&boot).map_err(|_| unknown_owner())?;
     let encrypted = files.iter().find_map(|(path, entry)| match &entry.kind {
         ListedKind::File(content) if path.as_str() == ENCRYPTED_NODE => {
-            serde_json::from_reader(content.reader(&boot)).ok()
+            serde_json::from_reader::<_, NodeIdentity>(content.reader(&boot)).ok()
         }
         _ => None,
     });
     if let Some(node) = encrypted {
-        return Ok(name(&node));
+        return Ok(node.to_string());
     }
     let layers = files.iter().filter_map(|(path, entry)| match &entry.kind {
         ListedKind::File(content) if path.as_str().ends_with(".squashfs") => Some(content),
@@ -221,7 +226,7 @@ fn owner(card: &(impl Source + ?Sized), boot: &Range<u64>) -> Result<String, Any
             let is_plate = |path: &TreePath, _| path.as_str() == NODE_IDENTITY;
             let tree = squashfs::read_where(&layer.source(&boot), &LIMITS, is_plate).ok()?;
             let node: NodeIdentity = serde_json::from_slice(tree.file(NODE_IDENTITY)?).ok()?;
-            Some(name(&node))
+            Some(node.to_string())
         })
         .collect();
     found.dedup();
@@ -287,7 +292,7 @@ mod tests {
     fn card(fault: Fault) -> Memory {
         let mut card = Memory::used(16 * MIB, fault);
         put_table(&mut card.bytes, &[(8192, 6144), (16_384, 8192)]);
-        let mark = format!("{UNFINISHED}{}\n", name(&node("a")));
+        let mark = format!("{UNFINISHED}{}\n", node("a"));
         card.bytes[4 * MIB..][..mark.len()].copy_from_slice(mark.as_bytes());
         card
     }

@@ -31,6 +31,7 @@ use host::{DiskRefusal, PathKind, SysRoot};
 use imgbuild_base::{AnyError, ByteSize, Epoch, Events, Failure, quoted, with_causes};
 use imgbuild_formats::boot_partition::{PI_COMMAND_LINE, VM_COMMAND_LINE};
 use keep_state::SystemImage;
+pub use keep_state::identify_card;
 use preparation::{Preparation, unreadable_image};
 use state_from::MovedDisk;
 use std::io;

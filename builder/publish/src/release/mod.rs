@@ -174,7 +174,7 @@ fn own_disks<'a>(
     assembly: &Assembly<'a>,
     secret: &ClusterSecret,
 ) -> Result<Vec<NodeDisk<'a>>, ReleaseError> {
-    let passphrases = passphrase::read(build)?;
+    let passphrases = passphrase::read(&build.project, &build.nodes(), &build.events)?;
     let composer = build
         .composer(secret)?
         .with_passphrases(passphrases)

@@ -288,8 +288,15 @@ fn prompts_once_for_each_card() {
         .arg(&built().recipe)
         .arg("--all")
         .arg(&card);
-    let (done, text) = run_in_terminal(&command, "\ny\n\ny\n\ny\n");
+    let (done, text) = run_in_terminal(&command, "\ny\n\ny\noverwrite\ny\n\noverwrite\ny\n");
     assert!(done, "{text}");
+    // The card is never swapped, and `y` does not overwrite it.
+    let notices = ["etcd-0", "etcd-1"].map(|node| {
+        let notice = format!("holds {node} of the cluster vm-3node, which was just written");
+        text.matches(&notice).count()
+    });
+    assert_eq!(notices, [2, 1], "{text}");
+    assert_says(&text, &[", which holds etcd-0 of the cluster vm-3node? "]);
     for node in NODES {
         let says = format!("Insert the card for {node}");
         assert!(text.contains(&says), "{text}");

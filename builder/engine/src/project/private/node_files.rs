@@ -6,7 +6,8 @@ use imgbuild_base::{AnyError, Events, Failure, Kind, TreePath};
 use imgbuild_cluster::{Contents, FileEntry, RecipeFiles, Scope};
 use imgbuild_recipe::NodeMistake;
 use imgbuild_recipe::content::is_open_key;
-use imgbuild_recipe::resolved::{ContentSource, FileContent, Node, UnitAction, UserFile};
+use imgbuild_recipe::resolved::{ContentSource, FileContent, Node, UserFile};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// Directories of units, and of the files from which podman generates units.
@@ -185,7 +186,7 @@ fn for_each_file(
 ) -> Result<(), AnyError> {
     let recipe = &project.recipe;
     let dir = project.source_dir().unwrap_or(Path::new(""));
-    let mut seen = Vec::new();
+    let mut seen: BTreeMap<&TreePath, Vec<&UserFile>> = BTreeMap::new();
     for node in &recipe.nodes {
         let scope = if public {
             Scope::Public
@@ -195,6 +196,7 @@ fn for_each_file(
         let contents = Contents::masked(sources, recipe, scope);
         for file in node.system.files.iter().filter(|it| it.public == public) {
             // Only templates differ between nodes, and the others may be large.
+            let seen = seen.entry(&file.path).or_default();
             if !seen.contains(&file) {
                 seen.push(file);
             } else if !matches!(file.content.data(), Some(ContentSource::Template(_))) {
@@ -212,15 +214,9 @@ fn for_each_file(
             }
         }
         for unit in node.system.units.iter().filter(|it| it.public == public) {
-            let (name, content) = match &unit.action {
-                UnitAction::Write { content, .. } => (unit.name.to_string(), content),
-                UnitAction::DropIn { name, content } => {
-                    (format!("{}.d/{name}.conf", unit.name), content)
-                }
-                UnitAction::Enable { .. } | UnitAction::Disable | UnitAction::Mask => continue,
-            };
-            let path = TreePath::new(&format!("etc/systemd/system/{name}"));
-            if let (Ok(path), Ok(data)) = (path, contents.data(content)) {
+            if let Some((path, content)) = unit.file()
+                && let Ok(data) = contents.data(content)
+            {
                 let mode = data.default_mode();
                 visit(&NodeFile {
                     node,

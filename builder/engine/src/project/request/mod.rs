@@ -18,6 +18,7 @@ use crate::project::local_content;
 use crate::project::own_packages;
 use crate::project::private::check_private_files;
 use crate::project::secret::{SecretFile, SecretOptions};
+use crate::project::secret_choice::find_record;
 use crate::project::secret_files;
 use crate::project::secret_record::SecretRecord;
 use crate::project::{Project, ProjectError};
@@ -268,16 +269,7 @@ impl Request {
 
     /// Returns a record of the secret used for earlier builds, unless `new_secret` is set.
     pub fn secret_record(&self) -> Option<SecretRecord> {
-        let known = || {
-            // An old release may belong to a different cluster, so consult it only if the secret is
-            // missing.
-            let release = || SecretRecord::of_release(&self.project.release_path());
-            let release = || (!self.secret.path().exists()).then(release).flatten();
-            let lock = || SecretRecord::of_lock(&self.project, &self.lock);
-            SecretRecord::of_output(&self.out)
-                .or_else(lock)
-                .or_else(release)
-        };
+        let known = || find_record(&self.project, &self.lock, &self.out, &self.secret);
         (!self.new_secret).then(known).flatten()
     }
 

@@ -119,7 +119,7 @@ pub(super) fn used_by(command: &str) -> Vec<&'static str> {
             "offline",
             "keyring",
         ],
-        "show" | "why" | "graph" | "store" | "status" => &["store"],
+        "check" | "show" | "why" | "graph" | "store" | "status" => &["store"],
         "cache" => &[
             "store",
             "cache",
@@ -132,6 +132,26 @@ pub(super) fn used_by(command: &str) -> Vec<&'static str> {
         _ => &[],
     };
     [&output[..], own].concat()
+}
+
+/// Returns the clap IDs of the options that `command` accepts, but that do not affect it.
+pub(super) fn list_idle_options(command: &str) -> Vec<&'static str> {
+    let ca = ["ca_cert", "ca_key"];
+    let of_build = [
+        "secret",
+        "identity",
+        "new_secret",
+        "check",
+        "base_url",
+        "name_template",
+    ];
+    match command {
+        "show" | "graph" => [&ca[..], &of_build, &["images"]].concat(),
+        "why" => [&ca[..], &of_build].concat(),
+        "logs" | "ssh" => ca.into(),
+        "run" => vec!["check"],
+        _ => Vec::new(),
+    }
 }
 
 impl GlobalArgs {
@@ -187,8 +207,8 @@ pub(crate) struct BuildArgs {
     #[command(flatten)]
     pub(crate) opening: IdentityArgs,
 
-    /// Replace the secret that the cluster was built with. This replaces its images and
-    /// certificates, and running nodes will not trust the new ones.
+    /// Build even if the secret is missing, or not that of earlier builds. An existing file is kept.
+    /// Running nodes will not trust the new certificates.
     #[arg(long)]
     pub(crate) new_secret: bool,
 

@@ -2,6 +2,7 @@
 
 mod cache;
 mod card;
+mod check;
 mod common;
 pub(crate) mod complete;
 mod fleet;
@@ -15,11 +16,13 @@ mod power;
 mod release;
 mod run;
 mod secret;
+pub(crate) mod spellings;
 mod store;
 mod values;
 
 pub(crate) use cache::CacheCommand;
 pub(crate) use card::{FlashArgs, InspectArgs, InstallArgs, NodeLayerArgs};
+pub(crate) use check::CheckArgs;
 pub(crate) use common::{BuildArgs, GlobalArgs, IdentityArgs, TimingsArgs, private_files};
 pub(crate) use fleet::{FleetBuildArgs, FleetCommand};
 pub(crate) use graph::{GraphArgs, GraphForm};
@@ -61,9 +64,15 @@ pub(crate) fn grammar() -> clap::Command {
             .filter(|option| !used.contains(&option.get_id().as_str()))
             .map(|option| option.clone().hide(true))
             .collect();
-        grammar = grammar.mut_subcommand(name, |command| command.args(hidden));
+        let idle = common::list_idle_options(&name);
+        let hide_if_idle = |option: Arg| {
+            let is_hidden = option.is_hide_set() || idle.contains(&option.get_id().as_str());
+            option.hide(is_hidden)
+        };
+        grammar =
+            grammar.mut_subcommand(name, |command| command.mut_args(hide_if_idle).args(hidden));
     }
-    without_empty_variables(grammar)
+    without_empty_variables(spellings::declare_spellings(grammar))
 }
 
 /// Treats empty environment variables as unset.
@@ -122,6 +131,8 @@ pub(crate) enum CliCommand {
     /// Inputs are packages, etcd, the Go toolchain, firmware and the time.
     /// Existing pins are kept while they are valid: packages that can still be downloaded stay at
     /// their version unless you pass --update or --all.
+    ///
+    /// A recipe's first lock records the cluster's secret, and creates it if there is none.
     Lock {
         /// The recipe.
         #[arg(add = complete::recipes())]
@@ -141,9 +152,20 @@ pub(crate) enum CliCommand {
         #[arg(long, value_name = "SUITE")]
         skip_suite: Vec<String>,
         /// Show what would change and write nothing.
-        #[arg(long)]
-        diff: bool,
+        #[arg(long, alias = "diff")]
+        dry_run: bool,
+        /// Record no secret in a first lock, because several clusters will share it.
+        #[arg(long, conflicts_with = "secret")]
+        no_secret: bool,
+        #[command(flatten)]
+        secret: SecretArgs,
     },
+    /// Report a recipe's errors and warnings, without building it.
+    ///
+    /// It checks the recipe, its lock, its files and secrets, and each node's templates. It needs no
+    /// network and never prompts, so it suits a pre-commit hook. Only a build can check files and units
+    /// against the packages.
+    Check(CheckArgs),
     /// Create a recipe from options or interactively.
     ///
     /// On a terminal, it prompts for every value not passed as an option. The recipe lists the
@@ -382,6 +404,7 @@ mod tests {
             ("deploy home", "--patience 60", "--rollback-after 60"),
             ("deploy home", "--other-kernel", "--allow-kernel-change"),
             ("deploy home", "--roll-back", "--rollback"),
+            ("lock home", "--diff", "--dry-run"),
             ("release home", "--packing xz", "--compression xz"),
             ("run home", "--hold a", "--powered-off a"),
             ("run home", "--work dir", "--work-dir dir"),

@@ -120,7 +120,7 @@ pub(crate) struct DefragArgs {
     pub(crate) compact: bool,
 
     /// Proceed even if this blocks writes: with one or two members, or with one down.
-    #[arg(long)]
+    #[arg(long, short)]
     pub(crate) yes: bool,
 }
 
@@ -176,7 +176,7 @@ pub(crate) struct DeployArgs {
     pub(crate) nodes: NodesArgs,
 
     /// Change only this node; can be repeated.
-    #[arg(long, value_name = "NODE")]
+    #[arg(long, value_name = "NODE", add = complete::nodes())]
     pub(crate) node: Vec<String>,
 
     /// Show what would change, and change nothing.
@@ -192,7 +192,7 @@ pub(crate) struct DeployArgs {
     pub(crate) reboot: bool,
 
     /// Proceed even if the cluster cannot accept writes while a node restarts (one or two members).
-    #[arg(long)]
+    #[arg(long, short)]
     pub(crate) yes: bool,
 
     /// Also replace the kernel of Raspberry Pis. They cannot roll back from a kernel that hangs
@@ -261,7 +261,7 @@ pub(crate) struct UpgradeArgs {
     pub(crate) dry_run: bool,
 
     /// Proceed even if the cluster cannot accept writes while a node restarts (one or two members).
-    #[arg(long)]
+    #[arg(long, short)]
     pub(crate) yes: bool,
 
     #[command(flatten)]
@@ -312,7 +312,7 @@ pub(crate) struct RenewArgs {
 
     /// Proceed even if the cluster cannot accept writes while a member restarts (one or two
     /// members).
-    #[arg(long, requires = "restarts")]
+    #[arg(long, short, requires = "restarts")]
     pub(crate) yes: bool,
 
     #[command(flatten)]
@@ -360,7 +360,7 @@ pub(crate) struct MemberArgs {
     pub(crate) node: String,
 
     /// Replace the member even if it is healthy.
-    #[arg(long)]
+    #[arg(long, short)]
     pub(crate) yes: bool,
 }
 

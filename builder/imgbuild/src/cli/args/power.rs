@@ -16,7 +16,7 @@ pub(crate) struct PowerArgs {
 
     /// Do not ask, and proceed even if the cluster cannot accept writes while a node is down (one
     /// or two members).
-    #[arg(long)]
+    #[arg(long, short)]
     pub(crate) yes: bool,
 
     #[command(flatten)]

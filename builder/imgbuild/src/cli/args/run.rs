@@ -83,7 +83,7 @@ pub(crate) struct RunArgs {
     #[arg(long, alias = "hold", value_name = "NODE", add = complete::nodes())]
     pub(crate) powered_off: Vec<String>,
 
-    /// The time on the nodes' clocks at power-on, such as 1970-01-01T00:00:00.
+    /// The nodes' clocks at power-on, such as 1970-01-01T00:00:00.
     #[arg(long, value_name = "TIME")]
     pub(crate) clock: Option<String>,
 

@@ -20,12 +20,13 @@ pub(crate) enum SecretCommand {
     /// Write a secret's fingerprint into the recipe's lock.
     ///
     /// A build from a checkout without the secret then fails, instead of creating a different cluster.
+    /// A recipe's first lock does this automatically.
     Pin {
         /// The recipe.
         #[arg(add = complete::recipes())]
         name: String,
         #[command(flatten)]
-        opening: IdentityArgs,
+        secret: SecretArgs,
     },
     /// Encrypt a secret file for age or ssh keys, or with a passphrase.
     ///

@@ -60,7 +60,7 @@ fn open(terminal: &Terminal, global: &GlobalArgs) -> Result<Option<Cache>> {
             let error = Failure::Usage.error("--cache-push needs a signing key");
             return Err(error.hint(hint));
         }
-        (Some(file), true) => Some(signing_key(file, None, &events)?),
+        (Some(file), true) => Some(signing_key(file, None, terminal)?),
     };
     let options = CacheOptions {
         addresses,

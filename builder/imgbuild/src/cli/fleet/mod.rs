@@ -12,6 +12,7 @@ use imgbuild_base::{Failure, counted, quoted, with_causes};
 use imgbuild_engine::build;
 use imgbuild_engine::fleet::{self, Fleet, Shard, ShardError};
 use imgbuild_engine::images::assembly::Assembly;
+use imgbuild_engine::output::gitignore::{PrivateFile, keep_out_of_git};
 use imgbuild_engine::project::Project;
 use imgbuild_engine::project::expiry::OnExpiry;
 use imgbuild_engine::project::request::{BuildOptions, Request};
@@ -68,6 +69,9 @@ fn build(terminal: &Terminal, global: &GlobalArgs, args: &FleetBuildArgs) -> Res
     let fleet = find(terminal, &args.recipes)?;
     let resources = cache::resources(terminal, global)?;
     fs_err::create_dir_all(&args.out)?;
+    if !args.public {
+        keep_out_of_git(PrivateFile::Directory(&args.out), &terminal.events());
+    }
     let own = fleet.part(shard);
     for project in &own {
         let out = args.out.join(project.name());

@@ -37,6 +37,11 @@ pub(super) const EXAMPLES: &[(&str, &str, &str)] = &[
         "Issue certificates that are valid from now on",
         "imgbuild lock home --renew",
     ),
+    (
+        "check",
+        "Look for errors before a commit",
+        "imgbuild check home",
+    ),
     ("init", "Create a recipe interactively", "imgbuild init"),
     (
         "init",

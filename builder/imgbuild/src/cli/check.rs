@@ -1,0 +1,54 @@
+//! `imgbuild check`: reports a recipe's errors and warnings without building it.
+
+use super::args::{CheckArgs, GlobalArgs};
+use super::request::project;
+use crate::failure::Result;
+use crate::messages::{self, Message};
+use crate::terminal::Terminal;
+use imgbuild_base::counted;
+use imgbuild_engine::input_check::{SecretCheck, check_inputs};
+use imgbuild_engine::project::expiry::OnExpiry;
+use imgbuild_engine::resources::ResourceOptions;
+
+pub(super) fn check(terminal: &Terminal, global: &GlobalArgs, args: &CheckArgs) -> Result<()> {
+    let project = project(terminal, &args.name)?;
+    let mut options = args
+        .keys
+        .build(Vec::new())
+        .with_expiry(OnExpiry::Warn)
+        .options();
+    options.formats.clear();
+    // A hook must not wait for an answer.
+    options.secret.ask = Some(crate::terminal::read_passphrase_variable);
+    let resources = ResourceOptions {
+        offline: true,
+        ..global.resources()?
+    };
+    let secrets = if args.no_secret {
+        SecretCheck::Skip
+    } else {
+        SecretCheck::Read
+    };
+    let mut report = check_inputs(&project, &resources, &options, secrets, &terminal.events());
+    if let Some(last) = report.errors.pop() {
+        report.errors.iter().for_each(|error| terminal.error(error));
+        return Err(last);
+    }
+    let nodes = project.recipe.nodes.len();
+    let mut text = format!(
+        "{}: {}, no errors",
+        project.file_name(),
+        counted(nodes, "node")
+    );
+    if !report.unopened.is_empty() {
+        let files = counted(report.unopened.len(), "encrypted secret");
+        text.push_str(&format!("; {files} not opened without --identity"));
+    }
+    terminal.summary(&text);
+    terminal.message(&Message::Check(messages::explain::Check {
+        recipe: project.name().to_owned(),
+        nodes,
+        unopened: report.unopened,
+    }));
+    Ok(())
+}
