@@ -1,12 +1,15 @@
 name: imgbuild
-description: Build the images of an etcd cluster from a recipe
+description: Install imgbuild, and build the images of an etcd cluster from a recipe
 inputs:
   recipe:
-    description: The recipe; its lock must be next to it
-    required: true
+    description: The recipe; its lock must be next to it. Without one, the action only installs imgbuild
+    default: ""
   secret:
-    description: The text of the cluster's secret (NAME.secret), from the repository's secrets
-    required: true
+    description: The text of the cluster's secret (NAME.secret), from the repository's secrets, unless it is committed
+    default: ""
+  identity:
+    description: The text of an age or ssh private key that decrypts committed secrets, from the repository's secrets
+    default: ""
   out:
     description: The output directory
     default: images
@@ -51,16 +54,30 @@ runs:
         tar -C "$to" --strip-components=1 --no-same-owner -xf "$ARCHIVE"
         echo "$to/bin" >>"$GITHUB_PATH"
     - name: Build the images
+      if: inputs.recipe != ''
       shell: bash
       env:
         RECIPE: ${{ inputs.recipe }}
         SECRET: ${{ inputs.secret }}
+        IDENTITY: ${{ inputs.identity }}
         OUT: ${{ inputs.out }}
         ARGUMENTS: ${{ inputs.arguments }}
       run: |
-        secret=$(mktemp)
-        trap 'rm -f "$secret"' EXIT
-        printf '%s\n' "$SECRET" >"$secret"
+        if [ -z "$SECRET$IDENTITY" ]; then
+          echo "::error::to build a recipe, set secret or identity"
+          exit 1
+        fi
+        keys=$(mktemp -d)
+        trap 'rm -rf "$keys"' EXIT
+        options=()
+        if [ -n "$SECRET" ]; then
+          (umask 077 && printf '%s\n' "$SECRET" >"$keys/secret")
+          options+=(--secret "$keys/secret")
+        fi
+        if [ -n "$IDENTITY" ]; then
+          (umask 077 && printf '%s\n' "$IDENTITY" >"$keys/identity")
+          options+=(--identity "$keys/identity")
+        fi
         # Several options are several words.
         # shellcheck disable=SC2086
-        imgbuild build "$RECIPE" --secret "$secret" --out "$OUT" $ARGUMENTS
+        imgbuild build "$RECIPE" "${options[@]}" --out "$OUT" $ARGUMENTS

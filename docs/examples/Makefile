@@ -29,7 +29,7 @@ renew:
 	$(IMGBUILD) lock $(RECIPE) --renew
 
 outdated:
-	$(IMGBUILD) lock $(RECIPE) --all --diff
+	$(IMGBUILD) lock $(RECIPE) --all --dry-run
 
 update:
 	$(IMGBUILD) lock $(RECIPE) --all

@@ -2,7 +2,10 @@
 # .github/workflows/release.yml. Every change is built twice, compared and booted; every tag that
 # begins with v is released, signed, checked and put on the repository's pages.
 #
-# imgbuild must be in the runner's PATH. The repository needs
+# The repository needs
+#   file     imgbuild/action.yml, a copy of imgbuild's action
+#   variable IMGBUILD_ARCHIVE   the URL of the archive that `make dist` writes
+#   variable IMGBUILD_SHA256    its SHA-256
 #   variable RECIPE             the recipe's name, recipes/NAME.toml with recipes/NAME.lock
 #   secret   SIGN_KEY           the content of the minisign secret key
 #   secret   SIGN_PASSPHRASE    its passphrase
@@ -11,8 +14,9 @@
 #   setting  Environments       in github-pages, a rule that lets the tags v* deploy: at first it takes the
 #                               default branch only, and refuses every tag
 #
-# A release holds no secret of the cluster: the cluster that is booted here is one of this run's
-# own. Locks pin every input, so the store can be cached under the lock's hash.
+# This needs neither the cluster's secret nor a key for it: a release holds none, and the cluster that
+# is booted here has a temporary one. Locks pin every input, so the store can be cached under the
+# lock's hash.
 name: images
 
 on:
@@ -33,6 +37,11 @@ jobs:
     steps:
       - uses: actions/checkout@v5
 
+      - uses: ./imgbuild
+        with:
+          archive: ${{ vars.IMGBUILD_ARCHIVE }}
+          archive-sha256: ${{ vars.IMGBUILD_SHA256 }}
+
       - uses: actions/cache@v5
         with:
           path: .store
@@ -42,15 +51,16 @@ jobs:
       - name: QEMU and UEFI firmware
         run: |
           sudo apt-get update
-          sudo apt-get install --no-install-recommends -y qemu-system-x86 ovmf
+          sudo apt-get install --no-install-recommends -y qemu-system-x86 ovmf qemu-system-arm qemu-efi-aarch64
+
+      - name: Check the recipe
+        run: imgbuild check "$RECIPE" --no-secret
 
       - name: Build, and build again without the store
-        run: |
-          imgbuild show "$RECIPE"
-          imgbuild build "$RECIPE" --check --json > build.json
+        run: imgbuild build "$RECIPE" --secret "$RUNNER_TEMP/test.secret" --new-secret --check --json > build.json
 
       - name: Boot until every member is healthy
-        run: imgbuild run "$RECIPE" --until healthy --timeout 1800
+        run: imgbuild run "$RECIPE" --secret "$RUNNER_TEMP/test.secret" --new-secret --until healthy --timeout 1800
 
       - name: Release and sign
         if: startsWith(github.ref, 'refs/tags/v')
