@@ -287,7 +287,7 @@ fn unreachable_mirror_is_reported_once() {
     let mut build = isolated_build(&case.recipe, &case.out, &case.store, None);
     let error = must_fail(build.args(["--mirror", &format!("{dead}/debian")]), 5);
     assert_eq!(lines(&error), 1, "{error}");
-    assert_says(&error, &["cannot fetch", "and 3 more", "(tried 4 times)"]);
+    assert_says(&error, &["cannot fetch", "and 3 more", "refused"]);
     assert!(!error.contains("done after"), "{error}");
 
     let mut build = isolated_build(&case.recipe, &case.out, &case.store, None);
