@@ -41,9 +41,9 @@ pub struct NodeState {
     /// Set if that trial is the first boot of a generation that was confirmed without a reboot.
     pub first_boot: Option<FirstBoot>,
     /// Older agents leave it to the client to work out: see [`Self::next`].
-    pub(super) reported_next: Option<u32>,
+    pub(crate) reported_next: Option<u32>,
     /// Whether this process still holds the node's lock. Older agents do not report it.
-    pub(super) is_held: bool,
+    pub(crate) is_held: bool,
     /// `None` if an older agent runs a kernel that is not named like Debian's.
     pub arch: Option<Arch>,
     /// A generation whose files were only partly copied into the running system, or with which etcd
