@@ -263,7 +263,7 @@ fn build_rejects_settings_that_conflict_with_the_base() {
         (
             "source = \"files/hello\"",
             "source = \"files/gone\"",
-            &["`file.source`", "source = \"files/gone\""],
+            &["`node.file.source`", "source = \"files/gone\""],
         ),
         (
             "name = \"systemd-boot-check-no-failures.service\"",

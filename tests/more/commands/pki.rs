@@ -28,7 +28,7 @@ fn lists_and_issues_certificates() {
     };
     let output = must_fail(&mut pki(&[]), 7);
     assert!(
-        output.contains("the first build creates a cluster's secret"),
+        output.contains("the first lock or build creates a cluster's secret"),
         "{output}"
     );
     assert!(!dir.path().join("mine.secret").exists(), "nothing was made");

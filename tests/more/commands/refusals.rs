@@ -267,7 +267,8 @@ fn reports_files_missing_from_the_mirror() {
     case.server.always(&case.path(2), Manner::Missing);
     let (one, two) = (case.missing[0].name.clone(), case.missing[2].name.clone());
     // Both are reported at once, and the successful download is kept.
-    case.must_fail_and_recover(5, &[&one, &two, "404", &case.server.url(&case.path(0))]);
+    let server = case.server.url("");
+    case.must_fail_and_recover(5, &[&one, &two, "404", server.trim_end_matches('/')]);
     assert_eq!(case.server.times(&case.path(1)), 1, "fetched a second time");
 }
 

@@ -207,7 +207,7 @@ impl<'a> Rollout<'a> {
             baseline: Baseline {
                 boot_id: node.boot_state()?.id,
                 problems: stored.unwrap_or_else(|| before.to_vec()),
-                storage: status.and_then(|status| status.stored_as()),
+                storage: status.and_then(|status| wait::find_readable_storage(&status, impact)),
             },
             current,
         })

@@ -2,6 +2,7 @@
 
 use super::change::{Impact, RolloutContext};
 use super::spare::UNHEALTHY_GRACE;
+use crate::api::EndpointStatus;
 use crate::node::{LogQuery, LogSource, NodeError, Problem, ProblemKind, RemoteNode};
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_recipe::values::EtcdVersion;
@@ -23,7 +24,7 @@ const REBOOT_MARGIN: Duration = Duration::from_secs(300);
 pub(super) struct Baseline {
     pub(super) boot_id: String,
     pub(super) problems: Vec<Problem>,
-    /// The version of etcd's storage schema.
+    /// The newest storage schema that the previous generation's etcd is known to read.
     pub(super) storage: Option<EtcdVersion>,
 }
 
@@ -211,6 +212,19 @@ fn affects_services(cx: RolloutContext<'_>, name: &str, impact: Impact) -> bool 
         })
 }
 
+/// Returns [`Baseline::storage`] for a member with this status before the change.
+pub(super) fn find_readable_storage(
+    status: &EndpointStatus,
+    impact: Impact,
+) -> Option<EtcdVersion> {
+    if impact.is_resumed {
+        // The new etcd runs already.
+        return status.stored_as();
+    }
+    // Not the current schema: a new member reports an older one until it has stored its own.
+    status.version.parse().ok()
+}
+
 fn has_upgraded_storage(cx: RolloutContext<'_>, node: &str, baseline: &Baseline) -> bool {
     let now = cx.member_status(node);
     let now = now.filter(|now| now.storage_version.is_some());
@@ -230,6 +244,17 @@ mod tests {
         let error = verdict.into_result("a", Impact::reboot()).unwrap_err();
         assert_eq!(error.class().failure, Failure::Cluster);
         assert!(error.to_string().ends_with("app.service has failed"));
+    }
+
+    #[test]
+    fn schema_of_a_new_member_does_not_prevent_a_rollback() {
+        let mut status = EndpointStatus::default();
+        "3.6.16".clone_into(&mut status.version);
+        status.storage_version = Some("3.5.0".to_owned());
+        let mut impact = Impact::reboot();
+        assert_eq!(find_readable_storage(&status, impact).unwrap().minor, 6);
+        impact.is_resumed = true;
+        assert_eq!(find_readable_storage(&status, impact).unwrap().minor, 5);
     }
 
     #[test]

@@ -332,7 +332,7 @@ pub(crate) enum CliCommand {
     ///
     /// Anyone can verify it. It contains images without secrets, a bill of materials, checksums and a
     /// signature. The same recipe and lock always produce the same files. The cluster's secret is used only
-    /// with --with-secrets.
+    /// with --with-secrets, and to sign with your own Secure Boot keys.
     Release(ReleaseArgs),
     /// Verify a release, including the files inside its images.
     ///

@@ -191,7 +191,7 @@ pub(crate) struct DeployArgs {
     #[arg(long)]
     pub(crate) reboot: bool,
 
-    /// Proceed even if the cluster cannot accept writes while a node restarts (one or two members).
+    /// Do not ask, and proceed even if the cluster cannot accept writes while a node restarts.
     #[arg(long, short)]
     pub(crate) yes: bool,
 
