@@ -116,6 +116,7 @@ fn second_checkout_stops_until_it_has_the_secret() {
     let [ann, ben] = ["ann", "ben"].map(|user| sums(&site.path(user).join("images/home")));
     assert_eq!(ann, ben);
 
+    // The page writes the hook with printf and chmod, which need no imgbuild.
     must(&mut site.shell("ben", &find_block("pre-commit")));
     let commit = |line: &str| {
         site.shell(
