@@ -219,6 +219,7 @@ mod tests {
                 .collect(),
             tries: Some(BootAttempts::Unlimited),
             words: "quiet".to_owned(),
+            state: crate::node::GenerationState::Booted,
             ..Generation::default()
         };
         let state = NodeState {
