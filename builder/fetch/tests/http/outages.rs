@@ -21,14 +21,17 @@ fn fetch_many(servers: &[&Server], outage: Duration) -> Result<(), FetchError> {
     fetcher.fetch_bytes(vec![file; FILES]).map(drop)
 }
 
-fn serve(replies: Vec<Reply>) -> Server {
+fn start_server(replies: Vec<Reply>) -> Server {
     Server::start([("/fox", replies)])
 }
 
 #[test]
 fn blocking_server_gets_no_further_requests() {
     let page = "<html><h1>Blocked</h1>\n<p>abusive network requests</p></html>";
-    let (mirror, archive) = (serve(vec![]), serve(vec![Reply::Page(509, page)]));
+    let (mirror, archive) = (
+        start_server(vec![]),
+        start_server(vec![Reply::Page(509, page)]),
+    );
     let error = fetch_many(&[&mirror, &archive], Duration::MAX).unwrap_err();
     assert!(archive.asked().len() <= JOBS, "{:?}", archive.paths());
     let text = error.to_string();
@@ -44,13 +47,13 @@ fn short_outage_is_waited_out() {
     // Many more failures than the retries of the first files would cover.
     let mut replies = vec![Reply::Status(503); 6 * JOBS];
     replies.push(Reply::Whole(BODY));
-    fetch_many(&[&serve(replies)], Duration::MAX).unwrap();
+    fetch_many(&[&start_server(replies)], Duration::MAX).unwrap();
 }
 
 #[test]
 fn failing_or_silent_server_is_abandoned_once() {
     for reply in [Reply::Status(503), Reply::Stall(BODY, 0)] {
-        let server = serve(vec![reply]);
+        let server = start_server(vec![reply]);
         let error = fetch_many(&[&server], Duration::ZERO).unwrap_err();
         assert!(server.asked().len() <= 2 * JOBS, "{:?}", server.paths());
         let text = error.to_string();
@@ -60,7 +63,11 @@ fn failing_or_silent_server_is_abandoned_once() {
 
 #[test]
 fn silent_mirror_delays_only_the_first_files() {
-    let silent = serve(vec![Reply::Stall(BODY, 0)]);
-    fetch_many(&[&silent, &serve(vec![Reply::Whole(BODY)])], Duration::MAX).unwrap();
+    let silent = start_server(vec![Reply::Stall(BODY, 0)]);
+    fetch_many(
+        &[&silent, &start_server(vec![Reply::Whole(BODY)])],
+        Duration::MAX,
+    )
+    .unwrap();
     assert!(silent.asked().len() < FILES / 2, "{:?}", silent.paths());
 }

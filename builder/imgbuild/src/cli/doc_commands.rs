@@ -111,7 +111,7 @@ fn shown(file: &Path) -> Vec<DocumentedCommand> {
 }
 
 /// Returns an error message if the program rejects the command.
-fn refused(grammar: &mut clap::Command, shown: &DocumentedCommand) -> Option<String> {
+fn find_usage_error(grammar: &mut clap::Command, shown: &DocumentedCommand) -> Option<String> {
     let error = grammar.try_get_matches_from_mut(&shown.words).err()?;
     let named_only = [
         ErrorKind::MissingRequiredArgument,
@@ -143,7 +143,7 @@ fn documented_command_lines_parse() {
     let mut grammar = grammar();
     let wrong: Vec<String> = all
         .iter()
-        .filter_map(|line| refused(&mut grammar, line))
+        .filter_map(|line| find_usage_error(&mut grammar, line))
         .collect();
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
@@ -165,6 +165,6 @@ fn detects_invalid_command_lines() {
             words: command(line).unwrap(),
             in_a_sentence,
         };
-        assert!(refused(&mut grammar(), &shown).is_some(), "{line}");
+        assert!(find_usage_error(&mut grammar(), &shown).is_some(), "{line}");
     }
 }

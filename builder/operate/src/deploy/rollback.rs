@@ -74,7 +74,8 @@ impl<'a> DeployPlanner<'a> {
                 continue;
             }
             let note = node.origin(path, state)?;
-            if let (Some(answer), Some(to)) = (answer, note.as_deref().and_then(version)) {
+            if let (Some(answer), Some(to)) = (answer, note.as_deref().and_then(parse_etcd_version))
+            {
                 versions::check(&answer.status, to)?;
             }
         }
@@ -83,7 +84,7 @@ impl<'a> DeployPlanner<'a> {
 }
 
 /// Parses the upstream version from a layer's etcd origin note.
-fn version(note: &str) -> Option<EtcdVersion> {
+fn parse_etcd_version(note: &str) -> Option<EtcdVersion> {
     serde_json::from_str::<EtcdNote>(note)
         .ok()?
         .upstream_version()
