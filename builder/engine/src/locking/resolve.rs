@@ -259,9 +259,11 @@ impl Resolver<'_> {
             .filter(|index| !self.is_foreign(&index.suite))
             .flat_map(|index| &index.records);
         let standard = &selection.standard;
+        let is_named = |other: &str| base.packages.iter().any(|name| name.as_str() == other);
         let essential = debians
             .clone()
-            .filter(|record| record.essential || standard.essential.contains(record.name));
+            .filter(|record| record.essential || standard.essential.contains(record.name))
+            .filter(|record| !selection.is_replaced(record.name, is_named));
         let (mut wished, named) = requested_packages(essential, base)?;
         for name in for_users(self.recipe, base, &selection) {
             let mut records = indexes.iter().flat_map(|index| &index.records);
@@ -270,7 +272,6 @@ impl Resolver<'_> {
                 wished.push(Dependency::from(&name));
             }
         }
-        let is_named = |other: &str| base.packages.iter().any(|name| name.as_str() == other);
         let runs_more = base.essential || !base.packages.is_empty();
         let expected = debians
             .map(|record| record.name)

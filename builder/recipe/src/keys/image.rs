@@ -172,8 +172,8 @@ pub(crate) static ESSENTIAL: Key<bool, Required> = Key::default(
     &Flag,
     "true",
     "Whether to include all of Debian's Essential packages (bash, grep, sed, tar, perl-base, dpkg and \
-     so on). Other packages rely on them without declaring it. Omit them for a smaller image that runs \
-     only etcd.",
+     so on), the usual tools such as `ip` and `ps`, and the public CAs. Packages and scripts rely on \
+     them without declaring it. Omit them for a smaller image that runs only etcd.",
 )
 .aka(&["minimal", "essentials"]);
 

@@ -53,6 +53,13 @@ pub(super) fn drop_hardware_names(tree: &mut Tree, packages: &[UnpackedDeb]) {
     }
 }
 
+/// Removes iproute2's only Python script if it cannot run, so that not every build warns about it.
+pub(super) fn drop_routel(tree: &mut Tree) {
+    if tree.at("usr/bin/python3").is_none() {
+        tree.remove(&known("usr/bin/routel"));
+    }
+}
+
 /// Removes documentation directories that pruning left empty.
 pub(super) fn drop_empty_folders(tree: &mut Tree, named: &RequestedPackages<'_>) {
     let mut used = BTreeSet::new();

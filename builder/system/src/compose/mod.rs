@@ -127,6 +127,7 @@ pub fn compose(request: &BaseRequest<'_>) -> Result<BaseSystem, ComposeError> {
     // remove Debian's legal notice rather than make them declare an override.
     tree.remove(&known("etc/motd"));
     layout::drop_hardware_names(&mut tree, packages);
+    layout::drop_routel(&mut tree);
     services::remove_generators(&mut tree);
     layout::make_directories(&mut tree, epoch);
     state::link_home(&mut tree, epoch);
