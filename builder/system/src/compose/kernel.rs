@@ -106,7 +106,7 @@ pub(super) fn take_kernel(
     if request.features.contains(&Feature::Physical) {
         wanted.extend(kmod::disk_drivers(tree, &version, request.modules));
     }
-    let of_packages = ModulesOfPackages::new(request.overlays, &request.choices.named)?;
+    let of_packages = ModulesOfPackages::with_ciphers(request.overlays, &request.choices.named)?;
     wanted.extend(of_packages.of(tree, &version));
     if request.all_modules {
         wanted.extend(kmod::of_servers(tree, &version, request.overlays)?);

@@ -8,6 +8,10 @@ use imgbuild_base::{Tree, TreePath};
 use std::collections::BTreeSet;
 
 const LIST: &str = "base/package-modules.txt";
+/// Stands in [`LIST`] for the modules that any other one may request while it runs.
+const USUAL: &str = "usual";
+/// Requested in exactly the images with `image.essential`.
+const OF_ESSENTIAL: &str = "base-files";
 
 /// Glob patterns for the modules that a set of packages needs. A pattern matches module names, or
 /// paths under `kernel/` if it contains a slash.
@@ -58,6 +62,23 @@ impl ModulesOfPackages {
             names: build(names)?,
             paths: build(paths)?,
         })
+    }
+
+    /// Like [`Self::new`], but adds the usual ciphers unless the image is a minimal one.
+    ///
+    /// # Errors
+    /// As for [`Self::new`].
+    pub fn with_ciphers(
+        overlays: &Overlays,
+        packages: &BTreeSet<String>,
+    ) -> Result<Self, OverlayError> {
+        let own = Self::new(overlays, packages)?;
+        if own.is_empty() && !packages.contains(OF_ESSENTIAL) {
+            return Ok(own);
+        }
+        let mut packages = packages.clone();
+        packages.insert(USUAL.to_owned());
+        Self::new(overlays, &packages)
     }
 
     /// Whether the packages need no modules.
@@ -116,5 +137,17 @@ mod tests {
         assert_eq!(of(&["iptables"]), ["xt_mark"]);
         assert_eq!(of(&["libasound2t64"]), ["snd"]);
         assert!(of(&["bash"]).is_empty());
+    }
+
+    #[test]
+    fn ciphers_come_along_except_in_minimal_images() {
+        let mut tree = Tree::new();
+        let path = TreePath::new("usr/lib/modules/6/kernel/crypto/cmac.ko.xz").unwrap();
+        tree.put_file(path, Meta::root(0o644, Epoch::ZERO), "");
+        for (package, expected) in [("base-files", 1), ("cifs-utils", 1), ("curl", 0)] {
+            let packages = BTreeSet::from([package.to_owned()]);
+            let found = ModulesOfPackages::with_ciphers(&Overlays::builtin(), &packages).unwrap();
+            assert_eq!(found.of(&tree, "6").len(), expected, "{package}");
+        }
     }
 }

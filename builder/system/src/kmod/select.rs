@@ -286,6 +286,27 @@ impl<'a> Shipped<'a> {
         Ok(())
     }
 
+    /// Reads modules like [`Self::read`], and with them all that they may use.
+    fn read_with_companions(
+        &self,
+        read: &mut Read,
+        names: impl Iterator<Item = String>,
+    ) -> Result<(), ModuleError> {
+        let mut seen = BTreeSet::new();
+        let mut wave: BTreeSet<String> = names.collect();
+        while !wave.is_empty() {
+            self.read(read, wave.iter().cloned(), false)?;
+            let next: Vec<String> = wave
+                .iter()
+                .filter_map(|name| read.get(name))
+                .flat_map(|module| module.depends().chain(list_companions(module)))
+                .collect();
+            seen.append(&mut wave);
+            wave.extend(next.into_iter().filter(|name| !seen.contains(name)));
+        }
+        Ok(())
+    }
+
     /// Returns the dependencies missing from the kernel, each with the module that needs it.
     fn lacking(&self, read: &Read) -> Vec<(String, String)> {
         read.values()
@@ -331,9 +352,16 @@ pub fn select(tree: &Tree, version: &str, wanted: &[WantedModule]) -> Result<Mod
     shipped.read(&mut read, names(|want| want.stage != LoadStage::Late), true)?;
     shipped.read(
         &mut read,
-        names(|want| want.origin != ModuleRequester::Servers),
+        names(|want| want.origin == ModuleRequester::Board),
         false,
     )?;
+    let of_recipe = names(|want| {
+        matches!(
+            want.origin,
+            ModuleRequester::Recipe | ModuleRequester::Packages
+        )
+    });
+    shipped.read_with_companions(&mut read, of_recipe)?;
     let lacking = shipped
         .lacking(&read)
         .into_iter()
@@ -423,6 +451,14 @@ pub(super) fn soft_dependencies(module: &KernelModule) -> impl Iterator<Item = S
         let names = pre.split("pre:").nth(1).unwrap_or("");
         names.split_whitespace().map(canonical).collect::<Vec<_>>()
     })
+}
+
+/// Returns all soft and weak dependencies. Some, like the ciphers of cifs, are marked neither `pre:`
+/// nor `post:`: modprobe ignores them, and the module requests them later.
+fn list_companions(module: &KernelModule) -> impl Iterator<Item = String> {
+    let lists = module.values("softdep").chain(module.values("weakdep"));
+    let words = lists.flat_map(str::split_whitespace);
+    words.filter(|word| !word.ends_with(':')).map(canonical)
 }
 
 /// Returns the canonical names listed in `modules.builtin`.
