@@ -44,6 +44,18 @@ pub(crate) fn create_all(
     Ok(())
 }
 
+/// Whether the layer's /etc/fstab mounts something at the absolute path `dir`.
+pub(super) fn has_fstab_entry(layer: &LayerTree, dir: &str) -> Result<bool, ComposeNodeError> {
+    Ok(match layer.kind(&TreePath::new("etc/fstab")?) {
+        Some(Kind::File(body)) => String::from_utf8_lossy(body.bytes())
+            .lines()
+            .filter(|line| !line.trim_start().starts_with('#'))
+            .filter_map(|line| line.split_whitespace().nth(1))
+            .any(|place| place.trim_end_matches('/') == dir),
+        _ => false,
+    })
+}
+
 /// Applies the owners and modes that the recipe sets, in the layer and again at every boot.
 pub(super) fn set_permissions(
     layer: &mut LayerTree,

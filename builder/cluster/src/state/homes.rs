@@ -1,6 +1,6 @@
 //! The initial content of home directories.
 
-use super::directories::create_all;
+use super::directories::{create_all, has_fstab_entry};
 use crate::ComposeNodeError;
 use crate::layer::{LayerTree, Owner};
 use crate::lower_layers::LowerLayers;
@@ -104,14 +104,7 @@ fn keep_mount_point(layer: &mut LayerTree, system: &System) -> Result<(), Compos
         matches!(unit.name.kind(), "mount" | "automount")
             && (name.starts_with("home.") || name.starts_with("home-"))
     });
-    let has_fstab_entry = match layer.kind(&TreePath::new("etc/fstab")?) {
-        Some(Kind::File(body)) => String::from_utf8_lossy(body.bytes())
-            .lines()
-            .filter(|line| !line.trim_start().starts_with('#'))
-            .any(|line| line.split_whitespace().nth(1) == Some("/home")),
-        _ => false,
-    };
-    if has_unit || has_fstab_entry {
+    if has_unit || has_fstab_entry(layer, "/home")? {
         layer.directory("home", 0o755, Owner::ROOT)?;
     }
     Ok(())

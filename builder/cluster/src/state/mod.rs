@@ -33,7 +33,12 @@ pub(crate) fn add(
     directories::create(layer, &system.directories, below)?;
     homes::add(layer, system, below)?;
     directories::set_permissions(layer, &system.directories, below)?;
-    let mounts = persist::mount_points(&system.directories);
+    // /srv persists by default, which must not displace the recipe's own mount there.
+    let has_own_srv = directories::has_fstab_entry(layer, "/srv")?
+        || (system.units.iter()).any(|unit| unit.name.as_str() == "srv.mount");
+    let kept = system.directories.iter();
+    let mounts =
+        persist::mount_points(kept.filter(|dir| !has_own_srv || dir.path.as_str() != "srv"));
     persist::add(layer, &mounts, generated)?;
 
     let mut inventory = String::new();

@@ -16,9 +16,10 @@ const SERVICE: &str = include_str!("../../../../overlays/node/persist.service");
 const LISTS: &str = "usr/lib/imgbuild/persist";
 
 /// Returns the persistent directories that are not inside another one.
-pub(super) fn mount_points(directories: &[Directory]) -> BTreeSet<&TreePath> {
+pub(super) fn mount_points<'a>(
+    directories: impl Iterator<Item = &'a Directory>,
+) -> BTreeSet<&'a TreePath> {
     let all: BTreeSet<&TreePath> = directories
-        .iter()
         .filter(|directory| directory.lifetime == Lifetime::Persistent)
         .map(|directory| &directory.path)
         .collect();

@@ -37,6 +37,13 @@ pub(crate) fn lock(
         project.with_new_defaults()?
     };
     for (key, former) in project.former_defaults(&new) {
+        if key == imgbuild_recipe::SRV_KEY {
+            events.note(
+                "/srv now persists across reboots; to reset it at every boot as before, add a \
+                 [[directory]] with `path = \"/srv\"` and `persist = false`",
+            );
+            continue;
+        }
         let (section, name) = key.split_once('.').unwrap_or(("", key));
         events.note(format!(
             "the default of {key} has changed since this recipe was locked; to keep the old one, set \

@@ -9,8 +9,8 @@ use crate::values::{AccountRef, FileMode};
 
 pub(crate) static DIRECTORY: Section = Section {
     name: "directory",
-    doc: "A directory on the nodes. Below /var and /home, and with `persist`, its content survives \
-          reboots and deploys.",
+    doc: "A directory on the nodes. Below /var, /home and /srv, and with `persist`, its content \
+          survives reboots and deploys.",
     overrides: None,
     own: &[
         &PATH.spec,
@@ -62,6 +62,7 @@ pub(crate) static PERSIST: Key<bool, Required> = Key::default(
     &Flag,
     "false",
     "Keep the directory's content across reboots. The directory is mounted from /var/persist, and \
-     filled from the image. Files that the node has not changed are updated from later images.",
+     filled from the image. Files that the node has not changed are updated from later images. \
+     For /srv itself, the default is `true`.",
 )
 .aka(&["persistent", "keep", "state", "writable"]);

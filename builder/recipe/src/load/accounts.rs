@@ -144,13 +144,13 @@ fn check_home(
         return Ok(path);
     }
     let message = format!(
-        "`{}`: files in {} would be lost",
+        "`{}`: {} cannot be a home directory",
         table.path(&keys::HOME),
         path.absolute()
     );
     Err(table.checker().report(
         mistake(found.span.clone(), message)
             .label("expected a directory below /var")
-            .help("only /var is on the state partition; without this key it is /var/home/NAME"),
+            .help("homes must be in a lasting part of /var; without this key it is /var/home/NAME"),
     ))
 }

@@ -7,7 +7,7 @@ use super::selection::Selection;
 use crate::checker::{Located, Reported, Table, mistake};
 use crate::keys::directory as keys;
 use crate::keys::file::NODES;
-use crate::resolved::{Account, Directory, Lifetime};
+use crate::resolved::{Account, Directory, Lifetime, Node};
 use imgbuild_base::{NodeName, TreePath};
 
 /// Directories that the whole system shares, separated by spaces.
@@ -28,6 +28,25 @@ const FROM_IMAGE: [(&str, &str); 2] = [
         "a change there could lock out logins and deploys, and no reboot or rollback would undo it",
     ),
 ];
+
+/// The directory for the data of services (Filesystem Hierarchy Standard, 3.17).
+const SRV: &str = "srv";
+
+/// Makes /srv persist on the nodes that may use it and have no section for it.
+pub(super) fn persist_srv(nodes: &mut [Node]) {
+    for system in nodes.iter_mut().map(|node| &mut node.system) {
+        let mut own = system.directories.iter();
+        if !system.is_minimal() && !own.any(|dir| dir.path.as_str() == SRV) {
+            system.directories.push(Directory {
+                path: TreePath::new(SRV).expect("a valid path"),
+                user: None,
+                group: None,
+                mode: None,
+                lifetime: Lifetime::Persistent,
+            });
+        }
+    }
+}
 
 /// Reads the cluster's directories. `known` has the names of its nodes.
 pub(super) fn read(
@@ -86,9 +105,11 @@ fn read_one(table: &Table<'_>, accounts: &[Account]) -> Result<Located<Directory
     let user = table.given(&keys::USER);
     let group = table.given(&keys::GROUP);
     let mode = table.given(&keys::MODE);
-    let persist = table.get(&keys::PERSIST);
-    let (written, persist) = (path?, persist?.value);
+    let persist = table.given(&keys::PERSIST);
+    let (written, persist) = (path?, persist?);
     let path = written.value.tree_path();
+    let by_default = path.as_str() == SRV && table.checker().defaults().persists_srv();
+    let persist = persist.map_or(by_default, |found| found.value);
     let is_temporary = path.is_within("run") || path.is_within("tmp");
     if let Some((problem, help)) = refusal(path, persist, is_temporary) {
         let key = table.path(&keys::PATH);

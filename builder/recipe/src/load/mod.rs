@@ -297,6 +297,9 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
         warnings: Vec::new(),
     };
     artifacts::assign(&artifacts?, &mut recipe.nodes)?;
+    if checker.defaults().persists_srv() {
+        directories::persist_srv(&mut recipe.nodes);
+    }
     secrets::check_files(&root, &recipe.secrets)?;
     image::enlarge_default_disks(&mut recipe);
     recipe.warnings = warnings(&recipe);

@@ -99,14 +99,14 @@ pub(super) fn below_var(
         };
     }
     let message = format!(
-        "`{}`: {} would be lost at every reboot",
+        "`{}`: {} is not below /var",
         table.path(key),
         path.absolute()
     );
     Err(table.checker().report(
         mistake(dir.span.clone(), message)
             .label("expected a directory below /var")
-            .help("only /var is on the state partition; for example \"/var/lib/etcd\""),
+            .help("keep it directly on the state partition, for example in \"/var/lib/etcd\""),
     ))
 }
 

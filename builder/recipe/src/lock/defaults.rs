@@ -1,6 +1,6 @@
 //! Defaults that a recipe's lock pins.
 
-use crate::lock::former_defaults::{FORMER, Former, SETTINGS};
+use crate::lock::former_defaults::{FORMER, Former, SETTINGS, SRV_KEY, SRV_PERSISTS};
 use crate::lock::inputs::LockInputs;
 use crate::resolved::{Board, Edition, Hardware, Suite};
 use serde::Deserialize;
@@ -75,6 +75,12 @@ impl LockedDefaults {
             .collect();
         all.extend(self.settings.clone());
         all
+    }
+
+    /// Whether /srv persists unless the recipe decides otherwise.
+    pub(crate) fn persists_srv(&self) -> bool {
+        let locked = self.settings.get(SRV_KEY);
+        locked.is_none_or(|lifetime| lifetime == SRV_PERSISTS)
     }
 
     /// Returns the default for `key`, if the lock pins one.

@@ -60,7 +60,18 @@ pub(crate) enum Relock {
     Update,
 }
 
-pub(crate) static SETTINGS: [Setting; 4] = [
+/// The default lifetime of /srv in a lock. Recipes have no such key: they override the default with
+/// a `[[directory]]`.
+pub const SRV_KEY: &str = "directory.srv";
+pub(crate) const SRV_PERSISTS: &str = "persistent";
+
+pub(crate) static SETTINGS: [Setting; 5] = [
+    Setting {
+        key: SRV_KEY,
+        former: |_| "image",
+        current: |_| SRV_PERSISTS,
+        on_relock: Relock::Update,
+    },
     Setting {
         key: "image.size",
         former: |board| match board {

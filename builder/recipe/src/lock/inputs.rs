@@ -1,6 +1,6 @@
 //! The part of a recipe that its lock depends on.
 
-use crate::lock::former_defaults::{FORMER, Relock, SETTINGS, Setting, recorded};
+use crate::lock::former_defaults::{FORMER, Relock, SETTINGS, SRV_KEY, Setting, recorded};
 use crate::resolved::{BaseSpec, Board, Edition, EtcdSource, Firmware, Recipe, RunMode, Suite};
 use imgbuild_base::{Digest, Hasher, credentials};
 use serde::{Deserialize, Serialize};
@@ -89,6 +89,9 @@ impl LockInputs {
             if let Some(default) = default.filter(|it| *it != (setting.former)(image.board)) {
                 inputs.insert(setting.key.to_owned(), default.clone());
             }
+        }
+        if recipe.nodes.iter().all(|node| node.system.is_minimal()) {
+            inputs.remove(SRV_KEY);
         }
         // Rarely used settings are recorded only when enabled.
         if recipe.any_login() {

@@ -57,6 +57,14 @@ impl System {
         path.is_within("var") || self.directories.iter().any(contains)
     }
 
+    /// Whether the node has `essential = false`, and no packages, downloads, programs or container
+    /// images. A change of any of these needs a new lock.
+    pub(crate) fn is_minimal(&self) -> bool {
+        !self.base.essential
+            && self.base.named_packages().next().is_none()
+            && self.artifacts.is_empty()
+    }
+
     /// Whether any file or unit is in a shared layer.
     pub fn has_public(&self) -> bool {
         self.files.iter().any(|file| file.public) || self.units.iter().any(|unit| unit.public)
