@@ -18,6 +18,7 @@ mod quadlets;
 mod readers;
 mod settings;
 mod unused;
+mod words;
 
 pub use binaries::{Binaries, BinaryProblem};
 pub use finding::{CheckError, Finding};
@@ -79,6 +80,7 @@ impl NodeFiles<'_> {
         mounts::check(self, &mut review);
         quadlets::check(self, system, &mut review);
         access::check(self, system, &mut review);
+        words::check(self, system, &mut review);
         review
     }
 
