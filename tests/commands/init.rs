@@ -28,7 +28,9 @@ fn dns_defaults_to_the_gateway() {
             "\ndns = [\"9.9.9.9\", \"1.1.1.1\"]\n",
         ),
         ("--gateway 10.9.0.1 --dns none", "\n# dns = []\n"),
-        ("", "\n# dns = []\n"),
+        ("--gateway none", "\n# dns = []\n"),
+        ("", "\ngateway = \"10.9.0.1\"\ndns = [\"10.9.0.1\"]\n"),
+        ("--node a=10.9.0.1", "\n# dns = []\n"),
     ] {
         let flags = format!("--yes --force --name home --subnet 10.9.0.0/24 {flags}");
         must(&mut init(dir.path(), &flags));

@@ -1,6 +1,6 @@
 //! Fills the draft of `imgbuild init` with flags, defaults and placeholders.
 
-use super::args::InitArgs;
+use super::args::{AddressOrNone, InitArgs};
 use crate::failure::Result;
 use imgbuild_base::{Arch, Failure, NameError, with_causes};
 use imgbuild_recipe::draft::{Draft, DraftWifi, Source, number_nodes};
@@ -24,8 +24,8 @@ pub(super) fn placeholder(args: &InitArgs) -> Result<Draft> {
         .or(Board::ALL.into_iter().find(goes))
         .unwrap_or(Board::Vm);
     let arch = args.arch.unwrap_or_else(|| usual_arch(board));
-    let known = args
-        .gateway
+    let gateway = args.gateway.and_then(AddressOrNone::address);
+    let known = gateway
         .or(args.node.first().map(|node| node.address))
         .unwrap_or(PLACEHOLDER);
     let subnet = match args.subnet {
@@ -46,7 +46,7 @@ pub(super) fn placeholder(args: &InitArgs) -> Result<Draft> {
         hardware: args.hardware.unwrap_or(Hardware::Virtual),
         source: source(args, arch),
         subnet,
-        gateway: args.gateway,
+        gateway,
         dns: args.dns.iter().filter_map(|one| one.address()).collect(),
         wifi: None,
         ssh_keys: Vec::new(),

@@ -168,12 +168,24 @@ impl<'a> Interview<'a> {
                 move_nodes(draft)
             })?;
         }
-        // A guessed gateway is used only if the user has seen it.
-        let is_open = args.gateway.is_none() && self.prompting == Prompting::Ask;
+        let is_open = args.gateway.is_none() && self.prompting != Prompting::FlagsOnly;
         let Some(subnet) = self.draft.subnet.filter(|_| is_open) else {
             return Ok(());
         };
         let first = subnet.hosts().find(|host| *host != subnet.network());
+        if self.prompting == Prompting::Defaults {
+            let mut guessed = self.draft.clone();
+            guessed.gateway = first;
+            // The nodes may need that address themselves.
+            let is_possible = move_nodes(&mut guessed).is_ok() && fits(&guessed).is_ok();
+            if let Some(first) = first.filter(|_| is_possible && args.subnet.is_some()) {
+                self.draft = guessed;
+                self.terminal.events().note(format!(
+                    "assuming the gateway {first}; to change it, pass --gateway ADDRESS or --gateway none"
+                ));
+            }
+            return Ok(());
+        }
         let default = first.map_or_else(|| NONE.to_owned(), |first| first.to_string());
         self.ask(
             "Gateway address, or none",

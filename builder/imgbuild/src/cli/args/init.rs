@@ -33,16 +33,15 @@ const SOURCES: WordParser<Source> = WordParser {
     other: |_| None,
 };
 
-/// A value of `--dns`.
+/// A value of `--gateway` or `--dns`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum NameServer {
-    /// No name server, not even the gateway.
+pub(crate) enum AddressOrNone {
+    /// Not even the default.
     None,
-    /// A name server at this address.
     At(IpAddr),
 }
 
-impl NameServer {
+impl AddressOrNone {
     fn read(text: &str) -> Result<Self, ValueError> {
         match text {
             "none" => Ok(Self::None),
@@ -115,13 +114,13 @@ pub(crate) struct InitArgs {
     #[arg(long, value_name = "SUBNET", value_parser = subnet)]
     pub(crate) subnet: Option<IpNet>,
 
-    /// The gateway's address.
-    #[arg(long, value_name = "ADDRESS", value_parser = address)]
-    pub(crate) gateway: Option<IpAddr>,
+    /// The gateway's address, or `none` [default with --yes: the subnet's first address].
+    #[arg(long, value_name = "ADDRESS", value_parser = AddressOrNone::read)]
+    pub(crate) gateway: Option<AddressOrNone>,
 
     /// A name server, or `none`; can be repeated [default: the gateway].
-    #[arg(long, value_name = "ADDRESS", value_parser = NameServer::read)]
-    pub(crate) dns: Vec<NameServer>,
+    #[arg(long, value_name = "ADDRESS", value_parser = AddressOrNone::read)]
+    pub(crate) dns: Vec<AddressOrNone>,
 
     /// A file with ssh public keys that may log in as root, such as ~/.ssh/id_ed25519.pub; can be repeated.
     #[arg(long, value_name = "FILE")]

@@ -26,7 +26,7 @@ pub(crate) use check::CheckArgs;
 pub(crate) use common::{BuildArgs, GlobalArgs, IdentityArgs, TimingsArgs, private_files};
 pub(crate) use fleet::{FleetBuildArgs, FleetCommand};
 pub(crate) use graph::{GraphArgs, GraphForm};
-pub(crate) use init::InitArgs;
+pub(crate) use init::{AddressOrNone, InitArgs};
 pub(crate) use machine::ImitatedMachine;
 pub(crate) use node::{LogsArgs, SshArgs};
 pub(crate) use operate::{
