@@ -53,7 +53,8 @@ impl Classified for LockError {
     fn class(&self) -> ErrorClass {
         match self {
             Self::Parse { name, .. } => Failure::Lock.hint(format!(
-                "restore the last good one from version control or a backup. To pin everything from \
+                "restore the last good one from version control or a backup. After a merge conflict, \
+                 take either side and run `imgbuild lock NAME`. To pin everything from \
                  scratch, rename it, {}, and run `imgbuild lock NAME`: certificates are then issued as \
                  for a new cluster",
                 move_command(name)

@@ -6,7 +6,7 @@ use super::suggest;
 use super::texts::FilePath;
 use crate::checker::{Key, Optional, Pair, Required};
 use crate::language::{MapSection, Section, TextForm};
-use crate::values::{Checksum, DownloadUrl, FileMode, MemberName, UrlWord, ValueError};
+use crate::values::{ArchWord, Checksum, DownloadUrl, FileMode, MemberName, UrlWord, ValueError};
 use imgbuild_base::{Arch, TreePath};
 use std::str::FromStr;
 
@@ -67,17 +67,18 @@ static ARCH_NAMES: MapSection = MapSection {
     },
     values: &TextForm {
         what: "word",
-        pattern: "^[A-Za-z0-9._+~-]+$",
+        pattern: "^[A-Za-z0-9._+~-]*$",
         example: "x64",
         mend: suggest::nothing,
     },
 };
 
-pub(crate) static ARCH: Key<Vec<Pair<Arch, UrlWord>>, Optional> = Key::optional(
+pub(crate) static ARCH: Key<Vec<Pair<Arch, ArchWord>>, Optional> = Key::optional(
     "arch",
     &ARCH_NAMES,
     "Debian's names",
-    "Custom values for `{arch}`, such as `{ amd64 = \"x64\", armhf = \"armv7\" }`.",
+    "Custom values for `{arch}`, such as `{ amd64 = \"x64\", armhf = \"armv7\" }`. A value may be \
+     empty.",
 );
 
 static SHA256_FORM: TextForm = TextForm {

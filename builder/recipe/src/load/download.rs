@@ -29,7 +29,7 @@ pub(super) fn read(table: &Table<'_>, arch: Arch) -> Result<Declaration, Reporte
     let placeholders = Placeholders {
         table,
         arch,
-        arch_name: arch_name.map_or(arch.debian(), |(_, word)| word.value.as_str()),
+        arch_name: arch_name.map_or(arch.debian(), |(_, word)| word.value.0.as_str()),
         version: version.as_ref(),
     };
     let written = url?;

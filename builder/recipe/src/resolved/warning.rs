@@ -220,7 +220,8 @@ pub enum Warning {
     UpdatesWithoutRights { node: NodeName, user: &'static str },
     #[error(
         "{node}: its {server} server {address} is unreachable: it is in none of the node's networks, \
-         and there is no gateway (`network.gateway`)"
+         and there is no gateway (`network.gateway`) for {}",
+        if address.is_ipv4() { "IPv4" } else { "IPv6" }
     )]
     UnreachableServer {
         node: NodeName,

@@ -102,6 +102,21 @@ impl FromStr for UrlWord {
     }
 }
 
+/// The value of `{arch}`. It may be empty, because some makers name only the rarer architectures.
+#[derive(Clone, Debug)]
+pub(crate) struct ArchWord(pub(crate) String);
+
+impl FromStr for ArchWord {
+    type Err = ValueError;
+
+    fn from_str(text: &str) -> Result<Self, ValueError> {
+        if !text.is_empty() {
+            text.parse::<UrlWord>()?;
+        }
+        Ok(Self(text.to_owned()))
+    }
+}
+
 /// A SHA-256 as makers publish it: in either case, and possibly after `sha256:`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Checksum(pub(crate) Digest);

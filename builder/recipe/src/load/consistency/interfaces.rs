@@ -4,7 +4,7 @@
 use super::one_node::OneNode;
 use crate::checker::mistake;
 use crate::keys::network;
-use crate::resolved::{Board, Warning, WifiSecurity};
+use crate::resolved::{Board, ContentSource, UserFile, Warning, WifiSecurity};
 use crate::values::{InterfaceName, MacAddress};
 
 /// Debian packages that can join a wireless network when configured by files in the recipe.
@@ -65,6 +65,25 @@ fn is_unconfigured_wifi(at: &OneNode<'_>, name: &InterfaceName) -> bool {
             .any(|package| SUPPLICANTS.contains(&package.as_str()))
 }
 
+/// Whether a `.netdev` or `.link` file may mention `name`, or a unit has it as its instance, as in
+/// `wg-quick@wg0.service`.
+fn may_create_interface(at: &OneNode<'_>, name: &InterfaceName) -> bool {
+    let system = &at.node.system;
+    let is_definition = |file: &&UserFile| {
+        let ending = file.path.name().rsplit('.').next();
+        matches!(ending, Some("netdev" | "link"))
+    };
+    let may_mention = |file: &UserFile| match file.content.data() {
+        Some(ContentSource::Text(text)) => text.contains(name.as_str()),
+        // Other files are read only by a build.
+        other => other.is_some(),
+    };
+    let instance = format!("@{name}.");
+    let mut units = system.units.iter();
+    system.files.iter().filter(is_definition).any(may_mention)
+        || units.any(|unit| unit.name.as_str().contains(&instance))
+}
+
 pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
     let own = &at.node.network;
     if own
@@ -105,6 +124,7 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
             ),
             // With a MAC address the name is only a label.
             (_, Some(_)) | (Naming::Kernel, None) => {}
+            (Naming::Other, None) if may_create_interface(at, name) => {}
             (Naming::Predictable, None) => refuse(
                 &format!(
                     "nodes have no interface {name}: the kernel names interfaces in the order of \
