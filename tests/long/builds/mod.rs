@@ -3,6 +3,7 @@
 mod architectures;
 mod cache;
 mod compiled;
+mod debian_server;
 mod etcd_releases;
 mod etcdctl;
 mod install;

@@ -108,7 +108,7 @@ fn unpacked(archives: &[Vec<u8>]) -> Vec<UnpackedDeb> {
 
 /// Builds a tarball with mmdebstrap and caches it across test runs. A lock makes concurrent tests
 /// wait for the first build.
-fn cached_tarball(set: &str, how: &[&str]) -> PathBuf {
+pub(crate) fn cached_tarball(set: &str, how: &[&str]) -> PathBuf {
     let digest = Digest::of(how.join(" ").as_bytes()).to_string();
     let directory = Path::new(env!("CARGO_TARGET_TMPDIR"));
     let tar = directory.join(format!("oracle-{set}-{digest:.12}.tar"));

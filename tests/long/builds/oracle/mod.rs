@@ -5,7 +5,7 @@ mod accounts;
 mod allowed;
 mod compare;
 mod foreign;
-mod judge;
+pub(super) mod judge;
 mod own_files;
 mod record;
 
