@@ -228,7 +228,7 @@ impl<'a> Line<'a> {
             let own = layout
                 .command
                 .get_positionals()
-                .filter(|it| it.get_id() != EXTRA_WORDS);
+                .filter(|it| it.get_id() != EXTRA_WORDS && !it.is_last_set());
             for at in layout.arguments.iter().skip(own.count()) {
                 let mut word = OsString::from(format!("--{}=", option.get_id()));
                 word.push(&self.words[*at]);

@@ -95,7 +95,11 @@ fn declare_node(command: Command) -> Command {
     let Some(option) = find_extra_option(&command) else {
         return command;
     };
-    let words = Arg::new(EXTRA_WORDS).help(format!("As --{}", option.get_id()));
+    // Only words after `--` are not rewritten, and no command reads them from here.
+    let refuse = |_: &str| Err::<String, _>("pass it without `--`");
+    let words = Arg::new(EXTRA_WORDS)
+        .help(format!("As --{}", option.get_id()))
+        .value_parser(refuse);
     let words = match option.get_action() {
         _ if option.get_id() == "name" => words.value_name("NAME"),
         ArgAction::Append => words
@@ -104,7 +108,12 @@ fn declare_node(command: Command) -> Command {
             .add(complete::nodes()),
         _ => words.value_name("NODE").add(complete::nodes()),
     };
-    command.arg(words)
+    let last = command.get_positionals().find(|it| it.is_last_set());
+    match last.map(|it| it.get_id().to_string()) {
+        // `mut_arg` moves it to the end.
+        Some(last) => command.arg(words).mut_arg(last, |it| it),
+        None => command.arg(words),
+    }
 }
 
 /// clap cannot have an optional argument before a required one, so only the usage line shows it.
