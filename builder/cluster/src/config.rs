@@ -233,15 +233,10 @@ pub fn client_urls(node: MemberNode<'_>) -> impl Iterator<Item = String> {
 /// if those listeners are all on loopback.
 pub fn http_url(node: MemberNode<'_>) -> Option<String> {
     let clients = client_urls(node).next()?;
-    let Some(OptionValue::List(apart)) = node.tuning.options.get("listen-client-http-urls") else {
+    let Some(apart) = node.tuning.https_listeners() else {
         return Some(clients);
     };
-    apart.iter().find_map(|url| {
-        let at: SocketAddr = url
-            .strip_prefix("https://")?
-            .trim_end_matches('/')
-            .parse()
-            .ok()?;
+    apart.into_iter().find_map(|at| {
         let (host, _) = clients.rsplit_once(':')?;
         match at.ip() {
             ip if ip.is_loopback() => None,

@@ -9,7 +9,6 @@
 //! authentication. A member's server certificate includes `::1` only if clients can connect to that
 //! address.
 
-use imgbuild_recipe::etcd_options::OptionValue;
 use imgbuild_recipe::resolved::MemberNode;
 use imgbuild_recipe::values::{ListenAddress, San};
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
@@ -18,14 +17,8 @@ pub(crate) const PEER_SAN: IpAddr = IpAddr::V6(Ipv6Addr::LOCALHOST);
 
 /// Whether the member's server certificate has to keep [`PEER_SAN`].
 pub(crate) fn clients_need_san(member: MemberNode<'_>) -> bool {
-    let http_urls = match member.tuning.options.get("listen-client-http-urls") {
-        Some(OptionValue::List(urls)) => urls.as_slice(),
-        _ => &[],
-    };
-    let http = http_urls.iter().filter_map(|url| {
-        let address = url.strip_prefix("https://")?.trim_end_matches('/');
-        address.parse::<SocketAddr>().ok().map(ListenAddress::from)
-    });
+    let http = member.tuning.https_listeners().unwrap_or_default();
+    let http = http.into_iter().map(ListenAddress::from);
     let mut listeners = member.tuning.listeners.client.iter().copied().chain(http);
     member.extra_sans.contains(&San::Ip(PEER_SAN))
         || listeners.any(|at| at.covers(SocketAddr::new(PEER_SAN, at.socket().port())))

@@ -1,6 +1,7 @@
 //! etcd's source, run mode and tuning.
 
 use crate::etcd_options::{OptionValue, Series};
+use crate::values::web::parse_listener;
 use crate::values::{
     AdvertisedUrl, AutoCompaction, EtcdVersion, ListenAddress, VariableName, VariableValue,
 };
@@ -189,6 +190,17 @@ pub struct Tuning {
     pub options: BTreeMap<&'static str, OptionValue>,
     /// Environment variables for the etcd process.
     pub environment: BTreeMap<VariableName, VariableValue>,
+}
+
+impl Tuning {
+    /// Returns the addresses in `listen-client-http-urls` that use TLS, if that option is set.
+    pub fn https_listeners(&self) -> Option<Vec<SocketAddr>> {
+        let Some(OptionValue::List(urls)) = self.options.get("listen-client-http-urls") else {
+            return None;
+        };
+        let secure = urls.iter().filter(|url| url.starts_with("https:"));
+        Some(secure.filter_map(|url| parse_listener(url)).collect())
+    }
 }
 
 /// Listen addresses in addition to etcd's defaults. No two conflict, even across lists.

@@ -1,6 +1,7 @@
 //! Web URLs. The `url` crate decides whether one is valid, but recipes keep them as written, since
 //! the text ends up in locks and on nodes.
 
+use std::net::{Ipv4Addr, SocketAddr};
 use url::{Host, Url};
 
 const SCHEMES: [&str; 2] = ["http://", "https://"];
@@ -52,6 +53,17 @@ pub(crate) fn parse_origin(text: &str) -> Option<(String, u16)> {
         _ => return None,
     };
     Some((host, port.parse().ok()?))
+}
+
+/// Returns the address that etcd binds for a URL, which needs `localhost` or an IP address, and a
+/// port (embed's `checkBindURLs`).
+pub(crate) fn parse_listener(url: &str) -> Option<SocketAddr> {
+    let (host, port) = parse_origin(url.strip_suffix('/').unwrap_or(url))?;
+    let address = match host.as_str() {
+        "localhost" => Ipv4Addr::LOCALHOST.into(),
+        host => host.parse().ok()?,
+    };
+    Some(SocketAddr::new(address, port))
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use crate::etcd_options::OptionValue;
 use crate::keys::etcd;
 use crate::resolved::{ExtraAddressing, MemberNode, Warning};
 use crate::values::ListenAddress;
-use crate::values::web::parse_origin;
+use crate::values::web::parse_listener;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 const HTTP: &str = "listen-client-http-urls";
@@ -90,7 +90,7 @@ fn check_http(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
             let message = format!("`{path}`: {url} {why}");
             at.report(mistake(span, message).label(label).help(help));
         };
-        let Some(listener) = socket(url) else {
+        let Some(listener) = parse_listener(url) else {
             refuse(
                 "is not a valid listen address",
                 "expected http:// or https://, an IP address and a port",
@@ -138,15 +138,4 @@ fn usual(node: MemberNode<'_>) -> Vec<(SocketAddr, &'static str)> {
     }
     taken.extend(tuning.metrics.map(|at| (at, "metrics clients")));
     taken
-}
-
-/// Returns the address that etcd binds for a URL, which needs `localhost` or an IP address, and a
-/// port (embed's `checkBindURLs`).
-fn socket(url: &str) -> Option<SocketAddr> {
-    let (host, port) = parse_origin(url.strip_suffix('/').unwrap_or(url))?;
-    let address = match host.as_str() {
-        "localhost" => Ipv4Addr::LOCALHOST.into(),
-        host => host.parse().ok()?,
-    };
-    Some(SocketAddr::new(address, port))
 }
