@@ -1,6 +1,7 @@
 //! Slow tests of building: compilers, maintainer scripts, repositories, the store and caches.
 
 mod architectures;
+mod bad_connection;
 mod cache;
 mod compiled;
 mod debian_server;

@@ -13,6 +13,8 @@ pub enum Manner {
     Missing,
     /// Close the connection after this many bytes.
     Cut(usize),
+    /// Close the connection after half of the requested bytes.
+    CutInHalf,
     /// Stall after this many bytes.
     Stall(usize),
     /// Send these bytes instead of the file.
@@ -68,7 +70,10 @@ pub fn decode(path: &str) -> String {
 struct Manners {
     once: BTreeMap<String, VecDeque<Manner>>,
     always: BTreeMap<String, Manner>,
+    periodic: Option<(usize, Manner)>,
     asked: Vec<String>,
+    /// Bytes of files, without headers.
+    sent: usize,
 }
 
 /// A web server that runs until the test binary exits.
@@ -138,11 +143,22 @@ impl Server {
             .insert(path.to_owned(), manner);
     }
 
+    /// Sets the misbehaviour for every `period`th request.
+    pub fn every(&self, period: usize, manner: Manner) {
+        self.manners.lock().unwrap().periodic = Some((period, manner));
+    }
+
+    /// Returns the number of bytes of files that were sent.
+    pub fn bytes_sent(&self) -> usize {
+        self.manners.lock().unwrap().sent
+    }
+
     /// Clears all configured misbehaviour.
     pub fn behave(&self) {
         let mut told = self.manners.lock().unwrap();
         told.once.clear();
         told.always.clear();
+        told.periodic = None;
     }
 
     /// Returns all requested paths in order.
@@ -186,6 +202,10 @@ fn answer(
             .get_mut(&path)
             .and_then(VecDeque::pop_front)
             .or_else(|| told.always.get(&path).cloned())
+            .or_else(|| {
+                let (period, manner) = told.periodic.clone()?;
+                told.asked.len().is_multiple_of(period).then_some(manner)
+            })
     };
     let mut stream = stream;
     match &manner {
@@ -258,13 +278,16 @@ fn answer(
         stream,
         "{head}Content-Length: {len}\r\nConnection: close\r\n\r\n"
     )?;
-    match manner {
-        Some(Manner::Cut(most)) => stream.write_all(&body[..most.min(len)]),
-        Some(Manner::Stall(most)) => {
-            stream.write_all(&body[..most.min(len)])?;
-            // Block until the client disconnects.
-            reader.read_to_end(&mut Vec::new()).map(drop)
-        }
-        _ => stream.write_all(body),
+    let sent = match manner {
+        Some(Manner::Cut(most) | Manner::Stall(most)) => most.min(len),
+        Some(Manner::CutInHalf) => len / 2,
+        _ => len,
+    };
+    manners.lock().unwrap().sent += sent;
+    stream.write_all(&body[..sent])?;
+    if matches!(manner, Some(Manner::Stall(_))) {
+        // Block until the client disconnects.
+        reader.read_to_end(&mut Vec::new())?;
     }
+    Ok(())
 }
