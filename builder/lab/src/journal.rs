@@ -1,14 +1,14 @@
-//! Reads a node's journal and screen over a serial port that only lab machines have.
+//! Reads a node's journal and screen, and queries its agent, over a serial port that only lab machines have.
 //!
 //! This needs no support in the image and no login: systemd loads the responding unit from the
 //! machine's firmware tables (systemd.system-credentials(7), `systemd.extra-unit.*`). A request is
-//! a line with a number and a unit name, or [`SCREEN`]. The response ends with EOT and the same
-//! number.
+//! a line with a number and a unit name, [`SCREEN`], or an action of the agent. The response ends with
+//! EOT and the same number.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use nix::errno::Errno;
-use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use nix::poll::{PollFd, PollFlags, poll};
 use nix::sys::stat::Mode;
 use nix::unistd::mkfifo;
 use std::io::{self, Read as _, Write as _};
@@ -33,8 +33,11 @@ After=systemd-journald.service
 
 [Service]
 ExecStart=/bin/sh -c 'until [ -c /dev/virtio-ports/logs ]; do sleep 1; done; \
-    while read -r id unit; do \
-    if [ "$$unit" = @screen ]; then \
+    while read -r id unit action input; do \
+    if [ "$$unit" = @agent ]; then \
+    { echo "$$input" | base64 -d | SSH_ORIGINAL_COMMAND=$$action /usr/lib/imgbuild/agent 2>/dev/null; \
+    echo "exit $$?"; } | tr -d "\\004"; \
+    elif [ "$$unit" = @screen ]; then \
     set -- $$(od -A n -t u1 -N 2 /dev/vcsa1); fold -w "$$2" /dev/vcs1; \
     else journalctl --boot --quiet --no-pager --lines=100 $${unit:+"--unit=$$unit"} </dev/null; fi 2>&1; \
     printf "\\004%%s\\n" "$$id"; \
@@ -48,6 +51,16 @@ const WANTED: &str = "[Unit]\nWants=imgbuild-logs.service\n";
 
 /// Timeout for a node's response. The lab is blocked in the meantime.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
+const POLL_INTERVAL_MS: u8 = 200;
+
+/// A request to a node's agent.
+#[derive(Clone, Copy)]
+pub struct AgentQuery<'a> {
+    pub action: &'a str,
+    pub input: &'a str,
+    /// Called several times a second until the agent has answered. False ends the wait.
+    pub may_wait: &'a dyn Fn() -> bool,
+}
 
 /// Returns the systemd credentials to pass through the firmware, as values for QEMU's `-smbios`.
 pub(crate) fn credentials() -> [String; 2] {
@@ -79,6 +92,32 @@ fn ends(pipes: &Path) -> [PathBuf; 2] {
 /// Requests the tail of the journal, optionally for one unit. `number` must be unique per request.
 /// Returns `None` if the node does not respond.
 pub(crate) fn ask(pipes: &Path, number: u32, unit: &str) -> io::Result<Option<String>> {
+    let deadline = Instant::now() + RESPONSE_TIMEOUT;
+    send_request(pipes, number, unit, &|| Instant::now() < deadline)
+}
+
+/// Returns the agent's output, or `None` if the node does not respond.
+pub(crate) fn ask_agent(
+    pipes: &Path,
+    number: u32,
+    query: AgentQuery<'_>,
+) -> io::Result<Option<String>> {
+    let request = format!("@agent {} {}", query.action, STANDARD.encode(query.input));
+    let Some(answer) = send_request(pipes, number, &request, query.may_wait)? else {
+        return Ok(None);
+    };
+    match answer.rsplit_once("exit ").unwrap_or_default() {
+        (output, "0") => Ok(Some(output.to_owned())),
+        (_, status) => Err(io::Error::other(format!("its agent exited with {status}"))),
+    }
+}
+
+fn send_request(
+    pipes: &Path,
+    number: u32,
+    request: &str,
+    may_wait: &dyn Fn() -> bool,
+) -> io::Result<Option<String>> {
     let open = |pipe: PathBuf| {
         // Opening a pipe for reading and writing does not block.
         let mut options = fs_err::OpenOptions::new();
@@ -86,17 +125,18 @@ pub(crate) fn ask(pipes: &Path, number: u32, unit: &str) -> io::Result<Option<St
     };
     let [question, answer] = ends(pipes).map(open);
     let (mut question, mut answer) = (question?, answer?);
-    writeln!(question, "{number} {unit}")?;
+    writeln!(question, "{number} {request}")?;
     let end = format!("\u{4}{number}\n");
-    let deadline = Instant::now() + RESPONSE_TIMEOUT;
     let mut message = Vec::new();
     while !message.ends_with(end.as_bytes()) {
-        let left = deadline.saturating_duration_since(Instant::now());
-        let left = PollTimeout::try_from(left).unwrap_or(PollTimeout::ZERO);
-        let mut arrives = [PollFd::new(answer.as_fd(), PollFlags::POLLIN)];
-        if poll(&mut arrives, left)? == 0 {
+        if !may_wait() {
             return Ok(None);
         }
+        let mut arrives = [PollFd::new(answer.as_fd(), PollFlags::POLLIN)];
+        match poll(&mut arrives, POLL_INTERVAL_MS) {
+            Ok(0) | Err(Errno::EINTR) => continue,
+            ready => ready?,
+        };
         let mut part = [0; 4096];
         let length = answer.read(&mut part)?;
         message.extend_from_slice(part.get(..length).unwrap_or_default());

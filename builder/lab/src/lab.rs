@@ -5,7 +5,7 @@ use crate::disk::{medium_for, working_copy};
 use crate::gateway::{Forward, Gateway, Host, Ports};
 use crate::hardware::Screen;
 use crate::health::Probe;
-use crate::journal;
+use crate::journal::{self, AgentQuery};
 use crate::machine::{Machine, MachineKind};
 use crate::qemu::{Qemu, QemuExit};
 use crate::spec::{LabNode, LabSpec};
@@ -197,6 +197,24 @@ impl Lab {
         node.asked += 1;
         let answer = match node.qemu {
             Some(_) => journal::ask(&node.machine.journal, node.asked, unit.unwrap_or_default())?,
+            None => None,
+        };
+        answer.ok_or_else(|| silent(name))
+    }
+
+    /// Whether [`Self::ask_agent`] works for this node. Only virtual machines have the port for it.
+    pub fn can_ask_agent(&self, name: &str) -> bool {
+        let at = self.find(name);
+        at.is_ok_and(|at| self.nodes[at].machine.kind.has_journal())
+    }
+
+    /// Returns the output of a node's agent. It needs no ssh server.
+    pub fn ask_agent(&mut self, name: &str, query: AgentQuery<'_>) -> Result<String, AnyError> {
+        let at = self.find(name)?;
+        let node = &mut self.nodes[at];
+        node.asked += 1;
+        let answer = match node.qemu {
+            Some(_) => journal::ask_agent(&node.machine.journal, node.asked, query)?,
             None => None,
         };
         answer.ok_or_else(|| silent(name))

@@ -29,6 +29,7 @@ pub use accel::Accelerator;
 pub use firmware::{FirmwareKeys, MachineFirmware};
 pub use hardware::Hardware;
 pub use health::{Health, Probe};
+pub use journal::AgentQuery;
 pub use lab::Lab;
 pub use machine::{Emulation, Machine, MachineKind};
 pub use profile::Profile;

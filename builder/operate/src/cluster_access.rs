@@ -10,7 +10,7 @@ use imgbuild_engine::output::ssh_addresses;
 use imgbuild_engine::project::request::Request;
 use imgbuild_pki::ClusterSecret;
 
-pub(crate) struct ClusterAccess {
+pub struct ClusterAccess {
     pub(crate) secret: ClusterSecret,
     pub(crate) keys: SshKeys,
     pub(crate) client: EtcdClient,
@@ -22,7 +22,6 @@ impl ClusterAccess {
     /// otherwise to the recipe's addresses. Fails if a requested node was built without
     /// `deploy = true`.
     pub(crate) fn find(request: &Request) -> Result<Self, AnyError> {
-        let recipe = &request.project.recipe;
         if let Some(closed) = request.nodes().iter().find(|node| !node.access.deploy) {
             let error = Failure::Recipe.error(format!(
                 "{} was not built with `deploy = true`, so it cannot be changed while it runs",
@@ -32,12 +31,18 @@ impl ClusterAccess {
                 "set `deploy = true` in [access], lock and build again, and flash the nodes' disks",
             ));
         }
+        Self::open(request)
+    }
+
+    /// Derives the keys and locates the nodes, whether or not they accept deploys.
+    pub fn open(request: &Request) -> Result<Self, AnyError> {
+        let recipe = &request.project.recipe;
         let secret = request
             .secret()
             .read(request.secret_record(), &request.events)?;
         let composer = request.composer(&secret)?;
         ssh_addresses::record(&composer, recipe, &request.out)?;
-        let logins = Logins::new(&composer, recipe, &request.out).into();
+        let logins = Logins::new(recipe, composer.sources(), &request.out).into();
         let credentials = Credentials::of(&composer)?;
         drop(composer);
         Ok(Self {
@@ -51,6 +56,10 @@ impl ClusterAccess {
         })
     }
 
+    pub fn find_node<'a>(&'a self, name: &'a str) -> Result<RemoteNode<'a>, NodeError> {
+        RemoteNode::find(name, &self.addresses, &self.keys)
+    }
+
     /// Returns the request's nodes.
     pub(crate) fn nodes<'a>(
         &'a self,
@@ -58,7 +67,7 @@ impl ClusterAccess {
     ) -> Result<Vec<RemoteNode<'a>>, NodeError> {
         let nodes = request.nodes().into_iter();
         nodes
-            .map(|node| RemoteNode::find(node.name.as_str(), &self.addresses, &self.keys))
+            .map(|node| self.find_node(node.name.as_str()))
             .collect()
     }
 

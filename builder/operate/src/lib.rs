@@ -18,6 +18,7 @@
 //!   [`advice`] derives problems and their remedies.
 //! - [`snapshot`] saves a cluster's data to a file, [`defrag`] reclaims the space of deleted keys.
 //! - [`node`] changes a node over ssh, [`updates`] shows and pauses the updates that nodes install on their own.
+//! - [`data_loss`] warns about the data in RAM that a reboot would lose.
 //! - [`node_access`] reads a node's journal, and lets people log in.
 //! - [`rollout`] is the loop that changes one node at a time, and only while the others are healthy.
 //! - [`maintenance_lock`] ensures that only one process takes members out of service.
@@ -29,7 +30,8 @@ pub mod addresses;
 pub mod advice;
 pub mod api;
 mod backup;
-mod cluster_access;
+pub mod cluster_access;
+pub mod data_loss;
 pub mod defrag;
 pub mod deploy;
 mod downgrade;

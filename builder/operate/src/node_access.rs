@@ -1,12 +1,11 @@
 //! Access to a single running node, for `imgbuild logs` and `imgbuild ssh`. It needs no build, no
-//! etcd and no lock on the node.
+//! etcd, no CA and no lock on the node.
 
 use crate::access::ClusterKeys;
 use crate::addresses::{self, LocalCluster};
 use crate::node::{LogQuery, LogSink, LogSource, NodeError, Refusal, RemoteNode, SshKeys};
 use imgbuild_base::{AnyError, Events, Failure};
 use imgbuild_engine::project::Project;
-use imgbuild_engine::project::authority::AuthorityFiles;
 use imgbuild_engine::project::request::node_index;
 use imgbuild_engine::project::secret::SecretOptions;
 use imgbuild_recipe::resolved::Node;
@@ -34,7 +33,6 @@ impl<'a> NodeAccess<'a> {
         name: &str,
         out: &Path,
         secret: &SecretOptions,
-        authority: &AuthorityFiles,
         events: &Events,
     ) -> Result<Self, AnyError> {
         let node = &project.recipe.nodes[node_index(&project.recipe, name)?];
@@ -50,7 +48,7 @@ impl<'a> NodeAccess<'a> {
         let hint = "pass it with --secret FILE. Without it, use ssh directly, with the host keys in a \
                     build's admin/ssh_known_hosts";
         let cluster = ClusterKeys::read(project, out, secret, hint, events)?;
-        let keys = cluster.ssh(&cluster.composer(authority)?, out)?;
+        let keys = cluster.ssh(out)?;
         Ok(Self {
             node,
             address: addresses.ssh(name),

@@ -61,7 +61,7 @@ pub use find::relations::bases;
 pub use find::source::{RecipeOrigin, RecipeSource};
 pub use find::{FindRecipeError, ambiguity_warning, builtin, find, foreign, list, same_cluster};
 pub use keys::RECIPE;
-pub use load::{LoadedRecipe, load, managed_path};
+pub use load::{LoadedRecipe, can_persist, load, managed_path};
 pub use lock::defaults::LockedDefaults;
 pub use lock::former_defaults::SRV_KEY;
 pub use lock::inputs::{InputDifference, LockInputs};

@@ -72,6 +72,7 @@ const COMPILED_IN: &[(&str, &[u8])] = compiled_in![
     "base/usr/bin/kill",
     "base/usr/lib/imgbuild/agent",
     "base/usr/lib/imgbuild/agent.d/common",
+    "base/usr/lib/imgbuild/agent.d/data-in-ram",
     "base/usr/lib/imgbuild/agent.d/delta",
     "base/usr/lib/imgbuild/agent.d/entries",
     "base/usr/lib/imgbuild/agent.d/etcd-data",

@@ -1,8 +1,10 @@
 //! `run --until healthy` on a cluster that never becomes healthy. The node's own failure report is
 //! covered by `tests/more/boots/deploy.rs`, which deploys a broken etcd.
 
+use crate::support::fixtures::inputs::assert_says;
 use crate::support::vm::boot_slots;
-use crate::support::{any_image, build, imgbuild, must, must_fail, scratch, variant};
+use crate::support::{any_image, build, imgbuild, must, must_fail, scratch, tool, variant};
+use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 use std::process::Stdio;
 
@@ -27,6 +29,45 @@ fn stops_waiting_when_etcd_cannot_start() {
         "{output}"
     );
     assert!(out.path().join("consoles/etcd-0.log").exists());
+}
+
+/// The recipe has no `access.deploy`.
+#[test]
+fn failed_check_and_unit_keep_the_cluster_unhealthy() {
+    let _turn = boot_slots::machine();
+    let (dir, out) = (scratch(), scratch());
+    let recipe = variant(dir.path(), "vm-1node", "checked", |text| {
+        format!(
+            "{text}\nchecks = ['echo no answer; false']\n[[unit]]\nname = 'app.service'\n\
+             wanted_by = ['multi-user.target']\n\
+             content = \"[Service]\\nExecStart=sh -c 'echo no database; exit 1'\"\n"
+        )
+    });
+    let mut run = imgbuild();
+    run.arg("run").arg(recipe).arg("--out").arg(out.path());
+    run.args(["--until", "healthy", "--", "touch"])
+        .arg(dir.path().join("ran"));
+    let mut child = run
+        .stdin(Stdio::null())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let mut lines = BufReader::new(child.stderr.take().unwrap())
+        .lines()
+        .map(Result::unwrap);
+    assert!(lines.any(|line| line.contains("waiting for etcd-0: check failed")));
+    // This ends the wait as the timeout would, whatever the speed of the host.
+    tool("kill", &["-INT", &child.id().to_string()]);
+    let error = lines.collect::<Vec<_>>().join("\n");
+    assert_eq!(child.wait().unwrap().code(), Some(9), "{error}");
+    let reasons = [
+        "check failed: echo",
+        "  no answer",
+        "app.service has failed",
+        "  no database",
+    ];
+    assert_says(&error, &reasons);
+    assert!(!dir.path().join("ran").exists());
 }
 
 #[test]

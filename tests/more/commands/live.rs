@@ -1,7 +1,9 @@
 //! Plans of changes without a reboot, and what `renew` leaves alone. These nodes have no systemd;
 //! the boot `deploy` shows that units follow the plan.
 
-use crate::support::fixtures::inputs::{assert_says, first_nodes, keep_few_modules, recipe_copy};
+use crate::support::fixtures::inputs::{
+    assert_says, first_nodes, keep_few_modules, recipe_copy, replace_in,
+};
 use crate::support::nodes::first_year::done;
 use crate::support::nodes::namespaces::Machines;
 use crate::support::{build, must, must_fail, repository, run, scratch};
@@ -197,6 +199,9 @@ fn renew_leaves_edits_to_deploy() {
     assert_eq!(files(), "600\npem 2note 2");
     assert_says(&site.sh("cat /etc/hosts"), &["worker"]);
     assert_eq!(site.sh("cat /proc/sys/kernel/random/boot_id"), boot);
+    // Without the worker, which is not running.
+    site.edit(&edits[..3]);
+    assert_reports_data_in_ram(&site);
 
     // The last release's agent reports no modes, and cannot switch.
     let released = repository().join("tests/released/5ac7da5f/node/.");
@@ -211,4 +216,44 @@ fn renew_leaves_edits_to_deploy() {
     renew();
     assert_eq!(files(), "600\npem 2note 2");
     assert_says(&site.plan()["reboot_causes"].to_string(), &["too old"]);
+}
+
+/// Expects a node on which deploys have replaced /etc/app.conf and other files.
+fn assert_reports_data_in_ram(site: &Site) {
+    let reported = || {
+        let node = done(&mut site.nodes.imgbuild("status"));
+        let all = node["data_in_ram"].as_array().unwrap().iter();
+        let all = all.map(|data| format!("{} {}", data["path"].as_str().unwrap(), data["size"]));
+        all.collect::<Vec<_>>()
+    };
+    assert_eq!(reported(), [""; 0]);
+    site.sh(
+        "mkdir -p /opt/app/data /opt/empty /opt/cache; head -c 3M /dev/zero >/opt/app/data/db; \
+         : >/opt/empty/lock; echo 1 >/opt/cache/1.tmp; echo 1 >/tmp/1; echo 1 >/var/1; \
+         echo 1 >'/etc/a\nfile 1 b'; sleep 1; echo 1 >>/etc/app.conf",
+    );
+    let mut expected = vec![
+        "/opt/app 3145728",
+        "/etc/a?file 1 b 4096",
+        "/etc/app.conf 4096",
+        "/opt/cache 4096",
+    ];
+    assert_eq!(reported(), expected);
+
+    replace_in(
+        &site.recipe,
+        "[image]\n",
+        "[image]\ndisposable = ['/opt/*.tmp']\n",
+    );
+    expected.pop();
+    assert_eq!(reported(), expected);
+    let warning = [
+        "etcd-0 has data in RAM",
+        "/opt/app (3 MiB, such as data/db)",
+        "`persist = true`",
+    ];
+    assert_says(&must(&mut site.nodes.imgbuild("status")), &warning);
+    let plan = |line| String::from_utf8(run(&mut site.nodes.imgbuild(line)).stderr).unwrap();
+    assert!(!plan("deploy --dry-run").contains(warning[0]));
+    assert_says(&plan("deploy --dry-run --reboot"), &warning);
 }

@@ -31,6 +31,8 @@ fn reads_logs_and_logs_in() {
 
     start_journald(&nodes);
     filters_and_escapes_entries(&nodes);
+    // A CA of the user's may be kept elsewhere.
+    must(&mut logs(&nodes, "--ca-cert absent.crt"));
     follows_until_killed(&nodes);
     logs_in_with_the_persons_key(&nodes, &key);
     reads_the_previous_boot(&nodes);
@@ -46,6 +48,13 @@ fn rejects_invalid_arguments() {
         ("logs vm-3node etcd-9", 3, "the nodes are etcd-0"),
         ("logs vm-3node etcd-9 a\nb", 2, "expected a unit name"),
         ("ssh vm-3node @etcd-9", 2, "USER@NODE"),
+        ("show vm-3node -- etcd-0", 2, "without `--`"),
+        ("run vm-3node -- true", 2, "--until"),
+        (
+            "run vm-3node etcd-0 --until healthy -- ./test",
+            2,
+            "not an executable program",
+        ),
         ("run vm-3node --forward 80", 2, "LOCAL:NODE:PORT"),
         ("run vm-3node --forward etcd-0:0", 2, "from 1 to 65535"),
         (

@@ -158,6 +158,13 @@ impl Containers {
         eventually("a healthy cluster", || output(&mut self.imgbuild("status")));
     }
 
+    /// Asserts that no node has written data that a reboot would lose.
+    #[track_caller]
+    pub fn assert_no_data_in_ram(&self) {
+        let status = eventually("a healthy cluster", || output(&mut self.imgbuild("status")));
+        assert!(!status.contains("data in RAM"), "{status}");
+    }
+
     #[track_caller]
     fn pid(&self, node: &str) -> String {
         eventually("a running node", || read_pid(&self.dir.path().join(node)))

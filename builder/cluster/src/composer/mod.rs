@@ -344,6 +344,10 @@ impl<'a> Composer<'a> {
         Sshd::read(node, &self.masked(Scope::Node(node)))
     }
 
+    pub const fn sources(&self) -> &RecipeFiles {
+        self.sources
+    }
+
     fn ssh_port(&self, node: &Node) -> Option<u16> {
         self.sshd(node).ok()??.unusual_port()
     }

@@ -10,12 +10,14 @@ mod parse;
 
 pub use listen::DEFAULT_PORT;
 
-use crate::ComposeNodeError;
 use crate::contents::Contents;
 use crate::layer::{LayerTree, Owner};
 use crate::lower_layers::LowerLayers;
+use crate::render::context::Scope;
 use crate::template::{Template, overlay};
+use crate::{ComposeNodeError, RecipeFiles};
 use imgbuild_base::Kind;
+use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::Node;
 use minijinja::context;
 use parse::{Files, Setting};
@@ -123,6 +125,12 @@ pub struct Sshd<'a> {
 }
 
 impl<'a> Sshd<'a> {
+    /// Reads the configuration without the cluster's secret or CA. Returns `None` if the node has no ssh server, or
+    /// if the configuration has errors, which only a build reports.
+    pub fn find(recipe: &Recipe, sources: &RecipeFiles, node: &'a Node) -> Option<Self> {
+        Self::read(node, &Contents::masked(sources, recipe, Scope::Node(node))).ok()?
+    }
+
     /// Reads and checks the configuration. Returns `None` if `[access]` needs no ssh server.
     pub(crate) fn read(
         node: &'a Node,

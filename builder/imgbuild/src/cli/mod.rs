@@ -162,8 +162,9 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
             // `run` boots raw images, whatever other formats are requested.
             request.formats.insert(Format::Img);
             run::check(&args, &request)?;
+            run::check_program(&args.test)?;
             let built = imgbuild_engine::build::build(&request)?;
-            run::run(terminal, &args, &request, &built)
+            run::run(terminal, &global, &args, &request, &built)
         }
         CliCommand::Secret(command) => secret::secret(terminal, &command),
         CliCommand::Status(args) => status::status(terminal, &global, &args),

@@ -123,6 +123,5 @@ fn find<'a>(
 ) -> Result<NodeAccess<'a>> {
     let out = args.out.clone().unwrap_or_else(|| project.out_path());
     let secret = args.keys.opening.options(args.keys.secret.as_ref());
-    let authority = args.keys.authority.files();
-    NodeAccess::find(project, node, &out, &secret, &authority, &terminal.events())
+    NodeAccess::find(project, node, &out, &secret, &terminal.events())
 }

@@ -28,6 +28,8 @@ pub(crate) struct ClusterConnection {
     keys: Option<SshKeys>,
     /// The nodes that do not accept those keys, because `access.deploy` is off.
     closed: Vec<String>,
+    /// The recipe's `image.disposable`.
+    disposable: Vec<String>,
 }
 
 impl ClusterConnection {
@@ -85,6 +87,7 @@ impl ClusterConnection {
             all,
             keys,
             closed: closed.map(|node| node.name.to_string()).collect(),
+            disposable: project.recipe.disposable.clone(),
         })
     }
 
@@ -101,7 +104,9 @@ impl ClusterConnection {
     /// Queries the state of each node that is accessible over ssh.
     pub(crate) fn nodes(&self) -> BTreeMap<String, Result<NodeState, String>> {
         let keys = self.keys.as_ref();
-        let mut answers = keys.map_or_else(BTreeMap::new, |keys| node::healths(&self.all, keys));
+        let mut answers = keys.map_or_else(BTreeMap::new, |keys| {
+            node::healths(&self.all, keys, &self.disposable)
+        });
         answers.retain(|name, answer| answer.is_ok() || !self.closed.contains(name));
         answers
     }

@@ -8,12 +8,12 @@ use crate::terminal::Terminal;
 use imgbuild_base::Failure;
 use imgbuild_engine::project::expiry::OnExpiry;
 use imgbuild_engine::project::request::Request;
-use imgbuild_operate::{reboot, shutdown};
+use imgbuild_operate::{data_loss, reboot, shutdown};
 
 pub(crate) fn reboot(terminal: &Terminal, global: &GlobalArgs, args: &PowerArgs) -> Result<()> {
     let request = select_nodes(terminal, global, args)?;
     let which = args.node.as_deref().unwrap_or("all nodes, one at a time");
-    confirm(terminal, args, &format!("reboot {which}"))?;
+    confirm(terminal, &request, args, &format!("reboot {which}"))?;
     let nodes = reboot::run(&request, &args.options())?;
     terminal.summary(&format!("rebooted {}", nodes.join(", ")));
     terminal.message(&Message::Reboot(PoweredNodes { nodes }));
@@ -27,10 +27,15 @@ pub(crate) fn shutdown(
 ) -> Result<()> {
     let request = select_nodes(terminal, global, &args.power)?;
     let nodes = if let Some(node) = &args.power.node {
-        confirm(terminal, &args.power, &format!("power off {node}"))?;
+        confirm(
+            terminal,
+            &request,
+            &args.power,
+            &format!("power off {node}"),
+        )?;
         shutdown::node(&request, &args.power.options())?
     } else {
-        confirm_name(terminal, args, request.project.recipe.cluster.name.as_str())?;
+        confirm_name(terminal, &request, args)?;
         shutdown::cluster(&request)?
     };
     terminal.summary(&format!("shut down {}", nodes.join(", ")));
@@ -48,7 +53,10 @@ fn select_nodes(terminal: &Terminal, global: &GlobalArgs, args: &PowerArgs) -> R
     )
 }
 
-fn confirm(terminal: &Terminal, args: &PowerArgs, action: &str) -> Result<()> {
+fn confirm(terminal: &Terminal, request: &Request, args: &PowerArgs, action: &str) -> Result<()> {
+    if args.yes || terminal.can_ask() {
+        data_loss::warn_about_request(request)?;
+    }
     let question = format!("This will {action}. Continue? [y/N] ");
     if args.yes || matches!(&*ask(terminal, &question)?.to_lowercase(), "y" | "yes") {
         return Ok(());
@@ -57,7 +65,15 @@ fn confirm(terminal: &Terminal, args: &PowerArgs, action: &str) -> Result<()> {
     Err(error.hint("to confirm, pass --yes"))
 }
 
-fn confirm_name(terminal: &Terminal, args: &ShutdownArgs, name: &str) -> Result<()> {
+fn confirm_name(terminal: &Terminal, request: &Request, args: &ShutdownArgs) -> Result<()> {
+    let name = request.project.recipe.cluster.name.as_str();
+    if args
+        .confirm
+        .as_ref()
+        .map_or(terminal.can_ask(), |answer| answer == name)
+    {
+        data_loss::warn_about_request(request)?;
+    }
     let question =
         format!("This powers off all nodes. To continue, type the cluster's name ({name}): ");
     let answer = args.confirm.clone();

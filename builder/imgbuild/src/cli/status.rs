@@ -355,6 +355,7 @@ fn node((name, answer): (&String, &Result<NodeState, String>)) -> Option<message
         off_site_snapshot: state.snapshots.off_site.map(snapshot),
         failed: state.failed.iter().cloned().collect(),
         problems: problems.collect(),
+        data_in_ram: state.data_in_ram.iter().map(Into::into).collect(),
     })
 }
 

@@ -137,6 +137,26 @@ pub(crate) struct NodeState {
     pub(crate) failed: Vec<String>,
     /// Everything that is wrong with the node.
     pub(crate) problems: Vec<NodeProblem>,
+    /// The files that a reboot would lose, the largest first.
+    pub(crate) data_in_ram: Vec<DataInRam>,
+}
+
+/// A directory or file that was written to a node's root, which is in RAM.
+#[derive(Debug, PartialEq, Serialize, JsonSchema)]
+pub(crate) struct DataInRam {
+    /// Absolute.
+    pub(crate) path: String,
+    /// The memory that it takes, in bytes.
+    pub(crate) size: u64,
+}
+
+impl From<&imgbuild_operate::node::DataInRam> for DataInRam {
+    fn from(data: &imgbuild_operate::node::DataInRam) -> Self {
+        Self {
+            path: data.path.clone(),
+            size: data.size.get(),
+        }
+    }
 }
 
 /// A problem of a node.

@@ -9,9 +9,9 @@ pub use finding::{Advice, ExpectedCluster, Urgency};
 pub(crate) use space::check_sizes;
 
 use crate::api::{AlarmKind, MemberId};
-use crate::kept_files;
 use crate::node::{FirstBoot, NodeState, PROTOCOL_VERSION, Problem, ProblemKind};
 use crate::survey::{MemberStatus, Survey, SurveyedMember};
+use crate::{data_loss, kept_files};
 use imgbuild_base::ByteSize;
 use std::collections::BTreeSet;
 
@@ -289,6 +289,9 @@ fn node(name: &str, state: &NodeState, recipe: &str, all: &mut Vec<Advice>) {
     }
     if let Some(finding) = kept_files::describe(name, state) {
         add(finding, kept_files::REMEDY.to_owned());
+    }
+    if let Some((finding, remedy)) = data_loss::describe(name, &state.data_in_ram) {
+        add(finding, remedy);
     }
     let snapshots = &state.snapshots;
     for (place, last) in [("local", snapshots.local), ("off-site", snapshots.off_site)] {

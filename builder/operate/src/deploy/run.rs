@@ -6,11 +6,11 @@ use super::plan::DeployPlanner;
 use super::rollout::{DeployRollout, RolloutRecorder, refuse_new_pi_kernel};
 use super::{DeployGoal, DeployOptions, DeployScope, NodePlan, check_versions, doubts, space};
 use crate::cluster_access::ClusterAccess;
-use crate::defrag;
 use crate::node::{FIRST_BOOT_TIMEOUT, NodeError, ask_each};
 use crate::rollout::{Ending, RolloutProgress};
-use crate::stage::{DeployReport, NodeReport, Report, Stage};
+use crate::stage::{DeployReport, Effect, NodeReport, Report, Stage};
 use crate::survey::Survey;
+use crate::{data_loss, defrag};
 use imgbuild_base::{AnyError, Digest, Events, Failure};
 use imgbuild_cluster::admin;
 use imgbuild_cluster::config::JoinMode;
@@ -153,6 +153,11 @@ pub(crate) fn change_nodes(
     let (mut nodes, doubts) = describe_plans(request, options.goal, &planned, &survey);
     report(Stage::Planned(&nodes));
     doubts.iter().for_each(|doubt| events.warn(doubt));
+    let rebooting = planned
+        .iter()
+        .filter(|plan| plan.changes.effect == Effect::Restart);
+    let rebooting: Vec<_> = rebooting.map(|plan| plan.node).collect();
+    data_loss::warn_about_nodes(request, &rebooting);
     let uploads = planned.iter().filter_map(|plan| plan.upload.as_ref());
     space::check(uploads.map(|upload| &upload.placement))?;
     if !options.dry_run {

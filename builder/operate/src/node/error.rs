@@ -175,7 +175,7 @@ impl NodeError {
     }
 
     /// Returns the cause of the error, without the node's name.
-    pub(crate) fn reason(&self) -> String {
+    pub fn reason(&self) -> String {
         match self {
             Self::Unreachable { message, .. } | Self::Refused { message, .. } => message.clone(),
             other => with_causes(other),

@@ -1,6 +1,7 @@
 //! Requests about a node's health, and those around a restart.
 
 use super::RemoteNode;
+use super::data_in_ram::DataInRam;
 use super::error::{Hook, NodeError};
 use super::problem::{Problem, ProblemKind};
 use std::io::{self, Read as _};
@@ -65,6 +66,16 @@ impl RemoteNode<'_> {
             let why = format!("cannot query its health: {}", error.reason());
             vec![Problem::new(ProblemKind::Unchecked, why)]
         })
+    }
+
+    /// Returns the files that a reboot would lose, or none if the agent is too old. It needs an earlier
+    /// query, which finds the user name.
+    pub fn find_data_in_ram(&self, disposable: &[String]) -> Result<Vec<DataInRam>, NodeError> {
+        let input = DataInRam::format_request(disposable);
+        match self.send(DataInRam::ACTION, &mut input.as_bytes(), None) {
+            Err(error) if error.is_unknown() => Ok(Vec::new()),
+            answer => Ok(DataInRam::parse_list(&answer?)),
+        }
     }
 
     /// Records the problems that the node has before a change. Returns the record, which may be

@@ -1,7 +1,8 @@
 //! Finds the address and user name with which a node accepts the deploy key. Both depend on the
 //! generation that it runs, so they can change in the middle of a deploy, and again in a rollback.
 
-use imgbuild_cluster::{Composer, sshd};
+use imgbuild_cluster::RecipeFiles;
+use imgbuild_cluster::sshd::{self, Sshd};
 use imgbuild_engine::output::ssh_addresses;
 use imgbuild_recipe::Recipe;
 use std::collections::BTreeMap;
@@ -46,16 +47,16 @@ impl NodeLogins {
 
 impl Logins {
     /// Collects the logins of the recipe, and of earlier builds into `out`.
-    pub(crate) fn new(composer: &Composer<'_>, recipe: &Recipe, out: &Path) -> Self {
+    pub(crate) fn new(recipe: &Recipe, sources: &RecipeFiles, out: &Path) -> Self {
         let nodes = recipe.nodes.iter().map(|node| {
-            let server = composer.sshd(node).ok().flatten();
-            let user = if server.is_some_and(|server| server.is_configured()) {
+            let server = Sshd::find(recipe, sources, node);
+            let user = if server.as_ref().is_some_and(Sshd::is_configured) {
                 sshd::DEPLOY_USER
             } else {
                 ROOT
             };
             let logins = NodeLogins {
-                addresses: ssh_addresses::candidates(composer, node, out),
+                addresses: ssh_addresses::candidates(server.as_ref(), node, out),
                 found: Mutex::new(Found {
                     user,
                     address: None,

@@ -1,6 +1,7 @@
 //! The client for a node's agent (`overlays/base/usr/lib/imgbuild/agent`), which is the deploy
 //! key's forced ssh command.
 
+mod data_in_ram;
 mod entries;
 mod error;
 mod generation;
@@ -21,6 +22,7 @@ mod space;
 mod state;
 mod switch;
 
+pub use data_in_ram::DataInRam;
 pub(crate) use entries::Content;
 pub use entries::LayerEntries;
 pub use error::{Hook, NodeError};

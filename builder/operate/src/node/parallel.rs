@@ -1,6 +1,6 @@
 //! Queries several nodes at once.
 
-use super::{NodeError, NodeState, RemoteNode, SshKeys};
+use super::{NodeError, NodeState, Problem, ProblemKind, RemoteNode, SshKeys};
 use crate::addresses::Addresses;
 use std::collections::BTreeMap;
 use std::panic::resume_unwind;
@@ -19,15 +19,23 @@ pub(crate) fn ask_each<'a, N: Sync, T: Send>(
     })
 }
 
-/// Returns each node's state with its problems, or the reason why it does not respond.
+/// Returns each node's state with its problems and its data in RAM, or the reason why it does not respond.
 pub fn healths(
     addresses: &Addresses,
     keys: &SshKeys,
+    disposable: &[String],
 ) -> BTreeMap<String, Result<NodeState, String>> {
     let health = |name: &str| -> Result<NodeState, NodeError> {
         let node = RemoteNode::find(name, addresses, keys)?;
         let mut state = node.health()?;
         state.problems = node.problems_or_failure();
+        match node.find_data_in_ram(disposable) {
+            Ok(found) => state.data_in_ram = found,
+            Err(error) => {
+                let why = format!("cannot look for data in RAM: {}", error.reason());
+                state.problems.push(Problem::new(ProblemKind::System, why));
+            }
+        }
         Ok(state)
     };
     let names: Vec<String> = addresses.nodes().map(str::to_owned).collect();

@@ -59,7 +59,7 @@ pub struct Problem {
 }
 
 impl Problem {
-    pub(crate) fn new(kind: ProblemKind, subject: impl Into<String>) -> Self {
+    pub fn new(kind: ProblemKind, subject: impl Into<String>) -> Self {
         Self {
             kind,
             subject: subject.into(),
@@ -68,7 +68,7 @@ impl Problem {
     }
 
     /// Parses the agent's list. A kind that a later agent adds is a problem too.
-    pub(super) fn parse_list(text: &str) -> Vec<Self> {
+    pub fn parse_list(text: &str) -> Vec<Self> {
         let mut problems: Vec<Self> = Vec::new();
         for (word, rest) in text.lines().filter_map(|line| line.split_once(' ')) {
             match problems.last_mut() {
@@ -94,7 +94,7 @@ impl Problem {
     }
 
     /// Formats the problem with its output below it.
-    pub(crate) fn with_output(&self) -> String {
+    pub fn with_output(&self) -> String {
         let lines = self.output.iter();
         let output: String = lines.map(|it| format!("\n  {}", Untrusted(it))).collect();
         format!("{self}{output}")

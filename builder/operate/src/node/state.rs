@@ -1,5 +1,6 @@
 //! Parses the output of a node's agent.
 
+use super::data_in_ram::DataInRam;
 use super::generation::{FirstBoot, Generation, GenerationState, Loader};
 use super::problem::Problem;
 use super::protection::Protection;
@@ -53,6 +54,8 @@ pub struct NodeState {
     pub in_rollout: bool,
     /// Only [`super::healths`] asks for them, because that runs the recipe's checks.
     pub problems: Vec<Problem>,
+    /// Only [`super::healths`] asks for it.
+    pub data_in_ram: Vec<DataInRam>,
     pub kernel: String,
     /// Free bytes on the boot partition.
     pub free: u64,

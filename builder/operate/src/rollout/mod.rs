@@ -9,6 +9,7 @@ mod wait;
 pub(crate) use change::{Change, Impact, RolloutContext};
 pub use change::{ClientOrder, RolloutOptions};
 pub(crate) use progress::{Ending, RolloutProgress};
+pub use wait::SETTLE_TIME;
 
 use crate::leadership::move_leader;
 use crate::maintenance_lock::{MaintenanceLock, MaintenanceLockError};

@@ -15,7 +15,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// Time between the two good answers that a node must give. A service that crashes soon after its
 /// start passes only one.
-const SETTLE_TIME: Duration = Duration::from_secs(15);
+pub const SETTLE_TIME: Duration = Duration::from_secs(15);
 /// Extra time on top of the trial: for the boot up to the initramfs, where the trial starts, and
 /// for ssh to return after a rollback.
 const REBOOT_MARGIN: Duration = Duration::from_secs(300);

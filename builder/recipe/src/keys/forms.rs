@@ -118,6 +118,12 @@ pub(super) static PATH: TextForm = TextForm {
     example: "/usr/local/bin",
     mend: suggest::path,
 };
+pub(super) static PATH_PATTERN: TextForm = TextForm {
+    what: "absolute path or pattern",
+    pattern: "^/.+$",
+    example: "/opt/app/*.pid",
+    mend: suggest::path,
+};
 pub(super) static COMPACTION: TextForm = TextForm {
     what: "`off`, age or number",
     pattern: "^(off|[1-9][0-9]*(h|m| revisions))$",

@@ -2,10 +2,10 @@
 
 use super::forms::{
     BESIDE, CONFIG_LINE, DEBCONF_ANSWER, DEBCONF_QUESTION, DISK, KERNEL_PACKAGE, MIRROR,
-    PACKAGE_REQUEST, SIZE as SIZE_FORM, TIME_ZONE,
+    PACKAGE_REQUEST, PATH_PATTERN, SIZE as SIZE_FORM, TIME_ZONE,
 };
 use crate::checker::{Between, Flag, Key, ListOf, Located, OneOf, Optional, Pair, Required};
-use crate::keys::texts::DiskSizeText;
+use crate::keys::texts::{DiskSizeText, PathPattern};
 use crate::keys::words::SecureBootKind;
 use crate::language::{DefaultPerWord, MapSection, Section};
 use crate::resolved::{
@@ -40,6 +40,7 @@ pub(crate) static IMAGE: Section = Section {
         &KERNEL_MODULES.spec,
         &DEBCONF.spec,
         &TIMEZONE.spec,
+        &DISPOSABLE.spec,
         &CONFIG_TXT.spec,
         &MIRRORS.spec,
         &SIZE.spec,
@@ -230,6 +231,16 @@ pub(crate) static TIMEZONE: Key<TimeZone, Optional> = Key::optional(
      Certificates and etcd do not depend on it.",
 )
 .aka(&["time_zone", "tz", "localtime"]);
+
+pub(crate) static DISPOSABLE: Key<Vec<Located<PathPattern>>, Required> = Key::default(
+    "disposable",
+    &ListOf(&PATH_PATTERN),
+    "[]",
+    "Files and directories that may be lost at a reboot, so that they are not reported as data in \
+     RAM. `*` matches any text. A change needs no deploy.",
+)
+.never_of_nodes("a path has no effect on nodes that do not write to it")
+.aka(&["volatile", "ephemeral"]);
 
 pub(crate) static CONFIG_TXT: Key<Vec<Located<ConfigLine>>, Required> = Key::default(
     "config_txt",

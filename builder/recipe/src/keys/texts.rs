@@ -182,6 +182,21 @@ impl FromStr for FilePath {
     }
 }
 
+/// An absolute path on the node, in which `*` matches any text.
+#[derive(Clone, Debug)]
+pub(crate) struct PathPattern(pub(crate) TreePath);
+
+impl FromStr for PathPattern {
+    type Err = ValueError;
+
+    fn from_str(text: &str) -> Result<Self, ValueError> {
+        let is_valid = text.starts_with('/') && !text.contains(char::is_control);
+        let path = TreePath::new(text).ok().filter(|_| is_valid);
+        path.map(Self)
+            .ok_or_else(|| wrong(text, "an absolute path, with `*` for any text"))
+    }
+}
+
 /// A file next to the recipe or, with a trailing slash, a directory.
 #[derive(Clone, Debug)]
 pub(crate) enum FileOrTree {

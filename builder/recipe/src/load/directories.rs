@@ -7,6 +7,7 @@ use super::selection::Selection;
 use crate::checker::{Located, Reported, Table, mistake};
 use crate::keys::directory as keys;
 use crate::keys::file::NODES;
+use crate::keys::image::DISPOSABLE;
 use crate::resolved::{Account, Directory, Lifetime, Node};
 use imgbuild_base::{NodeName, TreePath};
 
@@ -65,6 +66,17 @@ pub(super) fn read_node(
 ) -> Result<Vec<Directory>, Reported> {
     let all = read_all(tables, accounts, |_| Ok(Selection::All))?;
     Ok(all.into_iter().map(|(directory, _)| directory).collect())
+}
+
+/// Reads `image.disposable`.
+pub(super) fn read_disposable(image: &Table<'_>) -> Result<Vec<String>, Reported> {
+    let paths = image.list(&DISPOSABLE)?.into_iter();
+    Ok(paths.map(|it| it.value.0.absolute()).collect())
+}
+
+/// Whether a `[[directory]]` at `path` may have `persist = true`.
+pub fn can_persist(path: &TreePath) -> bool {
+    refusal(path, true, false).is_none()
 }
 
 fn read_all(

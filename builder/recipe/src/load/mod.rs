@@ -42,6 +42,7 @@ mod units;
 mod updates;
 mod without_etcd;
 
+pub use directories::can_persist;
 pub use files::builders as managed_path;
 
 use crate::checker::{Checker, Reported, Table};
@@ -166,6 +167,7 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
     let image_table = root.section(&keys::IMAGE);
     let image_table = image_table.as_ref().map_err(|&reported| reported);
     let image = image_table.and_then(image::read);
+    let disposable = image_table.and_then(directories::read_disposable);
     let etcd_table = root.section(&keys::ETCD);
     // If the architecture is unknown, skip the architecture-specific restrictions below.
     let machine = image.as_ref().map_or((None, None), |cluster| {
@@ -283,6 +285,7 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
         cluster,
         defaults: checker.defaults().settings(image.board),
         image,
+        disposable: disposable?,
         pki,
         rights: rights?,
         secrets: secrets?,

@@ -90,6 +90,9 @@ pub struct Recipe {
     pub cluster: Cluster,
     /// Image settings common to all nodes.
     pub image: ImageSpec,
+    /// Absolute paths, with `*` for any text, that are not reported as data in RAM.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub disposable: Vec<String>,
     /// The CA and the certificates that are not specific to one node.
     pub pki: Pki,
     /// etcd's users and roles. If `None`, every client certificate has full access.

@@ -20,15 +20,17 @@ mount_root() {
     done <run/booted/layers
     mount --mkdir -t tmpfs -o mode=755 changes "$media/changes"
     mkdir "$media/changes/upper" "$media/changes/work"
+    # Before /usr/bin in the agent's PATH. In the upper directory, it would count as data in RAM.
+    mkdir -p "$media/changes/stand-ins/usr/sbin"
+    printf '#!/bin/sh\nexec sh /run/shared/mount.sh "$@"\n' >"$media/changes/stand-ins/usr/sbin/mount"
+    chmod -R 755 "$media/changes/stand-ins"
+    lower=$media/changes/stand-ins:$lower
     mount -t overlay -o "userxattr,lowerdir=$lower,upperdir=$media/changes/upper,workdir=$media/changes/work" root root
     mount --mkdir --bind boot "$media/boot"
     mount --mkdir --bind root/var "$media/var"
     mount --mkdir --bind "$shared" run/shared
     mount --bind var root/var
     mount --rbind run root/run
-    # Before /usr/bin in the agent's PATH.
-    printf '#!/bin/sh\nexec sh /run/shared/mount.sh "$@"\n' >root/usr/sbin/mount
-    chmod 755 root/usr/sbin/mount
 }
 
 mount_kernel_dirs() {

@@ -73,6 +73,7 @@ power_on() {
     mount --bind changes/run root/run
     mkdir -p root/run/initramfs/boot root/run/sshd root/tmp
     [ "$firmware" != uefi ] || mkdir -p root/sys/firmware/efi
+    mount --mkdir --bind changes/upper root/run/initramfs/changes/upper
     mount --bind boot root/run/initramfs/boot
     mount -o remount,ro,bind root/run/initramfs/boot
     for stand_in in systemctl systemd-run; do

@@ -5,6 +5,7 @@ use super::complete;
 use super::machine::{MachineChoice, MachineParser};
 use super::values::number;
 use clap::Args;
+use std::ffi::OsString;
 use std::path::PathBuf;
 use std::str::FromStr;
 
@@ -95,6 +96,11 @@ pub(crate) struct RunArgs {
     /// Keep the nodes' disks, consoles and sockets here [default: a temporary directory].
     #[arg(long, alias = "work", value_name = "DIR")]
     pub(crate) work_dir: Option<PathBuf>,
+
+    /// A test to run on this machine once the cluster has reached the state of --until. Its exit code
+    /// becomes that of imgbuild.
+    #[arg(last = true, value_name = "COMMAND", requires = "until")]
+    pub(crate) test: Vec<OsString>,
 }
 
 /// A value of `--forward`.
@@ -130,7 +136,7 @@ impl FromStr for ForwardArg {
 /// States `run` can wait for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Until {
-    /// Every member reports healthy over mutual TLS.
+    /// All members serve requests, no unit is failing, and the recipe's checks pass.
     Healthy,
 }
 

@@ -73,7 +73,7 @@ pub(super) const EXAMPLES: &[(&str, &str, &str)] = &[
     (
         "run",
         "Test them in a pipeline",
-        "imgbuild run home --until healthy",
+        "imgbuild run home --until healthy -- ./test.sh",
     ),
     (
         "run",

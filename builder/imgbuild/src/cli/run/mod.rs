@@ -3,14 +3,17 @@
 mod actions;
 mod clients;
 mod control;
+mod health;
 mod machines;
 mod page;
 mod states;
+mod user_test;
 mod view;
 
 pub(super) use machines::check;
+pub(super) use user_test::check_program;
 
-use super::args::{RunArgs, Until};
+use super::args::{GlobalArgs, RunArgs, Until};
 use crate::failure::Result;
 use crate::interrupt;
 use crate::messages::Message;
@@ -18,6 +21,7 @@ use crate::messages::program;
 use crate::terminal::Terminal;
 use actions::{CONSOLES, act};
 use control::PendingCommand;
+use health::{HealthMonitor, Verdict};
 use imgbuild_base::{AnyError, Failure, counted, quoted};
 use imgbuild_engine::built::Built;
 use imgbuild_engine::project::Project;
@@ -25,93 +29,202 @@ use imgbuild_engine::project::request::Request;
 use imgbuild_lab::{Lab, NodeStatus};
 use imgbuild_operate::addresses::LocalCluster;
 use page::LabPage;
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
+use user_test::UserTest;
 use view::View;
 
 /// Polling interval for the nodes' status.
 const POLL_INTERVAL: Duration = Duration::from_millis(1000);
 
 /// Boots the images, shows their progress and handles commands, until Ctrl-C, `quit`, or the
-/// `--until` state is reached.
+/// `--until` state is reached and the user's test has ended.
 pub(super) fn run(
     terminal: &Terminal,
+    global: &GlobalArgs,
     args: &RunArgs,
     request: &Request,
     built: &Built,
 ) -> Result<()> {
+    match run_cluster(terminal, global, args, request, built)? {
+        0 => Ok(()),
+        code if global.json => Err(Failure::Cluster.error(format!("the test exited with {code}"))),
+        // The machines have been stopped, and their files removed.
+        code => std::process::exit(code),
+    }
+}
+
+/// Returns the exit code of the user's test, or 0 if there is none.
+fn run_cluster(
+    terminal: &Terminal,
+    global: &GlobalArgs,
+    args: &RunArgs,
+    request: &Request,
+    built: &Built,
+) -> Result<i32> {
     interrupt::defer_interrupts();
     let scratch = tempfile::Builder::new().prefix("imgbuild-").tempdir()?;
     let work = args
         .work_dir
         .clone()
         .unwrap_or_else(|| scratch.path().to_owned());
-    let spec = machines::spec(args, request, built, work)?;
-    let mut lab = Lab::prepare(spec).map_err(failed)?;
-    let names: Vec<String> = lab.names().map(ToString::to_string).collect();
-    for name in names.iter().filter(|name| !args.powered_off.contains(name)) {
-        lab.start(name).map_err(failed)?;
+    let lab = Lab::prepare(machines::spec(args, request, built, work)?).map_err(failed)?;
+    let mut cluster = RunningCluster::start(terminal, args, built, lab)?;
+    if args.until != Some(Until::Healthy) {
+        return cluster.serve_until_quit().map(|()| 0);
     }
-    let accelerator = lab.accelerator().qemu();
-    terminal.events().note(format!(
-        "{} started in QEMU ({accelerator})",
-        counted(names.len(), "node")
-    ));
-    let mut view = View::new(terminal, built);
-    view.print_ssh_commands(&lab.status());
-    view.print_forwards(&lab.status());
-    let told = publish_addresses(built, &lab.status())?;
-    let (sender, commands) = channel();
-    control::read_input(sender.clone());
-    let page = LabPage::serve(built, &lab.status(), sender, told.is_some());
-    let mut page = page?;
-    if args.web {
-        terminal
-            .events()
-            .note(format!("to watch and control it: {}", page.address()));
+    let mut health = HealthMonitor::new(request, &cluster.lab)?;
+    cluster.wait_until_healthy(&mut health, Duration::from_secs(args.timeout))?;
+    let code = match args.test.split_first() {
+        Some((program, arguments)) => {
+            cluster.view.freeze();
+            cluster.serve_test(&mut UserTest::start(program, arguments, global.json)?)?
+        }
+        None => 0,
+    };
+    let status = cluster.refresh()?;
+    health.warn_about_data(&mut cluster.lab, &status);
+    Ok(code)
+}
+
+/// The machines, and everything that shows or controls them.
+struct RunningCluster<'a> {
+    terminal: &'a Terminal,
+    built: &'a Built,
+    page: LabPage,
+    _addresses: Option<LocalCluster>,
+    view: View,
+    commands: Receiver<PendingCommand>,
+    lab: Lab,
+    started: Instant,
+}
+
+impl<'a> RunningCluster<'a> {
+    fn start(
+        terminal: &'a Terminal,
+        args: &RunArgs,
+        built: &'a Built,
+        mut lab: Lab,
+    ) -> Result<Self> {
+        let names: Vec<String> = lab.names().map(ToString::to_string).collect();
+        for name in names.iter().filter(|name| !args.powered_off.contains(name)) {
+            lab.start(name).map_err(failed)?;
+        }
+        let accelerator = lab.accelerator().qemu();
+        terminal.events().note(format!(
+            "{} started in QEMU ({accelerator})",
+            counted(names.len(), "node")
+        ));
+        let view = View::new(terminal, built);
+        view.print_ssh_commands(&lab.status());
+        view.print_forwards(&lab.status());
+        let addresses = publish_addresses(built, &lab.status())?;
+        let (sender, commands) = channel();
+        // A test inherits standard input.
+        if args.test.is_empty() {
+            control::read_input(sender.clone());
+        }
+        let page = LabPage::serve(built, &lab.status(), sender, addresses.is_some())?;
+        if args.web {
+            terminal
+                .events()
+                .note(format!("to watch and control it: {}", page.address()));
+        }
+        Ok(Self {
+            terminal,
+            built,
+            page,
+            _addresses: addresses,
+            view,
+            commands,
+            lab,
+            started: Instant::now(),
+        })
     }
-    let started = Instant::now();
-    let deadline = started + Duration::from_secs(args.timeout);
-    loop {
-        lab.reap_and_update().map_err(failed)?;
-        let status = lab.status();
-        view.show(&status, started.elapsed());
-        page.show(&lab, &status, started.elapsed());
-        if args.until == Some(Until::Healthy) {
-            if states::all_healthy(&status) {
+
+    /// Restarts the machines that have rebooted, and updates the web page.
+    fn refresh(&mut self) -> Result<Vec<NodeStatus>> {
+        self.lab.reap_and_update().map_err(failed)?;
+        let status = self.lab.status();
+        self.page.show(&self.lab, &status, self.started.elapsed());
+        Ok(status)
+    }
+
+    /// Waits for the next poll, or for a command and runs it. Breaks on `quit` and Ctrl-C.
+    fn serve_command(&mut self) -> ControlFlow<()> {
+        match wait(&self.commands) {
+            Next::Look => {}
+            Next::Quit => return ControlFlow::Break(()),
+            Next::Act(asked) => {
+                let answer = act(&mut self.lab, self.built, &asked.line);
+                asked.answer(self.terminal, answer);
+            }
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn serve_until_quit(&mut self) -> Result<()> {
+        loop {
+            let status = self.refresh()?;
+            self.view.show(&status, self.started.elapsed());
+            self.view
+                .announce_if_healthy(&status, self.started.elapsed());
+            if self.terminal.is_stdout_closed() || self.serve_command().is_break() {
+                return Ok(());
+            }
+        }
+    }
+
+    fn wait_until_healthy(
+        &mut self,
+        health: &mut HealthMonitor<'_>,
+        timeout: Duration,
+    ) -> Result<()> {
+        loop {
+            let status = self.refresh()?;
+            self.view.show(&status, self.started.elapsed());
+            let verdict = health.poll(&mut self.lab, &status);
+            if verdict == Verdict::Healthy {
+                self.view.announce(&status, self.started.elapsed());
                 return Ok(());
             }
             if let Some(reason) = states::failure(&status) {
-                let consoles = keep_consoles(&lab, &built.out)?;
+                let consoles = quoted(keep_consoles(&self.lab, &self.built.out)?);
                 let error = Failure::Cluster.error(reason);
-                let consoles = quoted(consoles);
                 return Err(error.hint(format!("the nodes' consoles are in {consoles}")));
             }
-            if Instant::now() >= deadline {
-                let consoles = quoted(keep_consoles(&lab, &built.out)?);
-                let (seconds, states) = (args.timeout, states::in_words(&status));
+            if verdict == Verdict::Unhealthy && self.started.elapsed() >= timeout {
+                let consoles = quoted(keep_consoles(&self.lab, &self.built.out)?);
+                let (seconds, states) = (timeout.as_secs(), health.describe(&status));
                 let text = format!("not healthy after {seconds} s: {states}");
                 return Err(Failure::Cluster.error(text).hint(format!(
                     "the nodes' consoles are in {consoles}; a slow machine needs a larger --timeout"
                 )));
             }
-        }
-        if terminal.is_stdout_closed() && args.until.is_none() {
-            // The output is no longer being read.
-            return Ok(());
-        }
-        match wait(&commands) {
-            Next::Look => {}
-            Next::Quit if args.until.is_some() => {
-                let states = states::in_words(&status);
+            if self.serve_command().is_break() {
+                let states = health.describe(&status);
                 let text = format!("stopped before the cluster was healthy: {states}");
                 return Err(Failure::Cluster.error(text));
             }
-            Next::Quit => return Ok(()),
-            Next::Act(asked) => {
-                let answer = act(&mut lab, built, &asked.line);
-                asked.answer(terminal, answer);
+        }
+    }
+
+    /// Keeps the cluster running until the test ends, and returns its exit code.
+    fn serve_test(&mut self, test: &mut UserTest) -> Result<i32> {
+        loop {
+            self.refresh()?;
+            match test.exit_code()? {
+                Some(0) => return Ok(0),
+                Some(code) => {
+                    let consoles = quoted(keep_consoles(&self.lab, &self.built.out)?);
+                    let text = format!("the test failed; the nodes' consoles are in {consoles}");
+                    self.terminal.events().note(text);
+                    return Ok(code);
+                }
+                None if self.serve_command().is_break() => return Ok(interrupt::EXIT_CODE),
+                None => {}
             }
         }
     }

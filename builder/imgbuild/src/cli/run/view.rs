@@ -41,11 +41,20 @@ impl View {
                 self.plain(node, state, elapsed);
             }
         }
+    }
+
+    /// Announces each time that all members start to serve requests.
+    pub(super) fn announce_if_healthy(&mut self, status: &[NodeStatus], elapsed: Duration) {
         let healthy = states::all_healthy(status);
         if healthy && !self.announced {
             self.announce(status, elapsed);
         }
         self.announced = healthy;
+    }
+
+    /// Stops redrawing, which would overwrite another program's output.
+    pub(super) fn freeze(&self) {
+        self.bars.values().for_each(ProgressBar::abandon);
     }
 
     fn live(&mut self, node: &NodeStatus, state: &str) {
@@ -77,7 +86,7 @@ impl View {
             .message(&Message::Node(states::message(node, seconds)));
     }
 
-    fn announce(&self, status: &[NodeStatus], elapsed: Duration) {
+    pub(super) fn announce(&self, status: &[NodeStatus], elapsed: Duration) {
         let endpoints = states::endpoints(status);
         let seconds = elapsed.as_secs_f64();
         let file = |name: &str| quoted(self.admin.join(name));

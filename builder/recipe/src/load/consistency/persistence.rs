@@ -49,6 +49,7 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
     for state in lines().filter_map(StateDirectory::parse) {
         let mut packages = system.base.packages.iter();
         if let Some(package) = packages.find(|name| state.is_used_by(name.as_str()))
+            && !at.recipe().disposable.contains(&state.path.absolute())
             && !system
                 .directories
                 .iter()
