@@ -11,3 +11,4 @@ mod packages;
 mod screens;
 mod ssh;
 mod state;
+mod workloads;
