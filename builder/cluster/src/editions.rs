@@ -50,7 +50,9 @@ pub fn edition_warnings(
     warnings.collect()
 }
 
-fn contents(recipe: &Recipe) -> Vec<(Scope<'_>, Option<&TreePath>, Option<&ContentSource>)> {
+pub(crate) fn contents(
+    recipe: &Recipe,
+) -> Vec<(Scope<'_>, Option<&TreePath>, Option<&ContentSource>)> {
     let mut all = Vec::new();
     for node in &recipe.nodes {
         let (scope, system) = (Scope::Node(node), &node.system);

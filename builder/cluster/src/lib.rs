@@ -72,6 +72,7 @@ mod template;
 pub mod trust;
 pub mod unit;
 mod units;
+mod unread_vars;
 mod updates;
 
 pub use client_request::ClientRequest;
@@ -93,4 +94,5 @@ pub use render::context::Scope;
 pub use rights::ETCD_USERS;
 pub use sources::{RecipeFiles, SourceEntry};
 pub use summary::ClusterSummary;
+pub use unread_vars::find_unread_vars;
 pub use updates::{LOCK_TIME, PROGRAM as UPDATE_PROGRAM};

@@ -136,13 +136,13 @@ fn public(recipe: &Recipe, file: Item) -> Item {
     )
 }
 
-/// Derives a value from the cluster's subnet, or refuses it if there is none.
+/// Derives a value from the cluster's subnet, if there is one.
 fn from_subnet(recipe: &Recipe, derive: impl FnOnce(IpNet) -> Item) -> Item {
     let hint = "the recipe has no `network.subnet`: loop over `nodes` for their addresses, and \
                 number them in each node's `vars`";
     recipe
         .subnet
-        .map_or_else(|| Item::Refused(hint.to_owned()), derive)
+        .map_or_else(|| Item::Unset(hint.to_owned()), derive)
 }
 
 fn node(recipe: &Recipe, node: &Node) -> Item {

@@ -45,7 +45,10 @@ pub(super) fn explain(
         let lines = lines_of(source, &span);
         session.recent_misses().into_iter().find(|miss| {
             let is_cause = miss.parent.is_empty() || is_about_undefined(error);
-            is_cause && find_word(source, &lines, &miss.name).is_some()
+            // A computed name, as in `vars.ports[name]`, is not in the text.
+            let is_indexed = !miss.parent.is_empty()
+                && source[lines.clone()].contains(&format!("{}[", miss.parent));
+            is_cause && (is_indexed || find_word(source, &lines, &miss.name).is_some())
         })
     });
     let (span, [message, label, help]) = match (miss, error) {
@@ -128,10 +131,13 @@ fn describe_miss(
             "not available here".to_owned(),
             hint.clone(),
         ],
-        MissReason::Absent => [
+        MissReason::Absent(hint) => [
             format!("`{}` has no value here", path(name)),
             "undefined".to_owned(),
-            "set it in the recipe, or handle it with `is defined` or `| default(...)`".to_owned(),
+            hint.clone().unwrap_or_else(|| {
+                "set it in the recipe, or handle it with `is defined` or `| default(...)`"
+                    .to_owned()
+            }),
         ],
         MissReason::Unknown(known) => {
             let is_var = parent.split('.').any(|part| part == "vars");

@@ -17,6 +17,8 @@ pub(crate) enum Item<S> {
     OpenMap(IndexMap<String, Self>),
     /// A known name without a value, which `default` and `is defined` can handle.
     Absent,
+    /// Like `Absent`, with a hint for a template that needs the value.
+    Unset(String),
     /// A name that cannot be used here, with a hint.
     Refused(String),
     /// A value that is derived only if the template reads it.
@@ -70,7 +72,7 @@ impl<S> Item<S> {
                 Self::List(items) => pending.extend(
                     (items.iter().enumerate()).map(|(at, item)| (format!("{path}[{at}]"), item)),
                 ),
-                Self::Value(_) | Self::Absent | Self::Refused(_) => {}
+                Self::Value(_) | Self::Absent | Self::Unset(_) | Self::Refused(_) => {}
             }
         }
         found
@@ -116,7 +118,8 @@ impl<S> Item<S> {
                     session: Arc::clone(session),
                 }))
             }
-            Self::Absent => Slot::Absent,
+            Self::Absent => Slot::Absent(None),
+            Self::Unset(hint) => Slot::Absent(Some(hint.clone())),
             Self::Refused(hint) => Slot::Refused(hint.clone()),
             Self::Secret(_) | Self::Derived(_) => match revealed.get(&path) {
                 Some(value) => Slot::Value(value.clone()),
@@ -129,7 +132,7 @@ impl<S> Item<S> {
 #[derive(Clone)]
 enum Slot {
     Value(Value),
-    Absent,
+    Absent(Option<String>),
     Refused(String),
     /// A secret, by its dotted path.
     Masked(String),
@@ -139,7 +142,7 @@ impl Slot {
     fn into_value(self, session: &Session) -> Value {
         match self {
             Self::Value(value) => value,
-            Self::Absent | Self::Refused(_) => Value::UNDEFINED,
+            Self::Absent(_) | Self::Refused(_) => Value::UNDEFINED,
             Self::Masked(path) => {
                 session.record_masked(&path);
                 placeholder(&path).into()
@@ -178,7 +181,7 @@ impl Object for WatchedMap {
         let name = key.as_str()?;
         let is_root = self.path.is_empty();
         let (reason, is_error) = match self.slot(name) {
-            Some(Slot::Absent) => (MissReason::Absent, false),
+            Some(Slot::Absent(hint)) => (MissReason::Absent(hint.clone()), false),
             Some(Slot::Refused(hint)) => (MissReason::Refused(hint.clone()), true),
             Some(slot) => return Some(slot.clone().into_value(&self.session)),
             None if is_root && self.session.is_local(name) => return None,
@@ -202,7 +205,7 @@ impl Object for WatchedMap {
     }
 
     fn enumerate(self: &Arc<Self>) -> Enumerator {
-        let present = (self.slots.iter()).filter(|(_, slot)| !matches!(slot, Slot::Absent));
+        let present = (self.slots.iter()).filter(|(_, slot)| !matches!(slot, Slot::Absent(_)));
         Enumerator::Values(present.map(|(name, _)| name.as_str().into()).collect())
     }
 }

@@ -41,7 +41,8 @@ pub(super) struct Miss {
 pub(super) enum MissReason {
     /// Contains the names that do exist.
     Unknown(Vec<String>),
-    Absent,
+    /// May contain a hint.
+    Absent(Option<String>),
     Refused(String),
 }
 

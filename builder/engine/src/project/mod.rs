@@ -131,10 +131,14 @@ impl Project {
         let ambiguity_warning =
             imgbuild_recipe::ambiguity_warning(given, Path::new(""), &project.source);
         project.recipe.warnings.extend(ambiguity_warning);
-        let of_edition = imgbuild_cluster::edition_warnings(&project.recipe, &|path| {
-            source_tree::read_file(&path.below(project.source_dir()?)).ok()
-        });
-        project.recipe.warnings.extend(of_edition);
+        let read =
+            |path: &SourcePath| source_tree::read_file(&path.below(project.source_dir()?)).ok();
+        let mut of_templates = imgbuild_cluster::edition_warnings(&project.recipe, &read);
+        // A release's recipe lacks the private templates.
+        if !imgbuild_recipe::is_public_recipe(&project.source.text) {
+            of_templates.extend(imgbuild_cluster::find_unread_vars(&project.recipe, &read));
+        }
+        project.recipe.warnings.extend(of_templates);
         // Commands that need the lock report its errors.
         if let Ok(Some(lock)) = project.lock() {
             lock.ids.apply(&mut project.recipe);

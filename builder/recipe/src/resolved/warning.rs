@@ -127,6 +127,11 @@ pub enum Warning {
     DroppedEntry { key: String, place: String },
     #[error("{template}: in edition 2, {change}: {}", Edition::ADVICE)]
     TemplateEdition { template: String, change: String },
+    #[error("no template reads `vars.{name}`, so it has no effect: {}", advise_on_variable(.nearest.as_deref()))]
+    UnreadVariable {
+        name: String,
+        nearest: Option<String>,
+    },
     #[error(
         "in edition 2, this recipe's files no longer select all kernel modules: {}",
         Edition::ADVICE
@@ -385,4 +390,11 @@ fn one_less(members: usize) -> String {
         1 => "a single one".to_owned(),
         fewer => fewer.to_string(),
     }
+}
+
+fn advise_on_variable(nearest: Option<&str>) -> String {
+    nearest.map_or_else(
+        || "remove it, or include the part that uses it".to_owned(),
+        |name| format!("did you mean `vars.{name}`?"),
+    )
 }

@@ -1,0 +1,95 @@
+//! Finds the variables that no template reads, which are usually misspelt.
+//!
+//! This searches the templates' text instead of rendering them, so that a variable in a branch
+//! that is not taken today still counts as read.
+
+use crate::editions::contents;
+use imgbuild_recipe::resolved::{ContentSource, Warning};
+use imgbuild_recipe::values::{SourcePath, Vars};
+use imgbuild_recipe::{Recipe, nearest};
+use std::collections::BTreeSet;
+
+/// Methods of a table that can reach any of its entries.
+const TABLE_METHODS: [&str; 4] = ["get", "items", "keys", "values"];
+
+/// Returns a warning for each top-level variable that no template names. There are none if a
+/// template cannot be read, or uses `vars` as a whole.
+pub fn find_unread_vars(
+    recipe: &Recipe,
+    read: &dyn Fn(&SourcePath) -> Option<Vec<u8>>,
+) -> Vec<Warning> {
+    let of_nodes = recipe.nodes.iter().map(|node| &node.system.vars);
+    let all_vars = of_nodes.chain([&recipe.vars]).flat_map(Vars::iter);
+    let defined: BTreeSet<&str> = all_vars.map(|(name, _)| name).collect();
+    if defined.is_empty() {
+        return Vec::new();
+    }
+    let templates: BTreeSet<_> = (contents(recipe).into_iter())
+        .filter_map(|(_, _, content)| match content {
+            Some(ContentSource::Template(path)) => Some(path),
+            _ => None,
+        })
+        .collect();
+    let mut used = BTreeSet::new();
+    for template in templates {
+        let names = read(template).and_then(|text| list_read_vars(&String::from_utf8_lossy(&text)));
+        let Some(names) = names else {
+            return Vec::new();
+        };
+        used.extend(names);
+    }
+    let unread = defined.into_iter().filter(|name| !used.contains(*name));
+    unread
+        .map(|name| Warning::UnreadVariable {
+            name: name.to_owned(),
+            nearest: nearest(name, used.iter().map(String::as_str)).map(str::to_owned),
+        })
+        .collect()
+}
+
+/// Returns each `NAME` of a `vars.NAME` in the template, or `None` if it may read any.
+fn list_read_vars(template: &str) -> Option<Vec<String>> {
+    let is_word = |c: char| c.is_alphanumeric() || c == '_';
+    let mut names = Vec::new();
+    for (at, word) in template.match_indices("vars") {
+        let (before, after) = (&template[..at], &template[at + word.len()..]);
+        if before.ends_with(is_word) || after.starts_with(is_word) {
+            continue;
+        }
+        let name = (after.strip_prefix('.')).and_then(|rest| rest.split(|c| !is_word(c)).next());
+        match name {
+            Some(name) if !name.is_empty() && !TABLE_METHODS.contains(&name) => {
+                names.push(name.to_owned());
+            }
+            _ if is_in_tag(before) => return None,
+            _ => {}
+        }
+    }
+    Some(names)
+}
+
+/// Whether the text that follows `before` is Jinja's, and not a comment or part of the output.
+fn is_in_tag(before: &str) -> bool {
+    let find_last = |mark: &str| before.rfind(mark);
+    find_last("{{") > find_last("}}") || find_last("{%") > find_last("%}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lists_named_variables_unless_all_may_be_read() {
+        for (template, names) in [
+            ("{{ vars.a.b }} {{ peer.vars.c_1|int }}", Some("a c_1")),
+            ("{{ nodes | map(attribute='vars.a') }}", Some("a")),
+            ("# see [vars]\n{# vars #}{{ my_vars.a }}", Some("")),
+            ("{{ vars.a }}{{ vars[name] }}", None),
+            ("{% for name in vars | dictsort %}", None),
+            ("{% for name, value in node.vars.items() %}", None),
+        ] {
+            let found = list_read_vars(template).map(|names| names.join(" "));
+            assert_eq!(found.as_deref(), names, "{template}");
+        }
+    }
+}
