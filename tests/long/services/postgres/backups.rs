@@ -11,10 +11,10 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 const MINIO: &str = "minio-server=2025.01.20.14.49.07";
-const ROWS: &str = "SELECT string_agg(name, ' ' ORDER BY name) FROM orders";
+pub(super) const ROWS: &str = "SELECT string_agg(name, ' ' ORDER BY name) FROM orders";
 
 /// Adds the manual's settings, for a server at the gateway's address with a private CA.
-fn enable_backups(recipe: &Path) {
+pub(super) fn enable_backups(recipe: &Path) {
     let dir = recipe.parent().unwrap();
     fs_err::create_dir(dir.join("tls")).unwrap();
     let request = "req -x509 -newkey rsa:2048 -nodes -subj /CN=10.40.0.1 -addext subjectAltName=IP:10.40.0.1 \
@@ -34,10 +34,16 @@ fn enable_backups(recipe: &Path) {
     replace_in(recipe, "[[node]]", &format!("{settings}{ca}[[node]]"));
 }
 
-fn start_s3(db: &Database) -> Service {
-    fs_err::create_dir_all(db.path("s3/backups")).unwrap();
+pub(super) fn start_s3(db: &Database) -> Service {
+    serve_s3(db, &db.path("s3"))
+}
+
+/// Serves the buckets in `dir` on the network of `db`.
+pub(super) fn serve_s3(db: &Database, dir: &Path) -> Service {
+    fs_err::create_dir_all(dir.join("backups")).unwrap();
     let mut minio = db.nodes.project_command(conda::program(MINIO, "minio"));
-    minio.args("server --quiet --address 10.40.0.1:443 --certs-dir tls s3".split(' '));
+    minio.args("server --quiet --address 10.40.0.1:443 --certs-dir tls".split(' '));
+    minio.arg(dir);
     minio.envs([
         ("MINIO_ROOT_USER", KEY[0]),
         ("MINIO_ROOT_PASSWORD", KEY[1]),
@@ -63,7 +69,7 @@ fn download(db: &Database, key: &str) -> Command {
 }
 
 /// Inserts a row, and returns a time after its commit.
-fn order(db: &Database, name: &str) -> String {
+pub(super) fn order(db: &Database, name: &str) -> String {
     db.query(&format!("INSERT INTO orders VALUES ('{name}')"));
     db.on("db-0", "date -u +%FT%T.%6NZ")
 }
@@ -108,6 +114,22 @@ fn recovers_to_just_before_a_drop_table() {
     db.run(&format!("TIME={just_before}\n{commands}"));
     db.settle();
     assert_eq!(db.query(ROWS), "a b");
+    backups_from_the_future_do_not_count(&db);
+}
+
+/// This also shows that a cluster continues its own backups after a recovery.
+fn backups_from_the_future_do_not_count(db: &Database) {
+    let primary = db.settle();
+    let count = "systemctl start postgres-backup; postgres-backup list | grep -c 'full backup'";
+    assert_eq!(db.on(primary, count), "1");
+    let thirty_years_later = r#"cat >/usr/local/bin/pgbackrest <<'END'
+#!/bin/sh
+[ "$2 ${3-}" = "info --output=json" ] || exec /usr/bin/pgbackrest "$@"
+/usr/bin/pgbackrest "$@" | sed 's/"timestamp":{"start":1/"timestamp":{"start":2/g'
+END
+chmod 755 /usr/local/bin/pgbackrest"#;
+    db.on(primary, thirty_years_later);
+    assert_eq!(db.on(primary, count), "2");
 }
 
 #[test]
@@ -130,12 +152,16 @@ fn recovers_from_the_loss_of_all_disks() {
     for node in NODES {
         db.nodes.replace_disk(node);
     }
-    for node in NODES {
-        db.nodes.power_on(node);
-    }
+    db.nodes.power_on("db-0");
+    db.nodes.power_on("db-1");
+    await_success(&db, "db-0", "etcdctl get --keys-only /");
+    db.on("db-0", "postgres-backup set-aside");
+    let recover = "imgbuild ssh db db-0 -- postgres-backup recover latest";
+    assert_says(&db.fail(recover), &["have started once: start db-2"]);
+    db.nodes.power_on("db-2");
     await_refusal(&db, "because backups exist");
     failed_recoveries_leave_nothing(&db);
-    db.run(&manual::block("recover latest"));
+    db.run(&manual::block("recover latest --take-over"));
     let primary = db.settle();
     order(&db, "c");
     assert_eq!(db.query(ROWS), "a b c");
@@ -157,13 +183,13 @@ fn recovers_from_the_loss_of_all_disks() {
 }
 
 #[track_caller]
-fn await_success(db: &Database, node: &str, script: &str) {
+pub(super) fn await_success(db: &Database, node: &str, script: &str) {
     eventually(script, || output(&mut db.nodes.shell(node, script)));
 }
 
 /// Waits until a node gives this reason for not creating a database.
 #[track_caller]
-fn await_refusal(db: &Database, reason: &str) {
+pub(super) fn await_refusal(db: &Database, reason: &str) {
     let search = format!("journalctl --unit=patroni | grep '{reason}'");
     eventually(reason, || {
         let found = NODES

@@ -32,6 +32,10 @@ pub(super) struct Database {
 impl Database {
     /// Builds and starts the nodes, without waiting for them. `prepare` can change the recipe first.
     pub(super) fn boot(prepare: impl FnOnce(&Path)) -> Self {
+        Self::boot_nodes(&NODES, prepare)
+    }
+
+    pub(super) fn boot_nodes(nodes: &[&str], prepare: impl FnOnce(&Path)) -> Self {
         let dir = scratch();
         let recipe = copy_recipe(dir.path());
         let key = new_ssh_key(dir.path(), "key");
@@ -43,7 +47,7 @@ impl Database {
         let mut agent = Command::new("ssh-agent");
         agent.args(["-D", "-a"]).arg(dir.path().join("agent"));
         let db = Self {
-            nodes: Containers::start(&recipe, &out, "10.40.0.1/24", &NODES),
+            nodes: Containers::start(&recipe, &out, "10.40.0.1/24", nodes),
             _ssh_agent: Service::new(agent.stdout(Stdio::null()).spawn().unwrap()),
             dir,
         };

@@ -10,7 +10,7 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
 use std::process::Stdio;
 
-fn set(recipe: &Path, setting: &str) {
+pub(super) fn set(recipe: &Path, setting: &str) {
     let section = "\n[vars.parameters]\n";
     replace_in(recipe, section, &format!("{section}{setting}\n"));
 }
