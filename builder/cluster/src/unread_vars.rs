@@ -30,7 +30,12 @@ pub fn find_unread_vars(
             _ => None,
         })
         .collect();
-    let mut used = BTreeSet::new();
+    let in_certificates = recipe
+        .pki
+        .servers
+        .iter()
+        .flat_map(|server| &server.variables);
+    let mut used: BTreeSet<String> = in_certificates.map(ToString::to_string).collect();
     for template in templates {
         let names = read(template).and_then(|text| list_read_vars(&String::from_utf8_lossy(&text)));
         let Some(names) = names else {

@@ -154,6 +154,10 @@ pub(super) static VARIABLE: TextForm = TextForm {
     example: "GOMEMLIMIT",
     mend: suggest::nothing,
 };
+pub(super) static TEMPLATE_VARIABLE: TextForm = TextForm {
+    example: "shared_address",
+    ..VARIABLE
+};
 pub(super) static VARIABLE_VALUE: TextForm = TextForm {
     what: "text",
     pattern: "^[ -~]*$",

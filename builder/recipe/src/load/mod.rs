@@ -194,11 +194,16 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
         (Ok(table), Ok(defaults)) => tuning::read(table, defaults),
         (&Err(reported), _) | (_, &Err(reported)) => Err(reported),
     };
+    let image_read = image
+        .as_ref()
+        .map_err(|&reported| reported)
+        .and_then(|cluster| Ok((image_table?, cluster)));
+    let system = system::ClusterSystem::read(&root, image_read);
     let pki_table = root.section(&keys::PKI);
     let pki = pki_table
         .as_ref()
         .map_err(|&reported| reported)
-        .and_then(|table| pki::read(table, has_etcd));
+        .and_then(|table| pki::read(table, has_etcd, system.vars()));
     let sans = pki_table
         .as_ref()
         .map_err(|&reported| reported)
@@ -234,13 +239,8 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
     let admin_files = root
         .section(&keys::ADMIN)
         .and_then(|table| admin::read(&table));
-    let image_read = image
-        .as_ref()
-        .map_err(|&reported| reported)
-        .and_then(|cluster| Ok((image_table?, cluster)));
     // With an invalid `[image]`, any architecture serves to find the errors in these sections.
     let artifacts = artifacts::read(&root, machine.1.unwrap_or(Arch::Amd64));
-    let system = system::ClusterSystem::read(&root, image_read);
     let nodes = root.sections(&keys::NODE).and_then(|tables| {
         let shared = nodes::Inherited {
             context,

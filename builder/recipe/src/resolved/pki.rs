@@ -1,7 +1,9 @@
 //! Certificate settings.
 
 use super::rights::HEALTHCHECK;
-use crate::values::{AccountRef, BesidePath, PkiFileName, San, SubjectName, UnitName};
+use crate::values::{
+    AccountRef, BesidePath, PkiFileName, San, SubjectName, UnitName, VariableName,
+};
 use imgbuild_base::{HostName, KeyKind, NodeName, TreePath};
 use serde::Serialize;
 
@@ -301,6 +303,9 @@ pub struct PkiServer {
     pub organisation: Option<SubjectName>,
     /// Additional SANs, the same on every node.
     pub sans: Vec<San>,
+    /// The variables that some of the `sans` come from.
+    #[serde(skip)]
+    pub variables: Vec<VariableName>,
     pub leaf: LeafPki,
     pub place: ClientPlace,
     /// Units to reload when the files change.

@@ -3,12 +3,12 @@
 use crate::checker::{Key, ListOf, Located, OneOf, Optional, Required};
 use crate::keys::forms::{
     ACCOUNT_REF, CERTIFICATE_NAME, COMMON_NAME as COMMON_NAME_FORM, DAYS as DAYS_FORM, HOST, PATH,
-    UNIT,
+    TEMPLATE_VARIABLE, UNIT,
 };
 use crate::keys::texts::{AbsolutePath, CertificateName};
 use crate::language::Section;
 use crate::resolved::{KeyKind, KeyMode};
-use crate::values::{AccountRef, SubjectName, UnitName};
+use crate::values::{AccountRef, SubjectName, UnitName, VariableName};
 use imgbuild_base::{HostName, NodeName};
 
 pub(crate) static SERVER: Section = Section {
@@ -21,6 +21,7 @@ pub(crate) static SERVER: Section = Section {
         &AUTHORITY.spec,
         &DIR.spec,
         &SANS.spec,
+        &SANS_FROM_VARS.spec,
         &NODES.spec,
         &OWNER.spec,
         &MODE.spec,
@@ -56,6 +57,14 @@ pub(crate) static SANS: Key<Vec<Located<CertificateName>>, Required> = Key::defa
     "extra_sans",
     "domains",
 ]);
+
+pub(crate) static SANS_FROM_VARS: Key<Vec<Located<VariableName>>, Required> = Key::default(
+    "sans_from_vars",
+    &ListOf(&TEMPLATE_VARIABLE),
+    "[]",
+    "Variables in the cluster's `[vars]` that each hold one more SAN, such as an address that \
+     templates need too.",
+);
 
 pub(crate) static NODES: Key<Vec<Located<NodeName>>, Optional> = Key::optional(
     "nodes",

@@ -12,6 +12,7 @@ pub(super) use holders::settle as settle_nodes;
 use crate::checker::{KeyDeclaration, Reported, Table, mistake};
 use crate::keys::pki as keys;
 use crate::resolved::{KeyKind, LeafPki, NodePki, Pki, PkiAuthority, PkiLayout};
+use crate::values::Vars;
 use authorities::Signers;
 use days::check_days;
 use paths::PkiPaths;
@@ -22,7 +23,11 @@ pub(super) struct ClusterPki {
     places: PkiPaths,
 }
 
-pub(super) fn read(table: &Table<'_>, has_etcd: bool) -> Result<ClusterPki, Reported> {
+pub(super) fn read(
+    table: &Table<'_>,
+    has_etcd: bool,
+    vars: Result<&Vars, Reported>,
+) -> Result<ClusterPki, Reported> {
     let places = PkiPaths::of(table, &keys::FILES);
     let key = table.get(&keys::KEY);
     let settled = places.settle(table);
@@ -64,7 +69,7 @@ pub(super) fn read(table: &Table<'_>, has_etcd: bool) -> Result<ClusterPki, Repo
         .and_then(|tables| clients::read(&tables, leaf, signers));
     let servers = table
         .sections(&keys::SERVER)
-        .and_then(|tables| servers::read(&tables, leaf, signers));
+        .and_then(|tables| servers::read(&tables, leaf, signers, vars));
     settled?;
     let pki = Pki {
         authority: authority?,

@@ -4,14 +4,17 @@ use super::authorities::Signers;
 use super::days::{check_days, leaf_days};
 use crate::checker::{Located, Reported, Table, mistake};
 use crate::keys::pki::server as keys;
+use crate::keys::texts::CertificateName;
 use crate::load::paths::persistent_path;
 use crate::resolved::{ClientPlace, LeafPki, PkiServer};
+use crate::values::{Var, VariableName, Vars};
 use imgbuild_base::HostName;
 
 pub(super) fn read(
     tables: &[Table<'_>],
     leaf: Result<LeafPki, Reported>,
     signers: Signers<'_>,
+    vars: Result<&Vars, Reported>,
 ) -> Result<Vec<PkiServer>, Reported> {
     let mut seen: Vec<Located<HostName>> = Vec::new();
     let mut servers = Vec::new();
@@ -22,7 +25,7 @@ pub(super) fn read(
             signers.check_name(table, "server", name);
             seen.push(name.clone());
         }
-        servers.push(read_one(table, name, leaf, signers));
+        servers.push(read_one(table, name, leaf, signers, vars));
     }
     servers.into_iter().collect()
 }
@@ -47,10 +50,17 @@ fn read_one(
     name: Result<Located<HostName>, Reported>,
     leaf: Result<LeafPki, Reported>,
     signers: Signers<'_>,
+    vars: Result<&Vars, Reported>,
 ) -> Result<PkiServer, Reported> {
     let dir = table.get(&keys::DIR);
     let dir = dir.and_then(|dir| persistent_path(table, &keys::DIR, &dir));
     let sans = table.list(&keys::SANS);
+    let variables = table.list(&keys::SANS_FROM_VARS);
+    let from_vars = variables.and_then(|names| {
+        let read =
+            |name: Located<VariableName>| Ok((look_up_san(table, &name, vars?)?, name.value));
+        names.into_iter().map(read).collect::<Result<Vec<_>, _>>()
+    });
     let nodes = table.given(&keys::NODES);
     let owner = table.get(&keys::OWNER);
     let mode = table.get(&keys::MODE);
@@ -64,13 +74,18 @@ fn read_one(
         check_days(table, &keys::DAYS, days, signers.cluster_days);
     }
     let leaf = leaf?;
+    let (from_vars, variables): (Vec<_>, Vec<_>) = from_vars?.into_iter().unzip();
+    let sans = from_vars
+        .into_iter()
+        .chain(sans?.into_iter().map(|found| found.value));
     let nodes = nodes?.into_iter().flat_map(|nodes| nodes.value);
     Ok(PkiServer {
         name: name?.value,
         authority: authority?.map(|authority| authority.name.clone()),
         common_name: common_name?.map(|found| found.value),
         organisation: organisation?.map(|found| found.value),
-        sans: sans?.into_iter().map(|found| found.value.0).collect(),
+        sans: sans.map(|name| name.0).collect(),
+        variables,
         leaf: LeafPki {
             key: key?.map_or(leaf.key, |found| found.value),
             days: leaf_days(table, &keys::DAYS, days?, leaf, authority?),
@@ -84,4 +99,25 @@ fn read_one(
         },
         reload: reload?.into_iter().map(|found| found.value).collect(),
     })
+}
+
+fn look_up_san(
+    table: &Table<'_>,
+    name: &Located<VariableName>,
+    vars: &Vars,
+) -> Result<CertificateName, Reported> {
+    let problem = match vars.get(name.value.as_str()) {
+        Some(Var::Text(text)) => match text.parse() {
+            Ok(san) => return Ok(san),
+            Err(_) => "is not a DNS name in lower case or an IP address",
+        },
+        Some(_) => "is not a string",
+        None => "is not set",
+    };
+    let path = table.path(&keys::SANS_FROM_VARS);
+    let message = format!("`{path}`: `vars.{}` {problem}", name.value);
+    Err(table.checker().report(
+        mistake(name.span.clone(), message)
+            .help("set it to a name or an address in the cluster's [vars]"),
+    ))
 }
