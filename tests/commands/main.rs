@@ -13,6 +13,7 @@ mod expiry;
 mod extends;
 mod hints;
 mod init;
+mod init_copies;
 mod keys;
 mod secret_file;
 mod shorthand;

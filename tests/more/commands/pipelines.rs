@@ -173,6 +173,16 @@ fn json_output_of_every_command_matches_the_schema() {
             command.arg("--out").arg(dir.path().join("new.toml"));
             command
         }),
+        ("init", {
+            let mut command = own(&["init", "--from", "postgres-3node", "--out"]);
+            command.arg(dir.path().join("copy.toml"));
+            command
+        }),
+        ("updated-copy", {
+            let mut command = own(&["init", "--update"]);
+            command.arg(dir.path().join("copy.toml"));
+            command
+        }),
         ("recipes", own(&["recipes"])),
         ("completions", own(&["completions", "bash"])),
         ("man", {

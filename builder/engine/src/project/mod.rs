@@ -7,6 +7,7 @@ pub mod epoch;
 pub mod expiry;
 pub mod formats;
 pub(crate) mod local_content;
+pub mod origin;
 pub(crate) mod own_packages;
 pub mod passphrase;
 pub(crate) mod private;
@@ -139,6 +140,9 @@ impl Project {
             of_templates.extend(imgbuild_cluster::find_unread_vars(&project.recipe, &read));
         }
         project.recipe.warnings.extend(of_templates);
+        if let RecipeOrigin::File(path) = &project.source.origin {
+            project.recipe.warnings.extend(origin::list_warnings(path));
+        }
         // Commands that need the lock report its errors.
         if let Ok(Some(lock)) = project.lock() {
             lock.ids.apply(&mut project.recipe);

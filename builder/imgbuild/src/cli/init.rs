@@ -1,6 +1,7 @@
 //! `imgbuild init`: creates a recipe from flags and interactive prompts, or copies a built-in one.
 
 use super::args::InitArgs;
+use super::init_copy::{read_adaptation, update_copy};
 use super::prompts::{Interview, usual_file};
 use crate::failure::Result;
 use crate::messages::{self, Message};
@@ -9,14 +10,23 @@ use imgbuild_base::{AnyError, Events, Failure, counted};
 use imgbuild_cluster::Quorum;
 use imgbuild_engine::output::gitignore::{PrivateFile, keep_out_of_git};
 use imgbuild_engine::output::{put_new_file, put_text};
+use imgbuild_engine::project::origin::Origin;
 use imgbuild_engine::project::secret_record::SecretRecord;
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::builtin::Builtin;
+use imgbuild_recipe::builtin::{Builtin, rename_cluster};
 use std::io;
 use std::path::{Path, PathBuf};
 
 /// Runs `imgbuild init`.
 pub(crate) fn init(terminal: &Terminal, args: &InitArgs) -> Result<()> {
+    if let Some(recipe) = &args.update {
+        return update_copy(terminal, recipe, args);
+    }
+    if args.dry_run {
+        // clap waives `requires` if an option that conflicts with --update is present.
+        let error = Failure::Usage.error("--dry-run works only with --update");
+        return Err(error.hint("remove it: `init` overwrites no file without --force"));
+    }
     if let Some(path) = args
         .out
         .as_ref()
@@ -50,7 +60,9 @@ pub(crate) fn init(terminal: &Terminal, args: &InitArgs) -> Result<()> {
 
 /// Writes a built-in recipe under a new name, with its files in a directory of that name.
 fn copy(terminal: &Terminal, args: &InitArgs, builtin: &Builtin) -> Result<()> {
-    let mut recipe = builtin.source().settle()?.recipe;
+    let mut source = builtin.source();
+    source.text = read_adaptation(args)?.apply_to(builtin.text)?;
+    let mut recipe = source.settle()?.recipe;
     if let Some(name) = &args.name {
         recipe.cluster.name = name.clone();
     }
@@ -63,7 +75,10 @@ fn copy(terminal: &Terminal, args: &InitArgs, builtin: &Builtin) -> Result<()> {
     let files = files.map(|(file, text)| (path.with_file_name("").join(file), text.to_owned()));
     // The recipe comes last, so that it never exists without its files.
     let mut missing: Vec<_> = files
-        .chain([(path.clone(), builtin.renamed(name)?)])
+        .chain([(
+            path.clone(),
+            rename_cluster(&source.text, builtin.name, name.as_str())?,
+        )])
         .collect();
     // A file that an interrupted run wrote is no obstacle.
     let is_written = |file: &Path, text: &str| {
@@ -74,16 +89,32 @@ fn copy(terminal: &Terminal, args: &InitArgs, builtin: &Builtin) -> Result<()> {
         .iter()
         .rfind(|(file, _)| !args.force && file.exists())
     {
-        return Err(exists(file));
+        let error = exists(file);
+        return Err(if builtin.files.is_empty() || *file != path {
+            error
+        } else {
+            error.hint(format!(
+                "to update that copy and keep your changes, run `imgbuild init --update {}`; for a \
+                 second one, use another --name",
+                path.display()
+            ))
+        });
     }
     let is_continued = name.as_str() == builtin.name && continue_cluster(terminal, builtin, &path)?;
     for (file, text) in &missing {
         write(file, text, args.force)?;
     }
+    if !builtin.files.is_empty() {
+        Origin::of_copy(builtin, name)?.write_record(&path)?;
+    }
     let start = if is_continued {
         Start::Continued
-    } else {
+    } else if source.text == builtin.text {
         Start::New(Some("edit its board, network and nodes".to_owned()))
+    } else {
+        Start::New(Some(
+            "check its board, gateway and other addresses".to_owned(),
+        ))
     };
     finish(terminal, &recipe, path, start);
     Ok(())

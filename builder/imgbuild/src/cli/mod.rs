@@ -12,6 +12,7 @@ mod flash;
 mod fleet;
 mod help;
 mod init;
+mod init_copy;
 mod init_draft;
 mod inspect;
 mod install;

@@ -54,6 +54,8 @@ pub(crate) enum Message {
     Lock(lock::Lock),
     /// `imgbuild init`: a recipe was written.
     Init(program::Init),
+    /// `imgbuild init --update`: a copy was compared with its built-in recipe.
+    UpdatedCopy(program::UpdatedCopy),
     /// `imgbuild recipes`: the available recipes.
     Recipes(Vec<program::Recipe>),
     /// `imgbuild show`: a recipe with all defaults filled in, and what a build would do.

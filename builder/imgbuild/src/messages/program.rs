@@ -26,6 +26,42 @@ pub(crate) struct Init {
     pub(crate) nodes: usize,
 }
 
+/// The update of a copied built-in recipe.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct UpdatedCopy {
+    /// The copy's recipe file.
+    pub(crate) path: PathBuf,
+    /// The name of the built-in recipe.
+    pub(crate) from: String,
+    /// If true, nothing was written.
+    pub(crate) dry_run: bool,
+    /// The files that have changed in the built-in recipe. Empty if the copy is up to date.
+    pub(crate) files: Vec<CopyFile>,
+}
+
+/// A file of a copied recipe.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct CopyFile {
+    /// Its path in the copy.
+    pub(crate) path: PathBuf,
+    /// Its treatment.
+    pub(crate) action: CopyFileAction,
+}
+
+/// The treatment of a file in a copied recipe.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum CopyFileAction {
+    /// It is new.
+    Add,
+    /// It was untouched, and gets the new version.
+    Replace,
+    /// It was edited or deleted. The new version has the same path plus `.new`.
+    Keep,
+    /// The built-in recipe no longer has it. It is not deleted.
+    Retire,
+}
+
 /// A completion script.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct Completions {

@@ -26,10 +26,7 @@ impl Builtin {
 
     /// Returns the text for a cluster called `name`, with its files in a directory of that name.
     pub fn renamed(&self, name: &ClusterName) -> Result<String, EditError> {
-        let text = self
-            .text
-            .replace(&format!("{}/", self.name), &format!("{name}/"));
-        with_value(&text, "cluster", "name", name.as_str())
+        rename_cluster(self.text, self.name, name.as_str())
     }
 
     /// Returns the files with their paths in `dir`, instead of the recipe's own directory.
@@ -37,6 +34,12 @@ impl Builtin {
         let files = self.files.iter();
         files.map(move |(path, text)| (path.replacen(self.name, dir, 1), *text))
     }
+}
+
+/// Changes the cluster's name in a recipe's text, and the directory of its files with it.
+pub fn rename_cluster(text: &str, old: &str, new: &str) -> Result<String, EditError> {
+    let text = text.replace(&format!("{old}/"), &format!("{new}/"));
+    with_value(&text, "cluster", "name", new)
 }
 
 pub fn find(name: &str) -> Option<&'static Builtin> {

@@ -127,6 +127,13 @@ pub enum Warning {
     DroppedEntry { key: String, place: String },
     #[error("{template}: in edition 2, {change}: {}", Edition::ADVICE)]
     TemplateEdition { template: String, change: String },
+    #[error(
+        "{path} is a copy of {builtin}, of which imgbuild has a newer version: see what changes with \
+         `imgbuild init --update {path} --dry-run`"
+    )]
+    OutdatedCopy { path: String, builtin: String },
+    #[error("{path}.new is a newer version of {path}: merge it with your changes, then delete it")]
+    UnmergedCopy { path: String },
     #[error("no template reads `vars.{name}`, so it has no effect: {}", advise_on_variable(.nearest.as_deref()))]
     UnreadVariable {
         name: String,

@@ -71,12 +71,26 @@ pub(crate) struct InitArgs {
         value_parser = PossibleValuesParser::new(builtin::ALL.iter().map(|recipe| recipe.name))
             .try_map(|name| builtin::find(&name).ok_or("not a built-in recipe")),
         hide_possible_values = true,
-        conflicts_with_all = [
-            "board", "arch", "source", "no_etcd", "nodes", "node", "subnet", "gateway", "dns",
-            "ssh_key", "wifi", "hardware",
-        ]
+        conflicts_with_all = ["board", "arch", "source", "no_etcd", "wifi", "hardware"]
     )]
     pub(crate) from: Option<&'static Builtin>,
+
+    /// Update a copy that --from made to this version of the built-in recipe.
+    ///
+    /// Untouched files are replaced. Edited ones are kept, with the new version in FILE.new.
+    #[arg(
+        long,
+        value_name = "RECIPE",
+        conflicts_with_all = [
+            "name", "from", "board", "arch", "source", "no_etcd", "nodes", "node", "subnet",
+            "gateway", "dns", "ssh_key", "wifi", "hardware", "out", "force",
+        ]
+    )]
+    pub(crate) update: Option<String>,
+
+    /// With --update, only list the files that would change.
+    #[arg(long, requires = "update")]
+    pub(crate) dry_run: bool,
 
     /// The machine type.
     #[arg(long, value_name = "BOARD", value_parser = BOARDS)]

@@ -48,6 +48,11 @@ pub(super) const EXAMPLES: &[(&str, &str, &str)] = &[
         "Create a recipe without prompts",
         "imgbuild init --yes --name home --subnet 192.168.1.0/24",
     ),
+    (
+        "init",
+        "List the repairs that a copy of a built-in recipe lacks",
+        "imgbuild init --update db --dry-run",
+    ),
     ("recipes", "List all recipes", "imgbuild recipes"),
     (
         "show",

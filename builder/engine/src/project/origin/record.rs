@@ -1,0 +1,136 @@
+//! Reads and writes `NAME.origin`, and recognises copies that have none.
+
+use crate::output::put_text;
+use imgbuild_base::{AnyError, ClusterName, Digest, Failure};
+use imgbuild_recipe::builtin::{self, Builtin, rename_cluster};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::io;
+use std::path::{Path, PathBuf};
+
+const HEADER: &str = "# Written by `imgbuild init`; commit it together with its recipe. With it,\n\
+                      # `imgbuild init --update` can tell your changes from those of the built-in recipe.\n";
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+/// A built-in recipe as it was copied.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Origin {
+    /// The name of the built-in recipe.
+    pub(super) recipe: String,
+    /// The version of imgbuild that provided the files.
+    pub(super) version: String,
+    /// The directory of the files, next to the recipe.
+    pub(super) directory: ClusterName,
+    /// The digest of the recipe's own file, renamed but without any other option of `init`.
+    pub(super) main: Digest,
+    /// By their paths in `directory`.
+    pub(super) files: BTreeMap<String, Digest>,
+}
+
+#[derive(Deserialize)]
+struct Unrecorded {
+    copy: Vec<Origin>,
+}
+
+impl Origin {
+    /// Describes a new copy whose files are in `directory`.
+    pub fn of_copy(builtin: &Builtin, directory: &ClusterName) -> Result<Self, AnyError> {
+        let files =
+            list_files(builtin).map(|(path, text)| (path.to_owned(), Digest::of(text.as_bytes())));
+        Ok(Self {
+            recipe: builtin.name.to_owned(),
+            version: VERSION.to_owned(),
+            directory: directory.clone(),
+            main: Digest::of(builtin.renamed(directory)?.as_bytes()),
+            files: files.collect(),
+        })
+    }
+
+    /// Writes the record of the recipe at `recipe`.
+    pub fn write_record(&self, recipe: &Path) -> Result<(), AnyError> {
+        let text = toml::to_string(self).map_err(io::Error::other)?;
+        Ok(put_text(
+            &locate_record(recipe),
+            &format!("{HEADER}{text}"),
+        )?)
+    }
+
+    /// Returns the origin of the recipe at `recipe`, if it is a copy.
+    pub(super) fn find_for(recipe: &Path) -> Result<Option<Self>, AnyError> {
+        let path = locate_record(recipe);
+        let text = match fs_err::read_to_string(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                return Ok(recognise_copy(recipe));
+            }
+            text => text?,
+        };
+        toml::from_str(&text).map(Some).map_err(|error| {
+            let message = format!("{} is damaged: {}", path.display(), error.message());
+            (Failure::Recipe.error(message)).hint("restore it from version control, or delete it")
+        })
+    }
+
+    /// Whether a later version of imgbuild wrote the record.
+    pub(super) fn is_from_the_future(&self) -> bool {
+        let parse = |version: &str| -> Vec<u32> {
+            let numbers = version.split(['.', '-', '+']);
+            numbers.map_while(|number| number.parse().ok()).collect()
+        };
+        parse(&self.version) > parse(VERSION)
+    }
+}
+
+/// Returns the files of a built-in recipe with their paths in its directory.
+pub(super) fn list_files(builtin: &Builtin) -> impl Iterator<Item = (&'static str, &'static str)> {
+    let files = builtin.files.iter();
+    files.filter_map(|&(path, text)| Some((path.split_once('/')?.1, text)))
+}
+
+fn locate_record(recipe: &Path) -> PathBuf {
+    recipe.with_extension("origin")
+}
+
+/// Finds the version of a built-in recipe that has the most files in common with the recipe's
+/// directory, which is named after the cluster or the recipe.
+fn recognise_copy(recipe: &Path) -> Option<Origin> {
+    let text = fs_err::read_to_string(recipe).ok()?;
+    let keys: toml::Table = text.parse().ok()?;
+    let cluster = keys
+        .get("cluster")
+        .and_then(|table| table.get("name")?.as_str());
+    let names = [cluster, recipe.file_stem()?.to_str()]
+        .into_iter()
+        .flatten();
+    let mut names = names.filter_map(|name| name.parse::<ClusterName>().ok());
+    // A recipe that only extends a copy does not refer to the directory itself.
+    let directory = names.find(|name| {
+        text.contains(&format!("{name}/")) && recipe.with_file_name(name.as_str()).is_dir()
+    })?;
+
+    let former: Unrecorded = toml::from_str(include_str!("unrecorded.toml")).ok()?;
+    let current = (builtin::ALL
+        .iter()
+        .filter(|builtin| !builtin.files.is_empty()))
+    .filter_map(|builtin| Origin::of_copy(builtin, &builtin.name.parse().ok()?).ok());
+    let dir = recipe.with_file_name(directory.as_str());
+    let scored = former.copy.into_iter().chain(current).map(|origin| {
+        let is_same = |(path, digest): &(&String, &Digest)| {
+            fs_err::read(dir.join(path)).is_ok_and(|bytes| Digest::of(&bytes) == **digest)
+        };
+        (origin.files.iter().filter(is_same).count(), origin)
+    });
+    // In a tie the older version wins, so that no repair is missed.
+    let (_, mut origin) = scored
+        .filter(|(same, origin)| same * 4 >= origin.files.len())
+        .min_by_key(|(same, _)| std::cmp::Reverse(*same))?;
+
+    let original = rename_cluster(&text, directory.as_str(), &origin.recipe).ok()?;
+    let builtin = builtin::find(&origin.recipe)?;
+    if origin.main == Digest::of(builtin.text.as_bytes()) {
+        origin.main = Origin::of_copy(builtin, &directory).ok()?.main;
+    } else if origin.main == Digest::of(original.as_bytes()) {
+        origin.main = Digest::of(text.as_bytes());
+    }
+    origin.directory = directory;
+    Some(origin)
+}
