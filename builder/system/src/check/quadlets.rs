@@ -249,12 +249,22 @@ impl GeneratedService<'_> {
         let home = self.user.map_or("root", |user| user.home.as_str());
         let path = destination(&self.own.whole, &path.replace("%h", home))?;
         let is_disk = |dir: TreePath| {
-            dir.as_str() != "var" && !self.persists(&dir) && is_mount_point(&self.own.whole, &dir)
+            dir.as_str() != "var"
+                && is_mount_point(&self.own.whole, &dir)
+                && !self.is_mounted_from_state(&dir)
         };
         let is_unknown = path.as_str().contains(['%', '$'])
             || VOLATILE.iter().any(|dir| path.is_within(dir))
             || path.ancestors().chain([path.clone()]).any(is_disk);
         (!is_unknown).then_some(path)
+    }
+
+    /// Whether `dir` itself is the mount of a persistent directory, rather than a disk inside one.
+    fn is_mounted_from_state(&self, dir: &TreePath) -> bool {
+        let unit = format!("{}.mount", imgbuild_systemd::escaped(dir.as_str()));
+        let mount = crate::units::settings(&self.own.whole, &unit).unwrap_or_default();
+        let source = mount.value("Mount", "What");
+        source.is_some_and(|source| source.starts_with("/var/persist/"))
     }
 
     fn persists(&self, path: &TreePath) -> bool {
