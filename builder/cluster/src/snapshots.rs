@@ -40,7 +40,11 @@ pub(crate) fn add(
         let bucket = without_login(upload.url.as_str());
         url = quote::unit_word(&format!("{bucket}/{}", node.name));
     }
+    // `image.timezone` also works through these answers. Other nodes are on UTC, and keep their layer.
+    let mut questions = node.system.base.debconf.keys();
+    let has_zone = questions.any(|question| question.as_str().starts_with("tzdata/"));
     let values = context! {
+        zone => if has_zone { " UTC" } else { "" },
         program => format!("/{PROGRAM}"),
         dir => plain(&snapshots.dir, "the snapshot directory")?,
         keep => snapshots.keep,

@@ -22,7 +22,7 @@ fn client_node_backs_up_the_cluster() {
                 text.replacen(other, "", 1)
             });
         text.replace("etcd-0 etcd-1 etcd-2", "etcd-0")
-            .replace("OnCalendar=hourly UTC", "OnBootSec=5s")
+            .replace("OnCalendar=hourly", "OnBootSec=5s")
             .replace("RestartSec=1min", "RestartSec=5s")
     });
     let mut cluster = Cluster::start_in(dir.path(), &recipe, out.path(), &[]);
