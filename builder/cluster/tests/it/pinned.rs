@@ -15,13 +15,14 @@ fn image(tree: &Tree) -> Vec<u8> {
     image.into_inner()
 }
 
-/// Loads a recipe with a lock that records no validity of certificates, as version 0.2.0 wrote it.
+/// Loads a recipe with a lock that records no validity of certificates and no lifetime of /srv, as
+/// version 0.2.0 wrote it.
 fn load_with_older_lock(text: &str) -> Recipe {
     let dir = tempfile::tempdir().unwrap();
     let inputs = LockInputs::of(&common::recipe(text));
     let lines: String = inputs
         .iter()
-        .filter(|(key, _)| !key.starts_with("pki."))
+        .filter(|(key, _)| !key.starts_with("pki.") && *key != imgbuild_recipe::SRV_KEY)
         .map(|(key, value)| format!("{key:?} = {value:?}\n"))
         .collect();
     fs_err::write(dir.path().join("old.lock"), format!("[inputs]\n{lines}")).unwrap();

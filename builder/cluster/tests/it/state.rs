@@ -36,7 +36,10 @@ fn mounts_the_outermost_persistent_directories_of_a_node() {
     file = [{ path = "/etc/kubernetes/own/file", content = "x" }]"#;
     let tree = layer(text_of_recipe, 0);
     let list = |tree, name: &str| text(tree, &format!("usr/lib/imgbuild/persist/{name}"));
-    assert_eq!(list(&tree, "directories"), "./etc/kubernetes\n./root\n");
+    assert_eq!(
+        list(&tree, "directories"),
+        "./etc/kubernetes\n./root\n./srv\n"
+    );
     let managed = list(&tree, "managed");
     assert!(managed.contains("./etc/kubernetes/pki/etcd/ca.crt\n"));
     assert!(!managed.contains("own"), "{managed}");
@@ -44,7 +47,40 @@ fn mounts_the_outermost_persistent_directories_of_a_node() {
     assert_eq!(permissions(&tree, "etc/kubernetes/own"), "755 1007:1007");
     assert_eq!(permissions(&tree, "var/lib/app"), "750 0:0");
     let other = layer(text_of_recipe, 1);
-    assert_eq!(list(&other, "directories"), "./root\n");
+    assert_eq!(list(&other, "directories"), "./root\n./srv\n");
+}
+
+#[test]
+fn srv_persists_unless_the_recipe_decides_otherwise() {
+    let fstab = |dir: &str| {
+        format!("[[file]]\npath = '/etc/fstab'\nreplace = true\ncontent = 'tmpfs {dir} tmpfs'")
+    };
+    let unit = "[[unit]]\nname = 'srv.mount'\ncontent = \"[Mount]\\nWhat=/dev/vdb\\nWhere=/srv\"";
+    for (rest, expected) in [
+        ("", true),
+        ("[[directory]]\npath = '/srv'\nuser = 'app'", true),
+        (&fstab("/srv/data"), true),
+        ("image.essential = false\nimage.packages = ['curl']", true),
+        ("image.essential = false", false),
+        ("[[directory]]\npath = '/srv'\npersist = false", false),
+        (&fstab("/srv/"), false),
+        (unit, false),
+    ] {
+        let tree = layer(rest, 0);
+        let mount = tree.file("etc/systemd/system/srv.mount");
+        let mount = String::from_utf8_lossy(mount.map_or(&[], |text| text));
+        assert_eq!(mount.contains("/var/persist/srv"), expected, "{rest}");
+    }
+}
+
+#[test]
+fn snapshots_ignore_the_time_zone() {
+    let tree = layer(
+        "image.timezone = 'Europe/Berlin'\nsnapshots.every = 'daily'",
+        0,
+    );
+    let timer = text(&tree, "etc/systemd/system/etcd-snapshot.timer");
+    assert!(timer.contains("\nOnCalendar=daily UTC\n"), "{timer}");
 }
 
 #[test]

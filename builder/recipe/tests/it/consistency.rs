@@ -503,3 +503,27 @@ fn warns_if_sibling_recipes_share_a_cluster_name() {
     );
     assert_eq!(of("c.toml"), []);
 }
+
+#[test]
+fn interface_that_the_recipe_creates_is_known() {
+    let netdev = |name: &str| {
+        format!(
+            "[[file]]\npath = '/etc/systemd/network/a.netdev'\ncontent = \"[NetDev]\\nName={name}\\nKind=wireguard\""
+        )
+    };
+    let unit = "[[unit]]\nname = 'wg-quick@wg0.service'\nenable = true";
+    for (rest, is_known) in [
+        (&*netdev("wg0"), true),
+        (unit, true),
+        (&netdev("wg1"), false),
+    ] {
+        let text = format!(
+            "cluster.name = 'home'\nimage.board = 'vm'\n\
+             network = {{ subnet = '10.0.0.0/24', interface = 'wg0' }}\n\
+             node = [{{ name = 'a', address = '10.0.0.10' }}]\n{rest}"
+        );
+        let recipe = imgbuild_recipe::load(&text, "home.toml").unwrap();
+        let warnings = recipe.warned().concat();
+        assert_eq!(!warnings.contains("known to create"), is_known, "{rest}");
+    }
+}

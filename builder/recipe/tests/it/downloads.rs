@@ -30,6 +30,15 @@ fn placeholders_follow_the_architecture() {
 }
 
 #[test]
+fn architecture_name_may_be_empty() {
+    let text =
+        with("url = 'https://example.org/k3s{arch}'\narch = { amd64 = '' }\npath = '/opt/x'");
+    let recipe = load(&text, "home.toml").unwrap();
+    let source = &recipe.artifacts()[0].source;
+    assert!(matches!(source, ArtifactSource::Download(it) if it.url.as_str().ends_with("/k3s")));
+}
+
+#[test]
 fn default_name_does_not_contain_the_version() {
     for (file, extract, name) in [
         (

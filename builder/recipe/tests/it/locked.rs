@@ -146,6 +146,26 @@ fn key_recorded_in_lock_gets_the_locked_value() {
 }
 
 #[test]
+fn srv_persists_only_from_the_next_lock_on() {
+    let persists = |recipe: &Recipe| {
+        let path = "srv/a".parse().unwrap();
+        recipe.nodes[0].system.is_persistent(&path)
+    };
+    let essential = ("image.essential", "yes");
+    for own in ["", "[[directory]]\npath = '/srv'"] {
+        let older = Locked::new(own, &NODES, &[essential]);
+        assert!(!persists(&older.recipe()));
+        assert_eq!(LockInputs::of(&older.recipe()).get("directory.srv"), None);
+        let next = older.source().settle_with_current_defaults().unwrap();
+        let inputs = LockInputs::of(&next.recipe);
+        let srv = ("directory.srv", inputs.get("directory.srv").unwrap());
+        assert!(persists(
+            &Locked::new(own, &NODES, &[essential, srv]).recipe()
+        ));
+    }
+}
+
+#[test]
 fn next_lock_keeps_the_default_validity_of_certificates() {
     for (inputs, days) in [(&[][..], 365), (&[("pki.leaf_days", "3650")], 3650)] {
         let locked = Locked::new("", &NODES, inputs);

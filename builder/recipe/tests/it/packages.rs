@@ -132,6 +132,7 @@ fn lock_inputs_include_keys_that_select_packages() {
     assert_eq!(
         new("", NODES),
         [
+            "directory.srv=persistent",
             "image.essential=yes",
             "image.kernel=generic",
             "image.kernel_modules=auto"
@@ -163,7 +164,7 @@ fn lock_inputs_include_keys_that_select_packages() {
     );
     assert_eq!(
         new(OLD, &format!("{NODES}image.essential = true\n")),
-        ["node.b.image.essential=yes"]
+        ["directory.srv=persistent", "node.b.image.essential=yes"]
     );
 }
 

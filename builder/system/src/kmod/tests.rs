@@ -74,6 +74,26 @@ fn lines(text: &[u8]) -> BTreeSet<String> {
 }
 
 #[test]
+fn recipes_modules_bring_all_their_soft_dependencies() {
+    let mut tree = Tree::new();
+    for (name, softdep) in [
+        ("cifs", "gcm"),
+        ("gcm", "post: ctr"),
+        ("ctr", ""),
+        ("xts", ""),
+    ] {
+        let info = [format!("name={name}"), format!("softdep={softdep}")];
+        let path = TreePath::new(&format!("usr/lib/modules/{VERSION}/kernel/{name}.ko")).unwrap();
+        let module = testing::module(&[&info[0], &info[1]], &[], &[]);
+        tree.put_file(path, Meta::root(0o644, Epoch::ZERO), module);
+    }
+    let wanted = [WantedModule::of_recipe(&"cifs".parse().unwrap())];
+    let modules = select(&tree, VERSION, &wanted).unwrap();
+    let names: Vec<&str> = modules.all.iter().map(|it| it.name.as_str()).collect();
+    assert_eq!(names, ["cifs", "ctr", "gcm"]);
+}
+
+#[test]
 fn indexes_match_depmod_output() {
     let (tree, files) = indexed();
     let dir = tempfile::tempdir().unwrap();
