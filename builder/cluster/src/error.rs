@@ -157,6 +157,11 @@ pub enum ComposeNodeError {
     PublicKeyFile(TreePath),
     #[error("/{0} is a directory: a [[file]] needs its own path")]
     IsDirectory(TreePath),
+    #[error(
+        "/{0} is the path of a [[disk]], but /etc/fstab or a [[unit]] also mounts something there: \
+         remove one of them"
+    )]
+    MountedTwice(TreePath),
     #[error("/{0} cannot be created: /{1} is {2}, not a directory")]
     Through(TreePath, TreePath, &'static str),
     #[error(

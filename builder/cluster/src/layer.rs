@@ -49,6 +49,10 @@ impl LayerTree {
         self.tree
     }
 
+    pub(crate) const fn as_tree(&self) -> &Tree {
+        &self.tree
+    }
+
     fn meta(&self, mode: u16, owner: Owner) -> Meta {
         Meta::root(mode, self.epoch).owned_by(owner.uid, owner.gid)
     }

@@ -16,6 +16,7 @@
 //! - [`etcdctl`], [`network`], [`identity`], [`access`]: the other files of a layer. The recipe's
 //!   own additions come last: users, files ([`RecipeFiles`]), directories, units and kernel
 //!   settings. They are validated against the [`LowerLayers`]. [`Contents`] renders their templates.
+//! - [`disks`]: the scripts and units of data disks.
 //! - [`live`]: the record of how each file can change without a reboot.
 //! - [`overlay`]: the subset of a node's files for a machine that already has an operating system.
 //! - [`check_clock`]: checks that a node's clock cannot start before its certificates are valid.
@@ -35,6 +36,7 @@ mod composer;
 pub mod config;
 mod contents;
 mod data_dir;
+pub mod disks;
 mod editions;
 mod error;
 pub mod etcdctl;
@@ -50,6 +52,7 @@ pub mod limits;
 pub mod live;
 mod logins;
 mod lower_layers;
+mod mounts;
 pub mod network;
 mod option_names;
 pub mod overlay;

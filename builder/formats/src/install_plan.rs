@@ -5,6 +5,7 @@
 //! | `node=CLUSTER/NODE` | identifies an unfinished installation |
 //! | `size=BYTES` | the smallest usable disk |
 //! | `wipe=yes` | zero the whole disk first |
+//! | `data=SELECTOR` | never write this disk, because it is for a `[[disk]]`; repeated |
 //! | `stale=OFFSET` | zero this MiB first; repeated |
 //! | `range=OFFSET:LENGTH:SHA256` | the next bytes of the input go here; repeated |
 //! | `mbr=OCTAL:SHA256` | the first sector, which is written last |
@@ -87,6 +88,17 @@ impl<'a> InstallPlan<'a> {
             ranges,
             options,
         })
+    }
+
+    /// Protects the disks with these serial numbers, WWIDs or names.
+    #[must_use]
+    pub fn spare_disks<'s>(mut self, selectors: impl Iterator<Item = &'s str>) -> Self {
+        self.options.extend(selectors.map(|selector| {
+            // As `join_words` in the script does it.
+            let words = selector.split([' ', '|']).filter(|word| !word.is_empty());
+            format!("data={}", words.collect::<Vec<_>>().join("_"))
+        }));
+        self
     }
 
     pub fn options(&self) -> &[String] {

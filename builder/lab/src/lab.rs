@@ -126,6 +126,7 @@ impl Lab {
                 kind: node.machine,
                 accelerator,
                 disk: scratch.join("disk.img"),
+                data_disks: node.data_disks.clone(),
                 memory: spec.memory.unwrap_or(node.machine.memory()),
                 cpus: spec.cpus,
                 mac: node.mac(),

@@ -31,7 +31,7 @@ pub use hardware::Hardware;
 pub use health::{Health, Probe};
 pub use journal::AgentQuery;
 pub use lab::Lab;
-pub use machine::{Emulation, Machine, MachineKind};
+pub use machine::{Emulation, LabDisk, Machine, MachineKind};
 pub use profile::Profile;
 pub use spec::{LabNode, LabSpec};
 pub use status::{NodeStatus, Phase};

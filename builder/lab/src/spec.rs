@@ -2,7 +2,7 @@
 
 use crate::accel::Accelerator;
 use crate::gateway::{Forward, ForwardedPort, Host, Ports};
-use crate::machine::MachineKind;
+use crate::machine::{LabDisk, MachineKind};
 use crate::switch::{GuestAddress, NetworkRules};
 use crate::unlock::Unlock;
 use imgbuild_base::NodeName;
@@ -30,6 +30,7 @@ pub struct LabNode {
     /// Whether the image needs extra space to boot because it is built for a larger medium, as Pi
     /// images are.
     pub needs_larger_disk: bool,
+    pub data_disks: Vec<LabDisk>,
     /// The machine that the node runs on.
     pub machine: MachineKind,
     pub machine_name: &'static str,

@@ -1,5 +1,5 @@
-//! Access to a single running node, for `imgbuild logs` and `imgbuild ssh`. It needs no build, no
-//! etcd, no CA and no lock on the node.
+//! Access to a single running node, for `imgbuild logs`, `ssh` and `replace-disk`. It needs no
+//! build, no etcd, no CA and no lock on the node.
 
 use crate::access::ClusterKeys;
 use crate::addresses::{self, LocalCluster};
@@ -9,6 +9,7 @@ use imgbuild_engine::project::Project;
 use imgbuild_engine::project::request::node_index;
 use imgbuild_engine::project::secret::SecretOptions;
 use imgbuild_recipe::resolved::Node;
+use imgbuild_recipe::values::DiskId;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
@@ -91,6 +92,28 @@ impl<'a> NodeAccess<'a> {
             }
             error => error.into(),
         })
+    }
+
+    /// Formats a blank disk for the missing `[[disk]]` named `disk`, and returns its device.
+    pub fn replace_disk(&self, disk: &str) -> Result<String, AnyError> {
+        let (name, disks) = (&self.node.name, &self.node.system.disks);
+        let Some(found) = disks.iter().find(|it| it.name.as_str() == disk) else {
+            let names: Vec<&str> = disks.iter().map(|it| it.name.as_str()).collect();
+            let error = Failure::Usage.error(format!("{name} has no disk named {disk:?}"));
+            return Err(error.hint(if names.is_empty() {
+                "add a [[disk]] to the recipe, and deploy".to_owned()
+            } else {
+                format!("pass one of {}", names.join(", "))
+            }));
+        };
+        if !self.node.access.deploy {
+            let error = Failure::Recipe.error(format!("{name} was not built with `deploy = true`"));
+            return Err(error.hint(format!(
+                "run `/usr/lib/imgbuild/disks replace {disk}` on the node, as root"
+            )));
+        }
+        let selector = found.selector.as_ref().map_or("", DiskId::as_str);
+        Ok(self.remote()?.replace_disk(disk, selector)?)
     }
 
     /// Returns root, or the first user with an ssh key if root has none.

@@ -2,6 +2,7 @@
 
 mod data_in_ram;
 mod debian;
+mod disks;
 mod engines;
 mod firmware;
 mod many_layers;

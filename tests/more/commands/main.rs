@@ -15,6 +15,7 @@ mod certificates;
 mod checksums;
 mod container_images;
 mod damage;
+mod data_disks;
 mod downloads;
 mod etcd_options;
 mod etcd_tls;

@@ -234,8 +234,16 @@ fn json_output_of_every_command_matches_the_schema() {
         "ssh",
     ];
     let of_running_clusters = [
-        "status", "snapshot", "defrag", "updates", "deploy", "member", "restore", "reboot",
+        "status",
+        "snapshot",
+        "defrag",
+        "updates",
+        "deploy",
+        "member",
+        "restore",
+        "reboot",
         "shutdown",
+        "replace-disk",
     ];
     seen.extend(elsewhere.map(str::to_owned));
     seen.extend(of_running_clusters.map(str::to_owned));

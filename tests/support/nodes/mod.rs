@@ -1,6 +1,7 @@
 //! Nodes and etcd members that run directly on the host, without QEMU, and their clients.
 
 pub mod containers;
+pub mod data_disks;
 pub mod file_disks;
 pub mod first_year;
 pub mod key_holders;

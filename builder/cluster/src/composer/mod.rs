@@ -311,7 +311,9 @@ impl<'a> Composer<'a> {
         }
         layer.inherit_directories(|dir| below.directory(dir));
         logins::add(&mut layer, node, below)?;
+        crate::disks::add(&mut layer, self.recipe, node, below)?;
         state::add(&mut layer, system, below, &generated)?;
+        crate::mounts::add_guards(&mut layer, system, below)?;
         recorder.finish(&mut layer)?;
         Ok(layer.into_tree())
     }
@@ -333,6 +335,7 @@ impl<'a> Composer<'a> {
             below,
             layer,
         )?);
+        found.extend(crate::mounts::warn_about_plain_disks(node, below, layer));
         Ok(found)
     }
 

@@ -148,3 +148,37 @@ fn missing_groups_are_created_as_the_hint_says() {
     let error = lines("{ name = \"shadow\", gid = 800 }").unwrap_err();
     assert!(error.to_string().contains("shadow has GID 42"));
 }
+
+#[test]
+fn guards_each_mount_point_that_may_be_missing() {
+    let tree = layer(
+        r#"disk = [{ name = "data", path = "/var/lib/app" }]
+        directory = [{ path = "/opt/kept", persist = true }]
+        unit = [{ name = "mnt-unit.mount", content = "[Mount]\nWhat=/dev/vdb\nWhere=/mnt/unit\n" }]
+        [[file]]
+        path = "/etc/fstab"
+        replace = true
+        content = """
+        nas:/a /mnt/a nfs nofail
+        nas:/b /mnt/a/b/ nfs
+        nas:/c /mnt/c nfs x-systemd.automount
+        tmpfs /mnt/d tmpfs
+        /mnt/e /mnt/e none rbind,rshared
+        /dev/vdc none swap
+        """"#,
+        0,
+    );
+    assert_eq!(
+        text(&tree, "usr/lib/imgbuild/guarded"),
+        "mount /mnt/a\nmount /mnt/a/b\nmount /mnt/unit\ndisk /var/lib/app\n"
+    );
+    for (wanted_by, name) in [("local-fs.target", "mnt-a"), ("mnt-a-b.mount", "mnt-a-b")] {
+        let link = format!("etc/systemd/system/{wanted_by}.wants/imgbuild-guard@{name}.service");
+        assert!(tree.at(&link).is_some(), "{link}");
+    }
+    // Nodes find their disks by this UUID, so it must never change.
+    assert_eq!(
+        text(&tree, "usr/lib/imgbuild/disks.d/table"),
+        "data a5f3dd99-73de-7f11-412b-a9a2970ce683 /var/lib/app \n"
+    );
+}

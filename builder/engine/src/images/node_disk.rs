@@ -127,7 +127,10 @@ impl<'a> NodeDisk<'a> {
         } else {
             OldData::Leave
         };
+        let disks = self.node.system.disks.iter();
+        let selectors = disks.filter_map(|disk| Some(disk.selector.as_ref()?.as_str()));
         InstallPlan::new(&self.disk()?.image, &name, old_data)
+            .map(|plan| plan.spare_disks(selectors))
             .map_err(|error| Failure::Other.error(error))
     }
 

@@ -5,6 +5,7 @@ mod build;
 mod cache;
 mod check;
 mod deploy;
+mod disks;
 mod doc_commands;
 mod etcdctl;
 mod explain;
@@ -180,6 +181,7 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
         CliCommand::Renew(args) => deploy::renew(terminal, &global, &args),
         CliCommand::Member(args) => deploy::member(terminal, &global, &args),
         CliCommand::Restore(args) => deploy::restore(terminal, &global, &args),
+        CliCommand::ReplaceDisk(args) => disks::replace_disk(terminal, &args),
         CliCommand::Reboot(args) => power::reboot(terminal, &global, &args),
         CliCommand::Shutdown(args) => power::shutdown(terminal, &global, &args),
         CliCommand::Pki(args) => pki::pki(terminal, &args),

@@ -115,7 +115,7 @@ fn run_until_interrupted(ssh: &mut Command) -> io::Result<Output> {
     }
 }
 
-fn find<'a>(
+pub(super) fn find<'a>(
     terminal: &Terminal,
     project: &'a Project,
     args: &NodesArgs,

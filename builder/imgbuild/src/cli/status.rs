@@ -351,6 +351,7 @@ fn node((name, answer): (&String, &Result<NodeState, String>)) -> Option<message
         disk: state.state.0,
         disk_free: state.state.1,
         written: state.written,
+        data_disks: state.data_disks.iter().map(Into::into).collect(),
         local_snapshot: state.snapshots.local.map(snapshot),
         off_site_snapshot: state.snapshots.off_site.map(snapshot),
         failed: state.failed.iter().cloned().collect(),
@@ -412,6 +413,7 @@ fn text(status: &messages::Status) -> String {
     if !status.nodes.is_empty() {
         tables.push(nodes(&status.nodes));
     }
+    tables.extend(super::disks::format_table(&status.nodes));
     tables.extend(snapshots(&status.nodes));
     let mut text = tables.join("\n\n");
     text.push_str(&match status.may_fail {

@@ -13,6 +13,7 @@ pub(crate) mod build;
 pub(crate) mod cache;
 pub(crate) mod card;
 pub(crate) mod deploy;
+pub(crate) mod disks;
 pub(crate) mod explain;
 pub(crate) mod fleet;
 pub(crate) mod lock;
@@ -92,6 +93,8 @@ pub(crate) enum Message {
     Member(deploy::Members),
     /// `imgbuild restore`: the cluster was restored from a snapshot.
     Restore(deploy::Restore),
+    /// `imgbuild replace-disk`: a blank disk was formatted.
+    ReplaceDisk(disks::ReplacedDisk),
     /// `imgbuild reboot`: the nodes have rebooted and are healthy.
     Reboot(deploy::PoweredNodes),
     /// `imgbuild shutdown`: the nodes were shut down.

@@ -128,6 +128,8 @@ pub(crate) struct NodeState {
     pub(crate) disk_free: u64,
     /// Bytes written to /var over its lifetime.
     pub(crate) written: u64,
+    /// Its data disks.
+    pub(crate) data_disks: Vec<super::disks::DataDisk>,
     /// Its last automatic snapshot; null if it takes none, or is too old to report it.
     pub(crate) local_snapshot: Option<LastSnapshot>,
     /// The last one that `snapshots.url` has confirmed; null if it uploads none, or is too old to

@@ -6,14 +6,21 @@
 //! comes from the image. There are two kinds of emulation: QEMU's generic `virt` board (fast,
 //! virtio network) and its Pi models (slow, SD card, USB network).
 
+mod arguments;
+mod data_disks;
+
+pub(crate) use arguments::EscapedPath;
+pub use data_disks::LabDisk;
+
 use crate::accel::Accelerator;
 use crate::firmware::{FirmwareKeys, MachineFirmware, UefiFirmware};
 use crate::hardware::{Hardware, Mainboard};
 use crate::journal;
 use crate::unlock::{self, TPM_SOCKET, Unlock};
+use arguments::Arguments;
 use imgbuild_base::{AnyError, Arch, Failure, Tree};
 use std::ffi::OsString;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 /// The target of an image and the way it is emulated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -104,6 +111,7 @@ pub struct Machine {
     pub kind: MachineKind,
     pub accelerator: Accelerator,
     pub disk: PathBuf,
+    pub data_disks: Vec<LabDisk>,
     pub memory: u32,
     pub cpus: u16,
     pub mac: [u8; 6],
@@ -156,6 +164,12 @@ impl Machine {
             MachineKind::Raspi3b => self.raspi(&mut args, "bcm2837-rpi-3-b.dtb", boot)?,
         }
         self.unlocking(&mut args)?;
+        let device = match self.kind {
+            MachineKind::Virtual(_) => "virtio-blk-pci",
+            MachineKind::PiOnVirt(_) => "virtio-blk-device",
+            MachineKind::Raspi2b | MachineKind::Raspi3b => "usb-storage",
+        };
+        data_disks::attach_all(&mut args, &self.data_disks, device, &self.scratch)?;
         Ok(args.0)
     }
 
@@ -439,29 +453,6 @@ fn with_os_prefix(config: &str, name: &str) -> String {
         "{}{name}",
         setting(config, "os_prefix=").unwrap_or_default()
     )
-}
-
-/// A path escaped for QEMU's comma-separated options, where commas are doubled.
-pub(crate) struct EscapedPath<'a>(pub(crate) &'a Path);
-
-impl std::fmt::Display for EscapedPath<'_> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.0.display().to_string().replace(',', ",,"))
-    }
-}
-
-#[derive(Default)]
-struct Arguments(Vec<OsString>);
-
-impl Arguments {
-    fn add<const N: usize>(&mut self, words: [&str; N]) {
-        self.0.extend(words.map(OsString::from));
-    }
-
-    fn pair(&mut self, flag: &str, value: impl Into<OsString>) {
-        self.0.push(flag.into());
-        self.0.push(value.into());
-    }
 }
 
 #[cfg(test)]

@@ -21,6 +21,7 @@ fn command_line(kind: MachineKind, accelerator: Accelerator, cpus: u16) -> Strin
         kind,
         accelerator,
         disk: "disk".into(),
+        data_disks: Vec::new(),
         memory: 256,
         cpus,
         mac: [2; 6],

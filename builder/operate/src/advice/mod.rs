@@ -1,6 +1,7 @@
 //! Derives problems and their remedies from a cluster's state.
 
 mod certificates;
+mod disks;
 mod finding;
 pub mod packages;
 mod space;
@@ -229,6 +230,8 @@ fn problem(name: &str, problem: &Problem, recipe: &str) -> Advice {
 }
 
 fn node(name: &str, state: &NodeState, recipe: &str, all: &mut Vec<Advice>) {
+    let data_disks = state.data_disks.iter();
+    all.extend(data_disks.filter_map(|disk| disks::check_state(name, disk, recipe)));
     all.extend(state.problems.iter().map(|it| problem(name, it, recipe)));
     let mut add = |finding, remedy| {
         all.push(Advice {

@@ -6,6 +6,7 @@ use crate::node::{EtcdDisk, NodeState, Quota, QuotaLimit};
 use crate::survey::{Survey, SurveyedMember};
 use imgbuild_base::ByteSize;
 use imgbuild_cluster::budget::{self, Budget};
+use std::path::Path;
 
 const MIB: u64 = 1 << 20;
 /// Below this, etcd's default of 5,000 log entries in memory is a risk.
@@ -36,7 +37,7 @@ pub(crate) fn check_sizes(name: &str, state: &NodeState) -> Vec<Advice> {
         .collect()
 }
 
-/// Returns etcd's file systems, and /var if it is not among them.
+/// Returns etcd's file systems, and /var and the data disks if they are not among them.
 fn list_disks(state: &NodeState) -> Vec<EtcdDisk> {
     let (size, free) = state.state;
     let mut disks = state.space.disks.clone();
@@ -50,6 +51,20 @@ fn list_disks(state: &NodeState) -> Vec<EtcdDisk> {
             needed_size: 0,
             needed_free: 0,
         }),
+    }
+    for disk in &state.data_disks {
+        let has_etcd = |it: &EtcdDisk| Path::new(&it.dir).starts_with(&disk.path);
+        if let Some(usage) = &disk.usage
+            && !state.space.disks.iter().any(has_etcd)
+        {
+            disks.push(EtcdDisk {
+                dir: disk.path.clone(),
+                size: usage.size,
+                free: usage.free,
+                needed_size: 0,
+                needed_free: 0,
+            });
+        }
     }
     disks
 }

@@ -13,6 +13,14 @@ const PROBE_CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const PROBE_GREETING_TIMEOUT: Duration = Duration::from_secs(20);
 
 impl RemoteNode<'_> {
+    /// Formats a blank disk for the missing data disk `name`, and returns its device. Without a
+    /// `selector`, it is the only blank disk.
+    pub(crate) fn replace_disk(&self, name: &str, selector: &str) -> Result<String, NodeError> {
+        let action = format!("replace-disk {name}");
+        let device = self.send(&action, &mut selector.as_bytes(), None)?;
+        Ok(imgbuild_base::Untrusted(device.trim()).to_string())
+    }
+
     /// Checks that an ssh server responds. For a node that is down, this fails sooner than a login.
     pub(crate) fn probe(&self) -> Result<(), NodeError> {
         let address = self.login().address;

@@ -2,6 +2,7 @@
 //! key's forced ssh command.
 
 mod data_in_ram;
+mod disks;
 mod entries;
 mod error;
 mod generation;
@@ -23,6 +24,7 @@ mod state;
 mod switch;
 
 pub use data_in_ram::DataInRam;
+pub use disks::{DiskState, DiskUsage, NodeDisk};
 pub(crate) use entries::Content;
 pub use entries::LayerEntries;
 pub use error::{Hook, NodeError};

@@ -1,6 +1,7 @@
 //! Parses the output of a node's agent.
 
 use super::data_in_ram::DataInRam;
+use super::disks::NodeDisk;
 use super::generation::{FirstBoot, Generation, GenerationState, Loader};
 use super::problem::Problem;
 use super::protection::Protection;
@@ -86,6 +87,7 @@ pub struct NodeState {
     /// Total and free space in /var, in bytes.
     pub state: (u64, u64),
     pub space: NodeSpace,
+    pub data_disks: Vec<NodeDisk>,
     /// Bytes written to /var's file system since it was created.
     pub written: u64,
     pub snapshots: NodeSnapshots,
@@ -229,6 +231,10 @@ impl NodeState {
                 // The node layer and an automatic update each have one.
                 ["packages-locked", _] => state.packages_locked = state.packages_locked.max(time()),
                 ["snapshot", key, value] => state.snapshots.read(key, value),
+                ["data-disk", ref rest @ ..] => {
+                    let disk = NodeDisk::parse_words(rest).ok_or_else(wrong)?;
+                    state.data_disks.push(disk);
+                }
                 ["uptime", _] => state.uptime = number(1).unwrap_or(0),
                 ["MemTotal", _] => state.memory.0 = number(1).unwrap_or(0),
                 ["MemAvailable", _] => state.memory.1 = number(1).unwrap_or(0),

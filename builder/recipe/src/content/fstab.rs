@@ -1,11 +1,15 @@
 //! File systems that are mounted at boot (fstab(5)).
 
 use super::ContentProblem;
+use imgbuild_systemd::Mount;
 
 /// Essential mount points, which the initramfs mounts.
 const INITRAMFS_MOUNTS: [&str; 9] = [
     "/", "/var", "/boot", "/proc", "/sys", "/dev", "/run", "/etc", "/usr",
 ];
+
+/// Directories that may be on a disk, even if no line of the file mounts one there.
+const DISK_DIRS: [&str; 6] = ["/dev", "/var", "/srv", "/home", "/mnt", "/media"];
 
 const EXAMPLE: &str = "for example `LABEL=data /srv/data ext4 defaults,nofail 0 2`";
 
@@ -17,7 +21,7 @@ pub(super) fn check(text: &str) -> Result<(), ContentProblem> {
         }
         let fields: Vec<&str> = line.split_whitespace().collect();
         let refuse = |problem: String| Err(ContentProblem::line(number, problem, EXAMPLE));
-        let [_, place, kind, rest @ ..] = &fields[..] else {
+        let [source, place, kind, rest @ ..] = &fields[..] else {
             return refuse("expected a device, a directory and a type".to_owned());
         };
         if *kind != "swap" && !place.starts_with('/') && *place != "none" {
@@ -28,6 +32,20 @@ pub(super) fn check(text: &str) -> Result<(), ContentProblem> {
                 number,
                 format!("{place} is mounted by the initramfs"),
                 "remove this line, and mount your own disks elsewhere, such as at /srv/data",
+            ));
+        }
+        if is_below(place, "/boot") {
+            return Err(ContentProblem::line(
+                number,
+                format!("{place} is on the boot partition, which the initramfs mounts"),
+                "remove this line",
+            ));
+        }
+        if *kind == "swap" && is_in_memory(source, text) {
+            return Err(ContentProblem::line(
+                number,
+                format!("the swap file {source} cannot exist: / is in memory"),
+                "remove this line, and create a swap file in /var with a [[unit]]",
             ));
         }
         if let Some(bad) = rest
@@ -41,4 +59,16 @@ pub(super) fn check(text: &str) -> Result<(), ContentProblem> {
         }
     }
     Ok(())
+}
+
+fn is_below(path: &str, dir: &str) -> bool {
+    let rest = path.strip_prefix(dir.trim_end_matches('/'));
+    rest.is_some_and(|rest| rest.starts_with('/'))
+}
+
+/// Whether `source` is a file on the root file system.
+fn is_in_memory(source: &str, fstab: &str) -> bool {
+    source.starts_with('/')
+        && !DISK_DIRS.iter().any(|dir| is_below(source, dir))
+        && !Mount::list_fstab(fstab).any(|mount| is_below(source, &mount.target))
 }

@@ -8,6 +8,7 @@ pub(crate) mod artifact;
 pub(crate) mod cluster;
 pub(crate) mod container_image;
 pub(crate) mod directory;
+pub(crate) mod disk;
 pub(crate) mod download;
 pub(crate) mod etcd;
 pub(crate) mod file;
@@ -63,6 +64,7 @@ pub static RECIPE: Section = Section {
         &PROGRAM.spec,
         &GROUP.spec,
         &DIRECTORY.spec,
+        &DISK.spec,
         &VARS.spec,
         &CONTAINER_IMAGE.spec,
         &SECRET.spec,
@@ -107,7 +109,7 @@ pub(crate) static IMAGE: TableKey = TableKey::new(
     Mistake,
     "The content of the images.",
 )
-.aka(&["disk", "debian", "os"]);
+.aka(&["debian", "os"]);
 
 pub(crate) static ETCD: TableKey = TableKey::new(
     "etcd",
@@ -269,6 +271,15 @@ pub(crate) static DIRECTORY: TablesKey = TablesKey::new(
     "Directories on the nodes.",
 )
 .aka(&["directories", "dir", "dirs", "folder", "volume", "persist"]);
+
+pub(crate) static DISK: TablesKey = TablesKey::new(
+    "disk",
+    &Many(&disk::DISK),
+    Depends("none"),
+    "Data disks of the nodes.",
+)
+.never_of_nodes("select nodes with its `nodes` key")
+.aka(&["disks", "drive", "storage"]);
 
 pub(crate) static FILE: TablesKey = TablesKey::new(
     "file",

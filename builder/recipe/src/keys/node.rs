@@ -32,6 +32,7 @@ pub(crate) static NODE: Section = Section {
         &INCLUDE.spec,
         &EXTRA_SANS.spec,
         &INSTALL_DISK.spec,
+        &super::disk::SELECTORS.spec,
         &IMAGE.spec,
         &NETWORK.spec,
         &FIREWALL.spec,
@@ -114,8 +115,7 @@ pub(crate) static IMAGE: TableKey = TableKey::new(
     &One(&NODE_IMAGE),
     DefaultSpec::Inherited("image"),
     "Overrides the image settings for this node.",
-)
-.aka(&["disk"]);
+);
 
 pub(crate) static NETWORK: TableKey = TableKey::new(
     "network",

@@ -14,6 +14,7 @@ mod container_image;
 mod declaration;
 mod directories;
 mod disabled_section;
+mod disks;
 mod download;
 mod etcd;
 mod files;
@@ -241,6 +242,7 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
         .and_then(|table| admin::read(&table));
     // With an invalid `[image]`, any architecture serves to find the errors in these sections.
     let artifacts = artifacts::read(&root, machine.1.unwrap_or(Arch::Amd64));
+    let disks = disks::read(&root);
     let nodes = root.sections(&keys::NODE).and_then(|tables| {
         let shared = nodes::Inherited {
             context,
@@ -303,6 +305,7 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
     if checker.defaults().persists_srv() {
         directories::persist_srv(&mut recipe.nodes);
     }
+    disks::assign(&disks?, &mut recipe.nodes)?;
     secrets::check_files(&root, &recipe.secrets)?;
     image::enlarge_default_disks(&mut recipe);
     recipe.warnings = warnings(&recipe);

@@ -151,6 +151,7 @@ impl ClusterSystem {
             directories: over(&shared_directories, directories?, |one, other| {
                 one.path == other.path
             }),
+            disks: Vec::new(),
             pinned_ids: imgbuild_base::AccountIds::default(),
             files: over(&shared_files, files, |one, other| one.path == other.path),
             units: over(&shared_units, units, units::same),

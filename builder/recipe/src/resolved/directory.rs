@@ -30,6 +30,6 @@ pub enum Lifetime {
     Persistent,
 }
 
-fn absolute<S: Serializer>(path: &TreePath, to: S) -> Result<S::Ok, S::Error> {
+pub(super) fn absolute<S: Serializer>(path: &TreePath, to: S) -> Result<S::Ok, S::Error> {
     to.serialize_str(&path.absolute())
 }

@@ -8,6 +8,7 @@ mod artifact;
 mod base;
 mod bundle;
 mod directory;
+mod disk;
 mod edition;
 mod etcd;
 mod file;
@@ -41,6 +42,7 @@ pub use base::BaseSpec;
 pub(crate) use base::TIME_ZONES;
 pub use bundle::{BondMode, BundleKind, InterfaceBundle};
 pub use directory::{Directory, Lifetime};
+pub use disk::DataDisk;
 pub use edition::Edition;
 pub use etcd::{
     Advertised, ConfigStyle, Etcd, EtcdSource, EtcdSourceKind, Listeners, LogLevel, RunMode, Tuning,

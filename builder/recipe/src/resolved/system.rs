@@ -1,6 +1,7 @@
 //! Customizations of a node's operating system: packages, files, units and kernel settings.
 
 use super::artifact::Artifact;
+use super::disk::DataDisk;
 use super::{BaseSpec, ContentSource, Directory, FileContent, Lifetime, UserFile};
 use crate::values::{
     AccountName, ConfigLine, DropInName, KernelArg, ModuleName, PasswordHash, SourcePath, SshKey,
@@ -33,6 +34,9 @@ pub struct System {
     /// Directories, with unique paths.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub directories: Vec<Directory>,
+    /// Data disks, with unique names. No path is inside another.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub disks: Vec<DataDisk>,
     /// The numbers that the lock pins; see [`Self::pin_ids`].
     #[serde(skip)]
     pub pinned_ids: AccountIds,
@@ -49,12 +53,14 @@ pub struct System {
 pub(crate) const FIRST_UID: u32 = 1000;
 
 impl System {
-    /// Whether `path` is on the state partition: in /var, or in a persistent directory.
+    /// Whether `path` outlives a reboot: in /var, in a persistent directory, or on a data disk.
     pub fn is_persistent(&self, path: &TreePath) -> bool {
         let contains = |dir: &Directory| {
             dir.lifetime == Lifetime::Persistent && path.is_within(dir.path.as_str())
         };
-        path.is_within("var") || self.directories.iter().any(contains)
+        path.is_within("var")
+            || self.directories.iter().any(contains)
+            || (self.disks.iter()).any(|disk| path.is_within(disk.path.as_str()))
     }
 
     /// Whether the node has `essential = false`, and no packages, downloads, programs or container

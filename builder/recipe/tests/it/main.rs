@@ -4,6 +4,7 @@
 mod common;
 mod complete;
 mod consistency;
+mod disks;
 mod downloads;
 mod draft;
 mod every_key;

@@ -131,12 +131,8 @@ fn wanted(path: &TreePath, text: impl Fn() -> String) -> Vec<NeededModule> {
             .collect();
     }
     if path.as_str() == "etc/fstab" {
-        let text = text();
-        return text
-            .lines()
-            .filter(|line| !line.trim_start().starts_with('#'))
-            .filter_map(|line| line.split_whitespace().nth(2))
-            .filter_map(of_file_system)
+        return imgbuild_systemd::Mount::list_fstab(&text())
+            .filter_map(|mount| of_file_system(&mount.file_system))
             .collect();
     }
     if path.name().ends_with(".mount") {

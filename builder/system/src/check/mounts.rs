@@ -5,7 +5,7 @@ use super::own::{NodeFiles, ServiceReview};
 use crate::resolve::destination;
 use crate::units;
 use imgbuild_base::{Tree, TreePath};
-use imgbuild_systemd::escaped;
+use imgbuild_systemd::{Mount, escaped};
 
 pub(super) fn check(own: &NodeFiles<'_>, review: &mut ServiceReview) {
     for (path, unit) in own_units(own.layer) {
@@ -47,8 +47,7 @@ pub(super) fn check(own: &NodeFiles<'_>, review: &mut ServiceReview) {
 pub(super) fn is_mount_point(tree: &Tree, dir: &TreePath) -> bool {
     let fstab = tree.file("etc/fstab").cloned().unwrap_or_default();
     units::exists(tree, &format!("{}.mount", escaped(dir.as_str())))
-        || (String::from_utf8_lossy(&fstab).lines())
-            .filter(|line| !line.trim_start().starts_with('#'))
-            .filter_map(|line| destination(tree, line.split_whitespace().nth(1)?))
+        || Mount::list_fstab(&String::from_utf8_lossy(&fstab))
+            .filter_map(|mount| destination(tree, &mount.target))
             .any(|place| place == *dir)
 }

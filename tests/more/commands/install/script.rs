@@ -51,6 +51,19 @@ fn refusal(machine: &FileDisks, tools: Tools, change: &str, arguments: &str) -> 
 }
 
 #[test]
+fn refuses_a_data_disk_even_with_erase() {
+    let machine = FileDisks::new();
+    let formatted = "/usr/sbin/mkfs.ext4 -q -L imgbuild /srv/sdx";
+    for tools in TOOLS {
+        for (change, option) in [(":", "data=S-sdx"), (formatted, "data=S-sdy")] {
+            let arguments = format!("{WRITE} erase=yes {option}");
+            let message = refusal(&machine, tools, change, &arguments);
+            assert_says(&message, &["data disk"]);
+        }
+    }
+}
+
+#[test]
 fn refuses_the_same_disks_as_flash_even_with_erase() {
     let machine = FileDisks::new();
     machine.change(

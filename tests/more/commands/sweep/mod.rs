@@ -4,6 +4,7 @@
 mod agent;
 mod consoles;
 mod coverage;
+mod data_disks;
 mod etcd_data;
 mod etcd_upkeep;
 mod files;

@@ -148,7 +148,7 @@ pub(super) fn list_idle_options(command: &str) -> Vec<&'static str> {
     match command {
         "show" | "graph" => [&ca[..], &of_build, &["images"]].concat(),
         "why" => [&ca[..], &of_build].concat(),
-        "logs" | "ssh" => ca.into(),
+        "logs" | "ssh" | "replace-disk" => ca.into(),
         "run" => vec!["check"],
         _ => Vec::new(),
     }

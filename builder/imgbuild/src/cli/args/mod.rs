@@ -28,7 +28,7 @@ pub(crate) use fleet::{FleetBuildArgs, FleetCommand};
 pub(crate) use graph::{GraphArgs, GraphForm};
 pub(crate) use init::{AddressOrNone, InitArgs};
 pub(crate) use machine::ImitatedMachine;
-pub(crate) use node::{LogsArgs, SshArgs};
+pub(crate) use node::{LogsArgs, ReplaceDiskArgs, SshArgs};
 pub(crate) use operate::{
     ClusterArgs, DefragArgs, DeployArgs, EtcdctlArgs, MemberArgs, NodesArgs, RenewArgs,
     RestoreArgs, SnapshotArgs, StatusArgs, UpdatesArgs, UpdatesChange, UpgradeArgs,
@@ -281,6 +281,11 @@ pub(crate) enum CliCommand {
     /// All nodes in the recipe must be running, with or without data. Their old data stays on disk,
     /// but is no longer used.
     Restore(RestoreArgs),
+    /// Accept a blank disk for a node's missing data disk.
+    ///
+    /// The node formats the blank disk that the recipe's `disks` selects, or else its only blank one.
+    /// It never erases a disk that has data. After its next reboot, the disk has the image's files.
+    ReplaceDisk(ReplaceDiskArgs),
     /// Reboot a node, or all nodes one at a time.
     ///
     /// A node reboots only while the others are healthy. The recipe's `before_restart` and

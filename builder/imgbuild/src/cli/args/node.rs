@@ -1,4 +1,4 @@
-//! Options of `logs` and `ssh`.
+//! Options of `logs`, `ssh` and `replace-disk`.
 
 use super::complete;
 use super::operate::NodesArgs;
@@ -57,6 +57,20 @@ fn unit(text: &str) -> Result<String, &'static str> {
         return Err("expected a unit name, such as etcd.service");
     }
     Ok(text.to_owned())
+}
+
+/// Options of `replace-disk`.
+#[derive(Args, Debug, Clone)]
+pub(crate) struct ReplaceDiskArgs {
+    #[command(flatten)]
+    pub(crate) cluster: NodesArgs,
+
+    /// The node.
+    #[arg(add = complete::nodes())]
+    pub(crate) node: String,
+
+    /// The disk's name in the recipe.
+    pub(crate) disk: String,
 }
 
 /// Options of `ssh`.

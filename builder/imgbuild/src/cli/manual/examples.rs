@@ -269,6 +269,11 @@ pub(super) const EXAMPLES: &[(&str, &str, &str)] = &[
         "imgbuild snapshot home backup.db",
     ),
     (
+        "replace-disk",
+        "Accept a blank disk after the disk named data has failed",
+        "imgbuild replace-disk home etcd-1 data",
+    ),
+    (
         "reboot",
         "Reboot all nodes, one at a time",
         "imgbuild reboot home",

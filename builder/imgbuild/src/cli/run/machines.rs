@@ -4,12 +4,13 @@ use super::clients::{client_of, client_of_port};
 use crate::cli::args::{AcceleratorArg, FirmwareArg, ImitatedMachine, NetworkOptions, RunArgs};
 use crate::failure::Result;
 use imgbuild_base::{Failure, NodeName};
+use imgbuild_cluster::disks::derive_test_serial;
 use imgbuild_engine::built::Built;
 use imgbuild_engine::project::request::Request;
 use imgbuild_lab::gateway::Forward;
 use imgbuild_lab::switch::{NetworkRules, Reach};
 use imgbuild_lab::{self as lab, Accelerator, Emulation, FirmwareKeys, Hardware};
-use imgbuild_lab::{LabNode, LabSpec, MachineKind, Unlock};
+use imgbuild_lab::{LabDisk, LabNode, LabSpec, MachineKind, Unlock};
 use imgbuild_pki::state_key;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{Addressing, Board, DiskSize, Encryption, Firmware, Format, Node};
@@ -233,6 +234,10 @@ fn lab_node(
         from: client_of_port(recipe, node, routed, forward.port).unwrap_or(client),
         local: forward.local,
     });
+    let data_disks = node.system.disks.iter().map(|disk| LabDisk {
+        name: disk.name.to_string(),
+        serial: derive_test_serial(recipe, node, disk),
+    });
     Ok(LabNode {
         name: node.name.clone(),
         is_member: node.member().is_some(),
@@ -245,6 +250,7 @@ fn lab_node(
         image,
         needs_larger_disk: recipe.image.board == Board::RaspberryPi
             || node.image.size == DiskSize::Fit,
+        data_disks: data_disks.collect(),
         machine: machine(args, recipe, &node.name)?,
         machine_name: choice(args, &node.name).name(),
         unlock: unlock(request, node)?,
