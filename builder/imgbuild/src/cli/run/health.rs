@@ -78,6 +78,10 @@ impl<'a> HealthMonitor<'a> {
                 let found = self.find_problems(lab, node, status).into_iter();
                 problems.extend(found.map(|problem| (node.name.as_str(), problem)));
             }
+            // The interrupt has cut the answers short, and the earlier ones say more.
+            if interrupt::is_pending() {
+                return Verdict::Unhealthy;
+            }
             self.note_new_problems(&problems);
             let pause;
             (self.verdict, pause) = match (problems.is_empty(), self.verdict) {
