@@ -255,3 +255,12 @@ fn upgrade_from_the_previous_minor_version_keeps_a_service_available() {
         assert_versions(NEW, kubelet);
     }
 }
+
+#[test]
+fn nodes_keep_no_data_in_ram() {
+    let cluster = Cluster::start();
+    start_web_on(&cluster, NODES[0]);
+    let commands = "kubectl get nodes; kubernetes-node drain; kubernetes-node uncordon";
+    must(&mut cluster.nodes.shell(NODES[0], commands));
+    cluster.nodes.assert_no_data_in_ram();
+}

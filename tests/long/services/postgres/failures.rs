@@ -113,3 +113,12 @@ fn hung_patroni_fails_status(db: &Database) {
     );
     db.settle();
 }
+
+#[test]
+fn nodes_keep_no_data_in_ram() {
+    let db = Database::boot(|_| {});
+    let primary = db.settle();
+    db.on(primary, "timeout 300 postgres-node hand-over");
+    db.settle();
+    db.nodes.assert_no_data_in_ram();
+}
