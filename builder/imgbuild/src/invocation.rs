@@ -6,7 +6,7 @@
 //! are shell-quoted where necessary.
 
 use clap::parser::ValueSource;
-use clap::{ArgMatches, Command};
+use clap::{Arg, ArgMatches, Command};
 use imgbuild_base::quoted;
 use std::borrow::Cow;
 use std::ffi::OsString;
@@ -208,7 +208,8 @@ impl CliInvocation {
             .map(|(_, words)| words.clone())
             .collect();
         let mut positionals = command.get_positionals();
-        if positionals.any(|it| it.is_trailing_var_arg_set() || it.is_last_set()) {
+        let has_separator = words.clone().any(|word| word == "--");
+        if has_separator || positionals.any(Arg::is_trailing_var_arg_set) {
             // Trailing arguments belong to another program, so the options must come first.
             line.append(&mut places);
         }

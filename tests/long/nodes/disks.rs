@@ -1,9 +1,10 @@
 //! Data disks, missing mounts and the manual's swap file, on a booted node.
 
 use crate::support::fixtures::inputs::{assert_says, new_ssh_key};
+use crate::support::fixtures::manual::find_block;
 use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
-use crate::support::{imgbuild, must, repository, run, scratch};
+use crate::support::{imgbuild, must, run, scratch};
 use std::path::Path;
 use std::process::Command;
 
@@ -38,13 +39,11 @@ const WRITE: &str = "for path in /var/lib/app /srv/logs /var/lib/usb /mnt/bound;
 fn write_recipe(dir: &Path, encrypt: &str) -> String {
     let key = new_ssh_key(dir, "key");
     let public = fs_err::read_to_string(format!("{key}.pub")).unwrap();
-    let manual = fs_err::read_to_string(repository().join("docs/disks.md")).unwrap();
-    let (_, swap) = manual.rsplit_once("```toml\n").unwrap();
+    let swap = find_block("disks.md", "swapon");
     let recipe = RECIPE
         .replace("KEY", public.trim())
         .replace("ENCRYPT", encrypt);
-    let swap = swap.trim_end().trim_end_matches('`');
-    fs_err::write(dir.join("site.toml"), recipe + swap).unwrap();
+    fs_err::write(dir.join("site.toml"), recipe + &swap).unwrap();
     key
 }
 
@@ -72,7 +71,13 @@ fn exercise_disks(encrypt: &str) {
     fs_err::create_dir(&work).unwrap();
     program.current_dir(dir);
     let out = dir.join("images/site");
-    let mut cluster = Cluster::start_by(program, &work, "./site.toml", &out, &["--memory", "512"]);
+    let mut cluster = Cluster::start_by(
+        program,
+        &work,
+        dir.join("site.toml"),
+        &out,
+        &["--memory", "512"],
+    );
     let restart = |cluster: &mut Cluster, change: &dyn Fn()| {
         ssh("sync");
         cluster.ask_lab(&["power-off", "n0"]);

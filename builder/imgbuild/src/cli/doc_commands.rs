@@ -2,6 +2,7 @@
 #![cfg(test)]
 
 use super::args::grammar;
+use super::shorthand::expand_shorthand;
 use clap::error::ErrorKind;
 use std::path::{Path, PathBuf};
 
@@ -112,7 +113,11 @@ fn shown(file: &Path) -> Vec<DocumentedCommand> {
 
 /// Returns an error message if the program rejects the command.
 fn find_usage_error(grammar: &mut clap::Command, shown: &DocumentedCommand) -> Option<String> {
-    let error = grammar.try_get_matches_from_mut(&shown.words).err()?;
+    grammar.build();
+    let words = shown.words.iter().map(Into::into).collect();
+    let without_recipes = tempfile::tempdir().unwrap();
+    let words = expand_shorthand(grammar, words, without_recipes.path());
+    let error = grammar.try_get_matches_from_mut(words).err()?;
     let named_only = [
         ErrorKind::MissingRequiredArgument,
         ErrorKind::MissingSubcommand,

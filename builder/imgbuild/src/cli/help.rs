@@ -54,7 +54,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
 /// The `imgbuild help` topic for the shared options.
 const SHARED: &str = "options";
 
-const TOP: &str = "{about-with-newline}\n{usage-heading} {usage}{after-help}";
+const TOP: &str = "{about-with-newline}{usage-heading} {usage}{after-help}";
 const BELOW: &str = "{before-help}{usage-heading} {usage}\n\n{all-args}{after-help}";
 
 /// Whether the arguments might request help.

@@ -80,7 +80,7 @@ pub(crate) struct RunArgs {
     #[arg(long, value_enum, value_name = "KIND")]
     pub(crate) firmware: Option<FirmwareArg>,
 
-    /// Leave this node switched off until `start NODE`; can be repeated.
+    /// Leave this node off until `start NODE`; can be repeated.
     #[arg(long, alias = "hold", value_name = "NODE", add = complete::nodes())]
     pub(crate) powered_off: Vec<String>,
 
@@ -97,8 +97,7 @@ pub(crate) struct RunArgs {
     #[arg(long, alias = "work", value_name = "DIR")]
     pub(crate) work_dir: Option<PathBuf>,
 
-    /// A test to run on this machine once the cluster has reached the state of --until. Its exit code
-    /// becomes that of imgbuild.
+    /// A test to run on this machine after --until; imgbuild exits with its code.
     #[arg(last = true, value_name = "COMMAND", requires = "until")]
     pub(crate) test: Vec<OsString>,
 }
