@@ -4,13 +4,14 @@ use crate::support::fixtures::inputs::{first_nodes, recipe_copy};
 use crate::support::vm::boot_slots;
 use crate::support::vm::walkthrough::{KUBEADM, Kubeadm};
 use crate::support::{imgbuild, repository, run, scratch};
-use std::path::Path;
 
 /// These need all their nodes, so `services` checks them in containers.
 const SERVICES: [&str; 2] = ["kubernetes-3node", "postgres-3node"];
 
-/// Returns the warnings of `run --until healthy` about data in RAM.
-fn boot_first_node(name: &str, dir: &Path) -> Vec<String> {
+/// Boots the recipe's first node with `run --until healthy`.
+fn assert_reports_nothing(name: &str) {
+    let (_slot, scratch) = (boot_slots::machine(), scratch());
+    let dir = scratch.path();
     let mut command = imgbuild();
     // It serves etcd's archive for as long as it exists.
     let kubeadm = (name == KUBEADM.recipe).then(|| Kubeadm::new(&KUBEADM.alone(), dir));
@@ -29,28 +30,42 @@ fn boot_first_node(name: &str, dir: &Path) -> Vec<String> {
     let output = run(command.arg(dir.join("out")));
     let printed = String::from_utf8(output.stderr).unwrap();
     assert!(output.status.success(), "{name}: {printed}");
-    let lines = printed
-        .lines()
-        .skip_while(|line| !line.contains("data in RAM"));
-    lines.map(|line| format!("{name}: {line}")).collect()
+    assert!(!printed.contains("data in RAM"), "{printed}");
+}
+
+/// Defines a test for each recipe, and lists them in `BOOTED`.
+macro_rules! test_recipes {
+    ($($test:ident: $name:literal,)*) => {
+        const BOOTED: &[&str] = &[$($name),*];
+        $(#[test]
+        fn $test() {
+            assert_reports_nothing($name);
+        })*
+    };
+}
+
+test_recipes! {
+    backup_4node: "backup-4node",
+    debian_3node: "debian-3node",
+    dns_2node: "dns-2node",
+    envfile_3node: "envfile-3node",
+    kubeadm_3node: "kubeadm-3node",
+    pi_2node: "pi-2node",
+    pi_3node: "pi-3node",
+    pi5_3node: "pi5-3node",
+    secure_3node: "secure-3node",
+    static_pod: "static-pod",
+    vm_1node: "vm-1node",
+    vm_1node_arm64: "vm-1node-arm64",
+    vm_3node: "vm-3node",
 }
 
 #[test]
-fn built_in_recipes_report_nothing() {
-    let _slot = boot_slots::machine();
-    let files = fs_err::read_dir(repository().join("recipes")).unwrap();
-    let files = files.map(|entry| entry.unwrap().file_name().into_string().unwrap());
-    let mut names: Vec<String> = files
-        .filter_map(|file| Some(file.strip_suffix(".toml")?.to_owned()))
-        .collect();
-    names.retain(|name| !SERVICES.contains(&name.as_str()));
-    names.sort();
-    assert!(names.len() > 10, "{names:?}");
-    let boot = |name: &String| {
-        let warnings = boot_first_node(name, scratch().path());
-        eprintln!("{name}: {warnings:#?}");
-        warnings
-    };
-    let warnings: Vec<String> = names.iter().flat_map(boot).collect();
-    assert!(warnings.is_empty(), "{}", warnings.join("\n"));
+fn every_built_in_recipe_has_a_test() {
+    for entry in fs_err::read_dir(repository().join("recipes")).unwrap() {
+        let file = entry.unwrap().file_name().into_string().unwrap();
+        if let Some(name) = file.strip_suffix(".toml") {
+            assert!(BOOTED.contains(&name) || SERVICES.contains(&name), "{name}");
+        }
+    }
 }
