@@ -174,13 +174,13 @@ fn json_output_of_every_command_matches_the_schema() {
             command
         }),
         ("init", {
-            let mut command = own(&["init", "--from", "postgres-3node", "--out"]);
-            command.arg(dir.path().join("copy.toml"));
+            let mut command = own(&["init", "--from", "postgres-3node"]);
+            command.arg("--out").arg(dir.path().join("copy.toml"));
             command
         }),
         ("updated-copy", {
-            let mut command = own(&["init", "--update"]);
-            command.arg(dir.path().join("copy.toml"));
+            let mut command = own(&["init"]);
+            command.arg("--update").arg(dir.path().join("copy.toml"));
             command
         }),
         ("recipes", own(&["recipes"])),

@@ -82,7 +82,6 @@ fn read_disk<'a>(
 /// Returns the problem with a mount point, and a hint.
 fn find_path_problem(path: &TreePath) -> Option<(&'static str, &'static str)> {
     const EXAMPLE: &str = "use one program's directory, such as /var/lib/postgresql or /srv/data";
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "/._+@-".contains(c);
     let is_needed = |dir: &&str| path.is_within(dir);
     if path.as_str() == "var" {
         Some((
@@ -93,11 +92,6 @@ fn find_path_problem(path: &TreePath) -> Option<(&'static str, &'static str)> {
         Some(("is not below /var or /srv", EXAMPLE))
     } else if path.as_str() == "var/lib" || RESERVED.iter().any(is_needed) {
         Some(("is needed even while the disk is missing", EXAMPLE))
-    } else if !path.as_str().chars().all(is_plain) {
-        Some((
-            "has special characters",
-            "use only letters, digits and /._+@-",
-        ))
     } else {
         None
     }

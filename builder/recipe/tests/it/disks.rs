@@ -30,7 +30,10 @@ fn rejects_disks_that_cannot_work() {
         (declare_disk("a", "/var"), "imgbuild.state=other-disk"),
         (declare_disk("a", "/mnt/a"), "not below /var or /srv"),
         (declare_disk("a", "/var/lib"), "while the disk is missing"),
-        (declare_disk("a", "/srv/a=b"), "special characters"),
+        (
+            declare_disk("a", "/srv/a=b"),
+            "not an absolute path of letters",
+        ),
         (
             data.clone() + &declare_disk("data", "/srv/b"),
             "two disks are named",
