@@ -46,7 +46,8 @@ make_var() (
     mib=$((($(stat -c %s "$images/$1.img") >> 20) - (end + 2048) / 2048 - 1))
     STATE=$dir/$1/var.img
     truncate --size "${mib}M" "$STATE"
-    MIB=$mib STATE=$STATE sh -euc '. "$0"
+    MIB=$mib STATE=$STATE sh -euc '. "$0-content"
+        . "$0"
         sectors() { echo $((MIB * 2048)); }
         in_root() { "$@"; }
         for name in say claim remove_claim sync; do eval "$name() { :; }"; done
