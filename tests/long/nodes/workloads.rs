@@ -215,7 +215,7 @@ fn disk_share_tunnel_and_volumes_keep_their_data() {
     assert_ne!(checkout.ssh("store", BOOT_ID), store_boot);
     checkout.ssh("store", "test ! -e /root/notes");
 
-    checkout.ssh("app", &find_block("services.md", "cp -a --parents"));
+    checkout.ssh("app", &find_block("services.md", "mkdir -p /var/persist"));
     pipeline.resume();
     pipeline.await_pause();
     let boots = format!("{app_boot}\n{}", checkout.ssh("app", BOOT_ID));
