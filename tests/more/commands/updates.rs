@@ -21,11 +21,12 @@ use std::time::Duration;
 
 pub(crate) const ROUTER: &str = "10.40.0.1";
 
-/// Returns each distinct update script that was released, in a stable order.
+/// Returns each distinct update script that was released and has changed since, in a stable order.
 fn released_update_scripts() -> Vec<PathBuf> {
     let mut scripts = kept("node/update");
     scripts.sort_by(|a, b| b.cmp(a));
-    let mut seen = BTreeSet::new();
+    let current = fs_err::read(repository().join("overlays/updates/update")).unwrap();
+    let mut seen = BTreeSet::from([current]);
     scripts.retain(|script| seen.insert(fs_err::read(script).unwrap()));
     scripts
 }
