@@ -1,5 +1,5 @@
-//! What people run on Debian, from the manual's own sections: a data disk, an NFS share, WireGuard and Docker Compose. The
-//! cluster is booted and deployed to as docs/ci.md shows.
+//! Boots a recipe made of the manual's examples: a data disk, an NFS share, WireGuard and Docker Compose. It boots and
+//! deploys with the commands in docs/ci.md.
 
 use crate::support::fixtures::inputs::{assert_says, new_ssh_key, replace_in};
 use crate::support::fixtures::manual::find_block;

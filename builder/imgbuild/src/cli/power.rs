@@ -13,7 +13,7 @@ use imgbuild_operate::{data_loss, reboot, shutdown};
 pub(crate) fn reboot(terminal: &Terminal, global: &GlobalArgs, args: &PowerArgs) -> Result<()> {
     let request = select_nodes(terminal, global, args)?;
     let which = args.node.as_deref().unwrap_or("all nodes, one at a time");
-    confirm(terminal, &request, args, &format!("reboot {which}"))?;
+    confirm_action(terminal, &request, args, &format!("reboot {which}"))?;
     let nodes = reboot::run(&request, &args.options())?;
     terminal.summary(&format!("rebooted {}", nodes.join(", ")));
     terminal.message(&Message::Reboot(PoweredNodes { nodes }));
@@ -27,7 +27,7 @@ pub(crate) fn shutdown(
 ) -> Result<()> {
     let request = select_nodes(terminal, global, &args.power)?;
     let nodes = if let Some(node) = &args.power.node {
-        confirm(
+        confirm_action(
             terminal,
             &request,
             &args.power,
@@ -53,7 +53,12 @@ fn select_nodes(terminal: &Terminal, global: &GlobalArgs, args: &PowerArgs) -> R
     )
 }
 
-fn confirm(terminal: &Terminal, request: &Request, args: &PowerArgs, action: &str) -> Result<()> {
+fn confirm_action(
+    terminal: &Terminal,
+    request: &Request,
+    args: &PowerArgs,
+    action: &str,
+) -> Result<()> {
     if args.yes || terminal.can_ask() {
         data_loss::warn_about_request(request)?;
     }
