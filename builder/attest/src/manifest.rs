@@ -19,7 +19,7 @@ pub struct Manifest {
     pub builder: Builder,
     /// The timestamp used in every output, in Unix seconds.
     pub epoch: Epoch,
-    /// The target board, as in the recipe.
+    /// The board of the recipe's `[image]`.
     pub board: String,
     pub arch: Arch,
     pub recipe: FileRecord,
@@ -67,6 +67,11 @@ pub struct ImageRecord {
     pub packing: Packing,
     pub block_map: FileRecord,
     pub nodes: Vec<String>,
+    /// Set together with `arch`, if either differs from the manifest's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub board: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub arch: Option<Arch>,
     /// Whether the image contains the node layers, and therefore private keys.
     pub secret: bool,
     /// The uncompressed disk.

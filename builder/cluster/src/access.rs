@@ -7,7 +7,7 @@ use crate::sshd::{AGENT, ROOT_KEYS};
 use crate::{ComposeNodeError, HostKeyGenerations};
 use imgbuild_base::{Arch, TreePath};
 use imgbuild_pki::{ClusterSecret, HostKey, KeyLabel};
-use imgbuild_recipe::resolved::{Board, ConsoleAccess, ImageSpec, Node, Ssh};
+use imgbuild_recipe::resolved::{Board, ConsoleAccess, Machine, Node, Ssh};
 use imgbuild_recipe::values::PasswordHash;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +19,6 @@ const SHADOW: &str = "etc/shadow";
 /// Adds the ssh, password and console files to a node's layer.
 pub(crate) fn add(
     layer: &mut LayerTree,
-    image: &ImageSpec,
     node: &Node,
     issuing: &IssueContext<'_>,
     below: &LowerLayers,
@@ -36,12 +35,12 @@ pub(crate) fn add(
     add_passwords(layer, node, below)?;
     match &node.access.console {
         ConsoleAccess::Log => Ok(()),
-        ConsoleAccess::Shell => consoles(image, node).into_iter().try_for_each(|port| {
+        ConsoleAccess::Shell => consoles(node).into_iter().try_for_each(|port| {
             let unit = "/etc/systemd/system/imgbuild-shell@.service";
             start_on_port(layer, port, "imgbuild-shell", unit)
         }),
         ConsoleAccess::Login { .. } => {
-            consoles(image, node).into_iter().try_for_each(|port| {
+            consoles(node).into_iter().try_for_each(|port| {
                 // The screen uses the kernel's virtual terminal, not a serial line.
                 let getty = if port == SCREEN {
                     "getty"
@@ -59,7 +58,7 @@ pub(crate) fn add(
 const SCREEN: &str = "tty1";
 
 /// Returns all console ports of a machine: the screen, the serial ports, and any set in the recipe.
-fn consoles<'a>(image: &ImageSpec, node: &'a Node) -> BTreeSet<&'a str> {
+fn consoles(node: &Node) -> BTreeSet<&str> {
     let named = node.system.kernel.args.iter().filter_map(|word| {
         let port = word.as_str().strip_prefix("console=")?.split(',').next()?;
         let is_plain = !port.is_empty() && port.bytes().all(|byte| byte.is_ascii_alphanumeric());
@@ -69,7 +68,7 @@ fn consoles<'a>(image: &ImageSpec, node: &'a Node) -> BTreeSet<&'a str> {
             .is_some_and(|rest| rest.bytes().all(|byte| byte.is_ascii_digit()));
         (is_plain && !is_screen).then_some(port)
     });
-    serial_ports(image)
+    serial_ports(node.machine())
         .iter()
         .copied()
         .chain([SCREEN])
@@ -81,8 +80,8 @@ fn consoles<'a>(image: &ImageSpec, node: &'a Node) -> BTreeSet<&'a str> {
 /// Hypervisor). A Pi uses the UART that is routed to its pins, which is the mini UART (ttyS1) if
 /// the other one serves Bluetooth. A Pi 5 also has a dedicated connector (ttyAMA10). Listing a port
 /// that a board lacks is harmless.
-pub fn serial_ports(image: &ImageSpec) -> &'static [&'static str] {
-    match (image.board, image.arch) {
+pub fn serial_ports(machine: Machine) -> &'static [&'static str] {
+    match (machine.board, machine.arch) {
         (Board::Vm, Arch::Amd64) => &["ttyS0", "hvc0"],
         (Board::Vm, Arch::Arm64 | Arch::Armhf) => &["ttyAMA0", "hvc0"],
         (Board::RaspberryPi, Arch::Arm64) => &["ttyAMA0", "ttyAMA10", "ttyS1"],

@@ -75,7 +75,7 @@ pub(crate) fn add(
         snapshot_count_name => name_unless(tuning.snapshot_count.is_some(), SNAPSHOT_COUNT),
         catch_up_name => name_unless(has_option(CATCH_UP) || has_option(OLD_CATCH_UP), catch_up),
         heap_name => if has_heap { "" } else { HEAP },
-        max_quota => tuning.quota.unwrap_or_else(|| largest_quota(recipe.image.arch)).get(),
+        max_quota => tuning.quota.unwrap_or_else(|| largest_quota(recipe)).get(),
         max_wals => budget::max_wals(node).unwrap_or(0),
         copies => Budget::of(recipe, node).copies,
         budget => budget::FIGURES,
@@ -84,12 +84,13 @@ pub(crate) fn add(
     layer.text(SETTINGS, settings)
 }
 
-/// Returns etcd's default, or what leaves space in a 32-bit address space.
-const fn largest_quota(arch: Arch) -> ByteSize {
-    match arch {
-        Arch::Amd64 | Arch::Arm64 => ByteSize::mib(2048),
-        Arch::Armhf => ByteSize::mib(512),
-    }
+/// Returns etcd's default, or what leaves space in a 32-bit address space. Every member holds all
+/// data, so one such member limits the others.
+fn largest_quota(recipe: &Recipe) -> ByteSize {
+    let is_32_bit = recipe
+        .members()
+        .any(|node| node.machine().arch == Arch::Armhf);
+    ByteSize::mib(if is_32_bit { 512 } else { 2048 })
 }
 
 /// Returns the command line for `ExecStartPre=`.

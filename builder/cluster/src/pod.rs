@@ -67,7 +67,7 @@ impl Pod<'_> {
         }
         volumes.push(volume("etcd-certs", &certificates(self.files)?, true));
         let mut environment = Vec::new();
-        if self.recipe.image.arch == Arch::Armhf {
+        if self.node.machine().arch == Arch::Armhf {
             environment.push(variable("ETCD_UNSUPPORTED_ARCH", "arm"));
         }
         for (name, value) in &self.node.tuning.environment {

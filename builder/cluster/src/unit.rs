@@ -28,7 +28,7 @@ pub fn unit(
     config: &Rendered,
 ) -> Result<String, ComposeNodeError> {
     let mut environment = Vec::new();
-    if recipe.image.arch == Arch::Armhf {
+    if node.machine().arch == Arch::Armhf {
         environment.push("Environment=ETCD_UNSUPPORTED_ARCH=arm".to_owned());
     }
     for (name, value) in &node.tuning.environment {

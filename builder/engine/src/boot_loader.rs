@@ -2,9 +2,10 @@
 
 use crate::lock::Lock;
 use crate::resources::store_path;
-use imgbuild_base::{Digest, Events, Kind};
+use imgbuild_base::{Arch, Digest, Events, Kind};
 use imgbuild_debian::deb;
 use imgbuild_debian::lock::LockedPackage;
+use imgbuild_recipe::resolved::Machine;
 use imgbuild_store::{ExpectedObject, Store};
 use std::path::Path;
 
@@ -28,14 +29,23 @@ impl SignedLoader {
 
     /// Returns the digest of the locked program, or `None` if its package is not in the store.
     /// Downloads nothing, and creates no store.
-    pub fn find_digest(self, lock: &Lock, store: Option<&Path>) -> Option<Digest> {
+    pub fn find_digest(
+        self,
+        lock: &Lock,
+        arch: Option<Arch>,
+        store: Option<&Path>,
+    ) -> Option<Digest> {
         let is_own = |package: &&LockedPackage| {
             let name = package.name.as_str();
             name.starts_with(self.as_str()) && name.ends_with("-signed")
         };
         let path = store_path(store).ok().filter(|path| path.is_dir())?;
         let store = Store::open(&path, &Events::none()).ok()?;
-        let mut packages = lock.debian.packages.iter().filter(is_own);
+        let is_wanted = |machine: Machine| arch.is_none_or(|arch| arch == machine.arch);
+        let machines = lock.machines().filter(|(machine, _)| is_wanted(*machine));
+        let mut packages = machines
+            .flat_map(|(_, debian)| &debian.packages)
+            .filter(is_own);
         packages.find_map(|package| self.read_digest(package, &store))
     }
 

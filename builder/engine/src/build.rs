@@ -20,6 +20,7 @@ use imgbuild_cluster::{Composer, Passphrases};
 use imgbuild_pki::ClusterSecret;
 use imgbuild_recipe::resolved::Format;
 use imgbuild_system::boot::signed;
+use std::collections::BTreeSet;
 use std::time::Instant;
 
 /// Builds the images of a request.
@@ -128,10 +129,12 @@ fn build_into(request: &Request, destination: Destination) -> Result<Built, AnyE
 }
 
 fn warn_about_users(request: &Request) -> Result<(), AnyError> {
-    let packages = &request.lock.debian.packages;
-    let is_locked = |name: &str| packages.iter().any(|package| package.name.as_str() == name);
-    let effects = missing_for_users(&request.project.recipe, is_locked)
-        .map_err(|error| Failure::Other.error(error))?;
+    let mut effects = BTreeSet::new();
+    for (machine, debian) in request.lock.machines() {
+        let is_locked = |name: &str| debian.packages.iter().any(|one| one.name.as_str() == name);
+        let missing = missing_for_users(&request.project.recipe, machine, is_locked);
+        effects.extend(missing.map_err(|error| Failure::Other.error(error))?);
+    }
     for effect in effects {
         request.events.warn(format!(
             "{effect}: run `imgbuild lock` for this recipe to add the missing packages"

@@ -126,7 +126,7 @@ impl Resources {
         lock: &Lock,
         events: &Events,
     ) -> Result<Self, AnyError> {
-        let snapshot = SnapshotTime::Locked(lock.debian.snapshot.clone());
+        let snapshot = SnapshotTime::Locked(lock.debian(lock.first_machine()).snapshot.clone());
         Self::new(options, recipe, Some(snapshot), events)?
             .with_kernel_snapshot(options, recipe, lock)
     }
@@ -139,7 +139,10 @@ impl Resources {
         recipe: &Recipe,
         lock: &Lock,
     ) -> Result<Self, AnyError> {
-        if let Some(time) = &lock.debian.kernel_snapshot {
+        for time in lock
+            .machines()
+            .filter_map(|(_, debian)| debian.kernel_snapshot.as_ref())
+        {
             let snapshot = SnapshotTime::Locked(time.clone());
             let mut more = mirrors(options, recipe, Some(snapshot))
                 .map_err(|error| Failure::Fetch.error(error))?;

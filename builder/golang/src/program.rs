@@ -40,8 +40,8 @@ pub struct ProgramRequest<'a> {
     pub tags: &'a [String],
     /// Defaults to [`BOOTSTRAP`], or to a newer release if `go.mod` names one.
     pub toolchain: Option<GoVersion>,
-    /// The architecture to check the program for. The pins cover all architectures.
-    pub arch: Arch,
+    /// The architectures to check the program for. The pins cover all.
+    pub archs: &'a [Arch],
 }
 
 #[derive(Clone, Debug)]
@@ -220,24 +220,23 @@ impl Resolver<'_> {
         locate: impl Fn(&str) -> String,
     ) -> Result<(), AnyError> {
         let home = self.download_dir("all")?;
-        let list = |cgo: &str| {
-            let mut command = go.list(&home, source, "-mod=readonly", request.arch, request.tags);
-            command
-                .env("CGO_ENABLED", cgo)
-                .arg("-deps")
-                .args(programs.values());
-            crate::host::packages(&mut command, &home)
-        };
-        list("0")?.check(programs, || list("1"), locate)?;
-        let listed = list("1")?;
-        let paths: Vec<&str> = listed
-            .using_cgo()
-            .map(|one| one.import_path.as_str())
-            .collect();
+        let mut paths = BTreeSet::new();
+        for &arch in request.archs {
+            let list = |cgo: &str| {
+                let mut command = go.list(&home, source, "-mod=readonly", arch, request.tags);
+                command
+                    .env("CGO_ENABLED", cgo)
+                    .arg("-deps")
+                    .args(programs.values());
+                crate::host::packages(&mut command, &home)
+            };
+            list("0")?.check(programs, || list("1"), &locate)?;
+            paths.extend(list("1")?.using_cgo().map(|one| one.import_path.clone()));
+        }
         if !paths.is_empty() {
             self.events.warn(format!(
                 "compiling without cgo, so the features of these packages that need C are missing: {}",
-                paths.join(", ")
+                Vec::from_iter(paths).join(", ")
             ));
         }
         Ok(())

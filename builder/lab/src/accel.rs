@@ -66,6 +66,16 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Text that the firmware prints when it starts looking for a boot device.
 const SIGN_OF_LIFE: &[u8] = b"BdsDxe";
 
+/// Returns the only architecture among `guests` that KVM may run: this machine's, or else the first.
+pub(crate) fn accelerated_arch(guests: impl Iterator<Item = Arch>) -> Option<Arch> {
+    let host = if cfg!(target_arch = "x86_64") {
+        Arch::Amd64
+    } else {
+        Arch::Arm64
+    };
+    guests.min_by_key(|guest| *guest != host)
+}
+
 /// Chooses KVM if the guest has this machine's architecture and a probe guest runs, and TCG
 /// otherwise. `scratch` is a directory for the probe's files.
 pub fn choose(guest: Arch, scratch: &Path) -> Accelerator {

@@ -100,7 +100,7 @@ impl Lab {
         fs_err::create_dir_all(&spec.work)?;
         let lock = lock(&spec.work)?;
         let probe = Probe::new(&spec.admin)?;
-        let arch = spec.nodes.first().map(|node| node.machine.arch());
+        let arch = accel::accelerated_arch(spec.nodes.iter().map(|node| node.machine.arch()));
         let choose = || arch.map_or(Accelerator::Tcg, |arch| accel::choose(arch, &spec.work));
         let accelerator = spec.accelerator.unwrap_or_else(choose);
         let switch = Switch::new(spec.rules);
@@ -124,7 +124,11 @@ impl Lab {
             switch.set_guest(port, node.guest(gateway.address()));
             let machine = Machine {
                 kind: node.machine,
-                accelerator,
+                accelerator: if Some(node.machine.arch()) == arch {
+                    accelerator
+                } else {
+                    Accelerator::Tcg
+                },
                 disk: scratch.join("disk.img"),
                 data_disks: node.data_disks.clone(),
                 memory: spec.memory.unwrap_or(node.machine.memory()),
@@ -171,7 +175,7 @@ impl Lab {
         })
     }
 
-    /// Returns the accelerator that runs the nodes.
+    /// Returns the accelerator of the nodes with this machine's architecture. Others are emulated.
     pub fn accelerator(&self) -> Accelerator {
         self.accelerator
     }
@@ -281,6 +285,7 @@ impl Lab {
                 NodeStatus {
                     name: node.node.name.clone(),
                     machine: node.node.machine_name,
+                    is_raspberry_pi: !matches!(node.machine.kind, MachineKind::Virtual(_)),
                     phase: node.phase(&console),
                     cut: self.switch.is_cut(node.port),
                     ports: node.ports.clone(),

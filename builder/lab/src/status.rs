@@ -41,6 +41,7 @@ pub struct NodeStatus {
     pub name: NodeName,
     /// Display name of the machine that the node runs on.
     pub machine: &'static str,
+    pub is_raspberry_pi: bool,
     pub phase: Phase,
     /// Whether the node is disconnected from the network.
     pub cut: bool,

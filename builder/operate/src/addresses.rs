@@ -35,6 +35,8 @@ pub struct MemberAddress {
     pub http: Option<Endpoint>,
     /// The node's ssh server, if known.
     pub ssh: Option<SocketAddr>,
+    /// Whether it is known to be a Raspberry Pi, which makes a slow leader.
+    pub is_raspberry_pi: bool,
 }
 
 impl Addresses {
@@ -90,6 +92,7 @@ pub fn of_recipe(recipe: &Recipe) -> Result<Addresses, EndpointError> {
                     _ => None,
                 },
                 endpoint: url.parse()?,
+                is_raspberry_pi: node.machine().is_raspberry_pi(),
                 ssh: Some(SocketAddr::new(node.address, sshd::DEFAULT_PORT)),
             })
         })
@@ -110,6 +113,9 @@ pub fn of_recipe(recipe: &Recipe) -> Result<Addresses, EndpointError> {
 
 /// File in the output directory that lists the addresses of a cluster under `imgbuild run`.
 const FILE: &str = ".running";
+/// Ends the line of a member that is a Raspberry Pi.
+const RASPBERRY_PI: &str = " raspberry-pi";
+
 /// Placeholder for the endpoint of a node that is not a member.
 const NO_ENDPOINT: &str = "-";
 
@@ -136,18 +142,23 @@ impl LocalCluster {
             Err(TryLockError::Error(error)) => return Err(error),
             Ok(()) => file.set_len(0)?,
         }
-        let line = |node: &str, endpoint: &str, ssh: Option<SocketAddr>| {
+        let line = |node: &str, endpoint: &str, ssh: Option<SocketAddr>, board: &str| {
             let ssh = ssh.map_or_else(String::new, |ssh| format!(" {ssh}"));
-            format!("{node} {endpoint}{ssh}\n")
+            format!("{node} {endpoint}{ssh}{board}\n")
         };
         let members = addresses.members.iter().map(|address| {
             let node = address.node.as_deref().unwrap_or_default();
-            line(node, &address.endpoint.to_string(), address.ssh)
+            let board = if address.is_raspberry_pi {
+                RASPBERRY_PI
+            } else {
+                ""
+            };
+            line(node, &address.endpoint.to_string(), address.ssh, board)
         });
         let others = addresses
             .others
             .iter()
-            .map(|other| line(&other.node, NO_ENDPOINT, other.ssh));
+            .map(|other| line(&other.node, NO_ENDPOINT, other.ssh, ""));
         let lines = members.chain(others);
         file.write_all(lines.collect::<String>().as_bytes())?;
         Ok(Some(Self {
@@ -175,6 +186,7 @@ impl LocalCluster {
                     endpoint: endpoint.parse().ok()?,
                     http: None,
                     ssh,
+                    is_raspberry_pi: line.ends_with(RASPBERRY_PI),
                 }),
             }
         }
@@ -198,6 +210,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let addresses = Addresses {
             members: vec![MemberAddress {
+                is_raspberry_pi: true,
                 node: Some("e1".to_owned()),
                 endpoint: "https://127.0.0.1:4001".parse().unwrap(),
                 http: None,

@@ -2,7 +2,7 @@
 
 use crate::addresses::MemberAddress;
 use crate::api::{Endpoint, EtcdClient, MemberId};
-use crate::survey::{MemberRole, Survey};
+use crate::survey::{MemberRole, Survey, SurveyedMember};
 use imgbuild_base::{AnyError, Failure};
 use std::time::{Duration, Instant};
 
@@ -29,10 +29,11 @@ pub(crate) fn move_leader(
         let text = format!("{name} is the leader and did not transfer its leadership");
         Failure::Cluster.error(text)
     };
-    let to = survey
+    let followers = survey
         .members
         .iter()
-        .find(|member| member.role() == Some(MemberRole::Follower))
+        .filter(|member| member.role() == Some(MemberRole::Follower));
+    let to = choose_successor(followers, addresses)
         .and_then(|member| member.id())
         .ok_or_else(still)?;
     match client.move_leader(at, to) {
@@ -45,6 +46,18 @@ pub(crate) fn move_leader(
         leads.is_some_and(|leads| leads != id)
     };
     settles(has_changed).then_some(()).ok_or_else(still)
+}
+
+/// Prefers a follower that is not a Raspberry Pi: all requests pass through the leader, and SD
+/// cards stall.
+fn choose_successor<'a>(
+    followers: impl Iterator<Item = &'a SurveyedMember>,
+    addresses: &[MemberAddress],
+) -> Option<&'a SurveyedMember> {
+    followers.min_by_key(|member| {
+        let mut pis = addresses.iter().filter(|address| address.is_raspberry_pi);
+        pis.any(|pi| member.endpoint.as_ref() == Some(&pi.endpoint))
+    })
 }
 
 /// Retries for up to [`SETTLE_TIMEOUT`], and returns the last error on timeout.
@@ -74,5 +87,33 @@ pub(crate) fn settles(is_so: impl Fn() -> bool) -> bool {
             return false;
         }
         std::thread::sleep(POLL_INTERVAL);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn raspberry_pi_leads_only_without_an_alternative() {
+        let addresses = [(1, true), (2, false)].map(|(port, is_raspberry_pi)| MemberAddress {
+            node: None,
+            endpoint: Endpoint::loopback(port),
+            http: None,
+            ssh: None,
+            is_raspberry_pi,
+        });
+        let followers = [(1, "pi"), (2, "pc")].map(|(port, name)| SurveyedMember {
+            name: name.to_owned(),
+            endpoint: Some(Endpoint::loopback(port)),
+            listed: None,
+            answer: Err(String::new()),
+        });
+        let choose = |count| {
+            &choose_successor(followers.iter().take(count), &addresses)
+                .unwrap()
+                .name
+        };
+        assert_eq!([choose(2), choose(1)], ["pc", "pi"]);
     }
 }

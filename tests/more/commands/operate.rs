@@ -122,6 +122,7 @@ impl Cluster {
         let places: Vec<MemberAddress> = self.members[..3]
             .iter()
             .map(|member| MemberAddress {
+                is_raspberry_pi: false,
                 node: Some(member.name.clone()),
                 endpoint: Endpoint::loopback(member.client),
                 http: None,

@@ -228,7 +228,7 @@ impl<'a> Composer<'a> {
         let sshd = self.sshd(node)?;
         let ssh_ports = sshd.as_ref().map(Sshd::ports).unwrap_or_default();
         network::firewall::add(&mut layer, self.recipe, node, ssh_ports)?;
-        access::add(&mut layer, &self.recipe.image, node, &self.issuing(), below)?;
+        access::add(&mut layer, node, &self.issuing(), below)?;
         accounts::add(&mut layer, &node.system.accounts)?;
         match node.member() {
             Some(member) => {

@@ -179,7 +179,7 @@ fn routed_clouds(
     let possible = matches!(link.kind, LinkKind::Cluster(_))
         && recipe.subnet.is_some()
         && link.vlan.is_none()
-        && recipe.image.board == Board::Vm
+        && node.machine().board == Board::Vm
         && node.network.neighbours == Neighbours::Recognized
         && router.is_some_and(|router| router.is_ipv4() && !is_node(router));
     ROUTED_CLOUDS.iter().filter(move |_| possible)

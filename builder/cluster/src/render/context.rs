@@ -169,7 +169,7 @@ fn node(recipe: &Recipe, node: &Node) -> Item {
         ("index", index.map_or(Item::Absent, Item::value)),
         ("host_number", host_number),
         ("member", Item::value(member.is_some())),
-        ("arch", Item::text(recipe.image.arch.debian())),
+        ("arch", Item::text(node.machine().arch.debian())),
         ("interface", Item::text(&node.network.interface)),
         ("link", Item::text(link)),
         ("gateway", Item::optional(gateway)),

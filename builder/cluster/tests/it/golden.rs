@@ -1,7 +1,7 @@
 //! Snapshots of node layers, so that every change shows up in review.
 use crate::common::*;
 use imgbuild_base::Arch;
-use imgbuild_recipe::resolved::{Addressing, Board, ConfigStyle, ConsoleAccess};
+use imgbuild_recipe::resolved::{Addressing, Board, ConfigStyle, ConsoleAccess, Machine};
 use std::fmt::Write as _;
 
 #[test]
@@ -32,7 +32,7 @@ fn pi_2node_layer() {
 /// Lists the console units enabled for the given board and `console` setting.
 fn started(board: Board, arch: Arch, console: ConsoleAccess) -> String {
     let mut recipe = vm_3node();
-    (recipe.image.board, recipe.image.arch) = (board, arch);
+    recipe.nodes[0].image.machine = Machine { board, arch };
     recipe.nodes[0].access.console = console;
     let listing = listing(&layers(&recipe)[0].1);
     listing

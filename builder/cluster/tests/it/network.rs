@@ -383,7 +383,7 @@ fn switching_to_wifi_changes_only_the_expected_files() {
         recipe("raspberry-pi", V4, WIFI, ""),
     );
     assert_eq!(
-        (wired.image.board, wired.image.arch),
+        (wired.image.machine.board, wired.image.machine.arch),
         (Board::RaspberryPi, Arch::Arm64)
     );
     let before = first(&wired, &Passphrases::new());

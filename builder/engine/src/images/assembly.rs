@@ -14,7 +14,7 @@ use crate::project::request::Request;
 use crate::realise::timing::timed;
 use crate::realise::{Realisation, StepError};
 use crate::steps::node;
-use imgbuild_base::{AnyError, NodeName};
+use imgbuild_base::{AnyError, Arch, NodeName};
 use imgbuild_cluster::Composer;
 use imgbuild_pki::{BootKeys, ClusterSecret};
 use rayon::prelude::*;
@@ -53,8 +53,13 @@ impl<'a> Assembly<'a> {
             .map_err(|error| project.underline_step(error))?;
         run.protect(&plan.graph, &plan.root)?;
         let mut etcd = BTreeMap::new();
-        for (node, layer) in &plan.etcd_layer_of {
-            etcd.insert(node.clone(), run.shared_layer(plan.arch, layer)?);
+        for node in &project.recipe.nodes {
+            if let Some(layer) = plan.etcd_layer_of.get(&node.name) {
+                etcd.insert(
+                    node.name.clone(),
+                    run.shared_layer(node.machine().arch, layer)?,
+                );
+            }
         }
         let shared = plan
             .platforms
@@ -116,6 +121,13 @@ impl<'a> Assembly<'a> {
             .flat_map(|disk| &disk.layers)
             .map(|layer| (layer.name.as_str(), layer))
             .collect()
+    }
+
+    /// Like [`Self::disk_layers`], for the disks of one architecture.
+    pub fn disk_layers_of(&self, arch: Arch) -> impl Iterator<Item = &SharedLayer> {
+        self.disk_layers()
+            .into_values()
+            .filter(move |layer| layer.arch == arch)
     }
 
     /// Returns a node's etcd layer.

@@ -192,6 +192,14 @@ impl<'a> NodeDisk<'a> {
     }
 }
 
+/// Returns the disks whose machines support `format`.
+pub(super) fn fitting<'d, 'a>(disks: &'d [NodeDisk<'a>], format: Format) -> Vec<&'d NodeDisk<'a>> {
+    disks
+        .iter()
+        .filter(|disk| format.is_for(disk.node.machine()))
+        .collect()
+}
+
 /// Assembles the disks that need to be written. Shared content is read from the store once, and
 /// only here, so up-to-date files cause no reads.
 pub(super) fn read_disks<'a>(disks: &[&'a NodeDisk<'_>]) -> Result<Vec<&'a Disk>, AnyError> {

@@ -148,7 +148,7 @@ fn compose_with(
         }
         (warnings, tree)
     };
-    run_triggers(outline, &mut tree, project.recipe.image.arch)?;
+    run_triggers(outline, &mut tree, node.machine().arch)?;
     let bin_dir = node.programs().map(|(_, bin_dir)| bin_dir);
     let programs: Vec<TreePath> = bin_dir
         .into_iter()

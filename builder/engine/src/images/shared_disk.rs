@@ -15,7 +15,7 @@ use imgbuild_base::{AccountIds, AnyError, ByteSize, Digest, Hasher, NodeName, Tr
 use imgbuild_cluster::budget::Budget;
 use imgbuild_formats::Library;
 use imgbuild_pki::BootKeys;
-use imgbuild_recipe::resolved::{DiskSize, Firmware};
+use imgbuild_recipe::resolved::{DiskSize, Firmware, Machine};
 use imgbuild_system::BaseSystem;
 use imgbuild_system::boot::signed;
 use std::collections::BTreeMap;
@@ -69,11 +69,11 @@ impl SharedDisk {
         let layers = steps
             .layers
             .iter()
-            .map(|layer| run.shared_layer(plan.arch, layer))
+            .map(|layer| run.shared_layer(steps.image.machine.arch, layer))
             .collect::<Result<Vec<_>, _>>()?;
         let options = layout::LayoutOptions {
             cluster: recipe.cluster.name.clone(),
-            board: recipe.image.board,
+            board: steps.image.machine.board,
             image: steps.image,
             least_state: least_state(
                 recipe,
@@ -101,6 +101,10 @@ impl SharedDisk {
             run: Arc::clone(run),
             content: OnceLock::new(),
         })
+    }
+
+    pub const fn machine(&self) -> Machine {
+        self.options.image.machine
     }
 
     /// Returns the operating system's users, by name.

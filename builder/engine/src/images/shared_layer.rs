@@ -16,6 +16,7 @@ pub struct SharedLayer {
     /// File name under `layers/` on the boot partition.
     pub name: String,
     pub digest: Digest,
+    pub(super) arch: Arch,
     planned: PlannedLayer,
 }
 
@@ -51,25 +52,31 @@ impl Realisation {
         Ok(SharedLayer {
             name: planned.name.file_name(arch, digest),
             digest,
+            arch,
             planned: planned.clone(),
         })
     }
 }
 
-/// Fetches and unpacks a plan's packages.
+/// Fetches and unpacks a plan's packages for one architecture.
 ///
 /// # Errors
 /// Returns the error of the first step that fails.
 pub fn packages(
     plan: &Plan,
+    arch: Arch,
     resources: &Resources,
     events: &Events,
 ) -> Result<Vec<(LockedPackage, Arc<UnpackedDeb>)>, StepError> {
     let run = Realisation::new(resources, events);
-    let goals = plan.packages.iter().map(|step| step.key().clone());
-    run.realise(&plan.graph, &goals.collect())?;
-    plan.packages
+    let machines = plan
+        .packages
         .iter()
+        .filter(|(machine, _)| machine.arch == arch);
+    let steps = machines.flat_map(|(_, steps)| steps);
+    let goals = steps.clone().map(|step| step.key().clone());
+    run.realise(&plan.graph, &goals.collect())?;
+    steps
         .map(|step| {
             let locked = step.work().package.work().package.clone();
             Ok((locked, run.package(step)?))

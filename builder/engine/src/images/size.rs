@@ -3,7 +3,7 @@
 use imgbuild_base::{AnyError, ByteSize, Failure};
 use imgbuild_cluster::budget::{self, Budget};
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{Board, DiskSize, NodeImage};
+use imgbuild_recipe::resolved::{DiskSize, NodeImage};
 
 /// The initramfs refuses to create a state partition of 32 MiB or less.
 const SYSTEM_STATE: ByteSize = ByteSize::mib(32);
@@ -21,12 +21,12 @@ const GROWN_IMAGE_STATE: ByteSize = ByteSize::mib(256);
 const SIZE_INCREMENT: ByteSize = ByteSize::mib(128);
 
 /// Whether the image's size decides that of /var. A Pi's fills the rest of the card.
-fn holds_state(recipe: &Recipe, kernel_args: &[String]) -> bool {
+fn holds_state(image: NodeImage, kernel_args: &[String]) -> bool {
     let place = kernel_args
         .iter()
         .rev()
         .find_map(|arg| arg.strip_prefix("imgbuild.state="));
-    recipe.image.board != Board::RaspberryPi && place.is_none_or(|place| place == "same-disk")
+    !image.machine.is_raspberry_pi() && place.is_none_or(|place| place == "same-disk")
 }
 
 /// Returns the space that `image` must reserve for its nodes' state partition.
@@ -36,7 +36,7 @@ pub(super) fn least_state(
     kernel_args: &[String],
     container_images: ByteSize,
 ) -> ByteSize {
-    if !holds_state(recipe, kernel_args) {
+    if !holds_state(image, kernel_args) {
         return ByteSize::bytes(0);
     }
     let least = match image.size {
@@ -59,7 +59,7 @@ pub(super) fn largest_budget(
     image: NodeImage,
     kernel_args: &[String],
 ) -> Option<Budget> {
-    let is_limited = holds_state(recipe, kernel_args) && image.size != DiskSize::Fit;
+    let is_limited = holds_state(image, kernel_args) && image.size != DiskSize::Fit;
     recipe
         .members()
         .filter(|node| is_limited && node.image == image)

@@ -71,7 +71,7 @@ impl Stack {
         for part in &self.parts {
             content_layer::add(&mut whole, &part.tree, &self.base);
         }
-        let arch = project.recipe.image.arch;
+        let arch = node.machine().arch;
         let mut mistakes = Vec::new();
         for (index, part) in self.parts.iter().enumerate() {
             let mut found = self.collisions(node, part, &self.parts[..index]);
@@ -188,7 +188,7 @@ impl Stack {
         if !binaries.is_empty() {
             let mut whole = self.outline.clone();
             content_layer::add(&mut whole, &tree, &self.base);
-            let problems = binaries.check(&whole, &self.base, project.recipe.image.arch);
+            let problems = binaries.check(&whole, &self.base, node.machine().arch);
             let errors = self.errors(problems, find_package);
             if !errors.is_empty() {
                 return Err(in_files(project, node, errors).into());

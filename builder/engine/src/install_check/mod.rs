@@ -59,8 +59,11 @@ pub fn install(
     let (graph, systems) = plan_systems(project, &lock, &Vec::from_iter(&recipe.nodes))?;
     let bases = systems::try_systems(&graph, &systems, resources, events)?;
     check_answers(&bases)?;
-    let mut services = BTreeSet::new();
-    let mut problems = BTreeSet::new();
+    for machine in recipe.machines() {
+        let debian = lock.debian_mut(machine);
+        debian.services.clear();
+        debian.problems.clear();
+    }
     let mut accounts = BTreeMap::new();
     for (system, base) in systems.iter().zip(&bases) {
         let remedies = PackageSuggestions {
@@ -73,11 +76,13 @@ pub fn install(
         for warning in check::idle_jobs(&base.tree) {
             events.warn_once(warning);
         }
-        services.extend(base.services.iter().cloned());
-        problems.extend(base.problems.iter().map(ScriptProblem::of));
+        let debian = lock.debian_mut(system.machine);
+        debian.services.extend(base.services.iter().cloned());
+        debian
+            .problems
+            .extend(base.problems.iter().map(ScriptProblem::of));
     }
-    lock.debian.services = services;
-    lock.debian.problems = problems;
+
     lock.ids.recipe.record(recipe, &accounts);
     Ok(lock)
 }

@@ -1,6 +1,6 @@
 //! The part of a lock that pins downloads, programs and container images.
 
-use imgbuild_base::{Digest, credentials};
+use imgbuild_base::{Arch, Digest, credentials};
 use imgbuild_golang::GoLock;
 use imgbuild_recipe::resolved::{ContainerImage, GoProgram, ImageOrigin};
 use imgbuild_recipe::values::{ArtifactName, DownloadUrl};
@@ -31,7 +31,10 @@ pub struct LockedImage {
     /// The path of the archive, if the image is not from a registry.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source: Option<String>,
-    /// The digest of the archive, or of the manifest for the lock's architecture.
+    /// Set for an image from a registry, if the lock has several architectures.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub arch: Option<Arch>,
+    /// The digest of the archive, or of the manifest for the architecture.
     pub sha256: Digest,
     /// The size of the archive or of all layers, in bytes.
     pub size: u64,
@@ -90,14 +93,16 @@ impl ContentLock {
         all.find(|one| one.name == name.as_str() && credentials::remove(&one.url) == url)
     }
 
-    pub fn image(&self, image: &ContainerImage) -> Option<&LockedImage> {
+    pub fn image(&self, image: &ContainerImage, arch: Arch) -> Option<&LockedImage> {
         let source = match &image.origin {
             ImageOrigin::Registry => None,
             ImageOrigin::Archive(path) => Some(path.to_string()),
             ImageOrigin::Program { .. } => return None,
         };
         let (name, mut all) = (image.name.to_string(), self.images.iter());
-        all.find(|one| one.name == name && one.source == source)
+        all.find(|one| {
+            one.name == name && one.source == source && one.arch.is_none_or(|own| own == arch)
+        })
     }
 
     pub fn program(&self, name: &ArtifactName, program: &GoProgram) -> Option<&LockedProgram> {
@@ -108,15 +113,27 @@ impl ContentLock {
 
     /// Returns a label and a version for each entry, for comparing two locks.
     pub(super) fn versions(&self) -> Vec<(String, String)> {
-        let mut versions = Vec::new();
+        let mut versions: Vec<(String, String)> = Vec::new();
         for one in &self.downloads {
             let file = one.url.rsplit('/').next().unwrap_or_default();
             let version = one.version.as_deref().unwrap_or(file);
             let version = format!("{version} ({})", one.sha256.short());
-            versions.push((format!("download {}", one.name), version));
+            let label = format!("download {}", one.name);
+            match versions.last_mut() {
+                // It has a different URL for some nodes or architectures.
+                Some((last, others)) if *last == label => *others = format!("{others}, {version}"),
+                _ => versions.push((label, version)),
+            }
         }
         for one in &self.images {
-            versions.push((format!("container image {}", one.name), one.sha256.short()));
+            let arch = one
+                .arch
+                .map(|arch| format!(" on {arch}"))
+                .unwrap_or_default();
+            versions.push((
+                format!("container image {}{arch}", one.name),
+                one.sha256.short(),
+            ));
         }
         for one in &self.programs {
             let local = || {

@@ -1,6 +1,7 @@
 //! Human-readable differences between two locks.
 
 use super::format::{EtcdLock, Lock};
+use imgbuild_recipe::resolved::Machine;
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -14,8 +15,14 @@ pub struct LockChange {
 
 /// Returns the changes, sorted by name.
 pub fn diff(old: Option<&Lock>, new: &Lock) -> Vec<LockChange> {
-    let before = old.map(versions).unwrap_or_default();
-    let after = versions(new);
+    // Packages are labelled with their machine, so that they are compared with their own predecessors.
+    let is_mixed = old
+        .into_iter()
+        .chain([new])
+        .any(|lock| lock.machines().count() > 1);
+    let is_plain = |machine| !is_mixed || machine == new.first_machine();
+    let before = old.map(|old| versions(old, &is_plain)).unwrap_or_default();
+    let after = versions(new, &is_plain);
     let mut names: Vec<&String> = before.keys().chain(after.keys()).collect();
     names.sort();
     names.dedup();
@@ -31,14 +38,22 @@ pub fn diff(old: Option<&Lock>, new: &Lock) -> Vec<LockChange> {
 }
 
 /// Maps each input to its version. Digests distinguish different content with the same version.
-fn versions(lock: &Lock) -> BTreeMap<String, String> {
-    let by_name = lock.debian.packages.chunk_by(|a, b| a.name == b.name);
-    let packages = by_name.map(|all| {
-        let versions: Vec<String> = all
-            .iter()
-            .map(|package| format!("{} ({})", package.version, package.sha256.short()))
-            .collect();
-        (all[0].name.to_string(), versions.join(", "))
+fn versions(lock: &Lock, is_plain: &dyn Fn(Machine) -> bool) -> BTreeMap<String, String> {
+    let packages = lock.machines().flat_map(|(machine, debian)| {
+        let by_name = debian.packages.chunk_by(|a, b| a.name == b.name);
+        by_name.map(move |all| {
+            let versions: Vec<String> = all
+                .iter()
+                .map(|package| format!("{} ({})", package.version, package.sha256.short()))
+                .collect();
+            let name = &all[0].name;
+            let label = if is_plain(machine) {
+                name.to_string()
+            } else {
+                format!("{name} on {machine}")
+            };
+            (label, versions.join(", "))
+        })
     });
     let etcd = lock.etcds().enumerate().flat_map(|(at, etcd)| {
         // If nodes use several etcd versions, label all but the first with their version.

@@ -2,6 +2,7 @@
 
 use imgbuild_base::{Classified, ErrorClass, Failure, quoted};
 use imgbuild_recipe::InputDifference;
+use imgbuild_recipe::resolved::Machine;
 
 #[derive(Debug, thiserror::Error)]
 pub enum LockError {
@@ -32,6 +33,13 @@ pub enum LockError {
     },
     #[error("the lock has no packages for nodes with {}", .0.join(", "))]
     NoSet(Vec<String>),
+    #[error("the lock has no packages for {0}")]
+    NoMachine(Machine),
+    #[error("Debian's etcd would be {} on {}, but {} on {}", one.1, one.0, other.1, other.0)]
+    TwoEtcds {
+        one: (Machine, String),
+        other: (Machine, String),
+    },
     #[error("nodes would get different versions of {package}: {one} and {other}")]
     TwoVersions {
         package: String,
@@ -68,11 +76,15 @@ impl Classified for LockError {
                 "rename it, {}, and run `imgbuild lock NAME`",
                 move_command(name)
             )),
-            Self::NoEtcd { .. } | Self::NoSet(_) => {
+            Self::NoEtcd { .. } | Self::NoSet(_) | Self::NoMachine(_) => {
                 Failure::Lock.hint("lock the recipe again with `imgbuild lock`")
             }
             Self::TwoVersions { .. } => Failure::Recipe
                 .hint("the packages in `node.packages` must all work with one version"),
+            Self::TwoEtcds { .. } => Failure::Lock.hint(
+                "run `imgbuild lock NAME --update etcd-server --update etcd-client`, or set \
+                 `source = \"build\"` in [etcd]",
+            ),
             Self::OtherRecipe(_) => Failure::Lock.into(),
             Self::Encode(_) => Failure::Other.into(),
         }

@@ -10,10 +10,11 @@ use imgbuild_cluster::KeyGenerations;
 use imgbuild_debian::lock::{LockedPackage, SuiteName};
 use imgbuild_debian::relation::PackageName;
 use imgbuild_etcd::{BuildLock, ReleaseLock};
-use imgbuild_recipe::resolved::{BaseSpec, Board, EtcdSource};
+use imgbuild_recipe::resolved::{BaseSpec, Board, EtcdSource, Machine};
+use imgbuild_recipe::values::ValueError;
 use imgbuild_recipe::{LockInputs, Recipe};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Version of the file format.
 const VERSION: u32 = 1;
@@ -51,7 +52,14 @@ pub struct Lock {
     pub inputs: LockInputs,
     #[serde(default, skip_serializing_if = "LockedIds::is_empty")]
     pub ids: LockedIds,
-    pub debian: Debian,
+    /// The packages of the machine in `[image]`.
+    debian: Debian,
+    #[serde(
+        rename = "machine",
+        default,
+        skip_serializing_if = "BTreeMap::is_empty"
+    )]
+    other_machines: BTreeMap<MachineKey, MachineLock>,
     /// The first pinned etcd. `None` if etcd comes from Debian.
     #[serde(skip_serializing_if = "Option::is_none")]
     etcd: Option<EtcdLock>,
@@ -63,6 +71,31 @@ pub struct Lock {
     further_etcd: Vec<EtcdLock>,
     #[serde(default, skip_serializing_if = "ContentLock::is_empty")]
     pub content: ContentLock,
+}
+
+/// A machine as the name of a table, such as `raspberry-pi/arm64`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
+struct MachineKey(Machine);
+
+impl From<MachineKey> for String {
+    fn from(key: MachineKey) -> Self {
+        key.0.to_string()
+    }
+}
+
+impl TryFrom<String> for MachineKey {
+    type Error = ValueError;
+
+    fn try_from(text: String) -> Result<Self, ValueError> {
+        text.parse().map(Self)
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct MachineLock {
+    debian: Debian,
 }
 
 /// Inputs pinned from the Debian archive.
@@ -162,7 +195,8 @@ impl EtcdLock {
 
 impl Lock {
     /// Creates a lock from resolved inputs. `etcds` is ordered by the first node that uses each.
-    pub fn new(recipe: &Recipe, epoch: Epoch, debian: Debian, etcds: Vec<EtcdLock>) -> Self {
+    /// `debian` is for the machine of `[image]`.
+    pub(crate) fn new(recipe: &Recipe, epoch: Epoch, debian: Debian, etcds: Vec<EtcdLock>) -> Self {
         let mut etcds = etcds.into_iter();
         Self {
             version: VERSION,
@@ -174,10 +208,57 @@ impl Lock {
             inputs: LockInputs::of(recipe),
             ids: LockedIds::default(),
             debian,
+            other_machines: BTreeMap::new(),
             etcd: etcds.next(),
             further_etcd: etcds.collect(),
             content: ContentLock::default(),
         }
+    }
+
+    pub(crate) fn with_other_machines(
+        self,
+        others: impl IntoIterator<Item = (Machine, Debian)>,
+    ) -> Self {
+        let entry = |(machine, debian)| (MachineKey(machine), MachineLock { debian });
+        Self {
+            other_machines: others.into_iter().map(entry).collect(),
+            ..self
+        }
+    }
+
+    /// Returns the packages of `machine`, or those of the first machine if the lock lacks it. A lock
+    /// that matches a recipe has all of its machines.
+    pub fn debian(&self, machine: Machine) -> &Debian {
+        let other = self.other_machines.get(&MachineKey(machine));
+        other.map_or(&self.debian, |other| &other.debian)
+    }
+
+    pub(crate) fn debian_mut(&mut self, machine: Machine) -> &mut Debian {
+        let other = self.other_machines.get_mut(&MachineKey(machine));
+        other.map_or(&mut self.debian, |other| &mut other.debian)
+    }
+
+    /// Returns the machine of the recipe's `[image]`.
+    pub fn first_machine(&self) -> Machine {
+        self.inputs.machine().unwrap_or(Machine::PC)
+    }
+
+    /// Iterates over the machines with their packages, starting with that of `[image]`.
+    pub fn machines(&self) -> impl Iterator<Item = (Machine, &Debian)> {
+        let others = self
+            .other_machines
+            .iter()
+            .map(|(key, other)| (key.0, &other.debian));
+        std::iter::once((self.first_machine(), &self.debian)).chain(others)
+    }
+
+    pub fn has_machine(&self, machine: Machine) -> bool {
+        self.machines().any(|(own, _)| own == machine)
+    }
+
+    /// Iterates over the packages of all machines. One that several have is repeated.
+    pub fn packages(&self) -> impl Iterator<Item = &LockedPackage> {
+        self.machines().flat_map(|(_, debian)| &debian.packages)
     }
 
     /// Returns the lock with certificates valid from `now`. Everything except the node layers stays
@@ -283,8 +364,8 @@ impl Lock {
     }
 
     /// Whether the images have a boot loader that Secure Boot accepts.
-    pub fn has_secure_boot(&self) -> bool {
-        self.debian
+    pub fn has_secure_boot(&self, machine: Machine) -> bool {
+        self.debian(machine)
             .packages
             .iter()
             .any(|package| package.name.as_str() == SHIM)
@@ -313,9 +394,14 @@ impl Lock {
 
     /// Checks that the lock matches `recipe`.
     pub fn check(&self, recipe: &Recipe) -> Result<(), LockError> {
-        match LockInputs::of(recipe).conflicts(&self.inputs) {
-            differences if differences.is_empty() => Ok(()),
-            differences => Err(LockError::OtherRecipe(differences)),
+        let differences = LockInputs::of(recipe).conflicts(&self.inputs);
+        if !differences.is_empty() {
+            return Err(LockError::OtherRecipe(differences));
+        }
+        let mut machines = recipe.machines().into_iter();
+        match machines.find(|machine| !self.has_machine(*machine)) {
+            Some(machine) => Err(LockError::NoMachine(machine)),
+            None => Ok(()),
         }
     }
 }

@@ -10,10 +10,11 @@ use std::collections::BTreeSet;
 /// Returns the packages of a node's base layer. A node that the lock does not name gets the
 /// cluster's.
 pub(crate) fn packages_of<'l>(lock: &'l Lock, node: &NodeName) -> Vec<&'l LockedPackage> {
-    let set = set_of(lock, node).or(lock.debian.sets.first());
+    let debian = lock.debian(lock.first_machine());
+    let set = set_of(lock, node).or(debian.sets.first());
     let has_etcd_layer =
         (lock.inputs.iter()).any(|(key, value)| key.ends_with("etcd.source") && value == "debian");
-    lock.debian
+    debian
         .packages
         .iter()
         .filter(|package| set.is_none_or(|set| set.contains(package)))
@@ -35,7 +36,7 @@ fn set_of<'l>(lock: &'l Lock, node: &NodeName) -> Option<&'l PackageSet> {
     .flat_map(str::split_whitespace)
     .collect();
     // A set omits inputs that have their former default, so the one with the most inputs fits best.
-    lock.debian
+    lock.debian(lock.first_machine())
         .sets
         .iter()
         .filter(|set| set.wished.iter().eq(wished.iter().copied()))

@@ -1,27 +1,27 @@
 //! Selects the packages for a recipe's board and features.
 
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{Account, BaseSpec, CpuVendor, Encryption};
+use imgbuild_recipe::resolved::{Account, BaseSpec, CpuVendor, Encryption, Machine};
 use imgbuild_system::Overlays;
 use imgbuild_system::packages::{self, Feature, PackageCriteria, PackageSelection, PackagesError};
 use std::collections::BTreeSet;
 
-/// Returns the recipe's features that need additional packages.
-pub(crate) fn features(recipe: &Recipe) -> BTreeSet<Feature> {
-    let microcode = &recipe.image.microcode;
+/// Returns the features of the nodes on `machine` that need additional packages.
+pub(crate) fn features(recipe: &Recipe, machine: Machine) -> BTreeSet<Feature> {
+    let (group, microcode) = (recipe.nodes_on(machine), recipe.image.microcode_of(machine));
     let all = [
-        (Feature::Ssh, recipe.any_ssh()),
-        (Feature::Login, recipe.any_login()),
-        (Feature::Wifi, recipe.has_wifi()),
-        (Feature::Firewall, recipe.has_firewall()),
-        (Feature::StaticPod, recipe.any_static_pod()),
-        (Feature::Bios, recipe.any_bios()),
+        (Feature::Ssh, group.any_ssh()),
+        (Feature::Login, group.any_login()),
+        (Feature::Wifi, group.has_wifi()),
+        (Feature::Firewall, group.has_firewall()),
+        (Feature::StaticPod, group.any_static_pod()),
+        (Feature::Bios, group.any_bios()),
         (Feature::Updates, recipe.updates.is_some()),
         (Feature::Upload, recipe.has_upload()),
         (Feature::Verified, recipe.image.secure_boot.is_own()),
-        (Feature::Encrypted, recipe.max_encryption().is_on()),
-        (Feature::Tpm, recipe.max_encryption() == Encryption::Tpm2),
-        (Feature::Physical, recipe.image.hardware.is_physical()),
+        (Feature::Encrypted, group.max_encryption().is_on()),
+        (Feature::Tpm, group.max_encryption() == Encryption::Tpm2),
+        (Feature::Physical, recipe.image.is_physical(machine)),
         (Feature::AmdMicrocode, microcode.contains(&CpuVendor::Amd)),
         (
             Feature::IntelMicrocode,
@@ -34,22 +34,22 @@ pub(crate) fn features(recipe: &Recipe) -> BTreeSet<Feature> {
         .collect()
 }
 
-/// Returns the packages that a base layer needs for the recipe's board and features.
+/// Returns the packages that a base layer needs for its machine and features.
 ///
 /// # Errors
 /// Fails if the built-in lists cannot be read.
 pub(crate) fn selection(
     recipe: &Recipe,
+    machine: Machine,
     base: &BaseSpec,
 ) -> Result<PackageSelection, PackagesError> {
-    let image = &recipe.image;
-    let machine = PackageCriteria {
-        board: image.board,
-        arch: image.arch,
+    let criteria = PackageCriteria {
+        board: machine.board,
+        arch: machine.arch,
         kernel: &base.kernel_package,
-        features: &features(recipe),
+        features: &features(recipe, machine),
     };
-    packages::select(&Overlays::builtin(), &machine)
+    packages::select(&Overlays::builtin(), &criteria)
 }
 
 /// The package that registers a login with logind.
@@ -81,11 +81,12 @@ pub(crate) fn for_users<'a>(
 /// Describes what the recipe's users cannot do, because a package for them is not locked.
 pub(crate) fn missing_for_users(
     recipe: &Recipe,
+    machine: Machine,
     is_locked: impl Fn(&str) -> bool,
 ) -> Result<Vec<&'static str>, PackagesError> {
     let mut needed = BTreeSet::new();
-    for base in recipe.bases() {
-        let selection = selection(recipe, base)?;
+    for base in recipe.nodes_on(machine).bases() {
+        let selection = selection(recipe, machine, base)?;
         needed.extend(
             for_users(recipe, base, &selection)
                 .into_iter()

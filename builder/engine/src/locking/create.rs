@@ -16,11 +16,12 @@ use crate::project::authority::{self, AuthorityFiles};
 use crate::project::epoch;
 use crate::project::own_packages;
 use crate::resources::{ResourceOptions, Resources, open_store, store_path};
-use imgbuild_base::{AnyError, Epoch, Events, Failure, with_causes};
+use imgbuild_base::{AnyError, Arch, Epoch, Events, Failure, with_causes};
 use imgbuild_debian::release::Keyring;
 use imgbuild_fetch::mirrors::SnapshotTime;
 use imgbuild_pki::SecretFingerprint;
-use imgbuild_recipe::LockInputs;
+use imgbuild_recipe::resolved::Machine;
+use imgbuild_recipe::{LockInputs, Recipe};
 use std::error::Error;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -123,7 +124,7 @@ impl NewLock {
             report: LockReport {
                 path,
                 outcome,
-                packages: new.debian.packages.len(),
+                packages: new.packages().count(),
                 changes: diff(old.as_ref(), &new),
                 is_first: old.is_none(),
             },
@@ -204,14 +205,17 @@ impl Locker<'_> {
         let keyring = keyring(options.keyring.as_deref())?;
         let content = ContentPinner {
             project,
-            old: old.map(|old| &old.content),
+            old,
             update: &options.update,
             resources: &resources,
             events,
         }
         .pin()?;
         let mut others = repositories::indexes(project, &resources, now, events)?;
-        others.extend(own_packages::index(project, &resources, events)?);
+        for machine in project.recipe.machines() {
+            let local = own_packages::index(project, machine, &resources, events)?;
+            others.entry(machine).or_default().extend(local);
+        }
         let Locked { mut lock, archive } = Resolver {
             others: &others,
             content: &content,
@@ -228,7 +232,9 @@ impl Locker<'_> {
         .lock()?;
         let resources = resources.with_kernel_snapshot(self.resources, &project.recipe, &lock)?;
         let is_same = old.is_some_and(|old| {
-            old.debian == lock.debian && old.inputs == lock.inputs && old.content == lock.content
+            old.machines().eq(lock.machines())
+                && old.inputs == lock.inputs
+                && old.content == lock.content
         });
         if !options.diff_only {
             lock.ids.pin_users(&project.recipe);
@@ -245,7 +251,36 @@ impl Locker<'_> {
             install_check::install(project, lock, &archive, &resources, events)?
         };
         repositories::warn_of_deletion(&project.recipe, old, &new, events);
+        if let Some(old) = old {
+            note_new_limits(&project.recipe, old, events);
+        }
         Ok(new)
+    }
+}
+
+/// Reports the defaults of the other members that a newly added Raspberry Pi changes.
+fn note_new_limits(recipe: &Recipe, old: &Lock, events: &Events) {
+    if !recipe.members().any(|node| old.has_machine(node.machine())) {
+        return;
+    }
+    let find_first = |has_limit: fn(Machine) -> bool| {
+        let is_new = !old.machines().any(|(machine, _)| has_limit(machine));
+        recipe
+            .members()
+            .find(|node| is_new && has_limit(node.machine()))
+    };
+    if let Some(node) = find_first(Machine::is_raspberry_pi) {
+        events.note(format!(
+            "{} is a Raspberry Pi, so all members now default to its longer heartbeat and election timeout",
+            node.name
+        ));
+    }
+    if let Some(node) = find_first(|machine| machine.arch == Arch::Armhf) {
+        events.note(format!(
+            "{} is 32-bit, so all members now default to a quota of at most 512 MiB, and to an etcd \
+             that is compiled from source: check the size of the database with `imgbuild status`",
+            node.name
+        ));
     }
 }
 

@@ -8,10 +8,9 @@ use super::update_policy::UpdatePolicy;
 use crate::lock::Debian;
 use crate::lock::sets::BasePackages;
 use imgbuild_base::{Events, PackageOrigin, Pocket};
-use imgbuild_debian::lock::{LockedPackage, PackageArch};
+use imgbuild_debian::lock::LockedPackage;
 use imgbuild_debian::relation::PackageName;
-use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{BaseSpec, Board};
+use imgbuild_recipe::resolved::{BaseSpec, Machine};
 use std::collections::BTreeSet;
 
 /// Whether a package is part of the kernel or the initramfs.
@@ -48,19 +47,19 @@ fn flavours<'a>(
 /// Restores the boot packages from the `old` lock, unless the user requested a different kernel. If
 /// this holds back an update, returns the timestamp of the snapshot that contains them.
 pub(super) fn hold(
-    recipe: &Recipe,
+    machine: Machine,
     update: &UpdatePolicy,
     old: &Debian,
     resolved: &mut [(&BaseSpec, BasePackages)],
     events: &Events,
 ) -> Option<String> {
     let is_requested = matches!(update, UpdatePolicy::Update(names) if names.iter().any(|name| is_boot_package(name)));
-    if recipe.image.board != Board::RaspberryPi || recipe.updates.is_none() || is_requested {
+    if !machine.is_raspberry_pi() || is_requested {
         return None;
     }
     let held: BTreeSet<PackageName> = resolved
         .iter_mut()
-        .filter_map(|(base, new)| hold_in_base(recipe, old, base, new))
+        .filter_map(|(base, new)| hold_in_base(machine, old, base, new))
         .collect();
     for flavour in &held {
         events.warn(format!(
@@ -79,22 +78,19 @@ pub(super) fn hold(
 
 /// Holds back the boot packages of one base. Returns the kernel metapackage if `new` was changed.
 fn hold_in_base(
-    recipe: &Recipe,
+    machine: Machine,
     old: &Debian,
     base: &BaseSpec,
     new: &mut BasePackages,
 ) -> Option<PackageName> {
     // The old lock has no package set for this base if the recipe's other packages have changed.
     let mut held = old
-        .of(base, recipe.image.board)
+        .of(base, machine.board)
         .unwrap_or_else(|_| old.packages.iter().collect());
     held.retain(|package| is_boot_package(package.name.as_str()));
     let wanted = flavours(&new.packages);
-    let is_same_arch = held.iter().all(|package| {
-        package.arch == PackageArch::Only(recipe.image.arch) || package.arch == PackageArch::All
-    });
     let is_current = |old: &&LockedPackage| new.packages.iter().any(|new| new.sha256 == old.sha256);
-    if wanted != flavours(held.iter().copied()) || !is_same_arch || held.iter().all(is_current) {
+    if wanted != flavours(held.iter().copied()) || held.iter().all(is_current) {
         return None;
     }
     let (flavour, _) = wanted.into_iter().next()?;

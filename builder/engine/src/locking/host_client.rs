@@ -5,7 +5,7 @@
 use super::create::keyring;
 use super::error::LockingError;
 use super::indexes::IndexSource;
-use crate::lock::Lock;
+use crate::lock::{Debian, Lock};
 use crate::realise::fetching::fetch_to_file;
 use crate::resources::Resources;
 use imgbuild_base::{AnyError, Arch, Digest, Epoch, Events, Failure};
@@ -61,8 +61,17 @@ impl HostClient<'_> {
 
     /// Returns Debian's packages of the client and its C library.
     pub(crate) fn packages(&self, lock: &Lock) -> Result<Vec<LockedPackage>, AnyError> {
-        let locked = self.needed(&lock.debian.packages);
-        if self.arch == self.recipe.image.arch {
+        let has_client = |(_, debian): &(_, &Debian)| {
+            let is_locked =
+                |name: &&str| debian.packages.iter().any(|one| one.name.as_str() == *name);
+            self.packages.iter().all(is_locked)
+        };
+        let machines = lock.machines().filter(has_client);
+        let nearest = machines.min_by_key(|(machine, _)| machine.arch != self.arch);
+        let locked = nearest
+            .map(|(_, debian)| self.needed(&debian.packages))
+            .unwrap_or_default();
+        if nearest.is_some_and(|(machine, _)| machine.arch == self.arch) {
             return Ok(locked);
         }
         self.remembered(&locked, || {
@@ -82,7 +91,11 @@ impl HostClient<'_> {
         &self,
         source: &IndexSource<'_>,
     ) -> Result<Vec<LockedPackage>, LockingError> {
-        let indexes = source.indexes_for(self.arch, &[ArchiveComponent::Main])?;
+        let indexes = source.indexes(
+            &source.current_releases()?,
+            self.arch,
+            &[ArchiveComponent::Main],
+        )?;
         let mut wanted = Vec::new();
         for name in self.packages {
             let name: PackageName = name.parse().map_err(LockingError::Wanted)?;

@@ -30,12 +30,31 @@ pub(super) struct IndexSource<'a> {
     pub(super) events: &'a Events,
 }
 
-/// The verified indexes of the archive.
+/// The current signed releases of a recipe's suites. They cover all architectures.
+pub(super) struct Releases {
+    all: Vec<((SuiteName, Archive), DebianRelease)>,
+    /// The mirrors that are not known to be out of date.
+    mirrors: Vec<Mirror>,
+}
+
+impl Releases {
+    /// Returns the date of the newest release.
+    pub(super) fn newest(&self) -> Epoch {
+        let dates = self.all.iter().filter_map(|(_, release)| release.date());
+        dates.max().unwrap_or(Epoch::ZERO)
+    }
+
+    pub(super) fn suites(&self) -> Vec<SuiteName> {
+        self.all
+            .iter()
+            .map(|((suite, _), _)| suite.clone())
+            .collect()
+    }
+}
+
+/// The verified indexes of the archive for one architecture.
 pub(super) struct Indexes {
     verified: Vec<VerifiedIndex>,
-    /// Date of the newest release.
-    pub(super) newest: Epoch,
-    pub(super) suites: Vec<SuiteName>,
 }
 
 impl Indexes {
@@ -53,22 +72,7 @@ struct Search<'a> {
 }
 
 impl IndexSource<'_> {
-    /// Fetches the indexes of `components` in every suite.
-    pub(super) fn indexes(&self, components: &[ArchiveComponent]) -> Result<Indexes, LockingError> {
-        self.indexes_for(self.recipe.image.arch, components)
-    }
-
-    /// Like [`Self::indexes`], for an architecture other than the recipe's.
-    pub(super) fn indexes_for(
-        &self,
-        arch: Arch,
-        components: &[ArchiveComponent],
-    ) -> Result<Indexes, LockingError> {
-        let mut all = Indexes {
-            verified: Vec::new(),
-            newest: Epoch::ZERO,
-            suites: Vec::new(),
-        };
+    pub(super) fn current_releases(&self) -> Result<Releases, LockingError> {
         let mut suites = suites(self.recipe)?;
         suites.retain(|(suite, _)| {
             let is_skipped = self.skip.iter().any(|skipped| skipped == suite.as_str());
@@ -79,16 +83,32 @@ impl IndexSource<'_> {
             !is_skipped
         });
         let (releases, mirrors) = self.releases(&suites)?;
-        for ((suite, archive), release) in suites.into_iter().zip(releases) {
-            all.suites.push(suite.clone());
-            all.newest = all.newest.max(release.date().unwrap_or(Epoch::ZERO));
+        let all = suites.into_iter().zip(releases).collect();
+        Ok(Releases { all, mirrors })
+    }
+
+    /// Fetches the indexes of `components` in every suite.
+    pub(super) fn indexes(
+        &self,
+        releases: &Releases,
+        arch: Arch,
+        components: &[ArchiveComponent],
+    ) -> Result<Indexes, LockingError> {
+        let mut all = Indexes {
+            verified: Vec::new(),
+        };
+        for ((suite, archive), release) in &releases.all {
             for component in components {
                 let component: Component = component.as_str().parse()?;
                 let (index, others) = release.index(&component, arch)?;
                 let places = |index: &IndexRef| {
                     let paths = index.paths().map(|path| format!("dists/{suite}/{path}"));
                     let paths: Vec<String> = paths.collect();
-                    mirrors::candidates(&mirrors, archive, paths.iter().map(String::as_str))
+                    mirrors::candidates(
+                        &releases.mirrors,
+                        *archive,
+                        paths.iter().map(String::as_str),
+                    )
                 };
                 all.verified
                     .push(fetch_index(self.resources, &index, &others, places)?);

@@ -15,6 +15,7 @@ pub mod pin_ids;
 mod pin_image;
 mod repositories;
 pub mod resolve;
+mod resolve_machine;
 pub mod update_policy;
 
 pub use error::{InReleaseError, LockingError};

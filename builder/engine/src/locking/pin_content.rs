@@ -4,10 +4,10 @@ use super::pin_go::ProgramPinner;
 use super::pin_image::ImagePinner;
 use super::update_policy::UpdatePolicy;
 use crate::kept_downloads::fetch_once;
-use crate::lock::{ContentLock, LockedDownload, LockedImage, LockedProgram};
+use crate::lock::{ContentLock, Lock, LockedDownload, LockedImage, LockedProgram};
 use crate::project::Project;
 use crate::resources::Resources;
-use imgbuild_base::{AnyError, ByteSize, Digest, Events, Failure, credentials, with_causes};
+use imgbuild_base::{AnyError, Arch, ByteSize, Digest, Events, Failure, credentials, with_causes};
 use imgbuild_fetch::Location;
 use imgbuild_formats::archive::Limits;
 use imgbuild_recipe::ArtifactMistake;
@@ -20,7 +20,7 @@ use std::io;
 
 pub(super) struct ContentPinner<'a> {
     pub(super) project: &'a Project,
-    pub(super) old: Option<&'a ContentLock>,
+    pub(super) old: Option<&'a Lock>,
     pub(super) update: &'a UpdatePolicy,
     pub(super) resources: &'a Resources,
     pub(super) events: &'a Events,
@@ -43,20 +43,26 @@ impl ContentPinner<'_> {
                     lock.downloads.push(pinned);
                 }
                 ArtifactSource::ContainerImage(image) => {
-                    lock.images.extend(self.image(name, image)?)
+                    let recipe = &self.project.recipe;
+                    for arch in recipe.archs() {
+                        if recipe.nodes_with_arch(arch).artifacts().contains(&artifact) {
+                            lock.images.extend(self.image(name, image, arch)?);
+                        }
+                    }
                 }
             }
         }
         lock.downloads.sort();
         lock.downloads.dedup();
         lock.images.sort();
+        lock.images.dedup();
         lock.programs
             .sort_by(|a, b| (&a.name, &a.settings).cmp(&(&b.name, &b.settings)));
         Ok(lock)
     }
 
     fn program(&self, name: &ArtifactName, program: &GoProgram) -> Result<LockedProgram, AnyError> {
-        let old = self.old.and_then(|old| old.program(name, program));
+        let old = self.old.and_then(|old| old.content.program(name, program));
         let kept = old.filter(|_| !self.update.updates(name.as_str()));
         let pinner = ProgramPinner {
             project: self.project,
@@ -70,6 +76,7 @@ impl ContentPinner<'_> {
         &self,
         name: &ArtifactName,
         image: &ContainerImage,
+        arch: Arch,
     ) -> Result<Option<LockedImage>, AnyError> {
         let pinner = ImagePinner {
             project: self.project,
@@ -77,12 +84,20 @@ impl ContentPinner<'_> {
             events: self.events,
             name,
             image: &image.name,
+            arch,
         };
         let is_updated = self.update.updates(image.name.reference.short_name());
-        let kept = self.old.and_then(|old| old.image(image));
+        let kept = self.old.and_then(|old| {
+            let pin = old.content.image(image, arch);
+            pin.filter(|pin| pin.arch.unwrap_or(old.first_machine().arch) == arch)
+        });
+        let label = |pin| LockedImage {
+            arch: (self.project.recipe.archs().len() > 1).then_some(arch),
+            ..pin
+        };
         match (&image.origin, kept.filter(|_| !is_updated)) {
-            (ImageOrigin::Registry, Some(kept)) => Ok(Some(kept.clone())),
-            (ImageOrigin::Registry, None) => pinner.pin_from_registry().map(Some),
+            (ImageOrigin::Registry, Some(kept)) => Ok(Some(label(kept.clone()))),
+            (ImageOrigin::Registry, None) => pinner.pin_from_registry().map(label).map(Some),
             (ImageOrigin::Archive(path), _) => pinner.pin_archive(path).map(Some),
             (ImageOrigin::Program { .. }, _) => Ok(None),
         }
@@ -96,7 +111,7 @@ impl ContentPinner<'_> {
     ) -> Result<LockedDownload, AnyError> {
         let url = credentials::remove(download.url.as_str());
         let is_same_url = |one: &&LockedDownload| one.url == url;
-        let old = self.old.and_then(|old| {
+        let old = self.old.map(|old| &old.content).and_then(|old| {
             let own = old.download(name, &download.url);
             own.or_else(|| old.downloads.iter().find(is_same_url))
         });

@@ -7,8 +7,8 @@ use crate::kept_downloads::discard_dir;
 use crate::lock::{EtcdLock, Lock};
 use crate::realise::fetching::fetch_through;
 use crate::resources::Resources;
-use imgbuild_base::{EtcdVersion, Events};
-use imgbuild_etcd::{BuildLock, build, release};
+use imgbuild_base::{Arch, EtcdVersion, Events};
+use imgbuild_etcd::{BuildLock, ReleaseLock, build, release};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::EtcdSource;
 
@@ -37,10 +37,22 @@ impl EtcdPinner<'_> {
         let old = self
             .old
             .and_then(|lock| lock.etcds().find(|old| old.is(source)));
+        let mut archs = self.recipe.archs();
+        archs.retain(|arch| {
+            self.recipe
+                .nodes_with_arch(*arch)
+                .etcd_sources()
+                .contains(&source)
+        });
         match (source, old) {
+            (_, Some(EtcdLock::Release(old))) if !self.update.updates("etcd") => self
+                .extend_release(old, &archs)
+                .map(|lock| Some(EtcdLock::Release(lock))),
             (_, Some(old)) if !self.update.updates("etcd") => Ok(Some(old.clone())),
             (EtcdSource::Build { .. }, _) => self.build_lock(version, old).map(Some),
-            (EtcdSource::Release { .. }, _) => self.release_lock(version).map(Some),
+            (EtcdSource::Release { .. }, _) => self
+                .release_lock(version, &archs)
+                .map(|lock| Some(EtcdLock::Release(lock))),
             (EtcdSource::Debian, _) => Ok(None),
         }
     }
@@ -68,16 +80,37 @@ impl EtcdPinner<'_> {
         Ok(EtcdLock::Build(BuildLock { version, go }))
     }
 
-    fn release_lock(&self, version: EtcdVersion) -> Result<EtcdLock, LockingError> {
+    /// Keeps the pinned archives of `archs`, and pins those that are missing.
+    fn extend_release(
+        &self,
+        old: &ReleaseLock,
+        archs: &[Arch],
+    ) -> Result<ReleaseLock, LockingError> {
+        let mut lock = old.clone();
+        lock.archives.retain(|arch, _| archs.contains(arch));
+        let mut missing = archs.to_vec();
+        missing.retain(|arch| !old.archives.contains_key(arch));
+        if !missing.is_empty() {
+            lock.archives
+                .extend(self.release_lock(old.version, &missing)?.archives);
+        }
+        Ok(lock)
+    }
+
+    fn release_lock(
+        &self,
+        version: EtcdVersion,
+        archs: &[Arch],
+    ) -> Result<ReleaseLock, LockingError> {
         let scratch = self.resources.store.scratch()?;
         let subject = format!("the release of etcd {version}");
         let downloads = self.resources.download_dir(&subject, scratch.path());
         let downloads = downloads.map_err(LockingError::Keep)?;
         let fetch = fetch_through(&self.resources.fetcher, &downloads);
-        let arches = [self.recipe.image.arch];
+
         let locations = &self.resources.etcd;
-        let lock = release::resolve(version, &arches, locations, &fetch, scratch.path())
+        let lock = release::resolve(version, archs, locations, &fetch, scratch.path())
             .inspect_err(|_| discard_dir(&downloads))?;
-        Ok(EtcdLock::Release(lock))
+        Ok(lock)
     }
 }

@@ -160,6 +160,15 @@ impl ProgramPinner<'_> {
             return Err(error.hint("omit --offline: its modules must be resolved once"));
         }
         let toolchain = program.toolchain.as_deref().map(str::parse::<GoVersion>);
+        let recipe = &self.project.recipe;
+        let mut archs = recipe.archs();
+        archs.retain(|arch| {
+            recipe
+                .nodes_with_arch(*arch)
+                .artifacts()
+                .iter()
+                .any(|one| one.name == *name)
+        });
         let request = ProgramRequest {
             source,
             commands: &program.commands,
@@ -167,7 +176,7 @@ impl ProgramPinner<'_> {
             toolchain: toolchain
                 .transpose()
                 .map_err(|error| Failure::Recipe.error(error))?,
-            arch: self.project.recipe.image.arch,
+            archs: &archs,
         };
         let old = old.map(|old| &old.go);
         let lock = self.project.lock()?;

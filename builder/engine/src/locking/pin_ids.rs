@@ -1,8 +1,8 @@
 //! Finds the numbers of the packages' accounts by installing the packages, and pins them.
 
 use crate::install_check::{self, plan_systems};
-use crate::lock::Lock;
 use crate::lock::older_packages::packages_of;
+use crate::lock::{Debian, Lock};
 use crate::project::Project;
 use crate::project::request::Request;
 use crate::resources::{ResourceOptions, Resources};
@@ -30,13 +30,13 @@ impl IdPinner<'_> {
     ) -> Result<(), AnyError> {
         if let Some(old) = old.filter(|old| old.ids.packages.is_empty()) {
             // The same packages get the same numbers, and their layers need not be rebuilt.
-            let has_no_sets = old.debian.sets.is_empty() && lock.debian.sets.is_empty();
-            if has_no_sets && old.debian.packages == lock.debian.packages {
+            let before = old.debian(old.first_machine());
+            let is_same =
+                |(_, new): (_, &Debian)| new.sets.is_empty() && new.packages == before.packages;
+            if before.sets.is_empty() && lock.machines().all(is_same) {
                 return Ok(());
             }
-            if old.inputs.get("image.arch") == lock.inputs.get("image.arch") {
-                self.pin_older(lock, old, options)?;
-            }
+            self.pin_older(lock, old, options)?;
         }
         self.allocate(lock)
     }
@@ -83,7 +83,7 @@ impl IdPinner<'_> {
         let old_resources = Resources::of_lock(options, recipe, old, self.events)?;
         let mut known: Vec<(Vec<&LockedPackage>, AccountIds)> = Vec::new();
         let mut found = BTreeMap::new();
-        for node in &recipe.nodes {
+        for node in recipe.nodes_with_arch(old.first_machine().arch).nodes {
             let packages = packages_of(old, &node.name);
             if let Some((_, ids)) = known.iter().find(|(other, _)| *other == packages) {
                 found.insert(node.name.clone(), ids.clone());
@@ -95,7 +95,7 @@ impl IdPinner<'_> {
                      are used ({error:#}). If a UID differs, `imgbuild deploy` reports it"
                 ));
                 let newer = packages.iter().filter_map(|old| {
-                    lock.debian.packages.iter().find(|new| new.name == old.name)
+                    lock.debian(node.machine()).packages.iter().find(|new| new.name == old.name)
                 });
                 self.unpinned(lock, node, &newer.collect::<Vec<_>>(), self.resources)
             });
@@ -117,8 +117,9 @@ impl IdPinner<'_> {
         resources: &Resources,
     ) -> Result<AccountIds, AnyError> {
         let mut lock = lock.clone();
-        lock.debian.sets.clear();
-        lock.debian.packages = packages.iter().copied().cloned().collect();
+        let debian = lock.debian_mut(node.machine());
+        debian.sets.clear();
+        debian.packages = packages.iter().copied().cloned().collect();
         let (graph, systems) = plan_systems(self.project, &lock, &[node])?;
         let Some(system) = systems.first() else {
             return Ok(AccountIds::default());
@@ -151,7 +152,9 @@ pub fn adopt_ids(
     if lock.ids.packages.is_empty() {
         let mut found = BTreeMap::new();
         for node in &recipe.nodes {
-            let packages = lock.debian.of(&node.system.base, recipe.image.board)?;
+            let packages = lock
+                .debian(node.machine())
+                .of(&node.system.base, node.machine().board)?;
             let ids = pinner.unpinned(&lock, node, &packages, &request.resources)?;
             found.insert(node.name.clone(), ids);
         }

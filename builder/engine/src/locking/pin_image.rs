@@ -7,7 +7,7 @@ use crate::realise::fetching::fetch_one;
 use crate::resources::Resources;
 use crate::steps::container_image::{image_mistake, item, unusable};
 use imgbuild_base::event::Unit;
-use imgbuild_base::{AnyError, Classified as _, Digest, Events, Failure, with_causes};
+use imgbuild_base::{AnyError, Arch, Classified as _, Digest, Events, Failure, with_causes};
 use imgbuild_fetch::FetchError;
 use imgbuild_formats::oci::{Blob, ContainerImage, ImageError, MAX_DOCUMENT, Manifest};
 use imgbuild_recipe::values::{ArtifactName, ImageName, SourcePath};
@@ -18,6 +18,7 @@ pub(super) struct ImagePinner<'a> {
     pub(super) events: &'a Events,
     pub(super) name: &'a ArtifactName,
     pub(super) image: &'a ImageName,
+    pub(super) arch: Arch,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -29,7 +30,7 @@ enum PullError {
 }
 
 impl ImagePinner<'_> {
-    /// Pins the manifest for the recipe's architecture. The layers are fetched by the first build.
+    /// Pins the manifest for the architecture. The layers are fetched by the first build.
     pub(super) fn pin_from_registry(&self) -> Result<LockedImage, AnyError> {
         let task = self
             .events
@@ -60,6 +61,7 @@ impl ImagePinner<'_> {
         Ok(LockedImage {
             name: self.image.to_string(),
             source: None,
+            arch: None,
             sha256: manifest.digest,
             size: manifest.layers.iter().map(|layer| layer.size).sum(),
             config: Some(locked(&manifest.config)),
@@ -72,6 +74,7 @@ impl ImagePinner<'_> {
         Ok(LockedImage {
             name: self.image.to_string(),
             source: Some(path.to_string()),
+            arch: None,
             sha256: file.digest(),
             size: file.bytes().len() as u64,
             config: None,
@@ -82,10 +85,7 @@ impl ImagePinner<'_> {
     fn manifest(&self) -> Result<Manifest, PullError> {
         let Resources { fetcher, store, .. } = self.resources;
         let (host, name, tag) = self.image.reference.parts();
-        let (what, arch) = (
-            self.image.reference.as_str(),
-            self.project.recipe.image.arch,
-        );
+        let (what, arch) = (self.image.reference.as_str(), self.arch);
         let repository = fetcher.open_repository(host, name)?;
         let by_digest = |digest: Digest| repository.manifest(&format!("sha256:{digest}"));
         let place = self

@@ -18,7 +18,8 @@ use imgbuild_debian::release::{
 };
 use imgbuild_fetch::{FetchError, Location, LocationError, Unverified};
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::Repository;
+use imgbuild_recipe::resolved::{Machine, Repository};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Size limit of a release file, in bytes.
 const MAX_RELEASE: u64 = 16 << 20;
@@ -36,7 +37,6 @@ struct Site<'a> {
     name: SuiteName,
     base: Location,
     keyring: Keyring,
-    arch: Arch,
     resources: &'a Resources,
     now: Epoch,
 }
@@ -50,8 +50,8 @@ pub(super) fn indexes(
     resources: &Resources,
     now: Epoch,
     events: &Events,
-) -> Result<Vec<VerifiedIndex>, AnyError> {
-    let mut all = Vec::new();
+) -> Result<BTreeMap<Machine, Vec<VerifiedIndex>>, AnyError> {
+    let mut all: BTreeMap<Machine, Vec<VerifiedIndex>> = BTreeMap::new();
     for repository in &project.recipe.repositories {
         let other = |error: LocationError| Failure::Recipe.error(error);
         let site = Site {
@@ -59,11 +59,16 @@ pub(super) fn indexes(
             name: suite(repository)?,
             base: repository.url.as_str().parse().map_err(other)?,
             keyring: keyring(project, repository)?,
-            arch: project.recipe.image.arch,
+
             resources,
             now,
         };
-        all.extend(site.indexes(events)?);
+        let release = site.checked_release(events)?;
+        for machine in site.served_machines(&release, project.recipe.machines()) {
+            all.entry(machine)
+                .or_default()
+                .extend(site.indexes(&release, machine.arch, events)?);
+        }
     }
     Ok(all)
 }
@@ -95,7 +100,7 @@ fn keyring(project: &Project, repository: &Repository) -> Result<Keyring, AnyErr
 }
 
 impl Site<'_> {
-    fn indexes(&self, events: &Events) -> Result<Vec<VerifiedIndex>, AnyError> {
+    fn checked_release(&self, events: &Events) -> Result<DebianRelease, AnyError> {
         let release = self.release()?;
         let Repository { name, suite, .. } = self.repository;
         let called: Vec<&str> = ["Suite", "Codename"]
@@ -115,14 +120,39 @@ impl Site<'_> {
                 "the release of the repository {name} has no readable date, so its age is unknown"
             ));
         }
+        Ok(release)
+    }
+
+    /// Returns the machines that the repository has packages for. If there are none, returns all, so
+    /// that the missing index is reported.
+    fn served_machines(&self, release: &DebianRelease, all: Vec<Machine>) -> Vec<Machine> {
+        let is_served = |machine: &Machine| {
+            let components = self.repository.components.iter();
+            components
+                .filter_map(|one| component(one.as_str()).ok())
+                .all(|one| {
+                    release.index(&one, machine.arch).is_ok()
+                        || release.index_for_all(&one).is_some()
+                })
+        };
+        let served: Vec<Machine> = all.iter().copied().filter(is_served).collect();
+        if served.is_empty() { all } else { served }
+    }
+
+    fn indexes(
+        &self,
+        release: &DebianRelease,
+        arch: Arch,
+        events: &Events,
+    ) -> Result<Vec<VerifiedIndex>, AnyError> {
         let mut all = Vec::new();
-        if suite.is_flat() {
+        if self.repository.suite.is_flat() {
             all.push(release.flat_index(&component(ONLY_COMPONENT)?));
         }
         for one in &self.repository.components {
             let component = component(one.as_str())?;
             match (
-                release.index(&component, self.arch),
+                release.index(&component, arch),
                 release.index_for_all(&component),
             ) {
                 // A repository of scripts or data may not list any real architecture.
@@ -323,14 +353,12 @@ fn component(name: &str) -> Result<Component, AnyError> {
 pub(super) fn warn_of_deletion(recipe: &Recipe, old: Option<&Lock>, new: &Lock, events: &Events) {
     for Repository { name, .. } in &recipe.repositories {
         let is_old = |digest| {
-            old.iter()
-                .flat_map(|old| &old.debian.packages)
+            old.into_iter()
+                .flat_map(Lock::packages)
                 .any(|package| package.sha256 == digest)
         };
-        let names: Vec<&str> = new
-            .debian
-            .packages
-            .iter()
+        let names: BTreeSet<&str> = new
+            .packages()
             .filter(|package| package.origin() == PackageOrigin::Repository(name.as_str()))
             .filter(|package| !is_old(package.sha256))
             .map(|package| package.name.as_str())
@@ -339,7 +367,7 @@ pub(super) fn warn_of_deletion(recipe: &Recipe, old: Option<&Lock>, new: &Lock, 
             events.note(format!(
                 "{} from the repository {name}: if it deletes these versions, only a store or cache that has \
                  them can build this lock",
-                names.join(", ")
+                Vec::from_iter(names).join(", ")
             ));
         }
     }

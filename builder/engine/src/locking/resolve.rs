@@ -2,24 +2,18 @@
 //! latest versions.
 
 use super::error::LockingError;
-use super::held_kernel;
-use super::indexes::{IndexSource, Indexes};
+use super::indexes::IndexSource;
 use super::pin_etcd::EtcdPinner;
+use super::resolve_machine::MachineResolver;
 use super::update_policy::UpdatePolicy;
-use crate::lock::selection::{for_users, selection};
-use crate::lock::sets::{BasePackages, combine};
-use crate::lock::{ContentLock, Debian, Lock};
+use crate::lock::{ContentLock, Debian, Lock, LockError};
 use crate::resources::Resources;
-use imgbuild_base::event::Unit;
-use imgbuild_base::{Epoch, Events, PackageOrigin};
-use imgbuild_debian::index::{Index, IndexRecord, VerifiedIndex};
-use imgbuild_debian::lock::SuiteName;
-use imgbuild_debian::relation::{Dependency, PackageName};
+use imgbuild_base::{Epoch, Events};
+use imgbuild_debian::index::VerifiedIndex;
 use imgbuild_debian::release::Keyring;
-use imgbuild_debian::resolve::{Pin, Resolution, ResolveError, ResolveOptions, resolve as solve};
 use imgbuild_etcd::debian;
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{ArchiveComponent, BaseSpec, Board, EtcdSource};
+use imgbuild_recipe::resolved::{Board, EtcdSource, Machine};
 use std::collections::{BTreeMap, BTreeSet};
 use time::OffsetDateTime;
 use time::macros::format_description;
@@ -28,7 +22,7 @@ use time::macros::format_description;
 pub struct Resolver<'a> {
     pub recipe: &'a Recipe,
     /// Indexes from outside Debian: third-party repositories and local packages.
-    pub others: &'a [VerifiedIndex],
+    pub others: &'a BTreeMap<Machine, Vec<VerifiedIndex>>,
     pub old: Option<&'a Lock>,
     pub content: &'a ContentLock,
     pub update: &'a UpdatePolicy,
@@ -66,8 +60,12 @@ impl Resolver<'_> {
     /// The file timestamp changes only with the packages, so neither a renewal nor an etcd upgrade
     /// affects the lower layers.
     pub fn lock(&self) -> Result<Locked, LockingError> {
-        let (debian, archive) = self.debian()?;
-        if self.recipe.image.board == Board::Vm {
+        let mut archive = BTreeSet::new();
+        let machines = self.resolve_machines(&mut archive)?;
+        for (_, debian) in machines
+            .iter()
+            .filter(|(machine, _)| machine.board == Board::Vm)
+        {
             let packages = debian.packages.iter().map(|package| package.name.as_str());
             for kernel in packages.filter(|name| is_unsigned_kernel(name)) {
                 self.events.warn(format!(
@@ -75,12 +73,13 @@ impl Resolver<'_> {
                 ));
             }
         }
-        let lock = self.lock_of(debian)?;
+        check_debian_etcd(self.recipe, &machines)?;
+        let lock = self.lock_of(machines)?;
         Ok(Locked { lock, archive })
     }
 
-    fn lock_of(&self, debian: Debian) -> Result<Lock, LockingError> {
-        self.check_names(&debian)?;
+    fn lock_of(&self, mut machines: Vec<(Machine, Debian)>) -> Result<Lock, LockingError> {
+        self.check_names(&machines)?;
         let pinner = EtcdPinner {
             old: self.old,
             recipe: self.recipe,
@@ -90,15 +89,24 @@ impl Resolver<'_> {
         };
         let etcds = pinner.pin()?;
         let same_packages = |old: &&Lock| {
-            old.debian.packages == debian.packages
-                && old.debian.whole == debian.whole
-                && old.debian.sets == debian.sets
+            let is_same = |(machine, new): &(Machine, Debian)| {
+                let old = old.debian(*machine);
+                (&old.packages, &old.whole, &old.sets) == (&new.packages, &new.whole, &new.sets)
+            };
+            machines.iter().all(is_same)
         };
-        let Some(old) = self.old.filter(same_packages) else {
-            let lock = Lock::new(self.recipe, self.now, debian, etcds).with_content(self.content);
+        let unchanged = self.old.filter(same_packages);
+        let (_, debian) = machines.remove(0);
+        let epoch = unchanged.map_or(self.now, |old| old.epoch);
+        let lock = Lock::new(self.recipe, epoch, debian, etcds)
+            .with_other_machines(machines)
+            .with_content(self.content);
+        let Some(old) = unchanged else {
             return Ok(lock.of_same_cluster(self.old));
         };
-        if old.etcds().eq(&etcds) && old.content == *self.content && old.check(self.recipe).is_ok()
+        if old.etcds().eq(lock.etcds())
+            && old.content == *self.content
+            && old.check(self.recipe).is_ok()
         {
             let mut lock = old.clone();
             // The edition may have changed.
@@ -109,23 +117,17 @@ impl Resolver<'_> {
                 lock
             });
         }
-        let lock = Lock::new(self.recipe, old.epoch, debian, etcds)
-            .with_content(self.content)
-            .renewed(self.now);
-        Ok(lock.of_same_cluster(Some(old)))
+        Ok(lock.renewed(self.now).of_same_cluster(Some(old)))
     }
 
     /// Checks that every name to update is in the new or the previous lock.
-    fn check_names(&self, debian: &Debian) -> Result<(), LockingError> {
+    fn check_names(&self, machines: &[(Machine, Debian)]) -> Result<(), LockingError> {
         let UpdatePolicy::Update(names) = self.update else {
             return Ok(());
         };
-        let old = self.old.map(|lock| &lock.debian);
         let pinned = |name: &str| {
-            let mut packages = [Some(debian), old]
-                .into_iter()
-                .flatten()
-                .flat_map(|lock| &lock.packages);
+            let new = machines.iter().flat_map(|(_, debian)| &debian.packages);
+            let mut packages = new.chain(self.old.into_iter().flat_map(Lock::packages));
             let mut artifacts = self.recipe.artifacts().into_iter();
             name == "etcd"
                 || artifacts.any(|artifact| artifact.short_name() == name)
@@ -137,101 +139,12 @@ impl Resolver<'_> {
         }
     }
 
-    /// Resolves the Debian packages. Also returns the names of all available packages.
-    fn debian(&self) -> Result<(Debian, BTreeSet<String>), LockingError> {
-        let archive = self.archive(&self.recipe.image.components)?;
-        let task = self.events.start("resolving packages", None, Unit::Items);
-        let indexes = self.parse(&archive)?;
-        let resolved = self
-            .recipe
-            .bases()
-            .into_iter()
-            .map(|base| Ok((base, self.packages(&indexes, base)?)));
-        let mut resolved = match resolved.collect::<Result<Vec<_>, LockingError>>() {
-            Err(error @ LockingError::Resolve(_)) => {
-                return Err(self.in_other_components().unwrap_or(error));
-            }
-            other => other?,
-        };
-        let kernel_snapshot = self.old.and_then(|old| {
-            held_kernel::hold(
-                self.recipe,
-                self.update,
-                &old.debian,
-                &mut resolved,
-                self.events,
-            )
-        });
-        let combined = combine(self.recipe.image.board, resolved)?;
-        let names = indexes
-            .iter()
-            .flat_map(|index| &index.records)
-            .map(|record| record.name.to_owned())
-            .collect();
-        task.done();
-        let debian = Debian {
-            snapshot: snapshot_time(archive.newest)?,
-            kernel_snapshot,
-            suites: archive.suites,
-            packages: combined.packages,
-            whole: combined.whole,
-            sets: combined.sets,
-            services: BTreeSet::new(),
-            problems: BTreeSet::new(),
-        };
-        Ok((debian, names))
-    }
-
-    /// Parses the Debian indexes and the additional ones.
-    fn parse<'i>(&'i self, archive: &'i Indexes) -> Result<Vec<Index<'i>>, LockingError> {
-        let mut indexes = archive.parse()?;
-        for other in self.others {
-            if self.is_foreign(&other.source().suite) {
-                // Skipped stanzas were reported when the index was fetched.
-                indexes.push(other.parse_foreign().0);
-            } else {
-                indexes.push(other.parse()?);
-            }
-        }
-        Ok(indexes)
-    }
-
-    /// Whether a suite is one of the recipe's third-party repositories.
-    fn is_foreign(&self, suite: &SuiteName) -> bool {
-        self.recipe
-            .repositories
-            .iter()
-            .any(|one| one.name.as_str() == suite.as_str())
-    }
-
-    /// Returns an error naming the missing components, if enabling them would make all packages
-    /// available.
-    fn in_other_components(&self) -> Option<LockingError> {
-        let own = &self.recipe.image.components;
-        let archive = self.archive(&ArchiveComponent::ALL).ok()?;
-        let indexes = self.parse(&archive).ok()?;
-        let mut missing = BTreeMap::new();
-        for base in self.recipe.bases() {
-            for package in self.packages(&indexes, base).ok()?.packages {
-                let of = ArchiveComponent::ALL
-                    .into_iter()
-                    .find(|one| one.as_str() == package.component.as_str())
-                    .filter(|one| !own.contains(one));
-                missing.extend(of.map(|component| (package.name.to_string(), component)));
-            }
-        }
-        if missing.is_empty() {
-            None
-        } else {
-            Some(LockingError::OtherComponent {
-                packages: missing,
-                own: own.clone(),
-            })
-        }
-    }
-
-    /// Fetches the indexes of `components` in every suite.
-    fn archive(&self, components: &[ArchiveComponent]) -> Result<Indexes, LockingError> {
+    /// Resolves the packages of each machine from the same releases, starting with that of `[image]`.
+    /// Adds the names of all available packages to `names`.
+    fn resolve_machines(
+        &self,
+        names: &mut BTreeSet<String>,
+    ) -> Result<Vec<(Machine, Debian)>, LockingError> {
         let source = IndexSource {
             recipe: self.recipe,
             skip: self.skip,
@@ -240,182 +153,48 @@ impl Resolver<'_> {
             now: self.now,
             events: self.events,
         };
-        source.indexes(components)
-    }
-
-    /// Resolves the packages of a base layer.
-    ///
-    /// The built-in exclusions apply to the builder's own packages, but not to those in the recipe
-    /// or their dependencies. Resolution therefore runs twice: first without exclusions, to find
-    /// what the recipe's packages need, and then with the exclusions that remain.
-    fn packages(
-        &self,
-        indexes: &[Index<'_>],
-        base: &BaseSpec,
-    ) -> Result<BasePackages, LockingError> {
-        let selection = selection(self.recipe, base).map_err(LockingError::Selection)?;
-        let debians = indexes
-            .iter()
-            .filter(|index| !self.is_foreign(&index.suite))
-            .flat_map(|index| &index.records);
-        let standard = &selection.standard;
-        let is_named = |other: &str| base.packages.iter().any(|name| name.as_str() == other);
-        let essential = debians
-            .clone()
-            .filter(|record| record.essential || standard.essential.contains(record.name))
-            .filter(|record| !selection.is_replaced(record.name, is_named));
-        let (mut wished, named) = requested_packages(essential, base)?;
-        for name in for_users(self.recipe, base, &selection) {
-            let mut records = indexes.iter().flat_map(|index| &index.records);
-            if records.any(|record| record.name == name) {
-                let name: PackageName = name.parse().map_err(LockingError::Wanted)?;
-                wished.push(Dependency::from(&name));
-            }
+        let releases = source.current_releases()?;
+        let snapshot = snapshot_time(releases.newest())?;
+        let mut all = Vec::new();
+        for machine in self.recipe.machines() {
+            let resolver = MachineResolver {
+                recipe: self.recipe,
+                machine,
+                source: &source,
+                releases: &releases,
+                others: self.others.get(&machine).map_or(&[], Vec::as_slice),
+                old: self.old,
+                update: self.update,
+                events: self.events,
+            };
+            all.push((machine, resolver.resolve(&snapshot, names)?));
         }
-        let runs_more = base.essential || !base.packages.is_empty();
-        let expected = debians
-            .map(|record| record.name)
-            .filter(|name| runs_more && standard.base.contains(*name));
-        let mut roots: BTreeSet<PackageName> = selection
-            .roots
-            .iter()
-            .map(String::as_str)
-            .filter(|root| !selection.is_replaced(root, is_named))
-            .chain(expected)
-            .map(|name| name.parse().map_err(LockingError::Wanted))
-            .collect::<Result<_, _>>()?;
-        if self.recipe.etcd_sources().contains(&EtcdSource::Debian) {
-            let etcd = debian::PACKAGES.iter().map(|name| name.parse());
-            roots.extend(
-                etcd.collect::<Result<Vec<_>, _>>()
-                    .map_err(LockingError::Wanted)?,
-            );
-        }
-        let mut options = ResolveOptions {
-            arch: self.recipe.image.arch,
-            exclude: BTreeSet::new(),
-            pins: self.pins(indexes, base)?,
-            versions: base.versions.clone(),
-        };
-        let mut whole = BTreeSet::new();
-        if !wished.is_empty() {
-            let mut own = named;
-            loop {
-                let wanted = wished
-                    .iter()
-                    .cloned()
-                    .chain(roots.iter().map(Dependency::from));
-                let all = self.solve(indexes, &wanted.collect::<Vec<_>>(), &mut options)?;
-                whole = all.needed_by_first(wished.len());
-                let matters = |name: &PackageName| selection.recommended.contains(name.as_str());
-                let further = all.recommended(indexes, &all.needed_by_first(own), matters);
-                if further.is_empty() {
-                    break;
-                }
-                // Put them first, with the recipe's packages, since they may recommend more.
-                own += further.len();
-                wished.splice(0..0, further);
-            }
-        }
-        let excluded = selection.exclude.iter().map(|name| name.parse());
-        options.exclude = excluded
-            .collect::<Result<_, _>>()
-            .map_err(LockingError::Excluded)?;
-        options
-            .exclude
-            .retain(|name| !roots.contains(name) && !whole.contains(name));
-        roots.extend(whole.iter().cloned());
-        let wanted: Vec<Dependency> = roots.iter().map(Dependency::from).collect();
-        let packages = self.solve(indexes, &wanted, &mut options)?.packages;
-        let mut told = base
-            .backports
-            .iter()
-            .chain(&base.skipped_scripts)
-            .chain(base.sources.keys())
-            .chain(base.repositories.keys());
-        let is_there = |name: &PackageName| packages.iter().any(|one| one.name == *name);
-        if let Some(name) = told.find(|name| !is_there(name)) {
-            return Err(LockingError::NotThere(name.clone()));
-        }
-        Ok(BasePackages { packages, whole })
-    }
-
-    fn solve(
-        &self,
-        indexes: &[Index<'_>],
-        wanted: &[Dependency],
-        options: &mut ResolveOptions,
-    ) -> Result<Resolution, LockingError> {
-        match solve(indexes, wanted, options) {
-            Err(ResolveError::Conflict(_)) if options.has_versions() => {
-                // The pinned versions conflict with the new packages.
-                self.events
-                    .note("the locked versions are no longer compatible: updating them");
-                options.forget_versions();
-                Ok(solve(indexes, wanted, options)?)
-            }
-            other => Ok(other?),
-        }
-    }
-
-    /// Returns pins for the locked versions that are still available, and for packages that the
-    /// recipe takes from backports, repositories or files.
-    fn pins(
-        &self,
-        indexes: &[Index<'_>],
-        base: &BaseSpec,
-    ) -> Result<BTreeMap<PackageName, Pin>, LockingError> {
-        let suite: SuiteName = self.recipe.image.suite.backports().parse()?;
-        let mut chosen = BTreeMap::new();
-        for name in &base.backports {
-            chosen.insert(name.clone(), Pin::Suite(suite.clone()));
-        }
-        for name in base.sources.keys() {
-            chosen.insert(
-                name.clone(),
-                Pin::Suite(PackageOrigin::LOCAL_SUITE.parse()?),
-            );
-        }
-        for (name, repository) in &base.repositories {
-            chosen.insert(name.clone(), Pin::Suite(repository.as_str().parse()?));
-        }
-        let Some(old) = self.old else {
-            return Ok(chosen);
-        };
-        let available: BTreeSet<(&str, _)> = indexes
-            .iter()
-            .flat_map(|index| &index.records)
-            .map(|record| (record.name, record.sha256))
-            .collect();
-        let mut pins: BTreeMap<_, _> = old
-            .debian
-            .versions_for(base, self.recipe.image.board)
-            .filter(|package| !self.update.updates(package.name.as_str()))
-            .filter(|package| available.contains(&(package.name.as_str(), package.sha256)))
-            .map(|package| (package.name.clone(), Pin::Version(package.version.clone())))
-            .collect();
-        pins.extend(chosen);
-        Ok(pins)
+        Ok(all)
     }
 }
 
-/// Returns the packages that the recipe lists, followed by Debian's Essential packages, along with
-/// the number of listed ones.
-fn requested_packages<'i>(
-    essential: impl Iterator<Item = &'i IndexRecord<'i>>,
-    base: &BaseSpec,
-) -> Result<(Vec<Dependency>, usize), LockingError> {
-    let named: BTreeSet<&str> = base.packages.iter().map(|name| name.as_str()).collect();
-    let essential: BTreeSet<&str> = essential
-        .filter(|_| base.essential)
-        .map(|record| record.name)
-        .collect();
-    let wishes = named
-        .iter()
-        .chain(essential.difference(&named))
-        .map(|name| name.parse().map(|name| Dependency::from(&name)))
-        .collect::<Result<_, _>>();
-    Ok((wishes.map_err(LockingError::Wanted)?, named.len()))
+/// Checks that Debian's etcd is the same release on all machines. Its revision may differ, because
+/// Debian rebuilds packages for single architectures.
+fn check_debian_etcd(recipe: &Recipe, machines: &[(Machine, Debian)]) -> Result<(), LockError> {
+    let [server, _] = debian::PACKAGES;
+    let mut versions = machines.iter().filter_map(|(machine, debian)| {
+        let is_used = recipe
+            .nodes_on(*machine)
+            .etcd_sources()
+            .contains(&EtcdSource::Debian);
+        let package = debian
+            .packages
+            .iter()
+            .find(|one| is_used && one.name.as_str() == server)?;
+        Some((*machine, package.version.upstream().to_owned()))
+    });
+    let Some(one) = versions.next() else {
+        return Ok(());
+    };
+    match versions.find(|(_, version)| *version != one.1) {
+        Some(other) => Err(LockError::TwoEtcds { one, other }),
+        None => Ok(()),
+    }
 }
 
 /// Formats a time as a directory name of the snapshot archive.

@@ -131,8 +131,8 @@ impl NameTemplate {
             Placeholder::Node => called.to_owned(),
             Placeholder::Cluster => recipe.cluster.name.to_string(),
             Placeholder::Etcd => etcd(lock, node),
-            Placeholder::Arch => recipe.image.arch.to_string(),
-            Placeholder::Board => recipe.image.board.as_str().to_owned(),
+            Placeholder::Arch => node.machine().arch.to_string(),
+            Placeholder::Board => node.machine().board.as_str().to_owned(),
         })
     }
 }
@@ -145,7 +145,7 @@ fn etcd(lock: &Lock, node: &Node) -> String {
         Some(None) => {
             let [server, _] = imgbuild_etcd::debian::PACKAGES;
             let package = lock
-                .debian
+                .debian(node.machine())
                 .packages
                 .iter()
                 .find(|package| package.name.as_str() == server);

@@ -17,7 +17,7 @@ use crate::steps::program::InstalledProgram;
 use crate::steps::public_files::PublicSections;
 use crate::steps::released_layer::ReleasedLayer;
 use crate::steps::squash::Squash;
-use imgbuild_base::{ByteSize, Digest};
+use imgbuild_base::{Arch, ByteSize, Digest};
 use imgbuild_formats::oci::Blob;
 use imgbuild_recipe::resolved::{Artifact, ArtifactSource, ContainerImage, ImageOrigin, Node};
 use imgbuild_recipe::values::ArtifactName;
@@ -65,7 +65,7 @@ pub(super) fn layers(
         let is_local = artifacts.iter().any(|artifact| artifact.source.is_local());
         let parts = match released(input, node, &name).filter(|_| is_local) {
             Some(part) => vec![part?],
-            None => parts(graph, input, artifacts)?,
+            None => parts(graph, input, node.machine().arch, artifacts)?,
         };
         layers.push((name, is_local, parts));
     }
@@ -110,12 +110,13 @@ fn unused_subject(graph: &StepGraph, subject: &str, node: &Node) -> String {
 pub(super) fn parts<'a>(
     graph: &mut StepGraph,
     input: &PlanInput<'_>,
+    arch: Arch,
     artifacts: impl IntoIterator<Item = &'a Artifact>,
 ) -> Result<Vec<ContentPart>, PlanError> {
     let part = |artifact: &Artifact| {
         Ok(ContentPart {
             origin: PartOrigin::Artifact(artifact.name.clone()),
-            source: source(graph, input, artifact)?,
+            source: source(graph, input, arch, artifact)?,
         })
     };
     artifacts.into_iter().map(part).collect()
@@ -124,12 +125,13 @@ pub(super) fn parts<'a>(
 fn source(
     graph: &mut StepGraph,
     input: &PlanInput<'_>,
+    arch: Arch,
     artifact: &Artifact,
 ) -> Result<Arc<dyn LayerSource>, PlanError> {
     let name = &artifact.name;
     match &artifact.source {
         ArtifactSource::Program(program) => Ok(Arc::new(InstalledProgram {
-            program: go::compile(graph, input, name, program)?,
+            program: go::compile(graph, input, arch, name, program)?,
             bin_dir: program.bin_dir.clone(),
         })),
         ArtifactSource::Download(download) => {
@@ -141,16 +143,20 @@ fn source(
                 sha256: locked.sha256,
                 size: locked.size,
             };
+            let mut subject = download.url.file_name().to_owned();
+            if arch != input.recipe.image.machine.arch {
+                subject.extend(["@", arch.debian()]);
+            }
             Ok(Arc::new(DownloadedFiles {
-                file: graph.add(download.url.file_name(), locked.size, fetch),
+                file: graph.add(subject, locked.size, fetch),
                 download: download.clone(),
             }))
         }
         ArtifactSource::ContainerImage(image) => Ok(Arc::new(ImageFiles {
             name: name.clone(),
             reference: image.name.reference.clone(),
-            arch: input.recipe.image.arch,
-            content: image_content(graph, input, name, image)?,
+            arch,
+            content: image_content(graph, input, arch, name, image)?,
         })),
     }
 }
@@ -158,11 +164,12 @@ fn source(
 fn image_content(
     graph: &mut StepGraph,
     input: &PlanInput<'_>,
+    arch: Arch,
     name: &ArtifactName,
     image: &ContainerImage,
 ) -> Result<ImageContent, PlanError> {
     let not_locked = || PlanError::NotLocked(name.clone());
-    let locked = input.lock.content.image(image).ok_or_else(not_locked);
+    let locked = input.lock.content.image(image, arch).ok_or_else(not_locked);
     match &image.origin {
         ImageOrigin::Registry => {
             let mut fetch = |locked: &LockedBlob| {
@@ -187,9 +194,11 @@ fn image_content(
             Ok(ImageContent::Archive(file.clone()))
         }
         ImageOrigin::Program { name, .. } => {
-            let mut all = input.recipe.artifacts().into_iter();
+            // A download is read for one architecture.
+            let own = input.recipe.nodes_with_arch(arch).artifacts();
+            let mut all = own.into_iter().chain(input.recipe.artifacts());
             let program = all.find(|one| one.name == *name).ok_or_else(not_locked)?;
-            Ok(ImageContent::Program(source(graph, input, program)?))
+            Ok(ImageContent::Program(source(graph, input, arch, program)?))
         }
     }
 }
@@ -198,7 +207,9 @@ fn image_content(
 /// sometimes in addition to the compressed layers.
 pub(super) fn space_for_images(input: &PlanInput<'_>, node: &Node) -> ByteSize {
     let size = |artifact: &Artifact| match &artifact.source {
-        ArtifactSource::ContainerImage(image) => Some(input.lock.content.image(image)?.size),
+        ArtifactSource::ContainerImage(image) => {
+            Some(input.lock.content.image(image, node.machine().arch)?.size)
+        }
         _ => None,
     };
     let sizes = node.system.artifacts.iter().filter_map(size);

@@ -5,6 +5,7 @@ use super::input::PlanInput;
 use crate::graph::{StepGraph, StepHandle};
 use crate::steps::go::{FetchModules, FetchToolchain};
 use crate::steps::program::CompileProgram;
+use imgbuild_base::Arch;
 use imgbuild_golang::GoLock;
 use imgbuild_golang::program::packages;
 use imgbuild_recipe::resolved::GoProgram;
@@ -34,6 +35,7 @@ pub(super) fn inputs(
 pub(super) fn compile(
     graph: &mut StepGraph,
     input: &PlanInput<'_>,
+    arch: Arch,
     name: &ArtifactName,
     program: &GoProgram,
 ) -> Result<StepHandle<CompileProgram>, PlanError> {
@@ -64,7 +66,7 @@ pub(super) fn compile(
         lock,
         local,
         values: program.set.clone().into_iter().collect(),
-        arch: input.recipe.image.arch,
+        arch,
     };
     Ok(graph.add(subject, MAX_COST, step))
 }

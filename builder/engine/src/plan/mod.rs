@@ -16,7 +16,7 @@
 //! `base-layer`. A program comes from `go-program:NAME`, which is compiled like etcd.
 //!
 //! etcd comes from one of three sources: Debian's packages, Go modules or upstream's archive. If
-//! nodes differ in packages, kernel arguments or etcd, each variant gets its own steps, and
+//! nodes differ in machine, packages, kernel arguments or etcd, each variant gets its own steps, and
 //! identical steps are merged. An overlay archive, `overlay:NODE`, needs only `etcd-layer`, so a
 //! build without disks fetches no packages except etcd's.
 
@@ -41,8 +41,8 @@ use crate::steps::content_layer::ContentPart;
 use crate::steps::layer::PlannedLayer;
 use crate::steps::node::{add_disk, add_overlay};
 use crate::steps::unpack::UnpackPackage;
-use imgbuild_base::{Arch, Digest, Epoch, NodeName};
-use imgbuild_recipe::resolved::{Format, Node};
+use imgbuild_base::{Digest, Epoch, NodeName};
+use imgbuild_recipe::resolved::{Format, Machine, Node};
 use imgbuild_store::{Coverage, StepKey};
 use planner::Planner;
 use std::collections::{BTreeMap, BTreeSet};
@@ -51,11 +51,10 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Debug)]
 pub struct Plan {
     pub graph: StepGraph,
-    pub arch: Arch,
     /// Timestamp of all content that is not shared.
     pub epoch: Epoch,
     /// Steps that unpack the packages, in lock order.
-    pub packages: Vec<StepHandle<UnpackPackage>>,
+    pub packages: BTreeMap<Machine, Vec<StepHandle<UnpackPackage>>>,
     /// The distinct platforms of the selected nodes, meaning everything below their node layers.
     /// Empty if no disks are requested.
     pub platforms: Vec<PlatformSteps>,
@@ -70,6 +69,7 @@ pub struct Plan {
 /// A base system and the nodes that run it.
 #[derive(Debug)]
 pub struct SharedSystem<'a> {
+    pub machine: Machine,
     pub base: StepHandle<ComposeBase>,
     pub nodes: Vec<&'a Node>,
     /// The artifacts of each node.
@@ -82,40 +82,42 @@ impl Plan {
     /// # Errors
     /// Fails if the recipe or the lock is unusable.
     pub fn new(input: &PlanInput<'_>) -> Result<Self, PlanError> {
-        let mut planner = Planner::new(input)?;
-        let packages = planner.packages();
+        let mut graph = StepGraph::default();
+        let mut packages = BTreeMap::new();
         let mut platforms: Vec<PlatformSteps> = Vec::new();
         let mut platform_of = BTreeMap::new();
         let mut etcd_layer_of = BTreeMap::new();
-        for node in input.nodes {
-            let etcd_layer = planner.etcd_layer(node)?;
-            let node_layer = planner.node_layer(node)?;
-            if planner.has_disks {
-                let platform = planner.platform(node, etcd_layer.as_ref())?;
-                add_disk(
-                    &mut planner.graph,
-                    &node.name,
-                    &platform.layers,
-                    &platform.boot,
-                    &node_layer,
-                );
-                let known = platforms.iter().position(|known| *known == platform);
-                let place = known.unwrap_or(platforms.len());
-                if known.is_none() {
-                    platforms.push(platform);
+        for machine in input.recipe.machines() {
+            let mut planner = Planner::new(input, machine, &mut graph)?;
+            packages.insert(machine, planner.packages());
+            for node in input.nodes.iter().filter(|node| node.machine() == machine) {
+                let etcd_layer = planner.etcd_layer(node)?;
+                let node_layer = planner.node_layer(node)?;
+                if planner.has_disks {
+                    let platform = planner.platform(node, etcd_layer.as_ref())?;
+                    add_disk(
+                        planner.graph,
+                        &node.name,
+                        &platform.layers,
+                        &platform.boot,
+                        &node_layer,
+                    );
+                    let known = platforms.iter().position(|known| *known == platform);
+                    let place = known.unwrap_or(platforms.len());
+                    if known.is_none() {
+                        platforms.push(platform);
+                    }
+                    platform_of.insert(node.name.clone(), place);
                 }
-                platform_of.insert(node.name.clone(), place);
+                if input.formats.contains(&Format::Overlay) && node.member().is_some() {
+                    add_overlay(planner.graph, &node.name, etcd_layer.as_ref(), &node_layer);
+                }
+                etcd_layer_of.extend(etcd_layer.map(|layer| (node.name.clone(), layer)));
             }
-            if input.formats.contains(&Format::Overlay) && node.member().is_some() {
-                let graph = &mut planner.graph;
-                add_overlay(graph, &node.name, etcd_layer.as_ref(), &node_layer);
-            }
-            etcd_layer_of.extend(etcd_layer.map(|layer| (node.name.clone(), layer)));
         }
         Ok(Self {
-            graph: planner.graph,
+            graph,
             packages,
-            arch: input.recipe.image.arch,
             epoch: input.epoch,
             platforms,
             platform_of,
@@ -132,26 +134,31 @@ impl Plan {
         input: &PlanInput<'_>,
         nodes: &[&'a Node],
     ) -> Result<(StepGraph, Vec<SharedSystem<'a>>), PlanError> {
-        let mut planner = Planner::new(input)?;
-        planner.packages();
+        let mut graph = StepGraph::default();
         let mut systems: Vec<SharedSystem<'a>> = Vec::new();
-        let nodes = if planner.has_disks { nodes } else { &[] };
-        for &node in nodes {
-            let base = planner.base(node)?;
-            let parts = content::parts(&mut planner.graph, input, &node.system.artifacts)?;
-            match systems.iter_mut().find(|system| system.base == base) {
-                Some(system) => {
-                    system.nodes.push(node);
-                    system.content.insert(node.name.clone(), parts);
+        for machine in input.recipe.machines() {
+            let mut planner = Planner::new(input, machine, &mut graph)?;
+            planner.packages();
+            let nodes = if planner.has_disks { nodes } else { &[] };
+            for &node in nodes.iter().filter(|node| node.machine() == machine) {
+                let base = planner.base(node)?;
+                let parts =
+                    content::parts(planner.graph, input, machine.arch, &node.system.artifacts)?;
+                match systems.iter_mut().find(|system| system.base == base) {
+                    Some(system) => {
+                        system.nodes.push(node);
+                        system.content.insert(node.name.clone(), parts);
+                    }
+                    None => systems.push(SharedSystem {
+                        machine,
+                        base,
+                        nodes: vec![node],
+                        content: [(node.name.clone(), parts)].into(),
+                    }),
                 }
-                None => systems.push(SharedSystem {
-                    base,
-                    nodes: vec![node],
-                    content: [(node.name.clone(), parts)].into(),
-                }),
             }
         }
-        Ok((planner.graph, systems))
+        Ok((graph, systems))
     }
 
     /// Returns the steps whose results make up the disks and archives.

@@ -7,6 +7,7 @@ use super::go::MAX_COST;
 use super::input::PlanInput;
 use super::programs;
 use crate::graph::{Input, StepGraph, StepHandle};
+use crate::lock::Debian;
 use crate::lock::selection::features;
 use crate::steps::base_layer::WriteBaseLayer;
 use crate::steps::boot_files::MakeBootFiles;
@@ -25,7 +26,7 @@ use imgbuild_debian::lock::LockedPackage;
 use imgbuild_etcd::{container, debian};
 use imgbuild_formats::squashfs::Level;
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{Encryption, EtcdSource, Node, NodeImage};
+use imgbuild_recipe::resolved::{Encryption, EtcdSource, Machine, Node, NodeGroup, NodeImage};
 use imgbuild_recipe::values::ModuleName;
 use imgbuild_system::kmod::{self, ModulesOfPackages};
 use imgbuild_system::packages::Feature;
@@ -35,8 +36,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The steps that build everything below the node layer for one platform. All nodes of a cluster
-/// share a platform, unless some have additional packages (a different base layer), different
-/// kernel arguments (different boot files), or a different etcd, image size or firmware.
+/// share a platform, unless some have a different machine, additional packages (a different base
+/// layer), different kernel arguments (different boot files), or a different etcd, image size or
+/// firmware.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PlatformSteps {
     /// The shared layers, lowest first.
@@ -57,9 +59,12 @@ const FIRMWARE: &str = "raspi-firmware";
 /// Estimated cost of processing the whole base system, in bytes. Only the order of magnitude
 /// matters.
 const BASE_COST: u64 = 100 << 20;
-/// Adds steps to a graph.
+/// Adds the steps of one machine to a graph.
 pub(super) struct Planner<'a> {
     input: &'a PlanInput<'a>,
+    machine: Machine,
+    group: NodeGroup<'a>,
+    debian: &'a Debian,
     overlays: Arc<Overlays>,
     keep: Arc<Keep>,
     keep_whole: Arc<Keep>,
@@ -73,41 +78,49 @@ pub(super) struct Planner<'a> {
     pub(super) has_disks: bool,
     /// By the package's digest: nodes may have different versions.
     unpacked: BTreeMap<Digest, StepHandle<UnpackPackage>>,
-    pub(super) graph: StepGraph,
+    pub(super) graph: &'a mut StepGraph,
 }
 
 impl<'a> Planner<'a> {
-    pub(super) fn new(input: &'a PlanInput<'a>) -> Result<Self, PlanError> {
+    pub(super) fn new(
+        input: &'a PlanInput<'a>,
+        machine: Machine,
+        graph: &'a mut StepGraph,
+    ) -> Result<Self, PlanError> {
         let recipe = input.recipe;
+        let (group, debian) = (recipe.nodes_on(machine), input.lock.debian(machine));
         let overlays = Overlays::builtin();
-        let modules = modules(recipe, &overlays)?;
+        let modules = modules(machine, &group, &overlays)?;
         let mut wishes = PruneOptions {
-            docs: recipe.bases().iter().any(|base| base.docs),
+            docs: group.bases().iter().any(|base| base.docs),
             modules: false,
             firmware: false,
         };
         let keep = Keep::of_base(&overlays, wishes)?;
-        let mut nodes = recipe.nodes.iter();
+        let mut nodes = group.nodes.iter();
         let keep_of_firmware = PruneOptions {
             firmware: nodes.any(|node| !node.system.config_txt.is_empty()),
             ..wishes
         };
         let keep_of_firmware = Keep::of_base(&overlays, keep_of_firmware)?;
         let keep_whole = Keep::of_named(&overlays, wishes)?;
-        let named = input.lock.debian.whole.iter().map(ToString::to_string);
+        let named = debian.whole.iter().map(ToString::to_string);
         let of_packages = ModulesOfPackages::new(&overlays, &named.collect())?;
         wishes.modules = !modules.is_empty()
             || !of_packages.is_empty()
-            || has_foreign_kernel(input)
-            || recipe.image.hardware.is_physical();
+            || has_foreign_kernel(recipe, debian)
+            || recipe.image.is_physical(machine);
         let keep_of_kernel = Keep::of_base(&overlays, wishes)?;
         Ok(Self {
             input,
+            machine,
+            group,
+            debian,
             keep: Arc::new(keep),
             keep_whole: Arc::new(keep_whole),
             keep_of_kernel: Arc::new(keep_of_kernel),
             keep_of_firmware: Arc::new(keep_of_firmware),
-            features: features(recipe),
+            features: features(recipe, machine),
             modules,
             squash: Squash {
                 index: true,
@@ -118,19 +131,24 @@ impl<'a> Planner<'a> {
             has_disks: input.formats.iter().any(|format| format.has_system()),
             overlays: Arc::new(overlays),
             unpacked: BTreeMap::new(),
-            graph: StepGraph::default(),
+            graph,
         })
     }
 
     /// Adds the steps that fetch and unpack the lock's packages.
     pub(super) fn packages(&mut self) -> Vec<StepHandle<UnpackPackage>> {
         let mut planned = Vec::new();
-        let debian = &self.input.lock.debian;
+        let debian = self.debian;
+        let suffix = match self.machine {
+            machine if machine == self.input.recipe.image.machine => String::new(),
+            Machine { board, arch } => format!("@{board}-{arch}"),
+        };
         for package in &debian.packages {
-            if !self.has_disks && !is_etcd(self.input.recipe, package) {
+            if !self.has_disks && !self.is_etcd(package) {
                 continue;
             }
             let (name, cost) = (package.name.to_string(), package.size.get());
+            let subject = format!("{name}{suffix}");
             let fetch = FetchPackage {
                 package: package.clone(),
             };
@@ -138,7 +156,7 @@ impl<'a> Planner<'a> {
             let is_device_firmware = self.features.contains(&Feature::Physical)
                 && (name.starts_with("firmware-") || name.ends_with("-microcode"));
             let unpack = UnpackPackage {
-                package: self.graph.add(&name, cost, fetch),
+                package: self.graph.add(&subject, cost, fetch),
                 keep: Arc::clone(if is_kernel(&name) {
                     &self.keep_of_kernel
                 } else if debian.whole.contains(&package.name) || is_device_firmware {
@@ -149,7 +167,7 @@ impl<'a> Planner<'a> {
                     &self.keep
                 }),
             };
-            let unpack = self.graph.add(&name, cost, unpack);
+            let unpack = self.graph.add(&subject, cost, unpack);
             self.unpacked.insert(package.sha256, unpack.clone());
             planned.push(unpack);
         }
@@ -168,7 +186,7 @@ impl<'a> Planner<'a> {
             PlannedLayer::new(LayerName::MODULES, self.modules_layer(&base)),
         ];
         layers.extend(etcd_layer.cloned());
-        let content = content::layers(&mut self.graph, self.input, node, &base_layer, self.squash)?;
+        let content = content::layers(self.graph, self.input, node, &base_layer, self.squash)?;
         layers.extend(content.iter().map(ContentLayer::planned));
         // Generation 0 is stacked by file name, later generations and signed systems by this list.
         layers.sort_by(|a, b| a.name.cmp(&b.name));
@@ -183,33 +201,29 @@ impl<'a> Planner<'a> {
     }
 
     pub(super) fn base(&mut self, node: &Node) -> Result<StepHandle<ComposeBase>, PlanError> {
-        let recipe = self.input.recipe;
+        let Machine { board, arch } = self.machine;
         let packages: Vec<&LockedPackage> = self
-            .input
-            .lock
             .debian
-            .of(&node.system.base, recipe.image.board)?
+            .of(&node.system.base, board)?
             .into_iter()
-            .filter(|package| !is_etcd(recipe, package))
+            .filter(|package| !self.is_etcd(package))
             .collect();
         let compose = ComposeBase {
-            board: recipe.image.board,
-            arch: recipe.image.arch,
+            board,
+            arch,
             epoch: self.input.shared,
             overlays: Arc::clone(&self.overlays),
             features: self.features.clone(),
             modules: self.modules.clone(),
-            all_modules: recipe.has_all_modules(),
+            all_modules: self.group.has_all_modules(),
             choices: self.choices(node, &packages),
-            known_problems: self.input.lock.debian.problems.clone(),
+            known_problems: self.debian.problems.clone(),
             packages: packages
                 .iter()
                 .filter_map(|package| self.unpacked.get(&package.sha256).cloned())
                 .collect(),
         };
-        let subject = self.subject(recipe.image.arch.debian(), |other| {
-            self.has_same_base(other, node)
-        });
+        let subject = self.subject(arch.debian(), |other| self.has_same_base(other, node));
         Ok(self.graph.add(subject, BASE_COST, compose))
     }
 
@@ -221,7 +235,7 @@ impl<'a> Planner<'a> {
     /// Returns the recipe's package settings for a node.
     fn choices(&self, node: &Node, packages: &[&LockedPackage]) -> PackageChoices {
         let base = &node.system.base;
-        let whole = &self.input.lock.debian.whole;
+        let whole = &self.debian.whole;
         let named = packages.iter().map(|package| &package.name);
         let answers = base.debconf.iter();
         PackageChoices {
@@ -277,7 +291,7 @@ impl<'a> Planner<'a> {
             config: node.system.config_txt.clone(),
             device_trees: self.device_trees(node),
         };
-        let board = self.input.recipe.image.board;
+        let board = self.machine.board;
         let subject = self.subject(board.as_str(), |other| {
             self.has_same_base(other, node)
                 && other.system.kernel.args == node.system.kernel.args
@@ -314,7 +328,7 @@ impl<'a> Planner<'a> {
                 ..self.squash
             },
         };
-        let subject = self.subject(self.input.recipe.image.arch.debian(), |other| {
+        let subject = self.subject(self.machine.arch.debian(), |other| {
             let run = |node: &Node| node.member().map(|member| member.etcd.run);
             (other.programs(), run(other)) == (node.programs(), run(node))
         });
@@ -328,7 +342,7 @@ impl<'a> Planner<'a> {
         let Some(image) = image else {
             return Ok(None);
         };
-        let pause = (self.input.lock.debian.packages.iter())
+        let pause = (self.debian.packages.iter())
             .find(|package| package.name.as_str() == container::PAUSE_PACKAGE)
             .and_then(|package| self.unpacked.get(&package.sha256));
         Ok(Some(EtcdContainer {
@@ -336,7 +350,7 @@ impl<'a> Planner<'a> {
             pause: match pause {
                 Some(pause) => pause.clone(),
                 None => {
-                    let packages = self.input.lock.debian.packages.len();
+                    let packages = self.debian.packages.len();
                     return Err(PlanError::NoPause { packages });
                 }
             },
@@ -344,18 +358,15 @@ impl<'a> Planner<'a> {
     }
 
     fn programs(&mut self, source: EtcdSource) -> Result<StepHandle<ProvideEtcd>, PlanError> {
-        let arch = self.input.recipe.image.arch;
+        let arch = self.machine.arch;
         let programs = match self.input.lock.etcd(source)? {
-            Some(etcd) => programs::provide(&mut self.graph, etcd, arch)?,
+            Some(etcd) => programs::provide(self.graph, etcd, arch)?,
             None => {
-                let recipe = self.input.recipe;
                 let packages = self
-                    .input
-                    .lock
                     .debian
                     .packages
                     .iter()
-                    .filter(|package| is_etcd(recipe, package));
+                    .filter(|package| self.is_etcd(package));
                 ProvideEtcd::Debian {
                     packages: packages
                         .filter_map(|package| self.unpacked.get(&package.sha256).cloned())
@@ -387,15 +398,24 @@ impl<'a> Planner<'a> {
         };
         let resolved = serde_json::to_string(node).map_err(describe)?;
         let sources = sources.as_deref();
-        let graph = &mut self.graph;
-        Ok(add_node_layer(graph, &node.name, &resolved, sources))
+
+        Ok(add_node_layer(self.graph, &node.name, &resolved, sources))
+    }
+
+    /// Whether a package is etcd itself, which has its own layer.
+    fn is_etcd(&self, package: &LockedPackage) -> bool {
+        debian::PACKAGES.contains(&package.name.as_str())
+            && self.group.etcd_sources().contains(&EtcdSource::Debian)
     }
 
     /// Returns the subject of a step shared by several nodes: `plain`, suffixed with the name of
     /// the first node that uses the step unless that is the cluster's first node.
     fn subject(&self, plain: &str, has_it: impl Fn(&Node) -> bool) -> String {
         let nodes = &self.input.recipe.nodes;
-        match nodes.iter().position(has_it) {
+        match nodes
+            .iter()
+            .position(|node| node.machine() == self.machine && has_it(node))
+        {
             None | Some(0) => plain.to_owned(),
             Some(at) => format!("{plain}-{}", nodes[at].name),
         }
@@ -410,32 +430,28 @@ fn is_kernel(package: &str) -> bool {
 
 /// Whether a kernel comes from outside the Debian release. Its drivers may depend on modules that
 /// prune.txt drops.
-fn has_foreign_kernel(input: &PlanInput<'_>) -> bool {
-    input
-        .lock
-        .debian
+fn has_foreign_kernel(recipe: &Recipe, debian: &Debian) -> bool {
+    debian
         .packages
         .iter()
         .filter(|package| is_kernel(package.name.as_str()))
         .any(|package| match package.origin() {
             PackageOrigin::Debian { release, pocket } => {
-                release != input.recipe.image.suite.as_str() || pocket == Pocket::Backports
+                release != recipe.image.suite.as_str() || pocket == Pocket::Backports
             }
             PackageOrigin::Repository(_) | PackageOrigin::Local => true,
         })
 }
 
-/// Whether a package is etcd itself, which has its own layer.
-fn is_etcd(recipe: &Recipe, package: &LockedPackage) -> bool {
-    recipe.etcd_sources().contains(&EtcdSource::Debian)
-        && debian::PACKAGES.contains(&package.name.as_str())
-}
-
-/// Returns the modules loaded by any node. Every base layer includes all of them.
-fn modules(recipe: &Recipe, overlays: &Overlays) -> Result<Vec<ModuleName>, PlanError> {
+/// Returns the modules loaded by any node of a machine. Each of its base layers includes all of them.
+fn modules(
+    machine: Machine,
+    group: &NodeGroup<'_>,
+    overlays: &Overlays,
+) -> Result<Vec<ModuleName>, PlanError> {
     let mut modules = BTreeSet::new();
-    let of_board = kmod::wanted(overlays, recipe.image.board, &BTreeSet::new())?;
-    for node in &recipe.nodes {
+    let of_board = kmod::wanted(overlays, machine.board, &BTreeSet::new())?;
+    for node in &group.nodes {
         let kernel = &node.system.kernel;
         let is_needed = |name: &&ModuleName| {
             of_board

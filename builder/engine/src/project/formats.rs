@@ -3,29 +3,30 @@
 use crate::project::base_url::BaseUrl;
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{Format, ImageSpec};
+use imgbuild_recipe::resolved::{Format, Machine, Node};
 use std::collections::BTreeSet;
 
-/// Returns the requested formats plus those that they depend on.
+/// Returns the requested formats plus those that they depend on, without those that fit none of
+/// the selected `nodes`.
 pub(crate) fn all(
     asked: &[Format],
-    image: &ImageSpec,
+    recipe: &Recipe,
+    nodes: &[&Node],
     base_url: Option<&BaseUrl>,
 ) -> Result<BTreeSet<Format>, AnyError> {
+    let image = &recipe.image;
+    let is_for =
+        |format: &Format, nodes: &[&Node]| nodes.iter().any(|node| format.is_for(node.machine()));
+    let all = recipe.all_nodes().nodes;
+    if let Some(format) = asked.iter().find(|format| !is_for(format, &all)) {
+        return Err(unsupported_format(image.machine, *format));
+    }
     let mut formats: BTreeSet<Format> = asked.iter().copied().collect();
-    let is_for = |format: &&Format| format.is_for(image.board, image.arch);
-    if let Some(format) = formats.iter().find(|format| !is_for(format)) {
-        let (board, arch) = (image.board, image.arch);
-        let fit: Vec<&str> = Format::ALL
-            .iter()
-            .filter(is_for)
-            .map(|one| one.as_str())
-            .collect();
-        return Err(Failure::Recipe
-            .error(format!(
-                "board {board} ({arch}) does not support the {format} format"
-            ))
-            .hint(format!("it supports {}", fit.join(", "))));
+    formats.retain(|format| is_for(format, nodes));
+    let has_none = |node: &&&Node| !formats.iter().any(|format| format.is_for(node.machine()));
+    if let (Some(node), Some(format)) = (nodes.iter().find(has_none), asked.first()) {
+        return Err(unsupported_format(node.machine(), *format)
+            .while_doing(format!("choosing a format for {}", node.name)));
     }
     if formats.contains(&Format::Iso) && !image.secure_boot.is_debian() {
         let error =
@@ -44,6 +45,17 @@ pub(crate) fn all(
         formats.insert(Format::Qcow2);
     }
     Ok(formats)
+}
+
+fn unsupported_format(machine: Machine, format: Format) -> AnyError {
+    let Machine { board, arch } = machine;
+    let fitting = Format::ALL.into_iter().filter(|one| one.is_for(machine));
+    let fitting: Vec<&str> = fitting.map(Format::as_str).collect();
+    Failure::Recipe
+        .error(format!(
+            "board {board} ({arch}) does not support the {format} format"
+        ))
+        .hint(format!("it supports {}", fitting.join(", ")))
 }
 
 /// Rejects formats that define one virtual network, if the nodes do not share one.

@@ -11,6 +11,7 @@ use imgbuild_debian::deb;
 use imgbuild_debian::index::VerifiedIndex;
 use imgbuild_debian::lock::PackageArch;
 use imgbuild_debian::release::{Compression, IndexRef};
+use imgbuild_recipe::resolved::Machine;
 use imgbuild_recipe::values::{PackageName, SourcePath};
 use imgbuild_store::ExpectedObject;
 use imgbuild_system::check::Binaries;
@@ -22,18 +23,21 @@ struct OwnPackage<'a> {
     name: &'a PackageName,
     source: &'a SourcePath,
     file: PathBuf,
+    machine: Machine,
 }
 
-/// Returns the local packages used by any node.
-fn local_packages(project: &Project) -> Vec<OwnPackage<'_>> {
+/// Returns the local packages used by any node on `machine`.
+fn local_packages(project: &Project, machine: Machine) -> Vec<OwnPackage<'_>> {
     let all: BTreeSet<_> = project
         .recipe
+        .nodes_on(machine)
         .bases()
         .into_iter()
         .flat_map(|base| &base.sources)
         .collect();
     all.into_iter()
         .map(|(name, source)| OwnPackage {
+            machine,
             name,
             source,
             file: project.beside(&source.to_string()),
@@ -47,17 +51,18 @@ fn local_packages(project: &Project) -> Vec<OwnPackage<'_>> {
 /// Fails if a file is missing or contains a different package than the recipe declares.
 pub(crate) fn index(
     project: &Project,
+    machine: Machine,
     resources: &Resources,
     events: &Events,
 ) -> Result<Option<VerifiedIndex>, AnyError> {
     let mut text = String::new();
     let private = PrivateInputs::of(project);
-    for package in local_packages(project) {
+    for package in local_packages(project, machine) {
         let bytes = fs_err::read(&package.file).map_err(|error| Failure::Recipe.error(error))?;
         let unreadable = |error| Failure::Recipe.error(error).while_doing(reading(&package));
         let unpacked = deb::unpack(&bytes, &|_| true).map_err(unreadable)?;
         check(project, &package, unpacked.control())?;
-        check_binaries(project, &package, &unpacked.tree(), events)?;
+        check_binaries(&package, &unpacked.tree(), events)?;
         private.check_package(package.source, &unpacked.tree())?;
         let digest = Digest::of(&bytes);
         resources.store.put(&bytes)?;
@@ -106,7 +111,7 @@ fn check(project: &Project, package: &OwnPackage<'_>, control: &Stanza) -> Resul
             "set `name = \"{found}\"`, and use that name in `packages`"
         )));
     }
-    let own = project.recipe.image.arch;
+    let own = package.machine.arch;
     match arch.parse() {
         Ok(PackageArch::All) => Ok(()),
         Ok(PackageArch::Only(arch)) if arch == own => Ok(()),
@@ -114,21 +119,18 @@ fn check(project: &Project, package: &OwnPackage<'_>, control: &Stanza) -> Resul
             let error = Failure::Recipe.error(format!(
                 "{source} is for {arch}, but the images are for {own}"
             ));
-            Err(error.hint(format!(
-                "build the package for {own}, or for all architectures"
-            )))
+            let mut hint = format!("build the package for {own}, or for all architectures");
+            if project.recipe.archs().len() > 1 {
+                hint.push_str("; each node can have its own file in a [[node.package]]");
+            }
+            Err(error.hint(hint))
         }
     }
 }
 
 /// Checks the architecture of the package's programs. Their libraries are checked with the base system.
-fn check_binaries(
-    project: &Project,
-    package: &OwnPackage<'_>,
-    files: &Tree,
-    events: &Events,
-) -> Result<(), AnyError> {
-    let arch = project.recipe.image.arch;
+fn check_binaries(package: &OwnPackage<'_>, files: &Tree, events: &Events) -> Result<(), AnyError> {
+    let arch = package.machine.arch;
     for found in Binaries::of(files).foreign(arch) {
         let problem = format!("{}: {}", package.source, found.problem);
         if !found.is_warning {
@@ -150,9 +152,15 @@ pub(crate) fn provide(
     lock: &Lock,
     resources: &Resources,
 ) -> Result<(), AnyError> {
-    for package in local_packages(project) {
-        let OwnPackage { name, source, file } = &package;
-        let mut locked = lock.debian.packages.iter();
+    let machines = project.recipe.machines().into_iter();
+    for package in machines.flat_map(|machine| local_packages(project, machine)) {
+        let OwnPackage {
+            name,
+            source,
+            file,
+            machine,
+        } = &package;
+        let mut locked = lock.debian(*machine).packages.iter();
         let Some(locked) =
             locked.find(|one| one.name == **name && one.origin() == PackageOrigin::Local)
         else {

@@ -13,7 +13,7 @@ impl Project {
     pub(crate) fn underline_artifacts(&self, mut found: Vec<ArtifactMistake>) -> StepError {
         match self
             .source
-            .underline_artifacts(self.recipe.image.arch, &found)
+            .underline_artifacts(self.recipe.image.machine.arch, &found)
         {
             Some(mistakes) => StepError::Recipe(mistakes),
             None => found

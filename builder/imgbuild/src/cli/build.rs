@@ -234,7 +234,8 @@ fn next_step(built: &Built, format: Format, invocation: &CliInvocation) -> Strin
     match format {
         Format::Img => {
             let run = invocation.command("run NAME");
-            match (built.recipe.image.board, built.recipe.nodes.first()) {
+            let machine = built.recipe.image.machine;
+            match (machine.board, built.recipe.nodes_on(machine).nodes.first()) {
                 (Board::RaspberryPi, Some(first)) => {
                     let flash = format!("flash NAME {}", first.name);
                     let flash = invocation.command_as_root(&flash);

@@ -14,7 +14,7 @@ use imgbuild_media::install::{
     self, Consent, Destination, DiskState, Machine, RemoteDisk, RescueSystem, Selection,
 };
 use imgbuild_operate::first_boot::{self, FirstBoot};
-use imgbuild_recipe::resolved::{Board, Node};
+use imgbuild_recipe::resolved::Node;
 use imgbuild_recipe::values::DiskId;
 use std::time::Duration;
 
@@ -23,7 +23,11 @@ pub(crate) fn install(terminal: &Terminal, global: &GlobalArgs, args: &InstallAr
     let build = args.keys.build(vec![args.node.clone()]);
     let build = build.with_expiry(args.expiry.policy());
     let request = request(terminal, global, &args.name, &build)?;
-    if request.project.recipe.image.board == Board::RaspberryPi {
+    if request
+        .nodes()
+        .iter()
+        .any(|node| node.machine().is_raspberry_pi())
+    {
         let error =
             Failure::Recipe.error("`install` is for PCs and servers, not for a Raspberry Pi");
         return Err(error.hint("write its card with `sudo imgbuild flash NAME NODE`"));
@@ -50,7 +54,7 @@ impl Installation<'_> {
     fn run(&self, system: RescueSystem, image: &NodeDisk<'_>) -> Result<()> {
         let (node, plan) = (image.node, image.install_plan()?);
         let machine = Machine::of(&system)?;
-        machine.check_platform(&self.request.project.recipe.image, node)?;
+        machine.check_platform(node)?;
         let Selection { disks, chosen } = Selection::new(&system, &plan, self.wanted_disk(node))?;
         self.show(&disks);
         let chosen = chosen?;

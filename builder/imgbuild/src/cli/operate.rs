@@ -56,6 +56,7 @@ impl ClusterConnection {
                 node: None,
                 endpoint,
                 http: None,
+                is_raspberry_pi: false,
                 ssh: None,
             })
         });

@@ -6,7 +6,7 @@ use crate::failure::Result;
 use crate::messages::Message;
 use crate::messages::release::{BuiltOtherwise, Program, Reproduce};
 use crate::terminal::{Terminal, table};
-use imgbuild_base::Failure;
+use imgbuild_base::{Arch, Failure};
 use imgbuild_engine::checks::reproduce::{self, Reproduced};
 use imgbuild_engine::project::Project;
 use imgbuild_engine::resources::Resources;
@@ -20,7 +20,13 @@ pub(crate) fn reproduce(terminal: &Terminal, global: &GlobalArgs, name: &str) ->
     let project = Project::find(name)?;
     let lock = project.matching_lock()?;
     let resources = Resources::new(&global.resources()?, &project.recipe, None, &events)?;
-    let arch = project.recipe.image.arch;
+    // Upstream has no release for armhf.
+    let released = project
+        .recipe
+        .archs()
+        .into_iter()
+        .find(|arch| *arch != Arch::Armhf);
+    let arch = released.unwrap_or(Arch::Armhf);
     let done = reproduce::reproduce(&lock, arch, &resources, &events)
         .map_err(|error| error.while_doing("comparing with upstream's release"))?;
     terminal.message(&Message::Reproduce(message(&done)));

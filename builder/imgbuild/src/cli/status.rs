@@ -183,8 +183,9 @@ fn add_age_findings(
         .or(locked)
         .map(Epoch::seconds);
     let loaders = expected.nodes.iter().filter_map(|(name, state)| {
-        protection::compare_loaders(name, &state.as_ref().ok()?.protection, |loader| {
-            loader.find_digest(lock?, global.store.as_deref())
+        let state = state.as_ref().ok()?;
+        protection::compare_loaders(name, &state.protection, |loader| {
+            loader.find_digest(lock?, state.arch, global.store.as_deref())
         })
     });
     let all = packages::check_age(expected, locked)

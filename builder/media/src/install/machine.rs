@@ -90,21 +90,24 @@ impl Machine {
     }
 
     /// Checks the processor and the firmware.
-    pub fn check_platform(&self, image: &ImageSpec, node: &Node) -> Result<(), AnyError> {
+    pub fn check_platform(&self, node: &Node) -> Result<(), AnyError> {
         let arch = match self.arch.as_str() {
             "x86_64" => Some(Arch::Amd64),
             "aarch64" => Some(Arch::Arm64),
             _ => None,
         };
-        if arch != Some(image.arch) {
+        if arch != Some(node.machine().arch) {
             return refusal(
                 format!(
                     "the machine is {}, but the image is for {}",
-                    self.arch, image.arch
+                    self.arch,
+                    node.machine().arch
                 ),
                 match arch {
                     Some(arch) => {
-                        format!("set `arch = \"{arch}\"` in [image], then run `imgbuild lock NAME`")
+                        format!(
+                            "set `arch = \"{arch}\"` in [image] or [node.image], then run `imgbuild lock NAME`"
+                        )
                     }
                     None => "boot a 64-bit rescue system on an amd64 or arm64 machine".to_owned(),
                 },

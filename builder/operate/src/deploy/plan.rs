@@ -54,7 +54,7 @@ impl<'a> DeployPlanner<'a> {
     /// Inspects a node and plans its deploy.
     pub(super) fn plan(&self, system: &'a NodeSystem) -> Result<NodePlan<'a>, AnyError> {
         let (node, state) = self.inspect_node(system.node.as_str())?;
-        machine::check(&self.recipe.image, node.name, &state)?;
+        machine::check(self.recipe, node.name, &state)?;
         self.check_membership(&node, &state, system)?;
         boot_chain::check(system, &state.protection, self.signer_change)?;
         self.warn_of_withheld(&node, &state, system, "this deploy removes")?;
@@ -211,7 +211,7 @@ impl<'a> DeployPlanner<'a> {
         system: &'a NodeSystem,
     ) -> Result<NodePlan<'a>, AnyError> {
         let (node, state) = self.inspect_node(system.node.as_str())?;
-        machine::check(&self.recipe.image, node.name, &state)?;
+        machine::check(self.recipe, node.name, &state)?;
         boot_chain::check(system, &state.protection, SignerChange::Refuse)?;
         let withheld = self.warn_of_withheld(&node, &state, system, "`renew` does not renew")?;
         let is_enough = |changes: &Changes| changes.effect != Effect::Restart && !changes.has_edits;

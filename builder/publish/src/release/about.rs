@@ -5,9 +5,9 @@ use super::names::SUMS;
 use imgbuild_attest::FileRecord;
 use imgbuild_attest::manifest::{ImageRecord, Packing};
 use imgbuild_attest::sign::SigningKey;
-use imgbuild_base::Epoch;
+use imgbuild_base::{Arch, Epoch};
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{Board, Node};
+use imgbuild_recipe::resolved::{Board, Machine, Node};
 use serde::Serialize;
 use std::collections::BTreeSet;
 
@@ -43,12 +43,19 @@ impl Instructions {
 }
 
 impl ReleaseDraft<'_> {
-    /// Returns the kind of machine that the images boot on.
+    /// Returns the kinds of machine that the images boot on.
     pub(super) fn machine(&self) -> &'static str {
-        match self.recipe.image.board {
-            Board::Vm => "virtual machines",
-            Board::RaspberryPi => "Raspberry Pi",
+        let machines = self.recipe.machines();
+        let has_board = |board| machines.iter().any(|machine| machine.board == board);
+        match (has_board(Board::Vm), has_board(Board::RaspberryPi)) {
+            (true, true) => "virtual machines and Raspberry Pi",
+            (true, false) => "virtual machines",
+            (false, _) => "Raspberry Pi",
         }
+    }
+
+    pub(super) fn archs(&self) -> String {
+        Vec::from_iter(self.recipe.archs().into_iter().map(Arch::debian)).join(" and ")
     }
 
     /// Returns the kind of cluster that the images are for.
@@ -103,14 +110,33 @@ impl ReleaseDraft<'_> {
         ]
     }
 
-    /// Returns instructions for writing an image to a disk and creating a machine from it, using
-    /// the first node as the example.
+    /// Returns instructions for writing an image to a disk and creating a machine from it, for each of
+    /// the recipe's machines.
     pub(super) fn ways(&self) -> Vec<Instructions> {
-        let Some(image) = self.images.iter().find(|image| !image.secret) else {
+        let machines = self.recipe.machines();
+        let mut all = Vec::new();
+        for &machine in &machines {
+            let mut ways = self.describe_ways(machine);
+            for way in ways.iter_mut().filter(|_| machines.len() > 1) {
+                way.to = format!("{} ({machine})", way.to);
+            }
+            all.extend(ways);
+        }
+        all
+    }
+
+    /// Uses the machine's first node as the example.
+    fn describe_ways(&self, machine: Machine) -> Vec<Instructions> {
+        let Some(&node) = self.recipe.nodes_on(machine).nodes.first() else {
+            return Vec::new();
+        };
+        let is_own =
+            |image: &&ImageRecord| !image.secret && image.nodes.contains(&node.name.to_string());
+        let Some(image) = self.images.iter().find(is_own) else {
             return Vec::new();
         };
         let file = image.file.path.as_str();
-        let disk = match self.recipe.image.board {
+        let disk = match machine.board {
             Board::Vm => "A disk or stick",
             Board::RaspberryPi => "An SD card",
         };
@@ -124,9 +150,7 @@ impl ReleaseDraft<'_> {
                 )],
             ),
         ];
-        if self.recipe.image.board == Board::Vm
-            && let Some(node) = self.recipe.nodes.first()
-        {
+        if machine.board == Board::Vm {
             ways.push(self.disk_of(node, image));
             // The platform commands create machines with stock keys, which reject these images.
             if self.recipe.image.secure_boot.is_own() {
@@ -138,7 +162,7 @@ impl ReleaseDraft<'_> {
                 ways.push(Instructions::new("The machine", steps.map(str::to_owned)));
                 return ways;
             }
-            let arch = self.recipe.image.arch;
+            let arch = machine.arch;
             ways.extend(import::platforms(arch).map(|platform| Instructions {
                 to: platform.name.to_owned(),
                 commands: platform.conversion(node),

@@ -11,11 +11,12 @@ use imgbuild_attest::manifest::{self, Builder, ImageRecord};
 use imgbuild_attest::provenance::{ReleaseOrigin, Statement};
 use imgbuild_attest::sbom::{Bom, ImageContent};
 use imgbuild_attest::{Envelope, FileRecord, Manifest, Sums, json};
-use imgbuild_base::Tree;
+use imgbuild_base::{Arch, Tree};
 use imgbuild_engine::images::assembly::Assembly;
 use imgbuild_engine::images::shared_layer;
 use imgbuild_engine::project::request::PublicInputs;
 use imgbuild_pki::SecretFingerprint;
+use std::collections::BTreeMap;
 
 /// Inputs and destination for a release's documents.
 pub(super) struct Documents<'a> {
@@ -38,7 +39,7 @@ impl Documents<'_> {
         secure_boot: Vec<FileRecord>,
     ) -> Result<(Manifest, Vec<FileRecord>), ReleaseError> {
         let project = &self.request.build.project;
-        let image = &project.recipe.image;
+        let machine = project.recipe.image.machine;
         let epoch = self.assembly.plan().epoch;
         let about = ReleaseDraft {
             name: project.name(),
@@ -48,7 +49,10 @@ impl Documents<'_> {
             layers: &layers,
             key: self.request.key.as_ref(),
         };
-        let bill = self.bill()?;
+        let mut bills = BTreeMap::new();
+        for arch in project.recipe.archs() {
+            bills.insert(arch, self.bill(arch)?);
+        }
         let put = |name: &str, text: String| self.staging.put(path(name)?, text.as_bytes());
         let notes = put(NOTES, notes::text(&about))?;
         let labels = self
@@ -57,19 +61,22 @@ impl Documents<'_> {
             .into_iter()
             .map(|(name, layer)| (name, layer.label()))
             .collect();
-        let page = put(PAGE, page::html(&about, &bill, &labels)?)?;
-        let sbom = put(&format!("sbom-{}.cdx.json", image.arch), json(&bill)?)?;
+        let page = put(PAGE, page::html(&about, &bills, &labels)?)?;
+        let mut sboms = BTreeMap::new();
+        for (arch, bill) in &bills {
+            sboms.insert(*arch, put(&format!("sbom-{arch}.cdx.json"), json(bill)?)?);
+        }
         let (recipe, lock) = self.inputs()?;
         let manifest = Manifest {
             version: manifest::VERSION,
             name: project.name().to_owned(),
             builder: Builder::this(),
             epoch,
-            board: image.board.as_str().to_owned(),
-            arch: image.arch,
+            board: machine.board.as_str().to_owned(),
+            arch: machine.arch,
             recipe,
             lock,
-            sboms: [(image.arch, sbom)].into(),
+            sboms,
             notes,
             page,
             secret_fingerprint: self.secret.map(|secret| secret.to_string()),
@@ -101,25 +108,30 @@ impl Documents<'_> {
         ))
     }
 
-    fn bill(&self) -> Result<Bom, ReleaseError> {
+    fn bill(&self, arch: Arch) -> Result<Bom, ReleaseError> {
         let build = &self.request.build;
-        let arch = build.project.recipe.image.arch;
+
         let plan = self.assembly.plan();
-        let packages = shared_layer::packages(plan, &build.resources, &build.events)?;
+        let packages = shared_layer::packages(plan, arch, &build.resources, &build.events)?;
         let boots: Vec<Tree> = self
             .assembly
             .shared_disks()
             .iter()
+            .filter(|disk| disk.machine().arch == arch)
             .map(|disk| Ok(disk.content()?.boot.clone()))
             .collect::<Result<_, ReleaseError>>()?;
         Ok(Bom::new(&ImageContent {
             name: build.project.name(),
             arch,
             epoch: plan.epoch,
-            parts: materials::contained(&build.lock, arch, &packages, &boots),
+            parts: materials::contained(
+                materials::of_arch(&build.lock, &build.project.recipe, arch),
+                &packages,
+                &boots,
+            ),
             debian: build.project.recipe.image.suite.version(),
-            embedded: go_programs::modules(self.assembly)?,
-            files: materials::public_files(self.assembly)?,
+            embedded: go_programs::modules(self.assembly, arch)?,
+            files: materials::public_files(self.assembly, arch)?,
         })?)
     }
 
@@ -140,7 +152,7 @@ impl Documents<'_> {
             lock: &manifest.lock,
             secrets: self.request.secrets,
             packing: self.request.packing,
-            materials: &materials::of_lock(&self.request.build.lock, manifest.arch),
+            materials: &materials::of_lock(&self.request.build.lock),
             outputs: &outputs,
         });
         let statement = serde_json::to_vec(&statement)?;

@@ -3,7 +3,7 @@
 
 use super::error::ReleaseError;
 use imgbuild_attest::sbom::EmbeddedModule;
-use imgbuild_base::{Failure, Kind};
+use imgbuild_base::{Arch, Failure, Kind};
 use imgbuild_engine::images::assembly::Assembly;
 use imgbuild_engine::lock::EtcdLock;
 use imgbuild_engine::steps::layer::LayerName;
@@ -17,13 +17,16 @@ const UNVERSIONED: &str = "(devel)";
 
 /// Lists the modules recorded in the build information of upstream's etcd binaries, and of the
 /// programs in content layers.
-pub(super) fn modules(assembly: &Assembly<'_>) -> Result<BTreeSet<EmbeddedModule>, ReleaseError> {
+pub(super) fn modules(
+    assembly: &Assembly<'_>,
+    arch: Arch,
+) -> Result<BTreeSet<EmbeddedModule>, ReleaseError> {
     let mut modules = BTreeSet::new();
     let lock = &assembly.request().lock;
     let is_upstream = lock
         .etcds()
         .any(|etcd| matches!(etcd, EtcdLock::Release(_)));
-    for layer in assembly.disk_layers().into_values() {
+    for layer in assembly.disk_layers_of(arch) {
         let is_content = layer.name.starts_with(ARTIFACT_LAYER_PREFIX)
             || LayerName::PUBLIC_FILES.is_of_file(&layer.name);
         if !(is_content || is_upstream && LayerName::ETCD.is_of_file(&layer.name)) {

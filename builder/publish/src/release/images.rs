@@ -10,6 +10,7 @@ use imgbuild_formats::bmap;
 use imgbuild_formats::compress::{self, Codec};
 use imgbuild_formats::disk::DiskImage;
 use imgbuild_media::description;
+use imgbuild_recipe::resolved::Machine;
 use rayon::prelude::*;
 use std::io::{self, Write as _};
 
@@ -18,6 +19,8 @@ pub(super) struct PlannedImage<'a> {
     /// File name without the format extension.
     pub(super) stem: String,
     pub(super) nodes: Vec<String>,
+    /// Set if it is not the machine of the recipe's `[image]`.
+    pub(super) machine: Option<Machine>,
     pub(super) access: FilePermissions,
     pub(super) disk: &'a DiskImage,
 }
@@ -57,6 +60,8 @@ pub(super) fn write(
                 packing,
                 block_map,
                 nodes: image.nodes.clone(),
+                board: image.machine.map(|machine| machine.board.to_string()),
+                arch: image.machine.map(|machine| machine.arch),
                 secret: image.access == FilePermissions::Private,
                 disk: description::describe(image.disk, digest).map_err(|source| {
                     ReleaseError::Describe {

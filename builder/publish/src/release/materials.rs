@@ -14,32 +14,72 @@ use imgbuild_engine::lock::{ContentLock, EtcdLock, Lock};
 use imgbuild_engine::steps::layer::LayerName;
 use imgbuild_formats::squashfs::{self, ReadLimits};
 use imgbuild_golang::GoLock;
+use imgbuild_recipe::Recipe;
+use imgbuild_recipe::resolved::{Artifact, ArtifactSource};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Returns all materials pinned by a lock.
-pub(crate) fn of_lock(lock: &Lock, arch: Arch) -> Vec<Material> {
-    let mut materials: Vec<Material> = lock.debian.packages.iter().map(of_package).collect();
-    for etcd in lock.etcds() {
-        let own = match etcd {
-            EtcdLock::Release(release) => {
-                let archive = release.archives.get(&arch);
-                let tag = release.version.tag();
-                archive
-                    .map(|digest| Material::archive(&tag, arch, *digest))
-                    .into_iter()
-                    .collect()
+pub(crate) fn of_lock(lock: &Lock) -> Vec<Material> {
+    let archs = lock.machines().map(|(machine, _)| machine.arch).collect();
+    collect_materials(lock, &archs, lock.etcds(), &lock.content)
+}
+
+/// Returns the materials of the images for one architecture.
+pub(crate) fn of_arch(lock: &Lock, recipe: &Recipe, arch: Arch) -> Vec<Material> {
+    if recipe.archs().len() == 1 {
+        return of_lock(lock);
+    }
+    let group = recipe.nodes_with_arch(arch);
+    let sources = group.etcd_sources();
+    let etcds = lock
+        .etcds()
+        .filter(|etcd| sources.iter().any(|source| etcd.is(*source)));
+    let (all, mut content) = (&lock.content, ContentLock::default());
+    for Artifact { name, source } in group.artifacts() {
+        match source {
+            ArtifactSource::Download(one) => content
+                .downloads
+                .extend(all.download(name, &one.url).cloned()),
+            ArtifactSource::Program(one) => {
+                content.programs.extend(all.program(name, one).cloned())
             }
-            EtcdLock::Build(build) => of_go(&build.go),
-        };
-        // Two etcd builds may share modules.
-        for material in own {
-            if !materials.contains(&material) {
-                materials.push(material);
+            ArtifactSource::ContainerImage(one) => {
+                content.images.extend(all.image(one, arch).cloned())
             }
         }
     }
-    for material in of_content(&lock.content) {
+    collect_materials(lock, &[arch].into(), etcds, &content)
+}
+
+fn collect_materials<'a>(
+    lock: &Lock,
+    archs: &BTreeSet<Arch>,
+    etcds: impl Iterator<Item = &'a EtcdLock>,
+    content: &ContentLock,
+) -> Vec<Material> {
+    let machines = lock
+        .machines()
+        .filter(|(machine, _)| archs.contains(&machine.arch));
+    let packages = machines
+        .flat_map(|(_, debian)| &debian.packages)
+        .map(of_package);
+    let etcds = etcds.flat_map(|etcd| match etcd {
+        EtcdLock::Release(release) => {
+            let archives = release
+                .archives
+                .iter()
+                .filter(|(arch, _)| archs.contains(arch));
+            let tag = release.version.tag();
+            archives
+                .map(|(arch, digest)| Material::archive(&tag, *arch, *digest))
+                .collect()
+        }
+        EtcdLock::Build(build) => of_go(&build.go),
+    });
+    // Machines may share packages, and programs may share modules.
+    let mut materials = Vec::new();
+    for material in packages.chain(etcds).chain(of_content(content)) {
         if !materials.contains(&material) {
             materials.push(material);
         }
@@ -92,8 +132,7 @@ fn of_go(go: &GoLock) -> Vec<Material> {
 /// Returns the components of the images, with their licences. `boots` holds the files of their boot
 /// partitions.
 pub(super) fn contained(
-    lock: &Lock,
-    arch: Arch,
+    materials: Vec<Material>,
     packages: &[(LockedPackage, Arc<UnpackedDeb>)],
     boots: &[Tree],
 ) -> Vec<SbomItem> {
@@ -101,7 +140,7 @@ pub(super) fn contained(
         .iter()
         .map(|(locked, package)| (locked.name.as_str(), package.tree()))
         .collect();
-    of_lock(lock, arch)
+    materials
         .into_iter()
         .filter(|material| material.kind.is_contained())
         .map(|material| {
@@ -141,9 +180,10 @@ pub(super) fn contained(
 /// Returns the paths and digests of the regular files in the layers of public files.
 pub(super) fn public_files(
     assembly: &Assembly<'_>,
+    arch: Arch,
 ) -> Result<BTreeSet<(String, Digest)>, ReleaseError> {
     let mut files = BTreeSet::new();
-    let layers = assembly.disk_layers().into_values();
+    let layers = assembly.disk_layers_of(arch);
     for layer in layers.filter(|layer| LayerName::PUBLIC_FILES.is_of_file(&layer.name)) {
         let tree = squashfs::read_with(assembly.read(layer)?.body.bytes(), &ReadLimits::GENEROUS)
             .map_err(|error| Failure::Other.error(error))?;

@@ -105,12 +105,14 @@ fn write_images(
         .iter()
         .map(|disk| disk.without_node())
         .collect::<Result<_, _>>()?;
+    let if_other = |machine| Some(machine).filter(|own| *own != build.project.recipe.image.machine);
     let mut planned: Vec<PlannedImage<'_>> = shared
         .iter()
         .zip(&blanks)
         .enumerate()
         .map(|(at, (shared, blank))| PlannedImage {
             stem: stem(request, at, shared),
+            machine: if_other(shared.machine()),
             nodes: shared.nodes.iter().map(ToString::to_string).collect(),
             access: FilePermissions::Public,
             disk: &blank.image,
@@ -124,6 +126,7 @@ fn write_images(
         planned.push(PlannedImage {
             stem: format!("{}.SECRET", own_stem(request, disk.node)),
             nodes: vec![disk.node.name.to_string()],
+            machine: if_other(disk.node.machine()),
             access: FilePermissions::Private,
             disk: &disk.disk()?.image,
         });
@@ -150,11 +153,7 @@ fn stem(request: &ReleaseRequest, at: usize, shared: &SharedDisk) -> String {
         };
         return template.name(recipe, &build.lock, node, called);
     }
-    let plain = format!(
-        "{}-{}",
-        build.project.name(),
-        build.project.recipe.image.arch
-    );
+    let plain = format!("{}-{}", build.project.name(), shared.machine().arch);
     match (at, shared.nodes.first()) {
         (0, _) | (_, None) => plain,
         (_, Some(node)) => format!("{plain}-{node}"),

@@ -16,7 +16,7 @@ pub(super) fn text(about: &ReleaseDraft<'_>) -> String {
         env!("CARGO_PKG_VERSION"),
         date(about.epoch),
         about.machine(),
-        image.arch,
+        about.archs(),
         about.etcd_on(),
         image.suite.as_str(),
         about.nodes().join(", "),

@@ -7,7 +7,7 @@
 use super::about::ReleaseDraft;
 use imgbuild_attest::manifest::{BootRecord, ImageRecord};
 use imgbuild_attest::sbom::{Bom, ListedPackage};
-use imgbuild_base::{ByteSize, date};
+use imgbuild_base::{Arch, ByteSize, date};
 use minijinja::{Environment, context};
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -19,10 +19,17 @@ pub(super) type LayerLabels<'a> = BTreeMap<&'a str, &'a str>;
 
 pub(super) fn html(
     about: &ReleaseDraft<'_>,
-    bill: &Bom,
+    bills: &BTreeMap<Arch, Bom>,
     labels: &LayerLabels<'_>,
 ) -> Result<String, minijinja::Error> {
-    let contents: Vec<ListedPackage<'_>> = bill.listed().collect();
+    let mut contents: Vec<ListedPackage<'_>> = Vec::new();
+    for bill in bills.values() {
+        let new: Vec<_> = bill
+            .listed()
+            .filter(|package| !contents.contains(package))
+            .collect();
+        contents.extend(new);
+    }
     let mut environment = Environment::new();
     environment.add_filter("size", |bytes: u64| ByteSize::bytes(bytes).to_string());
     let page = context! {
@@ -30,7 +37,7 @@ pub(super) fn html(
         builder => env!("CARGO_PKG_VERSION"),
         date => date(about.epoch),
         machine => about.machine(),
-        arch => about.recipe.image.arch.to_string(),
+        arch => about.archs(),
         suite => about.recipe.image.suite.as_str(),
         what => about.what(),
         etcd_on => about.etcd_on(),

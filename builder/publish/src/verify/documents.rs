@@ -6,7 +6,7 @@ use crate::release::{MANIFEST, PROVENANCE, materials};
 use imgbuild_attest::provenance::Statement;
 use imgbuild_attest::sbom::{Bom, identity};
 use imgbuild_attest::{Envelope, FileRecord, Manifest, Material, PublicKey, ReleasePath};
-use imgbuild_base::Digest;
+use imgbuild_base::{Arch, Digest};
 use imgbuild_engine::lock::Lock;
 use imgbuild_formats::boot_partition::is_node_layer;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,10 +18,12 @@ pub(super) fn check(
     problems: &mut Problems,
 ) -> Option<Manifest> {
     let manifest = manifest(files, problems)?;
-    let materials = materials(files, &manifest, problems);
+    let lock = read_lock(files, &manifest, problems);
+    let materials = lock.as_ref().map(materials::of_lock);
     provenance(files, &manifest, materials.as_deref(), key, problems);
-    if let Some(materials) = &materials {
-        bills(files, &manifest, materials, problems);
+    if let Some(by_arch) = lock.and_then(|lock| split_materials(files, &manifest, &lock, problems))
+    {
+        bills(files, &manifest, &by_arch, problems);
     }
     layers(&manifest, problems);
     Some(manifest)
@@ -70,21 +72,45 @@ fn manifest(files: &ReleaseFiles, problems: &mut Problems) -> Option<Manifest> {
     Some(manifest)
 }
 
-/// Returns the materials pinned by the release's lock.
-fn materials(
-    files: &ReleaseFiles,
-    manifest: &Manifest,
-    problems: &mut Problems,
-) -> Option<Vec<Material>> {
+fn read_lock(files: &ReleaseFiles, manifest: &Manifest, problems: &mut Problems) -> Option<Lock> {
     let path = &manifest.lock.path;
     let text = files.read(path)?;
     match Lock::parse(&String::from_utf8_lossy(&text), path.as_str()) {
-        Ok(lock) => Some(materials::of_lock(&lock, manifest.arch)),
+        Ok(lock) => Some(lock),
         Err(error) => {
             problems.add(format!("{path}: {error}"));
             None
         }
     }
+}
+
+/// Returns the materials of each architecture. If there are several, only the recipe tells which
+/// of them gets a download or a program.
+fn split_materials(
+    files: &ReleaseFiles,
+    manifest: &Manifest,
+    lock: &Lock,
+    problems: &mut Problems,
+) -> Option<BTreeMap<Arch, Vec<Material>>> {
+    let archs: BTreeSet<Arch> = lock.machines().map(|(machine, _)| machine.arch).collect();
+    if archs.len() == 1 {
+        return Some(
+            archs
+                .into_iter()
+                .map(|arch| (arch, materials::of_lock(lock)))
+                .collect(),
+        );
+    }
+    let path = &manifest.recipe.path;
+    let recipe = imgbuild_recipe::load(&String::from_utf8_lossy(&files.read(path)?), path.as_str())
+        .inspect_err(|error| problems.add(format!("{path}: {error}")))
+        .ok()?;
+    Some(
+        archs
+            .into_iter()
+            .map(|arch| (arch, materials::of_arch(lock, &recipe, arch)))
+            .collect(),
+    )
 }
 
 fn provenance(
@@ -169,21 +195,24 @@ fn provenance(
 fn bills(
     files: &ReleaseFiles,
     manifest: &Manifest,
-    materials: &[Material],
+    by_arch: &BTreeMap<Arch, Vec<Material>>,
     problems: &mut Problems,
 ) {
-    if manifest.sboms.keys().ne([&manifest.arch]) {
-        problems.add(format!(
-            "{MANIFEST} lists no bill of materials for {}",
-            manifest.arch
-        ));
+    for arch in BTreeSet::from_iter(by_arch.keys().chain([&manifest.arch])) {
+        if !manifest.sboms.contains_key(arch) {
+            problems.add(format!("{MANIFEST} lists no bill of materials for {arch}"));
+        }
     }
-    let expected = materials
-        .iter()
-        .filter(|one| one.kind.is_contained())
-        .map(|one| (identity(&one.purl), one.digest))
-        .collect();
-    for file in manifest.sboms.values() {
+    for (arch, file) in &manifest.sboms {
+        let Some(materials) = by_arch.get(arch) else {
+            problems.add(format!("{} is for {arch}, but the lock is not", file.path));
+            continue;
+        };
+        let expected = materials
+            .iter()
+            .filter(|one| one.kind.is_contained())
+            .map(|one| (identity(&one.purl), one.digest))
+            .collect();
         let path = file.path.as_str();
         let Some(text) = files.read(&file.path) else {
             continue;

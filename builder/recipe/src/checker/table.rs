@@ -272,6 +272,16 @@ impl<'a> Table<'a> {
         self.default(key, (key.default.0)(word))
     }
 
+    /// Like `default_by`, but ignores the lock.
+    pub(crate) fn current_default_by<T, W: RecipeWord>(
+        &self,
+        key: &'static Key<T, DefaultPerWord<W>>,
+        word: W,
+    ) -> Result<Located<T>, Reported> {
+        let value = DeValue::parse((key.default.0)(word)).map_err(|_| self.missing(&key.spec))?;
+        Ok(Located::by_default(self.read(key, &value)?, self.span()))
+    }
+
     /// Like `default_by`, for a key that has a default only for some values.
     pub(crate) fn default_if<T, W: RecipeWord>(
         &self,

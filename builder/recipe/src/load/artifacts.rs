@@ -7,9 +7,10 @@ use crate::checker::{Located, Reported, Table, TablesKey, mistake};
 use crate::error::nearest;
 use crate::keys;
 use crate::keys::artifact::{NAME, NODES};
-use crate::resolved::{Artifact, ArtifactSource, ImageOrigin, Node};
+use crate::resolved::{Artifact, ArtifactPlace, ArtifactSource, ImageOrigin, Node};
 use crate::values::ArtifactName;
 use imgbuild_base::{Arch, NodeName};
+use std::collections::BTreeMap;
 
 type Reader = fn(&Table<'_>, Arch) -> Result<Declaration, Reported>;
 
@@ -105,8 +106,63 @@ fn read_one<'a>(
     })
 }
 
-/// Adds each artifact to the nodes that get it.
-pub(super) fn assign(sections: &[ArtifactSection<'_>], nodes: &mut [Node]) -> Result<(), Reported> {
+/// Adds each artifact to the nodes that get it, as it was read for their architecture.
+pub(super) fn assign(
+    by_arch: &[(Arch, Vec<ArtifactSection<'_>>)],
+    nodes: &mut [Node],
+) -> Result<(), Reported> {
+    let mut checked = check_checksums(by_arch, nodes);
+    for (arch, sections) in by_arch {
+        let mut own: Vec<&mut Node> = nodes
+            .iter_mut()
+            .filter(|node| node.machine().arch == *arch)
+            .collect();
+        checked = checked.and(assign_sections(sections, &mut own));
+    }
+    checked
+}
+
+/// Rejects a download that has one checksum for the files of two architectures.
+fn check_checksums(
+    by_arch: &[(Arch, Vec<ArtifactSection<'_>>)],
+    nodes: &[Node],
+) -> Result<(), Reported> {
+    let mut first_use = BTreeMap::new();
+    let mut checked = Ok(());
+    for (arch, sections) in by_arch {
+        for (index, section) in sections.iter().enumerate() {
+            let is_user =
+                |node: &Node| node.machine().arch == *arch && section.nodes.contains(&node.name);
+            let (ArtifactSource::Download(download), Some(place)) = (
+                &section.declaration.source,
+                section.declaration.locate(&ArtifactPlace::Checksum),
+            ) else {
+                continue;
+            };
+            if !nodes.iter().any(is_user) {
+                continue;
+            }
+            let (other, url) = *first_use.entry(index).or_insert((*arch, &download.url));
+            if *url != download.url {
+                let message = format!(
+                    "`{}` cannot match the files for both {other} and {arch}",
+                    place.key
+                );
+                checked = Err(section.table.checker().report(
+                    mistake(place.span.clone(), message)
+                        .label("the checksum of one file")
+                        .help("write a section with `nodes` for each architecture, or remove it: the lock pins both files"),
+                ));
+            }
+        }
+    }
+    checked
+}
+
+fn assign_sections(
+    sections: &[ArtifactSection<'_>],
+    nodes: &mut [&mut Node],
+) -> Result<(), Reported> {
     let mut checked = Ok(());
     for (index, section) in sections.iter().enumerate() {
         checked = checked.and(check_name(section, &sections[..index], nodes));
@@ -128,15 +184,16 @@ pub(super) fn assign(sections: &[ArtifactSection<'_>], nodes: &mut [Node]) -> Re
 fn check_name(
     section: &ArtifactSection<'_>,
     earlier: &[ArtifactSection<'_>],
-    nodes: &[Node],
+    nodes: &[&mut Node],
 ) -> Result<(), Reported> {
     let name = &section.name;
     for first in earlier
         .iter()
         .filter(|first| first.name.value == name.value)
     {
-        let has_both =
-            |node: &&Node| first.nodes.contains(&node.name) && section.nodes.contains(&node.name);
+        let has_both = |node: &&&mut Node| {
+            first.nodes.contains(&node.name) && section.nodes.contains(&node.name)
+        };
         if let Some(node) = nodes.iter().find(has_both) {
             return Err(section.table.repeated(
                 format!("two sections for {} are named {}", node.name, name.value),

@@ -54,6 +54,10 @@ pub(super) fn read_node(
     cluster: &BaseSpec,
 ) -> Result<BaseSpec, Reported> {
     let mut base = over(cluster, image, about, board)?;
+    // The cluster's cloud kernel is for its other nodes.
+    if (&base.kernel_package, board) == (&KernelPackage::Cloud, Board::RaspberryPi) {
+        base.kernel_package = KernelPackage::Generic;
+    }
     let all: BTreeSet<PackageName> = base.packages.into_iter().chain(packages.names).collect();
     base.versions.extend(packages.versions);
     base.packages = all.into_iter().collect();

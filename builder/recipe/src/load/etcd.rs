@@ -80,12 +80,19 @@ impl EtcdKeys {
     }
 
     /// Resolves the keys to their final values. `arch` is the machine's architecture, if known.
-    pub(super) fn settle(&self, table: &Table<'_>, arch: Option<Arch>) -> Result<Etcd, Reported> {
+    /// With an armhf member, all nodes default to its source.
+    pub(super) fn settle(
+        &self,
+        table: &Table<'_>,
+        arch: Option<Arch>,
+        has_armhf_member: bool,
+    ) -> Result<Etcd, Reported> {
         let debian = is_debian(&self.source);
         let source = self.source.clone().and_then(|source| match source {
             Some(found) => released(table, found, arch),
             // If the architecture is unknown, assume one that supports everything.
             None => {
+                let arch = has_armhf_member.then_some(Arch::Armhf).or(arch);
                 let usual = table.default_by(&keys::SOURCE, arch.unwrap_or(Arch::Amd64));
                 Ok(usual?.value)
             }

@@ -55,11 +55,12 @@ use crate::lock::defaults::LockedDefaults;
 use crate::lock::inputs::LockInputs;
 use crate::print::{KeyLocations, print};
 use crate::resolved::{
-    Cluster, ConsoleAccess, Edition, Encryption, Node, Recipe, Warning, majority,
+    Board, Cluster, ConsoleAccess, Edition, Encryption, Node, Recipe, Warning, majority,
 };
 use crate::source_files::{ExtendsChain, unix_lines};
 use imgbuild_base::{Arch, ByteSize, HostName};
 use serde::Deserialize as _;
+use std::collections::BTreeSet;
 use toml::Spanned;
 use toml::de::{DeTable, Deserializer};
 
@@ -167,25 +168,34 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
         .map_or(true, |found| found.value);
     let image_table = root.section(&keys::IMAGE);
     let image_table = image_table.as_ref().map_err(|&reported| reported);
-    let image = image_table.and_then(image::read);
+    let node_tables = root.sections(&keys::NODE);
+    let image = image_table
+        .and_then(|table| image::read(table, node_tables.as_deref().unwrap_or_default()));
     let disposable = image_table.and_then(directories::read_disposable);
     let etcd_table = root.section(&keys::ETCD);
     // If the architecture is unknown, skip the architecture-specific restrictions below.
-    let machine = image.as_ref().map_or((None, None), |cluster| {
-        (Some(cluster.image.board), Some(cluster.image.arch))
-    });
+    let machines = image.as_ref().ok().map(|cluster| &cluster.machines);
+    let arch = image
+        .as_ref()
+        .ok()
+        .map(|cluster| cluster.image.machine.arch);
+    let has_armhf_member = machines.is_some_and(|all| all.has_armhf_member());
     let etcd_written = etcd_table
         .as_ref()
         .map_err(|&reported| reported)
         .map(etcd::EtcdKeys::of);
     let etcd = match (&etcd_table, &etcd_written) {
-        (Ok(table), Ok(written)) => written.settle(table, machine.1),
+        (Ok(table), Ok(written)) => written.settle(table, arch, has_armhf_member),
         (&Err(reported), _) | (_, &Err(reported)) => Err(reported),
     };
     let defaults = etcd_table
         .as_ref()
         .map_err(|&reported| reported)
-        .and_then(|table| tuning::Defaults::of(table, machine.0, machine.1, etcd.as_ref().ok()));
+        .and_then(|table| {
+            let board = machines.map(|all| all.slowest_board());
+            let arch = has_armhf_member.then_some(Arch::Armhf);
+            tuning::Defaults::of(table, board, arch, etcd.as_ref().ok())
+        });
     let secrets = root.sections(&keys::SECRET);
     let secrets = secrets.and_then(|tables| secrets::read(&tables));
     let declared = secrets.as_deref().map_err(|&reported| reported);
@@ -216,7 +226,8 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
         .and_then(network::read_subnet);
     let context = network::NetworkContext {
         subnet: subnet.as_ref().ok().and_then(Option::as_ref),
-        board: machine.0,
+        // All nodes inherit `[network.wifi]`.
+        board: machines.map(|all| all.prefer_board(Board::Vm).value),
     };
     let network = network_table
         .as_ref()
@@ -241,9 +252,16 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
         .section(&keys::ADMIN)
         .and_then(|table| admin::read(&table));
     // With an invalid `[image]`, any architecture serves to find the errors in these sections.
-    let artifacts = artifacts::read(&root, machine.1.unwrap_or(Arch::Amd64));
+    let archs: BTreeSet<Arch> = machines.map_or_else(
+        || [Arch::Amd64].into(),
+        |all| all.iter().map(|one| one.arch).collect(),
+    );
+    let artifacts: Result<Vec<_>, Reported> = archs
+        .into_iter()
+        .map(|arch| Ok((arch, artifacts::read(&root, arch)?)))
+        .collect();
     let disks = disks::read(&root);
-    let nodes = root.sections(&keys::NODE).and_then(|tables| {
+    let nodes = node_tables.and_then(|tables| {
         let shared = nodes::Inherited {
             context,
             image: image.as_ref().map_err(|&reported| reported),
@@ -252,7 +270,7 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
                 .as_ref()
                 .map_err(|&reported| reported)
                 .and(etcd_written.as_ref().map_err(|&reported| reported)),
-            arch: machine.1,
+
             firewall: firewall.as_ref().map_err(|&reported| reported),
             network: network.as_ref().map_err(|&reported| reported),
             tuning: tuning.as_ref().map_err(|&reported| reported),
@@ -285,7 +303,7 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
     let (cluster, image) = (cluster?, image?.image);
     let mut recipe = Recipe {
         cluster,
-        defaults: checker.defaults().settings(image.board),
+        defaults: checker.defaults().settings(image.machine.board),
         image,
         disposable: disposable?,
         pki,
@@ -355,13 +373,14 @@ fn warnings(recipe: &Recipe) -> Vec<Warning> {
     if recipe.nodes.iter().any(open) {
         warnings.push(Warning::OpenConsole);
     }
-    if recipe.cluster.edition.warns()
-        && recipe.has_all_modules() != recipe.has_all_modules_in(Edition::Second)
-    {
+    let changes_modules = |machine| {
+        let group = recipe.nodes_on(machine);
+        group.has_all_modules() != group.has_all_modules_in(Edition::Second)
+    };
+    if recipe.cluster.edition.warns() && recipe.machines().into_iter().any(changes_modules) {
         warnings.push(Warning::ModulesEdition);
     }
-    let has_tpm = |node: &Node| node.image.encrypt == Encryption::Tpm2;
-    if recipe.image.arch == Arch::Arm64 && recipe.nodes.iter().any(has_tpm) {
+    if recipe.nodes_with_arch(Arch::Arm64).max_encryption() == Encryption::Tpm2 {
         warnings.push(Warning::TpmOnArm);
     }
     let series = recipe.members().filter_map(|node| node.etcd.series());

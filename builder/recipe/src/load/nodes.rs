@@ -18,7 +18,7 @@ use crate::keys::texts::CertificateName;
 use crate::keys::texts::NodeAddress;
 use crate::resolved::{Addressing, ClusterRole, Etcd, MemberSettings, Node, Programs, RestartHook};
 use crate::values::{AdvertisedUrl, CheckCommand, MacAddress, ModuleName, San};
-use imgbuild_base::{Arch, HostName, NodeName};
+use imgbuild_base::{HostName, NodeName};
 use ipnet::IpNet;
 use std::net::IpAddr;
 use std::ops::Range;
@@ -28,7 +28,7 @@ pub(super) struct Inherited<'a> {
     pub(super) context: NetworkContext<'a>,
     pub(super) image: Result<&'a ClusterImage, Reported>,
     pub(super) etcd: Result<&'a etcd::EtcdKeys, Reported>,
-    pub(super) arch: Option<Arch>,
+
     pub(super) network: Result<&'a ClusterNetwork, Reported>,
     pub(super) firewall: Result<&'a firewall::ClusterFirewall, Reported>,
     pub(super) tuning: Result<&'a ClusterTuning, Reported>,
@@ -162,15 +162,21 @@ fn read_node(
     let own_before_restart = table.list(&keys::BEFORE_RESTART);
     let own_after_restart = table.list(&keys::AFTER_RESTART);
     let is_member = without_etcd::is_member(table, shared.has_etcd);
+    let image_table = table.section(&keys::IMAGE);
+    let image_table = image_table.as_ref().map_err(|&reported| reported);
+    let machine = image_table.and_then(|own| shared.image?.machine_of(own));
+    let context = NetworkContext {
+        board: machine.ok().map(|machine| machine.board),
+        ..shared.context
+    };
     let network = table
         .section(&keys::NETWORK)
-        .and_then(|own| network::read_node(&own, shared.network, shared.context));
+        .and_then(|own| network::read_node(&own, shared.network, context));
     let firewall = table
         .section(&keys::FIREWALL)
         .and_then(|own| firewall::read_node(&own, shared.firewall));
     let identity = claims.identity();
-    let image_table = table.section(&keys::IMAGE);
-    let image_table = image_table.as_ref().map_err(|&reported| reported);
+
     let image = image_table.and_then(|own| image::read_node(own, shared.image));
     let etcd_table = table.section(&keys::ETCD);
     let etcd = etcd_table
@@ -178,7 +184,13 @@ fn read_node(
         .map_err(|&reported| reported)
         .and_then(|own| {
             let written = etcd::EtcdKeys::of(own);
-            written.over(own, shared.etcd?).settle(own, shared.arch)
+            let arch = machine.ok().map(|machine| machine.arch);
+            let has_armhf_member = shared
+                .image
+                .is_ok_and(|image| image.machines.has_armhf_member());
+            written
+                .over(own, shared.etcd?)
+                .settle(own, arch, has_armhf_member)
         });
     // Skip tuning for non-members, since the inherited values may not be valid for them.
     let has_tuning = !matches!(is_member, Ok(false));
@@ -189,7 +201,7 @@ fn read_node(
     let pki = table
         .section(&keys::PKI)
         .and_then(|own| pki::read_node(&own, shared.pki, is_member, shared.has_etcd));
-    let system = shared.system.node(table, image_table);
+    let system = shared.system.node(table, image_table, machine);
     let gateway = network
         .as_ref()
         .ok()
@@ -249,6 +261,7 @@ fn read_node(
             address,
             subnet: subnet.unwrap_or_else(|| address.into()),
             image: image?,
+            other_machine: (machine? != shared.image?.image.machine).then_some(machine?),
             network,
             firewall: firewall?,
             part: match tuning {

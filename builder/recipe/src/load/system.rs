@@ -12,15 +12,15 @@ use crate::checker::{Reported, Table};
 use crate::keys as all;
 use crate::keys::node as keys;
 use crate::resolved::{
-    Access, Account, BaseSpec, Board, Directory, Group, KernelSettings, Repository, Ssh, System,
-    UnitChange, UserFile,
+    Access, Account, BaseSpec, Board, Directory, Group, KernelSettings, Machine, Repository, Ssh,
+    System, UnitChange, UserFile,
 };
 use crate::values::{ConfigLine, Vars};
 
 /// Settings that all nodes inherit. Invalid ones are `Err`.
 pub(super) struct ClusterSystem {
     repositories: Result<Vec<Repository>, Reported>,
-    base: Result<(BaseSpec, Board), Reported>,
+    base: Result<BaseSpec, Reported>,
     config_txt: Result<Vec<ConfigLine>, Reported>,
     kernel: Result<KernelSettings, Reported>,
     accounts: Result<Vec<Account>, Reported>,
@@ -42,16 +42,19 @@ impl ClusterSystem {
         let repositories = repositories.and_then(|tables| repositories::read(&tables));
         let about = root.sections(&all::PACKAGE);
         let base = image.and_then(|(table, cluster)| {
-            let board = cluster.image.board;
+            let board = cluster.machines.prefer_board(Board::Vm).value;
             let about = base::PackageSections {
                 sections: &about?,
                 repositories: inherited(&repositories)?,
             };
-            let base = base::read(table, about, board, &cluster.packages)?;
-            Ok((base, board))
+            base::read(table, about, board, &cluster.packages)
         });
-        let config_txt =
-            image.and_then(|(table, cluster)| config_txt::read(table, cluster.image.board));
+        let config_txt = image.and_then(|(table, cluster)| {
+            config_txt::read(
+                table,
+                cluster.machines.prefer_board(Board::RaspberryPi).value,
+            )
+        });
         let known = selection::node_names(root);
         let accounts = root.sections(&all::USER);
         let accounts = accounts.and_then(|tables| accounts::read(&tables));
@@ -100,21 +103,25 @@ impl ClusterSystem {
         &self,
         table: &Table<'_>,
         image: Result<&Table<'_>, Reported>,
+        machine: Result<Machine, Reported>,
     ) -> Result<(System, Access), Reported> {
         let packages = table
             .list(&keys::PACKAGES)
             .and_then(|packages| check_packages(table, &keys::PACKAGES, &packages));
         let about = table.sections(&keys::PACKAGE);
-        let base = inherited(&self.base).and_then(|(cluster, board)| {
+        let base = inherited(&self.base).and_then(|cluster| {
             let about = base::PackageSections {
                 sections: &about?,
                 repositories: self.repositories()?,
             };
-            base::read_node(image?, about, *board, packages?, cluster)
+            base::read_node(image?, about, machine?.board, packages?, cluster)
         });
-        let config_txt = inherited(&self.base)
-            .and_then(|(_, board)| config_txt::read(image?, *board))
-            .and_then(|own| own.map_or_else(|| self.config_txt.clone(), Ok));
+        let config_txt =
+            machine.and_then(|machine| match config_txt::read(image?, machine.board)? {
+                Some(own) => Ok(own),
+                None if machine.is_raspberry_pi() => self.config_txt.clone(),
+                None => Ok(Vec::new()),
+            });
         let kernel = table
             .section(&keys::KERNEL)
             .and_then(|own| kernel::read_node(&own, inherited(&self.kernel)));

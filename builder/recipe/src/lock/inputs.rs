@@ -1,7 +1,10 @@
 //! The part of a recipe that its lock depends on.
 
 use crate::lock::former_defaults::{FORMER, Relock, SETTINGS, SRV_KEY, Setting, recorded};
-use crate::resolved::{BaseSpec, Board, Edition, EtcdSource, Firmware, Recipe, RunMode, Suite};
+use crate::lock::machines;
+use crate::resolved::{
+    BaseSpec, Board, Edition, EtcdSource, Firmware, Machine, Recipe, RunMode, Suite,
+};
 use imgbuild_base::{Digest, Hasher, credentials};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -54,14 +57,23 @@ impl LockInputs {
         Board::ALL.into_iter().find(|known| known.as_str() == board)
     }
 
+    /// Returns the machine of `[image]`.
+    pub fn machine(&self) -> Option<Machine> {
+        Some(Machine {
+            board: self.board()?,
+            arch: self.get("image.arch")?.parse().ok()?,
+        })
+    }
+
     /// Extracts the lock inputs from a recipe.
     pub fn of(recipe: &Recipe) -> Self {
-        let image = &recipe.image;
+        let (image, all) = (&recipe.image, recipe.all_nodes());
+        let Machine { board, arch } = image.machine;
         let words = |words: Vec<&str>| words.join(" ");
         let ssh = if recipe.any_ssh() { "yes" } else { "no" };
         let mut inputs: BTreeMap<String, String> = [
-            ("image.board", image.board.as_str().to_owned()),
-            ("image.arch", image.arch.debian().to_owned()),
+            ("image.board", board.as_str().to_owned()),
+            ("image.arch", arch.debian().to_owned()),
             (Suite::KEY, image.suite.as_str().to_owned()),
             (
                 "image.components",
@@ -77,16 +89,16 @@ impl LockInputs {
         .map(|(key, value)| (key.to_owned(), value))
         .collect();
         let modules = image.kernel_modules.as_str().to_owned();
-        inputs.extend(recorded("image.kernel_modules", modules, image.board));
+        inputs.extend(recorded("image.kernel_modules", modules, board));
         let edition = if recipe.cluster.edition.is_first() {
             "1"
         } else {
             "2"
         };
-        inputs.extend(recorded(Edition::KEY, edition.to_owned(), image.board));
+        inputs.extend(recorded(Edition::KEY, edition.to_owned(), board));
         for setting in &SETTINGS {
             let default = recipe.defaults.get(setting.key);
-            if let Some(default) = default.filter(|it| *it != (setting.former)(image.board)) {
+            if let Some(default) = default.filter(|it| *it != (setting.former)(board)) {
                 inputs.insert(setting.key.to_owned(), default.clone());
             }
         }
@@ -94,12 +106,12 @@ impl LockInputs {
             inputs.remove(SRV_KEY);
         }
         // Rarely used settings are recorded only when enabled.
-        if recipe.any_login() {
+        if all.any_login() {
             inputs.insert("access.login".to_owned(), "yes".to_owned());
         }
         let mut shared = None;
         for node in &recipe.nodes {
-            let Self(base) = Self::of_base(&node.system.base, image.board);
+            let Self(base) = Self::of_base(&node.system.base, board);
             match &shared {
                 None => {
                     inputs.extend(base.clone());
@@ -144,14 +156,14 @@ impl LockInputs {
                 }
             }
         }
-        if recipe.any_static_pod() {
+        if all.any_static_pod() {
             let run = RunMode::StaticPod.as_str().to_owned();
             inputs.insert("etcd.run".to_owned(), run);
         }
         // Record these only when enabled, so that locks that predate them stay valid.
         let wishes = [
-            ("network.wifi", recipe.has_wifi()),
-            ("firewall.enabled", recipe.has_firewall()),
+            ("network.wifi", all.has_wifi()),
+            ("firewall.enabled", all.has_firewall()),
             ("updates.url", recipe.updates.is_some()),
             ("snapshots.url", recipe.has_upload()),
         ];
@@ -182,14 +194,15 @@ impl LockInputs {
         if image.secure_boot.is_own() {
             inputs.insert("image.secure_boot".to_owned(), "own".to_owned());
         }
-        let encrypt = recipe.max_encryption();
+        let encrypt = all.max_encryption();
         if encrypt.is_on() {
             inputs.insert("image.encrypt".to_owned(), encrypt.as_str().to_owned());
         }
-        if recipe.any_bios() {
+        if all.any_bios() {
             let firmware = Firmware::Hybrid.as_str().to_owned();
             inputs.insert("image.firmware".to_owned(), firmware);
         }
+        inputs.extend(machines::inputs(recipe));
         Self(inputs).without_credentials()
     }
 

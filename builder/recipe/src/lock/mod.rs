@@ -3,4 +3,5 @@
 pub(crate) mod defaults;
 pub(crate) mod former_defaults;
 pub(crate) mod inputs;
+mod machines;
 pub(crate) mod validity;

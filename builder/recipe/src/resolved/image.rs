@@ -1,22 +1,24 @@
 //! Image settings.
 
 use super::hardware::{CpuVendor, Hardware};
+use super::machine::{Board, Machine};
 use super::protection::{Encryption, SecureBoot};
 use crate::values::{MirrorUrl, PackageName, ValueError, wrong};
-use imgbuild_base::{Arch, ByteSize};
+use imgbuild_base::ByteSize;
 use serde::Serialize;
+use std::collections::BTreeMap;
 use std::fmt;
-use std::str::FromStr;
 
 /// Image settings common to all nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ImageSpec {
-    pub board: Board,
-    /// Always an architecture that the board supports.
-    pub arch: Arch,
+    /// The machine of nodes that do not set their own. At least one node has it.
+    #[serde(flatten)]
+    pub machine: Machine,
+    /// Applies only to the board `vm`.
     #[serde(skip_serializing_if = "Hardware::is_virtual")]
     pub hardware: Hardware,
-    /// Sorted and deduplicated. Empty except for physical amd64 machines.
+    /// Sorted and deduplicated. Applies only to physical amd64 machines.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub microcode: Vec<CpuVendor>,
     #[serde(skip_serializing_if = "SecureBoot::is_debian")]
@@ -24,6 +26,9 @@ pub struct ImageSpec {
     pub suite: Suite,
     /// Archive components, sorted and deduplicated. Always includes `main`.
     pub components: Vec<ArchiveComponent>,
+    /// Those of each other machine.
+    #[serde(skip)]
+    pub(crate) other_components: BTreeMap<Machine, Vec<ArchiveComponent>>,
     /// Mirrors to try first, in order.
     pub mirrors: Vec<MirrorUrl>,
     /// Additional Debian packages, sorted and deduplicated.
@@ -34,6 +39,26 @@ pub struct ImageSpec {
     pub zstd_level: u8,
     /// Output formats for each node, sorted and deduplicated. Never empty.
     pub formats: Vec<Format>,
+}
+
+impl ImageSpec {
+    pub fn is_physical(&self, machine: Machine) -> bool {
+        self.hardware.is_physical() && machine.board == Board::Vm
+    }
+
+    pub fn microcode_of(&self, machine: Machine) -> &[CpuVendor] {
+        if machine == Machine::PC {
+            &self.microcode
+        } else {
+            &[]
+        }
+    }
+
+    pub fn components_of(&self, machine: Machine) -> &[ArchiveComponent] {
+        self.other_components
+            .get(&machine)
+            .unwrap_or(&self.components)
+    }
 }
 
 /// The set of kernel modules included in images.
@@ -65,6 +90,8 @@ impl ModuleSet {
 /// Per-node image settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 pub struct NodeImage {
+    #[serde(skip)]
+    pub machine: Machine,
     /// The boot firmware. Always supported by the board and architecture.
     #[serde(skip_serializing_if = "Firmware::is_usual")]
     pub firmware: Firmware,
@@ -212,8 +239,8 @@ impl Format {
         }
     }
 
-    /// Whether the format supports this board and architecture.
-    pub fn is_for(self, board: Board, arch: Arch) -> bool {
+    pub fn is_for(self, machine: Machine) -> bool {
+        let board = machine.board;
         match self {
             Self::Img | Self::ImgZst | Self::ImgXz | Self::Layers | Self::Overlay => true,
             Self::Qcow2 | Self::Qcow2Thin | Self::Vmdk | Self::Vhd | Self::Vhdx => {
@@ -221,7 +248,7 @@ impl Format {
             }
             Self::Libvirt | Self::Gcp | Self::VagrantLibvirt | Self::Iso => board == Board::Vm,
             // The appliance describes a PC.
-            Self::Ova => board == Board::Vm && arch == Arch::Amd64,
+            Self::Ova => machine == Machine::PC,
             Self::OsList => board == Board::RaspberryPi,
         }
     }
@@ -246,85 +273,6 @@ impl std::str::FromStr for Format {
             .into_iter()
             .find(|format| format.as_str() == text)
             .ok_or_else(|| wrong(text, "a format"))
-    }
-}
-
-/// A kind of machine.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Board {
-    /// A virtual machine, PC or server with a GPT disk: amd64, arm64.
-    Vm,
-    /// A Raspberry Pi with an MBR card: armhf (Pi 2, 3, Zero 2 W), arm64 (Pi 3, 4, Zero 2 W,
-    /// CM4).
-    RaspberryPi,
-}
-
-impl Board {
-    pub const ALL: [Self; 2] = [Self::Vm, Self::RaspberryPi];
-
-    /// Returns the name used in recipes.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Vm => "vm",
-            Self::RaspberryPi => "raspberry-pi",
-        }
-    }
-
-    /// Returns the supported architectures, default first.
-    pub const fn archs(self) -> &'static [Arch] {
-        match self {
-            Self::Vm => &[Arch::Amd64, Arch::Arm64],
-            Self::RaspberryPi => &[Arch::Arm64, Arch::Armhf],
-        }
-    }
-}
-
-impl FromStr for Board {
-    type Err = ValueError;
-
-    fn from_str(text: &str) -> Result<Self, ValueError> {
-        Self::ALL
-            .into_iter()
-            .find(|board| board.as_str() == text)
-            .ok_or_else(|| wrong(text, "a board: expected vm or raspberry-pi"))
-    }
-}
-
-impl Board {
-    /// Returns a hint for an unsupported board name, including the models that it covers.
-    pub fn instead_of(text: &str) -> Option<String> {
-        let letters = text.to_ascii_lowercase().replace(['-', '_', ' ', '.'], "");
-        let is = |words: &[&str]| words.iter().any(|word| letters.contains(word));
-        // Debian 13's Linux 6.12 has no drivers for the Pi 5's I/O chip, but the backports kernel
-        // does. The Pi 1 and Pi Zero are ARMv6, which Debian's armhf does not support.
-        let message = match letters.trim_end_matches('b') {
-            "pi5" | "rpi5" | "raspberrypi5" | "cm5" => {
-                "a Raspberry Pi 5 needs a newer kernel than the default: start from the output of \
-                 `imgbuild show pi5-3node`, with board = \"raspberry-pi\""
-            }
-            "pi1" | "rpi1" | "raspberrypi1" | "pi0" | "pizero" | "rpizero" | "raspberrypizero" => {
-                "Debian's armhf does not support the ARMv6 CPU of a Raspberry Pi 1 or Zero; \
-                 raspberry-pi is for the Pi 2, 3, 4, Zero 2 W and CM4"
-            }
-            _ if is(&["rpi", "raspberry", "raspi"]) || letters.starts_with("pi") => {
-                "did you mean \"raspberry-pi\"?"
-            }
-            _ if is(&["pc", "physical", "metal", "server", "nuc"]) => {
-                "PCs and servers use the board \"vm\" with the hardware \"physical\""
-            }
-            _ if is(&["qemu", "kvm", "virt", "vmware", "cloud", "x86", "amd64"]) => {
-                "did you mean \"vm\"?"
-            }
-            _ => return None,
-        };
-        Some(message.to_owned())
-    }
-}
-
-impl fmt::Display for Board {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.as_str())
     }
 }
 

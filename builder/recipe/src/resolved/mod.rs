@@ -13,8 +13,10 @@ mod edition;
 mod etcd;
 mod file;
 mod firewall;
+mod group;
 mod hardware;
 mod image;
+mod machine;
 mod modules;
 mod network;
 mod node;
@@ -49,11 +51,13 @@ pub use etcd::{
 };
 pub use file::{AdminFile, ContentSource, FileContent, FileReaders, UserFile};
 pub use firewall::{Firewall, FirewallRule};
+pub use group::NodeGroup;
 pub use hardware::{CpuVendor, Hardware};
 pub use image::{
-    ArchiveComponent, Board, DiskSize, Firmware, Format, ImageSpec, ModuleSet, NodeImage, Suite,
+    ArchiveComponent, DiskSize, Firmware, Format, ImageSpec, ModuleSet, NodeImage, Suite,
 };
 pub use imgbuild_base::KeyKind;
+pub use machine::{Board, Machine};
 pub use network::{
     Addressing, Extra, ExtraAddressing, Interface, Neighbours, Network, PassphraseSource, Route,
     Wifi, WifiSecurity,
@@ -81,7 +85,7 @@ pub use updates::{RestartHook, UpdateSettings};
 pub use warning::{Warning, majority};
 
 use crate::values::{ClusterToken, KeyGlob, Vars};
-use imgbuild_base::ClusterName;
+use imgbuild_base::{Arch, ClusterName};
 use ipnet::IpNet;
 use serde::{Serialize, Serializer};
 use std::collections::BTreeMap;
@@ -153,9 +157,40 @@ impl Recipe {
         self.secrets.iter().find(|secret| secret.name.matches(name))
     }
 
+    /// Returns the distinct machines, starting with that of `[image]`.
+    pub fn machines(&self) -> Vec<Machine> {
+        let of_nodes = self.nodes.iter().map(Node::machine);
+        group::distinct(std::iter::once(self.image.machine).chain(of_nodes))
+    }
+
+    /// Returns the distinct architectures, starting with that of `[image]`.
+    pub fn archs(&self) -> Vec<Arch> {
+        group::distinct(self.machines().into_iter().map(|machine| machine.arch))
+    }
+
+    pub fn all_nodes(&self) -> NodeGroup<'_> {
+        self.select_nodes(|_| true)
+    }
+
+    pub fn nodes_on(&self, machine: Machine) -> NodeGroup<'_> {
+        self.select_nodes(|node| node.machine() == machine)
+    }
+
+    pub fn nodes_with_arch(&self, arch: Arch) -> NodeGroup<'_> {
+        self.select_nodes(|node| node.machine().arch == arch)
+    }
+
+    fn select_nodes(&self, is_wanted: impl Fn(&Node) -> bool) -> NodeGroup<'_> {
+        NodeGroup {
+            nodes: self.nodes.iter().filter(|node| is_wanted(node)).collect(),
+            modules: self.image.kernel_modules,
+            edition: self.cluster.edition,
+        }
+    }
+
     /// Whether any node is on a wireless network.
     pub fn has_wifi(&self) -> bool {
-        self.nodes.iter().any(|node| node.network.wifi.is_some())
+        self.all_nodes().has_wifi()
     }
 
     /// Whether nodes copy their snapshots to object storage.
@@ -164,66 +199,14 @@ impl Recipe {
         snapshots.any(|snapshots| snapshots.upload.is_some())
     }
 
-    /// Whether any node has a firewall.
-    pub fn has_firewall(&self) -> bool {
-        self.nodes.iter().any(|node| node.firewall.is_some())
-    }
-
     /// Whether any node has an ssh server.
     pub fn any_ssh(&self) -> bool {
-        self.nodes.iter().any(|node| node.access.ssh.is_some())
-    }
-
-    /// Whether any node has a password login on its console.
-    pub fn any_login(&self) -> bool {
-        let asks = |node: &Node| matches!(node.access.console, ConsoleAccess::Login { .. });
-        self.nodes.iter().any(asks)
-    }
-
-    /// Whether any node runs etcd in a container.
-    pub fn any_static_pod(&self) -> bool {
-        self.members()
-            .any(|node| node.etcd.run == RunMode::StaticPod)
-    }
-
-    /// Whether any node supports booting from a PC BIOS.
-    pub fn any_bios(&self) -> bool {
-        let hybrid = |node: &Node| node.image.firmware == Firmware::Hybrid;
-        self.nodes.iter().any(hybrid)
-    }
-
-    /// Returns the encryption mode in use that needs the most packages.
-    pub fn max_encryption(&self) -> Encryption {
-        self.nodes
-            .iter()
-            .map(|node| node.image.encrypt)
-            .max()
-            .unwrap_or_default()
-    }
-
-    /// Whether the images include all kernel modules that a server might need.
-    pub fn has_all_modules(&self) -> bool {
-        self.has_all_modules_in(self.cluster.edition)
-    }
-
-    pub(crate) fn has_all_modules_in(&self, edition: Edition) -> bool {
-        let may_need = |node: &Node| node.system.may_need_modules(edition);
-        match self.image.kernel_modules {
-            ModuleSet::All => true,
-            ModuleSet::Needed => false,
-            ModuleSet::Auto => self.nodes.iter().any(may_need),
-        }
+        self.all_nodes().any_ssh()
     }
 
     /// Returns the distinct etcd sources, in node order.
     pub fn etcd_sources(&self) -> Vec<EtcdSource> {
-        let mut sources = Vec::new();
-        for (source, _) in self.nodes.iter().filter_map(Node::programs) {
-            if !sources.contains(&source) {
-                sources.push(source);
-            }
-        }
-        sources
+        self.all_nodes().etcd_sources()
     }
 
     /// Returns the access granted to a client certificate with this common name.
@@ -248,24 +231,12 @@ impl Recipe {
 
     /// Returns the distinct downloads, programs and container images, in node order.
     pub fn artifacts(&self) -> Vec<&Artifact> {
-        let mut artifacts = Vec::new();
-        for artifact in self.nodes.iter().flat_map(|node| &node.system.artifacts) {
-            if !artifacts.contains(&artifact) {
-                artifacts.push(artifact);
-            }
-        }
-        artifacts
+        self.all_nodes().artifacts()
     }
 
     /// Returns the distinct base layers, in node order.
     pub fn bases(&self) -> Vec<&BaseSpec> {
-        let mut bases: Vec<&BaseSpec> = Vec::new();
-        for node in &self.nodes {
-            if !bases.contains(&&node.system.base) {
-                bases.push(&node.system.base);
-            }
-        }
-        bases
+        self.all_nodes().bases()
     }
 }
 

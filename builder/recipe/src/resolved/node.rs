@@ -4,6 +4,7 @@ use super::access::Access;
 use super::etcd::{Advertised, Etcd, EtcdSource, Tuning};
 use super::firewall::Firewall;
 use super::image::NodeImage;
+use super::machine::Machine;
 use super::network::Network;
 use super::part::{ClusterRole, MemberSettings};
 use super::pki::{FilePair, NodePki, PkiLayout};
@@ -25,6 +26,9 @@ pub struct Node {
     /// The network of `address`. It is the cluster's subnet if the recipe has one.
     pub subnet: IpNet,
     pub image: NodeImage,
+    /// Only for serialisation, which omits the machine of `[image]` as earlier versions did.
+    #[serde(rename = "machine", skip_serializing_if = "Option::is_none")]
+    pub(crate) other_machine: Option<Machine>,
     pub network: Network,
     /// If `None`, all hosts can reach the node's ports.
     pub firewall: Option<Firewall>,
@@ -49,6 +53,10 @@ pub struct Node {
 }
 
 impl Node {
+    pub const fn machine(&self) -> Machine {
+        self.image.machine
+    }
+
     /// Returns the member name, followed by the host name if it differs.
     pub fn names(&self) -> impl Iterator<Item = &HostName> {
         let own = Some(&self.hostname).filter(|hostname| *hostname != self.name.host());

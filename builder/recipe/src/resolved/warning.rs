@@ -343,6 +343,11 @@ pub enum Warning {
          wpa_supplicant lacks; let the access point accept WPA2 as well, and set security = \"wpa2\""
     )]
     Wpa3 { node: NodeName },
+    #[error(
+        "{one} and {other} run PostgreSQL on different architectures: a standby may silently return \
+         wrong results, so replicate only between nodes of one architecture"
+    )]
+    MixedPostgres { one: NodeName, other: NodeName },
     #[error("{node}: the quota of {quota} is above 8 GiB, the maximum that etcd recommends")]
     LargeQuota { node: NodeName, quota: ByteSize },
 }

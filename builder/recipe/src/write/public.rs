@@ -7,10 +7,10 @@
 use crate::keys::RECIPE;
 use crate::language::{Section, Shape};
 use crate::print::{KeyLocations, dotted, print};
-use crate::resolved::{ModuleSet, Recipe};
+use crate::resolved::{ArtifactSource, ModuleSet, NodeGroup, Recipe};
 use crate::values::UrlWord;
 use imgbuild_base::credentials;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv6Addr;
 use toml::{Table, Value, toml};
 
@@ -99,9 +99,20 @@ pub fn is_public_recipe(text: &str) -> bool {
 /// [`LoadedRecipe::text`](crate::LoadedRecipe::text) of `recipe`.
 pub fn public_recipe(text: &str, recipe: &Recipe) -> Result<String, toml::de::Error> {
     let mut document = public_keys(&text.parse()?, &RECIPE, "");
-    add_modules(&mut document, recipe);
     add_placeholders(&mut document, recipe);
-    add_public_files(&mut document, recipe);
+    let machines = recipe.machines();
+    for &machine in &machines {
+        let group = recipe.nodes_on(machine);
+        if machines.len() == 1 {
+            add_features(&mut document, recipe, &group);
+        } else {
+            let nodes = sections(&mut document, "node").zip(&recipe.nodes);
+            for (table, _) in nodes.filter(|(_, node)| node.machine() == machine) {
+                add_features(table, recipe, &group);
+            }
+        }
+        add_public_files(&mut document, recipe, &group);
+    }
     remove_tokens(&mut document, recipe);
     let body = credentials::without_login(&print(&document, recipe, &KeyLocations::new()));
     Ok(format!("{MARKER}{EXPLANATION}\n{body}"))
@@ -144,20 +155,58 @@ fn remove_tokens(table: &mut Table, recipe: &Recipe) {
     for node in sections(table, "node") {
         remove_tokens(node, recipe);
     }
-    for section in sections(table, "download") {
-        let text = |key: &str| section.get(key).and_then(Value::as_str);
-        let download = recipe.downloads().find(|download| {
-            text("url") == Some(download.written_url.as_str())
-                && text("version") == download.version.as_ref().map(UrlWord::as_str)
-        });
-        // A section that no node uses is not resolved.
-        let url = download.map(|it| it.url.as_str()).or(text("url"));
-        let url = url.unwrap_or_default();
-        let public = credentials::remove(url);
-        if public != credentials::without_login(url) {
-            section.insert("url".to_owned(), public.into());
+    if let Some(Value::Array(all)) = table.get_mut("download") {
+        let tables = all.iter().filter_map(Value::as_table);
+        *all = tables
+            .flat_map(|section| remove_token(section, recipe))
+            .map(Value::Table)
+            .collect();
+    }
+}
+
+/// Returns several sections if the URL has a token and depends on the architecture.
+fn remove_token(section: &Table, recipe: &Recipe) -> Vec<Table> {
+    let text = |key: &str| section.get(key).and_then(Value::as_str);
+    let selected = section.get("nodes").and_then(Value::as_array);
+    let mut users: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for node in &recipe.nodes {
+        let name = node.name.as_str();
+        let url = node
+            .system
+            .artifacts
+            .iter()
+            .find_map(|artifact| match &artifact.source {
+                ArtifactSource::Download(download)
+                    if text("url") == Some(download.written_url.as_str())
+                        && text("version") == download.version.as_ref().map(UrlWord::as_str) =>
+                {
+                    Some(download.url.as_str())
+                }
+                _ => None,
+            });
+        if let Some(url) = url.filter(|_| selected.is_none_or(|names| names.contains(&name.into())))
+        {
+            users.entry(url).or_default().push(name);
         }
     }
+    // A section that no node uses is not resolved.
+    if users.is_empty() {
+        users.insert(text("url").unwrap_or_default(), Vec::new());
+    }
+    if users
+        .keys()
+        .all(|url| credentials::remove(url) == credentials::without_login(url))
+    {
+        return vec![section.clone()];
+    }
+    let is_split = users.len() > 1;
+    let public = |(url, nodes): (&str, Vec<&str>)| {
+        let mut section = section.clone();
+        section.insert("url".to_owned(), credentials::remove(url).into());
+        section.extend(is_split.then(|| ("nodes".to_owned(), nodes.into())));
+        section
+    };
+    users.into_iter().map(public).collect()
 }
 
 fn sections<'t>(table: &'t mut Table, name: &str) -> impl Iterator<Item = &'t mut Table> + use<'t> {
@@ -165,10 +214,10 @@ fn sections<'t>(table: &'t mut Table, name: &str) -> impl Iterator<Item = &'t mu
     all.into_iter().flatten().filter_map(Value::as_table_mut)
 }
 
-/// Adds the kernel modules of all nodes, including those implied by bonds and bridges, since the
+/// Adds the kernel modules of all nodes in `group`, including those implied by bonds and bridges, since the
 /// shared layer contains them all.
-fn add_modules(document: &mut Table, recipe: &Recipe) {
-    let modules: BTreeSet<&str> = recipe
+fn add_modules(document: &mut Table, group: &NodeGroup<'_>) {
+    let modules: BTreeSet<&str> = group
         .nodes
         .iter()
         .flat_map(|node| &node.system.kernel.modules)
@@ -188,22 +237,38 @@ fn add_placeholders(document: &mut Table, recipe: &Recipe) {
         node.insert("address".to_owned(), address.into());
     }
 
+    merge(document, toml! { network.subnet = "2001:db8::/64" });
+    if recipe.updates.is_some() {
+        merge(
+            document,
+            toml! { updates.url = "https://placeholder.invalid" },
+        );
+    }
+    if recipe.has_upload() {
+        let placeholder = toml! {
+            [snapshots]
+            every = "daily"
+            url = "https://placeholder.invalid/bucket"
+            credentials = "placeholder"
+        };
+        merge(document, placeholder);
+    }
+}
+
+/// Adds placeholders for the packages and modules of `group`, to the recipe or to a `[[node]]`.
+fn add_features(document: &mut Table, recipe: &Recipe, group: &NodeGroup<'_>) {
+    add_modules(document, group);
     let no_password = format!("$6$placeholder${}", ".".repeat(86));
-    let has_own_files = recipe
+    let has_own_files = group
         .nodes
         .iter()
         .any(|node| !node.system.files.is_empty() || !node.system.units.is_empty());
-    let file = placeholder_path(recipe, "placeholder");
+    let file = placeholder_path(recipe, group, "placeholder");
     let placeholders = [
-        (true, toml! { network.subnet = "2001:db8::/64" }),
-        (recipe.any_ssh(), toml! { access.deploy = true }),
-        (recipe.has_firewall(), toml! { firewall.enabled = true }),
+        (group.any_ssh(), toml! { access.deploy = true }),
+        (group.has_firewall(), toml! { firewall.enabled = true }),
         (
-            recipe.updates.is_some(),
-            toml! { updates.url = "https://placeholder.invalid" },
-        ),
-        (
-            recipe.any_login(),
+            group.any_login(),
             toml! {
                 [access]
                 console = "login"
@@ -211,21 +276,12 @@ fn add_placeholders(document: &mut Table, recipe: &Recipe) {
             },
         ),
         (
-            recipe.has_wifi(),
+            group.has_wifi(),
             toml! {
                 [network.wifi]
                 country = "US"
                 ssid = "placeholder"
                 passphrase_env = "PLACEHOLDER"
-            },
-        ),
-        (
-            recipe.has_upload(),
-            toml! {
-                [snapshots]
-                every = "daily"
-                url = "https://placeholder.invalid/bucket"
-                credentials = "placeholder"
             },
         ),
         // With `kernel_modules = "auto"`, files and units can select all modules.
@@ -247,12 +303,13 @@ fn add_placeholders(document: &mut Table, recipe: &Recipe) {
 
 /// Adds a placeholder that gives nodes a layer of public files. Their sections are left out, since
 /// they may refer to private settings.
-fn add_public_files(document: &mut Table, recipe: &Recipe) {
-    let nodes = recipe.nodes.iter().filter(|node| node.system.has_public());
+fn add_public_files(document: &mut Table, recipe: &Recipe, group: &NodeGroup<'_>) {
+    let nodes = group.nodes.iter().filter(|node| node.system.has_public());
     let nodes: Vec<&str> = nodes.map(|node| node.name.as_str()).collect();
-    let files = document.get_mut("file").and_then(Value::as_array_mut);
-    if let Some(files) = files.filter(|_| !nodes.is_empty()) {
-        let path = placeholder_path(recipe, "public-placeholder");
+    if !nodes.is_empty()
+        && let Value::Array(files) = document.entry("file").or_insert(Value::Array(Vec::new()))
+    {
+        let path = placeholder_path(recipe, group, "public-placeholder");
         files.push(Value::Table(toml! {
             path = path
             content = ""
@@ -262,9 +319,9 @@ fn add_public_files(document: &mut Table, recipe: &Recipe) {
     }
 }
 
-/// Returns the path for a file that selects all kernel modules only if the recipe has them.
-fn placeholder_path(recipe: &Recipe, name: &str) -> String {
-    if recipe.image.kernel_modules == ModuleSet::Auto && !recipe.has_all_modules() {
+/// Returns the path for a file that selects all kernel modules only if `group` has them.
+fn placeholder_path(recipe: &Recipe, group: &NodeGroup<'_>, name: &str) -> String {
+    if recipe.image.kernel_modules == ModuleSet::Auto && !group.has_all_modules() {
         format!("/etc/motd.d/{name}")
     } else {
         format!("/etc/{name}")

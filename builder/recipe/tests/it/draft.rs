@@ -211,7 +211,7 @@ proptest! {
         }
         let recipe = read(&draft.text());
         prop_assert_eq!(recipe.cluster.name, draft.name);
-        prop_assert_eq!(recipe.image.arch, arch);
+        prop_assert_eq!(recipe.image.machine.arch, arch);
         let nodes: Vec<DraftNode> = recipe
             .nodes
             .iter()

@@ -82,7 +82,7 @@ fn time_zone_is_set_through_tzdata() {
     );
     assert_eq!(answers(b), ["tzdata/Areas=Asia", "tzdata/Zones/Asia=Tokyo"]);
     // tzdata has no programs, so it does not pull in all kernel modules.
-    assert!(!recipe.has_all_modules());
+    assert!(!recipe.all_nodes().has_all_modules());
 }
 
 #[test]
@@ -216,8 +216,16 @@ fn harmless_files_do_not_select_all_modules() {
     ] {
         let text = format!("{GOOD}\n[[file]]\npath = '{path}'\ncontent = ''\n{keys}");
         let full = load(&text, "home.toml").unwrap();
-        assert_eq!(full.has_all_modules(), expected, "{path} {keys}");
+        assert_eq!(
+            full.all_nodes().has_all_modules(),
+            expected,
+            "{path} {keys}"
+        );
         let published = load(&public_recipe(&text, &full).unwrap(), "home.toml").unwrap();
-        assert_eq!(published.has_all_modules(), expected, "{path} {keys}");
+        assert_eq!(
+            published.all_nodes().has_all_modules(),
+            expected,
+            "{path} {keys}"
+        );
     }
 }

@@ -101,7 +101,10 @@ fn public_recipe_has_the_same_lock_inputs() {
         let reduced = load(&public(&full), "home.toml").unwrap();
         let full = load(&full, "home.toml").unwrap();
         assert_eq!(LockInputs::of(&reduced), LockInputs::of(&full));
-        assert_eq!(reduced.has_all_modules(), full.has_all_modules());
+        assert_eq!(
+            reduced.all_nodes().has_all_modules(),
+            full.all_nodes().has_all_modules()
+        );
     }
 }
 

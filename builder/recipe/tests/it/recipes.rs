@@ -49,7 +49,7 @@ fn lock_inputs_include_bios_support() {
 #[test]
 fn defaults_depend_on_the_machine() {
     let vm = smallest("board = \"vm\"", "");
-    assert_eq!(vm.image.arch, Arch::Amd64);
+    assert_eq!(vm.image.machine.arch, Arch::Amd64);
     assert_eq!(
         vm.nodes[0].image.size,
         DiskSize::AtLeast(ByteSize::mib(1024))

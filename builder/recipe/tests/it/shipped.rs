@@ -13,7 +13,7 @@ fn shipped(name: &str) -> Recipe {
 fn shipped_recipes_have_the_expected_settings() {
     let two = shipped("pi-2node");
     assert_eq!(
-        (two.image.board, two.image.arch),
+        (two.image.machine.board, two.image.machine.arch),
         (Board::RaspberryPi, Arch::Armhf)
     );
     assert_eq!(two.cluster.token.as_str(), "etcd-cluster-0");
@@ -51,7 +51,10 @@ fn shipped_recipes_have_the_expected_settings() {
         ("vm-1node-arm64", Board::Vm, Arch::Arm64, 1),
     ] {
         let recipe = shipped(name);
-        assert_eq!((recipe.image.board, recipe.image.arch), (board, arch));
+        assert_eq!(
+            (recipe.image.machine.board, recipe.image.machine.arch),
+            (board, arch)
+        );
         assert_eq!(recipe.nodes.len(), nodes);
         assert_eq!(recipe.cluster.name.as_str(), name);
         assert!(matches!(
@@ -81,14 +84,14 @@ fn shipped_virtual_machines_have_the_generic_kernel() {
     let mut seen = 0;
     for one in &builtin::ALL {
         let recipe = shipped(one.name);
-        if recipe.image.board != Board::Vm {
+        if recipe.image.machine.board != Board::Vm {
             continue;
         }
         for node in &recipe.nodes {
             let kernel = &node.system.base.kernel_package;
             assert_eq!(kernel.to_string(), "generic", "{}", one.name);
         }
-        let package = format!("\nname = \"linux-image-{}\"\n", recipe.image.arch);
+        let package = format!("\nname = \"linux-image-{}\"\n", recipe.image.machine.arch);
         assert!(one.lock.contains(&package), "{}", one.name);
         assert!(!one.lock.contains("-cloud-"), "{}", one.name);
         seen += 1;
@@ -131,7 +134,7 @@ fn walkthrough_recipes_have_the_expected_settings() {
     ] {
         let recipe = shipped(name);
         assert_eq!(
-            (recipe.image.board, recipe.image.arch),
+            (recipe.image.machine.board, recipe.image.machine.arch),
             (Board::Vm, Arch::Amd64)
         );
         let found: Vec<String> = recipe

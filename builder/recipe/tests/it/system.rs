@@ -106,7 +106,7 @@ fn nodes_inherit_and_override_system_settings() {
         (&b.access.console, &b.access.ssh),
         (&ConsoleAccess::Shell, &None)
     );
-    assert!(recipe.any_login() && recipe.any_ssh());
+    assert!(recipe.all_nodes().any_login() && recipe.any_ssh());
 
     let words = |list: &[_]| {
         list.iter()

@@ -318,6 +318,8 @@ fn documents() -> Vec<(&'static str, Vec<u8>)> {
         updates: Vec::new(),
         secure_boot: Vec::new(),
         images: vec![ImageRecord {
+            board: None,
+            arch: None,
             file: file("etcd-0.img.zst"),
             packing: Packing::Zstd,
             block_map: file("etcd-0.img.bmap"),

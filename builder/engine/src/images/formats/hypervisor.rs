@@ -6,7 +6,7 @@
 use super::target::{self, OutputFile};
 use crate::built::BuiltImage;
 use crate::images::assembly::Assembly;
-use crate::images::node_disk::{NodeDisk, hash_disks, read_disks};
+use crate::images::node_disk::{NodeDisk, fitting, hash_disks, read_disks};
 use crate::output::OutDir;
 use crate::project::request::Request;
 use imgbuild_base::event::Unit;
@@ -61,7 +61,7 @@ pub(super) fn vhd(
         Ok::<_, HypervisorFormatError>(vhd::write(disk, id, made, &mut file)?)
     };
     let mut images = each(assembly.request(), Format::Vhd, "1", disks, out, write)?;
-    for (image, one) in images.iter_mut().zip(disks) {
+    for (image, one) in images.iter_mut().zip(fitting(disks, Format::Vhd)) {
         let count = || Ok::<_, AnyError>(one.disk()?.image.content().get());
         image.content = out.content(&image.name, count)?;
     }
@@ -120,8 +120,8 @@ pub(super) fn ova(
     each(assembly.request(), Format::Ova, "2", disks, out, write)
 }
 
-/// Writes each disk with `write`, unless its file is up to date. `version` identifies the writer's
-/// output format.
+/// Writes each disk that `format` fits with `write`, unless its file is up to date. `version`
+/// identifies the writer's output format.
 pub(super) fn each<E>(
     request: &Request,
     format: Format,
@@ -133,6 +133,7 @@ pub(super) fn each<E>(
 where
     HypervisorFormatError: From<E>,
 {
+    let disks = fitting(disks, format);
     let targets: Vec<OutputFile<'_>> = disks
         .iter()
         .map(|one| OutputFile::of(request, out, format, one.node, one.key_of(format, version)))

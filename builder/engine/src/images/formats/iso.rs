@@ -12,7 +12,7 @@ use super::target::OutputFile;
 use crate::built::BuiltImage;
 use crate::images::assembly::Assembly;
 use crate::images::installer::{Installer, SCRIPTS, fault, path};
-use crate::images::node_disk::NodeDisk;
+use crate::images::node_disk::{NodeDisk, fitting};
 use crate::output::OutDir;
 use bytes::Bytes;
 use imgbuild_base::event::Unit;
@@ -39,8 +39,11 @@ pub(super) fn write(
     out: &mut OutDir,
 ) -> Result<Vec<BuiltImage>, AnyError> {
     let request = assembly.request();
-    let target = |disk| target(assembly, disk, out);
-    let targets: Vec<_> = disks.iter().map(target).collect();
+    let disks = fitting(disks, Format::Iso);
+    let targets: Vec<_> = disks
+        .iter()
+        .map(|disk| target(assembly, disk, out))
+        .collect();
     let missing = targets.iter().filter(|target| target.is_missing()).count();
     let task = request
         .events

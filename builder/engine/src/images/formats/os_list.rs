@@ -7,7 +7,7 @@
 use super::target::OutputFile;
 use crate::built::BuiltImage;
 use crate::images::assembly::Assembly;
-use crate::images::node_disk::{NodeDisk, read_disks};
+use crate::images::node_disk::{NodeDisk, fitting, read_disks};
 use crate::output::OutDir;
 use crate::project::formats;
 use imgbuild_base::{AnyError, Arch, Digest, Failure, Hasher, Tree, date};
@@ -73,20 +73,21 @@ pub(super) fn write(
     let request = assembly.request();
     let base = request.base_url.as_ref().ok_or_else(formats::no_base_url)?;
     let format = formats::for_os_list(&request.formats);
-    let images: Vec<&BuiltImage> = files
-        .iter()
-        .filter(|file| Some(file.format) == format)
-        .collect();
+    let disks = fitting(disks, Format::OsList);
+    let is_listed = |file: &&BuiltImage| {
+        Some(file.format) == format && disks.iter().any(|disk| file.is_of(&disk.node.name))
+    };
+    let images: Vec<&BuiltImage> = files.iter().filter(is_listed).collect();
     let mut key = Hasher::new();
     key.field(VERSION).field(base.as_str());
-    for (image, one) in images.iter().zip(disks) {
+    for (image, one) in images.iter().zip(&disks) {
         key.field(&image.name).field(one.key.as_bytes());
     }
     let target = OutputFile::new(out, Format::OsList, None, NAME.to_owned(), key.finish());
     if !target.is_missing() {
         return target.done(out, None);
     }
-    let read = read_disks(&disks.iter().collect::<Vec<_>>())?;
+    let read = read_disks(&disks)?;
     let raw: Vec<_> = read.iter().map(|disk| (&disk.image, disk.own)).collect();
     let (raw, head) = disk::digests(&raw, out.head());
     let recipe = &request.project.recipe;
@@ -96,11 +97,13 @@ pub(super) fn write(
         Some(None) => "etcd".to_owned(),
         None => recipe.cluster.name.to_string(),
     };
-    let boot = disks.first().map(|disk| disk.boot()).transpose()?;
-    let devices = boot.map_or_else(Vec::new, |boot| devices(recipe.image.arch, boot));
-    let items = images.iter().zip(disks).zip(raw).zip(&read);
+    let devices = disks
+        .iter()
+        .map(|disk| Ok(devices(disk.node.machine().arch, disk.boot()?)))
+        .collect::<Result<Vec<_>, AnyError>>()?;
+    let items = images.iter().zip(&disks).zip(raw).zip(&read).zip(&devices);
     let os_list = items
-        .map(|(((image, one), raw), disk)| OsListEntry {
+        .map(|((((image, one), raw), disk), devices)| OsListEntry {
             name: format!("{} of {}", one.node.name, recipe.cluster.name),
             description: format!("{} at {}", etcd(one.node), one.node.address),
             icon: ICON,
@@ -111,7 +114,7 @@ pub(super) fn write(
             image_download_sha256: image.sha256,
             release_date: &date,
             init_format: "none",
-            devices: &devices,
+            devices,
         })
         .collect();
     let mut text = serde_json::to_vec_pretty(&OsListFile { os_list })

@@ -40,6 +40,7 @@ pub(super) fn write(
     let bases: Vec<BackingDisk<'_>> = assembly
         .shared_disks()
         .iter()
+        .filter(|disk| Format::Qcow2Thin.is_for(disk.machine()))
         .map(|disk| base(disk))
         .collect::<Result<_, _>>()?;
     let task = request.events.start(

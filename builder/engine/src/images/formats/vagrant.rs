@@ -44,7 +44,7 @@ pub(super) fn write(
 
 /// Renders the Vagrantfile for a node's box.
 fn settings(recipe: &Recipe, node: &Node) -> String {
-    let (_, machine) = machine(recipe.image.arch);
+    let (_, machine) = machine(node.machine().arch);
     format!(
         r#"# {name} of the cluster {cluster}. Your own Vagrantfile comes on top of this one.
 
@@ -80,14 +80,14 @@ end
         name = node.name,
         cluster = recipe.cluster.name,
         network = network(recipe, node),
-        loader = loader(recipe, node),
+        loader = loader(node),
     )
 }
 
 /// Returns the lines that select UEFI firmware, or an empty string if the disk can also boot from a
 /// BIOS.
-fn loader(recipe: &Recipe, node: &Node) -> String {
-    let file = match (node.image.firmware, recipe.image.arch) {
+fn loader(node: &Node) -> String {
+    let file = match (node.image.firmware, node.machine().arch) {
         (Firmware::Hybrid, _) => return String::new(),
         (Firmware::Uefi, Arch::Amd64) => "/usr/share/ovmf/OVMF.fd",
         (Firmware::Uefi, _) => "/usr/share/qemu-efi-aarch64/QEMU_EFI.fd",

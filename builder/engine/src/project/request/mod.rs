@@ -134,7 +134,8 @@ impl Request {
             [] => &image.formats[..],
             given => given,
         };
-        let formats = formats::all(formats, image, options.base_url.as_ref())?;
+        let nodes: Vec<&Node> = wanted.iter().map(|&at| &project.recipe.nodes[at]).collect();
+        let formats = formats::all(formats, &project.recipe, &nodes, options.base_url.as_ref())?;
         formats::check_subnet(&formats, &project.recipe)?;
         let resources = Resources::of_lock(resources, &project.recipe, &lock, &events)?;
         own_packages::provide(&project, &lock, &resources)?;
@@ -281,24 +282,28 @@ impl Request {
             let mut skipped = bases.iter().flat_map(|base| &base.skipped_scripts);
             !problem.is_obsolete() && !skipped.any(|name| name.as_str() == problem.package)
         };
-        self.lock.debian.problems.iter().filter(is_open)
+        let problems = self
+            .lock
+            .machines()
+            .flat_map(|(_, debian)| &debian.problems);
+        BTreeSet::from_iter(problems).into_iter().filter(is_open)
     }
 
     /// Returns the units that the recipe's packages enable on at least one node.
     pub fn services(&self) -> impl Iterator<Item = &str> {
-        let nodes = &self.project.recipe.nodes;
         let is_off = |node: &Node, name: &str| {
             node.system.units.iter().any(|unit| {
                 let off = matches!(unit.action, UnitAction::Disable | UnitAction::Mask);
                 off && unit.name.as_str() == name
             })
         };
-        self.lock
-            .debian
-            .services
-            .iter()
-            .map(String::as_str)
-            .filter(move |name| nodes.iter().any(|node| !is_off(node, name)))
+        let enabled = self.project.recipe.nodes.iter().flat_map(|node| {
+            let services = self.lock.debian(node.machine()).services.iter();
+            services
+                .map(String::as_str)
+                .filter(move |name| !is_off(node, name))
+        });
+        BTreeSet::from_iter(enabled).into_iter()
     }
 
     pub fn nodes(&self) -> Vec<&Node> {

@@ -2,9 +2,8 @@
 
 use clap::builder::{PossibleValue, StringValueParser, TypedValueParser};
 use clap::{Arg, Command, Error};
-use imgbuild_base::Arch;
 use imgbuild_lab::{Profile, profile};
-use imgbuild_recipe::resolved::Board;
+use imgbuild_recipe::resolved::Machine;
 use std::ffi::OsStr;
 
 /// A machine kind, optionally for a specific node.
@@ -50,14 +49,23 @@ impl ImitatedMachine {
         }
     }
 
-    /// Returns the names of the machines that can boot images for this board and architecture.
-    pub(crate) fn fitting(board: Board, arch: Arch) -> Vec<&'static str> {
-        let fits = |machine: &Self| match machine {
+    /// Whether it can boot the images for `machine`.
+    pub(crate) fn fits(self, machine: Machine) -> bool {
+        match self {
             Self::Fast => true,
-            Self::Board => board == Board::RaspberryPi,
-            Self::Platform(profile) => board == Board::Vm && profile.hardware.board.arch() == arch,
-        };
-        Self::all().filter(fits).map(Self::name).collect()
+            Self::Board => machine.is_raspberry_pi(),
+            Self::Platform(profile) => {
+                !machine.is_raspberry_pi() && profile.hardware.board.arch() == machine.arch
+            }
+        }
+    }
+
+    /// Returns the names of those that can boot the images for `machine`.
+    pub(crate) fn fitting(machine: Machine) -> Vec<&'static str> {
+        Self::all()
+            .filter(|one| one.fits(machine))
+            .map(Self::name)
+            .collect()
     }
 
     /// Returns the name and description of every machine.

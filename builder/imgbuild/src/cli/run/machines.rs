@@ -3,7 +3,7 @@
 use super::clients::{client_of, client_of_port};
 use crate::cli::args::{AcceleratorArg, FirmwareArg, ImitatedMachine, NetworkOptions, RunArgs};
 use crate::failure::Result;
-use imgbuild_base::{Failure, NodeName};
+use imgbuild_base::Failure;
 use imgbuild_cluster::disks::derive_test_serial;
 use imgbuild_engine::built::Built;
 use imgbuild_engine::project::request::Request;
@@ -12,8 +12,9 @@ use imgbuild_lab::switch::{NetworkRules, Reach};
 use imgbuild_lab::{self as lab, Accelerator, Emulation, FirmwareKeys, Hardware};
 use imgbuild_lab::{LabDisk, LabNode, LabSpec, MachineKind, Unlock};
 use imgbuild_pki::state_key;
-use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{Addressing, Board, DiskSize, Encryption, Firmware, Format, Node};
+use imgbuild_recipe::resolved::{
+    Addressing, Board, DiskSize, Encryption, Firmware, Format, Machine, Node,
+};
 use imgbuild_recipe::values::{MacAddress, VlanId};
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -40,7 +41,7 @@ pub(super) fn spec(
             Some((node, image.path.clone()))
         })
         .collect();
-    let mut rules = rules(args, nodes.iter().map(|(node, _)| &node.name));
+    let mut rules = rules(args, request);
     if recipe.subnet.is_none() && rules.reach == Reach::Flat {
         rules.reach = Reach::Subnets;
     }
@@ -63,23 +64,33 @@ pub(super) fn spec(
 }
 
 /// Returns a node's machine: the last `--machine` for that node, otherwise the last one for all
-/// nodes.
-fn choice(args: &RunArgs, node: &NodeName) -> ImitatedMachine {
-    let last = |wanted: Option<&str>| {
-        args.machine
-            .iter()
-            .rev()
-            .find(|choice| choice.node.as_deref() == wanted)
-    };
-    let choice = last(Some(node.as_str())).or_else(|| last(None));
-    choice.map_or(ImitatedMachine::Fast, |choice| choice.machine)
+/// nodes. The latter is skipped if it fits only other nodes.
+fn choice(args: &RunArgs, request: &Request, node: &Node) -> ImitatedMachine {
+    let last_first = || args.machine.iter().rev();
+    let own = last_first().find(|choice| choice.node.as_deref() == Some(node.name.as_str()));
+    let applies =
+        |choice: ImitatedMachine| applies_to(request, node, |machine| choice.fits(machine));
+    let shared = || last_first().find(|choice| choice.node.is_none() && applies(choice.machine));
+    own.or_else(shared)
+        .map_or(ImitatedMachine::Fast, |choice| choice.machine)
 }
 
-fn machine(args: &RunArgs, recipe: &Recipe, node: &NodeName) -> Result<MachineKind> {
-    let (board, arch) = (recipe.image.board, recipe.image.arch);
-    let machine = choice(args, node);
-    let firmware_or = |usual| match args.firmware {
-        None | Some(FirmwareArg::SecureBoot) if recipe.image.secure_boot.is_own() => {
+/// Whether an option for all nodes applies to `node`. One that fits no node applies to each, so
+/// that it is reported.
+fn applies_to(request: &Request, node: &Node, fits: impl Fn(Machine) -> bool) -> bool {
+    fits(node.machine()) || !request.nodes().iter().any(|other| fits(other.machine()))
+}
+
+fn machine(args: &RunArgs, request: &Request, node: &Node) -> Result<MachineKind> {
+    let Machine { board, arch } = node.machine();
+    let machine = choice(args, request, node);
+    let asked = args.firmware.filter(|asked| {
+        !matches!(asked, FirmwareArg::Bios) || applies_to(request, node, |one| one == Machine::PC)
+    });
+    let firmware_or = |usual| match asked {
+        None | Some(FirmwareArg::SecureBoot)
+            if request.project.recipe.image.secure_boot.is_own() =>
+        {
             lab::MachineFirmware::Uefi(FirmwareKeys::Own)
         }
         asked => asked.map_or(usual, firmware),
@@ -107,21 +118,25 @@ fn machine(args: &RunArgs, recipe: &Recipe, node: &NodeName) -> Result<MachineKi
             Board::RaspberryPi => "Raspberry Pi",
         };
         let error = Failure::Cluster.error(format!(
-            "the machine {} cannot run {node}: its image is for a {image} ({arch})",
-            machine.name()
+            "the machine {} cannot run {}: its image is for a {image} ({arch})",
+            machine.name(),
+            node.name
         ));
-        let fitting = ImitatedMachine::fitting(board, arch).join(", ");
+        let fitting = ImitatedMachine::fitting(node.machine()).join(", ");
         error.hint(format!("pass --machine with one of {fitting}"))
     })
 }
 
 /// Returns the network rules of the nodes' platform. Nodes on different platforms share a plain
 /// Ethernet.
-fn rules<'a>(args: &RunArgs, nodes: impl Iterator<Item = &'a NodeName>) -> NetworkRules {
-    let mut all = nodes.map(|node| match choice(args, node) {
-        ImitatedMachine::Platform(profile) => profile.network,
-        ImitatedMachine::Fast | ImitatedMachine::Board => NetworkRules::default(),
-    });
+fn rules(args: &RunArgs, request: &Request) -> NetworkRules {
+    let mut all = request
+        .nodes()
+        .into_iter()
+        .map(|node| match choice(args, request, node) {
+            ImitatedMachine::Platform(profile) => profile.network,
+            ImitatedMachine::Fast | ImitatedMachine::Board => NetworkRules::default(),
+        });
     let first = all.next().unwrap_or_default();
     let rules = if all.all(|rules| rules == first) {
         first
@@ -149,7 +164,7 @@ fn firmware(start: FirmwareArg) -> lab::MachineFirmware {
 
 /// Rejects configurations that cannot run, before anything is built.
 pub(in crate::cli) fn check(args: &RunArgs, request: &Request) -> Result<()> {
-    let (recipe, nodes) = (&request.project.recipe, request.nodes());
+    let nodes = request.nodes();
     let machines = args
         .machine
         .iter()
@@ -164,7 +179,7 @@ pub(in crate::cli) fn check(args: &RunArgs, request: &Request) -> Result<()> {
         return Err(error.hint(format!("pass one of {}", nodes.join(", "))));
     }
     for node in nodes {
-        let machine = machine(args, recipe, &node.name)?;
+        let machine = machine(args, request, node)?;
         let MachineKind::Virtual(hardware) = machine else {
             continue;
         };
@@ -176,7 +191,7 @@ pub(in crate::cli) fn check(args: &RunArgs, request: &Request) -> Result<()> {
                 ));
             }
             lab::MachineFirmware::Uefi(FirmwareKeys::Microsoft)
-                if !request.lock.has_secure_boot() =>
+                if !request.lock.has_secure_boot(node.machine()) =>
             {
                 let text = "the lock has no boot loader that Secure Boot accepts";
                 return Err(Failure::Cluster
@@ -248,11 +263,10 @@ fn lab_node(
         client,
         forwards: forwards.collect(),
         image,
-        needs_larger_disk: recipe.image.board == Board::RaspberryPi
-            || node.image.size == DiskSize::Fit,
+        needs_larger_disk: node.machine().is_raspberry_pi() || node.image.size == DiskSize::Fit,
         data_disks: data_disks.collect(),
-        machine: machine(args, recipe, &node.name)?,
-        machine_name: choice(args, &node.name).name(),
+        machine: machine(args, request, node)?,
+        machine_name: choice(args, request, node).name(),
         unlock: unlock(request, node)?,
     })
 }

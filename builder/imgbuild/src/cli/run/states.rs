@@ -109,6 +109,7 @@ pub(super) fn addresses(status: &[NodeStatus]) -> Addresses {
                 node: Some(node),
                 endpoint: Endpoint::loopback(port),
                 http: None,
+                is_raspberry_pi: one.is_raspberry_pi,
                 ssh,
             }),
             None => addresses.others.push(OtherAddress { node, ssh }),
@@ -152,6 +153,7 @@ mod tests {
 
     fn node(name: &str, phase: Phase) -> NodeStatus {
         NodeStatus {
+            is_raspberry_pi: false,
             name: name.parse().unwrap(),
             machine: "fast",
             phase,

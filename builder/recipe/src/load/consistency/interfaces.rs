@@ -115,7 +115,7 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
             (Naming::Kernel, None) if is_unconfigured_wifi(at, name) => refuse(
                 &format!("{name} is a wireless interface, but no Wi-Fi network is configured"),
                 "there is no [network.wifi]",
-                match at.recipe().image.board {
+                match at.node.machine().board {
                     Board::Vm => "a virtual machine has network cards named eth0, eth1, ...",
                     Board::RaspberryPi => {
                         "add [network.wifi] with `country`, `ssid` and `passphrase_file`, or use \"eth0\""

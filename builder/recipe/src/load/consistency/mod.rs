@@ -17,6 +17,7 @@ mod kernel;
 mod links;
 mod listeners;
 mod logging;
+mod machines;
 mod names;
 mod one_node;
 mod options;
@@ -76,6 +77,7 @@ pub(super) fn check(root: &Table<'_>, recipe: &Recipe) -> Result<Vec<Warning>, R
         firewall::check(&one, &mut warnings);
         peers::check(&one, &mut warnings);
         kernel::check(&one);
+        machines::check_kernel(&one);
         sysctl::check(&one, &mut warnings);
         names::check(&one, &mut warnings);
         packages::check(&one, &mut warnings);
@@ -86,6 +88,7 @@ pub(super) fn check(root: &Table<'_>, recipe: &Recipe) -> Result<Vec<Warning>, R
         idle_units::check(&one, &mut warnings);
     }
     warnings.extend(time::check_raft_timing(recipe));
+    warnings.extend(machines::check_postgres(recipe));
     rights::check(root, recipe, &mut warnings);
     Ok(warnings)
 }

@@ -38,7 +38,10 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
     }
     // A virtual machine gets the time from its host. A Pi needs DNS to reach the default time
     // servers.
-    if recipe.image.board == Board::RaspberryPi && own.ntp.is_empty() && !has_name_server(at.node) {
+    if at.node.machine().board == Board::RaspberryPi
+        && own.ntp.is_empty()
+        && !has_name_server(at.node)
+    {
         warnings.push(Warning::NoTime {
             node: at.node.name.clone(),
         });

@@ -50,7 +50,7 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
             address,
         }));
     }
-    let needs_internet = at.recipe().image.board == Board::RaspberryPi && own.ntp.is_empty();
+    let needs_internet = at.node.machine().board == Board::RaspberryPi && own.ntp.is_empty();
     if needs_internet && !INTERNET.iter().any(|address| can_reach(at, *address)) {
         warnings.push(Warning::NoRouteToTime {
             node: at.node.name.clone(),

@@ -3,7 +3,6 @@
 use crate::checker::{Located, Reported, Table, mistake};
 use crate::keys::image as keys;
 use crate::resolved::{Board, CpuVendor, Hardware};
-use imgbuild_base::Arch;
 use std::collections::BTreeSet;
 
 pub(super) fn read(table: &Table<'_>, board: &Located<Board>) -> Result<Hardware, Reported> {
@@ -23,9 +22,9 @@ pub(super) fn read(table: &Table<'_>, board: &Located<Board>) -> Result<Hardware
 pub(super) fn read_microcode(
     table: &Table<'_>,
     hardware: Hardware,
-    arch: Arch,
+    has_pc: bool,
 ) -> Result<Vec<CpuVendor>, Reported> {
-    let can_load = hardware.is_physical() && arch == Arch::Amd64;
+    let can_load = hardware.is_physical() && has_pc;
     let Some(given) = table.given(&keys::MICROCODE)? else {
         // Intel's is 150 times as large, so recipes opt in.
         return Ok(Vec::from_iter(can_load.then_some(CpuVendor::Amd)));
@@ -35,9 +34,10 @@ pub(super) fn read_microcode(
         return Ok(Vec::from_iter(vendors));
     }
     let message = "`image.microcode`: only physical amd64 machines load microcode";
-    let help = match arch {
-        Arch::Amd64 => "set `hardware = \"physical\"`, or remove it",
-        Arch::Arm64 | Arch::Armhf => "remove it",
+    let help = if has_pc {
+        "set `hardware = \"physical\"`, or remove it"
+    } else {
+        "remove it"
     };
     let error = mistake(given.span, message).label("has no effect");
     Err(table.checker().report(error.help(help)))

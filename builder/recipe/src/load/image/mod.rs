@@ -1,6 +1,7 @@
 //! Reads `[image]` and `[node.image]`.
 
 mod hardware;
+mod machines;
 mod own;
 mod secure_boot;
 
@@ -9,11 +10,11 @@ use crate::checker::{Located, Reported, Table, mistake};
 use crate::error::one_of;
 use crate::keys::image as keys;
 use crate::resolved::{
-    ArchiveComponent, Board, DiskSize, Format, Hardware, ImageSpec, NodeImage, Recipe,
+    ArchiveComponent, Board, DiskSize, Format, Hardware, ImageSpec, Machine, NodeImage, Recipe,
 };
-use imgbuild_base::{Arch, ByteSize};
-use own::BoardAndArch;
-use std::collections::BTreeSet;
+use imgbuild_base::ByteSize;
+use machines::Machines;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The least default size of a virtual machine with all kernel modules. Only older locks have less.
 const WITH_ALL_MODULES: ByteSize = ByteSize::mib(512);
@@ -23,13 +24,16 @@ pub(super) struct ClusterImage {
     pub(super) image: ImageSpec,
     pub(super) packages: PackageList,
     own: own::ImageKeys,
-    machine: BoardAndArch,
+    pub(super) machines: Machines,
 }
 
-pub(super) fn read(table: &Table<'_>) -> Result<ClusterImage, Reported> {
-    let board = table.get(&keys::BOARD);
-    let arch = table.given(&keys::ARCH);
-    let secure_boot = secure_boot::read(table, board.as_ref().ok());
+pub(super) fn read(table: &Table<'_>, nodes: &[Table<'_>]) -> Result<ClusterImage, Reported> {
+    let machines = Machines::read(table, nodes);
+    let board = machines
+        .as_ref()
+        .ok()
+        .map(|all| all.prefer_board(Board::RaspberryPi));
+    let secure_boot = secure_boot::read(table, board);
     let suite = table.get(&keys::SUITE);
     let components = table.given(&keys::COMPONENTS);
     let packages = table
@@ -41,52 +45,48 @@ pub(super) fn read(table: &Table<'_>) -> Result<ClusterImage, Reported> {
     let zstd_level = table.get(&keys::ZSTD_LEVEL);
     let formats = table.get(&keys::FORMATS);
 
-    let board = match board {
-        Ok(board) => board,
-        Err(reported) => {
-            own.check_size(table);
-            return Err(reported);
-        }
-    };
-    let kind = board.value;
-    let arch = arch.and_then(|arch| match arch {
-        Some(arch) => exists(table, &board, &arch),
-        None => Ok(table.default_by(&keys::ARCH, board.value)?.value),
-    });
-    let hardware = hardware::read(table, &board);
-    let microcode = hardware.and_then(|hardware| hardware::read_microcode(table, hardware, arch?));
-    let formats = formats.and_then(|found| check_formats(table, &board, arch?, found));
-    let machine = arch.and_then(|arch| {
-        Ok(BoardAndArch {
-            board,
-            arch,
-            secure_boot: secure_boot?,
-        })
-    });
+    let machines = machines.inspect_err(|_| own.check_size(table))?;
+    let hardware = hardware::read(table, machines.prefer_board(Board::Vm));
+    let has_pc = machines.iter().any(|machine| machine == Machine::PC);
+    let microcode = hardware.and_then(|hardware| hardware::read_microcode(table, hardware, has_pc));
+    let formats = formats.and_then(|found| check_formats(table, &machines, found));
     // Each node resolves these again with its overrides. Errors common to all nodes are reported
     // here.
-    let shared = match &machine {
-        Ok(machine) => own.settle(table, machine),
+    let shared = match &secure_boot {
+        Ok(secure_boot) => own.check_for_cluster(table, &machines, secure_boot),
         Err(reported) => {
             own.check_size(table);
             Err(*reported)
         }
     };
-    let components = components.and_then(|given| match given {
-        Some(given) => check_components(table, kind, hardware?, &given),
-        None => usual_components(table, kind, hardware?),
+    let components = components.and_then(|given| {
+        let of_machine = |machine: Machine| {
+            let hardware = match machine.board {
+                Board::Vm => hardware?,
+                Board::RaspberryPi => Hardware::Virtual,
+            };
+            let set = match &given {
+                Some(given) => check_components(table, machine.board, hardware, given),
+                None => usual_components(table, machine.board, hardware),
+            };
+            Ok((machine, Vec::from_iter(set?)))
+        };
+        machines
+            .iter()
+            .map(of_machine)
+            .collect::<Result<BTreeMap<_, _>, Reported>>()
     });
     let packages = packages?;
-    let machine = machine?;
     shared?;
+    let (machine, mut components) = (machines.cluster.machine(), components?);
     let image = ImageSpec {
-        board: machine.board.value,
-        arch: machine.arch,
+        machine,
         hardware: hardware?,
         microcode: microcode?,
-        secure_boot: machine.secure_boot.clone(),
+        secure_boot: secure_boot?,
         suite: suite?.value,
-        components: components?.into_iter().collect(),
+        components: components.remove(&machine).unwrap_or_default(),
+        other_components: components,
         mirrors: mirrors?.into_iter().map(|found| found.value).collect(),
         packages: packages.names.iter().cloned().collect(),
         kernel_modules: kernel_modules?.value,
@@ -97,18 +97,19 @@ pub(super) fn read(table: &Table<'_>) -> Result<ClusterImage, Reported> {
         image,
         packages,
         own,
-        machine,
+        machines,
     })
 }
 
 /// Enlarges VM disks that have all kernel modules and no explicit `size`. The modules take twice
 /// their space, because a later generation includes them too.
 pub(super) fn enlarge_default_disks(recipe: &mut Recipe) {
-    if !recipe.has_all_modules() {
-        return;
-    }
+    let mut machines = recipe.machines();
+    machines.retain(|machine| recipe.nodes_on(*machine).has_all_modules());
     for node in &mut recipe.nodes {
-        if let DiskSize::AtLeast(size) = &mut node.image.size {
+        if machines.contains(&node.machine())
+            && let DiskSize::AtLeast(size) = &mut node.image.size
+        {
             *size = WITH_ALL_MODULES.max(*size);
         }
     }
@@ -121,45 +122,32 @@ pub(super) fn read_node(
 ) -> Result<NodeImage, Reported> {
     let own = own::ImageKeys::of(table);
     let cluster = cluster?;
-    own.over(&cluster.own).settle(table, &cluster.machine)
+    let machine = cluster.machines.cluster.of_node(table)?;
+    let is_other_board = machine.board.value != cluster.image.machine.board;
+    let own = own.over(&cluster.own, machine.machine(), is_other_board);
+    let target = own::BootTarget {
+        machine: &machine,
+        is_other_board,
+        secure_boot: &cluster.image.secure_boot,
+    };
+    own.settle(table, &target)
 }
 
-fn exists(
-    table: &Table<'_>,
-    board: &Located<Board>,
-    arch: &Located<Arch>,
-) -> Result<Arch, Reported> {
-    let archs = board.value.archs();
-    if archs.contains(&arch.value) {
-        return Ok(arch.value);
+impl ClusterImage {
+    /// Returns a node's machine. `table` is its `[node.image]`.
+    pub(super) fn machine_of(&self, table: &Table<'_>) -> Result<Machine, Reported> {
+        Ok(self.machines.cluster.of_node(table)?.machine())
     }
-    let message = format!(
-        "`image.arch`: board = \"{}\" does not support {}",
-        board.value, arch.value
-    );
-    Err(table.checker().report(
-        mistake(arch.span.clone(), message)
-            .label(format!(
-                "expected {}",
-                one_of(archs.iter().map(|arch| arch.debian()))
-            ))
-            .also(board.span.clone(), "for this board")
-            .help(match arch.value {
-                Arch::Armhf => "armhf is for 32-bit boards: board = \"raspberry-pi\"",
-                Arch::Amd64 => "amd64 is for virtual machines: board = \"vm\"",
-                Arch::Arm64 => "both boards can be arm64",
-            }),
-    ))
 }
 
-/// Validates, sorts and deduplicates the formats. At least one is required.
+/// Validates, sorts and deduplicates the formats. Each must fit a machine, and each machine needs one.
 fn check_formats(
     table: &Table<'_>,
-    board: &Located<Board>,
-    arch: Arch,
+    machines: &Machines,
     given: Located<Vec<Located<Format>>>,
 ) -> Result<Vec<Format>, Reported> {
-    let is_for = |format: &Format| format.is_for(board.value, arch);
+    let (board, arch) = (&machines.cluster.board, machines.cluster.arch);
+    let is_for = |format: &Format| machines.iter().any(|machine| format.is_for(machine));
     if let Some(other) = given.value.iter().find(|found| !is_for(&found.value)) {
         let message = format!(
             "`image.formats`: {} is not supported on board {} ({arch})",
@@ -191,6 +179,15 @@ fn check_formats(
                 "remove it to use [\"img\"], or choose from {}",
                 one_of(Format::ALL.map(Format::as_str).into_iter())
             )),
+        ));
+    }
+    let has_none = |machine: &Machine| !set.iter().any(|format| format.is_for(*machine));
+    if let Some(machine) = machines.iter().find(has_none) {
+        let message = format!("`image.formats` has no format for the nodes on {machine}");
+        return Err(table.checker().report(
+            mistake(given.span, message)
+                .label("they would get no image")
+                .help("add \"img\""),
         ));
     }
     Ok(set.into_iter().collect())

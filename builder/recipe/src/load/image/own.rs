@@ -1,10 +1,11 @@
 //! The keys of `[image]` and `[node.image]` that may differ between nodes.
 
+use super::machines::{Machines, StatedMachine};
 use crate::checker::{KeyDeclaration, Located, OptionalValue, Reported, Table, mistake, own_or};
 use crate::keys::image as keys;
 use crate::keys::texts::DiskSizeText;
-use crate::resolved::{Board, DiskSize, Encryption, Firmware, NodeImage, SecureBoot};
-use imgbuild_base::{Arch, ByteSize};
+use crate::resolved::{Board, DiskSize, Encryption, Firmware, Machine, NodeImage, SecureBoot};
+use imgbuild_base::ByteSize;
 
 /// Minimum size of the boot partition and the initial state partition, excluding the reserve.
 const SMALLEST: ByteSize = ByteSize::mib(192);
@@ -13,10 +14,11 @@ const RESERVE: ByteSize = ByteSize::mib(64);
 const LARGEST: ByteSize = ByteSize::mib(2 << 20);
 
 /// The settings that determine the available firmware and sizes.
-pub(super) struct BoardAndArch {
-    pub(super) board: Located<Board>,
-    pub(super) arch: Arch,
-    pub(super) secure_boot: SecureBoot,
+pub(super) struct BootTarget<'a> {
+    pub(super) machine: &'a StatedMachine,
+    /// Whether the board differs from that of `[image]`, for which the lock records its defaults.
+    pub(super) is_other_board: bool,
+    pub(super) secure_boot: &'a SecureBoot,
 }
 
 /// The unresolved keys. Node values override cluster values, which override the defaults.
@@ -40,41 +42,68 @@ impl ImageKeys {
         }
     }
 
-    /// Fills in omitted keys from `cluster`.
-    pub(super) fn over(self, cluster: &Self) -> Self {
-        Self {
-            firmware: own_or(self.firmware, &cluster.firmware),
-            encrypt: own_or(self.encrypt, &cluster.encrypt),
-            size: own_or(self.size, &cluster.size),
-            reserve: own_or(self.reserve, &cluster.reserve),
+    /// Fills in omitted keys from `cluster`, except for those that do not fit `machine`. Sizes fit
+    /// only the board that they were chosen for.
+    pub(super) fn over(mut self, cluster: &Self, machine: Machine, is_other_board: bool) -> Self {
+        self.encrypt = own_or(self.encrypt, &cluster.encrypt);
+        if machine == Machine::PC {
+            self.firmware = own_or(self.firmware, &cluster.firmware);
         }
+        if !is_other_board {
+            self.size = own_or(self.size, &cluster.size);
+            self.reserve = own_or(self.reserve, &cluster.reserve);
+        }
+        self
     }
 
-    /// Resolves the keys to their final values for `machine`.
+    /// Checks the keys of `[image]` against the machine that supports the most.
+    pub(super) fn check_for_cluster(
+        &self,
+        table: &Table<'_>,
+        machines: &Machines,
+        secure_boot: &SecureBoot,
+    ) -> Result<(), Reported> {
+        let pc = machines.all.iter().find(|one| one.machine() == Machine::PC);
+        let target = BootTarget {
+            machine: pc.unwrap_or(&machines.cluster),
+            is_other_board: false,
+            secure_boot,
+        };
+        self.settle(table, &target).map(drop)
+    }
+
+    /// Resolves the keys to their final values for `target`.
     pub(super) fn settle(
         &self,
         table: &Table<'_>,
-        machine: &BoardAndArch,
+        target: &BootTarget<'_>,
     ) -> Result<NodeImage, Reported> {
         self.check_size(table);
+        let machine = target.machine.machine();
         let firmware = self.firmware.clone().and_then(|firmware| match firmware {
-            Some(firmware) => check_firmware(table, machine, &firmware),
-            None if machine.secure_boot.is_own() => Ok(Firmware::Uefi),
+            Some(firmware) => check_firmware(table, target, &firmware),
+            None if target.secure_boot.is_own() || machine != Machine::PC => Ok(Firmware::Uefi),
             None => Ok(table.default_by(&keys::FIRMWARE, machine.arch)?.value),
         });
         let encrypt = self.encrypt.clone().and_then(|encrypt| match encrypt {
-            Some(encrypt) => check_encryption(table, machine, encrypt),
+            Some(encrypt) => check_encryption(table, target, encrypt),
             None => Ok(Encryption::No),
         });
         let (size, reserve) = (self.size.clone()?, self.reserve.clone()?);
+        let default_size = if target.is_other_board {
+            table.current_default_by(&keys::SIZE, machine.board)
+        } else {
+            table.default_by(&keys::SIZE, machine.board)
+        };
         let size = match size {
             Some(size) => size.value.0,
-            None => match table.default_by(&keys::SIZE, machine.board.value)?.value.0 {
+            None => match default_size?.value.0 {
                 DiskSize::Exactly(size) => DiskSize::AtLeast(size),
                 other => other,
             },
         };
         Ok(NodeImage {
+            machine,
             firmware: firmware?,
             encrypt: encrypt?,
             size,
@@ -127,10 +156,10 @@ impl ImageKeys {
 
 fn check_encryption(
     table: &Table<'_>,
-    machine: &BoardAndArch,
+    target: &BootTarget<'_>,
     encrypt: Located<Encryption>,
 ) -> Result<Encryption, Reported> {
-    if encrypt.value != Encryption::Tpm2 || machine.secure_boot.is_own() {
+    if encrypt.value != Encryption::Tpm2 || target.secure_boot.is_own() {
         return Ok(encrypt.value);
     }
     let message = format!(
@@ -140,7 +169,7 @@ fn check_encryption(
     Err(table.checker().report(
         mistake(encrypt.span, message)
             .label("the TPM would also release the key to a tampered system")
-            .help(match machine.board.value {
+            .help(match target.machine.board.value {
                 Board::Vm => "add `secure_boot = \"own\"` to [image], or use \"key\"",
                 Board::RaspberryPi => {
                     "use \"key\": a Raspberry Pi has neither a TPM nor Secure Boot"
@@ -152,15 +181,11 @@ fn check_encryption(
 /// Rejects `hybrid` firmware unless the machine can boot from a PC BIOS.
 fn check_firmware(
     table: &Table<'_>,
-    machine: &BoardAndArch,
+    target: &BootTarget<'_>,
     firmware: &Located<Firmware>,
 ) -> Result<Firmware, Reported> {
-    let BoardAndArch {
-        board,
-        arch,
-        secure_boot,
-    } = machine;
-    if firmware.value == Firmware::Hybrid && secure_boot.is_own() {
+    let StatedMachine { board, arch } = target.machine;
+    if firmware.value == Firmware::Hybrid && target.secure_boot.is_own() {
         let message = format!(
             "`{}`: a BIOS does not support Secure Boot",
             table.path(&keys::FIRMWARE)
@@ -171,7 +196,7 @@ fn check_firmware(
                 .help("remove it: the image is for UEFI only"),
         ));
     }
-    if firmware.value == Firmware::Uefi || (board.value, *arch) == (Board::Vm, Arch::Amd64) {
+    if firmware.value == Firmware::Uefi || target.machine.machine() == Machine::PC {
         return Ok(firmware.value);
     }
     let message = format!(

@@ -22,7 +22,7 @@ fn firmware(cluster: &LibvirtCluster<'_>) -> String {
 /// Renders the domain: virtio disk and network, a serial console and no display. libvirt picks a
 /// UEFI firmware that can boot the images.
 pub(super) fn xml(cluster: &LibvirtCluster<'_>, guest: &LibvirtGuest<'_>) -> String {
-    let (arch, machine) = machine(cluster.recipe.image.arch);
+    let (arch, machine) = machine(guest.node.machine().arch);
     format!(
         r#"<domain type="kvm">
   <name>{name}</name>

@@ -75,6 +75,8 @@ fn cluster<'a>(
 ) -> Result<LibvirtCluster<'a>, AnyError> {
     let recipe = &request.project.recipe;
     let name = recipe.cluster.name.as_str();
+    let mut nodes = request.nodes();
+    nodes.retain(|node| Format::Libvirt.is_for(node.machine()));
     let of_format: Vec<&BuiltImage> = images
         .iter()
         .filter(|image| Some(image.format) == format)
@@ -107,18 +109,16 @@ fn cluster<'a>(
             .collect(),
         firmware: match (
             recipe.image.secure_boot.is_own(),
-            request.lock.has_secure_boot(),
+            nodes
+                .iter()
+                .all(|node| request.lock.has_secure_boot(node.machine())),
         ) {
             // Setup mode, in which the image enrols its own keys.
             (true, _) => &[("secure-boot", "yes"), ("enrolled-keys", "no")],
             (false, true) => &[],
             (false, false) => &[("secure-boot", "no")],
         },
-        guests: request
-            .nodes()
-            .iter()
-            .map(guest)
-            .collect::<Result<_, AnyError>>()?,
+        guests: nodes.iter().map(guest).collect::<Result<_, AnyError>>()?,
     })
 }
 

@@ -38,7 +38,7 @@ volume() {{
     }
     // Refresh the pool so that libvirt detects the uploaded content.
     text.push_str("virsh pool-refresh \"$pool\"\n");
-    let (arch, machine) = machine(cluster.recipe.image.arch);
+
     let mut features = String::new();
     for (at, (name, enabled)) in cluster.firmware.iter().enumerate() {
         let _ = write!(
@@ -47,6 +47,7 @@ volume() {{
         );
     }
     for guest in &cluster.guests {
+        let (arch, machine) = machine(guest.node.machine().arch);
         let _ = write!(
             text,
             r#"

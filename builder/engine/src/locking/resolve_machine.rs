@@ -1,0 +1,319 @@
+//! Resolves the Debian packages of one machine.
+
+use super::error::LockingError;
+use super::held_kernel;
+use super::indexes::{IndexSource, Indexes, Releases};
+use super::update_policy::UpdatePolicy;
+use crate::lock::selection::{for_users, selection};
+use crate::lock::sets::{BasePackages, combine};
+use crate::lock::{Debian, Lock};
+use imgbuild_base::event::Unit;
+use imgbuild_base::{Events, PackageOrigin};
+use imgbuild_debian::index::{Index, IndexRecord, VerifiedIndex};
+use imgbuild_debian::lock::SuiteName;
+use imgbuild_debian::relation::{Dependency, PackageName};
+use imgbuild_debian::resolve::{Pin, Resolution, ResolveError, ResolveOptions, resolve as solve};
+use imgbuild_etcd::debian;
+use imgbuild_recipe::Recipe;
+use imgbuild_recipe::resolved::{ArchiveComponent, BaseSpec, EtcdSource, Machine};
+use std::collections::{BTreeMap, BTreeSet};
+
+pub(super) struct MachineResolver<'a> {
+    pub(super) recipe: &'a Recipe,
+    pub(super) machine: Machine,
+    pub(super) source: &'a IndexSource<'a>,
+    pub(super) releases: &'a Releases,
+    /// Indexes from outside Debian: third-party repositories and local packages.
+    pub(super) others: &'a [VerifiedIndex],
+    pub(super) old: Option<&'a Lock>,
+    pub(super) update: &'a UpdatePolicy,
+    pub(super) events: &'a Events,
+}
+
+impl MachineResolver<'_> {
+    /// Resolves all base layers of the machine, and adds the names of all available packages to
+    /// `names`.
+    pub(super) fn resolve(
+        &self,
+        snapshot: &str,
+        names: &mut BTreeSet<String>,
+    ) -> Result<Debian, LockingError> {
+        let archive = self.archive(self.recipe.image.components_of(self.machine))?;
+        let task = self.events.start("resolving packages", None, Unit::Items);
+        let indexes = self.parse(&archive)?;
+        let bases = self.recipe.nodes_on(self.machine).bases().into_iter();
+        let resolved = bases.map(|base| Ok((base, self.packages(&indexes, base)?)));
+        let mut resolved = match resolved.collect::<Result<Vec<_>, LockingError>>() {
+            Err(error @ LockingError::Resolve(_)) => {
+                if self.recipe.machines().len() > 1 {
+                    self.events.note(format!(
+                        "the packages of {} cannot be resolved",
+                        self.machine
+                    ));
+                }
+                return Err(self.in_other_components().unwrap_or(error));
+            }
+            other => other?,
+        };
+        let old = self.old.filter(|old| old.has_machine(self.machine));
+        let kernel_snapshot = old
+            .filter(|_| self.recipe.updates.is_some())
+            .and_then(|old| {
+                held_kernel::hold(
+                    self.machine,
+                    self.update,
+                    old.debian(self.machine),
+                    &mut resolved,
+                    self.events,
+                )
+            });
+        let combined = combine(self.machine.board, resolved)?;
+        let records = indexes.iter().flat_map(|index| &index.records);
+        names.extend(records.map(|record| record.name.to_owned()));
+        task.done();
+        Ok(Debian {
+            snapshot: snapshot.to_owned(),
+            kernel_snapshot,
+            suites: self.releases.suites(),
+            packages: combined.packages,
+            whole: combined.whole,
+            sets: combined.sets,
+            services: BTreeSet::new(),
+            problems: BTreeSet::new(),
+        })
+    }
+
+    /// Parses the Debian indexes and the additional ones.
+    fn parse<'i>(&'i self, archive: &'i Indexes) -> Result<Vec<Index<'i>>, LockingError> {
+        let mut indexes = archive.parse()?;
+        for other in self.others {
+            if self.is_foreign(&other.source().suite) {
+                // Skipped stanzas were reported when the index was fetched.
+                indexes.push(other.parse_foreign().0);
+            } else {
+                indexes.push(other.parse()?);
+            }
+        }
+        Ok(indexes)
+    }
+
+    /// Whether a suite is one of the recipe's third-party repositories.
+    fn is_foreign(&self, suite: &SuiteName) -> bool {
+        self.recipe
+            .repositories
+            .iter()
+            .any(|one| one.name.as_str() == suite.as_str())
+    }
+
+    /// Returns an error naming the missing components, if enabling them would make all packages
+    /// available.
+    fn in_other_components(&self) -> Option<LockingError> {
+        let own = self.recipe.image.components_of(self.machine);
+        let archive = self.archive(&ArchiveComponent::ALL).ok()?;
+        let indexes = self.parse(&archive).ok()?;
+        let mut missing = BTreeMap::new();
+        for base in self.recipe.nodes_on(self.machine).bases() {
+            for package in self.packages(&indexes, base).ok()?.packages {
+                let of = ArchiveComponent::ALL
+                    .into_iter()
+                    .find(|one| one.as_str() == package.component.as_str())
+                    .filter(|one| !own.contains(one));
+                missing.extend(of.map(|component| (package.name.to_string(), component)));
+            }
+        }
+        if missing.is_empty() {
+            None
+        } else {
+            Some(LockingError::OtherComponent {
+                packages: missing,
+                own: own.to_vec(),
+            })
+        }
+    }
+
+    /// Fetches the indexes of `components` in every suite.
+    fn archive(&self, components: &[ArchiveComponent]) -> Result<Indexes, LockingError> {
+        self.source
+            .indexes(self.releases, self.machine.arch, components)
+    }
+
+    /// Resolves the packages of a base layer.
+    ///
+    /// The built-in exclusions apply to the builder's own packages, but not to those in the recipe
+    /// or their dependencies. Resolution therefore runs twice: first without exclusions, to find
+    /// what the recipe's packages need, and then with the exclusions that remain.
+    fn packages(
+        &self,
+        indexes: &[Index<'_>],
+        base: &BaseSpec,
+    ) -> Result<BasePackages, LockingError> {
+        let selection =
+            selection(self.recipe, self.machine, base).map_err(LockingError::Selection)?;
+        let debians = indexes
+            .iter()
+            .filter(|index| !self.is_foreign(&index.suite))
+            .flat_map(|index| &index.records);
+        let standard = &selection.standard;
+        let is_named = |other: &str| base.packages.iter().any(|name| name.as_str() == other);
+        let essential = debians
+            .clone()
+            .filter(|record| record.essential || standard.essential.contains(record.name))
+            .filter(|record| !selection.is_replaced(record.name, is_named));
+        let (mut wished, named) = requested_packages(essential, base)?;
+        for name in for_users(self.recipe, base, &selection) {
+            let mut records = indexes.iter().flat_map(|index| &index.records);
+            if records.any(|record| record.name == name) {
+                let name: PackageName = name.parse().map_err(LockingError::Wanted)?;
+                wished.push(Dependency::from(&name));
+            }
+        }
+        let runs_more = base.essential || !base.packages.is_empty();
+        let expected = debians
+            .map(|record| record.name)
+            .filter(|name| runs_more && standard.base.contains(*name));
+        let mut roots: BTreeSet<PackageName> = selection
+            .roots
+            .iter()
+            .map(String::as_str)
+            .filter(|root| !selection.is_replaced(root, is_named))
+            .chain(expected)
+            .map(|name| name.parse().map_err(LockingError::Wanted))
+            .collect::<Result<_, _>>()?;
+        if self
+            .recipe
+            .nodes_on(self.machine)
+            .etcd_sources()
+            .contains(&EtcdSource::Debian)
+        {
+            let etcd = debian::PACKAGES.iter().map(|name| name.parse());
+            roots.extend(
+                etcd.collect::<Result<Vec<_>, _>>()
+                    .map_err(LockingError::Wanted)?,
+            );
+        }
+        let mut options = ResolveOptions {
+            arch: self.machine.arch,
+            exclude: BTreeSet::new(),
+            pins: self.pins(indexes, base)?,
+            versions: base.versions.clone(),
+        };
+        let mut whole = BTreeSet::new();
+        if !wished.is_empty() {
+            let mut own = named;
+            loop {
+                let wanted = wished
+                    .iter()
+                    .cloned()
+                    .chain(roots.iter().map(Dependency::from));
+                let all = self.solve(indexes, &wanted.collect::<Vec<_>>(), &mut options)?;
+                whole = all.needed_by_first(wished.len());
+                let matters = |name: &PackageName| selection.recommended.contains(name.as_str());
+                let further = all.recommended(indexes, &all.needed_by_first(own), matters);
+                if further.is_empty() {
+                    break;
+                }
+                // Put them first, with the recipe's packages, since they may recommend more.
+                own += further.len();
+                wished.splice(0..0, further);
+            }
+        }
+        let excluded = selection.exclude.iter().map(|name| name.parse());
+        options.exclude = excluded
+            .collect::<Result<_, _>>()
+            .map_err(LockingError::Excluded)?;
+        options
+            .exclude
+            .retain(|name| !roots.contains(name) && !whole.contains(name));
+        roots.extend(whole.iter().cloned());
+        let wanted: Vec<Dependency> = roots.iter().map(Dependency::from).collect();
+        let packages = self.solve(indexes, &wanted, &mut options)?.packages;
+        let mut told = base
+            .backports
+            .iter()
+            .chain(&base.skipped_scripts)
+            .chain(base.sources.keys())
+            .chain(base.repositories.keys());
+        let is_there = |name: &PackageName| packages.iter().any(|one| one.name == *name);
+        if let Some(name) = told.find(|name| !is_there(name)) {
+            return Err(LockingError::NotThere(name.clone()));
+        }
+        Ok(BasePackages { packages, whole })
+    }
+
+    fn solve(
+        &self,
+        indexes: &[Index<'_>],
+        wanted: &[Dependency],
+        options: &mut ResolveOptions,
+    ) -> Result<Resolution, LockingError> {
+        match solve(indexes, wanted, options) {
+            Err(ResolveError::Conflict(_)) if options.has_versions() => {
+                // The pinned versions conflict with the new packages.
+                self.events
+                    .note("the locked versions are no longer compatible: updating them");
+                options.forget_versions();
+                Ok(solve(indexes, wanted, options)?)
+            }
+            other => Ok(other?),
+        }
+    }
+
+    /// Returns pins for the locked versions that are still available, and for packages that the
+    /// recipe takes from backports, repositories or files.
+    fn pins(
+        &self,
+        indexes: &[Index<'_>],
+        base: &BaseSpec,
+    ) -> Result<BTreeMap<PackageName, Pin>, LockingError> {
+        let suite: SuiteName = self.recipe.image.suite.backports().parse()?;
+        let mut chosen = BTreeMap::new();
+        for name in &base.backports {
+            chosen.insert(name.clone(), Pin::Suite(suite.clone()));
+        }
+        for name in base.sources.keys() {
+            chosen.insert(
+                name.clone(),
+                Pin::Suite(PackageOrigin::LOCAL_SUITE.parse()?),
+            );
+        }
+        for (name, repository) in &base.repositories {
+            chosen.insert(name.clone(), Pin::Suite(repository.as_str().parse()?));
+        }
+        let Some(old) = self.old else {
+            return Ok(chosen);
+        };
+        let available: BTreeSet<(&str, _)> = indexes
+            .iter()
+            .flat_map(|index| &index.records)
+            .map(|record| (record.name, record.sha256))
+            .collect();
+        let mut pins: BTreeMap<_, _> = old
+            .debian(self.machine)
+            .versions_for(base, self.machine.board)
+            .filter(|package| !self.update.updates(package.name.as_str()))
+            .filter(|package| available.contains(&(package.name.as_str(), package.sha256)))
+            .map(|package| (package.name.clone(), Pin::Version(package.version.clone())))
+            .collect();
+        pins.extend(chosen);
+        Ok(pins)
+    }
+}
+
+/// Returns the packages that the recipe lists, followed by Debian's Essential packages, along with
+/// the number of listed ones.
+fn requested_packages<'i>(
+    essential: impl Iterator<Item = &'i IndexRecord<'i>>,
+    base: &BaseSpec,
+) -> Result<(Vec<Dependency>, usize), LockingError> {
+    let named: BTreeSet<&str> = base.packages.iter().map(|name| name.as_str()).collect();
+    let essential: BTreeSet<&str> = essential
+        .filter(|_| base.essential)
+        .map(|record| record.name)
+        .collect();
+    let wishes = named
+        .iter()
+        .chain(essential.difference(&named))
+        .map(|name| name.parse().map(|name| Dependency::from(&name)))
+        .collect::<Result<_, _>>();
+    Ok((wishes.map_err(LockingError::Wanted)?, named.len()))
+}
