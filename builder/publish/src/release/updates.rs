@@ -4,7 +4,8 @@
 //!
 //! A list has one entry per line:
 //!
-//! - `cluster NAME`, `time SECONDS` (from the lock), `debian MAJOR`, `etcd VERSION`
+//! - `cluster NAME`, `time SECONDS` (from the lock), `debian MAJOR`, `machine BOARD ARCH`,
+//!   `etcd VERSION`
 //! - `signer SHA256` if the cluster uses its own Secure Boot keys; `encrypt HOW` for an encrypted
 //!   node
 //! - `words …`, the kernel command line
@@ -74,10 +75,12 @@ pub(super) fn write(
                 continue;
             }
             let mut list = format!(
-                "cluster {}\ntime {}\ndebian {}\n",
+                "cluster {}\ntime {}\ndebian {}\nmachine {} {}\n",
                 recipe.cluster.name,
                 assembly.plan().epoch,
-                recipe.image.suite.version()
+                recipe.image.suite.version(),
+                node.machine().board,
+                node.machine().arch
             );
             if let Some(version) = node.programs().and_then(|(source, _)| source.version()) {
                 // Writing to a string cannot fail.

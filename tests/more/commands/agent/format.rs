@@ -186,6 +186,32 @@ fn update_to_a_different_debian_release_is_refused() {
 }
 
 #[test]
+fn update_for_a_different_machine_is_refused() {
+    for (machine, processor, own) in [
+        (Machine::Uefi, "aarch64", "vm arm64"),
+        (Machine::Pi, "armv7l", "raspberry-pi armhf"),
+    ] {
+        let node = machine.node();
+        node.stub("uname", &format!("echo {processor}"));
+        let list = Release::of(&machine.system(0, 1)).list;
+        let error = refusal(
+            &node,
+            "stage",
+            &format!("machine raspberry-pi arm64\n{list}"),
+        );
+        let expected = format!(
+            "it is for raspberry-pi/arm64, but this node is {}",
+            own.replace(' ', "/")
+        );
+        assert!(error.contains(&expected), "{error}");
+        assert!(
+            node.call("stage", format!("machine {own}\n{list}"))
+                .starts_with("missing ")
+        );
+    }
+}
+
+#[test]
 fn pi_boots_a_deployed_kernel_once_and_then_rolls_back() {
     let node = Machine::Pi.node();
     let config = |start| node.boot_file(start) + PI_SETTINGS;
