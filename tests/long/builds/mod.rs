@@ -9,6 +9,7 @@ mod etcd_releases;
 mod etcdctl;
 mod install;
 mod interruptions;
+mod mixed;
 mod object_storage;
 mod oracle;
 mod overrides;

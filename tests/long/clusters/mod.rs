@@ -2,6 +2,7 @@
 
 mod dns;
 mod failing;
+mod mixed;
 mod networks;
 mod non_members;
 mod virtual_machines;

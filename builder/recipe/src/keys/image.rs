@@ -58,8 +58,7 @@ pub(crate) static NODE_IMAGE: Section = Section {
 };
 
 pub(crate) static BOARD: Key<Board, Required> =
-    Key::required("board", &OneOf::NEW, "The machine type.")
-        .never_of_nodes("the base system is built and locked for one kind of machine")
+    Key::required("board", &OneOf::NEW, "The machine type. Nodes may differ, but at least one must have the `board` and `arch` of `[image]`.")
         .aka(&["machine", "platform", "target"]);
 
 pub(crate) static ARCH: Key<Arch, DefaultPerWord<Board>> = Key::by(
@@ -71,7 +70,7 @@ pub(crate) static ARCH: Key<Arch, DefaultPerWord<Board>> = Key::by(
     }),
     "The machine's architecture, as Debian names it.",
 )
-.never_of_nodes("packages and etcd are locked for one architecture")
+.in_nodes("the cluster's, or the board's default if the node sets `board`")
 .aka(&["architecture", "cpu"]);
 
 pub(crate) static HARDWARE: Key<Hardware, Required> = Key::default(
@@ -80,7 +79,9 @@ pub(crate) static HARDWARE: Key<Hardware, Required> = Key::default(
     "\"virtual\"",
     "The machines that the images of the board `vm` have drivers for.",
 )
-.never_of_nodes("all nodes share their drivers, and `physical` images also run in virtual machines")
+.never_of_nodes(
+    "all `vm` nodes share their drivers, and `physical` images also run in virtual machines",
+)
 .aka(&["bare_metal", "baremetal", "metal"]);
 
 pub(crate) static MICROCODE: Key<Vec<Located<CpuVendor>>, Optional> = Key::optional(
@@ -89,7 +90,7 @@ pub(crate) static MICROCODE: Key<Vec<Located<CpuVendor>>, Optional> = Key::optio
     "AMD's on physical amd64 machines, otherwise none",
     "The processor microcode updates to load at boot. Only for amd64 with `hardware = \"physical\"`.",
 )
-.never_of_nodes("all nodes share the initramfs, and each loads only the update for its processor")
+.never_of_nodes("all amd64 nodes share the initramfs, and each loads only the update for its processor")
 .aka(&["ucode"]);
 
 pub(crate) static FIRMWARE: Key<Firmware, DefaultPerWord<Arch>> = Key::by(
@@ -261,6 +262,8 @@ pub(crate) static MIRRORS: Key<Vec<Located<MirrorUrl>>, Required> = Key::default
 .never_of_nodes("packages are downloaded once for all nodes, and nodes do not use mirrors")
 .aka(&["mirror"]);
 
+const SAME_BOARD: &str = "the cluster's, unless the node has a different `board`";
+
 pub(crate) static SIZE: Key<DiskSizeText, DefaultPerWord<Board>> = Key::by(
     "size",
     &DISK,
@@ -274,6 +277,7 @@ pub(crate) static SIZE: Key<DiskSizeText, DefaultPerWord<Board>> = Key::by(
      leaves too little space for the state partition. An explicit size is an error if the node could not \
      start with it, and gets a warning if etcd could fill it.",
 )
+.in_nodes(SAME_BOARD)
 .aka(&["disk_size", "disk"]);
 
 pub(crate) static BOOT_RESERVE: Key<ByteSize> = Key::optional(
@@ -282,7 +286,8 @@ pub(crate) static BOOT_RESERVE: Key<ByteSize> = Key::optional(
     "the size of its content, plus 16 MiB",
     "Free space on the boot partition, in whole MiB. The default leaves space for a second system, \
      for updates, and lets a `vm` node grow the partition to an eighth of a large disk on first boot.",
-);
+)
+.in_nodes(SAME_BOARD);
 
 pub(crate) static ZSTD_LEVEL: Key<u8, Required> = Key::default(
     "zstd_level",

@@ -145,13 +145,13 @@ fn part_of_a_node_cannot_change_the_cluster() {
         ),
         (
             "part.toml",
-            "image.arch = \"arm64\"\n[[user]]\nname = \"admin\"\n",
+            "image.suite = \"trixie\"\n[[user]]\nname = \"admin\"\n",
         ),
     ]);
     assert_contains_all(
         &files.mistakes("main.toml"),
         &[
-            "`image.arch` cannot be set for one node",
+            "`image.suite` cannot be set for one node",
             "`user` cannot be set for one node",
             "[part.toml:1:7]",
         ],

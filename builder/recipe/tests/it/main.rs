@@ -13,6 +13,7 @@ mod find;
 mod go_programs;
 mod include;
 mod locked;
+mod machines;
 mod mistakes;
 mod network;
 mod overrides;

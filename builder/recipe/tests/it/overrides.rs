@@ -260,7 +260,7 @@ mistakes! {
     hostname_of_another: [own("hostname = \"b\"\n[[node]]\nname = \"b\"\naddress = \"10.0.0.11\"")];
     hostname_twice: [own("hostname = \"x\"\n[[node]]\nname = \"b\"\nhostname = \"x\"\naddress = \"10.0.0.11\"")];
     hostname_has_a_line: [("[network]", "[network]\nhosts = [\"10.0.0.5 x\"]"), own("hostname = \"x\"")];
-    image_key_of_the_cluster: [own("[node.image]\narch = \"arm64\"")];
+    image_key_of_the_cluster: [own("[node.image]\nsuite = \"trixie\"")];
     image_too_small: [own("[node.image]\nsize = \"128M\"")];
     image_reserve_too_large: [("board = \"vm\"", "board = \"vm\"\nsize = \"384M\""), own("[node.image]\nboot_reserve = \"256M\"")];
     image_firmware_of_arm: [("board = \"vm\"", "board = \"vm\"\narch = \"arm64\""), own("[node.image]\nfirmware = \"hybrid\"")];

@@ -74,7 +74,7 @@ pub(crate) static SOURCE: Key<EtcdSourceKind, DefaultPerWord<Arch>> = Key::by(
         Arch::Amd64 | Arch::Arm64 => "\"release\"",
         Arch::Armhf => "\"build\"",
     }),
-    "Where the binaries come from.",
+    "Where the binaries come from. If any member is armhf, its default applies to all nodes.",
 );
 
 pub(crate) static VERSION: Key<EtcdVersion, Required> = Key::default(
@@ -150,7 +150,8 @@ pub(crate) static HEARTBEAT_MS: Key<u32, DefaultPerWord<Board>> = Key::by(
         Board::Vm => "100",
         Board::RaspberryPi => "500",
     }),
-    "Milliseconds between the leader's heartbeats. Use a larger value on Raspberry Pis, whose cards stall occasionally.",
+    "Milliseconds between the leader's heartbeats. If any member is a Raspberry Pi, whose card stalls \
+     occasionally, its default applies to all.",
 )
 .aka(&["heartbeat", "heartbeat_interval"]);
 
@@ -172,7 +173,7 @@ pub(crate) static SNAPSHOT_COUNT: Key<u64, Optional> = Key::optional(
 pub(crate) static QUOTA: Key<ByteSize, Optional> = Key::optional(
     "quota",
     &SIZE,
-    "what fits the node's disk and memory, up to 2G, or 512M on armhf",
+    "what fits the node's disk and memory, up to 2G, or 512M if any member is armhf",
     "Size of the database at which etcd stops accepting writes. The address space of armhf holds \
      at most 1G.",
 )
