@@ -21,9 +21,9 @@ use imgbuild_recipe::resolved::{
     ConfigStyle, Etcd, MemberNode, Node, PEER_HOSTS, PEER_NAMES, RunMode,
 };
 use imgbuild_recipe::values::{AdvertisedUrl, AutoCompaction, ListenAddress};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 /// The client port (IANA: etcd-client).
 pub const CLIENT_PORT: u16 = 2379;
@@ -94,7 +94,10 @@ pub fn files(etcd: &Etcd) -> impl Iterator<Item = String> {
         .chain((etcd.run == RunMode::Service).then(|| limits::SETTINGS.to_owned()))
 }
 
-/// The way a member without data enters its cluster.
+/// The member that each former address belonged to.
+pub type FormerAddresses = BTreeMap<IpAddr, NodeName>;
+
+/// The way a member enters its cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum JoinMode {
     /// Bootstraps a new cluster with the other members.
@@ -102,13 +105,15 @@ pub enum JoinMode {
     Founds,
     /// Joins an existing cluster that has these members and expects the new one.
     Joins(BTreeSet<NodeName>),
+    /// Like `Founds`, but the members' data still lists these addresses, which are forwarded.
+    Moves(FormerAddresses),
 }
 
 impl JoinMode {
     /// Whether `other` is a member when `node` starts.
     fn has(&self, node: &Node, other: &Node) -> bool {
         match self {
-            Self::Founds => true,
+            Self::Founds | Self::Moves(_) => true,
             Self::Joins(members) => node.name == other.name || members.contains(&other.name),
         }
     }
@@ -148,7 +153,7 @@ pub fn settings(
             "data-dir",
             &plain(&node.etcd.data_dir, "the data directory")?,
         ),
-        text("listen-peer-urls", &peer_listeners(node)),
+        text("listen-peer-urls", &peer_listeners(node, origin)),
         text("listen-client-urls", &client_listeners(node)),
         text("initial-advertise-peer-urls", &join(peer_urls(node))),
         text("advertise-client-urls", &join(client_urls(node))),
@@ -157,7 +162,7 @@ pub fn settings(
         text(
             "initial-cluster-state",
             match origin {
-                JoinMode::Founds => "new",
+                JoinMode::Founds | JoinMode::Moves(_) => "new",
                 JoinMode::Joins(_) => "existing",
             },
         ),
@@ -263,9 +268,14 @@ fn urls<'a>(
     told.iter().map(ToString::to_string).chain(own)
 }
 
-fn peer_listeners(node: MemberNode<'_>) -> String {
+fn peer_listeners(node: MemberNode<'_>, origin: &JoinMode) -> String {
     let usual = [("https", SocketAddr::new(node.address, PEER_PORT))];
-    listeners(&usual, &node.tuning.listeners.peer)
+    let mut further = node.tuning.listeners.peer.clone();
+    if matches!(origin, JoinMode::Moves(_)) {
+        // Such a listener would also take the forwarded addresses.
+        further.retain(|at| !at.socket().ip().is_unspecified() || at.socket().port() != PEER_PORT);
+    }
+    listeners(&usual, &further)
 }
 
 fn client_listeners(node: MemberNode<'_>) -> String {

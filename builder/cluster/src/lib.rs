@@ -42,6 +42,7 @@ mod error;
 pub mod etcdctl;
 mod files;
 pub mod first_start;
+mod forwarding;
 mod hooks;
 pub mod identity;
 mod issuance;

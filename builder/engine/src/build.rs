@@ -8,6 +8,7 @@ use crate::images::node_disk::{NodeDisk, NodeSystem};
 use crate::images::summary;
 use crate::lock::selection::missing_for_users;
 use crate::output::gitignore::{PrivateFile, keep_out_of_git};
+use crate::output::node_history::NodeHistory;
 use crate::output::{OutDir, make_private_dir};
 use crate::plan::Plan;
 use crate::project::request::Request;
@@ -104,6 +105,7 @@ fn build_into(request: &Request, destination: Destination) -> Result<Built, AnyE
     warn_about_access(request, &composer);
     let assembly = Assembly::realise(request, plan, request.boot_keys(&secret)?)?;
     let images = formats::write(&assembly, &composer, &secret, &mut out)?;
+    record_nodes(request)?;
     let admin = composer.admin_bundle()?;
     let admin = out.put_tree(ADMIN, &admin)?;
     crate::output::ssh_addresses::record(&composer, &request.project.recipe, out.path())?;
@@ -126,6 +128,16 @@ fn build_into(request: &Request, destination: Destination) -> Result<Built, AnyE
         steps: assembly.steps(),
         took: started.elapsed(),
     })
+}
+
+/// Records the nodes' names and addresses, and warns if they have changed. Call it before the admin
+/// bundle is replaced, which is the only record of a released version.
+fn record_nodes(request: &Request) -> Result<(), AnyError> {
+    let history = NodeHistory::read(&request.project.recipe, &request.out);
+    if let Some(warning) = history.describe_changes(request.project.name()) {
+        request.events.warn(warning);
+    }
+    Ok(history.write(&request.out)?)
 }
 
 fn warn_about_users(request: &Request) -> Result<(), AnyError> {

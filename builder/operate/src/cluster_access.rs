@@ -6,6 +6,7 @@ use crate::api::EtcdClient;
 use crate::node::{Logins, NodeError, RemoteNode, SshKeys};
 use crate::rollout::{RolloutContext, RolloutOptions};
 use imgbuild_base::{AnyError, Failure};
+use imgbuild_engine::output::node_history::NodeHistory;
 use imgbuild_engine::output::ssh_addresses;
 use imgbuild_engine::project::request::Request;
 use imgbuild_pki::ClusterSecret;
@@ -42,6 +43,7 @@ impl ClusterAccess {
             .read(request.secret_record(), &request.events)?;
         let composer = request.composer(&secret)?;
         ssh_addresses::record(&composer, recipe, &request.out)?;
+        NodeHistory::read(recipe, &request.out).write(&request.out)?;
         let logins = Logins::new(recipe, composer.sources(), &request.out).into();
         let credentials = Credentials::of(&composer)?;
         drop(composer);
@@ -54,6 +56,32 @@ impl ClusterAccess {
             },
             secret,
         })
+    }
+
+    /// Also looks for nodes at their former addresses, and accepts the host keys of their former names.
+    pub(crate) fn follow_history(
+        mut self,
+        request: &Request,
+        history: &NodeHistory,
+    ) -> Result<Self, AnyError> {
+        let recipe = &request.project.recipe;
+        let composer = request.composer(&self.secret)?;
+        let mut logins = Logins::new(recipe, composer.sources(), &request.out);
+        drop(composer);
+        for node in &recipe.nodes {
+            let mut former = history.list_addresses(&node.name);
+            former.retain(|at| recipe.nodes.iter().all(|other| other.address != *at));
+            logins.add_former(node, &former);
+        }
+        self.keys.logins = logins.into();
+        for node in &recipe.nodes {
+            for former in history.list_names(&node.name) {
+                let hosts = request.lock.keys().ssh;
+                self.keys
+                    .accept_former_name(&self.secret, node, former, hosts)?;
+            }
+        }
+        Ok(self)
     }
 
     pub fn find_node<'a>(&'a self, name: &'a str) -> Result<RemoteNode<'a>, NodeError> {

@@ -8,6 +8,7 @@
 //!   version.
 //! - [`member::run`] adds or removes a member; [`restore::run`] recreates the cluster from a
 //!   snapshot.
+//! - [`moving::run`] gives nodes new names and addresses, and [`moved_nodes`] finds those that need it.
 //! - [`reboot::run`] and [`shutdown`] restart nodes or power them off.
 //!
 //! Building blocks for these and the other commands:
@@ -44,6 +45,8 @@ mod leadership;
 pub mod maintenance_lock;
 pub mod member;
 mod membership;
+pub mod moved_nodes;
+pub mod moving;
 pub mod node;
 pub mod node_access;
 mod patience;

@@ -1,5 +1,6 @@
 //! Operations on running nodes, mostly in namespaces: a first year, clients, failures and migrations.
 
+mod addresses;
 mod clients;
 mod expiry;
 mod first_year;

@@ -4,7 +4,7 @@
 //! cut loses no cached writes. See `containers/run.sh`.
 
 use crate::support::nodes::namespaces::in_network_of;
-use crate::support::{imgbuild, must, repository, run, scratch};
+use crate::support::{extract_boot, imgbuild, must, repository, run, scratch};
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -150,6 +150,16 @@ impl Containers {
     pub fn replace_disk(&self, node: &str) {
         self.power_off(node);
         fs_err::write(self.dir.path().join(node).join("new"), "").unwrap();
+    }
+
+    /// Gives a node that is off the boot partition of `disk`, and keeps its /var.
+    #[track_caller]
+    pub fn replace_system(&self, node: &str, disk: &Path) {
+        let dir = self.dir.path().join(node);
+        extract_boot(disk, &dir.join("system"));
+        let mut chown = Command::new("chown");
+        chown.args(["--recursive", "--reference"]).arg(&dir);
+        must(chown.arg(dir.join("system")));
     }
 
     /// Waits until `status` succeeds.

@@ -1,13 +1,14 @@
 //! The files that make a machine an etcd member.
 
 use super::Composer;
+use crate::config::JoinMode;
 use crate::layer::LayerTree;
 use crate::limits::Target;
 use crate::lower_layers::KeyOwners;
 use crate::pod::{MANIFEST_PATH, Pod};
 use crate::{
-    ComposeNodeError, config, etcdctl, first_start, layout, limits, overlay, rights, snapshots,
-    unit,
+    ComposeNodeError, config, etcdctl, first_start, forwarding, layout, limits, overlay, rights,
+    snapshots, unit,
 };
 use imgbuild_base::Tree;
 use imgbuild_recipe::resolved::{MemberNode, Node, RunMode};
@@ -29,7 +30,20 @@ impl Composer<'_> {
         }
         let settings = config::settings(self.recipe, node, &files, &self.origin)?;
         let rendered = config::render(node.etcd, &settings)?;
-        layout::add(layer, self.recipe, &node, &self.issuing(), owners)?;
+        if let JoinMode::Moves(former) = &self.origin {
+            let recipe = forwarding::add_former_sans(self.recipe, former);
+            let own = recipe.nodes.iter().find(|it| it.name == node.name);
+            layout::add(
+                layer,
+                &recipe,
+                own.unwrap_or(&node),
+                &self.issuing(),
+                owners,
+            )?;
+            forwarding::add(layer, self.recipe, &node, former)?;
+        } else {
+            layout::add(layer, self.recipe, &node, &self.issuing(), owners)?;
+        }
         let target = match (run, node.etcd.container_image()) {
             (RunMode::StaticPod, Some(image)) => {
                 let pod = Pod {

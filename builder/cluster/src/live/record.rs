@@ -6,7 +6,7 @@ use crate::contents::Contents;
 use crate::layer::{LayerTree, Owner};
 use crate::lower_layers::LowerLayers;
 use crate::sshd::ROOT_KEYS;
-use crate::{ComposeNodeError, accounts, state, units, updates};
+use crate::{ComposeNodeError, accounts, forwarding, state, units, updates};
 use imgbuild_base::{Kind, TreePath};
 use imgbuild_recipe::resolved::{FileContent, FileReaders, System, UserFile};
 use imgbuild_systemd::UnitFiles;
@@ -140,6 +140,11 @@ impl<'a> Recorder<'a> {
             } else if is_managed && REREAD.iter().any(|reread| path.is_within(reread)) {
                 PathRule::Readers {
                     restart: Vec::new(),
+                    reload: Vec::new(),
+                }
+            } else if is_managed && forwarding::FILES.contains(&path.as_str()) {
+                PathRule::Readers {
+                    restart: vec![forwarding::UNIT.to_owned()],
                     reload: Vec::new(),
                 }
             } else {

@@ -14,6 +14,7 @@ pub(crate) mod disk_space;
 pub mod gitignore;
 mod journal;
 pub mod names;
+pub mod node_history;
 pub mod partial;
 pub mod permissions;
 pub mod ssh_addresses;

@@ -17,7 +17,7 @@ use imgbuild_operate::member::MemberChange;
 use imgbuild_operate::restore::{self, RestoreSource};
 use imgbuild_operate::snapshot::OpenSnapshot;
 use imgbuild_operate::stage::Report;
-use imgbuild_operate::{deploy, member, renew, upgrade};
+use imgbuild_operate::{deploy, member, moving, renew, upgrade};
 use std::path::Path;
 
 pub(crate) fn deploy(terminal: &Terminal, global: &GlobalArgs, args: &DeployArgs) -> Result<()> {
@@ -34,6 +34,9 @@ pub(crate) fn deploy(terminal: &Terminal, global: &GlobalArgs, args: &DeployArgs
         return deploy::run_keeping_ids(&source, args.options(), &consent, report);
     }
     let request = request(terminal, global, &args.nodes.name, &build)?;
+    if args.moves {
+        return moving::run(&request, args.options(), &args.moved_from, &consent, report);
+    }
     deploy::run(&request, args.options(), &consent, report)
 }
 

@@ -6,6 +6,7 @@ use crate::failure::{PrintError, Result};
 use crate::messages::{self, Message};
 use crate::terminal::{Terminal, table};
 use imgbuild_base::{AnyError, ByteSize, Epoch, Failure, Untrusted, counted, date, quoted};
+use imgbuild_engine::output::node_history::{NodeHistory, explain_fixed_name};
 use imgbuild_engine::project::epoch;
 use imgbuild_engine::{build, checks::previous_images};
 use imgbuild_media::flash::content::{DiskContent, ImageFile};
@@ -29,8 +30,23 @@ struct SourceDisk {
     name: String,
     /// `None` for an image file.
     node: Option<(NodeIdentity, Encryption)>,
+    /// The names under which the node's data may be on a disk.
+    former_names: Vec<String>,
     content: Box<dyn DiskContent>,
     old_data: OldData,
+}
+
+impl SourceDisk {
+    /// Returns `node`, or its former identity if `device` still has that.
+    fn identify_owner(&self, node: &NodeIdentity, device: &Path) -> NodeIdentity {
+        let rename = |name: &String| NodeIdentity {
+            cluster: node.cluster.clone(),
+            node: name.clone(),
+        };
+        let mut former = self.former_names.iter().map(rename);
+        let found = former.find(|it| flash::identify_card(device) == Some(it.to_string()));
+        found.unwrap_or_else(|| rename(&node.node))
+    }
 }
 
 /// Runs `imgbuild flash`.
@@ -63,6 +79,7 @@ pub(crate) fn flash(terminal: &Terminal, global: &GlobalArgs, args: &FlashArgs) 
             session.one(&SourceDisk {
                 name: file.display().to_string(),
                 node: None,
+                former_names: Vec::new(),
                 content: Box::new(content),
                 old_data: properties.old_data,
             })
@@ -190,6 +207,10 @@ impl Session<'_> {
                 .flatten();
             flash::check(&self.host, device, largest, self.args.allow_fixed)?;
         }
+        let history = NodeHistory::read(&request.project.recipe, &request.out);
+        if let Some(warning) = history.describe_changes(request.project.name()) {
+            self.terminal.events().warn(warning);
+        }
         let source = |node: &Node, content: Box<dyn DiskContent>| SourceDisk {
             name: node.name.to_string(),
             node: Some((
@@ -199,6 +220,15 @@ impl Session<'_> {
                 },
                 node.image.encrypt,
             )),
+            former_names: match explain_fixed_name(node) {
+                None => Vec::from_iter(
+                    history
+                        .list_names(&node.name)
+                        .iter()
+                        .map(|it| it.to_string()),
+                ),
+                Some(_) => Vec::new(),
+            },
             content,
             old_data: if node.image.encrypt.is_on() {
                 OldData::Erase
@@ -286,7 +316,8 @@ impl Session<'_> {
                 flash::flash_with_state(device, content, old, disk.old_data, &events)?
             }
             (None, Some((node, _))) if self.args.keep_state => {
-                flash::flash_keeping_state(device, content, node, disk.old_data, &events)?
+                let node = disk.identify_owner(node, device);
+                flash::flash_keeping_state(device, content, &node, disk.old_data, &events)?
             }
             (None, _) => flash::flash(device, content, disk.old_data, &events)?,
         };
@@ -299,7 +330,8 @@ impl Session<'_> {
         let (Some(path), Some((node, encrypt))) = (&self.args.state_from, &disk.node) else {
             return Ok(None);
         };
-        let old = OldDisk::open(&self.host, path, device, node, *encrypt)?;
+        let node = disk.identify_owner(node, path);
+        let old = OldDisk::open(&self.host, path, device, &node, *encrypt)?;
         if old.extra_partitions > 0 {
             self.terminal.events().warn(format!(
                 "{} has {} after /var, which will not be copied",

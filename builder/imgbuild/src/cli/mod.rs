@@ -22,6 +22,7 @@ mod manual;
 mod node;
 mod node_layer;
 mod operate;
+mod outages;
 mod pki;
 mod power;
 mod program;

@@ -2,7 +2,7 @@
 
 use super::args::{GlobalArgs, StatusArgs};
 use super::operate::{self, ClusterConnection};
-use super::stage;
+use super::{outages, stage};
 use crate::failure::Result;
 use crate::messages::Message;
 use crate::messages::operate as messages;
@@ -15,7 +15,7 @@ use imgbuild_engine::project::epoch::clock;
 use imgbuild_engine::project::upkeep::Upkeep;
 use imgbuild_operate::advice::{Advice, ExpectedCluster, Urgency, advice, packages};
 use imgbuild_operate::flaws;
-use imgbuild_operate::interrupted_restore::InterruptedRestore;
+use imgbuild_operate::moved_nodes::MemberLookup;
 use imgbuild_operate::node::{
     FirstBoot, GenerationState, LastSnapshot, NodeState, STATES_PROTOCOL,
 };
@@ -39,7 +39,7 @@ pub(crate) fn status(terminal: &Terminal, global: &GlobalArgs, args: &StatusArgs
     let others: Vec<&str> = cluster.others().collect();
     let project = Project::find(&args.cluster.name)?;
     let out = args.cluster.out.clone();
-    let restore = InterruptedRestore::of(&out.unwrap_or_else(|| project.out_path()));
+    let out = out.unwrap_or_else(|| project.out_path());
     // A machine used only for monitoring may not have the lock.
     let lock = project.matching_lock().ok();
     let (upkeep, administrator_until) = (Upkeep::of(&project), cluster.credentials.until());
@@ -55,26 +55,18 @@ pub(crate) fn status(terminal: &Terminal, global: &GlobalArgs, args: &StatusArgs
             now: clock(),
         };
         let mut now = check_status(&survey, &others, expected);
-        if let Some(file) = restore.snapshot()
-            && now.members.iter().all(|member| member.answer.is_none())
-        {
-            let advice = messages::ToDo {
-                urgent: true,
-                finding: "a restore was interrupted after it had stopped the members".to_owned(),
-                remedy: format!(
-                    "resume it: `imgbuild restore {} {}`",
-                    args.cluster.name,
-                    file.display()
-                ),
-            };
-            now.to_do.insert(0, advice);
-        }
+        outages::explain_restore(&out, &args.cluster.name, &mut now);
         if is_asked {
             now.to_do.extend(unchecked(&project.recipe, nodes));
         }
         unprotected(&project.recipe, nodes, &args.cluster.name, &mut now);
         add_age_findings(lock.as_ref(), global, expected, &mut now);
         elsewhere(&project.recipe, lock.as_ref(), &args.cluster.name, &mut now);
+        let members = MemberLookup {
+            addresses: &cluster.addresses,
+            survey: &survey,
+        };
+        outages::explain_move(&project.recipe, &out, members, expected, &mut now);
         now
     };
     if args.watch {

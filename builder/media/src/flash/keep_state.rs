@@ -48,7 +48,7 @@ impl UsedDisk {
         let found = match luks::uuid(card, state.start) {
             // The LUKS UUID identifies the node even if the boot partition is lost.
             Some(uuid) if uuid == luks::uuid_of(&node.cluster, &node.node) => wanted.clone(),
-            _ => owner(card, &boot)?,
+            _ => owner(card, &boot, Some(&wanted))?,
         };
         if found != wanted {
             let text = format!("it is the disk of {found}, not of {wanted}");
@@ -195,12 +195,16 @@ fn incomparable(error: io::Error) -> AnyError {
 pub fn identify_card(path: &Path) -> Option<String> {
     let card = Medium::open(path, ByteSize::default()).ok()?;
     let boot = Partitions::read(&card).ok()?.ranges().into_iter().next()?;
-    owner(&card, &boot).ok()
+    owner(&card, &boot, None).ok()
 }
 
 /// Identifies the node that a boot partition belongs to. Every generation has a layer that names
-/// the node.
-fn owner(card: &(impl Source + ?Sized), boot: &Range<u64>) -> Result<String, AnyError> {
+/// the node. While a deploy renames it, they differ, and a deployed one with the `wanted` name counts.
+fn owner(
+    card: &(impl Source + ?Sized),
+    boot: &Range<u64>,
+    wanted: Option<&str>,
+) -> Result<String, AnyError> {
     let boot = SourceRange::new(card, boot.clone()).map_err(incomparable)?;
     let start = boot.bytes(0, 512).map_err(incomparable)?;
     if let Some(rest) = start.strip_prefix(UNFINISHED.as_bytes()) {
@@ -218,20 +222,24 @@ fn owner(card: &(impl Source + ?Sized), boot: &Range<u64>) -> Result<String, Any
         return Ok(node.to_string());
     }
     let layers = files.iter().filter_map(|(path, entry)| match &entry.kind {
-        ListedKind::File(content) if path.as_str().ends_with(".squashfs") => Some(content),
+        ListedKind::File(content) if path.as_str().ends_with(".squashfs") => Some((path, content)),
         _ => None,
     });
-    let mut found: Vec<String> = layers
-        .filter_map(|layer| {
+    let mut found: Vec<(bool, String)> = layers
+        .filter_map(|(path, layer)| {
             let is_plate = |path: &TreePath, _| path.as_str() == NODE_IDENTITY;
             let tree = squashfs::read_where(&layer.source(&boot), &LIMITS, is_plate).ok()?;
             let node: NodeIdentity = serde_json::from_slice(tree.file(NODE_IDENTITY)?).ok()?;
-            Some(node.to_string())
+            Some((path.is_within("store"), node.to_string()))
         })
         .collect();
-    found.dedup();
-    match <[String; 1]>::try_from(found) {
-        Ok([one]) => Ok(one),
+    let is_wanted = |(is_deployed, node): &(bool, String)| *is_deployed && Some(&**node) == wanted;
+    if found.iter().any(is_wanted) {
+        found.retain(is_wanted);
+    }
+    found.dedup_by(|one, other| one.1 == other.1);
+    match <[_; 1]>::try_from(found) {
+        Ok([(_, one)]) => Ok(one),
         Err(_) => Err(unknown_owner()),
     }
 }

@@ -23,6 +23,8 @@ const MAX_CLOCK_SKEW: u64 = 10;
 /// unused.
 const DEFRAG_THRESHOLD: u64 = 64 << 20;
 
+pub const NO_QUORUM: &str = "no quorum: writes fail, and reads may return stale data";
+
 /// Returns all problems with their remedies, most urgent first.
 pub fn advice(survey: &Survey, expected: ExpectedCluster<'_>) -> Vec<Advice> {
     let mut all = certificates::check_expiry(survey, expected);
@@ -69,9 +71,11 @@ fn quorum(survey: &Survey, all: &mut Vec<Advice>) {
     if survey.spare().is_none() && !survey.members.is_empty() {
         all.push(Advice {
             urgency: Urgency::Now,
-            finding: "no quorum: writes fail, and reads may return stale data".to_owned(),
-            remedy: "restart the members that are down; their data is still on their disks"
-                .to_owned(),
+            finding: NO_QUORUM.to_owned(),
+            remedy:
+                "restart the members that are down; their data is still on their disks. If their \
+                     addresses have changed, see docs/moving-nodes.md"
+                    .to_owned(),
         });
     }
 }

@@ -131,6 +131,19 @@ impl EtcdClient {
         Ok(())
     }
 
+    /// Changes the URLs at which the other members dial this one. Needs a quorum.
+    pub fn update_peer_urls(
+        &self,
+        at: &Endpoint,
+        member: MemberId,
+        peer_urls: Vec<String>,
+    ) -> Result<(), ApiError> {
+        let id = member.0;
+        let request = proto::MemberUpdateRequest { id, peer_urls };
+        self.ask::<()>(at, "Cluster/MemberUpdate", request)?;
+        Ok(())
+    }
+
     /// Promotes a learner that has caught up to a voting member.
     pub fn promote(&self, at: &Endpoint, member: MemberId) -> Result<(), ApiError> {
         let question = proto::IdRequest { id: member.0 };

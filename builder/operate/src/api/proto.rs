@@ -102,6 +102,14 @@ pub(super) struct MemberListResponse {
 }
 
 #[derive(Message)]
+pub(super) struct MemberUpdateRequest {
+    #[prost(uint64, tag = "1")]
+    pub(super) id: u64,
+    #[prost(string, repeated, tag = "2")]
+    pub(super) peer_urls: Vec<String>,
+}
+
+#[derive(Message)]
 pub(super) struct MemberAddRequest {
     #[prost(string, repeated, tag = "1")]
     pub(super) peer_urls: Vec<String>,

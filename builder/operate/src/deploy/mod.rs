@@ -19,6 +19,7 @@ mod new_generation;
 mod node_files;
 mod packages;
 mod plan;
+pub(crate) mod relocation;
 mod renewal;
 mod rollback;
 mod rollout;

@@ -85,9 +85,9 @@ pub(super) fn refuse_new_pi_kernel(plans: &[NodePlan<'_>]) -> Result<(), AnyErro
     ))
 }
 
-struct NodeDeploy<'a, 'd> {
-    plan: &'a NodePlan<'a>,
-    deploy: &'a DeployRollout<'d>,
+pub(super) struct NodeDeploy<'a, 'd> {
+    pub(super) plan: &'a NodePlan<'a>,
+    pub(super) deploy: &'a DeployRollout<'d>,
 }
 
 impl Change for NodeDeploy<'_, '_> {

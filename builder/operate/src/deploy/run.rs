@@ -10,7 +10,7 @@ use crate::node::{FIRST_BOOT_TIMEOUT, NodeError, ask_each};
 use crate::rollout::{Ending, RolloutProgress};
 use crate::stage::{DeployReport, Effect, NodeReport, Report, Stage};
 use crate::survey::Survey;
-use crate::{data_loss, defrag};
+use crate::{data_loss, defrag, moved_nodes};
 use imgbuild_base::{AnyError, Digest, Events, Failure};
 use imgbuild_cluster::admin;
 use imgbuild_cluster::config::JoinMode;
@@ -136,6 +136,7 @@ pub(crate) fn change_nodes(
     let survey = Survey::take(&access.client, &access.addresses.members);
     if options.goal == DeployGoal::Built {
         check_versions(&chosen, &survey)?;
+        moved_nodes::check_moved(request, &access, &survey, &chosen)?;
     }
     let mut systems = match options.goal {
         DeployGoal::Before => Vec::new(),
@@ -197,13 +198,13 @@ pub(crate) fn change_nodes(
 }
 
 /// Returns an ID that a resumed run has too.
-fn identify_deploy(systems: &[NodeSystem]) -> String {
+pub(super) fn identify_deploy(systems: &[NodeSystem]) -> String {
     let layers = systems.iter().flat_map(|system| &system.layers);
     let digests: String = layers.map(|it| it.body.digest().to_string()).collect();
     format!("{:.12}", Digest::of(digests.as_bytes()).to_string())
 }
 
-fn create_planner<'a>(
+pub(super) fn create_planner<'a>(
     request: &'a Request,
     access: &'a ClusterAccess,
     survey: &'a Survey,
@@ -272,7 +273,7 @@ fn note_renewals(planned: &[NodePlan<'_>], events: &Events) {
 }
 
 /// Returns each node's report, and the reasons to ask before going on.
-fn describe_plans(
+pub(super) fn describe_plans(
     request: &Request,
     goal: DeployGoal,
     planned: &[NodePlan<'_>],

@@ -87,12 +87,13 @@ impl NodeError {
             Self::Unreachable { message, .. } if message.contains(HOST_KEY_MISMATCH) => {
                 "another machine has this address, this is the secret of another cluster, or the node's \
                  keys do not match this lock: use the lock that `renew` wrote last, and images that \
-                 were built from it"
+                 were built from it. If the node was renamed, see docs/moving-nodes.md"
             }
             Self::Unreachable { .. } => {
                 "check that it is powered on, has booted, and is reachable on that port. If its disk \
                  was written without `deploy = true` in [access], nothing listens there. If it still \
-                 uses a different ssh port, list both as `Port` in the recipe for one deploy"
+                 uses a different ssh port, list both as `Port` in the recipe for one deploy. If its \
+                 address has changed, see docs/moving-nodes.md"
             }
             Self::Refused {
                 kind: Refusal::Busy,

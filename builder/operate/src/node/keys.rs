@@ -6,12 +6,13 @@ use super::held::Held;
 use super::logins::Logins;
 use super::signer::{SigningSocket, remove_abandoned};
 use fs_err::os::unix::fs::OpenOptionsExt as _;
-use imgbuild_base::{AnyError, Failure, with_causes};
+use imgbuild_base::{AnyError, Failure, NodeName, with_causes};
 use imgbuild_cluster::HostKeyGenerations;
 use imgbuild_cluster::access::{deploy_key, known_hosts};
 use imgbuild_engine::output::partial::Partial;
 use imgbuild_pki::{ClusterSecret, SshAgent};
 use imgbuild_recipe::Recipe;
+use imgbuild_recipe::resolved::Node;
 use std::ffi::OsString;
 use std::io::{self, Write};
 use std::net::SocketAddr;
@@ -70,6 +71,22 @@ impl SshKeys {
             dir,
             connect_timeout: CONNECT_TIMEOUT,
         })
+    }
+
+    /// Also accepts the host key that the node had under a former name.
+    pub(crate) fn accept_former_name(
+        &self,
+        secret: &ClusterSecret,
+        node: &Node,
+        former: &NodeName,
+        hosts: HostKeyGenerations,
+    ) -> Result<(), AnyError> {
+        let mut before = node.clone();
+        before.name = former.clone();
+        let lines = known_hosts(secret, &before, hosts, &[node.name.to_string()])?;
+        let path = self.dir.path().join("known_hosts");
+        let mut file = fs_err::OpenOptions::new().append(true).open(path)?;
+        Ok(file.write_all(lines.as_bytes())?)
     }
 
     /// Gives up sooner on a node that does not answer, for commands that are cheap to repeat.

@@ -5,7 +5,7 @@ use super::data_in_ram::DataInRam;
 use super::error::{Hook, NodeError};
 use super::problem::{Problem, ProblemKind};
 use std::io::{self, Read as _};
-use std::net::TcpStream;
+use std::net::{SocketAddr, TcpStream};
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -19,6 +19,11 @@ impl RemoteNode<'_> {
         let action = format!("replace-disk {name}");
         let device = self.send(&action, &mut selector.as_bytes(), None)?;
         Ok(imgbuild_base::Untrusted(device.trim()).to_string())
+    }
+
+    /// Returns the address that requests go to, which may be a former one.
+    pub(crate) fn find_address(&self) -> SocketAddr {
+        self.login().address
     }
 
     /// Checks that an ssh server responds. For a node that is down, this fails sooner than a login.

@@ -5,8 +5,9 @@ use imgbuild_cluster::RecipeFiles;
 use imgbuild_cluster::sshd::{self, Sshd};
 use imgbuild_engine::output::ssh_addresses;
 use imgbuild_recipe::Recipe;
+use imgbuild_recipe::resolved::Node;
 use std::collections::BTreeMap;
-use std::net::{SocketAddr, TcpStream};
+use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -65,6 +66,18 @@ impl Logins {
             (node.name.to_string(), logins)
         });
         Self(nodes.collect())
+    }
+
+    /// Tries the node's former addresses last, with each of its ports.
+    pub(crate) fn add_former(&mut self, node: &Node, former: &[IpAddr]) {
+        if let Some(logins) = self.0.get_mut(node.name.as_str()) {
+            let own = logins.addresses.iter().filter(|at| at.ip() == node.address);
+            let ports: Vec<u16> = own.map(SocketAddr::port).collect();
+            for ip in former {
+                let sockets = ports.iter().map(|port| SocketAddr::new(*ip, *port));
+                logins.addresses.extend(sockets);
+            }
+        }
     }
 
     /// Returns the login to try. `usual` is the node's address unless its recipe changes it.

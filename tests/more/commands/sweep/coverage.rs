@@ -16,6 +16,10 @@ const EXEMPT: &[(&str, &str)] = &[
     ("etcd/etcdctl", "only starts the real etcdctl"),
     ("install/init", "writes through `disk`"),
     ("install/machine", "only reads"),
+    (
+        "node/forward-peers",
+        "changes nothing that outlasts a reboot",
+    ),
     ("node/has-address", "only reads"),
 ];
 

@@ -9,13 +9,17 @@ port=port$3
 mac=$(printf 02:00:00:00:00:%02x "$3")
 
 write_disk() {
-    ! mountpoint -q boot || umount -l boot
     rm -f new
     mkdir -p boot var run root
     find var -mindepth 1 -delete
+    write_system image
+}
+
+write_system() {
+    ! mountpoint -q boot || umount -l boot
     # The agent syncs the partition's device, which must therefore exist.
     mount -t tmpfs -o mode=700 /etc/hostname boot
-    cp -r image/. boot
+    cp -r "$1/." boot
 }
 
 # Like `watch_trial` in overlays/initramfs/generations.
@@ -60,6 +64,10 @@ write_disk
 while :; do
     while [ -e off ]; do sleep 0.5; done
     [ ! -e new ] || write_disk
+    if [ -e system ]; then
+        write_system system
+        rm -r system
+    fi
     start
     while [ -e "/proc/$init" ] && [ ! -e off ] && [ ! -e run/reset ]; do sleep 0.5; done
     stop

@@ -10,6 +10,7 @@
 #   DIR/NODE/pid   the node's systemd, while it runs
 #   DIR/NODE/off   create it to cut the power, and remove it to start the node
 #   DIR/NODE/new   create it to give the node a newly written disk at its next start
+#   DIR/NODE/system  create it with the files of a boot partition to replace only that at the next start
 #   DIR/NODE/var   the node's /var
 #
 # With MEMORY_KB, the nodes see that much memory, although nothing enforces it, and /var is an ext4 of the size that

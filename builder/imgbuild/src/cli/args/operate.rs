@@ -4,6 +4,7 @@ use super::common::{BuildArgs, KeyArgs};
 use super::complete;
 use super::values::number;
 use clap::{Args, ValueEnum};
+use imgbuild_engine::output::node_history::Former;
 use imgbuild_operate::deploy::{DeployGoal, DeployOptions, DeployScope};
 use imgbuild_operate::member::MemberChange;
 use imgbuild_operate::renew::{RenewOptions, ReplaceCa};
@@ -187,6 +188,15 @@ pub(crate) struct DeployArgs {
     #[arg(long, alias = "roll-back")]
     pub(crate) rollback: bool,
 
+    /// Give the nodes the recipe's new addresses or names, and keep their data. Writes may fail
+    /// meanwhile.
+    #[arg(long = "move", conflicts_with_all = ["node", "dry_run", "rollback", "keep_ids"])]
+    pub(crate) moves: bool,
+
+    /// A node's former address or name, if no build has recorded it; can be repeated.
+    #[arg(long, value_name = "NODE=FORMER", requires = "moves", value_parser = parse_former)]
+    pub(crate) moved_from: Vec<(String, Former)>,
+
     /// Reboot each changed node, even if restarting its units would be enough.
     #[arg(long)]
     pub(crate) reboot: bool,
@@ -220,6 +230,13 @@ pub(crate) struct DeployArgs {
         value_parser = number::<u64>(30, 86_400)
     )]
     pub(crate) rollback_after: u64,
+}
+
+fn parse_former(text: &str) -> Result<(String, Former), String> {
+    let (node, former) = text
+        .split_once('=')
+        .ok_or("expected NODE=ADDRESS or NODE=NAME, such as etcd-0=192.168.1.10")?;
+    Ok((node.to_owned(), former.parse()?))
 }
 
 impl DeployArgs {

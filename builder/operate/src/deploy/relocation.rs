@@ -1,0 +1,179 @@
+//! Installs systems on nodes whose cluster cannot be healthy yet, for [`crate::moving`]. Each still
+//! runs on trial, but is confirmed as soon as the node answers at its new address.
+
+use super::plan::DeployPlanner;
+use super::rollout::{DeployRollout, NodeDeploy, refuse_new_pi_kernel};
+use super::run::{Consent, create_planner, describe_plans, identify_deploy};
+use super::{
+    DeployGoal, DeployOptions, Effect, NewGeneration, NodePlan, check_versions, clocks, space,
+};
+use crate::cluster_access::ClusterAccess;
+use crate::data_loss;
+use crate::node::{FileRole, NodeError, RemoteNode, ask_each};
+use crate::patience::{Waited, wait_for};
+use crate::rollout::Change;
+use crate::stage::{Report, Stage};
+use crate::survey::Survey;
+use crate::unfinished::Unfinished;
+use imgbuild_base::{AnyError, Failure};
+use imgbuild_engine::images::node_disk::NodeSystem;
+use imgbuild_engine::output::node_history::NodeHistory;
+use imgbuild_engine::project::request::Request;
+use std::cell::Cell;
+
+pub(crate) struct Relocation<'a> {
+    pub(crate) request: &'a Request,
+    pub(crate) access: &'a ClusterAccess,
+    pub(crate) history: &'a NodeHistory,
+    pub(crate) options: &'a DeployOptions,
+    pub(crate) consent: Consent<'a>,
+    pub(crate) report: Report<'a>,
+}
+
+impl Relocation<'_> {
+    /// Reboots one node at a time into its system, and then calls `arrived` with its name.
+    pub(crate) fn reboot_in_turn(
+        &self,
+        systems: &[NodeSystem],
+        arrived: &dyn Fn(&str),
+    ) -> Result<(), AnyError> {
+        self.install_systems(systems, true, &|changes| {
+            for change in changes {
+                let node = change.node();
+                let mut generation = change.planned_state().running;
+                if change.plan.changes.effect != Effect::Nothing {
+                    let target = change.prepare()?;
+                    generation = start_trial(change, &target)?;
+                    self.confirm_arrival(change, &target, generation)?;
+                }
+                // A rollback would take the node away from the address that etcd lists.
+                node.prune_generations(&[generation])?;
+                arrived(node.name);
+            }
+            Ok(())
+        })
+    }
+
+    /// Changes all nodes before it waits for any, because a unit may not start without a quorum.
+    pub(crate) fn switch_together(&self, systems: &[NodeSystem]) -> Result<(), AnyError> {
+        self.install_systems(systems, false, &|changes| {
+            let mut trials = Vec::new();
+            for change in changes {
+                if change.plan.changes.effect != Effect::Nothing {
+                    let target = change.prepare()?;
+                    trials.push((change, start_trial(change, &target)?, target));
+                }
+            }
+            trials.iter().try_for_each(|(change, generation, target)| {
+                self.confirm_arrival(change, target, *generation)
+            })
+        })
+    }
+
+    /// Plans the changes with the checks of any deploy, and passes them to `apply`.
+    fn install_systems(
+        &self,
+        systems: &[NodeSystem],
+        always_reboots: bool,
+        apply: &dyn Fn(&[NodeDeploy<'_, '_>]) -> Result<(), AnyError>,
+    ) -> Result<(), AnyError> {
+        let (request, access) = (self.request, self.access);
+        let survey = Survey::take(&access.client, &access.addresses.members);
+        check_versions(&request.nodes(), &survey)?;
+        let planner = DeployPlanner {
+            always_reboots,
+            ..create_planner(request, access, &survey, self.options)
+        };
+        let plans = ask_each(systems, |system| planner.plan(system));
+        let plans: Vec<NodePlan<'_>> = plans.into_iter().collect::<Result<_, _>>()?;
+        let (nodes, doubts) = describe_plans(request, DeployGoal::Built, &plans, &survey);
+        if nodes.iter().any(|node| node.effect != Effect::Nothing) {
+            (self.report)(Stage::Planned(&nodes));
+        }
+        doubts.iter().for_each(|doubt| request.events.warn(doubt));
+        let rebooting = plans
+            .iter()
+            .filter(|it| it.changes.effect == Effect::Restart);
+        data_loss::warn_about_nodes(request, &rebooting.map(|it| it.node).collect::<Vec<_>>());
+        let uploads = plans.iter().filter_map(|plan| plan.upload.as_ref());
+        space::check(uploads.map(|upload| &upload.placement))?;
+        if !self.options.may_change_kernel {
+            refuse_new_pi_kernel(&plans)?;
+        }
+        if !doubts.is_empty() {
+            (self.consent)()?;
+        }
+        clocks::advance(&Vec::from_iter(&plans), &survey, &access.addresses)?;
+        let deploy = &DeployRollout {
+            cx: access.rollout(request, &self.options.rollout),
+            id: &identify_deploy(systems),
+            lock_time: request.times.now,
+            record: Cell::new(None),
+        };
+        let unfinished = Unfinished::begin();
+        unfinished.now("the move has not finished, and etcd may have no quorum until it has");
+        let changes = plans.iter().map(|plan| NodeDeploy { plan, deploy });
+        apply(&changes.collect::<Vec<_>>())
+    }
+
+    fn confirm_arrival(
+        &self,
+        change: &NodeDeploy<'_, '_>,
+        target: &NewGeneration,
+        generation: u32,
+    ) -> Result<(), AnyError> {
+        let node = change.node();
+        let recipe = &self.request.project.recipe;
+        let own = recipe.nodes.iter().find(|it| it.name.as_str() == node.name);
+        let former = own.map(|own| self.history.list_addresses(&own.name));
+        let former = former.unwrap_or_default();
+        let look = || match node.generations() {
+            Err(error) => Waited::NotYet(error.reason()),
+            Ok(state) if state.running != generation || state.applying.is_some() => {
+                let why = format!("it has not started generation {generation}");
+                let has_failed = state.failed_trials().any(|it| it == generation);
+                if has_failed {
+                    Waited::Done(Err(why))
+                } else {
+                    Waited::NotYet(why)
+                }
+            }
+            // As with DHCP, while the old reservation lasts.
+            Ok(_) if former.contains(&node.find_address().ip()) => {
+                node.reconnect();
+                Waited::NotYet("it still has its former address".to_owned())
+            }
+            Ok(_) => Waited::Done(Ok(())),
+        };
+        let what = format!("waiting for {} at {}", node.name, node.address.ip());
+        let waited = wait_for(
+            &what,
+            self.options.rollout.patience,
+            &self.request.events,
+            look,
+        );
+        waited.flatten().map_err(|why| {
+            let (name, address) = (node.name, node.address.ip());
+            let error = format!("{name} did not come up at {address}: {why}");
+            Failure::Cluster.error(error).hint(
+                "it rolls back to its previous system and address. Check the recipe's [network], and that \
+                 this machine reaches the new address, then run the same command again",
+            )
+        })?;
+        node.renew_hold()?;
+        change.confirm(target, generation)
+    }
+}
+
+fn start_trial(change: &NodeDeploy<'_, '_>, target: &NewGeneration) -> Result<u32, AnyError> {
+    change.node().hold_unchanged(change.planned_state())?;
+    change.apply(target)
+}
+
+/// Whether the node runs a generation with the node layer of `system`.
+pub(crate) fn runs_system(node: &RemoteNode<'_>, system: &NodeSystem) -> Result<bool, NodeError> {
+    let state = node.generations()?;
+    let running = state.generations.get(&state.running);
+    let running = running.and_then(|it| it.digests(FileRole::Layer).pop());
+    Ok(running.is_some() && running == system.layers.last().map(|it| it.body.digest()))
+}

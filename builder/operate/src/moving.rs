@@ -1,0 +1,277 @@
+//! Gives running nodes the recipe's new names and addresses, and keeps their data.
+//!
+//! 1. Each changed node reboots into its new system, unless `flash --keep-state` has installed it.
+//! 2. If etcd has no quorum then, the members forward their former addresses for a while.
+//! 3. etcd's list of members gets the new addresses.
+//! 4. An ordinary deploy ends the forwarding, and updates the remaining nodes.
+//!
+//! Each step starts from what the nodes report, so an interrupted run is simply repeated.
+
+use crate::backup;
+use crate::cluster_access::ClusterAccess;
+use crate::deploy::relocation::{Relocation, runs_system};
+use crate::deploy::{self, Consent, DeployOptions};
+use crate::leadership::{SETTLE_TIMEOUT, retry_for};
+use crate::moved_nodes::{MemberLookup, has_peer_urls};
+use crate::node::{NodeError, ask_each};
+use crate::patience::with_progress;
+use crate::stage::Report;
+use crate::survey::Survey;
+use imgbuild_base::{AnyError, Failure};
+use imgbuild_cluster::Quorum;
+use imgbuild_cluster::config::{FormerAddresses, JoinMode, peer_urls};
+use imgbuild_engine::build;
+use imgbuild_engine::images::node_disk::NodeSystem;
+use imgbuild_engine::output::node_history::{
+    Former, MOVING_PAGE, NodeHistory, describe_former, explain_fixed_name,
+};
+use imgbuild_engine::project::request::{Request, node_index};
+use imgbuild_recipe::Recipe;
+use imgbuild_recipe::resolved::{Addressing, Node};
+use std::net::IpAddr;
+use std::time::Duration;
+
+/// How long to look for a node, which may have just been switched on.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Moves the request's nodes. `given` has former names and addresses that no build has recorded.
+pub fn run(
+    request: &Request,
+    mut options: DeployOptions,
+    given: &[(String, Former)],
+    consent: Consent<'_>,
+    report: Report<'_>,
+) -> Result<(), AnyError> {
+    let recipe = &request.project.recipe;
+    let mut history = NodeHistory::read(recipe, &request.out);
+    for (name, former) in given {
+        let node = &recipe.nodes[node_index(recipe, name)?];
+        history.add_former(&node.name, former.clone());
+    }
+    let nodes = options.rollout.choose_nodes(request)?;
+    check_names(&nodes, &history)?;
+    let former = collect_former_addresses(recipe, &history)?;
+    history.write(backup::output_dir(request)?)?;
+    {
+        // Dropping it releases the nodes for the deploy.
+        let access = ClusterAccess::find(request)?.follow_history(request, &history)?;
+        let relocation = Relocation {
+            request,
+            access: &access,
+            history: &history,
+            options: &options,
+            consent,
+            report,
+        };
+        move_nodes(&relocation, &nodes, former)?;
+    }
+    options.rollout.may_interrupt = true;
+    deploy::run(request, options, consent, report)
+}
+
+fn check_names(nodes: &[&Node], history: &NodeHistory) -> Result<(), AnyError> {
+    for node in nodes {
+        if let Some(former) = history.list_names(&node.name).first()
+            && let Some(why) = explain_fixed_name(node)
+        {
+            let error = format!("cannot rename {former} to {}: {why}", node.name);
+            return Err(Failure::Recipe.error(error).hint(format!(
+                "keep `name = \"{former}\"`, and set `hostname = \"{}\"` instead; see {MOVING_PAGE}",
+                node.name
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// Returns the members' former addresses that can be forwarded: those that the recipe no longer uses.
+fn collect_former_addresses(
+    recipe: &Recipe,
+    history: &NodeHistory,
+) -> Result<FormerAddresses, AnyError> {
+    let is_used = |address: IpAddr| {
+        let gateway = Some(address);
+        recipe.nodes.iter().any(|node| {
+            node.address == address || node.network.addressing == Addressing::Static { gateway }
+        })
+    };
+    let mut by_age = Vec::new();
+    for node in recipe.members() {
+        let addresses = history.list_addresses(&node.name);
+        if let Some(used) = addresses.first()
+            && addresses.iter().copied().all(is_used)
+        {
+            let name = &node.name;
+            let error =
+                format!("{name} was at {used}, which the recipe now uses for another machine");
+            return Err(Failure::Recipe.error(error).hint(
+                "move in two steps: first to addresses that no node or gateway had, then to these",
+            ));
+        }
+        let free = addresses.into_iter().filter(|it| !is_used(*it)).enumerate();
+        by_age.extend(free.map(|(age, address)| (age, address, node.name.clone())));
+    }
+    // If several members had an address, the latest of them gets it.
+    by_age.sort();
+    let oldest_first = by_age.into_iter().rev();
+    Ok(oldest_first.map(|(_, at, name)| (at, name)).collect())
+}
+
+fn move_nodes(
+    cx: &Relocation<'_>,
+    nodes: &[&Node],
+    former: FormerAddresses,
+) -> Result<(), AnyError> {
+    let (request, access) = (cx.request, cx.access);
+    let build_systems = |mode: &JoinMode| -> Result<Vec<NodeSystem>, AnyError> {
+        let mut systems = build::systems(request, &access.secret, mode)?;
+        systems.retain(|system| nodes.iter().any(|node| node.name == system.node));
+        Ok(systems)
+    };
+    let members: Vec<&Node> = nodes
+        .iter()
+        .copied()
+        .filter(|it| it.member().is_some())
+        .collect();
+    let has_former_addresses = !former.is_empty();
+    let all_members = request.project.recipe.members();
+    let staying = all_members.filter(|it| !former.values().any(|name| *name == it.name));
+    let count = request.project.recipe.members().count();
+    let keeps_quorum = count == 1 || staying.count() >= Quorum::of(count.max(1)).majority();
+    let mut forwarding = build_systems(&JoinMode::Moves(former))?;
+    forwarding.retain(|system| members.iter().any(|node| node.name == system.node));
+    let mut systems = build_systems(&JoinMode::Founds)?;
+    find_nodes(cx, nodes)?;
+
+    let has_changed = |system: &NodeSystem| !cx.history.list_former(&system.node).is_empty();
+    let has_firewall = |system: &NodeSystem| {
+        let mut guarded = members.iter().filter(|node| node.firewall.is_some());
+        guarded.any(|node| node.name == system.node)
+    };
+    // A firewall has to admit the other members' new addresses.
+    systems.retain(|system| has_changed(system) || has_former_addresses && has_firewall(system));
+    systems.sort_by_key(|system| !has_changed(system));
+    for system in &mut systems {
+        let node = access.find_node(system.node.as_str())?;
+        // An interrupted run has got further.
+        if let Some(later) = forwarding.iter().find(|it| it.node == system.node)
+            && runs_system(&node, later)?
+        {
+            *system = later.clone();
+        }
+    }
+    cx.reboot_in_turn(&systems, &|name| {
+        let arrived: Vec<&Node> = members
+            .iter()
+            .copied()
+            .filter(|it| it.name.as_str() == name)
+            .collect();
+        if !arrived.is_empty() && has_quorum(access) {
+            // This only keeps the cluster available. The member may need the other nodes' changes.
+            let _ = update_members(cx, &arrived, SEARCH_TIMEOUT);
+        }
+    })?;
+    if members.is_empty() {
+        return Ok(());
+    }
+
+    if !keeps_quorum && !has_quorum(access) {
+        let note = "forwarding the members' former addresses until etcd lists the new ones";
+        request.events.note(note);
+        cx.switch_together(&forwarding)?;
+    }
+    update_members(cx, &members, SETTLE_TIMEOUT)
+}
+
+/// Fails before any change unless all nodes answer, at a new or a former address.
+fn find_nodes(cx: &Relocation<'_>, nodes: &[&Node]) -> Result<(), AnyError> {
+    let answers = ask_each(nodes, |node| {
+        let remote = cx.access.find_node(node.name.as_str())?;
+        let what = format!("looking for {}", node.name);
+        let probe = || retry_for(SEARCH_TIMEOUT, || remote.probe());
+        with_progress(&what, &cx.request.events, probe)?;
+        remote.wait(SEARCH_TIMEOUT, &cx.request.events)
+    });
+    for (node, answer) in nodes.iter().zip(answers) {
+        let (name, former) = (&node.name, cx.history.list_former(&node.name));
+        match answer {
+            Ok(_) => {}
+            Err(error @ NodeError::Unreachable { .. }) if former.is_empty() => {
+                return Err(AnyError::from(error).hint(format!(
+                    "if it had a different address or name, pass --moved-from {name}=FORMER. To go on \
+                     without it, pass --ignore-unhealthy {name}"
+                )));
+            }
+            Err(error) if error.is_transient() => {
+                let (former, why) = (describe_former(name, former), error.reason());
+                let error = format!(
+                    "{former}, and answers neither there nor at {}: {why}",
+                    node.address
+                );
+                return Err(Failure::Cluster.error(error).hint(format!(
+                    "give this machine an address in the former network too, or rewrite the node's system \
+                     with `imgbuild flash NAME {name} --keep-state`. Then run this command again; see \
+                     {MOVING_PAGE}"
+                )));
+            }
+            Err(error) => return Err(error.into()),
+        }
+    }
+    Ok(())
+}
+
+fn has_quorum(access: &ClusterAccess) -> bool {
+    let survey = Survey::take(&access.client, &access.addresses.members);
+    survey.spare().is_some()
+}
+
+/// Gives the members of `nodes` their new peer URLs, and waits until each serves reads, which
+/// proves that it has applied them.
+fn update_members(
+    cx: &Relocation<'_>,
+    nodes: &[&Node],
+    patience: Duration,
+) -> Result<(), AnyError> {
+    let (client, addresses) = (&cx.access.client, &cx.access.addresses.members);
+    let update = || -> Result<(), AnyError> {
+        let survey = &Survey::take(client, addresses);
+        let leader = survey
+            .leader
+            .and_then(|id| survey.member(id)?.endpoint.as_ref());
+        let leader = leader.ok_or_else(|| Failure::Cluster.error("there is no quorum"))?;
+        let mut waiting = Vec::new();
+        for node in nodes.iter().filter_map(|node| node.member()) {
+            let member = MemberLookup { addresses, survey }.find_member(node.node);
+            // A renamed member is recognised only once it responds.
+            let Some((member, listed)) = member.and_then(|it| Some((it, it.listed.as_ref()?)))
+            else {
+                waiting.push(node.node.name.as_str());
+                continue;
+            };
+            if !has_peer_urls(listed, node) {
+                client.update_peer_urls(leader, listed.id, peer_urls(node).collect())?;
+            }
+            let is_ready = member
+                .endpoint
+                .as_ref()
+                .is_some_and(|at| client.serves(at).is_ok());
+            if !is_ready {
+                waiting.push(node.node.name.as_str());
+            }
+        }
+        if waiting.is_empty() {
+            return Ok(());
+        }
+        let error = format!("{} did not rejoin", waiting.join(", "));
+        Err(Failure::Cluster.error(error))
+    };
+    let what = "updating etcd's list of members";
+    let updated = with_progress(what, &cx.request.events, || retry_for(patience, update));
+    updated.map_err(|error| {
+        error.while_doing(what).hint(
+            "the data is unchanged. `imgbuild logs NAME NODE etcd` shows the addresses that a member dials: \
+             pass each former one with --moved-from NODE=ADDRESS, and run this command again. A member that \
+             has lost its data needs `imgbuild member NAME replace NODE`",
+        )
+    })
+}
