@@ -33,7 +33,7 @@ enum Credential<'t> {
 
 /// Removes the login from each URL.
 pub fn without_login(text: &str) -> String {
-    replace(text, |credential, value| match credential {
+    replace_credentials(text, |credential, value| match credential {
         Credential::Login => String::new(),
         Credential::Parameter { .. } => value.to_owned(),
     })
@@ -48,7 +48,7 @@ pub fn without_login(text: &str) -> String {
 /// assert_eq!(public, "https://example.org/tool?os=linux&token=hidden-ba7816bf");
 /// ```
 pub fn remove(text: &str) -> String {
-    replace(text, |credential, value| match credential {
+    replace_credentials(text, |credential, value| match credential {
         Credential::Login => String::new(),
         Credential::Parameter { name } if contains_any(name, &["pass", "pwd"]) => HIDDEN.to_owned(),
         Credential::Parameter { .. } => {
@@ -59,7 +59,7 @@ pub fn remove(text: &str) -> String {
 
 /// Returns the form for messages, which shows where a credential is.
 pub fn hide(text: &str) -> String {
-    replace(text, |credential, _| match credential {
+    replace_credentials(text, |credential, _| match credential {
         Credential::Login => format!("{HIDDEN}@"),
         Credential::Parameter { .. } => HIDDEN.to_owned(),
     })
@@ -67,7 +67,7 @@ pub fn hide(text: &str) -> String {
 
 /// Like [`hide`], but preserves byte offsets, for source text with annotations.
 pub fn hide_in_place(text: &str) -> String {
-    replace(text, |credential, value| match credential {
+    replace_credentials(text, |credential, value| match credential {
         Credential::Login => "*".repeat(value.len() - 1) + "@",
         Credential::Parameter { .. } => "*".repeat(value.len()),
     })
@@ -75,19 +75,21 @@ pub fn hide_in_place(text: &str) -> String {
 
 /// Returns the passwords and tokens, but no values that may as well be ordinary names.
 pub fn secrets(text: &str) -> impl Iterator<Item = &str> {
-    find(text).into_iter().filter_map(|(credential, range)| {
-        let value = &text[range];
-        match credential {
-            Credential::Login => {
-                let login = value.trim_end_matches('@');
-                let password = login.split_once(':').map(|(_, password)| password);
-                password.or(looks_random(login).then_some(login))
+    find_credentials(text)
+        .into_iter()
+        .filter_map(|(credential, range)| {
+            let value = &text[range];
+            match credential {
+                Credential::Login => {
+                    let login = value.trim_end_matches('@');
+                    let password = login.split_once(':').map(|(_, password)| password);
+                    password.or(looks_random(login).then_some(login))
+                }
+                Credential::Parameter { name } => {
+                    (contains_any(name, &SECRET_NAMES) && looks_random(value)).then_some(value)
+                }
             }
-            Credential::Parameter { name } => {
-                (contains_any(name, &SECRET_NAMES) && looks_random(value)).then_some(value)
-            }
-        }
-    })
+        })
 }
 
 /// Returns the parameters of a URL's query that [`remove`] keeps.
@@ -100,10 +102,10 @@ pub fn kept_parameters(url: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-fn replace(text: &str, with: impl Fn(Credential<'_>, &str) -> String) -> String {
+fn replace_credentials(text: &str, with: impl Fn(Credential<'_>, &str) -> String) -> String {
     let mut result = String::with_capacity(text.len());
     let mut copied = 0;
-    for (credential, range) in find(text) {
+    for (credential, range) in find_credentials(text) {
         result.push_str(&text[copied..range.start]);
         copied = range.end;
         result.push_str(&with(credential, &text[range]));
@@ -112,7 +114,7 @@ fn replace(text: &str, with: impl Fn(Credential<'_>, &str) -> String) -> String 
 }
 
 /// Returns the credentials in order, with their byte ranges. They do not overlap.
-fn find(text: &str) -> Vec<(Credential<'_>, Range<usize>)> {
+fn find_credentials(text: &str) -> Vec<(Credential<'_>, Range<usize>)> {
     let mut found: Vec<(Credential<'_>, Range<usize>)> = Vec::new();
     for (at, separator) in text.match_indices("://") {
         let start = at + separator.len();

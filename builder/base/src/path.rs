@@ -87,7 +87,7 @@ impl TreePath {
     }
 
     /// Returns the smallest path that sorts after this one and all of its descendants.
-    pub(crate) fn behind(&self) -> Self {
+    pub(crate) fn end_of_subtree(&self) -> Self {
         Self(format!("{}\u{1}", self.0))
     }
 

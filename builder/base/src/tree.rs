@@ -245,7 +245,7 @@ impl Tree {
         };
         // Skip each child's descendants to reach the next sibling.
         let next = |(path, _): &(&TreePath, _)| {
-            let behind = (Bound::Included(path.behind()), Bound::Unbounded);
+            let behind = (Bound::Included(path.end_of_subtree()), Bound::Unbounded);
             self.entries.range(behind).next()
         };
         std::iter::successors(first, next)

@@ -16,7 +16,7 @@ pub struct Untrusted<T>(pub T);
 impl<T: fmt::Display> fmt::Display for Untrusted<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut text = String::new();
-        write!(Escaping(&mut text, |_| false), "{}", self.0)?;
+        write!(EscapingWriter(&mut text, |_| false), "{}", self.0)?;
         f.pad(&text)
     }
 }
@@ -26,7 +26,7 @@ impl<T: fmt::Display> Untrusted<T> {
     pub fn lines(&self) -> String {
         let mut text = String::new();
         // Writing to a string cannot fail.
-        let _ = write!(Escaping(&mut text, |c| c == '\n'), "{}", self.0);
+        let _ = write!(EscapingWriter(&mut text, |c| c == '\n'), "{}", self.0);
         text
     }
 }
@@ -90,9 +90,9 @@ const fn is_visible(c: char) -> bool {
 }
 
 /// A writer that escapes invisible characters, except those that the predicate allows.
-struct Escaping<'a, F>(&'a mut String, F);
+struct EscapingWriter<'a, F>(&'a mut String, F);
 
-impl<F: Fn(char) -> bool> fmt::Write for Escaping<'_, F> {
+impl<F: Fn(char) -> bool> fmt::Write for EscapingWriter<'_, F> {
     fn write_str(&mut self, text: &str) -> fmt::Result {
         for c in text.chars() {
             if is_visible(c) || (self.1)(c) {

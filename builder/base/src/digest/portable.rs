@@ -56,10 +56,10 @@ impl<const N: usize> Lanes<N> {
                 }
                 // After eight rounds, every variable is back in its original register.
                 let input = |step: usize| input(8 * group + step, lane);
-                state = round(round(state, input(0)), input(1));
-                state = round(round(state, input(2)), input(3));
-                state = round(round(state, input(4)), input(5));
-                state = round(round(state, input(6)), input(7));
+                state = run_round(run_round(state, input(0)), input(1));
+                state = run_round(run_round(state, input(2)), input(3));
+                state = run_round(run_round(state, input(4)), input(5));
+                state = run_round(run_round(state, input(6)), input(7));
                 for word in 0..8 {
                     work[word][lane] = state[word];
                 }
@@ -76,7 +76,7 @@ impl<const N: usize> Lanes<N> {
 /// Runs one round (FIPS 180-4, 6.2.2, step 3). `t1` is computed first because the next round
 /// depends on it; this order is a third faster.
 #[inline(always)]
-fn round([a, b, c, d, e, f, g, h]: State, input: u32) -> State {
+fn run_round([a, b, c, d, e, f, g, h]: State, input: u32) -> State {
     let choice = g ^ (e & (f ^ g));
     let sigma1 = e.rotate_right(6) ^ e.rotate_right(11) ^ e.rotate_right(25);
     let t1 = (h.wrapping_add(input).wrapping_add(choice)).wrapping_add(sigma1);
@@ -90,7 +90,7 @@ fn round([a, b, c, d, e, f, g, h]: State, input: u32) -> State {
 /// round constants.
 #[inline(always)]
 #[allow(clippy::needless_range_loop, reason = "indexed loops are vectorised")]
-fn schedule<'a>(blocks: impl Iterator<Item = &'a Block>, words: &mut [[u32; LANES]; 64]) {
+fn compute_schedules<'a>(blocks: impl Iterator<Item = &'a Block>, words: &mut [[u32; LANES]; 64]) {
     for (lane, block) in (0..LANES).zip(blocks) {
         for (t, bytes) in block.as_chunks().0.iter().enumerate() {
             words[t][lane] = u32::from_be_bytes(*bytes);
@@ -118,7 +118,7 @@ pub(super) fn compress(state: &mut State, blocks: &[Block]) {
     let mut lanes = Lanes::<1>::load(&[*state]);
     let mut words = [[0; LANES]; 64];
     for group in blocks.chunks(LANES) {
-        schedule(group.iter(), &mut words);
+        compute_schedules(group.iter(), &mut words);
         #[allow(clippy::needless_range_loop, reason = "`block` is the inner index")]
         for block in 0..group.len().min(LANES) {
             lanes.compress(|t, _| words[t][block]);
@@ -137,7 +137,7 @@ pub(super) fn compress_each(
     let mut lanes = Lanes::<LANES>::load(states);
     let mut words = [[0; LANES]; 64];
     for block in 0..count {
-        schedule(messages.iter().map(|message| &message[block]), &mut words);
+        compute_schedules(messages.iter().map(|message| &message[block]), &mut words);
         lanes.compress(|t, lane| words[t][lane]);
     }
     lanes.store(states);
