@@ -6,15 +6,15 @@ pub type UseGraph = BTreeMap<String, BTreeSet<String>>;
 
 /// Returns one short cycle per strongly connected component. In a cycle, each node uses the next,
 /// and the last uses the first.
-pub fn circles(graph: &UseGraph) -> Vec<Vec<String>> {
+pub fn find_cycles(graph: &UseGraph) -> Vec<Vec<String>> {
     let mut seen: BTreeSet<&str> = BTreeSet::new();
     let mut found = Vec::new();
     for start in graph.keys() {
         if seen.contains(start.as_str()) {
             continue;
         }
-        if let Some(circle) = shortest(graph, start) {
-            seen.extend(group(graph, start));
+        if let Some(circle) = shortest_cycle(graph, start) {
+            seen.extend(connected_component(graph, start));
             found.push(circle);
         }
     }
@@ -22,11 +22,11 @@ pub fn circles(graph: &UseGraph) -> Vec<Vec<String>> {
 }
 
 /// Returns the shortest cycle through `start`.
-fn shortest(graph: &UseGraph, start: &str) -> Option<Vec<String>> {
+fn shortest_cycle(graph: &UseGraph, start: &str) -> Option<Vec<String>> {
     let mut came_from: BTreeMap<&str, &str> = BTreeMap::new();
     let mut queue = std::collections::VecDeque::from([start]);
     while let Some(node) = queue.pop_front() {
-        for next in neighbours(graph, node) {
+        for next in neighbours_of(graph, node) {
             if next == start {
                 let mut circle = vec![node.to_owned()];
                 let mut at = node;
@@ -47,17 +47,17 @@ fn shortest(graph: &UseGraph, start: &str) -> Option<Vec<String>> {
 }
 
 /// Returns the strongly connected component of `start`.
-fn group<'a>(graph: &'a UseGraph, start: &'a str) -> BTreeSet<&'a str> {
-    let reached = reach(graph, start);
-    let back = |node: &&str| reach(graph, node).contains(start);
+fn connected_component<'a>(graph: &'a UseGraph, start: &'a str) -> BTreeSet<&'a str> {
+    let reached = reachable_from(graph, start);
+    let back = |node: &&str| reachable_from(graph, node).contains(start);
     reached.iter().copied().filter(back).collect()
 }
 
-fn reach<'a>(graph: &'a UseGraph, start: &'a str) -> BTreeSet<&'a str> {
+fn reachable_from<'a>(graph: &'a UseGraph, start: &'a str) -> BTreeSet<&'a str> {
     let mut reached = BTreeSet::new();
     let mut stack = vec![start];
     while let Some(node) = stack.pop() {
-        for next in neighbours(graph, node) {
+        for next in neighbours_of(graph, node) {
             if reached.insert(next) {
                 stack.push(next);
             }
@@ -66,7 +66,7 @@ fn reach<'a>(graph: &'a UseGraph, start: &'a str) -> BTreeSet<&'a str> {
     reached
 }
 
-fn neighbours<'a>(graph: &'a UseGraph, node: &str) -> impl Iterator<Item = &'a str> {
+fn neighbours_of<'a>(graph: &'a UseGraph, node: &str) -> impl Iterator<Item = &'a str> {
     graph.get(node).into_iter().flatten().map(String::as_str)
 }
 
@@ -86,7 +86,7 @@ mod tests {
     #[test]
     fn acyclic_graph_has_no_cycles() {
         let tree = graph(&[("a", "b"), ("a", "c"), ("b", "d"), ("c", "d")]);
-        assert_eq!(circles(&tree), [[""; 0]; 0]);
+        assert_eq!(find_cycles(&tree), [[""; 0]; 0]);
     }
 
     #[test]
@@ -100,6 +100,6 @@ mod tests {
             ("x", "y"),
             ("y", "x"),
         ]);
-        assert_eq!(circles(&two), [["a", "b"], ["x", "y"]]);
+        assert_eq!(find_cycles(&two), [["a", "b"], ["x", "y"]]);
     }
 }

@@ -25,7 +25,7 @@ pub enum CargoManifestError {
 }
 
 /// Maps each crate in the diagram to its layer, counted from the top.
-pub fn drawing(manifest: &str) -> BTreeMap<String, usize> {
+pub fn parse_diagram(manifest: &str) -> BTreeMap<String, usize> {
     let drawn: Vec<&str> = manifest
         .lines()
         .take_while(|line| line.starts_with('#'))
@@ -51,7 +51,10 @@ pub fn drawing(manifest: &str) -> BTreeMap<String, usize> {
 ///
 /// # Errors
 /// Fails if the text is not a valid manifest.
-pub fn dependencies(file: &str, manifest: &str) -> Result<Vec<String>, CargoManifestError> {
+pub fn workspace_dependencies(
+    file: &str,
+    manifest: &str,
+) -> Result<Vec<String>, CargoManifestError> {
     let manifest: toml::Table =
         toml::from_str(manifest).map_err(|source| CargoManifestError::Parse {
             file: file.to_owned(),
@@ -62,12 +65,12 @@ pub fn dependencies(file: &str, manifest: &str) -> Result<Vec<String>, CargoMani
         .iter()
         .filter_map(|table| manifest.get(*table)?.as_table())
         .flat_map(|table| table.keys())
-        .filter_map(|name| short(name))
+        .filter_map(|name| name_in_diagram(name))
         .collect())
 }
 
 /// Returns the name that the diagram uses for a workspace crate.
-fn short(name: &str) -> Option<String> {
+fn name_in_diagram(name: &str) -> Option<String> {
     match name.strip_prefix(PREFIX) {
         Some(short) => Some(short.to_owned()),
         None => (name == ROOT).then(|| name.to_owned()),
@@ -80,8 +83,11 @@ fn short(name: &str) -> Option<String> {
 ///
 /// # Errors
 /// Fails if a manifest cannot be read.
-pub fn wrong(workspace: &Path, undrawn: &[&str]) -> Result<Vec<String>, CargoManifestError> {
-    let layers = drawing(&fs_err::read_to_string(workspace.join("Cargo.toml"))?);
+pub fn find_violations(
+    workspace: &Path,
+    undrawn: &[&str],
+) -> Result<Vec<String>, CargoManifestError> {
+    let layers = parse_diagram(&fs_err::read_to_string(workspace.join("Cargo.toml"))?);
     let mut wrong = Vec::new();
     let mut names: Vec<String> = Vec::new();
     for entry in fs_err::read_dir(workspace.join("builder"))? {
@@ -100,7 +106,7 @@ pub fn wrong(workspace: &Path, undrawn: &[&str]) -> Result<Vec<String>, CargoMan
         if own.is_none() && !undrawn.contains(&name.as_str()) {
             wrong.push(format!("{name} is not in the drawing"));
         }
-        for other in dependencies(&file, &text)? {
+        for other in workspace_dependencies(&file, &text)? {
             match (own, layers.get(&other)) {
                 (Some(own), Some(layer)) if layer > own => {}
                 (None, Some(_)) => {}
@@ -127,7 +133,7 @@ mod tests {
 
     #[test]
     fn parses_a_multi_line_diagram() {
-        let layers = drawing(DRAWING);
+        let layers = parse_diagram(DRAWING);
         let found: Vec<(&str, usize)> = layers.iter().map(|(n, at)| (n.as_str(), *at)).collect();
         let expected = [
             ("base", 3),
@@ -163,7 +169,7 @@ mod tests {
         manifest("stray", "[dependencies]\n");
         manifest("checks", "[dependencies]\nimgbuild-base.workspace = true\n");
         assert_eq!(
-            wrong(dir.path(), &["checks"]).unwrap(),
+            find_violations(dir.path(), &["checks"]).unwrap(),
             [
                 "middle ─► top does not point downwards",
                 "stray is not in the drawing",

@@ -11,7 +11,7 @@
 
 use crate::circles::UseGraph;
 use crate::names::{AllNames, ModuleNames, ModulePath, name_of};
-use crate::paths::paths;
+use crate::paths::collect_paths;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -33,20 +33,20 @@ pub enum SourceError {
 ///
 /// # Errors
 /// Fails if a file cannot be read.
-pub fn uses(root: &Path, entry: &str) -> Result<UseGraph, SourceError> {
+pub fn file_uses(root: &Path, entry: &str) -> Result<UseGraph, SourceError> {
     let mut tree = ModuleTree::default();
-    tree.file(&root.join(entry), root, &Vec::new())?;
+    tree.read_file(&root.join(entry), root, &Vec::new())?;
     let mut graph = UseGraph::new();
     for (module, body) in &tree.bodies {
-        let own = relative(&body.file, root);
+        let own = relative_path(&body.file, root);
         let used = graph.entry(own.clone()).or_default();
         for path in &body.paths {
-            let Some(found) = tree.names.home(module, path) else {
+            let Some(found) = tree.names.resolve(module, path) else {
                 continue;
             };
             // A bare `use crate::module;` is not a dependency.
             if let (false, Some(other)) = (found.is_module, tree.bodies.get(&found.module)) {
-                let other = relative(&other.file, root);
+                let other = relative_path(&other.file, root);
                 if other != own {
                     used.insert(other);
                 }
@@ -57,27 +57,27 @@ pub fn uses(root: &Path, entry: &str) -> Result<UseGraph, SourceError> {
 }
 
 /// Returns the dependency graph of a crate's top-level modules, keyed by name. The crate root is
-/// named `entry`. See [`uses`] for the arguments.
+/// named `entry`. See [`file_uses`] for the arguments.
 ///
 /// # Errors
 /// Fails if a file cannot be read.
 pub fn top_level_uses(root: &Path, entry: &str) -> Result<UseGraph, SourceError> {
     let mut tree = ModuleTree::default();
-    tree.file(&root.join(entry), root, &Vec::new())?;
+    tree.read_file(&root.join(entry), root, &Vec::new())?;
     let name = |module: &ModulePath| module.first().map_or(entry, String::as_str).to_owned();
     let mut graph = UseGraph::new();
     for (module, body) in &tree.bodies {
         let own = name(module);
         let re_exports = body.re_exports.iter().filter(|_| !module.is_empty());
         let used = body.paths.iter().chain(re_exports);
-        let used = used.filter_map(|path| tree.names.gateway(module, path));
+        let used = used.filter_map(|path| tree.names.top_level_module(module, path));
         let others = used.map(|other| name(&other)).filter(|other| *other != own);
         graph.entry(own.clone()).or_default().extend(others);
     }
     Ok(graph)
 }
 
-fn relative(file: &Path, root: &Path) -> String {
+fn relative_path(file: &Path, root: &Path) -> String {
     file.strip_prefix(root)
         .unwrap_or(file)
         .display()
@@ -101,7 +101,7 @@ struct ModuleTree {
 
 impl ModuleTree {
     /// Reads a file and its child modules, which are in `directory`.
-    fn file(
+    fn read_file(
         &mut self,
         file: &Path,
         directory: &Path,
@@ -112,10 +112,10 @@ impl ModuleTree {
             file: file.to_owned(),
             source,
         })?;
-        self.items(&parsed.items, file, directory, module)
+        self.add_items(&parsed.items, file, directory, module)
     }
 
-    fn items(
+    fn add_items(
         &mut self,
         items: &[Item],
         file: &Path,
@@ -133,7 +133,7 @@ impl ModuleTree {
                     let mut path = module.clone();
                     path.push(name.clone());
                     match &child.content {
-                        Some((_, items)) => self.items(items, file, &below, &path)?,
+                        Some((_, items)) => self.add_items(items, file, &below, &path)?,
                         None => {
                             let flat = directory.join(format!("{name}.rs"));
                             let nested = below.join("mod.rs");
@@ -144,23 +144,23 @@ impl ModuleTree {
                                     file: file.to_owned(),
                                     name,
                                 })?;
-                            self.file(&own, &below, &path)?;
+                            self.read_file(&own, &below, &path)?;
                         }
                     }
                 }
                 Item::Use(item) => {
                     let mut own = ModuleNames::default();
-                    own.import(&[], &item.tree);
+                    own.add_imports(&[], &item.tree);
                     match item.vis {
-                        Visibility::Inherited => found.extend(own.imported()),
-                        _ => re_exports.extend(own.imported()),
+                        Visibility::Inherited => found.extend(own.imported_paths()),
+                        _ => re_exports.extend(own.imported_paths()),
                     }
                     names.imports.extend(own.imports);
                     names.globs.extend(own.globs);
                 }
                 item => {
                     names.items.extend(name_of(item));
-                    found.extend(paths(item));
+                    found.extend(collect_paths(item));
                 }
             }
         }
@@ -201,7 +201,7 @@ fn is_for_tests(item: &Item) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::circles::circles;
+    use crate::circles::find_cycles;
 
     fn write_crate(files: &[(&str, &str)]) -> tempfile::TempDir {
         let dir = tempfile::tempdir().unwrap();
@@ -215,11 +215,11 @@ mod tests {
 
     /// Builds the graph of a crate with the given files.
     fn graph(files: &[(&str, &str)]) -> UseGraph {
-        uses(write_crate(files).path(), "lib.rs").unwrap()
+        file_uses(write_crate(files).path(), "lib.rs").unwrap()
     }
 
     fn top_level_circles(files: &[(&str, &str)]) -> Vec<Vec<String>> {
-        circles(&top_level_uses(write_crate(files).path(), "lib.rs").unwrap())
+        find_cycles(&top_level_uses(write_crate(files).path(), "lib.rs").unwrap())
     }
 
     #[test]
@@ -265,7 +265,7 @@ mod tests {
     }
 
     fn has_circle(files: &[(&str, &str)]) -> bool {
-        !circles(&graph(files)).is_empty()
+        !find_cycles(&graph(files)).is_empty()
     }
 
     const LIST: (&str, &str) = ("lib.rs", "mod a; mod b; pub use a::A;");
@@ -296,7 +296,7 @@ mod tests {
     fn re_exporting_parent_is_not_part_of_a_cycle() {
         let a = ("a.rs", "pub struct A; use crate::b::b;");
         let b = ("b.rs", "use crate::A; pub fn b(a: A) {}");
-        let found = circles(&graph(&[LIST, a, b]));
+        let found = find_cycles(&graph(&[LIST, a, b]));
         assert_eq!(found, [["a.rs", "b.rs"]]);
         let apart = ("a.rs", "pub struct A;");
         assert!(!has_circle(&[LIST, apart, b]));
@@ -307,7 +307,7 @@ mod tests {
         let parent = "mod child; pub struct Shared; pub fn all() { child::one(Shared) }";
         let child = "use super::Shared; pub fn one(shared: Shared) {}";
         let files = [("lib.rs", parent), ("child.rs", child)];
-        assert_eq!(circles(&graph(&files)), [["child.rs", "lib.rs"]]);
+        assert_eq!(find_cycles(&graph(&files)), [["child.rs", "lib.rs"]]);
         let free = [
             ("lib.rs", parent),
             ("child.rs", "pub fn one<T>(shared: T) {}"),
@@ -323,6 +323,6 @@ mod tests {
             ("a/x.rs", "use crate::low::Low as Deep; pub struct X(Deep);"),
             ("low.rs", "use crate::a::X; pub struct Low; fn low(x: X) {}"),
         ];
-        assert_eq!(circles(&graph(&files)), [["a/x.rs", "low.rs"]]);
+        assert_eq!(find_cycles(&graph(&files)), [["a/x.rs", "low.rs"]]);
     }
 }

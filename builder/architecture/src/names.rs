@@ -19,12 +19,12 @@ pub(crate) struct ModuleNames {
 
 impl ModuleNames {
     /// Returns the paths of all imports, including globs.
-    pub(crate) fn imported(&self) -> impl Iterator<Item = Vec<String>> {
+    pub(crate) fn imported_paths(&self) -> impl Iterator<Item = Vec<String>> {
         self.imports.values().chain(&self.globs).cloned()
     }
 
     /// Adds the names imported by a `use` declaration.
-    pub(crate) fn import(&mut self, prefix: &[String], tree: &UseTree) {
+    pub(crate) fn add_imports(&mut self, prefix: &[String], tree: &UseTree) {
         let with = |name: String| {
             let mut path = prefix.to_vec();
             if name != "self" {
@@ -33,7 +33,7 @@ impl ModuleNames {
             path
         };
         match tree {
-            UseTree::Path(path) => self.import(&with_segment(prefix, &path.ident), &path.tree),
+            UseTree::Path(path) => self.add_imports(&with_segment(prefix, &path.ident), &path.tree),
             UseTree::Name(name) => {
                 let path = with(name.ident.to_string());
                 if let Some(last) = path.last().cloned() {
@@ -47,7 +47,7 @@ impl ModuleNames {
             UseTree::Glob(_) => self.globs.push(prefix.to_vec()),
             UseTree::Group(group) => {
                 for tree in &group.items {
-                    self.import(prefix, tree);
+                    self.add_imports(prefix, tree);
                 }
             }
         }
@@ -88,15 +88,19 @@ pub(crate) struct AllNames(pub(crate) BTreeMap<ModulePath, ModuleNames>);
 impl AllNames {
     /// Resolves a path used in module `from` to the module that it names or that declares its item.
     /// Returns `None` if it leads to another crate.
-    pub(crate) fn home(&self, from: &ModulePath, path: &[String]) -> Option<PathTarget> {
-        self.home_within(from, path, DEPTH)
+    pub(crate) fn resolve(&self, from: &ModulePath, path: &[String]) -> Option<PathTarget> {
+        self.resolve_within(from, path, DEPTH)
     }
 
     /// Returns the top-level module through which a path in module `from` reaches its item, or an
     /// empty path if the crate root declares the item. Only the root's re-exports are followed.
     /// A path that starts with a local name counts for the module of `from`, since the `use`
     /// declaration of that name is a path of its own.
-    pub(crate) fn gateway(&self, from: &ModulePath, path: &[String]) -> Option<ModulePath> {
+    pub(crate) fn top_level_module(
+        &self,
+        from: &ModulePath,
+        path: &[String],
+    ) -> Option<ModulePath> {
         let mut full = from.clone();
         for segment in path {
             match segment.as_str() {
@@ -108,12 +112,17 @@ impl AllNames {
                 _ => full.push(segment.clone()),
             }
         }
-        let mut module = self.home(&Vec::new(), full.get(..1)?)?.module;
+        let mut module = self.resolve(&Vec::new(), full.get(..1)?)?.module;
         module.truncate(1);
         Some(module)
     }
 
-    fn home_within(&self, from: &ModulePath, path: &[String], depth: usize) -> Option<PathTarget> {
+    fn resolve_within(
+        &self,
+        from: &ModulePath,
+        path: &[String],
+        depth: usize,
+    ) -> Option<PathTarget> {
         let depth = depth.checked_sub(1)?;
         let mut module = from.clone();
         let mut rest = path;
@@ -147,22 +156,22 @@ impl AllNames {
                 if target.len() == 1 && target[0] == *first && !rooted {
                     return None;
                 }
-                let found = self.home_within(&module, target, depth)?;
+                let found = self.resolve_within(&module, target, depth)?;
                 if !found.is_module {
                     return Some(found);
                 }
                 return match others {
                     [] => Some(found),
-                    _ => self.home_within(&found.module, others, depth),
+                    _ => self.resolve_within(&found.module, others, depth),
                 };
             }
             let mut through = names.globs.iter().filter_map(|glob| {
-                let found = self.home_within(&module, glob, depth)?;
+                let found = self.resolve_within(&module, glob, depth)?;
                 let declares = self.0.get(&found.module)?.declares(first);
                 declares.then_some(found.module)
             });
             return match through.next() {
-                Some(other) => self.home_within(&other, rest, depth),
+                Some(other) => self.resolve_within(&other, rest, depth),
                 None => rooted.then(|| PathTarget::item(module.clone())),
             };
         }

@@ -10,7 +10,7 @@ pub(crate) type WrittenPath = Vec<String>;
 
 /// Returns the paths in an item's types, values, patterns and macro calls, including path-like
 /// tokens in macro arguments. Includes `use` declarations inside functions.
-pub(crate) fn paths(item: &syn::Item) -> Vec<WrittenPath> {
+pub(crate) fn collect_paths(item: &syn::Item) -> Vec<WrittenPath> {
     let mut found = PathCollector(Vec::new());
     found.visit_item(item);
     found.0
@@ -30,8 +30,8 @@ impl<'ast> Visit<'ast> for PathCollector {
 
     fn visit_item_use(&mut self, item: &'ast syn::ItemUse) {
         let mut names = ModuleNames::default();
-        names.import(&[], &item.tree);
-        self.0.extend(names.imported());
+        names.add_imports(&[], &item.tree);
+        self.0.extend(names.imported_paths());
     }
 
     fn visit_visibility(&mut self, _: &'ast syn::Visibility) {
@@ -40,7 +40,7 @@ impl<'ast> Visit<'ast> for PathCollector {
 
     fn visit_macro(&mut self, call: &'ast syn::Macro) {
         visit::visit_macro(self, call);
-        self.tokens(call.tokens.clone());
+        self.collect_from_tokens(call.tokens.clone());
     }
 
     fn visit_item_mod(&mut self, _: &'ast syn::ItemMod) {
@@ -50,7 +50,7 @@ impl<'ast> Visit<'ast> for PathCollector {
 
 impl PathCollector {
     /// Collects sequences of identifiers joined by `::`.
-    fn tokens(&mut self, tokens: TokenStream) {
+    fn collect_from_tokens(&mut self, tokens: TokenStream) {
         let mut path: WrittenPath = Vec::new();
         let mut colons = 0;
         for token in tokens {
@@ -63,20 +63,20 @@ impl PathCollector {
                     colons += 1;
                 }
                 other => {
-                    self.end(&mut path);
+                    self.end_path(&mut path);
                     colons = 0;
                     match other {
                         TokenTree::Ident(ident) => path.push(ident.to_string()),
-                        TokenTree::Group(group) => self.tokens(group.stream()),
+                        TokenTree::Group(group) => self.collect_from_tokens(group.stream()),
                         TokenTree::Punct(_) | TokenTree::Literal(_) => {}
                     }
                 }
             }
         }
-        self.end(&mut path);
+        self.end_path(&mut path);
     }
 
-    fn end(&mut self, path: &mut WrittenPath) {
+    fn end_path(&mut self, path: &mut WrittenPath) {
         if !path.is_empty() {
             self.0.push(std::mem::take(path));
         }
@@ -93,7 +93,10 @@ mod tests {
             "fn f(a: x::A) -> Vec<y::B> { match a { z::C::D => q!(w::e(), v::g), _ => m::n() } }",
         )
         .unwrap();
-        let found: Vec<String> = paths(&item).iter().map(|path| path.join("::")).collect();
+        let found: Vec<String> = collect_paths(&item)
+            .iter()
+            .map(|path| path.join("::"))
+            .collect();
         for path in [
             "x::A", "Vec", "y::B", "z::C::D", "q", "w::e", "v::g", "m::n",
         ] {

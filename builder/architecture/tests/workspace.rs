@@ -4,7 +4,7 @@
     reason = "a test ends where something is not as it must be"
 )]
 
-use imgbuild_architecture::circles::{UseGraph, circles};
+use imgbuild_architecture::circles::{UseGraph, find_cycles};
 use imgbuild_architecture::modules::SourceError;
 use imgbuild_architecture::{layers, modules};
 use std::path::{Path, PathBuf};
@@ -16,7 +16,7 @@ fn workspace() -> PathBuf {
 
 #[test]
 fn crates_have_no_dependency_cycles_between_files() {
-    assert_no_cycles(modules::uses);
+    assert_no_cycles(modules::file_uses);
 }
 
 #[test]
@@ -33,7 +33,7 @@ fn assert_no_cycles(graph: fn(&Path, &str) -> Result<UseGraph, SourceError>) {
             if !sources.join(root).exists() {
                 continue;
             }
-            for circle in circles(&graph(&sources, root).unwrap()) {
+            for circle in find_cycles(&graph(&sources, root).unwrap()) {
                 let first = circle[0].clone();
                 let shown: Vec<String> = circle.into_iter().chain([first]).collect();
                 found.push(format!("{}: {}", sources.display(), shown.join(" -> ")));
@@ -46,7 +46,7 @@ fn assert_no_cycles(graph: fn(&Path, &str) -> Result<UseGraph, SourceError>) {
 
 #[test]
 fn plan_depends_on_steps_but_not_vice_versa() {
-    let uses = modules::uses(&workspace().join("builder/engine/src"), "lib.rs").unwrap();
+    let uses = modules::file_uses(&workspace().join("builder/engine/src"), "lib.rs").unwrap();
     let edges = |from: &str, to: &str| -> Vec<(&String, &String)> {
         uses.iter()
             .flat_map(|(file, used)| used.iter().map(move |other| (file, other)))
@@ -67,7 +67,7 @@ fn plan_depends_on_steps_but_not_vice_versa() {
 
 #[test]
 fn crates_depend_only_on_lower_layers() {
-    let wrong = layers::wrong(&workspace(), &["architecture"]).unwrap();
+    let wrong = layers::find_violations(&workspace(), &["architecture"]).unwrap();
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
 }
 
