@@ -2,7 +2,7 @@
 //! allocating temporary files.
 
 use crate::error::StoreError;
-use crate::files::{create_dir_all, remove, rename};
+use crate::files::{create_dir_all, move_into_place, remove_if_exists};
 use crate::layout::StoreLayout;
 use crate::lock;
 use crate::object::{self, Damage, ExpectedObject, VerifiedObject};
@@ -16,7 +16,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 /// An open store directory, with the lock that protects it from garbage collection.
 #[derive(Debug)]
-pub(crate) struct Directory {
+pub(crate) struct StoreDirectory {
     pub(crate) layout: StoreLayout,
     pub(crate) events: Events,
     /// A shared lock that blocks gc. `None` for a read-only store that has no gc lock file.
@@ -34,8 +34,7 @@ pub(crate) struct ScratchDirectory {
 }
 
 impl ScratchDirectory {
-    /// Creates the directory. `tmp.lock` must be held.
-    pub(crate) fn begin(layout: &StoreLayout) -> Result<Self, StoreError> {
+    pub(crate) fn create(layout: &StoreLayout) -> Result<Self, StoreError> {
         // The same PID may be in use in another container or on another host.
         let mut number = 0_u32;
         let directory = loop {
@@ -48,8 +47,8 @@ impl ScratchDirectory {
                 Err(error) => return Err(StoreError::io("creating", &path, error)),
             }
         };
-        let file = lock::open(&directory.join("lock"))?;
-        lock::wait(&file, lock::LockMode::Exclusive)?;
+        let file = lock::open_lock_file(&directory.join("lock"))?;
+        lock::acquire_blocking(&file, lock::LockMode::Exclusive)?;
         Ok(Self {
             directory,
             _lock: file,
@@ -65,9 +64,12 @@ impl Drop for ScratchDirectory {
     }
 }
 
-impl Directory {
+impl StoreDirectory {
     /// Returns the scratch directory, or an error about `doing` if the store is read-only.
-    pub(crate) fn writable(&self, doing: &'static str) -> Result<&ScratchDirectory, StoreError> {
+    pub(crate) fn require_writable(
+        &self,
+        doing: &'static str,
+    ) -> Result<&ScratchDirectory, StoreError> {
         self.work.as_ref().ok_or_else(|| StoreError::ReadOnly {
             doing,
             path: self.layout.root().to_owned(),
@@ -75,26 +77,26 @@ impl Directory {
     }
 
     /// Returns an unused path in this process's scratch directory.
-    pub(crate) fn temporary(&self, doing: &'static str) -> Result<PathBuf, StoreError> {
-        let work = self.writable(doing)?;
+    pub(crate) fn temporary_path(&self, doing: &'static str) -> Result<PathBuf, StoreError> {
+        let work = self.require_writable(doing)?;
         let number = work.next.fetch_add(1, Ordering::Relaxed);
         Ok(work.directory.join(number.to_string()))
     }
 
     /// Atomically replaces a small file, using `write` to create it.
-    pub(crate) fn replace(
+    pub(crate) fn replace_file(
         &self,
         doing: &'static str,
         path: &Path,
         text: &[u8],
         write: impl FnOnce(&Path, &[u8]) -> io::Result<()>,
     ) -> Result<(), StoreError> {
-        let new = self.temporary(doing)?;
+        let new = self.temporary_path(doing)?;
         write(&new, text).map_err(StoreError::at("writing", &new))?;
         if let Some(parent) = path.parent() {
             create_dir_all(parent)?;
         }
-        rename(&new, path)
+        move_into_place(&new, path)
     }
 
     /// Updates a file's last-use time. This is best effort, since no output depends on it.
@@ -136,7 +138,7 @@ impl Directory {
             return Ok(None);
         }
         let path = self.layout.object(expected.digest);
-        match object::verify(expected.digest, &path) {
+        match object::verify_object(expected.digest, &path) {
             Ok(object) => Ok(Some(object)),
             // Another process collected or discarded it in the meantime.
             Err(Damage::Unreadable(error)) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -163,13 +165,13 @@ impl Directory {
         if is_directory {
             fs_err::remove_dir_all(&path).map_err(StoreError::at("removing", &path))
         } else {
-            remove(&path)
+            remove_if_exists(&path)
         }
     }
 
     /// Moves a finished file with the given `digest` and `len` into the store. An intact existing
     /// object is kept, since other processes may have it mapped.
-    pub(crate) fn place(
+    pub(crate) fn move_into_store(
         &self,
         file: &File,
         from: &Path,
@@ -182,7 +184,7 @@ impl Directory {
             what: "an earlier build",
         })?;
         if let Some(object) = there {
-            remove(from)?;
+            remove_if_exists(from)?;
             return Ok(object);
         }
         let mode = std::fs::Permissions::from_mode(0o444);
@@ -193,7 +195,7 @@ impl Directory {
         if let Some(parent) = to.parent() {
             create_dir_all(parent)?;
         }
-        rename(from, &to)?;
+        move_into_place(from, &to)?;
         VerifiedObject::map(digest, to.clone(), file, len).map_err(StoreError::at("reading", &to))
     }
 }

@@ -62,7 +62,7 @@ pub enum StoreError {
         path.display()
     )]
     NotAStore { path: PathBuf },
-    #[error("the store has no results for {name:?}: {}", listed(roots))]
+    #[error("the store has no results for {name:?}: {}", describe_roots(roots))]
     NoRoot {
         name: String,
         /// The recipes that do have roots.
@@ -158,7 +158,7 @@ impl From<StoreError> for io::Error {
     }
 }
 
-fn listed(roots: &[String]) -> String {
+fn describe_roots(roots: &[String]) -> String {
     match roots {
         [] => "it has no roots".to_owned(),
         names => format!("it keeps results for {}", names.join(", ")),

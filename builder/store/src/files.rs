@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 /// Lists a directory's names and paths in sorted order, treating a missing directory as empty.
 /// Non-UTF-8 names are skipped, since the store never creates them.
-pub(crate) fn entries(directory: &Path) -> Result<Vec<(String, PathBuf)>, StoreError> {
+pub(crate) fn list_directory(directory: &Path) -> Result<Vec<(String, PathBuf)>, StoreError> {
     let failed = |error| StoreError::io("listing", directory, error);
     let listing = match fs_err::read_dir(directory) {
         Ok(listing) => listing,
@@ -25,8 +25,7 @@ pub(crate) fn entries(directory: &Path) -> Result<Vec<(String, PathBuf)>, StoreE
     Ok(all)
 }
 
-/// Removes a file if it exists.
-pub(crate) fn remove(path: &Path) -> Result<(), StoreError> {
+pub(crate) fn remove_if_exists(path: &Path) -> Result<(), StoreError> {
     match fs_err::remove_file(path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => {
             Err(StoreError::io("removing", path, error))
@@ -45,7 +44,7 @@ pub(crate) fn write_synced(path: &Path, text: &[u8]) -> io::Result<()> {
     file.sync_data()
 }
 
-pub(crate) fn rename(from: &Path, to: &Path) -> Result<(), StoreError> {
+pub(crate) fn move_into_place(from: &Path, to: &Path) -> Result<(), StoreError> {
     fs_err::rename(from, to).map_err(StoreError::at("moving into place", to))
 }
 

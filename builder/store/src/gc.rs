@@ -1,7 +1,7 @@
 //! Disk usage and garbage collection.
 
 use crate::error::StoreError;
-use crate::files::{entries, remove};
+use crate::files::{list_directory, remove_if_exists};
 use crate::lock::{self, LockMode};
 use crate::result::{StepKey, StepKind, StepResult};
 use crate::roots::{RootContent, Roots};
@@ -88,26 +88,28 @@ struct Inventory {
 }
 
 impl Inventory {
-    fn take(store: &Store) -> Result<Self, StoreError> {
+    fn scan(store: &Store) -> Result<Self, StoreError> {
         let mut objects = BTreeMap::new();
-        for (_, directory) in entries(&store.directory.layout.objects())? {
-            for (name, path) in entries(&directory)? {
-                if let (Ok(digest), Some(found)) = (name.parse(), found(path)?) {
+        for (_, directory) in list_directory(&store.directory.layout.objects())? {
+            for (name, path) in list_directory(&directory)? {
+                if let (Ok(digest), Some(found)) = (name.parse(), stat_file(path)?) {
                     objects.insert(digest, found);
                 }
             }
         }
         let mut results = BTreeMap::new();
         for (key, path) in store.result_files()? {
-            let Some(found) = found(path)? else { continue };
+            let Some(found) = stat_file(path)? else {
+                continue;
+            };
             let result = fs_err::read(&found.path)
                 .ok()
                 .and_then(|text| StepResult::of_file(&text));
             results.insert(key, (found, result));
         }
         let mut partials = Vec::new();
-        for (_, path) in entries(&store.directory.layout.partials())? {
-            partials.extend(found(path)?);
+        for (_, path) in list_directory(&store.directory.layout.partials())? {
+            partials.extend(stat_file(path)?);
         }
         Ok(Self {
             results,
@@ -118,7 +120,7 @@ impl Inventory {
 }
 
 /// Reads a file's metadata, or returns `None` if it has been removed in the meantime.
-fn found(path: PathBuf) -> Result<Option<FoundFile>, StoreError> {
+fn stat_file(path: PathBuf) -> Result<Option<FoundFile>, StoreError> {
     match fs_err::symlink_metadata(&path) {
         Ok(metadata) => {
             let used = metadata
@@ -143,9 +145,9 @@ impl Store {
     /// Returns [`StoreError::InUse`] if the store is in use, or else any file system error.
     pub fn gc(&self, policy: &GcPolicy) -> Result<GcReport, StoreError> {
         if policy.dry_run {
-            return self.collect(policy);
+            return self.collect_garbage(policy);
         }
-        self.directory.writable("collecting garbage")?;
+        self.directory.require_writable("collecting garbage")?;
         let in_use = || StoreError::InUse {
             path: self.path().to_owned(),
         };
@@ -154,26 +156,26 @@ impl Store {
         }
         let lease = self.directory.lease.as_ref().ok_or_else(in_use)?;
         // Locking an already locked handle has unspecified behaviour, so release it first.
-        lock::release(lease)?;
-        let alone = lock::attempt(lease, LockMode::Exclusive)?;
+        lock::release_lock(lease)?;
+        let alone = lock::try_acquire(lease, LockMode::Exclusive)?;
         let collected = if alone {
-            self.collect(policy)
+            self.collect_garbage(policy)
         } else {
             Err(in_use())
         };
-        lock::release(lease)?;
-        lock::wait(lease, LockMode::Shared)?;
+        lock::release_lock(lease)?;
+        lock::acquire_blocking(lease, LockMode::Shared)?;
         collected
     }
 
-    fn collect(&self, policy: &GcPolicy) -> Result<GcReport, StoreError> {
-        let mut all = Inventory::take(self)?;
+    fn collect_garbage(&self, policy: &GcPolicy) -> Result<GcReport, StoreError> {
+        let mut all = Inventory::scan(self)?;
         let roots = Roots::read(&self.directory.layout, &policy.forget)?;
-        let doomed = select(&all, &roots.kept, policy);
+        let doomed = select_garbage(&all, &roots.kept, policy);
         let mut report = GcReport::default();
         if !policy.dry_run {
             for root in &roots.forgotten {
-                remove(root)?;
+                remove_if_exists(root)?;
             }
         }
         // Remove results first, so that an interruption never leaves one that references a missing
@@ -181,7 +183,7 @@ impl Store {
         for key in doomed.results {
             if let Some((found, _)) = all.results.remove(&key) {
                 if !policy.dry_run {
-                    remove(&found.path)?;
+                    remove_if_exists(&found.path)?;
                 }
                 report.results.push(key);
             }
@@ -189,7 +191,7 @@ impl Store {
         for digest in doomed.objects {
             if let Some(found) = all.objects.remove(&digest) {
                 if !policy.dry_run {
-                    remove(&found.path)?;
+                    remove_if_exists(&found.path)?;
                 }
                 report.freed += found.len;
                 report.objects.push(digest);
@@ -197,21 +199,21 @@ impl Store {
         }
         for found in all.partials.iter().filter(|found| policy.is_old(found)) {
             if !policy.dry_run {
-                remove(&found.path)?;
+                remove_if_exists(&found.path)?;
             }
             report.freed += found.len;
             report.partials += 1;
         }
         if !policy.dry_run {
             // No other process has the store open, so none can hold or wait for these locks.
-            for (_, path) in entries(&self.directory.layout.locks())? {
-                remove(&path)?;
+            for (_, path) in list_directory(&self.directory.layout.locks())? {
+                remove_if_exists(&path)?;
             }
         }
         report.kept_objects = all.objects.len() as u64;
         report.kept = all.objects.values().map(|found| found.len).sum();
         // Workspaces only save time, so they get the space that objects leave.
-        for (used, path, len) in self.workspaces()?.into_iter().rev() {
+        for (used, path, len) in self.list_workspaces()?.into_iter().rev() {
             let found = FoundFile { path, len, used };
             let fits = policy.max_size.is_none_or(|max| report.kept + len <= max);
             if fits && !policy.is_old(&found) {
@@ -219,7 +221,7 @@ impl Store {
                 continue;
             }
             if !policy.dry_run {
-                crate::workspace::remove(&found.path)?;
+                crate::workspace::remove_recursively(&found.path)?;
             }
             report.freed += len;
         }
@@ -231,7 +233,7 @@ impl Store {
     /// # Errors
     /// Fails if the store directory cannot be read.
     pub fn du(&self) -> Result<StoreContents, StoreError> {
-        let all = Inventory::take(self)?;
+        let all = Inventory::scan(self)?;
         let mut usage = StoreContents::default();
         let mut named = BTreeSet::new();
         for (key, (_, result)) in &all.results {
@@ -251,7 +253,7 @@ impl Store {
         for found in &all.partials {
             usage.partials.add(found.len);
         }
-        for (_, _, len) in self.workspaces()? {
+        for (_, _, len) in self.list_workspaces()? {
             usage.workspaces.add(len);
         }
         Ok(usage)
@@ -272,7 +274,7 @@ struct Unreferenced {
 }
 
 /// Selects the entries to remove. Pure and deterministic.
-fn select(all: &Inventory, roots: &RootContent, policy: &GcPolicy) -> Unreferenced {
+fn select_garbage(all: &Inventory, roots: &RootContent, policy: &GcPolicy) -> Unreferenced {
     let mut doomed = Unreferenced {
         results: BTreeSet::new(),
         objects: BTreeSet::new(),
@@ -314,7 +316,7 @@ fn select(all: &Inventory, roots: &RootContent, policy: &GcPolicy) -> Unreferenc
     };
 
     // Oldest first, with ties broken by name for determinism.
-    enum Candidate<'a> {
+    enum GcCandidate<'a> {
         Result(&'a StepKey, &'a StepResult),
         Object(Digest),
     }
@@ -325,13 +327,13 @@ fn select(all: &Inventory, roots: &RootContent, policy: &GcPolicy) -> Unreferenc
             && !roots.steps.contains(key)
         {
             let name = key.to_string();
-            candidates.push((found.used, name, Candidate::Result(key, result)));
+            candidates.push((found.used, name, GcCandidate::Result(key, result)));
         }
     }
     for (digest, found) in &all.objects {
         if !named.contains_key(digest) && !doomed.objects.contains(digest) {
             let name = digest.to_string();
-            candidates.push((found.used, name, Candidate::Object(*digest)));
+            candidates.push((found.used, name, GcCandidate::Object(*digest)));
         }
     }
     candidates.sort_by(|a, b| (a.0, &a.1).cmp(&(b.0, &b.1)));
@@ -345,8 +347,8 @@ fn select(all: &Inventory, roots: &RootContent, policy: &GcPolicy) -> Unreferenc
             }
         };
         match candidate {
-            Candidate::Object(digest) => drop(digest),
-            Candidate::Result(key, result) => {
+            GcCandidate::Object(digest) => drop(digest),
+            GcCandidate::Result(key, result) => {
                 doomed.results.insert(key.clone());
                 for output in result.outputs.values() {
                     if let Some(count) = named.get_mut(&output.digest) {

@@ -21,7 +21,7 @@ pub(crate) enum LockMode {
 }
 
 /// Opens a lock file, creating it if permitted.
-pub(crate) fn open(path: &Path) -> Result<File, StoreError> {
+pub(crate) fn open_lock_file(path: &Path) -> Result<File, StoreError> {
     OpenOptions::new()
         .read(true)
         .write(true)
@@ -32,7 +32,7 @@ pub(crate) fn open(path: &Path) -> Result<File, StoreError> {
 }
 
 /// Takes the lock if it is free, and returns whether it did.
-pub(crate) fn attempt(file: &File, mode: LockMode) -> Result<bool, StoreError> {
+pub(crate) fn try_acquire(file: &File, mode: LockMode) -> Result<bool, StoreError> {
     let lock = file.file();
     loop {
         let tried = match mode {
@@ -49,7 +49,7 @@ pub(crate) fn attempt(file: &File, mode: LockMode) -> Result<bool, StoreError> {
 }
 
 /// Takes the lock, blocking until it is available.
-pub(crate) fn wait(file: &File, mode: LockMode) -> Result<(), StoreError> {
+pub(crate) fn acquire_blocking(file: &File, mode: LockMode) -> Result<(), StoreError> {
     let lock = file.file();
     loop {
         let taken = match mode {
@@ -64,7 +64,7 @@ pub(crate) fn wait(file: &File, mode: LockMode) -> Result<(), StoreError> {
 }
 
 /// Releases the lock without closing its file.
-pub(crate) fn release(file: &File) -> Result<(), StoreError> {
+pub(crate) fn release_lock(file: &File) -> Result<(), StoreError> {
     let released = file.file().unlock();
     released.map_err(StoreError::at("unlocking", file.path()))
 }
@@ -75,10 +75,10 @@ fn is_interruption(error: &io::Error) -> bool {
 
 /// Takes the exclusive lock at `path` for building `what`. If it has to wait, reports the holder
 /// recorded in the lock file.
-pub(crate) fn exclusive(path: &Path, what: &str, events: &Events) -> Result<StepLock, StoreError> {
+pub(crate) fn lock_step(path: &Path, what: &str, events: &Events) -> Result<StepLock, StoreError> {
     let label = format!("process {}", std::process::id());
-    let mut file = open(path)?;
-    if !attempt(&file, LockMode::Exclusive)? {
+    let mut file = open_lock_file(path)?;
+    if !try_acquire(&file, LockMode::Exclusive)? {
         let mut holder = String::new();
         // This is only for the message. The holder may not have written its label yet, or may be
         // unable to.
@@ -92,7 +92,7 @@ pub(crate) fn exclusive(path: &Path, what: &str, events: &Events) -> Result<Step
             holder => format!("another imgbuild process ({holder})"),
         };
         events.note(format!("waiting for {holder} to finish {what}"));
-        wait(&file, LockMode::Exclusive)?;
+        acquire_blocking(&file, LockMode::Exclusive)?;
     }
     // Best effort: on a full disk, the lock still works without its label.
     let _ = file

@@ -6,7 +6,7 @@ use std::io;
 
 /// Maps an object's open file, which must be `len` bytes long.
 #[allow(unsafe_code)]
-pub(crate) fn map(file: &File, len: u64) -> io::Result<Bytes> {
+pub(crate) fn map_file(file: &File, len: u64) -> io::Result<Bytes> {
     let found = file.metadata()?.len();
     if found != len {
         return Err(io::Error::new(

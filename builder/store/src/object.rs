@@ -30,7 +30,7 @@ pub struct VerifiedObject {
 impl VerifiedObject {
     /// Maps the open file of an object whose `len` bytes have just been hashed to `digest`.
     pub(crate) fn map(digest: Digest, path: PathBuf, file: &File, len: u64) -> io::Result<Self> {
-        let bytes = map::map(file, len)?;
+        let bytes = map::map_file(file, len)?;
         Ok(Self {
             digest,
             path,
@@ -98,9 +98,9 @@ impl Damage {
 ///
 /// The file is read with read(2) before it is mapped, so that a bad disk block causes an error
 /// rather than a SIGBUS. This also warms the page cache.
-pub(crate) fn verify(digest: Digest, path: &Path) -> Result<VerifiedObject, Damage> {
+pub(crate) fn verify_object(digest: Digest, path: &Path) -> Result<VerifiedObject, Damage> {
     let mut file = File::open(path).map_err(Damage::Unreadable)?;
-    let (found, len) = hash(&mut file).map_err(Damage::Unreadable)?;
+    let (found, len) = hash_to_end(&mut file).map_err(Damage::Unreadable)?;
     if found != digest {
         return Err(Damage::Content { found });
     }
@@ -108,7 +108,7 @@ pub(crate) fn verify(digest: Digest, path: &Path) -> Result<VerifiedObject, Dama
 }
 
 /// Hashes the rest of `from` and returns the digest and the number of bytes read.
-pub(crate) fn hash(from: &mut impl Read) -> io::Result<(Digest, u64)> {
+pub(crate) fn hash_to_end(from: &mut impl Read) -> io::Result<(Digest, u64)> {
     let mut hasher = Hasher::new();
     let mut buffer = vec![0; 256 << 10];
     let mut len = 0;

@@ -1,8 +1,8 @@
 //! Opens and initialises a [`Store`].
 
-use crate::directory::{Directory, ScratchDirectory};
+use crate::directory::{ScratchDirectory, StoreDirectory};
 use crate::error::StoreError;
-use crate::files::{create_dir_all, entries, rename, write_synced};
+use crate::files::{create_dir_all, list_directory, move_into_place, write_synced};
 use crate::layout::{StoreLayout, VERSION};
 use crate::lock::{self, LockMode};
 use crate::store::Store;
@@ -44,7 +44,7 @@ impl Store {
             take_lease(lease, events)?;
         }
         Ok(Self {
-            directory: Arc::new(Directory {
+            directory: Arc::new(StoreDirectory {
                 layout,
                 events: events.clone(),
                 lease,
@@ -59,26 +59,26 @@ impl Store {
         if !layout.version().exists() {
             refuse_other_directories(&layout)?;
         }
-        let tmp_lock = lock::open(&layout.tmp_lock())?;
-        lock::wait(&tmp_lock, LockMode::Exclusive)?;
+        let tmp_lock = lock::open_lock_file(&layout.tmp_lock())?;
+        lock::acquire_blocking(&tmp_lock, LockMode::Exclusive)?;
         match check_version(&layout) {
             Err(StoreError::Io { source, .. }) if source.kind() == io::ErrorKind::NotFound => {
                 let new = path.join("VERSION.new");
                 let written = write_synced(&new, format!("{VERSION}\n").as_bytes());
                 written.map_err(StoreError::at("writing", &new))?;
-                rename(&new, &layout.version())?;
+                move_into_place(&new, &layout.version())?;
             }
             other => other?,
         }
         for directory in layout.directories() {
             create_dir_all(&directory)?;
         }
-        let lease = lock::open(&layout.gc_lock())?;
+        let lease = lock::open_lock_file(&layout.gc_lock())?;
         take_lease(&lease, events)?;
         remove_leftovers(&layout, events)?;
-        let work = ScratchDirectory::begin(&layout)?;
+        let work = ScratchDirectory::create(&layout)?;
         Ok(Self {
-            directory: Arc::new(Directory {
+            directory: Arc::new(StoreDirectory {
                 layout,
                 events: events.clone(),
                 lease: Some(lease),
@@ -105,7 +105,9 @@ fn check_version(layout: &StoreLayout) -> Result<(), StoreError> {
 /// Checks that a directory without `VERSION` has no unrelated files and can become a store.
 fn refuse_other_directories(layout: &StoreLayout) -> Result<(), StoreError> {
     let ours = ["VERSION", "VERSION.new", "tmp.lock"];
-    let mut names = entries(layout.root())?.into_iter().map(|(name, _)| name);
+    let mut names = list_directory(layout.root())?
+        .into_iter()
+        .map(|(name, _)| name);
     // Another process may have initialised the store since the caller checked.
     if names.all(|name| ours.contains(&name.as_str())) || layout.version().exists() {
         Ok(())
@@ -117,9 +119,9 @@ fn refuse_other_directories(layout: &StoreLayout) -> Result<(), StoreError> {
 }
 
 fn take_lease(lease: &File, events: &Events) -> Result<(), StoreError> {
-    if !lock::attempt(lease, LockMode::Shared)? {
+    if !lock::try_acquire(lease, LockMode::Shared)? {
         events.note("waiting for another imgbuild process to finish `store gc`");
-        lock::wait(lease, LockMode::Shared)?;
+        lock::acquire_blocking(lease, LockMode::Shared)?;
     }
     Ok(())
 }
@@ -127,9 +129,9 @@ fn take_lease(lease: &File, events: &Events) -> Result<(), StoreError> {
 /// Removes files that dead processes left under `tmp/`. `tmp.lock` must be held, which guarantees
 /// that a directory without a locked file has no live owner.
 fn remove_leftovers(layout: &StoreLayout, events: &Events) -> Result<(), StoreError> {
-    for (name, path) in entries(&layout.tmp())? {
+    for (name, path) in list_directory(&layout.tmp())? {
         let alive = match File::open(path.join("lock")) {
-            Ok(file) => !lock::attempt(&file, LockMode::Exclusive)?,
+            Ok(file) => !lock::try_acquire(&file, LockMode::Exclusive)?,
             Err(_) => false,
         };
         if alive {

@@ -1,7 +1,7 @@
 //! Garbage collection roots, which record what each recipe's latest builds used.
 
 use crate::error::StoreError;
-use crate::files::{entries, remove, write_synced};
+use crate::files::{list_directory, remove_if_exists, write_synced};
 use crate::layout::StoreLayout;
 use crate::lock;
 use crate::result::{KindError, StepKey};
@@ -135,7 +135,7 @@ impl RootFile {
             StoreError::io("reading", &path, why)
         };
         if !text.starts_with('{') {
-            let content = lines(&text).map_err(wrong)?;
+            let content = parse_legacy_root(&text).map_err(wrong)?;
             return Ok(Self {
                 path,
                 owner: None,
@@ -183,7 +183,7 @@ impl RootFile {
     }
 }
 
-fn lines(text: &str) -> Result<RootContent, String> {
+fn parse_legacy_root(text: &str) -> Result<RootContent, String> {
     let mut content = RootContent::default();
     for line in text.lines() {
         if let Ok(step) = line.parse() {
@@ -213,7 +213,7 @@ impl Roots {
         let all = read_all(layout)?;
         let mut forgotten = BTreeSet::new();
         for name in forget {
-            forgotten.extend(named(&all, name)?);
+            forgotten.extend(find_root_files(&all, name)?);
         }
         let mut roots = Self::default();
         for file in all {
@@ -229,14 +229,14 @@ impl Roots {
 }
 
 fn read_all(layout: &StoreLayout) -> Result<Vec<RootFile>, StoreError> {
-    entries(&layout.roots())?
+    list_directory(&layout.roots())?
         .into_iter()
         .map(|(name, path)| RootFile::read(name, path))
         .collect()
 }
 
 /// The files of the root that `name` refers to.
-fn named(all: &[RootFile], name: &str) -> Result<Vec<PathBuf>, StoreError> {
+fn find_root_files(all: &[RootFile], name: &str) -> Result<Vec<PathBuf>, StoreError> {
     let paths = |files: Vec<&RootFile>| files.iter().map(|file| file.path.clone()).collect();
     let identified: Vec<&RootFile> = all.iter().filter(|it| it.is_identified_by(name)).collect();
     if !identified.is_empty() {
@@ -276,11 +276,11 @@ impl Store {
         content: &RootContent,
     ) -> Result<(), StoreError> {
         let directory = &self.directory;
-        directory.writable("recording the results that a build used")?;
+        directory.require_writable("recording the results that a build used")?;
         let name = owner.file_name();
         let what = format!("a build of {}", owner.name);
         let lock = directory.layout.root_lock(name);
-        let _guard = lock::exclusive(&lock, &what, &directory.events)?;
+        let _guard = lock::lock_step(&lock, &what, &directory.events)?;
         let path = directory.layout.roots().join(name.to_string());
         let old = match fs_err::read(&path) {
             Ok(text) => Some(text),
@@ -298,7 +298,7 @@ impl Store {
             .map_err(StoreError::at("encoding", &path))?;
         text.push(b'\n');
         if old.as_deref() != Some(&text[..]) {
-            directory.replace(
+            directory.replace_file(
                 "recording the results that a build used",
                 &path,
                 &text,
@@ -315,7 +315,7 @@ impl Store {
     fn remove_legacy_root(&self, name: &str) -> Result<(), StoreError> {
         let is_plain = !name.is_empty() && Path::new(name).file_name() == Some(name.as_ref());
         if is_plain {
-            remove(&self.directory.layout.roots().join(name))?;
+            remove_if_exists(&self.directory.layout.roots().join(name))?;
         }
         Ok(())
     }

@@ -1,6 +1,6 @@
-use crate::directory::Directory;
+use crate::directory::StoreDirectory;
 use crate::error::StoreError;
-use crate::files::entries;
+use crate::files::list_directory;
 use crate::lock::{self, LockMode, StepLock};
 use crate::object::{ExpectedObject, VerifiedObject};
 use crate::result::{Realised, StepKey, StepKind, StepOutput, StepResult};
@@ -15,7 +15,7 @@ use std::sync::Arc;
 /// integrity guarantees.
 #[derive(Clone, Debug)]
 pub struct Store {
-    pub(crate) directory: Arc<Directory>,
+    pub(crate) directory: Arc<StoreDirectory>,
 }
 
 impl Store {
@@ -74,7 +74,7 @@ impl Store {
     pub fn writer(&self) -> Result<ObjectWriter, StoreError> {
         ObjectWriter::create(
             &self.directory,
-            self.directory.temporary("adding an object")?,
+            self.directory.temporary_path("adding an object")?,
         )
     }
 
@@ -85,7 +85,7 @@ impl Store {
     pub fn seek_writer(&self) -> Result<SeekWriter, StoreError> {
         SeekWriter::create(
             &self.directory,
-            self.directory.temporary("adding an object")?,
+            self.directory.temporary_path("adding an object")?,
         )
     }
 
@@ -96,11 +96,11 @@ impl Store {
     /// # Errors
     /// Fails if the store cannot be written to.
     pub fn partial_writer(&self, digest: Digest) -> Result<ObjectWriter, StoreError> {
-        self.directory.writable("adding an object")?;
+        self.directory.require_writable("adding an object")?;
         let path = self.directory.layout.partial(digest);
         loop {
-            let file = lock::open(&path)?;
-            if !lock::attempt(&file, LockMode::Exclusive)? {
+            let file = lock::open_lock_file(&path)?;
+            if !lock::try_acquire(&file, LockMode::Exclusive)? {
                 return self.writer();
             }
             // The previous writer may have finished between our open and lock. Our file is then a
@@ -122,7 +122,7 @@ impl Store {
     /// # Errors
     /// Fails if the store cannot be written to.
     pub fn put(&self, bytes: &[u8]) -> Result<VerifiedObject, StoreError> {
-        let path = self.directory.temporary("adding an object")?;
+        let path = self.directory.temporary_path("adding an object")?;
         let mut writer = ObjectWriter::create(&self.directory, path.clone())?;
         writer
             .write_all(bytes)
@@ -136,7 +136,7 @@ impl Store {
     /// # Errors
     /// Fails if the store cannot be written to.
     pub fn scratch(&self) -> Result<Scratch, StoreError> {
-        let path = self.directory.temporary("running a step")?;
+        let path = self.directory.temporary_path("running a step")?;
         // The programs have their own working directory, and Go refuses a relative GOPATH.
         let path = std::path::absolute(&path).map_err(StoreError::at("resolving", &path))?;
         fs_err::create_dir(&path).map_err(StoreError::at("creating", &path))?;
@@ -204,7 +204,7 @@ impl Store {
         // No sync is needed, since a file truncated by a power cut is detected when it is read.
         let write = |path: &Path, text: &[u8]| fs_err::write(path, text);
         self.directory
-            .replace("recording a result", &path, &text, write)
+            .replace_file("recording a result", &path, &text, write)
     }
 
     fn holds_output(&self, result: &StepResult, output: &StepOutput) -> Result<bool, StoreError> {
@@ -239,7 +239,7 @@ impl Store {
     /// # Errors
     /// Fails if the store cannot be written to.
     pub fn revoke(&self, signer: &str) -> Result<usize, StoreError> {
-        self.directory.writable("forgetting results")?;
+        self.directory.require_writable("forgetting results")?;
         let by_signer = self
             .results()?
             .into_iter()
@@ -259,8 +259,8 @@ impl Store {
     /// # Errors
     /// Fails if the store cannot be written to.
     pub fn lock(&self, key: &StepKey, what: &str) -> Result<StepLock, StoreError> {
-        self.directory.writable("running a step")?;
-        lock::exclusive(
+        self.directory.require_writable("running a step")?;
+        lock::lock_step(
             &self.directory.layout.lock(key),
             what,
             &self.directory.events,
@@ -293,11 +293,11 @@ impl Store {
     /// Lists all result files, sorted by key. Skips files whose name is not a valid key.
     pub(crate) fn result_files(&self) -> Result<Vec<(StepKey, PathBuf)>, StoreError> {
         let mut all = Vec::new();
-        for (name, directory) in entries(&self.directory.layout.results())? {
+        for (name, directory) in list_directory(&self.directory.layout.results())? {
             let Ok(kind) = StepKind::new(name) else {
                 continue;
             };
-            for (name, path) in entries(&directory)? {
+            for (name, path) in list_directory(&directory)? {
                 if let Ok(digest) = name.parse() {
                     all.push((StepKey::new(kind.clone(), digest), path));
                 }

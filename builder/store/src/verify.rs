@@ -1,8 +1,8 @@
 //! Verifies the integrity of the whole store.
 
 use crate::error::StoreError;
-use crate::files::{entries, remove};
-use crate::object::hash;
+use crate::files::{list_directory, remove_if_exists};
+use crate::object::hash_to_end;
 use crate::result::{StepKey, StepResult};
 use crate::store::Store;
 use fs_err::File;
@@ -53,16 +53,16 @@ impl Store {
     /// Fails on file system errors. An unreadable object is reported as corrupt instead.
     pub fn verify(&self, repair: bool) -> Result<VerifyReport, StoreError> {
         if repair {
-            self.directory.writable("repairing")?;
+            self.directory.require_writable("repairing")?;
         }
         let mut report = VerifyReport::default();
         let mut objects = Vec::new();
-        for (prefix, directory) in entries(&self.directory.layout.objects())? {
+        for (prefix, directory) in list_directory(&self.directory.layout.objects())? {
             if !directory.is_dir() {
                 report.strays.push(directory);
                 continue;
             }
-            for (name, path) in entries(&directory)? {
+            for (name, path) in list_directory(&directory)? {
                 match name.parse::<Digest>() {
                     Ok(digest) if name.starts_with(&prefix) && path.is_file() => {
                         objects.push((digest, path));
@@ -88,16 +88,16 @@ impl Store {
         }
         if repair {
             for (_, path) in &broken {
-                remove(path)?;
+                remove_if_exists(path)?;
             }
             for digest in &bad {
-                remove(&self.directory.layout.object(*digest))?;
+                remove_if_exists(&self.directory.layout.object(*digest))?;
             }
             for path in &report.strays {
                 if path.is_dir() {
                     fs_err::remove_dir_all(path).map_err(StoreError::at("removing", path))?;
                 } else {
-                    remove(path)?;
+                    remove_if_exists(path)?;
                 }
             }
         }
@@ -115,7 +115,7 @@ impl Store {
         let seen = Mutex::new(report);
         let work = || {
             while let Some((digest, path)) = objects.get(next.fetch_add(1, Ordering::Relaxed)) {
-                let read = File::open(path).and_then(|mut file| hash(&mut file));
+                let read = File::open(path).and_then(|mut file| hash_to_end(&mut file));
                 if matches!(&read, Err(error) if error.kind() == ErrorKind::NotFound) {
                     // Another process repaired or collected it in the meantime.
                     continue;

@@ -1,7 +1,7 @@
 //! Directories in which a step keeps intermediate files for its next run.
 
 use crate::error::StoreError;
-use crate::files::{create_dir_all, entries};
+use crate::files::{create_dir_all, list_directory};
 use crate::lock::StepLock;
 use crate::result::StepKey;
 use crate::store::Store;
@@ -53,15 +53,15 @@ impl Store {
     }
 
     /// Lists the workspaces with their time of last use and size, least recently used first.
-    pub(crate) fn workspaces(&self) -> Result<Vec<(SystemTime, PathBuf, u64)>, StoreError> {
+    pub(crate) fn list_workspaces(&self) -> Result<Vec<(SystemTime, PathBuf, u64)>, StoreError> {
         let mut all = Vec::new();
-        for (name, path) in entries(&self.directory.layout.workspaces())? {
+        for (name, path) in list_directory(&self.directory.layout.workspaces())? {
             if name == TAG.0 {
                 continue;
             }
             let used = fs_err::symlink_metadata(&path).and_then(|found| found.modified());
             let used = used.map_err(StoreError::at("reading", &path))?;
-            let len = size(&path);
+            let len = total_size(&path);
             all.push((used, path, len));
         }
         all.sort();
@@ -70,20 +70,22 @@ impl Store {
 }
 
 /// Returns the total size of the files below `path`, ignoring any that vanish during the scan.
-fn size(path: &Path) -> u64 {
+fn total_size(path: &Path) -> u64 {
     match fs_err::symlink_metadata(path) {
         Ok(found) if found.is_dir() => {
             let entries = fs_err::read_dir(path).into_iter().flatten().flatten();
-            entries.map(|entry| size(&entry.path())).sum()
+            entries.map(|entry| total_size(&entry.path())).sum()
         }
         Ok(found) => found.len(),
         Err(_) => 0,
     }
 }
 
-pub(crate) fn remove(path: &Path) -> Result<(), StoreError> {
+pub(crate) fn remove_recursively(path: &Path) -> Result<(), StoreError> {
     match fs_err::remove_dir_all(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotADirectory => crate::files::remove(path),
+        Err(error) if error.kind() == io::ErrorKind::NotADirectory => {
+            crate::files::remove_if_exists(path)
+        }
         removed => removed.map_err(StoreError::at("removing", path)),
     }
 }

@@ -1,8 +1,8 @@
 //! Writers that create objects. Uncommitted data is removed.
 
-use crate::directory::Directory;
+use crate::directory::StoreDirectory;
 use crate::error::StoreError;
-use crate::object::{VerifiedObject, hash};
+use crate::object::{VerifiedObject, hash_to_end};
 use fs_err::{File, OpenOptions};
 use imgbuild_base::{Digest, Hasher};
 use rustix::fs::{Advice, fadvise};
@@ -20,7 +20,7 @@ const WRITEBACK: u64 = 2 << 20;
 /// again) or a later run can resume it.
 #[derive(Debug)]
 pub(crate) struct TemporaryFile {
-    directory: Arc<Directory>,
+    directory: Arc<StoreDirectory>,
     path: PathBuf,
     keep: bool,
 }
@@ -54,7 +54,10 @@ impl std::fmt::Debug for HasherState {
 
 impl ObjectWriter {
     /// Starts a new object.
-    pub(crate) fn create(directory: &Arc<Directory>, path: PathBuf) -> Result<Self, StoreError> {
+    pub(crate) fn create(
+        directory: &Arc<StoreDirectory>,
+        path: PathBuf,
+    ) -> Result<Self, StoreError> {
         let file = OpenOptions::new()
             .read(true)
             .write(true)
@@ -75,7 +78,7 @@ impl ObjectWriter {
 
     /// Resumes the partial object in `file`, which must be locked and located at `path`.
     pub(crate) fn resume(
-        directory: &Arc<Directory>,
+        directory: &Arc<StoreDirectory>,
         path: PathBuf,
         mut file: File,
     ) -> Result<Self, StoreError> {
@@ -135,7 +138,7 @@ impl ObjectWriter {
         let digest = self.digest();
         let file = self.file.get_ref();
         let directory = &self.unfinished.directory;
-        let object = directory.place(file, path, digest, self.len)?;
+        let object = directory.move_into_store(file, path, digest, self.len)?;
         self.unfinished.keep = true;
         Ok(object)
     }
@@ -192,7 +195,10 @@ pub struct SeekWriter {
 }
 
 impl SeekWriter {
-    pub(crate) fn create(directory: &Arc<Directory>, path: PathBuf) -> Result<Self, StoreError> {
+    pub(crate) fn create(
+        directory: &Arc<StoreDirectory>,
+        path: PathBuf,
+    ) -> Result<Self, StoreError> {
         let file = OpenOptions::new()
             .read(true)
             .write(true)
@@ -234,9 +240,10 @@ impl SeekWriter {
         self.file
             .rewind()
             .map_err(StoreError::at("writing", path))?;
-        let (digest, len) = hash(self.file.get_mut()).map_err(StoreError::at("verifying", path))?;
+        let (digest, len) =
+            hash_to_end(self.file.get_mut()).map_err(StoreError::at("verifying", path))?;
         let directory = &self.unfinished.directory;
-        let object = directory.place(self.file.get_ref(), path, digest, len)?;
+        let object = directory.move_into_store(self.file.get_ref(), path, digest, len)?;
         self.unfinished.keep = true;
         Ok(object)
     }
