@@ -89,30 +89,35 @@ pub fn write_newc(tree: &Tree, out: &mut impl Write) -> Result<(), CpioError> {
         let numbers = [
             number, mode, uid, gid, links, seconds, length, 0, 0, major, minor,
         ];
-        written += put(out, numbers, path.as_str(), content)?;
+        written += write_entry(out, numbers, path.as_str(), content)?;
     }
-    written += put(out, [0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0], TRAILER, &[])?;
-    pad(out, written, RECORD as u64)?;
+    written += write_entry(out, [0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0], TRAILER, &[])?;
+    write_padding(out, written, RECORD as u64)?;
     Ok(())
 }
 
 /// Writes one entry. `numbers` holds the header fields through the device numbers. The name length
 /// and a zero checksum are added after them.
-fn put(out: &mut impl Write, numbers: [u32; 11], name: &str, content: &[u8]) -> io::Result<u64> {
+fn write_entry(
+    out: &mut impl Write,
+    numbers: [u32; 11],
+    name: &str,
+    content: &[u8],
+) -> io::Result<u64> {
     out.write_all(MAGIC)?;
     for number in numbers {
         write!(out, "{number:08x}")?;
     }
     write!(out, "{:08x}{:08x}{name}\0", name.len() + 1, 0)?;
     let head = (HEADER + name.len() + 1) as u64;
-    let head = head + pad(out, head, 4)?;
+    let head = head + write_padding(out, head, 4)?;
     out.write_all(content)?;
     let length = content.len() as u64;
-    Ok(head + length + pad(out, length, 4)?)
+    Ok(head + length + write_padding(out, length, 4)?)
 }
 
 /// Writes zeros to pad `length` to a multiple of `unit`, which must not exceed [`RECORD`].
-fn pad(out: &mut impl Write, length: u64, unit: u64) -> io::Result<u64> {
+fn write_padding(out: &mut impl Write, length: u64, unit: u64) -> io::Result<u64> {
     const ZEROS: [u8; RECORD] = [0; RECORD];
     let gap = length.next_multiple_of(unit) - length;
     let zeros = usize::try_from(gap).ok().and_then(|gap| ZEROS.get(..gap));
@@ -138,7 +143,7 @@ pub fn read_newc(archive: &[u8]) -> Result<Tree, CpioError> {
             at = if align { end.next_multiple_of(4) } else { end };
             Ok::<_, CpioError>(taken)
         };
-        let numbers = header(take(HEADER, false)?).ok_or(CpioError::Header { at: start })?;
+        let numbers = parse_header(take(HEADER, false)?).ok_or(CpioError::Header { at: start })?;
         let [
             _,
             mode,
@@ -158,7 +163,7 @@ pub fn read_newc(archive: &[u8]) -> Result<Tree, CpioError> {
         let name = take(to_usize(name)?, true)?;
         let content = take(to_usize(size)?, true)?;
 
-        let name = text(name.strip_suffix(b"\0").unwrap_or(name))?;
+        let name = decode_name(name.strip_suffix(b"\0").unwrap_or(name))?;
         if name == TRAILER {
             return Ok(tree);
         }
@@ -171,7 +176,7 @@ pub fn read_newc(archive: &[u8]) -> Result<Tree, CpioError> {
         let kind = match mode & FORMAT {
             DIRECTORY => Kind::Directory,
             FILE => Kind::File(Body::new(content.to_vec())),
-            LINK => Kind::Symlink(text(content)?.to_owned()),
+            LINK => Kind::Symlink(decode_name(content)?.to_owned()),
             CHAR => Kind::CharDevice { major, minor },
             _ => {
                 return Err(CpioError::Kind {
@@ -191,14 +196,14 @@ pub fn read_newc(archive: &[u8]) -> Result<Tree, CpioError> {
     }
 }
 
-fn text(bytes: &[u8]) -> Result<&str, CpioError> {
+fn decode_name(bytes: &[u8]) -> Result<&str, CpioError> {
     std::str::from_utf8(bytes).map_err(|_| CpioError::Name {
         name: String::from_utf8_lossy(bytes).into_owned(),
     })
 }
 
 /// Parses the thirteen numeric fields of a header.
-fn header(bytes: &[u8]) -> Option<[u32; 13]> {
+fn parse_header(bytes: &[u8]) -> Option<[u32; 13]> {
     let digits = bytes.strip_prefix(MAGIC)?;
     if !digits.iter().all(u8::is_ascii_hexdigit) {
         return None;

@@ -30,7 +30,7 @@ impl Deflater {
     pub(crate) fn deflate(&mut self, input: &[u8]) -> Vec<u8> {
         let mut room = input.len() + 64;
         loop {
-            if let Some(output) = self.shrink(input, room) {
+            if let Some(output) = self.deflate_within(input, room) {
                 return output;
             }
             room *= 2;
@@ -38,7 +38,7 @@ impl Deflater {
     }
 
     /// Compresses `input`, or returns `None` if the result exceeds `room` bytes.
-    pub(crate) fn shrink(&mut self, input: &[u8], room: usize) -> Option<Vec<u8>> {
+    pub(crate) fn deflate_within(&mut self, input: &[u8], room: usize) -> Option<Vec<u8>> {
         self.stream.reset();
         // Allocate an extra byte, because the output is known to be complete only if the buffer is
         // not full.
@@ -73,7 +73,9 @@ mod tests {
 
     #[test]
     fn raw_output_inflates_with_a_4k_window() {
-        let small = Deflater::raw_4k().shrink(&sample(), 30_000).unwrap();
+        let small = Deflater::raw_4k()
+            .deflate_within(&sample(), 30_000)
+            .unwrap();
         let mut inflate = Decompress::new_with_window_bits(false, 12);
         let mut back = Vec::new();
         // Inflate in small steps, so that back-references use the window rather than the output
@@ -90,17 +92,20 @@ mod tests {
     #[test]
     fn output_is_independent_of_earlier_calls() {
         let mut used = Deflater::raw_4k();
-        let first = used.shrink(&sample(), 30_000).unwrap();
-        assert!(used.shrink(&sample(), first.len() - 1).is_none());
+        let first = used.deflate_within(&sample(), 30_000).unwrap();
+        assert!(used.deflate_within(&sample(), first.len() - 1).is_none());
         assert_eq!(
-            used.shrink(&[7; 65536], 30_000)
+            used.deflate_within(&[7; 65536], 30_000)
                 .map(|small| small.len() < 200),
             Some(true)
         );
-        assert!(used.shrink(&sample(), first.len()).unwrap() == first);
+        assert!(used.deflate_within(&sample(), first.len()).unwrap() == first);
         let mut zlib = Deflater::zlib();
         assert_eq!(zlib.deflate(&[]).len(), 8);
         assert_eq!(zlib.deflate(&[7; 65536])[..2], [0x78, 0x9C]);
-        assert_eq!(used.shrink(&[], 8).map(|empty| empty.len()), Some(2));
+        assert_eq!(
+            used.deflate_within(&[], 8).map(|empty| empty.len()),
+            Some(2)
+        );
     }
 }

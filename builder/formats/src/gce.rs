@@ -11,7 +11,7 @@
 //! Sources: Google's "Manually import virtual disks" and "Image management best practices"; GNU tar's manual,
 //! "Basic Tar Format" (`struct sparse`, `struct oldgnu_header`).
 
-use crate::disk::{DiskImage, pad};
+use crate::disk::{DiskImage, pad_with_zeros};
 use flate2::{Compression, GzBuilder};
 use imgbuild_base::{ByteSize, Epoch};
 use std::io::{self, Write};
@@ -44,7 +44,7 @@ pub fn write(image: &DiskImage, made: Epoch, out: &mut impl Write) -> io::Result
         .into_iter()
         .map(|part| part.start * piece..(part.end * piece).min(size))
         .collect();
-    gzip.write_all(&headers(&parts, size, made)?)?;
+    gzip.write_all(&encode_sparse_headers(&parts, size, made)?)?;
     let mut buffer = Vec::new();
     for part in &parts {
         let mut at = part.start;
@@ -52,7 +52,7 @@ pub fn write(image: &DiskImage, made: Epoch, out: &mut impl Write) -> io::Result
             let end = part.end.min(at + piece);
             image.window(at..end).read_into(&mut buffer);
             // Pad with zeros, since the disk may be smaller than the rounded size.
-            pad(&mut buffer, end - at);
+            pad_with_zeros(&mut buffer, end - at);
             gzip.write_all(&buffer)?;
             at = end;
         }
@@ -64,7 +64,7 @@ pub fn write(image: &DiskImage, made: Epoch, out: &mut impl Write) -> io::Result
 }
 
 /// Builds the header and extension blocks for a sparse file of `size` bytes with data in `parts`.
-fn headers(parts: &[Range<u64>], size: u64, made: Epoch) -> io::Result<Vec<u8>> {
+fn encode_sparse_headers(parts: &[Range<u64>], size: u64, made: Epoch) -> io::Result<Vec<u8>> {
     // A final empty part marks the end of the file.
     let mut parts = parts.to_vec();
     parts.push(size..size);
@@ -77,14 +77,14 @@ fn headers(parts: &[Range<u64>], size: u64, made: Epoch) -> io::Result<Vec<u8>> 
     header.set_entry_type(EntryType::GNUSparse);
     header.set_size(parts.iter().map(|part| part.end - part.start).sum());
     let gnu = header.as_gnu_mut().ok_or(io::ErrorKind::Unsupported)?;
-    gnu.realsize = number(size);
-    let mut left = fill(&mut gnu.sparse, &parts);
+    gnu.realsize = encode_number(size);
+    let mut left = fill_sparse_map(&mut gnu.sparse, &parts);
     gnu.isextended = [u8::from(!left.is_empty())];
     header.set_cksum();
     let mut bytes = header.as_bytes().to_vec();
     while !left.is_empty() {
         let mut block = GnuExtSparseHeader::new();
-        left = fill(&mut block.sparse, left);
+        left = fill_sparse_map(&mut block.sparse, left);
         block.isextended = [u8::from(!left.is_empty())];
         bytes.extend(block.as_bytes());
     }
@@ -92,17 +92,20 @@ fn headers(parts: &[Range<u64>], size: u64, made: Epoch) -> io::Result<Vec<u8>> 
 }
 
 /// Stores as many parts as fit in `places` and returns the rest.
-fn fill<'a>(places: &mut [GnuSparseHeader], parts: &'a [Range<u64>]) -> &'a [Range<u64>] {
+fn fill_sparse_map<'a>(
+    places: &mut [GnuSparseHeader],
+    parts: &'a [Range<u64>],
+) -> &'a [Range<u64>] {
     for (place, part) in places.iter_mut().zip(parts) {
-        place.offset = number(part.start);
-        place.numbytes = number(part.end - part.start);
+        place.offset = encode_number(part.start);
+        place.numbytes = encode_number(part.end - part.start);
     }
     parts.get(places.len()..).unwrap_or_default()
 }
 
 /// Encodes a tar numeric field. Values below 8 GiB use octal, and larger ones use binary with the
 /// high bit set.
-fn number(value: u64) -> [u8; 12] {
+fn encode_number(value: u64) -> [u8; 12] {
     let mut field = [0; 12];
     if value < 1 << 33 {
         for (at, digit) in format!("{value:011o}").bytes().enumerate() {

@@ -69,7 +69,7 @@ impl<'a> InstallPlan<'a> {
         if let Some(boot) = Partitions::primary(image)?.ranges().first() {
             options.extend(stale_offsets(boot.end).map(|at| format!("stale={at}")));
         }
-        let ranges = ranges(image);
+        let ranges = split_into_ranges(image);
         options.extend(ranges.iter().map(|range| {
             let window = image.window(range.clone());
             format!(
@@ -127,7 +127,7 @@ impl<'a> InstallPlan<'a> {
 }
 
 /// Splits the image's content into ranges. The first MiB, with the partition table, comes last.
-fn ranges(image: &DiskImage) -> Vec<Range<u64>> {
+fn split_into_ranges(image: &DiskImage) -> Vec<Range<u64>> {
     let block = u64::from(BLOCK.get());
     let limit = (image.content().get() / MAX_FULL_RANGES).next_multiple_of(MIB);
     let limit = limit.max(MIN_RANGE_LIMIT);

@@ -59,15 +59,15 @@ impl IsoVolume<'_> {
     /// Returns the metadata and the BIOS boot image.
     pub fn extents(&self) -> Result<Vec<Extent>, IsoError> {
         let blocks = [
-            self.primary()?,
+            self.encode_primary_descriptor()?,
             boot_record(),
-            descriptor(255),
+            descriptor_header(255),
             path_table(ROOT.to_le_bytes(), 1_u16.to_le_bytes()),
             path_table(ROOT.to_be_bytes(), 1_u16.to_be_bytes()),
-            self.directory()?,
-            self.catalogue()?,
+            self.encode_root_directory()?,
+            self.encode_boot_catalogue()?,
         ];
-        let metadata = blocks.map(|block| padded(block, BLOCK_LEN, 0)).concat();
+        let metadata = blocks.map(|block| pad_to(block, BLOCK_LEN, 0)).concat();
         let mut extents = vec![Extent::new(u64::from(PRIMARY) * BLOCK, metadata)];
         if let Some(image) = self.bios_image {
             extents.push(Extent::new(BIOS_IMAGE, with_boot_table(image)?));
@@ -76,7 +76,7 @@ impl IsoVolume<'_> {
     }
 
     /// ECMA-119 8.4.
-    fn primary(&self) -> Result<Vec<u8>, IsoError> {
+    fn encode_primary_descriptor(&self) -> Result<Vec<u8>, IsoError> {
         let label = self.label.bytes().map(|byte| {
             if byte.is_ascii_alphanumeric() {
                 byte.to_ascii_uppercase()
@@ -84,12 +84,12 @@ impl IsoVolume<'_> {
                 b'_'
             }
         });
-        let mut bytes = descriptor(1);
+        let mut bytes = descriptor_header(1);
         bytes.push(0);
         bytes.extend([b' '; 32]); // the system
-        bytes.extend(padded(label.collect(), 32, b' '));
+        bytes.extend(pad_to(label.collect(), 32, b' '));
         bytes.extend([0; 8]);
-        bytes.extend(both_u32(block(self.size.get())?));
+        bytes.extend(both_u32(block_number(self.size.get())?));
         bytes.extend([0; 32]);
         // The number of volumes, this volume's number, and the block size.
         bytes.extend([1, 1, 2048].map(both_u16).concat());
@@ -105,16 +105,20 @@ impl IsoVolume<'_> {
         );
         bytes.extend(root_record(0)?);
         bytes.extend([b' '; 3 * 128]); // the volume set, the publisher and the preparer
-        bytes.extend(padded(b"IMGBUILD".to_vec(), 128 + 3 * 37, b' '));
+        bytes.extend(pad_to(b"IMGBUILD".to_vec(), 128 + 3 * 37, b' '));
         bytes.extend(b"0000000000000000\0".repeat(4)); // four unspecified dates
         bytes.push(1); // the version of the directory records
         Ok(bytes)
     }
 
-    fn directory(&self) -> Result<Vec<u8>, IsoError> {
+    fn encode_root_directory(&self) -> Result<Vec<u8>, IsoError> {
         let mut bytes = [root_record(0)?, root_record(1)?].concat();
         for (name, range) in &self.files {
-            bytes.extend(record(format!("{name};1").as_bytes(), range, FILE)?);
+            bytes.extend(encode_directory_record(
+                format!("{name};1").as_bytes(),
+                range,
+                FILE,
+            )?);
         }
         if bytes.len() > BLOCK_LEN {
             return Err(IsoError::TooLarge("the directory"));
@@ -122,19 +126,19 @@ impl IsoVolume<'_> {
         Ok(bytes)
     }
 
-    fn catalogue(&self) -> Result<Vec<u8>, IsoError> {
+    fn encode_boot_catalogue(&self) -> Result<Vec<u8>, IsoError> {
         // A FAT32 volume exceeds the field for its length. To UEFI, 1 means the rest of the medium.
-        let uefi = boot_entry(block(self.uefi_volume)?, 1);
+        let uefi = boot_entry(block_number(self.uefi_volume)?, 1);
         if self.bios_image.is_none() {
             return Ok([validation_entry(PLATFORM_UEFI), uefi].concat());
         }
-        let bios = boot_entry(block(BIOS_IMAGE)?, 4);
-        let last_section = padded(vec![0x91, PLATFORM_UEFI, 1], 32, 0);
+        let bios = boot_entry(block_number(BIOS_IMAGE)?, 4);
+        let last_section = pad_to(vec![0x91, PLATFORM_UEFI, 1], 32, 0);
         Ok([validation_entry(PLATFORM_BIOS), bios, last_section, uefi].concat())
     }
 }
 
-fn padded(mut bytes: Vec<u8>, length: usize, filler: u8) -> Vec<u8> {
+fn pad_to(mut bytes: Vec<u8>, length: usize, filler: u8) -> Vec<u8> {
     bytes.resize(length, filler);
     bytes
 }
@@ -147,20 +151,20 @@ fn both_u32(value: u32) -> Vec<u8> {
     [value.to_le_bytes(), value.to_be_bytes()].concat()
 }
 
-fn block(offset: u64) -> Result<u32, IsoError> {
+fn block_number(offset: u64) -> Result<u32, IsoError> {
     if !offset.is_multiple_of(BLOCK) {
         return Err(IsoError::Unaligned(offset));
     }
     u32::try_from(offset / BLOCK).map_err(|_| IsoError::TooLarge("the volume"))
 }
 
-fn descriptor(kind: u8) -> Vec<u8> {
+fn descriptor_header(kind: u8) -> Vec<u8> {
     [&[kind][..], b"CD001", &[1]].concat()
 }
 
 fn boot_record() -> Vec<u8> {
-    let mut bytes = descriptor(0);
-    bytes.extend(padded(b"EL TORITO SPECIFICATION".to_vec(), 64, 0));
+    let mut bytes = descriptor_header(0);
+    bytes.extend(pad_to(b"EL TORITO SPECIFICATION".to_vec(), 64, 0));
     bytes.extend(CATALOGUE.to_le_bytes());
     bytes
 }
@@ -173,23 +177,27 @@ fn path_table(root: [u8; 4], parent: [u8; 2]) -> Vec<u8> {
 /// The names 0 and 1 stand for `.` and `..`.
 fn root_record(name: u8) -> Result<Vec<u8>, IsoError> {
     let start = u64::from(ROOT) * BLOCK;
-    record(&[name], &(start..start + BLOCK), DIRECTORY)
+    encode_directory_record(&[name], &(start..start + BLOCK), DIRECTORY)
 }
 
 /// ECMA-119 9.1.
-fn record(name: &[u8], range: &Range<u64>, flags: u8) -> Result<Vec<u8>, IsoError> {
+fn encode_directory_record(
+    name: &[u8],
+    range: &Range<u64>,
+    flags: u8,
+) -> Result<Vec<u8>, IsoError> {
     let byte = |length: usize| u8::try_from(length).map_err(|_| IsoError::TooLarge("a name"));
     let size = u32::try_from(range.end - range.start).map_err(|_| IsoError::TooLarge("a file"))?;
     let length = (33 + name.len()).next_multiple_of(2);
     let mut bytes = vec![byte(length)?, 0];
-    bytes.extend(both_u32(block(range.start)?));
+    bytes.extend(both_u32(block_number(range.start)?));
     bytes.extend(both_u32(size));
     bytes.extend([70, 1, 1, 0, 0, 0, 0]); // 1 January 1970
     bytes.extend([flags, 0, 0]);
     bytes.extend(both_u16(1));
     bytes.push(byte(name.len())?);
     bytes.extend(name);
-    Ok(padded(bytes, length, 0))
+    Ok(pad_to(bytes, length, 0))
 }
 
 /// El Torito 2.1. Its 16-bit words add up to zero.
@@ -198,17 +206,17 @@ fn validation_entry(platform: u8) -> Vec<u8> {
     let checksum = u16::from_le_bytes([1, platform])
         .wrapping_add(KEY)
         .wrapping_neg();
-    let mut bytes = padded(vec![1, platform], 28, 0);
+    let mut bytes = pad_to(vec![1, platform], 28, 0);
     bytes.extend([checksum, KEY].map(u16::to_le_bytes).concat());
     bytes
 }
 
 /// El Torito 2.2: bootable, without emulation. `sectors` have 512 bytes.
 fn boot_entry(block: u32, sectors: u16) -> Vec<u8> {
-    let mut bytes = padded(vec![0x88], 6, 0);
+    let mut bytes = pad_to(vec![0x88], 6, 0);
     bytes.extend(sectors.to_le_bytes());
     bytes.extend(block.to_le_bytes());
-    padded(bytes, 32, 0)
+    pad_to(bytes, 32, 0)
 }
 
 /// Adds the table by which the first block finds the rest (`-boot-info-table` in xorrisofs(1)).
@@ -216,7 +224,7 @@ fn with_boot_table(image: &[u8]) -> Result<Vec<u8>, IsoError> {
     if image.len() < BLOCK_LEN {
         return Err(IsoError::ShortBootImage);
     }
-    let mut image = padded(image.to_vec(), image.len().next_multiple_of(BLOCK_LEN), 0);
+    let mut image = pad_to(image.to_vec(), image.len().next_multiple_of(BLOCK_LEN), 0);
     let length = u32::try_from(image.len()).map_err(|_| IsoError::TooLarge("the boot image"))?;
     let (words, _) = image[64..].as_chunks();
     let checksum = words
@@ -224,7 +232,7 @@ fn with_boot_table(image: &[u8]) -> Result<Vec<u8>, IsoError> {
         .copied()
         .map(u32::from_le_bytes)
         .fold(0, u32::wrapping_add);
-    let table = [PRIMARY, block(BIOS_IMAGE)?, length, checksum].map(u32::to_le_bytes);
+    let table = [PRIMARY, block_number(BIOS_IMAGE)?, length, checksum].map(u32::to_le_bytes);
     image[8..24].copy_from_slice(table.as_flattened());
     Ok(image)
 }

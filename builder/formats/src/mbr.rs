@@ -2,7 +2,7 @@
 //! and earlier support. Also provides the protective MBR that precedes a GPT (UEFI 2.10, 5.2.3).
 
 use crate::disk::{Extent, SECTOR};
-use crate::overlap::overlap;
+use crate::overlap::find_overlap;
 use imgbuild_base::ByteSize;
 
 /// The partition type for FAT32 with LBA addressing.
@@ -84,7 +84,13 @@ impl MbrTable {
         sector[BOOT_SIGNATURE..].copy_from_slice(&[0x55, 0xAA]);
         for (number, part) in self.partitions.iter().enumerate() {
             let last = u64::from(part.first) + u64::from(part.sectors) - 1;
-            put(&mut sector, number, part, chs(part.first.into()), chs(last));
+            put_entry(
+                &mut sector,
+                number,
+                part,
+                to_chs(part.first.into()),
+                to_chs(last),
+            );
         }
         Ok(vec![Extent::new(0, sector.to_vec())])
     }
@@ -112,7 +118,7 @@ impl MbrTable {
                 Ok((u64::from(part.first), end - 1))
             })
             .collect::<Result<_, _>>()?;
-        match overlap(&ranges) {
+        match find_overlap(&ranges) {
             Some((one, two)) => Err(MbrError::Overlap(one, two)),
             None => Ok(()),
         }
@@ -160,7 +166,7 @@ impl MbrTable {
 
 /// Builds the protective MBR for a GPT disk whose last sector is `last`. Its single partition
 /// covers the whole disk, or as much as fits in 32 bits.
-pub(crate) fn protective(last: u64) -> [u8; 512] {
+pub(crate) fn encode_protective_mbr(last: u64) -> [u8; 512] {
     let mut sector = [0; 512];
     let part = MbrPartition {
         active: false,
@@ -169,16 +175,22 @@ pub(crate) fn protective(last: u64) -> [u8; 512] {
         sectors: u32::try_from(last).unwrap_or(u32::MAX),
     };
     // UEFI uses a different marker than usual for addresses that CHS cannot represent.
-    let end = match chs(last) {
+    let end = match to_chs(last) {
         CHS_OVERFLOW => [0xFF; 3],
         end => end,
     };
     sector[BOOT_SIGNATURE..].copy_from_slice(&[0x55, 0xAA]);
-    put(&mut sector, 0, &part, [0, 2, 0], end);
+    put_entry(&mut sector, 0, &part, [0, 2, 0], end);
     sector
 }
 
-fn put(sector: &mut [u8; 512], number: usize, part: &MbrPartition, first: [u8; 3], last: [u8; 3]) {
+fn put_entry(
+    sector: &mut [u8; 512],
+    number: usize,
+    part: &MbrPartition,
+    first: [u8; 3],
+    last: [u8; 3],
+) {
     let entry = &mut sector[TABLE + 16 * number..][..16];
     entry[0] = if part.active { 0x80 } else { 0 };
     entry[1..4].copy_from_slice(&first);
@@ -190,7 +202,7 @@ fn put(sector: &mut [u8; 512], number: usize, part: &MbrPartition, first: [u8; 3
 
 /// Converts a sector number to head, sector and cylinder, using the conventional 255 heads and 63
 /// sectors per track. Addresses beyond cylinder 1023 become `fe ff ff`.
-fn chs(sector: u64) -> [u8; 3] {
+fn to_chs(sector: u64) -> [u8; 3] {
     let (track, within) = (sector / 63, sector % 63 + 1);
     let (cylinder, head) = (track / 255, track % 255);
     if cylinder > 1023 {
@@ -270,10 +282,10 @@ mod tests {
 
     #[test]
     fn converts_sectors_to_chs() {
-        assert_eq!(chs(0), [0, 1, 0]);
-        assert_eq!(chs(8192), [130, 3, 0]);
-        assert_eq!(chs(255 * 63 * 1023), [0, 1 | 0xC0, 0xFF]);
-        assert_eq!(chs(255 * 63 * 1024), [0xFE, 0xFF, 0xFF]);
+        assert_eq!(to_chs(0), [0, 1, 0]);
+        assert_eq!(to_chs(8192), [130, 3, 0]);
+        assert_eq!(to_chs(255 * 63 * 1023), [0, 1 | 0xC0, 0xFF]);
+        assert_eq!(to_chs(255 * 63 * 1024), [0xFE, 0xFF, 0xFF]);
     }
 
     #[test]
@@ -318,7 +330,10 @@ mod tests {
     fn rejects_missing_and_protective_mbr() {
         assert_eq!(MbrTable::read(&[]), Err(MbrError::NoSignature));
         assert_eq!(MbrTable::read(&[0; 512]), Err(MbrError::NoSignature));
-        assert_eq!(MbrTable::read(&protective(99)), Err(MbrError::Protective));
+        assert_eq!(
+            MbrTable::read(&encode_protective_mbr(99)),
+            Err(MbrError::Protective)
+        );
     }
 
     proptest! {

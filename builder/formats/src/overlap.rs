@@ -1,7 +1,7 @@
 //! Detection of overlapping partitions, which no table allows.
 
 /// Returns the 1-based indices of two inclusive ranges that overlap, if any.
-pub(crate) fn overlap(ranges: &[(u64, u64)]) -> Option<(usize, usize)> {
+pub(crate) fn find_overlap(ranges: &[(u64, u64)]) -> Option<(usize, usize)> {
     let mut order: Vec<usize> = (0..ranges.len()).collect();
     order.sort_by_key(|&at| ranges[at]);
     order
@@ -12,12 +12,12 @@ pub(crate) fn overlap(ranges: &[(u64, u64)]) -> Option<(usize, usize)> {
 
 #[cfg(test)]
 mod tests {
-    use super::overlap;
+    use super::find_overlap;
 
     #[test]
     fn range_ends_are_inclusive() {
-        assert_eq!(overlap(&[(10, 19), (0, 9), (20, 30)]), None);
-        assert_eq!(overlap(&[(10, 20), (0, 9), (20, 30)]), Some((1, 3)));
-        assert_eq!(overlap(&[(10, 20), (0, 10)]), Some((1, 2)));
+        assert_eq!(find_overlap(&[(10, 19), (0, 9), (20, 30)]), None);
+        assert_eq!(find_overlap(&[(10, 20), (0, 9), (20, 30)]), Some((1, 3)));
+        assert_eq!(find_overlap(&[(10, 20), (0, 10)]), Some((1, 2)));
     }
 }

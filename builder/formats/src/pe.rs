@@ -15,12 +15,12 @@ const SIGNED_DATA: [u8; 4] = [0, 2, 2, 0];
 #[error("unusable EFI program: {0}")]
 pub struct PeError(String);
 
-fn unusable(why: impl ToString) -> PeError {
+fn unusable_error(why: impl ToString) -> PeError {
     PeError(why.to_string())
 }
 
-fn narrow(number: usize) -> Result<U32<LE>, PeError> {
-    let number = u32::try_from(number).map_err(|_| unusable("it is larger than 4 GiB"))?;
+fn to_le_u32(number: usize) -> Result<U32<LE>, PeError> {
+    let number = u32::try_from(number).map_err(|_| unusable_error("it is larger than 4 GiB"))?;
     Ok(U32::new(LE, number))
 }
 
@@ -35,12 +35,12 @@ pub struct EfiProgram<'a> {
 
 impl<'a> EfiProgram<'a> {
     pub fn parse(bytes: &'a [u8]) -> Result<Self, PeError> {
-        let file = PeFile64::parse(bytes).map_err(unusable)?;
+        let file = PeFile64::parse(bytes).map_err(unusable_error)?;
         let entry = file
             .data_directories()
             .iter()
             .nth(pe::IMAGE_DIRECTORY_ENTRY_SECURITY)
-            .ok_or_else(|| unusable("it has no header entry for a signature"))?;
+            .ok_or_else(|| unusable_error("it has no header entry for a signature"))?;
         let end = match entry.address_range() {
             (_, 0) => bytes.len(),
             (start, _) => start as usize,
@@ -49,21 +49,21 @@ impl<'a> EfiProgram<'a> {
         if (program.signature_entry() + 8..=bytes.len()).contains(&end) {
             Ok(program)
         } else {
-            Err(unusable("its signature is outside the file"))
+            Err(unusable_error("its signature is outside the file"))
         }
     }
 
-    fn headers(&self) -> usize {
+    fn headers_offset(&self) -> usize {
         self.file.dos_header().nt_headers_offset() as usize
     }
 
-    fn checksum(&self) -> usize {
-        self.headers() + std::mem::offset_of!(ImageNtHeaders64, optional_header.check_sum)
+    fn checksum_offset(&self) -> usize {
+        self.headers_offset() + std::mem::offset_of!(ImageNtHeaders64, optional_header.check_sum)
     }
 
     fn signature_entry(&self) -> usize {
         let before = pe::IMAGE_DIRECTORY_ENTRY_SECURITY * size_of::<ImageDataDirectory>();
-        self.headers() + size_of::<ImageNtHeaders64>() + before
+        self.headers_offset() + size_of::<ImageNtHeaders64>() + before
     }
 
     /// Returns a section's contents, without padding.
@@ -86,16 +86,18 @@ impl<'a> EfiProgram<'a> {
             .iter()
             .any(|unit| !(1..=1 << 16).contains(unit))
         {
-            return Err(unusable("its alignment is not between 1 byte and 64 KiB"));
+            return Err(unusable_error(
+                "its alignment is not between 1 byte and 64 KiB",
+            ));
         }
-        let table = self.headers()
+        let table = self.headers_offset()
             + std::mem::offset_of!(ImageNtHeaders64, optional_header)
             + usize::from(headers.file_header.size_of_optional_header.get(LE));
         let entry = |number: usize| table + number * size_of::<ImageSectionHeader>();
         let first = self.file.section_table().len();
         let count = first + sections.len();
         if entry(count) > self.end.min(optional.size_of_headers.get(LE) as usize) {
-            return Err(unusable("its header has no space for more sections"));
+            return Err(unusable_error("its header has no space for more sections"));
         }
         let mut out = self.bytes[..self.end].to_vec();
         let mut address = (optional.size_of_image.get(LE) as usize).next_multiple_of(in_memory);
@@ -104,29 +106,30 @@ impl<'a> EfiProgram<'a> {
             let stored = content.len().next_multiple_of(in_file);
             let flags = pe::IMAGE_SCN_CNT_INITIALIZED_DATA | pe::IMAGE_SCN_MEM_READ;
             let mut header = ImageSectionHeader {
-                virtual_size: narrow(content.len())?,
-                virtual_address: narrow(address)?,
-                size_of_raw_data: narrow(stored)?,
-                pointer_to_raw_data: narrow(position)?,
+                virtual_size: to_le_u32(content.len())?,
+                virtual_address: to_le_u32(address)?,
+                size_of_raw_data: to_le_u32(stored)?,
+                pointer_to_raw_data: to_le_u32(position)?,
                 characteristics: U32::new(LE, flags),
                 ..ImageSectionHeader::default()
             };
             let field = header
                 .name
                 .get_mut(..name.len())
-                .ok_or_else(|| unusable("a section name is longer than 8 bytes"))?;
+                .ok_or_else(|| unusable_error("a section name is longer than 8 bytes"))?;
             field.copy_from_slice(name.as_bytes());
-            put(&mut out, entry(number), pod::bytes_of(&header));
+            put_bytes(&mut out, entry(number), pod::bytes_of(&header));
             out.resize(position, 0);
             out.extend_from_slice(content);
             out.resize(position + stored, 0);
             address += content.len().next_multiple_of(in_memory);
         }
-        optional.size_of_image = narrow(address)?;
+        optional.size_of_image = to_le_u32(address)?;
         optional.check_sum = U32::default();
-        headers.file_header.number_of_sections = U16::new(LE, count.try_into().map_err(unusable)?);
-        put(&mut out, self.headers(), pod::bytes_of(&headers));
-        put(&mut out, self.signature_entry(), &[0; 8]);
+        headers.file_header.number_of_sections =
+            U16::new(LE, count.try_into().map_err(unusable_error)?);
+        put_bytes(&mut out, self.headers_offset(), pod::bytes_of(&headers));
+        put_bytes(&mut out, self.signature_entry(), &[0; 8]);
         Ok(out)
     }
 
@@ -134,7 +137,7 @@ impl<'a> EfiProgram<'a> {
     /// to eight bytes. This equals the Authenticode digest as long as there are no gaps between
     /// sections, which is true of linker output.
     pub fn digest(&self) -> Digest {
-        let (checksum, entry) = (self.checksum(), self.signature_entry());
+        let (checksum, entry) = (self.checksum_offset(), self.signature_entry());
         let mut hasher = Hasher::new();
         hasher.update(&self.bytes[..checksum]);
         hasher.update(&self.bytes[checksum + 4..entry]);
@@ -156,20 +159,20 @@ impl<'a> EfiProgram<'a> {
         let start = self.end.next_multiple_of(8);
         let length = (8 + signature.len()).next_multiple_of(8);
         let entry = ImageDataDirectory {
-            virtual_address: narrow(start)?,
-            size: narrow(length)?,
+            virtual_address: to_le_u32(start)?,
+            size: to_le_u32(length)?,
         };
         let mut out = Vec::with_capacity(start + length);
         out.extend_from_slice(&self.bytes[..self.end]);
         out.resize(start, 0);
         out.extend([pod::bytes_of(&entry.size), &SIGNED_DATA, signature].concat());
         out.resize(start + length, 0);
-        put(&mut out, self.signature_entry(), pod::bytes_of(&entry));
-        put(&mut out, self.checksum(), &[0; 4]);
+        put_bytes(&mut out, self.signature_entry(), pod::bytes_of(&entry));
+        put_bytes(&mut out, self.checksum_offset(), &[0; 4]);
         Ok(out)
     }
 }
 
-fn put(file: &mut [u8], at: usize, bytes: &[u8]) {
+fn put_bytes(file: &mut [u8], at: usize, bytes: &[u8]) {
     file[at..at + bytes.len()].copy_from_slice(bytes);
 }

@@ -19,7 +19,7 @@ pub trait Source {
 
     /// Reads `length` bytes at offset `at`.
     fn bytes(&self, at: u64, length: usize) -> io::Result<Vec<u8>> {
-        within(self.size(), at, length)?;
+        check_bounds(self.size(), at, length)?;
         let mut bytes = vec![0; length];
         self.read_at(at, &mut bytes)?;
         Ok(bytes)
@@ -27,7 +27,7 @@ pub trait Source {
 }
 
 /// Checks that `length` bytes at `at` are in bounds. Call this before allocating a buffer.
-fn within(size: ByteSize, at: u64, length: usize) -> io::Result<()> {
+fn check_bounds(size: ByteSize, at: u64, length: usize) -> io::Result<()> {
     match at.checked_add(length as u64) {
         Some(end) if end <= size.get() => Ok(()),
         _ => Err(io::Error::new(
@@ -43,7 +43,7 @@ impl Source for [u8] {
     }
 
     fn read_at(&self, at: u64, buffer: &mut [u8]) -> io::Result<()> {
-        within(self.size(), at, buffer.len())?;
+        check_bounds(self.size(), at, buffer.len())?;
         let at = usize::try_from(at).map_err(io::Error::other)?;
         buffer.copy_from_slice(&self[at..at + buffer.len()]);
         Ok(())
@@ -107,7 +107,7 @@ impl<S: Source> Source for SourceRange<S> {
     }
 
     fn read_at(&self, at: u64, buffer: &mut [u8]) -> io::Result<()> {
-        within(self.size, at, buffer.len())?;
+        check_bounds(self.size, at, buffer.len())?;
         self.whole.read_at(self.start + at, buffer)
     }
 }

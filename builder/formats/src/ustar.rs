@@ -15,20 +15,20 @@ pub(crate) const fn member_length(content: usize) -> u64 {
     (BLOCK + content.next_multiple_of(BLOCK)) as u64
 }
 
-pub(crate) fn member(
+pub(crate) fn write_member(
     name: &str,
     content: &[u8],
     made: Epoch,
     out: &mut impl Write,
 ) -> io::Result<()> {
-    out.write_all(&header(name, content.len() as u64, made)?)?;
+    out.write_all(&encode_header(name, content.len() as u64, made)?)?;
     let mut content = content.to_vec();
     content.resize(content.len().next_multiple_of(BLOCK), 0);
     out.write_all(&content)
 }
 
 /// Builds the header that precedes a member's contents.
-pub(crate) fn header(name: &str, length: u64, made: Epoch) -> io::Result<[u8; BLOCK]> {
+pub(crate) fn encode_header(name: &str, length: u64, made: Epoch) -> io::Result<[u8; BLOCK]> {
     let mut header = Header::new_ustar();
     header.set_path(name)?;
     header.set_entry_type(EntryType::Regular);

@@ -13,7 +13,7 @@
 
 use crate::disk::DiskImage;
 use crate::qcow2;
-use crate::ustar::{BLOCK, LARGEST, header, member, member_length};
+use crate::ustar::{BLOCK, LARGEST, encode_header, member_length, write_member};
 use imgbuild_base::Epoch;
 use std::io::{self, Seek, SeekFrom, Write};
 
@@ -50,11 +50,11 @@ pub fn write<W: Write + Seek>(
     let metadata =
         format!("{{\"provider\": \"libvirt\", \"format\": \"qcow2\", \"virtual_size\": {gib}}}\n");
     out.seek(SeekFrom::Start(0))?;
-    member(METADATA, metadata.as_bytes(), made, out)?;
-    member(SETTINGS, settings.as_bytes(), made, out)?;
+    write_member(METADATA, metadata.as_bytes(), made, out)?;
+    write_member(SETTINGS, settings.as_bytes(), made, out)?;
     let head = out.stream_position()?;
     let disk = head + member_length(0);
-    let mut within = Within { out, start: disk };
+    let mut within = OffsetWriter { out, start: disk };
     qcow2::write(image, &mut within)?;
     let length = out.stream_position()? - disk;
     if length > LARGEST {
@@ -68,18 +68,18 @@ pub fn write<W: Write + Seek>(
     ])?;
     let end = out.stream_position()?;
     out.seek(SeekFrom::Start(head))?;
-    out.write_all(&header(DISK, length, made)?)?;
+    out.write_all(&encode_header(DISK, length, made)?)?;
     out.seek(SeekFrom::Start(end))?;
     Ok(())
 }
 
 /// Presents the part of `out` from `start` onwards as a separate file.
-struct Within<'a, W> {
+struct OffsetWriter<'a, W> {
     out: &'a mut W,
     start: u64,
 }
 
-impl<W: Write> Write for Within<'_, W> {
+impl<W: Write> Write for OffsetWriter<'_, W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.out.write(bytes)
     }
@@ -89,7 +89,7 @@ impl<W: Write> Write for Within<'_, W> {
     }
 }
 
-impl<W: Seek> Seek for Within<'_, W> {
+impl<W: Seek> Seek for OffsetWriter<'_, W> {
     fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
         let to = match to {
             SeekFrom::Start(at) => SeekFrom::Start(self.start + at),

@@ -45,7 +45,7 @@ impl RootHash {
     pub fn matches(&self, layer: &[u8]) -> bool {
         let parts = layer.split_at_checked(self.blocks.saturating_mul(BLOCK));
         parts.is_some_and(|(data, rest)| {
-            let (tree, hash) = tree(data);
+            let (tree, hash) = build_hash_tree(data);
             hash == self.hash && rest.starts_with(&tree)
         })
     }
@@ -55,13 +55,13 @@ impl RootHash {
 pub fn append_tree(layer: &mut Vec<u8>) -> RootHash {
     let blocks = layer.len().div_ceil(BLOCK).max(1);
     layer.resize(blocks * BLOCK, 0);
-    let (tree, hash) = tree(layer);
+    let (tree, hash) = build_hash_tree(layer);
     layer.extend(tree);
     RootHash { hash, blocks }
 }
 
 /// Returns the hash tree for `blocks`, top level first, and the root hash.
-fn tree(blocks: &[u8]) -> (Vec<u8>, Digest) {
+fn build_hash_tree(blocks: &[u8]) -> (Vec<u8>, Digest) {
     if blocks.len() <= BLOCK {
         return (Vec::new(), Digest::of(blocks));
     }
@@ -71,7 +71,7 @@ fn tree(blocks: &[u8]) -> (Vec<u8>, Digest) {
         .collect::<Vec<_>>()
         .into_flattened();
     level.resize(level.len().next_multiple_of(BLOCK), 0);
-    let (mut above, hash) = tree(&level);
+    let (mut above, hash) = build_hash_tree(&level);
     above.extend(level);
     (above, hash)
 }

@@ -56,12 +56,12 @@ pub fn write<W: Write + Seek>(
     }
     image.write_content(out)?;
     out.seek(SeekFrom::Start(size))?;
-    out.write_all(&footer(size, id, made))?;
+    out.write_all(&encode_footer(size, id, made))?;
     Ok(())
 }
 
-fn footer(size: u64, id: Guid, made: Epoch) -> [u8; FOOTER] {
-    let (cylinders, heads, sectors) = geometry(size / SECTOR);
+fn encode_footer(size: u64, id: Guid, made: Epoch) -> [u8; FOOTER] {
+    let (cylinders, heads, sectors) = chs_geometry(size / SECTOR);
     let mut bytes = Vec::with_capacity(FOOTER);
     bytes.extend(b"conectix");
     bytes.extend([0, 0, 0, 2]); // no features; this bit is always set
@@ -87,7 +87,7 @@ fn footer(size: u64, id: Guid, made: Epoch) -> [u8; FOOTER] {
 }
 
 /// Returns the cylinders, heads and sectors per track for a disk of `sectors` sectors.
-fn geometry(sectors: u64) -> (u16, u8, u8) {
+fn chs_geometry(sectors: u64) -> (u16, u8, u8) {
     let total = sectors.min(65_535 * 16 * 255);
     let (per_track, tracks, heads) = if total >= 65_535 * 16 * 63 {
         (255, total / 255, 16)
@@ -122,14 +122,14 @@ mod tests {
             (64 << 10, (32_896, 16, 255)),
             (2040 << 10, (65_535, 16, 255)),
         ] {
-            assert_eq!(geometry(mib * MIB / SECTOR), expected, "{mib} MiB");
+            assert_eq!(chs_geometry(mib * MIB / SECTOR), expected, "{mib} MiB");
         }
     }
 
     #[test]
     fn footer_matches_the_specification() {
         let id = Guid::from_u128(0x0123_4567_89AB_CDEF_0123_4567_89AB_CDEF);
-        let footer = footer(100 * MIB, id, Epoch::from_u32(YEAR_2000 + 0x0102_0304));
+        let footer = encode_footer(100 * MIB, id, Epoch::from_u32(YEAR_2000 + 0x0102_0304));
         assert_eq!(footer[..8], *b"conectix");
         assert_eq!(footer[24..28], [1, 2, 3, 4]);
         assert_eq!(footer[40..48], (100 * MIB).to_be_bytes());
@@ -144,7 +144,7 @@ mod tests {
             .map(|(_, &byte)| u32::from(byte))
             .sum();
         assert_eq!(footer[64..68], (u32::MAX - sum).to_be_bytes());
-        let before = super::footer(MIB, id, Epoch::ZERO);
+        let before = super::encode_footer(MIB, id, Epoch::ZERO);
         assert_eq!(before[24..28], [0; 4]);
     }
 

@@ -97,13 +97,13 @@ pub fn write<W: Write + Seek>(
     }
 
     out.seek(SeekFrom::Start(METADATA.0))?;
-    let mut parts = metadata(size, id);
+    let mut parts = encode_metadata(size, id);
     parts.resize(to_usize(TABLE - METADATA.0), 0);
     parts.extend(table.into_iter().flat_map(u64::to_le_bytes));
     parts.resize(to_usize(TABLE - METADATA.0 + length), 0);
     out.write_all(&parts)?;
     out.seek(SeekFrom::Start(0))?;
-    out.write_all(&head(id, table_length))?;
+    out.write_all(&encode_header_section(id, table_length))?;
     out.seek(SeekFrom::Start(at))?;
     Ok(())
 }
@@ -114,7 +114,7 @@ fn to_usize(number: u64) -> usize {
 }
 
 /// Builds the file's first MiB (2.2) for an allocation table of `table_length` bytes.
-fn head(id: Guid, table_length: u32) -> Vec<u8> {
+fn encode_header_section(id: Guid, table_length: u32) -> Vec<u8> {
     const AREA: usize = 64 << 10;
     let mut bytes = b"vhdxfile".to_vec();
     let creator = "imgbuild".encode_utf16().flat_map(u16::to_le_bytes);
@@ -122,17 +122,17 @@ fn head(id: Guid, table_length: u32) -> Vec<u8> {
     // The header with the higher sequence number is the current one.
     for (area, number) in [(1, 0_u64), (2, 1)] {
         bytes.resize(area * AREA, 0);
-        bytes.extend(header(id, number));
+        bytes.extend(encode_header(id, number));
     }
     for area in [3, 4] {
         bytes.resize(area * AREA, 0);
-        bytes.extend(regions(table_length));
+        bytes.extend(encode_region_table(table_length));
     }
     bytes.resize(to_usize(MIB), 0);
     bytes
 }
 
-fn header(id: Guid, number: u64) -> Vec<u8> {
+fn encode_header(id: Guid, number: u64) -> Vec<u8> {
     let mut bytes = b"head\0\0\0\0".to_vec();
     bytes.extend(number.to_le_bytes());
     // The file write GUID and the data write GUID, which change when the file or the virtual disk
@@ -147,7 +147,7 @@ fn header(id: Guid, number: u64) -> Vec<u8> {
     with_checksum(bytes)
 }
 
-fn regions(table_length: u32) -> Vec<u8> {
+fn encode_region_table(table_length: u32) -> Vec<u8> {
     const ALLOCATION: Guid = Guid::from_u128(0x2DC2_7766_F623_4200_9D64_115E_9BFD_4A08);
     const ABOUT: Guid = Guid::from_u128(0x8B7C_A206_4790_4B9A_B8FE_575F_050F_886E);
     let mut bytes = b"regi\0\0\0\0".to_vec();
@@ -163,7 +163,7 @@ fn regions(table_length: u32) -> Vec<u8> {
 }
 
 /// Builds the metadata table, followed by its items at offset 64 KiB (2.6).
-fn metadata(size: u64, id: Guid) -> Vec<u8> {
+fn encode_metadata(size: u64, id: Guid) -> Vec<u8> {
     const PARAMETERS: Guid = Guid::from_u128(0xCAA1_6737_FA36_4D43_B3B6_33F0_AA44_E76B);
     const SIZE: Guid = Guid::from_u128(0x2FA5_4224_CD1B_4876_B211_5DBE_D83B_F4B8);
     const ID: Guid = Guid::from_u128(0xBECA_12AB_B2E6_4523_93EF_C309_E000_C746);
@@ -242,7 +242,7 @@ mod tests {
     #[test]
     fn layout_matches_the_specification() {
         let id = Guid::from_u128(0x0123_4567_89AB_CDEF_0123_4567_89AB_CDEF);
-        let head = head(id, 1 << 20);
+        let head = encode_header_section(id, 1 << 20);
         assert_eq!(head.len() as u64, MIB);
         assert_eq!(head[..12], *b"vhdxfilei\0m\0");
         for (area, number) in [(0x1_0000, 0), (0x2_0000, 1)] {

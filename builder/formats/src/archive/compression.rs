@@ -8,8 +8,8 @@ use bzip2::bufread::BzDecoder;
 use flate2::bufread::GzDecoder;
 use std::io::{self, Read};
 
-/// Returns the name of the compressor if it is well known, but [`decoder`] does not support it.
-pub(super) fn unsupported(file: &[u8]) -> Option<&'static str> {
+/// Returns the name of the compressor if it is well known, but [`open_decoder`] does not support it.
+pub(super) fn detect_unsupported_compressor(file: &[u8]) -> Option<&'static str> {
     match file {
         [0x04, 0x22, 0x4D, 0x18, ..] | [0x02, 0x21, 0x4C, 0x18, ..] => Some("lz4"),
         [b'L', b'Z', b'I', b'P', 0 | 1, ..] => Some("lzip"),
@@ -24,9 +24,11 @@ pub(super) fn unsupported(file: &[u8]) -> Option<&'static str> {
 }
 
 /// Returns `None` unless `file` is compressed with gzip, xz, zstd or bzip2.
-pub(super) fn decoder(file: &[u8]) -> io::Result<Option<Box<dyn Read + '_>>> {
+pub(super) fn open_decoder(file: &[u8]) -> io::Result<Option<Box<dyn Read + '_>>> {
     let Some(codec) = Codec::of(file) else {
-        return Ok(Streams::at(file).map(|streams| Box::new(streams) as Box<dyn Read + '_>));
+        return Ok(
+            ConcatenatedStreams::open(file).map(|streams| Box::new(streams) as Box<dyn Read + '_>)
+        );
     };
     let length = match codec {
         // A stream ends in "YZ".
@@ -57,13 +59,13 @@ fn zstd_length(file: &[u8]) -> usize {
 }
 
 /// Reads the current stream, and then those that follow it.
-enum Streams<'a> {
+enum ConcatenatedStreams<'a> {
     Gzip(Box<GzDecoder<&'a [u8]>>),
     Bzip2(BzDecoder<&'a [u8]>),
 }
 
-impl<'a> Streams<'a> {
-    fn at(rest: &'a [u8]) -> Option<Self> {
+impl<'a> ConcatenatedStreams<'a> {
+    fn open(rest: &'a [u8]) -> Option<Self> {
         match rest {
             [0x1F, 0x8B, ..] => Some(Self::Gzip(Box::new(GzDecoder::new(rest)))),
             [b'B', b'Z', b'h', b'1'..=b'9', ..] => Some(Self::Bzip2(BzDecoder::new(rest))),
@@ -72,7 +74,7 @@ impl<'a> Streams<'a> {
     }
 }
 
-impl Read for Streams<'_> {
+impl Read for ConcatenatedStreams<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         loop {
             let (count, rest) = match self {
@@ -82,7 +84,7 @@ impl Read for Streams<'_> {
             if count > 0 || buffer.is_empty() || is_padding(rest) {
                 return Ok(count);
             }
-            *self = Self::at(rest)
+            *self = Self::open(rest)
                 .ok_or_else(|| io::Error::other("unknown data follows the compressed data"))?;
         }
     }

@@ -9,7 +9,7 @@ mod pax;
 
 use bytes::Bytes;
 use imgbuild_base::{Body, Bounded, ByteSize, Entry, Epoch, Kind, Meta, Tree, TreePath, Untrusted};
-use pax::Records;
+use pax::PaxRecords;
 use std::io::{self, Cursor, Read};
 use tar::EntryType;
 
@@ -60,7 +60,7 @@ pub enum ArchiveError {
 /// # Errors
 /// Fails if the archive is damaged, exceeds `limits` or has a member outside its tree.
 pub fn unpack(archive: &[u8], limits: &Limits) -> Result<Tree, ArchiveError> {
-    let mut members = Members {
+    let mut members = UnpackedMembers {
         tree: Tree::new(),
         limits,
         size: 0,
@@ -69,7 +69,7 @@ pub fn unpack(archive: &[u8], limits: &Limits) -> Result<Tree, ArchiveError> {
     if is_zip(archive) && !is_tar(archive) {
         members.add_zip(archive)?;
     } else {
-        let stream = decoder(archive)?.unwrap_or_else(|| Box::new(archive));
+        let stream = open_if_compressed(archive)?.unwrap_or_else(|| Box::new(archive));
         members.add_tar(Bounded::new(stream, limits.size, "the archive"))?;
     }
     Ok(members.tree)
@@ -80,7 +80,7 @@ pub fn unpack(archive: &[u8], limits: &Limits) -> Result<Tree, ArchiveError> {
 /// # Errors
 /// Fails if the file is damaged or exceeds `limits`.
 pub fn decompress(file: &[u8], limits: &Limits) -> Result<Option<Bytes>, ArchiveError> {
-    let Some(stream) = decoder(file)? else {
+    let Some(stream) = open_if_compressed(file)? else {
         return Ok(None);
     };
     let mut plain = Vec::new();
@@ -90,12 +90,12 @@ pub fn decompress(file: &[u8], limits: &Limits) -> Result<Option<Bytes>, Archive
 
 /// Whether `file` is the output of a well-known compressor, supported or not.
 pub fn is_compressed(file: &[u8]) -> bool {
-    !matches!(decoder(file), Ok(None))
+    !matches!(open_if_compressed(file), Ok(None))
 }
 
 /// Whether `file` is a program or script in a supported compression. Reads only its start.
 pub fn is_compressed_program(file: &[u8]) -> bool {
-    let (Ok(Some(mut stream)), mut head) = (decoder(file), [0; 4]) else {
+    let (Ok(Some(mut stream)), mut head) = (open_if_compressed(file), [0; 4]) else {
         return false;
     };
     stream.read_exact(&mut head).is_ok() && is_program(&head)
@@ -108,14 +108,14 @@ pub fn is_archive(file: &[u8]) -> bool {
 
 /// Returns the mode for a file that comes without one: 0755 for programs and scripts, else 0644.
 pub fn mode_for(content: &[u8]) -> u16 {
-    mode(is_program(content))
+    file_mode(is_program(content))
 }
 
 fn is_program(content: &[u8]) -> bool {
     content.starts_with(b"\x7fELF") || content.starts_with(b"#!")
 }
 
-const fn mode(is_executable: bool) -> u16 {
+const fn file_mode(is_executable: bool) -> u16 {
     if is_executable { 0o755 } else { 0o644 }
 }
 
@@ -135,43 +135,43 @@ fn is_tar(file: &[u8]) -> bool {
 }
 
 /// Returns a reader for the content of `file`, or `None` if it is not compressed.
-fn decoder(file: &[u8]) -> Result<Option<Box<dyn Read + '_>>, ArchiveError> {
+fn open_if_compressed(file: &[u8]) -> Result<Option<Box<dyn Read + '_>>, ArchiveError> {
     // A tar archive starts with a name, which may resemble any magic bytes.
     if is_tar(file) {
         return Ok(None);
     }
-    match compression::unsupported(file) {
+    match compression::detect_unsupported_compressor(file) {
         Some(compressor) => Err(ArchiveError::Unsupported(compressor)),
-        None => Ok(compression::decoder(file)?),
+        None => Ok(compression::open_decoder(file)?),
     }
 }
 
-fn refused(name: &str, problem: &'static str) -> ArchiveError {
+fn member_error(name: &str, problem: &'static str) -> ArchiveError {
     ArchiveError::Member {
         name: name.chars().take(200).collect(),
         problem,
     }
 }
 
-fn text(bytes: &[u8]) -> Result<String, ArchiveError> {
+fn decode_name(bytes: &[u8]) -> Result<String, ArchiveError> {
     let problem = match str::from_utf8(bytes) {
         Ok(text) if text.len() > LONGEST_NAME => "has a name or target of more than 1024 bytes",
         Ok(text) if text.contains(char::is_control) => "has a control character in its name",
         Ok(text) => return Ok(text.to_owned()),
         Err(_) => "has a name or target that is not UTF-8",
     };
-    Err(refused(&String::from_utf8_lossy(bytes), problem))
+    Err(member_error(&String::from_utf8_lossy(bytes), problem))
 }
 
 /// The members that have been read so far.
-struct Members<'a> {
+struct UnpackedMembers<'a> {
     tree: Tree,
     limits: &'a Limits,
     size: u64,
     count: usize,
 }
 
-impl Members<'_> {
+impl UnpackedMembers<'_> {
     fn add_tar(&mut self, mut stream: impl Read) -> Result<(), ArchiveError> {
         let mut head = Vec::new();
         stream.by_ref().take(TAR_BLOCK).read_to_end(&mut head)?;
@@ -191,15 +191,18 @@ impl Members<'_> {
             if member.header().entry_type() == EntryType::XGlobalHeader {
                 continue;
             }
-            let records = Records::of(&mut member)?;
-            let name = text(records.name().unwrap_or(&member.path_bytes()))?;
+            let records = PaxRecords::read(&mut member)?;
+            let name = decode_name(records.name().unwrap_or(&member.path_bytes()))?;
             let header = member.header();
             if header.entry_type().as_byte() == b'M' {
-                return Err(refused(&name, "continues a file from a different volume"));
+                return Err(member_error(
+                    &name,
+                    "continues a file from a different volume",
+                ));
             }
             let mtime = header.mtime().ok().and_then(|time| time.try_into().ok());
-            let mut mode = mode(header.mode()? & 0o111 != 0);
-            let target = text(
+            let mut mode = file_mode(header.mode()? & 0o111 != 0);
+            let target = decode_name(
                 records
                     .target()
                     .unwrap_or(&member.link_name_bytes().unwrap_or_default()),
@@ -208,7 +211,7 @@ impl Members<'_> {
                 EntryType::Directory => Kind::Directory,
                 EntryType::Regular if name.ends_with('/') => Kind::Directory,
                 EntryType::Regular | EntryType::Continuous | EntryType::GNUSparse => {
-                    let stored = self.body(member.size(), &mut member)?;
+                    let stored = self.read_body(member.size(), &mut member)?;
                     Kind::File(self.with_holes(&name, stored, &records)?)
                 }
                 EntryType::Symlink => Kind::Symlink(target),
@@ -216,7 +219,7 @@ impl Members<'_> {
                     let first = self.tree.at(&target);
                     let first = first.filter(|first| first.kind != Kind::Directory);
                     let problem = "is a hard link to a file that is not in the archive";
-                    let first = first.ok_or_else(|| refused(&name, problem))?;
+                    let first = first.ok_or_else(|| member_error(&name, problem))?;
                     mode = first.meta.mode;
                     first.kind.clone()
                 }
@@ -238,15 +241,15 @@ impl Members<'_> {
         for index in 0..archive.len() {
             let mut member = archive.by_index(index).map_err(io::Error::other)?;
             // Some Windows tools separate names with backslashes.
-            let name = text(member.name_raw())?.replace('\\', "/");
-            let body = self.body(member.size(), &mut member)?;
+            let name = decode_name(member.name_raw())?.replace('\\', "/");
+            let body = self.read_body(member.size(), &mut member)?;
             // Archives made on Windows have no executable bits.
             let is_executable = member.unix_mode().is_some_and(|mode| mode & 0o111 != 0);
-            let mode = mode(is_executable).max(mode_for(body.bytes()));
+            let mode = file_mode(is_executable).max(mode_for(body.bytes()));
             let kind = if name.ends_with('/') {
                 Kind::Directory
             } else if member.is_symlink() {
-                Kind::Symlink(text(body.bytes())?)
+                Kind::Symlink(decode_name(body.bytes())?)
             } else {
                 Kind::File(body)
             };
@@ -260,15 +263,15 @@ impl Members<'_> {
         &mut self,
         name: &str,
         stored: Body,
-        records: &Records,
+        records: &PaxRecords,
     ) -> Result<Body, ArchiveError> {
         if !records.is_sparse() {
             return Ok(stored);
         }
-        let invalid = || refused(name, "is a sparse file with an invalid or unknown layout");
+        let invalid = || member_error(name, "is a sparse file with an invalid or unknown layout");
         let size = records.sparse_size().ok_or_else(invalid)?;
         self.reserve(size.saturating_sub(stored.bytes().len() as u64))?;
-        let expanded = records.expand(stored.bytes(), size);
+        let expanded = records.expand_sparse(stored.bytes(), size);
         Ok(Body::new(expanded.ok_or_else(invalid)?))
     }
 
@@ -281,7 +284,7 @@ impl Members<'_> {
     }
 
     /// Reads a member of the declared `size`, after checking it against the limit.
-    fn body(&mut self, size: u64, member: impl Read) -> Result<Body, ArchiveError> {
+    fn read_body(&mut self, size: u64, member: impl Read) -> Result<Body, ArchiveError> {
         self.reserve(size)?;
         let mut bytes = Vec::new();
         Bounded::new(member, ByteSize::bytes(size), "a member").read_to_end(&mut bytes)?;
@@ -301,26 +304,26 @@ impl Members<'_> {
             return Ok(());
         }
         if name.starts_with('/') || name.split('/').any(|part| part == "..") {
-            return Err(refused(name, "is outside the archive's tree"));
+            return Err(member_error(name, "is outside the archive's tree"));
         }
         let path = TreePath::new(name)
             .ok()
             .filter(|path| path.components().count() <= DEEPEST)
-            .ok_or_else(|| refused(name, "has a path that is too long or too deep"))?;
+            .ok_or_else(|| member_error(name, "has a path that is too long or too deep"))?;
         let is_directory = |path: &TreePath| Some(self.tree.get(path)?.kind == Kind::Directory);
         if path
             .ancestors()
             .any(|dir| is_directory(&dir) == Some(false))
         {
-            return Err(refused(name, "is inside a link or a file"));
+            return Err(member_error(name, "is inside a link or a file"));
         }
         if is_directory(&path).is_some_and(|was| was != (kind == Kind::Directory)) {
-            return Err(refused(name, "is both a directory and a file"));
+            return Err(member_error(name, "is both a directory and a file"));
         }
         match &kind {
             Kind::Directory => meta.mode = 0o755,
             Kind::Symlink(target) if target.is_empty() => {
-                return Err(refused(name, "is a link without a target"));
+                return Err(member_error(name, "is a link without a target"));
             }
             Kind::Symlink(_) => meta.mode = 0o777,
             Kind::File(_) | Kind::CharDevice { .. } => {}

@@ -9,10 +9,10 @@ const SPARSE: &str = "GNU.sparse.";
 const MAX_EMPTY_LINES: usize = 64;
 
 /// The records about names and holes, in the archive's order.
-pub(super) struct Records(Vec<(String, Vec<u8>)>);
+pub(super) struct PaxRecords(Vec<(String, Vec<u8>)>);
 
-impl Records {
-    pub(super) fn of(member: &mut tar::Entry<'_, impl Read>) -> io::Result<Self> {
+impl PaxRecords {
+    pub(super) fn read(member: &mut tar::Entry<'_, impl Read>) -> io::Result<Self> {
         let mut records = Vec::new();
         let Some(mut lines) = member.pax_extensions()? else {
             return Ok(Self(records));
@@ -50,12 +50,12 @@ impl Records {
     /// Returns the size of a sparse file, with its holes.
     pub(super) fn sparse_size(&self) -> Option<u64> {
         let size = self.get("GNU.sparse.realsize");
-        number(size.or_else(|| self.get("GNU.sparse.size"))?)
+        parse_number(size.or_else(|| self.get("GNU.sparse.size"))?)
     }
 
     /// Returns the content of a sparse file of `size` bytes, or `None` if its map is invalid.
-    pub(super) fn expand(&self, stored: &[u8], size: u64) -> Option<Vec<u8>> {
-        let (map, mut data) = self.map(stored)?;
+    pub(super) fn expand_sparse(&self, stored: &[u8], size: u64) -> Option<Vec<u8>> {
+        let (map, mut data) = self.parse_sparse_map(stored)?;
         let mut content = vec![0; size.try_into().ok()?];
         let mut end = 0;
         for region in map.chunks(2) {
@@ -74,7 +74,7 @@ impl Records {
     }
 
     /// Returns the offset and the length of each region with data, and the data of all regions.
-    fn map<'a>(&self, stored: &'a [u8]) -> Option<(Vec<usize>, &'a [u8])> {
+    fn parse_sparse_map<'a>(&self, stored: &'a [u8]) -> Option<(Vec<usize>, &'a [u8])> {
         let version = (self.get("GNU.sparse.major"), self.get("GNU.sparse.minor"));
         match version {
             (Some(b"1"), Some(b"0")) => map_before_data(stored),
@@ -85,7 +85,7 @@ impl Records {
                     .iter()
                     .filter(|(key, _)| keys.contains(&key.as_str()));
                 let numbers = records.flat_map(|(_, value)| value.split(|&byte| byte == b','));
-                Some((numbers.map(number).collect::<Option<_>>()?, stored))
+                Some((numbers.map(parse_number).collect::<Option<_>>()?, stored))
             }
             _ => None,
         }
@@ -100,13 +100,13 @@ fn map_before_data(stored: &[u8]) -> Option<(Vec<usize>, &[u8])> {
     let mut next = || {
         let line = lines.next()?;
         length += line.len();
-        number::<usize>(line.strip_suffix(b"\n")?)
+        parse_number::<usize>(line.strip_suffix(b"\n")?)
     };
     let count = next()?.checked_mul(2)?;
     let map = (0..count).map(|_| next()).collect::<Option<_>>()?;
     Some((map, stored.get(length.next_multiple_of(BLOCK)..)?))
 }
 
-fn number<T: std::str::FromStr>(digits: &[u8]) -> Option<T> {
+fn parse_number<T: std::str::FromStr>(digits: &[u8]) -> Option<T> {
     str::from_utf8(digits).ok()?.parse().ok()
 }

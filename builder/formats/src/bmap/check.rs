@@ -1,6 +1,6 @@
 //! Verifies a block map against a disk.
 
-use super::{BLOCK, text};
+use super::{BLOCK, render_map};
 use crate::disk::is_zero;
 use crate::source::Source;
 use imgbuild_base::{Digest, Hasher};
@@ -42,7 +42,7 @@ pub enum MapError {
 }
 
 /// A block range and the checksum of its contents.
-struct Mapped {
+struct MappedRange {
     blocks: Range<u64>,
     digest: Digest,
 }
@@ -50,17 +50,17 @@ struct Mapped {
 /// Checks that a map is well-formed and that flashing with it reproduces the whole disk. Every
 /// range must match its checksum, and every unmapped block must be zero.
 pub fn check(map: &str, disk: &(impl Source + ?Sized)) -> Result<(), MapError> {
-    let (size, ranges) = parse(map).ok_or(MapError::Format)?;
+    let (size, ranges) = parse_map(map).ok_or(MapError::Format)?;
     let length = disk.size().get();
     if size != length {
         let disk = length;
         return Err(MapError::Size { map: size, disk });
     }
     let mut next = 0;
-    for Mapped { blocks, digest } in ranges {
+    for MappedRange { blocks, digest } in ranges {
         assert_zero(disk, next..blocks.start)?;
         let mut hasher = Hasher::new();
-        read(disk, blocks.clone(), |_, bytes| {
+        read_blocks(disk, blocks.clone(), |_, bytes| {
             hasher.update(bytes);
             Ok(())
         })?;
@@ -75,7 +75,7 @@ pub fn check(map: &str, disk: &(impl Source + ?Sized)) -> Result<(), MapError> {
 
 fn assert_zero(disk: &(impl Source + ?Sized), blocks: Range<u64>) -> Result<(), MapError> {
     let size = usize::try_from(BLOCK.get()).map_err(io::Error::other)?;
-    read(disk, blocks, |first, bytes| {
+    read_blocks(disk, blocks, |first, bytes| {
         let mut pieces = (first..).zip(bytes.chunks(size));
         match pieces.find(|(_, piece)| !is_zero(piece)) {
             None => Ok(()),
@@ -86,7 +86,7 @@ fn assert_zero(disk: &(impl Source + ?Sized), blocks: Range<u64>) -> Result<(), 
 
 /// Reads a block range in chunks, passing each to `take` with the index of its first block. The
 /// disk's last block may be partial.
-fn read(
+fn read_blocks(
     disk: &(impl Source + ?Sized),
     blocks: Range<u64>,
     mut take: impl FnMut(u64, &[u8]) -> Result<(), MapError>,
@@ -108,7 +108,7 @@ fn read(
 
 /// Parses a map's disk size and ranges, which must be sorted and within the disk. The result is
 /// rendered again and compared with the input, so that no text is silently ignored.
-fn parse(map: &str) -> Option<(u64, Vec<Mapped>)> {
+fn parse_map(map: &str) -> Option<(u64, Vec<MappedRange>)> {
     let between = |line: &str, before: &str, after: &str| {
         let inner = line.trim().strip_prefix(before)?.strip_suffix(after)?;
         Some(inner.trim().to_owned())
@@ -125,14 +125,14 @@ fn parse(map: &str) -> Option<(u64, Vec<Mapped>)> {
             let (first, last): (u64, u64) = (first.parse().ok()?, last.parse().ok()?);
             let digest = digest.parse().ok()?;
             let blocks = first..last.checked_add(1)?;
-            ranges.push(Mapped { blocks, digest });
+            ranges.push(MappedRange { blocks, digest });
             // Writing to a `String` cannot fail.
             let _ = writeln!(list, "{line}");
         }
     }
     let size: u64 = size?;
     let mut next = 0;
-    for Mapped { blocks, .. } in &ranges {
+    for MappedRange { blocks, .. } in &ranges {
         if blocks.start < next || blocks.is_empty() {
             return None;
         }
@@ -143,7 +143,7 @@ fn parse(map: &str) -> Option<(u64, Vec<Mapped>)> {
         .iter()
         .map(|range| range.blocks.end - range.blocks.start)
         .sum();
-    (next <= all && text(size, mapped, &list) == map).then_some((size, ranges))
+    (next <= all && render_map(size, mapped, &list) == map).then_some((size, ranges))
 }
 
 #[cfg(test)]

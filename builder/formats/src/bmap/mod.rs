@@ -50,7 +50,7 @@ pub fn maps_reusing(images: &[&DiskImage], known: &RangeDigests) -> (Vec<String>
                 .iter()
                 .position(|(other, _)| *other == window)
                 .unwrap_or_else(|| {
-                    let key = (window.length() >= LONG_RANGE).then(|| image.key(bytes));
+                    let key = (window.length() >= LONG_RANGE).then(|| image.range_key(bytes));
                     distinct.push((window, key));
                     distinct.len() - 1
                 })
@@ -85,14 +85,14 @@ pub fn maps_reusing(images: &[&DiskImage], known: &RangeDigests) -> (Vec<String>
             );
         }
         let mapped = ranges.iter().map(|range| range.end - range.start).sum();
-        text(image.size().get(), mapped, &list)
+        render_map(image.size().get(), mapped, &list)
     });
     (maps.collect(), RangeDigests(long))
 }
 
 /// Renders the map for a disk of `size` bytes. `list` contains the ranges, which cover `mapped`
 /// blocks in total.
-fn text(size: u64, mapped: u64, list: &str) -> String {
+fn render_map(size: u64, mapped: u64, list: &str) -> String {
     let block = u64::from(BLOCK.get());
     let with = |checksum: &str| {
         format!(

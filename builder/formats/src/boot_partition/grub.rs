@@ -51,16 +51,16 @@ pub fn environment(choice: &Choice, good_start: &str, next_start: &str) -> Strin
 
 /// Parses an environment block. Older images have only `good`, `good_start` and `tries`.
 pub fn parse_environment(text: &str) -> Option<Choice> {
-    fn value<T: std::str::FromStr>(text: &str, prefix: &str) -> Option<T> {
+    fn parse_variable<T: std::str::FromStr>(text: &str, prefix: &str) -> Option<T> {
         text.lines()
             .find_map(|line| line.strip_prefix(prefix)?.parse().ok())
     }
-    let good = value(text, "good=")?;
+    let good = parse_variable(text, "good=")?;
     Some(Choice {
         good,
-        next: value(text, "next=").unwrap_or(good),
-        tries: value(text, "tries=").unwrap_or(0),
-        trial_seconds: value(text, "seconds="),
+        next: parse_variable(text, "next=").unwrap_or(good),
+        tries: parse_variable(text, "tries=").unwrap_or(0),
+        trial_seconds: parse_variable(text, "seconds="),
     })
 }
 

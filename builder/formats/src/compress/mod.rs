@@ -17,7 +17,7 @@ pub use decode::exceeds_memory_limit;
 
 use crate::Library;
 use crate::disk::{DiskImage, DiskWindow};
-use block::{CompressedBlock, Sizes};
+use block::{BlockSizes, CompressedBlock};
 use rayon::prelude::*;
 use std::collections::BTreeSet;
 use std::io::{self, Write};
@@ -36,7 +36,7 @@ const ZSTD_LEVEL: i32 = 9;
 
 impl Codec {
     /// Returns the uncompressed block size in bytes.
-    const fn block(self) -> u64 {
+    const fn block_size(self) -> u64 {
         match self {
             Self::Zstd => 8 << 20,
             Self::Xz => 12 << 20,
@@ -51,28 +51,27 @@ impl Codec {
         }
     }
 
-    /// Compresses one block.
-    fn pack(self, raw: &[u8]) -> io::Result<CompressedBlock> {
+    fn compress_block(self, raw: &[u8]) -> io::Result<CompressedBlock> {
         match self {
             Self::Zstd => {
                 let mut compressor = zstd::bulk::Compressor::new(ZSTD_LEVEL)?;
                 compressor.include_checksum(true)?;
                 let bytes = compressor.compress(raw)?;
-                let sizes = Sizes {
+                let sizes = BlockSizes {
                     packed: bytes.len() as u64,
                     raw: raw.len() as u64,
                 };
                 Ok(CompressedBlock { bytes, sizes })
             }
-            Self::Xz => xz::block(raw),
+            Self::Xz => xz::encode_block(raw),
         }
     }
 
     /// Returns the file trailer for the given blocks.
-    fn end(self, blocks: &[Sizes]) -> io::Result<Vec<u8>> {
+    fn trailer(self, blocks: &[BlockSizes]) -> io::Result<Vec<u8>> {
         match self {
             Self::Zstd => Ok(Vec::new()),
-            Self::Xz => xz::end(blocks),
+            Self::Xz => xz::encode_trailer(blocks),
         }
     }
 
@@ -90,8 +89,7 @@ impl Codec {
     }
 }
 
-/// A block that is queued for compression.
-struct Waiting<'a> {
+struct QueuedBlock<'a> {
     window: DiskWindow<'a>,
     /// Indices of the disks that have this block at this offset.
     disks: BTreeSet<usize>,
@@ -108,7 +106,7 @@ pub fn write<W: Write + Send>(
     writers: &mut [W],
     advance: impl Fn(u64),
 ) -> io::Result<()> {
-    let block = codec.block();
+    let block = codec.block_size();
     let most = disks.iter().map(|disk| disk.size().get()).max();
     let blocks = most.unwrap_or(0).div_ceil(block);
     let batch = 2 * rayon::current_num_threads();
@@ -118,10 +116,10 @@ pub fn write<W: Write + Send>(
         let blocks = Vec::new();
         outputs.push(BlockWriter { writer, blocks });
     }
-    let mut waiting: Vec<Waiting<'_>> = Vec::new();
+    let mut waiting: Vec<QueuedBlock<'_>> = Vec::new();
     for number in 0..blocks {
         let range = number * block..(number + 1) * block;
-        let mut here: Vec<Waiting<'_>> = Vec::new();
+        let mut here: Vec<QueuedBlock<'_>> = Vec::new();
         for (place, disk) in disks.iter().enumerate() {
             let window = disk.window(range.clone());
             if window.length() == 0 {
@@ -131,7 +129,7 @@ pub fn write<W: Write + Send>(
                 Some(same) => {
                     same.disks.insert(place);
                 }
-                None => here.push(Waiting {
+                None => here.push(QueuedBlock {
                     window,
                     disks: [place].into(),
                 }),
@@ -140,26 +138,26 @@ pub fn write<W: Write + Send>(
         for one in here {
             waiting.push(one);
             if waiting.len() == batch {
-                flush(codec, &mut waiting, &mut outputs, &advance)?;
+                flush_queue(codec, &mut waiting, &mut outputs, &advance)?;
             }
         }
     }
-    flush(codec, &mut waiting, &mut outputs, &advance)?;
+    flush_queue(codec, &mut waiting, &mut outputs, &advance)?;
     outputs
         .into_iter()
-        .try_for_each(|output| output.writer.write_all(&codec.end(&output.blocks)?))
+        .try_for_each(|output| output.writer.write_all(&codec.trailer(&output.blocks)?))
 }
 
 /// An output file and the sizes of the blocks written to it so far.
 struct BlockWriter<'a, W> {
     writer: &'a mut W,
-    blocks: Vec<Sizes>,
+    blocks: Vec<BlockSizes>,
 }
 
 /// Compresses and writes the queued blocks.
-fn flush<W: Write + Send>(
+fn flush_queue<W: Write + Send>(
     codec: Codec,
-    waiting: &mut Vec<Waiting<'_>>,
+    waiting: &mut Vec<QueuedBlock<'_>>,
     outputs: &mut [BlockWriter<'_, W>],
     advance: &impl Fn(u64),
 ) -> io::Result<()> {
@@ -181,7 +179,7 @@ fn flush<W: Write + Send>(
         .map(|window| {
             let mut raw = Vec::new();
             window.read_into(&mut raw);
-            codec.pack(&raw)
+            codec.compress_block(&raw)
         })
         .collect::<io::Result<_>>()?;
     outputs

@@ -12,7 +12,7 @@
 //! uncompressed, since recompressing them would waste time both here and in every flasher that
 //! unpacks the image.
 
-use super::block::{CompressedBlock, Sizes};
+use super::block::{BlockSizes, CompressedBlock};
 use liblzma::stream::{Check, MtStreamBuilder};
 use liblzma::write::XzEncoder;
 use std::io::{self, Write as _};
@@ -31,9 +31,9 @@ const FOOTER: usize = 12;
 const PRESET: u32 = 4;
 
 /// Encodes `raw` as one block. `raw` must not be empty.
-pub(super) fn block(raw: &[u8]) -> io::Result<CompressedBlock> {
+pub(super) fn encode_block(raw: &[u8]) -> io::Result<CompressedBlock> {
     if is_incompressible(raw)? {
-        return Ok(stored(raw));
+        return Ok(encode_uncompressed_block(raw));
     }
     let stream = MtStreamBuilder::new()
         .threads(1)
@@ -57,7 +57,7 @@ fn is_incompressible(raw: &[u8]) -> io::Result<bool> {
 
 /// Encodes `raw` as a block (3) of uncompressed LZMA2 chunks. Each chunk is prefixed with its type
 /// and its length minus one, and the first chunk resets the dictionary.
-fn stored(raw: &[u8]) -> CompressedBlock {
+fn encode_uncompressed_block(raw: &[u8]) -> CompressedBlock {
     const CHUNK: usize = 1 << 16;
     let mut data = Vec::with_capacity(raw.len() + 3 * raw.len().div_ceil(CHUNK) + 64);
     for (number, chunk) in raw.chunks(CHUNK).enumerate() {
@@ -71,8 +71,8 @@ fn stored(raw: &[u8]) -> CompressedBlock {
     // The header starts with its own length, followed by flags for one filter and both size fields
     // (3.1).
     let mut bytes = vec![0, 0xC0];
-    put_number(&mut bytes, data.len() as u64);
-    put_number(&mut bytes, raw.len() as u64);
+    put_varint(&mut bytes, data.len() as u64);
+    put_varint(&mut bytes, raw.len() as u64);
     // LZMA2 with a 64 KiB dictionary (5.3.1).
     bytes.extend([0x21, 1, 8]);
     bytes.resize(bytes.len().next_multiple_of(4), 0);
@@ -86,7 +86,7 @@ fn stored(raw: &[u8]) -> CompressedBlock {
     let raw = raw.len() as u64;
     CompressedBlock {
         bytes,
-        sizes: Sizes { packed, raw },
+        sizes: BlockSizes { packed, raw },
     }
 }
 
@@ -98,21 +98,21 @@ fn extract_block(file: &[u8]) -> Option<CompressedBlock> {
     let (rest, index) = rest.split_at_checked(rest.len().checked_sub(index)?)?;
     let bytes = rest.strip_prefix(&HEADER)?.to_vec();
     let mut records = index.strip_prefix(&[0, 1])?;
-    let sizes = Sizes {
-        packed: number(&mut records)?,
-        raw: number(&mut records)?,
+    let sizes = BlockSizes {
+        packed: take_varint(&mut records)?,
+        raw: take_varint(&mut records)?,
     };
     let padded = sizes.packed.next_multiple_of(4) == bytes.len() as u64;
     padded.then_some(CompressedBlock { bytes, sizes })
 }
 
 /// Returns the index and stream footer for `blocks` (4, 2.1.2).
-pub(super) fn end(blocks: &[Sizes]) -> io::Result<Vec<u8>> {
+pub(super) fn encode_trailer(blocks: &[BlockSizes]) -> io::Result<Vec<u8>> {
     let mut out = vec![0];
-    put_number(&mut out, blocks.len() as u64);
+    put_varint(&mut out, blocks.len() as u64);
     for block in blocks {
-        put_number(&mut out, block.packed);
-        put_number(&mut out, block.raw);
+        put_varint(&mut out, block.packed);
+        put_varint(&mut out, block.raw);
     }
     out.resize(out.len().next_multiple_of(4), 0);
     out.extend(crc32fast::hash(&out).to_le_bytes());
@@ -126,7 +126,7 @@ pub(super) fn end(blocks: &[Sizes]) -> io::Result<Vec<u8>> {
 }
 
 /// Appends a variable-length integer, seven bits per byte with the least significant first (1.2).
-fn put_number(out: &mut Vec<u8>, mut number: u64) {
+fn put_varint(out: &mut Vec<u8>, mut number: u64) {
     loop {
         let low = (number & 0x7F) as u8;
         number >>= 7;
@@ -139,7 +139,7 @@ fn put_number(out: &mut Vec<u8>, mut number: u64) {
 }
 
 /// Consumes a variable-length integer from the front of `from`.
-fn number(from: &mut &[u8]) -> Option<u64> {
+fn take_varint(from: &mut &[u8]) -> Option<u64> {
     let mut number = 0;
     for shift in (0..63).step_by(7) {
         let (&first, rest) = from.split_first()?;
@@ -161,10 +161,10 @@ mod tests {
         #[test]
         fn varints_round_trip(value in 0_u64..1 << 63, more in any::<[u8; 3]>()) {
             let mut bytes = Vec::new();
-            put_number(&mut bytes, value);
+            put_varint(&mut bytes, value);
             bytes.extend(more);
             let mut rest = &bytes[..];
-            prop_assert_eq!(number(&mut rest), Some(value));
+            prop_assert_eq!(take_varint(&mut rest), Some(value));
             prop_assert_eq!(rest, more);
         }
 
@@ -181,8 +181,13 @@ mod tests {
         use std::io::Read as _;
         for length in [1, 2, 3, 4, 65_535, 65_536, 65_537, 200_000] {
             let raw: Vec<u8> = (0..length).map(|n: u32| n.to_le_bytes()[0]).collect();
-            let block = stored(&raw);
-            let file = [&HEADER[..], &block.bytes, &end(&[block.sizes]).unwrap()].concat();
+            let block = encode_uncompressed_block(&raw);
+            let file = [
+                &HEADER[..],
+                &block.bytes,
+                &encode_trailer(&[block.sizes]).unwrap(),
+            ]
+            .concat();
             let mut read = Vec::new();
             let mut decoder = liblzma::read::XzDecoder::new(&file[..]);
             decoder.read_to_end(&mut read).unwrap();
@@ -198,7 +203,7 @@ mod tests {
 
     #[test]
     fn rejects_unterminated_varint() {
-        assert_eq!(number(&mut &[0x80; 9][..]), None);
-        assert_eq!(number(&mut &[0x80; 2][..]), None);
+        assert_eq!(take_varint(&mut &[0x80; 9][..]), None);
+        assert_eq!(take_varint(&mut &[0x80; 2][..]), None);
     }
 }

@@ -1,7 +1,7 @@
 //! Access to a disk in fixed-size cells, for formats that store clusters or grains.
 
 use super::DiskImage;
-use super::window::pad;
+use super::window::pad_with_zeros;
 use std::borrow::Cow;
 
 impl DiskImage {
@@ -17,7 +17,7 @@ impl DiskImage {
         }
         let mut cell = Vec::with_capacity(size);
         window.read_into(&mut cell);
-        pad(&mut cell, size as u64);
+        pad_with_zeros(&mut cell, size as u64);
         Cow::Owned(cell)
     }
 }

@@ -38,7 +38,7 @@ pub fn digests(
         .par_iter()
         .map(|(image, common)| {
             let end = image.whole_extents(*common);
-            (image.key(0..end), end)
+            (image.range_key(0..end), end)
         })
         .collect();
     let different: BTreeMap<Digest, (&DiskImage, u64)> = images
@@ -54,7 +54,7 @@ pub fn digests(
                 .and_then(|head| SparseHasher::restore(&head.state));
             let hasher = hasher.unwrap_or_else(|| {
                 let mut hasher = SparseHasher::new();
-                add(&mut hasher, image, 0..end);
+                hash_range(&mut hasher, image, 0..end);
                 hasher
             });
             (key, hasher)
@@ -123,7 +123,7 @@ fn finish_together(mut rests: Vec<PendingDigest<'_>>) -> Vec<Digest> {
 }
 
 /// Feeds the bytes in `range` to `hasher`.
-fn add(hasher: &mut SparseHasher, image: &DiskImage, range: Range<u64>) {
+fn hash_range(hasher: &mut SparseHasher, image: &DiskImage, range: Range<u64>) {
     for piece in image.pieces(range) {
         match piece {
             DiskPiece::Data(extent) => hasher.update(&extent.bytes),
@@ -136,7 +136,7 @@ impl DiskImage {
     /// Returns the SHA-256 of the whole image, treating holes as zeros.
     pub fn digest(&self) -> Digest {
         let mut hasher = SparseHasher::new();
-        add(&mut hasher, self, 0..self.size().get());
+        hash_range(&mut hasher, self, 0..self.size().get());
         hasher.finish()
     }
 
@@ -170,7 +170,7 @@ impl DiskImage {
 
     /// Returns a key for the content of `range`, based on the offset, length and digest of its
     /// extents, without reading file contents. No extent may straddle either end of the range.
-    pub(crate) fn key(&self, range: Range<u64>) -> Digest {
+    pub(crate) fn range_key(&self, range: Range<u64>) -> Digest {
         let mut hasher = Hasher::new();
         hasher
             .field("imgbuild disk range")

@@ -18,7 +18,7 @@ const PIECE: usize = 1 << 20;
 
 /// Returns the page-aligned part of `bytes` to write directly, given that `bytes` starts at file
 /// offset `offset`. The range is empty if that part is too short.
-pub(super) fn part(offset: u64, bytes: &[u8]) -> Range<usize> {
+pub(super) fn aligned_range(offset: u64, bytes: &[u8]) -> Range<usize> {
     let page = PAGE as u64;
     let lead = usize::try_from(offset.next_multiple_of(page) - offset).unwrap_or(PAGE);
     let length = bytes.len().saturating_sub(lead) / PAGE * PAGE;
@@ -29,17 +29,17 @@ pub(super) fn part(offset: u64, bytes: &[u8]) -> Range<usize> {
 }
 
 /// Writes each part at its offset, using direct I/O if the file system supports it.
-pub(super) fn write(mut file: &File, parts: &[(u64, &[u8])]) -> io::Result<()> {
+pub(super) fn write_parts(mut file: &File, parts: &[(u64, &[u8])]) -> io::Result<()> {
     if parts.is_empty() {
         return Ok(());
     }
-    let mut mode = DirectModeGuard::direct(file);
+    let mut mode = DirectModeGuard::enable(file);
     let mut buffer = AlignedBuffer::new();
     for (offset, bytes) in parts {
         for (at, piece) in (*offset..).step_by(PIECE).zip(bytes.chunks(PIECE)) {
             file.seek(SeekFrom::Start(at))?;
-            match file.write_all(buffer.aligned(piece)) {
-                Err(error) if error.kind() == ErrorKind::InvalidInput && mode.end() => {
+            match file.write_all(buffer.align(piece)) {
+                Err(error) if error.kind() == ErrorKind::InvalidInput && mode.restore() => {
                     // Some of the piece may have been written before the alignment error, so seek
                     // back.
                     file.seek(SeekFrom::Start(at))?;
@@ -60,7 +60,7 @@ struct DirectModeGuard<'a> {
 
 impl<'a> DirectModeGuard<'a> {
     /// Enables direct writes if the file system supports them.
-    fn direct(file: &'a File) -> Self {
+    fn enable(file: &'a File) -> Self {
         let before = fcntl_getfl(file)
             .ok()
             .filter(|flags| fcntl_setfl(file, *flags | OFlags::DIRECT).is_ok());
@@ -68,7 +68,7 @@ impl<'a> DirectModeGuard<'a> {
     }
 
     /// Restores the original flags. Returns `true` if direct writes were enabled.
-    fn end(&mut self) -> bool {
+    fn restore(&mut self) -> bool {
         self.before
             .take()
             .is_some_and(|flags| fcntl_setfl(self.file, flags).is_ok())
@@ -77,7 +77,7 @@ impl<'a> DirectModeGuard<'a> {
 
 impl Drop for DirectModeGuard<'_> {
     fn drop(&mut self) {
-        self.end();
+        self.restore();
     }
 }
 
@@ -90,7 +90,7 @@ impl AlignedBuffer {
     }
 
     /// Returns `piece` if it is page-aligned, or an aligned copy otherwise.
-    fn aligned<'a>(&'a mut self, piece: &'a [u8]) -> &'a [u8] {
+    fn align<'a>(&'a mut self, piece: &'a [u8]) -> &'a [u8] {
         if piece.as_ptr().align_offset(PAGE) == 0 {
             return piece;
         }
@@ -112,10 +112,10 @@ mod tests {
     #[test]
     fn part_selects_only_long_page_aligned_ranges() {
         let bytes = vec![0; PIECE + PAGE];
-        assert_eq!(part(0, &bytes), 0..PIECE + PAGE);
-        assert_eq!(part(10, &bytes), PAGE - 10..PAGE - 10 + PIECE);
-        assert_eq!(part(10, &bytes[..PIECE]), 0..0);
-        assert_eq!(part(u64::MAX - 4095, &bytes[..10]), 0..0);
+        assert_eq!(aligned_range(0, &bytes), 0..PIECE + PAGE);
+        assert_eq!(aligned_range(10, &bytes), PAGE - 10..PAGE - 10 + PIECE);
+        assert_eq!(aligned_range(10, &bytes[..PIECE]), 0..0);
+        assert_eq!(aligned_range(u64::MAX - 4095, &bytes[..10]), 0..0);
     }
 
     /// Writes parts that are unaligned in memory, one of which is longer than `PIECE`. Returns the
@@ -131,7 +131,7 @@ mod tests {
         let mut options = fs_err::OpenOptions::new();
         let open = options.write(true).open(path).unwrap();
         let before = fcntl_getfl(&open).unwrap();
-        write(&open, &parts).unwrap();
+        write_parts(&open, &parts).unwrap();
         assert_eq!(fcntl_getfl(&open).unwrap(), before);
         let mut expected = vec![0; 5 << 20];
         for (at, part) in parts {

@@ -23,7 +23,7 @@ impl DiskImage {
         let mut out = file;
         let mut long = Vec::new();
         for (offset, bytes) in self.runs() {
-            let part = direct::part(offset, bytes);
+            let part = direct::aligned_range(offset, bytes);
             for edge in [0..part.start, part.end..bytes.len()] {
                 out.seek(SeekFrom::Start(offset + edge.start as u64))?;
                 out.write_all(&bytes[edge])?;
@@ -32,7 +32,7 @@ impl DiskImage {
                 long.push((offset + part.start as u64, &bytes[part]));
             }
         }
-        direct::write(file, &long)
+        direct::write_parts(file, &long)
     }
 
     /// Writes each nonzero run at its offset. The gaps must read as zero when skipped, as they do

@@ -17,10 +17,10 @@ mod window;
 
 pub use cell::is_zero;
 pub use digest::{PrefixDigest, digests};
-pub(crate) use ranges::joined;
+pub(crate) use ranges::merge_ranges;
 pub use reader::DiskReader;
 pub use window::DiskWindow;
-pub(crate) use window::pad;
+pub(crate) use window::pad_with_zeros;
 
 use bytes::Bytes;
 use imgbuild_base::{Body, ByteSize, Digest};
@@ -179,7 +179,7 @@ impl DiskImage {
     pub fn mapped_blocks(&self, block: std::num::NonZeroU32) -> Vec<Range<u64>> {
         let block = u64::from(block.get());
         let touched = |extent: &Extent| extent.offset / block..extent.end().div_ceil(block);
-        joined(self.extents.iter().map(touched).collect())
+        merge_ranges(self.extents.iter().map(touched).collect())
     }
 }
 

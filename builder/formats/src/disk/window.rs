@@ -73,10 +73,10 @@ impl<'a> DiskWindow<'a> {
     pub fn read_into(&self, to: &mut Vec<u8>) {
         to.clear();
         for WindowContent { at, bytes } in &self.parts {
-            pad(to, *at);
+            pad_with_zeros(to, *at);
             to.extend_from_slice(bytes);
         }
-        pad(to, self.length);
+        pad_with_zeros(to, self.length);
     }
 
     /// Returns the SHA-256 of the window's bytes.
@@ -93,8 +93,7 @@ impl<'a> DiskWindow<'a> {
     }
 }
 
-/// Pads `bytes` with zeros up to `length`.
-pub(crate) fn pad(bytes: &mut Vec<u8>, length: u64) {
+pub(crate) fn pad_with_zeros(bytes: &mut Vec<u8>, length: u64) {
     while let missing @ 1.. = length.saturating_sub(bytes.len() as u64) {
         let step = usize::try_from(missing).map_or(ZEROS.len(), |n| n.min(ZEROS.len()));
         bytes.extend_from_slice(&ZEROS[..step]);

@@ -24,11 +24,11 @@ pub struct Info {
 /// # Errors
 /// Returns [`FatReadError`] if `volume` is not a complete FAT32 volume.
 pub fn info(volume: &(impl Source + ?Sized)) -> Result<Info, FatReadError> {
-    Areas::new(volume).map(|areas| areas.info)
+    AreaOffsets::new(volume).map(|areas| areas.info)
 }
 
 /// The byte offsets of a volume's areas.
-pub(super) struct Areas {
+pub(super) struct AreaOffsets {
     pub(super) info: Info,
     pub(super) fat: u64,
     pub(super) data: u64,
@@ -36,13 +36,13 @@ pub(super) struct Areas {
     pub(super) root: u32,
 }
 
-impl Areas {
+impl AreaOffsets {
     pub(super) fn new(volume: &(impl Source + ?Sized)) -> Result<Self, FatReadError> {
         use FatReadError::NotFat32;
         if volume.size().get() < 512 {
             return Err(NotFat32("shorter than one sector"));
         }
-        let boot = &fetch(volume, 0, 512)?[..];
+        let boot = &read_bytes(volume, 0, 512)?[..];
         if boot[510..] != [0x55, 0xAA] {
             return Err(NotFat32("no 55 aa at offset 510"));
         }
@@ -89,8 +89,7 @@ impl Areas {
     }
 }
 
-/// Reads `length` bytes at offset `at`.
-pub(super) fn fetch(
+pub(super) fn read_bytes(
     volume: &(impl Source + ?Sized),
     at: u64,
     length: usize,

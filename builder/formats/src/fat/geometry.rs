@@ -42,11 +42,11 @@ impl Geometry {
         };
         std::iter::successors(Some(customary), |&spc| (spc > 1).then_some(spc / 2))
             .filter(|_| bytes.is_multiple_of(SECTOR))
-            .find_map(|spc| Self::with(bytes / SECTOR, max_sectors, spc))
+            .find_map(|spc| Self::with_cluster_size(bytes / SECTOR, max_sectors, spc))
             .ok_or(FatError::Size(bytes))
     }
 
-    fn with(total: u64, max_sectors: u64, per_cluster: u8) -> Option<Self> {
+    fn with_cluster_size(total: u64, max_sectors: u64, per_cluster: u8) -> Option<Self> {
         let spc = u64::from(per_cluster);
         // Each cluster needs its own sectors plus 4 bytes in each table. Two table entries are
         // reserved.
@@ -71,13 +71,13 @@ impl Geometry {
     }
 
     /// Returns the byte offsets of the two allocation tables.
-    pub(super) const fn fats(&self) -> [u64; 2] {
+    pub(super) const fn table_offsets(&self) -> [u64; 2] {
         let first = self.reserved as u64 * SECTOR;
         [first, first + self.fat as u64 * SECTOR]
     }
 
     /// Returns the byte offset of a cluster. Cluster numbers start at 2.
-    pub(super) const fn offset(&self, cluster: u32) -> u64 {
+    pub(super) const fn cluster_offset(&self, cluster: u32) -> u64 {
         let data = self.reserved as u64 + 2 * self.fat as u64;
         data * SECTOR + (cluster as u64 - 2) * self.cluster_bytes()
     }
@@ -101,8 +101,8 @@ mod tests {
                 room >= u64::from(geometry.clusters) + 2,
                 "{mib} MiB: {geometry:?}"
             );
-            assert_eq!(geometry.offset(2) % (64 << 10), 0);
-            let end = geometry.offset(geometry.clusters + 2);
+            assert_eq!(geometry.cluster_offset(2) % (64 << 10), 0);
+            let end = geometry.cluster_offset(geometry.clusters + 2);
             assert!(end <= u64::from(geometry.total) * SECTOR);
         }
     }

@@ -62,7 +62,7 @@ pub fn min_size(tree: &Tree, reserve: ByteSize) -> Result<ByteSize, FatError> {
     loop {
         let geometry = Geometry::new(size)?;
         let cluster = geometry.cluster_bytes();
-        let needed = plan.clusters(cluster) + reserve.get().div_ceil(cluster);
+        let needed = plan.count_clusters(cluster) + reserve.get().div_ceil(cluster);
         let missing = needed.saturating_sub(u64::from(geometry.clusters));
         if missing == 0 {
             return Ok(size);

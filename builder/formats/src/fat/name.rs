@@ -16,13 +16,13 @@ pub(super) struct StoredName {
 
 impl StoredName {
     /// Returns the number of directory entries that the name occupies.
-    pub(super) fn entries(&self) -> usize {
+    pub(super) fn entry_count(&self) -> usize {
         1 + self.long.len().div_ceil(UNITS)
     }
 }
 
 /// Returns the reason that `name` is invalid on FAT, if any.
-pub(super) fn problem(name: &str) -> Option<&'static str> {
+pub(super) fn find_name_problem(name: &str) -> Option<&'static str> {
     let bad = |c: char| c < ' ' || c == '\x7f' || "\"*/:<>?\\|".contains(c);
     if name.chars().any(bad) {
         return Some("it must not contain \" * / : < > ? \\ | or control characters");
@@ -34,28 +34,28 @@ pub(super) fn problem(name: &str) -> Option<&'static str> {
 }
 
 /// Case-folds a name for comparison, since FAT is case-insensitive.
-pub(super) fn folded(name: &str) -> String {
+pub(super) fn fold_case(name: &str) -> String {
     name.to_uppercase()
 }
 
 /// Assigns stored names within one directory. Names that are valid 8.3 apart from case are assigned
 /// first and keep that form as their alias. The rest get `BASIS~N`, numbered in input order.
-pub(super) fn assign(names: &[&str]) -> Vec<StoredName> {
+pub(super) fn assign_stored_names(names: &[&str]) -> Vec<StoredName> {
     let mut taken = BTreeSet::new();
     let plain: Vec<Option<[u8; 11]>> = names
         .iter()
-        .map(|name| plain(name).filter(|short| taken.insert(*short)))
+        .map(|name| as_short_name(name).filter(|short| taken.insert(*short)))
         .collect();
     let mut next: BTreeMap<(Vec<u8>, Vec<u8>), u32> = BTreeMap::new();
     let mut numbered = |name: &str| {
-        let (base, extension) = basis(name);
+        let (base, extension) = alias_basis(name);
         let count = next.entry((base.clone(), extension.clone())).or_insert(0);
         loop {
             *count += 1;
             let tail = format!("~{count}");
             let keep = base.len().min(8 - tail.len().min(8));
             let stem = [&base[..keep], tail.as_bytes()].concat();
-            let short = pack(&stem, &extension);
+            let short = pack_short_name(&stem, &extension);
             if taken.insert(short) {
                 return short;
             }
@@ -81,7 +81,7 @@ fn short_byte(byte: u8) -> bool {
     byte.is_ascii_uppercase() || byte.is_ascii_digit() || b"!#$%&'()-@^_`{}~".contains(&byte)
 }
 
-fn pack(base: &[u8], extension: &[u8]) -> [u8; 11] {
+fn pack_short_name(base: &[u8], extension: &[u8]) -> [u8; 11] {
     let mut short = [b' '; 11];
     for (to, from) in short[..8].iter_mut().zip(base) {
         *to = *from;
@@ -93,18 +93,18 @@ fn pack(base: &[u8], extension: &[u8]) -> [u8; 11] {
 }
 
 /// Returns the 8.3 form of a name, if the conversion changes only its case.
-fn plain(name: &str) -> Option<[u8; 11]> {
+fn as_short_name(name: &str) -> Option<[u8; 11]> {
     let upper = name.to_ascii_uppercase();
     let (base, extension) = upper.split_once('.').unwrap_or((&upper, ""));
     let fits = (1..=8).contains(&base.len())
         && extension.len() <= 3
         && base.bytes().chain(extension.bytes()).all(short_byte)
         && (extension.is_empty() != name.contains('.'));
-    fits.then(|| pack(base.as_bytes(), extension.as_bytes()))
+    fits.then(|| pack_short_name(base.as_bytes(), extension.as_bytes()))
 }
 
 /// Returns the stem (up to 6 bytes) and extension (up to 3) for a numbered alias.
-fn basis(name: &str) -> (Vec<u8>, Vec<u8>) {
+fn alias_basis(name: &str) -> (Vec<u8>, Vec<u8>) {
     let clean = |part: &str, length| -> Vec<u8> {
         part.chars()
             .filter(|c| !matches!(c, ' ' | '.'))
@@ -123,7 +123,7 @@ fn basis(name: &str) -> (Vec<u8>, Vec<u8>) {
 }
 
 /// Computes the checksum that links long-name entries to their short name.
-pub(super) fn checksum(short: &[u8; 11]) -> u8 {
+pub(super) fn short_name_checksum(short: &[u8; 11]) -> u8 {
     short
         .iter()
         .fold(0_u8, |sum, &byte| sum.rotate_right(1).wrapping_add(byte))
@@ -135,7 +135,7 @@ mod tests {
 
     fn aliases(names: &[&str]) -> Vec<String> {
         let show = |stored: StoredName| String::from_utf8(stored.short.to_vec()).unwrap();
-        assign(names).into_iter().map(show).collect()
+        assign_stored_names(names).into_iter().map(show).collect()
     }
 
     #[test]
@@ -167,9 +167,9 @@ mod tests {
             "A_B~1      ",
         ];
         assert_eq!(aliases(&names), expected);
-        assert!(assign(&names)[0].long.is_empty());
+        assert!(assign_stored_names(&names)[0].long.is_empty());
         assert_eq!(
-            assign(&names)[1].long,
+            assign_stored_names(&names)[1].long,
             "config.txt".encode_utf16().collect::<Vec<_>>()
         );
     }
@@ -186,15 +186,15 @@ mod tests {
     #[test]
     fn rejects_invalid_names() {
         for bad in ["a:b", "a.", "a ", " a", "a\nb", "a\\b", &"é".repeat(256)] {
-            assert!(problem(bad).is_some(), "{bad:?}");
+            assert!(find_name_problem(bad).is_some(), "{bad:?}");
         }
-        assert_eq!(problem("a b.c+d"), None);
+        assert_eq!(find_name_problem("a b.c+d"), None);
     }
 
     #[test]
     fn checksum_matches_known_value() {
         // Computed by hand for "A", which is 0x41 followed by ten spaces.
         let by_hand = (0..10).fold(0x41_u8, |sum, _| sum.rotate_right(1).wrapping_add(0x20));
-        assert_eq!(checksum(b"A          "), by_hand);
+        assert_eq!(short_name_checksum(b"A          "), by_hand);
     }
 }

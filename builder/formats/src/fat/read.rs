@@ -4,7 +4,7 @@
 //! Directories may nest at most [`MAX_DEPTH`] levels. [`list`] locates files without reading their
 //! contents, while [`read`] loads an in-memory volume.
 
-use super::areas::{Areas, fetch, u16_at, u32_at};
+use super::areas::{AreaOffsets, read_bytes, u16_at, u32_at};
 use super::content::Stretches;
 use super::error::{FatReadError, MOST_ENTRIES, MOST_NAMES};
 use super::{name, time};
@@ -43,7 +43,7 @@ pub enum ListedKind {
 /// # Errors
 /// Returns [`FatReadError`] for any corruption that affects the files.
 pub fn list(volume: &(impl Source + ?Sized)) -> Result<BTreeMap<TreePath, Listed>, FatReadError> {
-    let areas = Areas::new(volume)?;
+    let areas = AreaOffsets::new(volume)?;
     let mut reader = FatReader {
         volume,
         seen: vec![false; areas.info.clusters as usize + 2],
@@ -54,7 +54,7 @@ pub fn list(volume: &(impl Source + ?Sized)) -> Result<BTreeMap<TreePath, Listed
     };
     let mut todo: Vec<(Option<TreePath>, u32)> = vec![(None, reader.areas.root)];
     while let Some((path, cluster)) = todo.pop() {
-        reader.directory(path.as_ref(), cluster, &mut todo)?;
+        reader.read_directory(path.as_ref(), cluster, &mut todo)?;
     }
     Ok(reader.listing)
 }
@@ -68,7 +68,10 @@ pub fn read(volume: &Bytes) -> Result<Tree, FatReadError> {
         match entry.kind {
             ListedKind::Directory => tree.put_dir(path, Meta::root(0o755, entry.mtime)),
             ListedKind::File(Stretches(parts)) => {
-                let parts: Vec<Bytes> = parts.iter().map(|part| slice(volume, part)).collect();
+                let parts: Vec<Bytes> = parts
+                    .iter()
+                    .map(|part| slice_volume(volume, part))
+                    .collect();
                 let bytes = match &parts[..] {
                     [one] => one.clone(),
                     several => several.concat().into(),
@@ -81,14 +84,14 @@ pub fn read(volume: &Bytes) -> Result<Tree, FatReadError> {
 }
 
 /// Slices `volume` by a range that was listed from it.
-fn slice(volume: &Bytes, part: &Range<u64>) -> Bytes {
+fn slice_volume(volume: &Bytes, part: &Range<u64>) -> Bytes {
     let index = |at: u64| usize::try_from(at).unwrap_or(usize::MAX).min(volume.len());
     volume.slice(index(part.start)..index(part.end))
 }
 
 struct FatReader<'a, S: ?Sized> {
     volume: &'a S,
-    areas: Areas,
+    areas: AreaOffsets,
     /// Marks the clusters of chains that have already been followed.
     seen: Vec<bool>,
     /// The offset and bytes of the most recently read part of the allocation table.
@@ -100,14 +103,14 @@ struct FatReader<'a, S: ?Sized> {
 
 impl<S: Source + ?Sized> FatReader<'_, S> {
     /// Returns the allocation table entry for `cluster`.
-    fn next(&mut self, cluster: u32) -> Result<u32, FatReadError> {
+    fn next_cluster(&mut self, cluster: u32) -> Result<u32, FatReadError> {
         let at = self.areas.fat + u64::from(cluster) * 4;
         let (start, bytes) = &self.window;
         if at < *start || at + 4 > *start + bytes.len() as u64 {
             let start = at / WINDOW * WINDOW;
             let end = (start + WINDOW).min(self.volume.size().get());
             let length = usize::try_from(end - start).unwrap_or(usize::MAX);
-            self.window = (start, fetch(self.volume, start, length)?);
+            self.window = (start, read_bytes(self.volume, start, length)?);
         }
         let (start, bytes) = &self.window;
         let inside = usize::try_from(at - start).unwrap_or(usize::MAX);
@@ -115,7 +118,7 @@ impl<S: Source + ?Sized> FatReader<'_, S> {
     }
 
     /// Follows the cluster chain from `first`, truncating it to `length` bytes if given.
-    fn chain(
+    fn follow_chain(
         &mut self,
         path: &str,
         first: u32,
@@ -147,7 +150,7 @@ impl<S: Source + ?Sized> FatReader<'_, S> {
                 Some(run) if run.end == start => run.end = end,
                 _ => runs.push(start..end),
             }
-            cluster = self.next(cluster)?;
+            cluster = self.next_cluster(cluster)?;
             if cluster >= 0x0FFF_FFF8 {
                 break;
             }
@@ -162,8 +165,8 @@ impl<S: Source + ?Sized> FatReader<'_, S> {
     }
 
     /// Reads the raw entries of the directory that starts at `cluster`.
-    fn entries(&mut self, path: &str, cluster: u32) -> Result<Vec<u8>, FatReadError> {
-        let stretches = self.chain(path, cluster, None)?;
+    fn read_raw_entries(&mut self, path: &str, cluster: u32) -> Result<Vec<u8>, FatReadError> {
+        let stretches = self.follow_chain(path, cluster, None)?;
         if stretches.size().get() > LARGEST_DIRECTORY {
             return Err(FatReadError::Chain {
                 path: path.to_owned(),
@@ -174,25 +177,25 @@ impl<S: Source + ?Sized> FatReader<'_, S> {
         let mut bytes = Vec::new();
         for part in &stretches.0 {
             let length = usize::try_from(part.end - part.start).unwrap_or(usize::MAX);
-            bytes.extend(fetch(self.volume, part.start, length)?);
+            bytes.extend(read_bytes(self.volume, part.start, length)?);
         }
         Ok(bytes)
     }
 
-    fn directory(
+    fn read_directory(
         &mut self,
         path: Option<&TreePath>,
         cluster: u32,
         todo: &mut Vec<(Option<TreePath>, u32)>,
     ) -> Result<(), FatReadError> {
         let shown = path.map(ToString::to_string).unwrap_or_default();
-        let bytes = self.entries(&shown, cluster)?;
+        let bytes = self.read_raw_entries(&shown, cluster)?;
         let mut long = LongName::default();
         for entry in bytes.chunks_exact(ENTRY) {
             match (entry[0], entry[11]) {
                 (0, _) => break,
                 (0xE5, _) => long = LongName::default(),
-                (_, attributes) if attributes & 0x3F == 0x0F => long.part(entry),
+                (_, attributes) if attributes & 0x3F == 0x0F => long.add_part(entry),
                 // Skip volume labels and the `.` and `..` entries.
                 (_, attributes) if attributes & 0x08 != 0 => long = LongName::default(),
                 (b'.', _) => long = LongName::default(),
@@ -200,21 +203,21 @@ impl<S: Source + ?Sized> FatReader<'_, S> {
                     let name = std::mem::take(&mut long)
                         .finish(entry)
                         .unwrap_or_else(|| short_name(entry));
-                    let child = child(path, &name).ok_or_else(|| FatReadError::Name {
+                    let child = child_path(path, &name).ok_or_else(|| FatReadError::Name {
                         directory: shown.clone(),
                         name,
                     })?;
                     if self.listing.contains_key(&child) {
                         return Err(FatReadError::Duplicate(child));
                     }
-                    self.entry(child, attributes, entry, todo)?;
+                    self.add_entry(child, attributes, entry, todo)?;
                 }
             }
         }
         Ok(())
     }
 
-    fn entry(
+    fn add_entry(
         &mut self,
         path: TreePath,
         attributes: u8,
@@ -238,7 +241,7 @@ impl<S: Source + ?Sized> FatReader<'_, S> {
         } else {
             let content = match size {
                 0 => Stretches::default(),
-                _ => self.chain(path.as_str(), cluster, Some(size))?,
+                _ => self.follow_chain(path.as_str(), cluster, Some(size))?,
             };
             let kind = ListedKind::File(content);
             self.listing.insert(path, Listed { mtime, kind });
@@ -248,7 +251,7 @@ impl<S: Source + ?Sized> FatReader<'_, S> {
 }
 
 /// Joins `name` to `directory`. Returns `None` unless `name` is a single valid component.
-fn child(directory: Option<&TreePath>, name: &str) -> Option<TreePath> {
+fn child_path(directory: Option<&TreePath>, name: &str) -> Option<TreePath> {
     if name.contains('/') || name == "." || name.is_empty() {
         return None;
     }
@@ -269,7 +272,7 @@ struct LongName {
 }
 
 impl LongName {
-    fn part(&mut self, entry: &[u8]) {
+    fn add_part(&mut self, entry: &[u8]) {
         let number = entry[0] & 0x3F;
         if entry[0] & 0x40 != 0 {
             *self = Self {
@@ -296,7 +299,7 @@ impl LongName {
     /// Returns the name if it is complete and its checksum matches the short `entry`.
     fn finish(self, entry: &[u8]) -> Option<String> {
         let short: [u8; 11] = entry[..11].try_into().ok()?;
-        let sound = self.left == 1 && self.checksum == name::checksum(&short);
+        let sound = self.left == 1 && self.checksum == name::short_name_checksum(&short);
         (sound && !self.units.is_empty()).then(|| String::from_utf16_lossy(&self.units))
     }
 }

@@ -332,7 +332,7 @@ fn reports_truncation_and_chain_loops() {
     );
     // The file's four clusters follow the root directory's single cluster. Point the last one back
     // to the first.
-    let fat = Geometry::new(SMALLEST).unwrap().fats()[0];
+    let fat = Geometry::new(SMALLEST).unwrap().table_offsets()[0];
     let at = usize::try_from(fat).unwrap() + 6 * 4;
     let mut looped = good;
     looped[at..at + 4].copy_from_slice(&3_u32.to_le_bytes());
@@ -355,7 +355,7 @@ proptest! {
     ) {
         let geometry = Geometry::new(SMALLEST).unwrap();
         let mut damaged = VOLUME.with(|volume| volume.clone());
-        let areas = [0, geometry.fats()[0], geometry.offset(2)];
+        let areas = [0, geometry.table_offsets()[0], geometry.cluster_offset(2)];
         let start = usize::try_from(areas[area]).unwrap();
         for (at, value) in changes {
             // The boot sector's fields are all within its first 96 bytes.

@@ -7,14 +7,14 @@ use imgbuild_base::Epoch;
 const FIRST_DAY: u32 = 3652;
 const DAY: u32 = 86400;
 
-const fn leap(year: u32) -> bool {
+const fn is_leap_year(year: u32) -> bool {
     // 2000 is a leap year, but 2100 is not.
     year.is_multiple_of(4) && year != 2100
 }
 
 const fn month_days(year: u32, month: u32) -> u32 {
     match month {
-        2 if leap(year) => 29,
+        2 if is_leap_year(year) => 29,
         2 => 28,
         4 | 6 | 9 | 11 => 30,
         _ => 31,
@@ -22,7 +22,7 @@ const fn month_days(year: u32, month: u32) -> u32 {
 }
 
 const fn year_days(year: u32) -> u32 {
-    365 + leap(year) as u32
+    365 + is_leap_year(year) as u32
 }
 
 /// Converts a timestamp to DOS date and time words. Times before 1980 are clamped to the start of

@@ -113,7 +113,7 @@ impl<'a> VolumePlan<'a> {
     }
 
     /// Returns the number of clusters needed with a cluster size of `cluster` bytes.
-    pub(super) fn clusters(&self, cluster: u64) -> u64 {
+    pub(super) fn count_clusters(&self, cluster: u64) -> u64 {
         self.nodes
             .iter()
             .map(|node| node.length.div_ceil(cluster))
@@ -126,7 +126,7 @@ impl<'a> VolumePlan<'a> {
         options: &VolumeOptions,
     ) -> Result<FatVolume, FatError> {
         let cluster = geometry.cluster_bytes();
-        let needed = self.clusters(cluster);
+        let needed = self.count_clusters(cluster);
         let full = || FatError::Full {
             needed: ByteSize::bytes(needed * cluster),
             available: ByteSize::bytes(u64::from(geometry.clusters) * cluster),
@@ -157,19 +157,22 @@ impl<'a> VolumePlan<'a> {
         let mut end_of_fat = Vec::new();
         chains(&self.last, behind, &mut end_of_fat)?;
 
-        let mut extents = vec![Extent::new(0, boot(geometry, options, free, next))];
+        let mut extents = vec![Extent::new(
+            0,
+            encode_boot_sectors(geometry, options, free, next),
+        )];
         // Write the zero entries for free clusters explicitly, because the medium may contain old
         // data.
         let free_entries = vec![0; usize::try_from(free).map_err(|_| full())?];
         let entries = fat.iter().chain(&free_entries).chain(&end_of_fat);
         let table = Bytes::from_iter(entries.flat_map(|entry| entry.to_le_bytes()));
-        let tables = geometry.fats();
+        let tables = geometry.table_offsets();
         extents.extend(tables.map(|at| Extent::new(at, table.clone())));
         for &at in self.order.iter().chain(&self.last) {
-            let place = geometry.offset(starts[at].max(2));
+            let place = geometry.cluster_offset(starts[at].max(2));
             extents.push(match &self.nodes[at].what {
                 NodeContent::Directory(children) => {
-                    let mut listing = self.directory(at, children, &starts, options);
+                    let mut listing = self.encode_directory(at, children, &starts, options);
                     // Zero-fill the rest of the cluster, since a zero entry ends the listing.
                     let end = listing.len() as u64;
                     let end = end.next_multiple_of(cluster);
@@ -185,11 +188,11 @@ impl<'a> VolumePlan<'a> {
             size: options.size,
             cluster: ByteSize::bytes(cluster),
             free: ByteSize::bytes(u64::from(free) * cluster),
-            last: geometry.offset(behind),
+            last: geometry.cluster_offset(behind),
         })
     }
 
-    fn directory(
+    fn encode_directory(
         &self,
         at: usize,
         children: &[usize],
@@ -199,13 +202,19 @@ impl<'a> VolumePlan<'a> {
         let stamp = time::to_dos(options.epoch);
         let mut out = Vec::new();
         if at == 0 {
-            out.extend(entry(&options.label.padded(), VOLUME, 0, 0, stamp));
+            out.extend(encode_entry(&options.label.padded(), VOLUME, 0, 0, stamp));
         } else {
             let parent = self.nodes[at].parent;
             // The specification requires 0 for the root, even though it is at cluster 2.
             let up = if parent == 0 { 0 } else { starts[parent] };
-            out.extend(entry(b".          ", DIRECTORY, starts[at], 0, stamp));
-            out.extend(entry(b"..         ", DIRECTORY, up, 0, stamp));
+            out.extend(encode_entry(
+                b".          ",
+                DIRECTORY,
+                starts[at],
+                0,
+                stamp,
+            ));
+            out.extend(encode_entry(b"..         ", DIRECTORY, up, 0, stamp));
         }
         for &child in children {
             let node = &self.nodes[child];
@@ -218,7 +227,7 @@ impl<'a> VolumePlan<'a> {
                     (ARCHIVE, size.unwrap_or(u32::MAX))
                 }
             };
-            out.extend(entry(
+            out.extend(encode_entry(
                 &node.stored.short,
                 attributes,
                 starts[child],
@@ -239,11 +248,11 @@ fn name_children(nodes: &mut [FatNode<'_>], directory: usize) -> Result<(), FatE
     let paths: Vec<&TreePath> = children.iter().filter_map(|&at| nodes[at].path).collect();
     let mut seen: BTreeMap<String, &TreePath> = BTreeMap::new();
     for &path in &paths {
-        if let Some(why) = name::problem(path.name()) {
+        if let Some(why) = name::find_name_problem(path.name()) {
             let path = path.clone();
             return Err(FatError::Name { path, why });
         }
-        if let Some(first) = seen.insert(name::folded(path.name()), path) {
+        if let Some(first) = seen.insert(name::fold_case(path.name()), path) {
             return Err(FatError::Case {
                 first: first.clone(),
                 second: path.clone(),
@@ -251,9 +260,13 @@ fn name_children(nodes: &mut [FatNode<'_>], directory: usize) -> Result<(), FatE
         }
     }
     let names: Vec<&str> = paths.iter().map(|path| path.name()).collect();
-    let stored = name::assign(&names);
+    let stored = name::assign_stored_names(&names);
     let own = if directory == 0 { 1 } else { 2 };
-    let entries = own + stored.iter().map(name::StoredName::entries).sum::<usize>();
+    let entries = own
+        + stored
+            .iter()
+            .map(name::StoredName::entry_count)
+            .sum::<usize>();
     if entries * ENTRY > MAX_DIRECTORY_BYTES {
         let path = nodes[directory].path.map(ToString::to_string);
         return Err(FatError::DirectoryTooLarge(path.unwrap_or_default()));
@@ -265,7 +278,13 @@ fn name_children(nodes: &mut [FatNode<'_>], directory: usize) -> Result<(), FatE
     Ok(())
 }
 
-fn entry(short: &[u8; 11], attributes: u8, cluster: u32, size: u32, stamp: (u16, u16)) -> [u8; 32] {
+fn encode_entry(
+    short: &[u8; 11],
+    attributes: u8,
+    cluster: u32,
+    size: u32,
+    stamp: (u16, u16),
+) -> [u8; 32] {
     let (date, time) = (stamp.0.to_le_bytes(), stamp.1.to_le_bytes());
     let cluster = cluster.to_le_bytes();
     let mut out = [0; ENTRY];
@@ -284,7 +303,7 @@ fn entry(short: &[u8; 11], attributes: u8, cluster: u32, size: u32, stamp: (u16,
 
 /// Appends the entries for a long name in reverse order, terminated with 0 and padded with 0xFFFF.
 fn long_entries(stored: &name::StoredName, out: &mut Vec<u8>) {
-    let checksum = name::checksum(&stored.short);
+    let checksum = name::short_name_checksum(&stored.short);
     let parts: Vec<&[u16]> = stored.long.chunks(name::UNITS).collect();
     let numbered = (1_u8..).zip(&parts);
     for (number, part) in numbered.collect::<Vec<_>>().into_iter().rev() {
@@ -312,7 +331,12 @@ fn out_take(bytes: &mut impl Iterator<Item = u8>, count: usize) -> Vec<u8> {
 
 /// Builds the first nine sectors: the boot sector, the FSInfo sector, an empty third sector, three
 /// unused sectors, and a backup of the first three.
-fn boot(geometry: &Geometry, options: &VolumeOptions, free: u32, next: u32) -> Vec<u8> {
+fn encode_boot_sectors(
+    geometry: &Geometry,
+    options: &VolumeOptions,
+    free: u32,
+    next: u32,
+) -> Vec<u8> {
     let mut sector = Vec::with_capacity(9 * 512);
     sector.extend([0xEB, 0x58, 0x90]); // jump to the code below
     sector.extend(b"IMGBUILD");

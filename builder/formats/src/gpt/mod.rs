@@ -10,7 +10,7 @@ pub use guid::{Guid, GuidError};
 
 use crate::disk::{Extent, SECTOR};
 use crate::mbr;
-use crate::overlap::overlap;
+use crate::overlap::find_overlap;
 use crate::source::Source;
 use imgbuild_base::ByteSize;
 
@@ -111,14 +111,14 @@ impl GptTable {
         let last_usable = Self::last_usable(size)?;
         self.check(last_usable)?;
         let last = size.get() / SECTOR - 1;
-        let entries = self.entries();
+        let entries = self.encode_entries();
         let crc = crc32fast::hash(&entries);
-        let mut start = mbr::protective(last).to_vec();
+        let mut start = mbr::encode_protective_mbr(last).to_vec();
         start[..mbr::BOOT_CODE].copy_from_slice(code);
-        start.extend(self.header(1, last, 2, last_usable, crc));
+        start.extend(self.encode_header(1, last, 2, last_usable, crc));
         start.extend(&entries);
         let mut backup = entries;
-        backup.extend(self.header(last, 1, last - ENTRY_SECTORS, last_usable, crc));
+        backup.extend(self.encode_header(last, 1, last - ENTRY_SECTORS, last_usable, crc));
         Ok(vec![
             Extent::new(0, start),
             Extent::new((last - ENTRY_SECTORS) * SECTOR, backup),
@@ -148,13 +148,13 @@ impl GptTable {
             }
         }
         let ranges: Vec<_> = self.partitions.iter().map(|p| (p.first, p.last)).collect();
-        match overlap(&ranges) {
+        match find_overlap(&ranges) {
             Some((one, two)) => Err(GptError::Overlap(one, two)),
             None => Ok(()),
         }
     }
 
-    fn entries(&self) -> Vec<u8> {
+    fn encode_entries(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity((ENTRIES * ENTRY) as usize);
         for part in &self.partitions {
             bytes.extend(part.kind.to_disk());
@@ -172,7 +172,14 @@ impl GptTable {
     }
 
     /// Builds the header sector for LBA `own`. `other` is the LBA of the alternate header.
-    fn header(&self, own: u64, other: u64, entries: u64, last_usable: u64, crc: u32) -> Vec<u8> {
+    fn encode_header(
+        &self,
+        own: u64,
+        other: u64,
+        entries: u64,
+        last_usable: u64,
+        crc: u32,
+    ) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(512);
         bytes.extend(SIGNATURE);
         bytes.extend(REVISION);
@@ -206,7 +213,7 @@ impl GptTable {
     /// header gives the location of the backup at the end of the image.
     pub fn open(disk: &(impl Source + ?Sized)) -> Result<Self, GptError> {
         Self::last_usable(ByteSize::bytes(disk.size().get() / SECTOR * SECTOR))?;
-        let header = sectors(disk, "primary", 1, SECTOR)?;
+        let header = read_sectors(disk, "primary", 1, SECTOR)?;
         let damaged = |what| GptError::Damaged {
             copy: "primary",
             what,
@@ -248,7 +255,7 @@ impl GptTable {
 }
 
 /// Reads `length` bytes starting at sector `from`. `copy` names the table copy in errors.
-fn sectors(
+fn read_sectors(
     disk: &(impl Source + ?Sized),
     copy: &'static str,
     from: u64,
@@ -272,7 +279,7 @@ fn read_copy(
     at: u64,
 ) -> Result<GptTable, GptError> {
     let damaged = |what| GptError::Damaged { copy, what };
-    let header = sectors(disk, copy, at, SECTOR)?;
+    let header = read_sectors(disk, copy, at, SECTOR)?;
     let header = &header[..];
     if &header[..8] != SIGNATURE {
         return Err(damaged("its header lacks the \"EFI PART\" signature"));
@@ -291,7 +298,7 @@ fn read_copy(
     if (u32_at(header, 80), u32_at(header, 84)) != (ENTRIES, ENTRY) {
         return Err(damaged("it does not have 128 entries of 128 bytes"));
     }
-    let entries = sectors(disk, copy, u64_at(header, 72), ENTRY_SECTORS * SECTOR)?;
+    let entries = read_sectors(disk, copy, u64_at(header, 72), ENTRY_SECTORS * SECTOR)?;
     if crc32fast::hash(&entries) != u32_at(header, 88) {
         return Err(damaged("its entries' checksum is wrong"));
     }
@@ -320,22 +327,22 @@ fn read_copy(
     })
 }
 
-fn array<const N: usize>(bytes: &[u8], at: usize) -> [u8; N] {
+fn array_at<const N: usize>(bytes: &[u8], at: usize) -> [u8; N] {
     let mut array = [0; N];
     array.copy_from_slice(&bytes[at..at + N]);
     array
 }
 
 fn u32_at(bytes: &[u8], at: usize) -> u32 {
-    u32::from_le_bytes(array(bytes, at))
+    u32::from_le_bytes(array_at(bytes, at))
 }
 
 fn u64_at(bytes: &[u8], at: usize) -> u64 {
-    u64::from_le_bytes(array(bytes, at))
+    u64::from_le_bytes(array_at(bytes, at))
 }
 
 fn guid_at(bytes: &[u8], at: usize) -> Guid {
-    Guid::from_disk(array(bytes, at))
+    Guid::from_disk(array_at(bytes, at))
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 /// The files in GRUB's `i386-pc` directory, keyed by name.
 pub type GrubFiles<'a> = BTreeMap<&'a str, &'a [u8]>;
 
-pub(super) fn file<'a>(files: &GrubFiles<'a>, name: &str) -> Result<&'a [u8], GrubError> {
+pub(super) fn require_file<'a>(files: &GrubFiles<'a>, name: &str) -> Result<&'a [u8], GrubError> {
     files
         .get(name)
         .copied()

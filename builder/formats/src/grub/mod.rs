@@ -26,7 +26,7 @@ use crate::disk::SECTOR;
 use crate::mbr::BOOT_CODE;
 use bytes::Bytes;
 use error::LARGEST;
-use inputs::file;
+use inputs::require_file;
 use liblzma::read::{XzDecoder, XzEncoder};
 use liblzma::stream::{Filters, LzmaOptions, Stream};
 use std::io::Read;
@@ -91,12 +91,12 @@ pub fn assemble(
     files: &GrubFiles<'_>,
     features: &LoaderFeatures<'_>,
 ) -> Result<GrubLoader, GrubError> {
-    let payload = payload::build(files, features)?;
+    let payload = payload::build_payload(files, features)?;
     let mut compressed = Vec::new();
-    let encoder = Stream::new_raw_encoder(&filters()?)?;
+    let encoder = Stream::new_raw_encoder(&lzma_filters()?)?;
     XzEncoder::new_stream(payload.as_slice(), encoder).read_to_end(&mut compressed)?;
 
-    let decompressor = file(files, "lzma_decompress.img")?;
+    let decompressor = require_file(files, "lzma_decompress.img")?;
     let mut body = decompressor.to_vec();
     put_size(&mut body, COMPRESSED_SIZE, compressed.len())?;
     put_size(&mut body, UNCOMPRESSED_SIZE, payload.len())?;
@@ -115,7 +115,7 @@ pub fn assemble(
 
 fn boot_code(files: &GrubFiles<'_>, sector: u64) -> Result<[u8; BOOT_CODE], GrubError> {
     const FILE: &str = "boot.img";
-    let image = file(files, FILE)?;
+    let image = require_file(files, FILE)?;
     let mut code = *image.first_chunk().ok_or(GrubError::Unexpected {
         file: FILE,
         what: "it is shorter than the boot code of a sector",
@@ -135,7 +135,7 @@ fn boot_code(files: &GrubFiles<'_>, sector: u64) -> Result<[u8; BOOT_CODE], Grub
 fn first_sector(files: &GrubFiles<'_>, sector: u64, length: usize) -> Result<[u8; 512], GrubError> {
     const FILE: &str = "diskboot.img";
     let unexpected = |what| GrubError::Unexpected { file: FILE, what };
-    let image = file(files, FILE)?.try_into();
+    let image = require_file(files, FILE)?.try_into();
     let mut image: [u8; 512] = image.map_err(|_| unexpected("it is not a sector of 512 bytes"))?;
     if image[ENTRY_SEGMENT..] != SEGMENT {
         return Err(unexpected("its list does not end with segment 0x820"));
@@ -159,7 +159,7 @@ fn put_size(image: &mut [u8], at: usize, size: usize) -> Result<(), GrubError> {
 
 /// Returns the LZMA properties that the decompressor hard-codes. Any dictionary size works, because
 /// the decompressor keeps all of its output in memory.
-fn filters() -> Result<Filters, GrubError> {
+fn lzma_filters() -> Result<Filters, GrubError> {
     // Higher presets take several times as long to save a few kilobytes.
     let mut options = LzmaOptions::new_preset(1)?;
     options
@@ -213,9 +213,9 @@ pub fn inspect(core: &[u8]) -> Result<Core, GrubError> {
         .ok_or(GrubError::Damaged("its payload is truncated"))?;
     // Read an exact size, because grub-mkimage's streams have no end marker.
     let mut payload = vec![0; usize::try_from(size).unwrap_or(usize::MAX)];
-    let decoder = Stream::new_raw_decoder(&filters()?)?;
+    let decoder = Stream::new_raw_decoder(&lzma_filters()?)?;
     XzDecoder::new_stream(compressed, decoder).read_exact(&mut payload)?;
-    let (kernel, records) = payload::read(payload.into())?;
+    let (kernel, records) = payload::split_payload(payload.into())?;
     let mut sector = [0; 8];
     sector.copy_from_slice(&first[FIRST_ENTRY..ENTRY_LENGTH]);
     Ok(Core {

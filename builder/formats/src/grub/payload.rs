@@ -6,7 +6,7 @@
 //! order, after their dependencies.
 
 use super::error::GrubError;
-use super::inputs::{GrubFiles, LoaderFeatures, file};
+use super::inputs::{GrubFiles, LoaderFeatures, require_file};
 use bytes::Bytes;
 use object::read::elf::ElfFile32;
 use object::{Object, ObjectSegment};
@@ -40,7 +40,7 @@ impl RecordKind {
         }
     }
 
-    const fn of(number: u32) -> Self {
+    const fn from_number(number: u32) -> Self {
         match number {
             0 => Self::Module,
             2 => Self::Commands,
@@ -59,13 +59,13 @@ pub struct PayloadRecord {
 }
 
 /// Builds the payload with the requested modules and commands.
-pub(super) fn build(
+pub(super) fn build_payload(
     files: &GrubFiles<'_>,
     features: &LoaderFeatures<'_>,
 ) -> Result<Vec<u8>, GrubError> {
     let mut records = Vec::new();
     for name in load_order(files, features.modules)? {
-        let module = file(files, &format!("{name}.mod"))?;
+        let module = require_file(files, &format!("{name}.mod"))?;
         put_record(&mut records, RecordKind::Module, module)?;
     }
     for (kind, text) in [
@@ -75,10 +75,10 @@ pub(super) fn build(
         let terminated = [text.as_bytes(), &[0]].concat();
         put_record(&mut records, kind, &terminated)?;
     }
-    let mut payload = kernel(file(files, "kernel.img")?)?;
+    let mut payload = load_kernel(require_file(files, "kernel.img")?)?;
     payload.extend(MAGIC);
-    payload.extend(narrow(HEADER)?.to_le_bytes());
-    payload.extend(narrow(HEADER + records.len())?.to_le_bytes());
+    payload.extend(size_to_u32(HEADER)?.to_le_bytes());
+    payload.extend(size_to_u32(HEADER + records.len())?.to_le_bytes());
     payload.extend(records);
     Ok(payload)
 }
@@ -86,19 +86,19 @@ pub(super) fn build(
 fn put_record(out: &mut Vec<u8>, kind: RecordKind, content: &[u8]) -> Result<(), GrubError> {
     let size = content.len().next_multiple_of(4);
     out.extend(kind.number().to_le_bytes());
-    out.extend(narrow(RECORD_HEADER + size)?.to_le_bytes());
+    out.extend(size_to_u32(RECORD_HEADER + size)?.to_le_bytes());
     let end = out.len() + size;
     out.extend(content);
     out.resize(end, 0);
     Ok(())
 }
 
-fn narrow(size: usize) -> Result<u32, GrubError> {
+fn size_to_u32(size: usize) -> Result<u32, GrubError> {
     u32::try_from(size).map_err(|_| GrubError::TooLarge { size })
 }
 
 /// Returns the kernel's in-memory image, excluding zero-initialized data.
-fn kernel(image: &[u8]) -> Result<Vec<u8>, GrubError> {
+fn load_kernel(image: &[u8]) -> Result<Vec<u8>, GrubError> {
     let unexpected = |what| GrubError::Unexpected {
         file: "kernel.img",
         what,
@@ -121,10 +121,11 @@ pub(super) fn load_order<'a>(
     wanted: &[&'a str],
 ) -> Result<Vec<&'a str>, GrubError> {
     const FILE: &str = "moddep.lst";
-    let text = std::str::from_utf8(file(files, FILE)?).map_err(|_| GrubError::Unexpected {
-        file: FILE,
-        what: "it is not text",
-    })?;
+    let text =
+        std::str::from_utf8(require_file(files, FILE)?).map_err(|_| GrubError::Unexpected {
+            file: FILE,
+            what: "it is not text",
+        })?;
     let needs: BTreeMap<&str, &str> = text
         .lines()
         .filter_map(|line| line.split_once(':'))
@@ -164,7 +165,7 @@ fn add_module<'a>(
 }
 
 /// Splits a payload into the kernel and its records.
-pub(super) fn read(payload: Bytes) -> Result<(Bytes, Vec<PayloadRecord>), GrubError> {
+pub(super) fn split_payload(payload: Bytes) -> Result<(Bytes, Vec<PayloadRecord>), GrubError> {
     let damaged = GrubError::Damaged;
     let number = |at: usize| {
         let field = payload.get(at..)?.first_chunk::<4>()?;
@@ -192,7 +193,7 @@ pub(super) fn read(payload: Bytes) -> Result<(Bytes, Vec<PayloadRecord>), GrubEr
             .filter(|_| size >= RECORD_HEADER)
             .ok_or(damaged("a record has an invalid size"))?;
         records.push(PayloadRecord {
-            kind: RecordKind::of(u32::try_from(kind).unwrap_or(u32::MAX)),
+            kind: RecordKind::from_number(u32::try_from(kind).unwrap_or(u32::MAX)),
             bytes: payload.slice(at + RECORD_HEADER..end),
         });
         at = end;

@@ -175,17 +175,17 @@ proptest! {
     #[test]
     fn arbitrary_input_does_not_panic(bytes in proptest::collection::vec(any::<u8>(), 0..2048)) {
         let _ = inspect(&bytes);
-        let _ = payload::read(bytes.into());
+        let _ = payload::split_payload(bytes.into());
     }
 
     #[test]
     fn corrupt_payload_is_rejected_or_parsed_consistently(at in 0_usize..200, value: u8) {
         let mut bytes = b"kernmimg\x0c\0\0\0\x1c\0\0\0\x02\0\0\0\x10\0\0\0boot\n\0\0\0".to_vec();
-        let whole = payload::read(bytes.clone().into()).unwrap();
+        let whole = payload::split_payload(bytes.clone().into()).unwrap();
         prop_assert_eq!(whole.1.len(), 1);
         let at = at % bytes.len();
         bytes[at] = value;
-        if let Ok((kernel, records)) = payload::read(bytes.clone().into()) {
+        if let Ok((kernel, records)) = payload::split_payload(bytes.clone().into()) {
             let all: usize = records.iter().map(|record| record.bytes.len() + 8).sum();
             prop_assert_eq!(kernel.len() + 12 + all, bytes.len());
         }

@@ -1,7 +1,7 @@
 //! Images as tar archives. The layers stay as they are: only a node's engine unpacks them.
 
-use super::layer::archive;
-use super::manifest::{Blob, Manifest, Platform, check_limits, parse};
+use super::layer::write_tar;
+use super::manifest::{Blob, Manifest, Platform, check_limits, parse_document};
 use super::{CONFIG, ImageError, ImageReference, LAYER, MANIFEST, OciError, OciImage, oci_digest};
 use bytes::Bytes;
 use imgbuild_base::{Arch, Digest, Epoch, Kind, Meta, Tree, TreePath};
@@ -53,7 +53,7 @@ impl ContainerImage {
         check_limits(layers.iter().map(|layer| layer.len() as u64))?;
         let diff_ids = Self::check_config(&config, layers.len(), arch)?;
         for (layer, expected) in layers.iter().zip(diff_ids) {
-            if compression(layer).is_empty() && oci_digest(Digest::of(layer)) != expected {
+            if media_type_suffix(layer).is_empty() && oci_digest(Digest::of(layer)) != expected {
                 return Err(ImageError::Damaged(expected));
             }
         }
@@ -74,7 +74,7 @@ impl ContainerImage {
     /// Checks the configuration of an image with this number of layers, and returns the digests of
     /// their uncompressed content.
     fn check_config(config: &[u8], layers: usize, arch: Arch) -> Result<Vec<String>, ImageError> {
-        let Config { platform, rootfs } = parse("configuration", config)?;
+        let Config { platform, rootfs } = parse_document("configuration", config)?;
         if platform.rank(arch).is_none() {
             let found = vec![platform.name()];
             return Err(ImageError::Platform { arch, found });
@@ -89,29 +89,36 @@ impl ContainerImage {
     pub fn build(image: &OciImage) -> Result<Self, OciError> {
         Ok(Self {
             config: image.assemble()?.config,
-            layers: vec![archive(&image.root, Vec::new())?.into()],
+            layers: vec![write_tar(&image.root, Vec::new())?.into()],
         })
     }
 
     /// Reads the files of an OCI archive, or of one from `docker save`.
     pub fn from_archive(files: &Tree, arch: Arch) -> Result<Self, ImageError> {
-        let (config, layers) = match (member(files, "index.json"), member(files, "manifest.json")) {
+        let (config, layers) = match (
+            read_member(files, "index.json"),
+            read_member(files, "manifest.json"),
+        ) {
             (Ok(index), _) => {
-                let manifest = Manifest::select(&index, arch, |blob| verified(files, blob))?;
-                let config = verified(files, manifest.config)?;
+                let manifest =
+                    Manifest::select(&index, arch, |blob| read_verified_blob(files, blob))?;
+                let config = read_verified_blob(files, manifest.config)?;
                 Self::check_listed(&manifest, &config, arch)?;
-                let layers = manifest.layers.iter().map(|&blob| verified(files, blob));
+                let layers = manifest
+                    .layers
+                    .iter()
+                    .map(|&blob| read_verified_blob(files, blob));
                 let layers = layers.collect::<Result<_, _>>()?;
                 (config, layers)
             }
             (_, Ok(list)) => {
-                let images: Vec<SavedImage> = parse("manifest.json", &list)?;
+                let images: Vec<SavedImage> = parse_document("manifest.json", &list)?;
                 let [image] = images.as_slice() else {
                     return Err(ImageError::SeveralImages);
                 };
-                let layers = image.layers.iter().map(|path| member(files, path));
+                let layers = image.layers.iter().map(|path| read_member(files, path));
                 let layers = layers.collect::<Result<_, _>>()?;
-                (member(files, &image.config)?, layers)
+                (read_member(files, &image.config)?, layers)
             }
             _ => return Err(ImageError::NotAnImage),
         };
@@ -135,7 +142,8 @@ impl ContainerImage {
         };
         let (config, config_descriptor) = put_blob(CONFIG, &self.config)?;
         let layers = self.layers.iter();
-        let layers = layers.map(|layer| put_blob(&format!("{LAYER}{}", compression(layer)), layer));
+        let layers =
+            layers.map(|layer| put_blob(&format!("{LAYER}{}", media_type_suffix(layer)), layer));
         let (digests, descriptors): (Vec<_>, Vec<_>) = layers.collect::<Result<_, _>>()?;
         let manifest = json!({
             "config": config_descriptor, "layers": descriptors, "mediaType": MANIFEST,
@@ -161,7 +169,7 @@ impl ContainerImage {
             put(path, document.to_string().into())?;
         }
         Ok(ImageArchive {
-            tar: archive(&files, Vec::new())?.into(),
+            tar: write_tar(&files, Vec::new())?.into(),
             config,
             manifest,
         })
@@ -169,7 +177,7 @@ impl ContainerImage {
 }
 
 /// Returns the suffix of a layer's media type.
-fn compression(layer: &[u8]) -> &'static str {
+fn media_type_suffix(layer: &[u8]) -> &'static str {
     if layer.starts_with(&GZIP) {
         "+gzip"
     } else if layer.starts_with(&ZSTD) {
@@ -183,8 +191,8 @@ fn blob_path(digest: Digest) -> String {
     format!("blobs/sha256/{digest}")
 }
 
-fn verified(files: &Tree, blob: Blob) -> Result<Bytes, ImageError> {
-    let bytes = member(files, &blob_path(blob.digest))?;
+fn read_verified_blob(files: &Tree, blob: Blob) -> Result<Bytes, ImageError> {
+    let bytes = read_member(files, &blob_path(blob.digest))?;
     if Digest::of(&bytes) != blob.digest {
         return Err(ImageError::Damaged(oci_digest(blob.digest)));
     }
@@ -192,7 +200,7 @@ fn verified(files: &Tree, blob: Blob) -> Result<Bytes, ImageError> {
 }
 
 /// Returns a file of the archive. `docker save` writes a repeated layer as a link to `../ID/FILE`.
-fn member(files: &Tree, path: &str) -> Result<Bytes, ImageError> {
+fn read_member(files: &Tree, path: &str) -> Result<Bytes, ImageError> {
     let kind = |path: &str| Some(&files.get(&TreePath::new(path).ok()?)?.kind);
     let found = match kind(path) {
         Some(Kind::Symlink(target)) => target.strip_prefix("../").and_then(kind),

@@ -18,9 +18,8 @@ pub(super) struct OciLayer {
 }
 
 impl OciLayer {
-    /// Creates a layer from a tree.
-    pub(super) fn of(root: &Tree) -> Result<Self, OciError> {
-        let (digest, size) = archive(root, Hashed::new(io::sink()))?.finish();
+    pub(super) fn from_tree(root: &Tree) -> Result<Self, OciError> {
+        let (digest, size) = write_tar(root, Hashed::new(io::sink()))?.finish();
         let owners = |id: fn(&Entry) -> u32| root.iter().map(|(_, entry)| id(entry)).collect();
         Ok(Self {
             digest,
@@ -34,10 +33,10 @@ impl OciLayer {
 
 /// Writes the tree as a POSIX ustar archive, with entries in tree order, no leading slashes and two
 /// zero blocks at the end.
-pub(super) fn archive<W: Write>(root: &Tree, out: W) -> Result<W, OciError> {
+pub(super) fn write_tar<W: Write>(root: &Tree, out: W) -> Result<W, OciError> {
     let mut archive = Builder::new(out);
     for (path, entry) in root.iter() {
-        append(&mut archive, path.as_str(), entry).map_err(|source| OciError::Archive {
+        append_entry(&mut archive, path.as_str(), entry).map_err(|source| OciError::Archive {
             path: path.to_string(),
             source,
         })?;
@@ -48,7 +47,7 @@ pub(super) fn archive<W: Write>(root: &Tree, out: W) -> Result<W, OciError> {
     })
 }
 
-fn append<W: Write>(archive: &mut Builder<W>, path: &str, entry: &Entry) -> io::Result<()> {
+fn append_entry<W: Write>(archive: &mut Builder<W>, path: &str, entry: &Entry) -> io::Result<()> {
     if let Some(capabilities) = entry.meta.capabilities {
         let key = format!("SCHILY.xattr.{}", FileCapabilities::ATTRIBUTE);
         archive.append_pax_extensions([(key.as_str(), &capabilities.encode()[..])])?;

@@ -54,16 +54,16 @@ impl Manifest {
         let mut bytes = bytes::Bytes::copy_from_slice(top);
         let mut is_labelled = false;
         for _ in 0..=MAX_NESTING {
-            let document: Document = parse("manifest", &bytes)?;
+            let document: Document = parse_document("manifest", &bytes)?;
             match (document.config, document.manifests) {
                 (Some(config), _) => {
                     let digest = Digest::of(&bytes);
                     return Ok(Self::new(digest, &config, &document.layers, is_labelled)?);
                 }
                 (None, Some(entries)) => {
-                    let entry = choose(&entries, arch)?;
+                    let entry = choose_manifest(&entries, arch)?;
                     is_labelled |= entry.platform.is_some();
-                    bytes = read(entry.blob(MAX_DOCUMENT)?)?;
+                    bytes = read(entry.to_blob(MAX_DOCUMENT)?)?;
                 }
                 (None, None) => break,
             }
@@ -77,12 +77,12 @@ impl Manifest {
         layers: &[Descriptor],
         is_labelled: bool,
     ) -> Result<Self, ImageError> {
-        let layers = layers.iter().map(|layer| layer.blob(MAX_IMAGE));
+        let layers = layers.iter().map(|layer| layer.to_blob(MAX_IMAGE));
         let layers = layers.collect::<Result<Vec<_>, _>>()?;
         check_limits(layers.iter().map(|layer| layer.size))?;
         Ok(Self {
             digest,
-            config: config.blob(MAX_DOCUMENT)?,
+            config: config.to_blob(MAX_DOCUMENT)?,
             layers,
             is_labelled,
         })
@@ -100,7 +100,7 @@ pub(super) fn check_limits(sizes: impl ExactSizeIterator<Item = u64>) -> Result<
     Ok(())
 }
 
-pub(super) fn parse<'a, T: Deserialize<'a>>(
+pub(super) fn parse_document<'a, T: Deserialize<'a>>(
     what: &'static str,
     bytes: &'a [u8],
 ) -> Result<T, ImageError> {
@@ -137,7 +137,7 @@ impl Descriptor {
             || types.any(|name| !IMAGE_TYPES.contains(&name.as_str()))
     }
 
-    fn blob(&self, limit: ByteSize) -> Result<Blob, ImageError> {
+    fn to_blob(&self, limit: ByteSize) -> Result<Blob, ImageError> {
         if self.size > limit.get() {
             return Err(ImageError::TooLarge(limit));
         }
@@ -177,7 +177,7 @@ impl Platform {
     }
 }
 
-fn choose(entries: &[Descriptor], arch: Arch) -> Result<&Descriptor, ImageError> {
+fn choose_manifest(entries: &[Descriptor], arch: Arch) -> Result<&Descriptor, ImageError> {
     let ranked = entries
         .iter()
         .filter_map(|entry| Some((entry.platform.as_ref()?.rank(arch)?, entry)));

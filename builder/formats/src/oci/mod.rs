@@ -79,8 +79,8 @@ impl OciImage {
     /// # Errors
     /// Returns [`OciError`] if a file cannot be represented in a tar archive.
     pub fn assemble(&self) -> Result<Assembled, OciError> {
-        let layer = OciLayer::of(&self.root)?;
-        let created = rfc3339(self.created)?;
+        let layer = OciLayer::from_tree(&self.root)?;
+        let created = format_rfc3339(self.created)?;
         let diff = oci_digest(layer.digest);
         let config = serde_json::to_vec(&Config {
             architecture: self.arch.goarch(),
@@ -126,7 +126,7 @@ fn oci_digest(digest: Digest) -> String {
     format!("sha256:{digest}")
 }
 
-fn rfc3339(epoch: Epoch) -> Result<String, OciError> {
+fn format_rfc3339(epoch: Epoch) -> Result<String, OciError> {
     let wrong = |error: &dyn std::fmt::Display| OciError::Time(error.to_string());
     let seconds = i64::try_from(epoch.seconds()).map_err(|error| wrong(&error))?;
     OffsetDateTime::from_unix_timestamp(seconds)

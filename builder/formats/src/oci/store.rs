@@ -38,11 +38,11 @@ pub fn store(images: &[OciImage], at: &TreePath, epoch: Epoch) -> Result<Tree, O
         store.put_image(image)?;
     }
     let layers: Vec<LayerRecord<'_>> = assembled.iter().map(LayerRecord::of).collect();
-    store.put("overlay-layers/layers.json", serde_json::to_vec(&layers)?)?;
-    store.put("overlay-layers/layers.lock", Vec::new())?;
+    store.put_file("overlay-layers/layers.json", serde_json::to_vec(&layers)?)?;
+    store.put_file("overlay-layers/layers.lock", Vec::new())?;
     let images: Vec<StoredImage<'_>> = assembled.iter().map(StoredImage::of).collect();
-    store.put("overlay-images/images.json", serde_json::to_vec(&images)?)?;
-    store.put("overlay-images/images.lock", Vec::new())?;
+    store.put_file("overlay-images/images.json", serde_json::to_vec(&images)?)?;
+    store.put_file("overlay-images/images.lock", Vec::new())?;
     Ok(store.tree)
 }
 
@@ -53,7 +53,7 @@ struct ContainerStore<'a> {
 }
 
 impl ContainerStore<'_> {
-    fn put(&mut self, path: &str, bytes: impl Into<Bytes>) -> Result<(), OciError> {
+    fn put_file(&mut self, path: &str, bytes: impl Into<Bytes>) -> Result<(), OciError> {
         let meta = Meta::root(0o644, self.epoch);
         self.tree.put_file(self.at.join(path)?, meta, bytes);
         Ok(())
@@ -61,7 +61,7 @@ impl ContainerStore<'_> {
 
     fn put_layer(&mut self, image: &Assembled) -> Result<(), OciError> {
         let dir = format!("overlay/{}", image.layer.digest);
-        let link = link(image.layer.digest);
+        let link = short_link_name(image.layer.digest);
         let diff = self.at.join(&format!("{dir}/diff"))?;
         self.tree
             .put_dir(diff.clone(), Meta::root(0o755, self.epoch));
@@ -71,13 +71,13 @@ impl ContainerStore<'_> {
         let target = format!("../{}/diff", image.layer.digest);
         let short = self.at.join(&format!("overlay/l/{link}"))?;
         self.tree.put_link(short, target, self.epoch);
-        self.put(&format!("{dir}/link"), link)
+        self.put_file(&format!("{dir}/link"), link)
     }
 
     fn put_image(&mut self, image: &Assembled) -> Result<(), OciError> {
         let dir = format!("overlay-images/{}", Digest::of(&image.config));
         for (name, bytes) in big_data(image) {
-            self.put(&format!("{dir}/{}", file_name(&name)), bytes)?;
+            self.put_file(&format!("{dir}/{}", file_name(&name)), bytes)?;
         }
         Ok(())
     }
@@ -85,7 +85,7 @@ impl ContainerStore<'_> {
 
 /// Returns a layer's short link name of 26 uppercase letters and digits. podman picks this at
 /// random, but here it is derived from the layer digest.
-fn link(layer: Digest) -> String {
+fn short_link_name(layer: Digest) -> String {
     layer.to_string().to_uppercase().chars().take(26).collect()
 }
 

@@ -65,7 +65,7 @@ fn image_digests_are_derived_from_content() {
 fn layer_is_a_valid_tar_archive() {
     let image = image("localhost/etcd:1", "etcd");
     let file = tempfile::NamedTempFile::new().unwrap();
-    let bytes = layer::archive(&image.root, Vec::new()).unwrap();
+    let bytes = layer::write_tar(&image.root, Vec::new()).unwrap();
     fs_err::write(file.path(), &bytes).unwrap();
     let judge = |program: &str, arguments: &[&str]| {
         let output = Command::new(program)

@@ -25,7 +25,7 @@ pub(super) struct DiskFile<'a> {
 /// its own section, which other importers may skip. That section attaches the NIC to an internal
 /// network, which needs no host setup and, unlike NAT, lets the machines reach each other. The
 /// cable must be connected explicitly, because a section without a `version` defaults to unplugged.
-pub(super) fn descriptor(appliance: &Appliance, disk: &DiskFile<'_>) -> String {
+pub(super) fn render_descriptor(appliance: &Appliance, disk: &DiskFile<'_>) -> String {
     let Appliance {
         name,
         cpus,

@@ -1,7 +1,7 @@
-use super::descriptor::{DiskFile, descriptor};
+use super::descriptor::{DiskFile, render_descriptor};
 use super::{Appliance, OvaError};
 use crate::disk::DiskImage;
-use crate::ustar::{BLOCK, LARGEST, header, member, member_length};
+use crate::ustar::{BLOCK, LARGEST, encode_header, member_length, write_member};
 use crate::vmdk::{self, ContentId};
 use imgbuild_base::{Digest, Hashed};
 use std::io::{Seek, SeekFrom, Write};
@@ -25,7 +25,7 @@ pub fn write<W: Write + Seek>(
             length,
             capacity: vmdk::rounded(image.size()),
         };
-        descriptor(appliance, &disk)
+        render_descriptor(appliance, &disk)
     };
     let mf = |ovf: Digest, disk: Digest| {
         format!("SHA256({ovf_name})= {ovf}\nSHA256({disk_name})= {disk}\n")
@@ -53,9 +53,9 @@ pub fn write<W: Write + Seek>(
     ovf.extend(std::iter::repeat_n('\n', ovf_room - ovf.len()));
     let mf = mf(Digest::of(ovf.as_bytes()), disk_digest);
     out.seek(SeekFrom::Start(0))?;
-    member(ovf_name.as_str(), ovf.as_bytes(), appliance.made, out)?;
-    member(mf_name.as_str(), mf.as_bytes(), appliance.made, out)?;
-    out.write_all(&header(disk_name.as_str(), length, appliance.made)?)?;
+    write_member(ovf_name.as_str(), ovf.as_bytes(), appliance.made, out)?;
+    write_member(mf_name.as_str(), mf.as_bytes(), appliance.made, out)?;
+    out.write_all(&encode_header(disk_name.as_str(), length, appliance.made)?)?;
     out.seek(SeekFrom::Start(end))?;
     Ok(())
 }

@@ -5,7 +5,7 @@ use super::layout::{
 };
 use crate::FileName;
 use crate::deflate::Deflater;
-use crate::disk::{DiskImage, is_zero, joined};
+use crate::disk::{DiskImage, is_zero, merge_ranges};
 use crate::in_order::in_order;
 use std::borrow::Cow;
 use std::io::{Seek, SeekFrom, Write};
@@ -59,11 +59,11 @@ fn write_over<W: Write + Seek>(
     };
     file.out.seek(SeekFrom::Start(CLUSTER_BYTES))?;
     in_order(
-        clusters(image, base),
+        touched_clusters(image, base),
         Deflater::raw_4k,
-        |deflater, index| (index, pack(image, base, index, deflater)),
+        |deflater, index| (index, encode_cluster(image, base, index, deflater)),
         |(index, cluster)| match cluster {
-            Some(cluster) => file.cluster(index, &cluster),
+            Some(cluster) => file.write_cluster(index, &cluster),
             None => Ok(()),
         },
     )?;
@@ -71,13 +71,13 @@ fn write_over<W: Write + Seek>(
 }
 
 /// Returns the indices of the clusters that overlap an extent in either image.
-fn clusters(image: &DiskImage, base: Option<&DiskImage>) -> impl Iterator<Item = u64> {
+fn touched_clusters(image: &DiskImage, base: Option<&DiskImage>) -> impl Iterator<Item = u64> {
     let end = image.size().get().div_ceil(CLUSTER_BYTES);
     let touched = [Some(image), base]
         .into_iter()
         .flatten()
         .flat_map(|image| image.mapped_blocks(CLUSTER_BLOCK));
-    joined(touched.collect())
+    merge_ranges(touched.collect())
         .into_iter()
         .flatten()
         .take_while(move |&index| index < end)
@@ -91,7 +91,7 @@ enum Qcow2Cluster<'a> {
 }
 
 /// Encodes a cluster. Returns `None` if it would read correctly without being stored.
-fn pack<'a>(
+fn encode_cluster<'a>(
     image: &'a DiskImage,
     base: Option<&DiskImage>,
     index: u64,
@@ -107,7 +107,7 @@ fn pack<'a>(
         Some(_) if zero => return Some(Qcow2Cluster::Zero),
         Some(_) => {}
     }
-    Some(match deflater.shrink(&bytes, MAX_COMPRESSED_SIZE) {
+    Some(match deflater.deflate_within(&bytes, MAX_COMPRESSED_SIZE) {
         Some(deflated) => Qcow2Cluster::Deflated(deflated),
         None => Qcow2Cluster::Plain(bytes),
     })
@@ -125,14 +125,18 @@ struct Qcow2Writer<'o, W> {
 }
 
 impl<W: Write + Seek> Qcow2Writer<'_, W> {
-    fn cluster(&mut self, index: u64, cluster: &Qcow2Cluster<'_>) -> Result<(), Qcow2WriteError> {
+    fn write_cluster(
+        &mut self,
+        index: u64,
+        cluster: &Qcow2Cluster<'_>,
+    ) -> Result<(), Qcow2WriteError> {
         let table = to_usize(index / L2_ENTRIES);
         if self.l2.as_ref().is_some_and(|(open, _)| *open != table) {
             self.close_l2()?;
         }
         let entry = match cluster {
             Qcow2Cluster::Zero => ZERO,
-            Qcow2Cluster::Plain(bytes) => self.clusters(bytes)? | COPIED,
+            Qcow2Cluster::Plain(bytes) => self.append_aligned(bytes)? | COPIED,
             Qcow2Cluster::Deflated(bytes) => {
                 let offset = self.append(bytes)?;
                 compressed_entry(offset, bytes.len() as u64)
@@ -146,7 +150,7 @@ impl<W: Write + Seek> Qcow2Writer<'_, W> {
 
     fn close_l2(&mut self) -> Result<(), Qcow2WriteError> {
         if let Some((table, entries)) = self.l2.take() {
-            self.l1[table] = self.clusters(&numbers(&entries))? | COPIED;
+            self.l1[table] = self.append_aligned(&encode_table(&entries))? | COPIED;
         }
         Ok(())
     }
@@ -168,15 +172,15 @@ impl<W: Write + Seek> Qcow2Writer<'_, W> {
     }
 
     /// Writes `bytes` at the next cluster boundary, zero-padded to whole clusters.
-    fn clusters(&mut self, bytes: &[u8]) -> Result<u64, Qcow2WriteError> {
-        self.fill()?;
+    fn append_aligned(&mut self, bytes: &[u8]) -> Result<u64, Qcow2WriteError> {
+        self.pad_to_cluster()?;
         let offset = self.append(bytes)?;
-        self.fill()?;
+        self.pad_to_cluster()?;
         Ok(offset)
     }
 
     /// Pads with zeros to the next cluster boundary.
-    fn fill(&mut self) -> Result<(), Qcow2WriteError> {
+    fn pad_to_cluster(&mut self) -> Result<(), Qcow2WriteError> {
         let next = self.at.next_multiple_of(CLUSTER_BYTES);
         self.out.write_all(&vec![0; to_usize(next - self.at)])?;
         self.at = next;
@@ -187,8 +191,8 @@ impl<W: Write + Seek> Qcow2Writer<'_, W> {
     fn finish(mut self, size: u64, backing: Option<&FileName>) -> Result<(), Qcow2WriteError> {
         self.close_l2()?;
         let l1 = std::mem::take(&mut self.l1);
-        let l1_offset = self.clusters(&numbers(&l1))?;
-        self.fill()?;
+        let l1_offset = self.append_aligned(&encode_table(&l1))?;
+        self.pad_to_cluster()?;
 
         // The refcount blocks and table need refcounts too, so iterate until their sizes converge.
         let used = to_usize(self.at / CLUSTER_BYTES);
@@ -205,11 +209,11 @@ impl<W: Write + Seek> Qcow2Writer<'_, W> {
         refcounts.resize(used + blocks + table, 1);
         let blocks_offset = self.at;
         let counts: Vec<u8> = refcounts.into_iter().flat_map(u16::to_be_bytes).collect();
-        self.clusters(&counts)?;
+        self.append_aligned(&counts)?;
         let places: Vec<u64> = (0..blocks as u64)
             .map(|block| blocks_offset + block * CLUSTER_BYTES)
             .collect();
-        let refcount_offset = self.clusters(&numbers(&places))?;
+        let refcount_offset = self.append_aligned(&encode_table(&places))?;
 
         let narrow =
             |count: usize| u32::try_from(count).map_err(|_| Qcow2WriteError::TooLarge(size));
@@ -235,7 +239,7 @@ fn to_usize(number: u64) -> usize {
     usize::try_from(number).unwrap_or(usize::MAX)
 }
 
-fn numbers(values: &[u64]) -> Vec<u8> {
+fn encode_table(values: &[u64]) -> Vec<u8> {
     values
         .iter()
         .flat_map(|value| value.to_be_bytes())

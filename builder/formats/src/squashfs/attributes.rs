@@ -29,13 +29,13 @@ const UNUSED: usize = 16;
 
 /// The distinct capability sets in a tree, in order of first appearance.
 #[derive(Default)]
-pub(super) struct Attributes {
+pub(super) struct AttributeTable {
     known: Vec<FileCapabilities>,
 }
 
-impl Attributes {
+impl AttributeTable {
     /// Returns the index to store in a file's inode, adding `capabilities` if it is new.
-    pub(super) fn index(
+    pub(super) fn intern(
         &mut self,
         capabilities: FileCapabilities,
     ) -> Result<u32, SquashWriteError> {
@@ -55,7 +55,7 @@ impl Attributes {
 
     /// Returns the bytes to write at `position` and the image offset of the table header. Returns
     /// `None` if no file has capabilities.
-    pub(super) fn store(
+    pub(super) fn encode_table(
         &self,
         codec: &BlockCodec,
         position: u64,
@@ -66,8 +66,8 @@ impl Attributes {
         let mut lists = MetadataWriter::at(codec, position);
         let mut entries = Vec::new();
         for capabilities in &self.known {
-            let place = lists.place()?;
-            lists.push(&list(*capabilities))?;
+            let place = lists.next_reference()?;
+            lists.push(&encode_list(*capabilities))?;
             entries.extend(place.encode().to_le_bytes());
             entries.extend(1_u32.to_le_bytes());
             entries.extend(LIST.to_le_bytes());
@@ -93,7 +93,7 @@ impl Attributes {
     }
 }
 
-fn list(capabilities: FileCapabilities) -> Vec<u8> {
+fn encode_list(capabilities: FileCapabilities) -> Vec<u8> {
     let mut list = Vec::new();
     list.extend(SECURITY.to_le_bytes());
     list.extend(10_u16.to_le_bytes());
@@ -105,7 +105,7 @@ fn list(capabilities: FileCapabilities) -> Vec<u8> {
 
 /// Reads the capability sets that inodes refer to by index. Also returns the offset at which the
 /// attribute data starts.
-pub(super) fn read(
+pub(super) fn read_attribute_table(
     source: &mut StoredImageBytes<'_>,
     header: u64,
     limit: u64,
@@ -117,7 +117,7 @@ pub(super) fn read(
     let length = usize::try_from(count).unwrap_or(usize::MAX);
     let positions = header.saturating_add(ENTRY as u64);
     let (table, end) = source.lookup_table(positions, length.saturating_mul(ENTRY), limit)?;
-    let lists = source.table(start, end, limit)?;
+    let lists = source.read_table(start, end, limit)?;
     let mut fields = FieldReader::new(&table, what);
     let mut found = Vec::with_capacity(table.len() / ENTRY);
     for _ in 0..table.len() / ENTRY {
@@ -125,28 +125,28 @@ pub(super) fn read(
         let (attributes, _size) = (fields.u32()?, fields.u32()?);
         found.push(match attributes {
             0 => None,
-            1 => Some(capabilities(lists.at(place, what)?)?),
-            more => return Err(unsupported("attributes of one file", more.into(), 1)),
+            1 => Some(decode_list(lists.at(place, what)?)?),
+            more => return Err(unsupported_error("attributes of one file", more.into(), 1)),
         });
     }
     Ok((found, start))
 }
 
-fn capabilities(list: &[u8]) -> Result<FileCapabilities, SquashReadError> {
+fn decode_list(list: &[u8]) -> Result<FileCapabilities, SquashReadError> {
     let fields = &mut FieldReader::new(list, "a list of attributes");
     let namespace = fields.u16()?;
     let name = usize::from(fields.u16()?);
     if namespace != SECURITY || fields.bytes(name)? != NAME {
         let what = "an attribute other than capabilities, of namespace";
-        return Err(unsupported(what, namespace.into(), SECURITY.into()));
+        return Err(unsupported_error(what, namespace.into(), SECURITY.into()));
     }
     let length = fields.u32()?;
     let value = fields.bytes(usize::try_from(length).unwrap_or(METADATA))?;
     FileCapabilities::decode(value)
-        .ok_or_else(|| unsupported("capabilities of length", length.into(), 20))
+        .ok_or_else(|| unsupported_error("capabilities of length", length.into(), 20))
 }
 
-fn unsupported(what: &'static str, found: u64, expected: u64) -> SquashReadError {
+fn unsupported_error(what: &'static str, found: u64, expected: u64) -> SquashReadError {
     SquashReadError::Unsupported {
         what,
         found,

@@ -17,7 +17,7 @@ pub(super) enum BlockKind {
 
 impl BlockKind {
     /// Classifies a file by its magic bytes.
-    pub(super) fn of(body: &[u8]) -> Self {
+    pub(super) fn classify(body: &[u8]) -> Self {
         const MAGICS: [&[u8]; 7] = [
             b"\xfd7zXZ\0",
             b"\x28\xb5\x2f\xfd",
@@ -77,19 +77,19 @@ impl BlockTools {
             Ok(compressor)
         };
         Ok(Self {
-            full: compressor(level.get()).map_err(refused)?,
-            glance: compressor(1).map_err(refused)?,
+            full: compressor(level.get()).map_err(compression_error)?,
+            glance: compressor(1).map_err(compression_error)?,
         })
     }
 
-    fn frame(
+    fn compress_frame(
         &mut self,
         input: &[u8],
         nature: BlockKind,
         room: usize,
     ) -> Result<Option<Vec<u8>>, SquashWriteError> {
         if nature == BlockKind::Packed {
-            let glance = shrink(&mut self.glance, input, room)?;
+            let glance = compress_within(&mut self.glance, input, room)?;
             // Use the configured level only if the trial saves at least a sixteenth.
             if glance
                 .as_ref()
@@ -98,7 +98,7 @@ impl BlockTools {
                 return Ok(glance);
             }
         }
-        shrink(&mut self.full, input, room)
+        compress_within(&mut self.full, input, room)
     }
 }
 
@@ -132,30 +132,30 @@ impl BlockCodec {
     /// The output does not depend on earlier calls.
     ///
     /// A frame is used even if it is larger than its contents, because it provides a checksum.
-    pub(super) fn pack<'a>(
+    pub(super) fn compress_block<'a>(
         &self,
         input: Cow<'a, [u8]>,
         nature: BlockKind,
         room: usize,
     ) -> Result<Block<'a>, SquashWriteError> {
-        let kept = self.idle().pop();
+        let kept = self.lock_idle().pop();
         let mut tools = match kept {
             Some(tools) => tools,
             None => BlockTools::new(self.level, self.checksum)?,
         };
-        let frame = tools.frame(&input, nature, room)?;
-        self.idle().push(tools);
+        let frame = tools.compress_frame(&input, nature, room)?;
+        self.lock_idle().push(tools);
         Ok(frame.map_or(Block::Raw(input), Block::Zstd))
     }
 
-    fn idle(&self) -> std::sync::MutexGuard<'_, Vec<BlockTools>> {
+    fn lock_idle(&self) -> std::sync::MutexGuard<'_, Vec<BlockTools>> {
         // Poisoning is harmless, because the idle list cannot be left inconsistent.
         self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// Compresses `input`, or returns `None` if the frame exceeds `room` bytes.
-fn shrink(
+fn compress_within(
     compressor: &mut Compressor<'static>,
     input: &[u8],
     room: usize,
@@ -178,7 +178,7 @@ fn is_too_small(code: usize) -> bool {
     code.wrapping_neg() == 70
 }
 
-fn refused(error: std::io::Error) -> SquashWriteError {
+fn compression_error(error: std::io::Error) -> SquashWriteError {
     SquashWriteError::Compress(error.to_string())
 }
 
@@ -197,7 +197,9 @@ mod tests {
     }
 
     fn pack(codec: &BlockCodec, bytes: &[u8], nature: BlockKind, room: usize) -> (bool, Vec<u8>) {
-        let block = codec.pack(Cow::Borrowed(bytes), nature, room).unwrap();
+        let block = codec
+            .compress_block(Cow::Borrowed(bytes), nature, room)
+            .unwrap();
         (block.is_raw(), block.bytes().to_vec())
     }
 
@@ -247,8 +249,8 @@ mod tests {
 
     #[test]
     fn detects_compressed_files_by_magic() {
-        assert_eq!(BlockKind::of(b"\xfd7zXZ\0abc"), BlockKind::Packed);
-        assert_eq!(BlockKind::of(b"\x7fELF"), BlockKind::Plain);
-        assert_eq!(BlockKind::of(b""), BlockKind::Plain);
+        assert_eq!(BlockKind::classify(b"\xfd7zXZ\0abc"), BlockKind::Packed);
+        assert_eq!(BlockKind::classify(b"\x7fELF"), BlockKind::Plain);
+        assert_eq!(BlockKind::classify(b""), BlockKind::Plain);
     }
 }

@@ -7,7 +7,7 @@ use super::SquashWriteError;
 use super::codec::{Block, BlockCodec, BlockKind, FRAME_OVERHEAD};
 use super::inode::Tail;
 use super::layout::DATA_RAW;
-use super::placement::{self, settle};
+use super::placement::{self, shift_off_page_boundary};
 use crate::delta::{BlockHash, BlockIndex, IndexedBlock};
 use crate::disk::is_zero;
 use imgbuild_base::{Body, Digest};
@@ -59,14 +59,13 @@ pub(super) struct DataBlocks {
 }
 
 impl DataBlocks {
-    /// Returns the location of a stored body.
-    pub(super) fn of(&self, body: &Body) -> Option<&BodyLocation> {
+    pub(super) fn location_of(&self, body: &Body) -> Option<&BodyLocation> {
         self.files.get(*self.by_digest.get(&body.digest())?)
     }
 }
 
 /// Writes the bodies, starting at image offset `start`.
-pub(super) fn store<'t>(
+pub(super) fn write_bodies<'t>(
     bodies: impl Iterator<Item = &'t Body>,
     block_size: u32,
     codec: &BlockCodec,
@@ -83,14 +82,14 @@ pub(super) fn store<'t>(
             waiting: VecDeque::new(),
             room: in_flight(),
             block_size: usize::try_from(block_size).unwrap_or(usize::MAX),
-            tails: [Tails::default(), Tails::default()],
+            tails: [OpenFragment::default(), OpenFragment::default()],
             data: DataBlocks {
                 end: start,
                 ..DataBlocks::default()
             },
         };
         for body in bodies {
-            line.body(body)?;
+            line.add_body(body)?;
         }
         line.finish()
     })
@@ -110,7 +109,7 @@ enum BlockOwner {
 
 /// A fragment block being filled.
 #[derive(Default)]
-struct Tails {
+struct OpenFragment {
     number: Option<usize>,
     bytes: Vec<u8>,
 }
@@ -128,12 +127,12 @@ struct BlockPipeline<'a, 'scope, W> {
     block_size: usize,
     /// One open fragment per [`BlockKind`], so that compressed and uncompressed files are not
     /// mixed.
-    tails: [Tails; 2],
+    tails: [OpenFragment; 2],
     data: DataBlocks,
 }
 
 impl<'scope, W: Write> BlockPipeline<'_, 'scope, W> {
-    fn body(&mut self, body: &'scope Body) -> Result<(), SquashWriteError> {
+    fn add_body(&mut self, body: &'scope Body) -> Result<(), SquashWriteError> {
         let bytes: &'scope [u8] = body.bytes();
         self.data.content += bytes.len() as u64;
         let file = self.data.files.len();
@@ -148,7 +147,7 @@ impl<'scope, W: Write> BlockPipeline<'_, 'scope, W> {
             blocks: vec![0; blocks.len()],
             ..BodyLocation::default()
         });
-        let nature = BlockKind::of(bytes);
+        let nature = BlockKind::classify(bytes);
         for (block, bytes) in blocks.enumerate() {
             if is_zero(bytes) {
                 self.data.files[file].sparse += bytes.len() as u64;
@@ -161,14 +160,14 @@ impl<'scope, W: Write> BlockPipeline<'_, 'scope, W> {
             }
         }
         if !tail.is_empty() {
-            self.tail(file, tail, nature)?;
+            self.add_tail(file, tail, nature)?;
         }
         Ok(())
     }
 
     /// Adds a file's tail to a fragment block, first submitting the block if it is full. Call this
     /// only between files, because a file's blocks must be contiguous.
-    fn tail(
+    fn add_tail(
         &mut self,
         file: usize,
         tail: &[u8],
@@ -177,11 +176,11 @@ impl<'scope, W: Write> BlockPipeline<'_, 'scope, W> {
         // Leave space for frame overhead so that even an incompressible fragment block gets a
         // checksum. Only a tail that nearly fills a block on its own may lack one.
         let capacity = self.block_size - FRAME_OVERHEAD;
-        if self.tails[slot(nature)].bytes.len() + tail.len() > capacity {
-            self.close(nature)?;
+        if self.tails[fragment_slot(nature)].bytes.len() + tail.len() > capacity {
+            self.close_fragment(nature)?;
         }
         let fragments = &mut self.data.fragments;
-        let tails = &mut self.tails[slot(nature)];
+        let tails = &mut self.tails[fragment_slot(nature)];
         let number = *tails.number.get_or_insert_with(|| {
             fragments.push(Fragment::default());
             fragments.len() - 1
@@ -201,8 +200,8 @@ impl<'scope, W: Write> BlockPipeline<'_, 'scope, W> {
         Ok(())
     }
 
-    fn close(&mut self, nature: BlockKind) -> Result<(), SquashWriteError> {
-        let tails = std::mem::take(&mut self.tails[slot(nature)]);
+    fn close_fragment(&mut self, nature: BlockKind) -> Result<(), SquashWriteError> {
+        let tails = std::mem::take(&mut self.tails[fragment_slot(nature)]);
         match tails.number {
             Some(number) => self.submit(
                 BlockOwner::Fragment(number),
@@ -220,7 +219,7 @@ impl<'scope, W: Write> BlockPipeline<'_, 'scope, W> {
         nature: BlockKind,
     ) -> Result<(), SquashWriteError> {
         while self.waiting.len() >= self.room {
-            self.settle()?;
+            self.write_oldest()?;
         }
         let (done, result) = sync_channel(1);
         let codec = self.codec;
@@ -230,7 +229,7 @@ impl<'scope, W: Write> BlockPipeline<'_, 'scope, W> {
         let room = self.block_size - placement::MAX_PADDING;
         let is_indexed = self.index.is_some();
         self.scope.spawn_fifo(move |_| {
-            let packed = codec.pack(bytes, nature, room).map(|block| {
+            let packed = codec.compress_block(bytes, nature, room).map(|block| {
                 let hash = is_indexed.then(|| BlockHash::of(block.bytes()));
                 (block, hash)
             });
@@ -242,14 +241,14 @@ impl<'scope, W: Write> BlockPipeline<'_, 'scope, W> {
     }
 
     /// Waits for the oldest pending block and writes it.
-    fn settle(&mut self) -> Result<(), SquashWriteError> {
+    fn write_oldest(&mut self) -> Result<(), SquashWriteError> {
         let Some((owner, result)) = self.waiting.pop_front() else {
             return Ok(());
         };
-        let (mut block, hash) = wait(&result)?;
+        let (mut block, hash) = wait_for_block(&result)?;
         let unpadded_length = block.bytes().len();
         if let Block::Zstd(frame) = &mut block {
-            settle(frame, self.data.end);
+            shift_off_page_boundary(frame, self.data.end);
         }
         let bytes = block.bytes();
         self.out.write_all(bytes)?;
@@ -283,16 +282,16 @@ impl<'scope, W: Write> BlockPipeline<'_, 'scope, W> {
     }
 
     fn finish(mut self) -> Result<DataBlocks, SquashWriteError> {
-        self.close(BlockKind::Plain)?;
-        self.close(BlockKind::Packed)?;
+        self.close_fragment(BlockKind::Plain)?;
+        self.close_fragment(BlockKind::Packed)?;
         while !self.waiting.is_empty() {
-            self.settle()?;
+            self.write_oldest()?;
         }
         Ok(self.data)
     }
 }
 
-const fn slot(nature: BlockKind) -> usize {
+const fn fragment_slot(nature: BlockKind) -> usize {
     match nature {
         BlockKind::Plain => 0,
         BlockKind::Packed => 1,
@@ -301,7 +300,7 @@ const fn slot(nature: BlockKind) -> usize {
 
 /// Waits for a block. On a pool thread, this runs queued jobs in the meantime, since a
 /// single-threaded pool would otherwise deadlock.
-fn wait<'t>(result: &Receiver<BlockResult<'t>>) -> BlockResult<'t> {
+fn wait_for_block<'t>(result: &Receiver<BlockResult<'t>>) -> BlockResult<'t> {
     let lost = || {
         Err(SquashWriteError::Compress(
             "its thread ended early".to_owned(),

@@ -173,16 +173,16 @@ impl<'a> Inode<'a> {
             }
             2 => {
                 let start = u64::from(f.u32()?);
-                let tail = tail(f.u32()?, f.u32()?);
+                let tail = decode_tail(f.u32()?, f.u32()?);
                 let size = u64::from(f.u32()?);
-                file(f, block_log, [start, size, 0], tail, None)?
+                decode_file(f, block_log, [start, size, 0], tail, None)?
             }
             9 => {
                 let numbers = [f.u64()?, f.u64()?, f.u64()?];
                 let _links = f.u32()?;
-                let tail = tail(f.u32()?, f.u32()?);
+                let tail = decode_tail(f.u32()?, f.u32()?);
                 let attributes = Some(f.u32()?).filter(|&index| index != NONE_32);
-                file(f, block_log, numbers, tail, attributes)?
+                decode_file(f, block_log, numbers, tail, attributes)?
             }
             3 => {
                 let _links = f.u32()?;
@@ -219,7 +219,7 @@ fn no_attributes(index: u32) -> Result<(), SquashReadError> {
     })
 }
 
-const fn tail(fragment: u32, offset: u32) -> Option<Tail> {
+const fn decode_tail(fragment: u32, offset: u32) -> Option<Tail> {
     if fragment == NONE_32 {
         return None;
     }
@@ -228,7 +228,7 @@ const fn tail(fragment: u32, offset: u32) -> Option<Tail> {
 
 /// Decodes the block list at the end of a file inode. It has one entry per full block, plus one for
 /// the remainder if that is not in a fragment.
-fn file<'a>(
+fn decode_file<'a>(
     fields: &mut FieldReader<'a>,
     block_log: u8,
     [start, size, sparse]: [u64; 3],
@@ -255,7 +255,7 @@ fn file<'a>(
 
 /// Encodes a device number as Linux does, with the 12 major bits between the two parts of the 20
 /// minor bits.
-pub(super) fn device(major: u32, minor: u32) -> Option<u32> {
+pub(super) fn encode_device(major: u32, minor: u32) -> Option<u32> {
     (major <= 0xfff && minor <= 0xf_ffff)
         .then_some((minor & 0xff) | major << 8 | (minor & 0xf_ff00) << 12)
 }
@@ -329,10 +329,13 @@ mod tests {
     #[test]
     fn device_numbers_round_trip() {
         for (major, minor) in [(5, 1), (4095, 1_048_575), (0, 256)] {
-            assert_eq!(major_minor(device(major, minor).unwrap()), (major, minor));
+            assert_eq!(
+                major_minor(encode_device(major, minor).unwrap()),
+                (major, minor)
+            );
         }
-        assert_eq!(device(5, 1), Some(0x501));
-        assert_eq!(device(4096, 0), None);
-        assert_eq!(device(0, 1 << 20), None);
+        assert_eq!(encode_device(5, 1), Some(0x501));
+        assert_eq!(encode_device(4096, 0), None);
+        assert_eq!(encode_device(0, 1 << 20), None);
     }
 }

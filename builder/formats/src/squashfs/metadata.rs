@@ -3,7 +3,7 @@
 use super::SquashWriteError;
 use super::codec::{Block, BlockCodec, BlockKind};
 use super::layout::{METADATA, METADATA_RAW, MetadataRef};
-use super::placement::settle;
+use super::placement::shift_off_page_boundary;
 use std::borrow::Cow;
 
 /// Builds a metadata table incrementally.
@@ -44,7 +44,7 @@ impl<'a> MetadataWriter<'a> {
     }
 
     /// Returns a reference to the next byte to be written.
-    pub(super) fn place(&self) -> Result<MetadataRef, SquashWriteError> {
+    pub(super) fn next_reference(&self) -> Result<MetadataRef, SquashWriteError> {
         let too_many = |_| SquashWriteError::TooMany {
             what: "bytes of metadata",
             limit: u32::MAX.into(),
@@ -61,19 +61,19 @@ impl<'a> MetadataWriter<'a> {
             self.open.extend(now);
             bytes = later;
             if self.open.len() == METADATA {
-                self.close(METADATA)?;
+                self.close_block(METADATA)?;
             }
         }
         Ok(())
     }
 
     /// Finishes the current block, compressing it into at most `room` bytes.
-    fn close(&mut self, room: usize) -> Result<(), SquashWriteError> {
+    fn close_block(&mut self, room: usize) -> Result<(), SquashWriteError> {
         const HEADER: u64 = 2;
         let open = Cow::Borrowed(&self.open[..]);
-        let mut block = self.codec.pack(open, BlockKind::Plain, room)?;
+        let mut block = self.codec.compress_block(open, BlockKind::Plain, room)?;
         if let (Block::Zstd(frame), Some(position)) = (&mut block, self.position) {
-            settle(frame, position + self.stored.len() as u64 + HEADER);
+            shift_off_page_boundary(frame, position + self.stored.len() as u64 + HEADER);
             if frame.len() > room {
                 block = Block::Raw(Cow::Borrowed(&self.open));
             }
@@ -98,7 +98,7 @@ impl<'a> MetadataWriter<'a> {
     pub(super) fn finish(mut self) -> Result<StoredTable, SquashWriteError> {
         if !self.open.is_empty() {
             // Linux rejects metadata blocks larger than this, whether compressed or not.
-            self.close(METADATA)?;
+            self.close_block(METADATA)?;
         }
         Ok(StoredTable {
             bytes: self.stored,
@@ -120,10 +120,10 @@ pub(super) fn lookup_table(
     let mut metadata = MetadataWriter::at(codec, position);
     let mut list = Vec::new();
     for block in entries.chunks(METADATA) {
-        let at = position + u64::from(metadata.place()?.block);
+        let at = position + u64::from(metadata.next_reference()?.block);
         list.extend(at.to_le_bytes());
         metadata.open.extend(block);
-        metadata.close(block.len())?;
+        metadata.close_block(block.len())?;
     }
     let mut stored = metadata.finish()?.bytes;
     let start = position + stored.len() as u64;

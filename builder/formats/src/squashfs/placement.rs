@@ -13,7 +13,7 @@ const PAGE: u64 = 4096;
 /// An empty, non-final raw block (RFC 8878 3.1.1.2).
 const EMPTY_BLOCK: [u8; 3] = [0; 3];
 
-/// The maximum number of bytes that [`settle`] adds to a frame.
+/// The maximum number of bytes that [`shift_off_page_boundary`] adds to a frame.
 pub(super) const MAX_PADDING: usize = 2 * EMPTY_BLOCK.len();
 
 /// Whether a page boundary falls just before or inside the 4-byte checksum of a frame that ends at
@@ -24,7 +24,7 @@ const fn is_split(end: u64) -> bool {
 
 /// Prepends empty blocks to a frame at offset `start` until its checksum is no longer split by a
 /// page boundary.
-pub(super) fn settle(frame: &mut Vec<u8>, start: u64) {
+pub(super) fn shift_off_page_boundary(frame: &mut Vec<u8>, start: u64) {
     let header = header_length(frame);
     while is_split(start + frame.len() as u64) {
         frame.splice(header..header, EMPTY_BLOCK);
@@ -50,7 +50,7 @@ fn header_length(frame: &[u8]) -> usize {
 /// Returns the padding needed at `start` so that none of the following frames is split. `ends`
 /// holds their end offsets, relative to the first frame's start. With more than about a thousand
 /// frames, there may be no solution.
-pub(super) fn distance(start: u64, ends: &[u64]) -> Option<u64> {
+pub(super) fn padding_needed(start: u64, ends: &[u64]) -> Option<u64> {
     (0..PAGE).find(|distance| !ends.iter().any(|end| is_split(start + distance + end)))
 }
 
@@ -70,7 +70,7 @@ mod tests {
             for behind in 0..8 {
                 let start = 10 * PAGE + behind - frame.len() as u64 % PAGE;
                 let mut settled = frame.clone();
-                settle(&mut settled, start);
+                shift_off_page_boundary(&mut settled, start);
                 let end = start + settled.len() as u64;
                 assert!(!is_split(end), "{size} {behind}");
                 assert_eq!(
@@ -86,10 +86,10 @@ mod tests {
 
     #[test]
     fn distance_avoids_split_frames() {
-        assert_eq!(distance(96, &[1000, 2000]), Some(0));
-        assert_eq!(distance(96, &[4001]), Some(4));
-        assert_eq!(distance(0, &[PAGE + 1, PAGE - 3]), Some(8));
+        assert_eq!(padding_needed(96, &[1000, 2000]), Some(0));
+        assert_eq!(padding_needed(96, &[4001]), Some(4));
+        assert_eq!(padding_needed(0, &[PAGE + 1, PAGE - 3]), Some(8));
         let everywhere: Vec<u64> = (0..1024).map(|at| at * 4).collect();
-        assert_eq!(distance(0, &everywhere), None);
+        assert_eq!(padding_needed(0, &everywhere), None);
     }
 }

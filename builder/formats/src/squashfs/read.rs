@@ -9,7 +9,7 @@ use super::layout::{
     Superblock,
 };
 use super::limits::ReadLimits;
-use super::stored::{MetadataTable, StoredImageBytes, medium};
+use super::stored::{MetadataTable, StoredImageBytes, medium_error};
 use crate::source::Source;
 use imgbuild_base::{Body, Entry, Epoch, FileCapabilities, Kind, Meta, Tree, TreePath};
 use std::collections::{HashMap, HashSet, VecDeque};
@@ -66,7 +66,12 @@ enum ContentMode {
 }
 
 /// Adds `more` to `sum`, and fails if the total exceeds `limit`.
-fn count(sum: &mut u64, more: u64, what: &'static str, limit: u64) -> Result<(), SquashReadError> {
+fn add_within_limit(
+    sum: &mut u64,
+    more: u64,
+    what: &'static str,
+    limit: u64,
+) -> Result<(), SquashReadError> {
     *sum = sum.saturating_add(more);
     if *sum > limit {
         return Err(SquashReadError::TooLarge { what, limit });
@@ -74,12 +79,12 @@ fn count(sum: &mut u64, more: u64, what: &'static str, limit: u64) -> Result<(),
     Ok(())
 }
 
-fn index(number: u64) -> usize {
+fn to_index(number: u64) -> usize {
     usize::try_from(number).unwrap_or(usize::MAX)
 }
 
 /// Reads the ID table. Returns the IDs and the table's start offset.
-fn ids(
+fn read_id_table(
     source: &mut StoredImageBytes<'_>,
     superblock: &Superblock,
     limits: &ReadLimits,
@@ -93,12 +98,12 @@ fn ids(
 
 /// Reads the fragment table. Returns each block's offset and stored size, and the table's start
 /// offset.
-fn fragments(
+fn read_fragment_table(
     source: &mut StoredImageBytes<'_>,
     superblock: &Superblock,
     limits: &ReadLimits,
 ) -> Result<(Vec<(u64, u32)>, u64), SquashReadError> {
-    let bytes = index(superblock.fragments.into()).saturating_mul(FRAGMENT);
+    let bytes = to_index(superblock.fragments.into()).saturating_mul(FRAGMENT);
     let list = superblock.fragment_table;
     let (table, start) = source.lookup_table(list, bytes, limits.metadata)?;
     let mut fields = FieldReader::new(&table, "the fragment table");
@@ -153,22 +158,22 @@ impl<'a> SquashReader<'a> {
     ) -> Result<Self, SquashReadError> {
         let head = usize::try_from(image.size().get()).unwrap_or(usize::MAX);
         let head = image.bytes(0, head.min(SUPERBLOCK));
-        let superblock = Superblock::decode(&head.map_err(|error| medium(0, &error))?)?;
+        let superblock = Superblock::decode(&head.map_err(|error| medium_error(0, &error))?)?;
         let mut source = StoredImageBytes::new(image, &superblock)?;
         let capabilities = match superblock.attribute_table {
             NONE_64 => Vec::new(),
-            header => attributes::read(&mut source, header, limits.metadata)?.0,
+            header => attributes::read_attribute_table(&mut source, header, limits.metadata)?.0,
         };
-        let (ids, ids_start) = ids(&mut source, &superblock, limits)?;
-        let (fragments, fragments_start) = fragments(&mut source, &superblock, limits)?;
+        let (ids, ids_start) = read_id_table(&mut source, &superblock, limits)?;
+        let (fragments, fragments_start) = read_fragment_table(&mut source, &superblock, limits)?;
         let (inodes, directories) = (superblock.inode_table, superblock.directory_table);
         let directories_end = ids_start.min(fragments_start);
         Ok(Self {
             ids,
             capabilities,
             fragments,
-            inodes: source.table(inodes, directories, limits.metadata)?,
-            directories: source.table(directories, directories_end, limits.metadata)?,
+            inodes: source.read_table(inodes, directories, limits.metadata)?,
+            directories: source.read_table(directories, directories_end, limits.metadata)?,
             source,
             superblock,
             limits: *limits,
@@ -188,7 +193,7 @@ impl<'a> SquashReader<'a> {
     fn walk(&mut self, wanted: &impl Fn(&TreePath, u64) -> bool) -> Result<(), SquashReadError> {
         let root = self.superblock.root;
         let mut seen = HashSet::from([root]);
-        let (listing, size) = match self.inode(root)?.node {
+        let (listing, size) = match self.read_inode(root)?.node {
             // Only the root has a parent inode number beyond the inode count.
             InodeKind::Directory {
                 listing,
@@ -209,11 +214,11 @@ impl<'a> SquashReader<'a> {
             size,
         }];
         while let Some(dir) = todo.pop() {
-            for (name, place) in self.listing(&dir)? {
-                let path = join(dir.path.as_ref(), &name)?;
+            for (name, place) in self.read_listing(&dir)? {
+                let path = child_path(dir.path.as_ref(), &name)?;
                 self.count_names(path.as_str().len())?;
-                let inode = self.inode(place)?;
-                let meta = self.meta(&inode)?;
+                let inode = self.read_inode(place)?;
+                let meta = self.resolve_meta(&inode)?;
                 let kind = match inode.node {
                     InodeKind::Directory { listing, size, .. } => {
                         if !seen.insert(place) {
@@ -231,7 +236,7 @@ impl<'a> SquashReader<'a> {
                     InodeKind::File { size, blocks, .. } if !wanted(&path, size) => {
                         // Many entries can refer to one long block list, which is decoded for each.
                         let (blocks, most) = (blocks.len() as u64, self.limits.metadata);
-                        count(&mut self.skipped, blocks, "blocks in files", most)?;
+                        add_within_limit(&mut self.skipped, blocks, "blocks in files", most)?;
                         continue;
                     }
                     InodeKind::File {
@@ -243,7 +248,7 @@ impl<'a> SquashReader<'a> {
                     } => {
                         let blocks = blocks.into_owned();
                         self.count_blocks(blocks.len())?;
-                        Kind::File(self.body((start, size, tail, blocks))?)
+                        Kind::File(self.read_body((start, size, tail, blocks))?)
                     }
                     InodeKind::Symlink { target } => {
                         let target = match std::str::from_utf8(target) {
@@ -272,7 +277,7 @@ impl<'a> SquashReader<'a> {
 
     fn count_names(&mut self, bytes: usize) -> Result<(), SquashReadError> {
         let limit = self.limits.names;
-        count(&mut self.names, bytes as u64, "names", limit)
+        add_within_limit(&mut self.names, bytes as u64, "names", limit)
     }
 
     /// Limits the total length of block lists. Many entries can refer to one file with a long list,
@@ -281,15 +286,15 @@ impl<'a> SquashReader<'a> {
     fn count_blocks(&mut self, blocks: usize) -> Result<(), SquashReadError> {
         let most = (self.limits.content >> self.superblock.block_log) + self.limits.entries;
         let what = "blocks in files";
-        count(&mut self.lists, blocks as u64, what, most)
+        add_within_limit(&mut self.lists, blocks as u64, what, most)
     }
 
-    fn inode(&self, place: MetadataRef) -> Result<Inode<'_>, SquashReadError> {
+    fn read_inode(&self, place: MetadataRef) -> Result<Inode<'_>, SquashReadError> {
         let bytes = self.inodes.at(place, "an inode")?;
         Inode::decode(bytes, self.superblock.block_log)
     }
 
-    fn meta(&self, inode: &Inode<'_>) -> Result<Meta, SquashReadError> {
+    fn resolve_meta(&self, inode: &Inode<'_>) -> Result<Meta, SquashReadError> {
         let id = |index: u16| {
             self.ids
                 .get(usize::from(index))
@@ -305,7 +310,7 @@ impl<'a> SquashReader<'a> {
                 ..
             } => self
                 .capabilities
-                .get(self::index(index.into()))
+                .get(self::to_index(index.into()))
                 .copied()
                 .ok_or(SquashReadError::Astray {
                     what: "a file's capabilities",
@@ -323,12 +328,12 @@ impl<'a> SquashReader<'a> {
     }
 
     /// Returns the name and inode reference of each entry in a directory.
-    fn listing(
+    fn read_listing(
         &mut self,
         dir: &PendingDirectory,
     ) -> Result<Vec<(Vec<u8>, MetadataRef)>, SquashReadError> {
         let what = "a directory";
-        let size = index(dir.size.saturating_sub(DOTS).into());
+        let size = to_index(dir.size.saturating_sub(DOTS).into());
         let mut entries = Vec::new();
         if size == 0 {
             return Ok(entries);
@@ -340,7 +345,7 @@ impl<'a> SquashReader<'a> {
         let mut fields = FieldReader::new(bytes, what);
         let mut left = size;
         while left > 0 {
-            let count = index(fields.u32()?.into()).saturating_add(1);
+            let count = to_index(fields.u32()?.into()).saturating_add(1);
             let block = fields.u32()?;
             let _number = fields.u32()?;
             left = left.saturating_sub(12);
@@ -351,7 +356,7 @@ impl<'a> SquashReader<'a> {
                 });
             }
             let limit = self.limits.entries;
-            self::count(&mut self.entries, count as u64, "entries", limit)?;
+            self::add_within_limit(&mut self.entries, count as u64, "entries", limit)?;
             for _ in 0..count {
                 let offset = fields.u16()?;
                 let _delta = fields.u16()?;
@@ -365,19 +370,19 @@ impl<'a> SquashReader<'a> {
         Ok(entries)
     }
 
-    fn body(&mut self, content: ContentKey) -> Result<Body, SquashReadError> {
+    fn read_body(&mut self, content: ContentKey) -> Result<Body, SquashReadError> {
         if let Some(body) = self.bodies.get(&content) {
             return Ok(body.clone());
         }
         let (start, size, tail, blocks) = &content;
-        count(
+        add_within_limit(
             &mut self.content,
             *size,
             "bytes of content",
             self.limits.content,
         )?;
         let block_size = 1_usize << self.superblock.block_log;
-        let size = index(*size);
+        let size = to_index(*size);
         // Grow the buffer as blocks arrive, so that a corrupt size cannot trigger a large
         // allocation.
         let mut bytes = Vec::new();
@@ -389,7 +394,7 @@ impl<'a> SquashReader<'a> {
                 self.append(&mut bytes, vec![0; expected]);
                 continue;
             }
-            let block = self.block(at, stored, expected, "a data block")?;
+            let block = self.read_block(at, stored, expected, "a data block")?;
             if block.len() != expected {
                 return Err(SquashReadError::Block {
                     what: "a data block",
@@ -401,7 +406,7 @@ impl<'a> SquashReader<'a> {
             at = at.saturating_add((stored & !DATA_RAW).into());
         }
         if let Some(tail) = tail {
-            bytes.extend(self.tail(*tail, size - done)?);
+            bytes.extend(self.read_tail(*tail, size - done)?);
         }
         let body = Body::new(bytes);
         self.bodies.insert(content, body.clone());
@@ -417,7 +422,7 @@ impl<'a> SquashReader<'a> {
         }
     }
 
-    fn block(
+    fn read_block(
         &mut self,
         at: u64,
         stored: u32,
@@ -428,15 +433,15 @@ impl<'a> SquashReader<'a> {
         // work. Repeats are rare in a valid image.
         let most_work = self.limits.content.saturating_mul(MAX_UNPACK_FACTOR);
         let what_for = "bytes to unpack";
-        count(&mut self.unpacked, most as u64, what_for, most_work)?;
-        let length = index((stored & !DATA_RAW).into());
+        add_within_limit(&mut self.unpacked, most as u64, what_for, most_work)?;
+        let length = to_index((stored & !DATA_RAW).into());
         if stored & DATA_RAW == 0 {
-            return self.source.unpack(at, length, most, what);
+            return self.source.decompress_block(at, length, most, what);
         }
         self.source.bytes(at, length.min(most), what)
     }
 
-    fn tail(&mut self, tail: Tail, length: usize) -> Result<Vec<u8>, SquashReadError> {
+    fn read_tail(&mut self, tail: Tail, length: usize) -> Result<Vec<u8>, SquashReadError> {
         let what = "a fragment";
         let astray = SquashReadError::Astray {
             what,
@@ -445,23 +450,23 @@ impl<'a> SquashReader<'a> {
         if !self.recent.iter().any(|(n, _)| *n == tail.fragment) {
             let &(start, stored) = self
                 .fragments
-                .get(index(tail.fragment.into()))
+                .get(to_index(tail.fragment.into()))
                 .ok_or(astray.clone())?;
             let most = 1 << self.superblock.block_log;
-            let bytes = self.block(start, stored, most, "a fragment block")?;
+            let bytes = self.read_block(start, stored, most, "a fragment block")?;
             self.recent.truncate(FRAGMENT_CACHE_SIZE - 1);
             self.recent.push_front((tail.fragment, bytes));
         }
         self.recent
             .iter()
             .find(|(number, _)| *number == tail.fragment)
-            .and_then(|(_, bytes)| bytes.get(index(tail.offset.into())..)?.get(..length))
+            .and_then(|(_, bytes)| bytes.get(to_index(tail.offset.into())..)?.get(..length))
             .map(<[u8]>::to_vec)
             .ok_or(astray)
     }
 }
 
-fn join(directory: Option<&TreePath>, name: &[u8]) -> Result<TreePath, SquashReadError> {
+fn child_path(directory: Option<&TreePath>, name: &[u8]) -> Result<TreePath, SquashReadError> {
     let refused = || SquashReadError::Name {
         directory: directory.map(TreePath::to_string).unwrap_or_default(),
         name: String::from_utf8_lossy(name).into_owned(),

@@ -73,12 +73,12 @@ impl<'a> StoredImageBytes<'a> {
             .bytes(at, length)
             .map_err(|error| match error.kind() {
                 std::io::ErrorKind::UnexpectedEof => SquashReadError::Astray { what, at },
-                _ => medium(at, &error),
+                _ => medium_error(at, &error),
             })
     }
 
     /// Decompresses a block into at most `most` bytes.
-    pub(super) fn unpack(
+    pub(super) fn decompress_block(
         &mut self,
         at: u64,
         length: usize,
@@ -98,13 +98,13 @@ impl<'a> StoredImageBytes<'a> {
     }
 
     /// Reads one metadata block. Returns its contents and the offset of the next block.
-    fn metadata(&mut self, at: u64) -> Result<(Vec<u8>, u64), SquashReadError> {
+    fn read_metadata_block(&mut self, at: u64) -> Result<(Vec<u8>, u64), SquashReadError> {
         let what = "a metadata block";
         let header = FieldReader::new(&self.bytes(at, 2, what)?, what).u16()?;
         let length = usize::from(header & !METADATA_RAW);
         let start = at.saturating_add(2);
         let bytes = if header & METADATA_RAW == 0 {
-            self.unpack(start, length, METADATA, what)?
+            self.decompress_block(start, length, METADATA, what)?
         } else {
             self.bytes(start, length, what)?
         };
@@ -127,7 +127,7 @@ impl<'a> StoredImageBytes<'a> {
 
     /// Reads the metadata blocks from `start` to `end`. All but the last must be full, and the last
     /// must finish exactly at `end`.
-    pub(super) fn table(
+    pub(super) fn read_table(
         &mut self,
         start: u64,
         end: u64,
@@ -143,7 +143,7 @@ impl<'a> StoredImageBytes<'a> {
                 what: "bytes of metadata",
                 limit,
             })?;
-            let (bytes, next) = self.metadata(at)?;
+            let (bytes, next) = self.read_metadata_block(at)?;
             table.blocks.insert(block, table.bytes.len());
             let full = bytes.len() == METADATA;
             if next > end || !full && next != end {
@@ -190,7 +190,7 @@ impl<'a> StoredImageBytes<'a> {
         for _ in 0..count {
             let at = positions.u64()?;
             start = start.min(at);
-            table.extend(self.metadata(at)?.0);
+            table.extend(self.read_metadata_block(at)?.0);
         }
         if table.len() != length {
             return Err(SquashReadError::Truncated { what: "a table" });
@@ -199,8 +199,7 @@ impl<'a> StoredImageBytes<'a> {
     }
 }
 
-/// Wraps an I/O error from the underlying medium.
-pub(super) fn medium(at: u64, error: &std::io::Error) -> SquashReadError {
+pub(super) fn medium_error(at: u64, error: &std::io::Error) -> SquashReadError {
     SquashReadError::Medium {
         at,
         reason: error.to_string(),

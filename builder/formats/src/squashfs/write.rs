@@ -1,15 +1,15 @@
 //! Writes a tree as an image. The data comes first, then the inodes and directories from the leaves
 //! up, then the lookup tables, and finally the superblock.
 
-use super::attributes::Attributes;
+use super::attributes::AttributeTable;
 use super::codec::BlockCodec;
 use super::data::{self, DataBlocks};
-use super::inode::{Inode, InodeKind, device};
+use super::inode::{Inode, InodeKind, encode_device};
 use super::layout::{
     DOTS, FRAGMENT, HEADER_ENTRIES, MetadataRef, NONE_64, PADDING, SUPERBLOCK, Superblock,
 };
 use super::metadata::{MetadataWriter, lookup_table};
-use super::placement::distance;
+use super::placement::padding_needed;
 use super::{SquashOptions, SquashWriteError, Summary};
 use crate::delta::BlockIndex;
 use imgbuild_base::{ByteSize, Entry, Kind, Meta, Tree, TreePath};
@@ -53,10 +53,10 @@ pub(super) fn write_file_system<W: Write + Seek>(
         _ => None,
     });
     let block_size = options.block_size.bytes();
-    let data = data::store(bodies, block_size, &codec, SUPERBLOCK as u64, index, out)?;
+    let data = data::write_bodies(bodies, block_size, &codec, SUPERBLOCK as u64, index, out)?;
 
     let mut tables = Tables::build(tree, options, &codec, &data)?;
-    let distance = match distance(data.end, &tables.ends) {
+    let distance = match padding_needed(data.end, &tables.ends) {
         Some(distance) => distance,
         None => {
             let plain = BlockCodec::without_checksums(options.level);
@@ -94,7 +94,7 @@ pub(super) fn write_file_system<W: Write + Seek>(
 
     let position = inode_table + rest.len() as u64;
     let mut attribute_table = NONE_64;
-    if let Some((table, start)) = tables.attributes.store(&codec, position)? {
+    if let Some((table, start)) = tables.attributes.encode_table(&codec, position)? {
         attribute_table = start;
         rest.extend(table);
     }
@@ -107,10 +107,10 @@ pub(super) fn write_file_system<W: Write + Seek>(
     );
     out.write_all(&rest)?;
 
-    let fragments = narrow(data.fragments.len(), "fragments")?;
+    let fragments = count_to_u32(data.fragments.len(), "fragments")?;
     let table_entries = match data.fragments.len() {
         0 => 0,
-        used => narrow(used + unused, "fragments")?,
+        used => count_to_u32(used + unused, "fragments")?,
     };
     let superblock = Superblock {
         inodes: tables.count,
@@ -139,7 +139,7 @@ pub(super) fn write_file_system<W: Write + Seek>(
     })
 }
 
-fn narrow(number: usize, what: &'static str) -> Result<u32, SquashWriteError> {
+fn count_to_u32(number: usize, what: &'static str) -> Result<u32, SquashWriteError> {
     u32::try_from(number).map_err(|_| SquashWriteError::TooMany {
         what,
         limit: u32::MAX.into(),
@@ -180,7 +180,7 @@ impl IdTable {
         }
     }
 
-    fn index(&mut self, id: u32) -> Result<u16, SquashWriteError> {
+    fn intern(&mut self, id: u32) -> Result<u16, SquashWriteError> {
         if let Some(&index) = self.index.get(&id) {
             return Ok(index);
         }
@@ -194,8 +194,7 @@ impl IdTable {
     }
 }
 
-/// An entry in a directory listing.
-struct Child<'t> {
+struct ListingEntry<'t> {
     name: &'t str,
     place: MetadataRef,
     number: u32,
@@ -207,7 +206,7 @@ struct OpenDirectory<'t> {
     path: Option<&'t TreePath>,
     meta: Meta,
     number: u32,
-    children: Vec<Child<'t>>,
+    children: Vec<ListingEntry<'t>>,
     subdirectories: u32,
 }
 
@@ -218,7 +217,7 @@ struct Tables {
     /// The end offset of each frame in both tables, relative to the start of the inode table.
     ends: Vec<u64>,
     ids: Vec<u32>,
-    attributes: Attributes,
+    attributes: AttributeTable,
     root: MetadataRef,
     count: u32,
 }
@@ -234,8 +233,8 @@ impl Tables {
             inodes: MetadataWriter::new(codec),
             directories: MetadataWriter::new(codec),
             owners: IdTable::new(tree),
-            attributes: Attributes::default(),
-            count: narrow(tree.len() + 1, "entries")?,
+            attributes: AttributeTable::default(),
+            count: count_to_u32(tree.len() + 1, "entries")?,
         };
         // The root is inode 1, and the rest are numbered in path order. A directory precedes its
         // children in the tree but follows them in the table, because its listing needs their
@@ -253,7 +252,7 @@ impl Tables {
             while here.path != parent.as_ref() {
                 let orphan = || SquashWriteError::NoParent(path.to_string());
                 let outer = above.pop().ok_or_else(orphan)?;
-                here = build.close(here, outer)?;
+                here = build.close_directory(here, outer)?;
             }
             if matches!(entry.kind, Kind::Directory) {
                 here.subdirectories += 1;
@@ -266,10 +265,10 @@ impl Tables {
                 };
                 above.push(std::mem::replace(&mut here, inner));
             } else {
-                let node = build.node(path, entry, data)?;
+                let node = build.build_inode_kind(path, entry, data)?;
                 let kind = node.basic_type();
-                let place = build.inode(entry.meta, number, node)?;
-                here.children.push(Child {
+                let place = build.write_inode(entry.meta, number, node)?;
+                here.children.push(ListingEntry {
                     name: path.name(),
                     place,
                     number,
@@ -278,11 +277,11 @@ impl Tables {
             }
         }
         while let Some(outer) = above.pop() {
-            here = build.close(here, outer)?;
+            here = build.close_directory(here, outer)?;
         }
         // The root's parent is an unused inode number.
         let parent = build.count.saturating_add(1);
-        let root = build.directory(&here, parent)?;
+        let root = build.write_directory(&here, parent)?;
         let (inodes, directories) = (build.inodes.finish()?, build.directories.finish()?);
         let behind = inodes.bytes.len() as u64;
         let ends = directories.ends.iter().map(|end| behind + end);
@@ -302,13 +301,13 @@ struct InodeTables<'c> {
     inodes: MetadataWriter<'c>,
     directories: MetadataWriter<'c>,
     owners: IdTable,
-    attributes: Attributes,
+    attributes: AttributeTable,
     count: u32,
 }
 
 impl InodeTables<'_> {
     /// Builds the inode data for a non-directory entry.
-    fn node<'t>(
+    fn build_inode_kind<'t>(
         &mut self,
         path: &TreePath,
         entry: &'t Entry,
@@ -317,10 +316,10 @@ impl InodeTables<'_> {
         match &entry.kind {
             Kind::File(body) => {
                 let stored = data
-                    .of(body)
+                    .location_of(body)
                     .ok_or_else(|| SquashWriteError::Compress(format!("/{path} was not stored")))?;
                 let capabilities = entry.meta.capabilities;
-                let attributes = capabilities.map(|set| self.attributes.index(set));
+                let attributes = capabilities.map(|set| self.attributes.intern(set));
                 Ok(InodeKind::File {
                     start: stored.start(),
                     size: stored.size,
@@ -337,7 +336,7 @@ impl InodeTables<'_> {
                 path: path.to_string(),
                 length: target.len(),
             }),
-            Kind::CharDevice { major, minor } => device(*major, *minor)
+            Kind::CharDevice { major, minor } => encode_device(*major, *minor)
                 .map(|device| InodeKind::CharDevice { device })
                 .ok_or_else(|| SquashWriteError::Device {
                     path: path.to_string(),
@@ -348,17 +347,17 @@ impl InodeTables<'_> {
         }
     }
 
-    fn inode(
+    fn write_inode(
         &mut self,
         meta: Meta,
         number: u32,
         node: InodeKind<'_>,
     ) -> Result<MetadataRef, SquashWriteError> {
-        let place = self.inodes.place()?;
+        let place = self.inodes.next_reference()?;
         let inode = Inode {
             mode: meta.mode,
-            uid: self.owners.index(meta.uid)?,
-            gid: self.owners.index(meta.gid)?,
+            uid: self.owners.intern(meta.uid)?,
+            gid: self.owners.intern(meta.gid)?,
             mtime: meta.mtime.seconds_u32(),
             number,
             node,
@@ -370,13 +369,13 @@ impl InodeTables<'_> {
     }
 
     /// Writes a completed directory and adds it to its parent's listing.
-    fn close<'t>(
+    fn close_directory<'t>(
         &mut self,
         dir: OpenDirectory<'t>,
         mut outer: OpenDirectory<'t>,
     ) -> Result<OpenDirectory<'t>, SquashWriteError> {
-        let place = self.directory(&dir, outer.number)?;
-        outer.children.push(Child {
+        let place = self.write_directory(&dir, outer.number)?;
+        outer.children.push(ListingEntry {
             name: dir.path.map_or("", TreePath::name),
             place,
             number: dir.number,
@@ -385,14 +384,14 @@ impl InodeTables<'_> {
         Ok(outer)
     }
 
-    fn directory(
+    fn write_directory(
         &mut self,
         dir: &OpenDirectory<'_>,
         parent: u32,
     ) -> Result<MetadataRef, SquashWriteError> {
-        let listing = self.directories.place()?;
+        let listing = self.directories.next_reference()?;
         let bytes = encode_listing(&dir.children);
-        let size = narrow(bytes.len(), "entries in a directory")?.saturating_add(DOTS);
+        let size = count_to_u32(bytes.len(), "entries in a directory")?.saturating_add(DOTS);
         self.directories.push(&bytes)?;
         let node = InodeKind::Directory {
             listing,
@@ -400,20 +399,20 @@ impl InodeTables<'_> {
             links: dir.subdirectories.saturating_add(2),
             parent,
         };
-        self.inode(dir.meta, dir.number, node)
+        self.write_inode(dir.meta, dir.number, node)
     }
 }
 
 /// Encodes a directory's entries in name order, grouped into runs that share a header. A run has at
 /// most 256 entries, with all inodes in one metadata block and numbered within 32767 of the first.
-fn encode_listing(children: &[Child<'_>]) -> Vec<u8> {
+fn encode_listing(children: &[ListingEntry<'_>]) -> Vec<u8> {
     let mut out = Vec::new();
     let mut rest = children;
     while let Some(first) = rest.first() {
-        let delta = |child: &Child<'_>| {
+        let delta = |child: &ListingEntry<'_>| {
             i16::try_from(i64::from(child.number) - i64::from(first.number)).ok()
         };
-        let run: Vec<(&Child<'_>, i16)> = rest
+        let run: Vec<(&ListingEntry<'_>, i16)> = rest
             .iter()
             .take(HEADER_ENTRIES)
             .take_while(|child| child.place.block == first.place.block)

@@ -42,7 +42,7 @@ impl Marker {
 }
 
 /// Builds the header or footer for a disk of `capacity` sectors.
-pub(super) fn header(capacity: u64, directory: u64) -> [u8; SECTOR] {
+pub(super) fn encode_header(capacity: u64, directory: u64) -> [u8; SECTOR] {
     let mut bytes = Vec::with_capacity(SECTOR);
     bytes.extend(b"KDMV");
     bytes.extend(VERSION.to_le_bytes());
@@ -64,7 +64,7 @@ pub(super) fn header(capacity: u64, directory: u64) -> [u8; SECTOR] {
 }
 
 /// Builds the descriptor for a disk of `capacity` sectors, padded to its on-disk length.
-pub(super) fn descriptor(capacity: u64, name: &FileName, content: ContentId) -> Vec<u8> {
+pub(super) fn encode_descriptor(capacity: u64, name: &FileName, content: ContentId) -> Vec<u8> {
     // Use the BIOS geometry for large disks: 255 heads and 63 sectors per track.
     let cylinders = (capacity / (255 * 63)).max(1);
     let cid = content.short();
@@ -101,7 +101,7 @@ mod tests {
 
     #[test]
     fn layout_matches_the_specification() {
-        let header = header(2048, 77);
+        let header = encode_header(2048, 77);
         assert_eq!(header[..12], *b"KDMV\x03\0\0\0\x01\0\x03\0");
         assert_eq!(header[12..14], [0, 8]);
         assert_eq!(header[44..46], [0, 2]);
@@ -118,7 +118,7 @@ mod tests {
     fn descriptor_is_text_padded_to_a_fixed_length() {
         let name = "x".repeat(100).parse().unwrap();
         let id = ContentId::derived(Digest::of(b"disk"));
-        let bytes = descriptor(u64::MAX, &name, id);
+        let bytes = encode_descriptor(u64::MAX, &name, id);
         assert_eq!(bytes.len(), 10_240);
         let text = String::from_utf8(bytes).unwrap();
         let text = text.trim_end_matches('\0');

@@ -1,6 +1,6 @@
 use super::layout::{
     AT_THE_END, GRAIN, GRAIN_BLOCK, GRAIN_SECTORS, Marker, OVERHEAD, SECTOR, TABLE_ENTRIES,
-    descriptor, header,
+    encode_descriptor, encode_header,
 };
 use super::{ContentId, VmdkWriteError};
 use crate::FileName;
@@ -46,16 +46,16 @@ pub fn write<W: Write>(
         directory: vec![0; tables],
         table: None,
     };
-    file.append(&header(capacity, AT_THE_END))?;
-    file.append(&descriptor(capacity, name, content))?;
-    file.fill(OVERHEAD)?;
+    file.append(&encode_header(capacity, AT_THE_END))?;
+    file.append(&encode_descriptor(capacity, name, content))?;
+    file.pad_to_sector(OVERHEAD)?;
 
     in_order(
         image.mapped_blocks(GRAIN_BLOCK).into_iter().flatten(),
         Deflater::zlib,
-        |deflater, index| (index, pack(image, index, deflater)),
+        |deflater, index| (index, encode_grain(image, index, deflater)),
         |(index, grain)| match grain {
-            Some(grain) => file.grain(index, &grain),
+            Some(grain) => file.write_grain(index, &grain),
             None => Ok(()),
         },
     )?;
@@ -64,7 +64,7 @@ pub fn write<W: Write>(
 
 /// Encodes a grain with its marker, padded to whole sectors. Returns `None` if the grain is all
 /// zero.
-fn pack(image: &DiskImage, index: u64, deflater: &mut Deflater) -> Option<Vec<u8>> {
+fn encode_grain(image: &DiskImage, index: u64, deflater: &mut Deflater) -> Option<Vec<u8>> {
     let bytes = image.cell(index, GRAIN);
     if is_zero(&bytes) {
         return None;
@@ -91,7 +91,7 @@ struct VmdkWriter<'o, W> {
 }
 
 impl<W: Write> VmdkWriter<'_, W> {
-    fn grain(&mut self, index: u64, grain: &[u8]) -> Result<(), VmdkWriteError> {
+    fn write_grain(&mut self, index: u64, grain: &[u8]) -> Result<(), VmdkWriteError> {
         // The index fits in `usize` because the directory is held in memory.
         let index = usize::try_from(index).unwrap_or(usize::MAX);
         let number = index / TABLE_ENTRIES;
@@ -108,7 +108,7 @@ impl<W: Write> VmdkWriter<'_, W> {
     fn close_table(&mut self) -> Result<(), VmdkWriteError> {
         if let Some((number, entries)) = self.table.take() {
             self.directory[number] =
-                self.append_with_marker(Marker::GrainTable, &numbers(&entries))?;
+                self.append_with_marker(Marker::GrainTable, &encode_table(&entries))?;
         }
         Ok(())
     }
@@ -134,7 +134,7 @@ impl<W: Write> VmdkWriter<'_, W> {
     }
 
     /// Pads with zeros until sector `up_to`.
-    fn fill(&mut self, up_to: u64) -> Result<(), VmdkWriteError> {
+    fn pad_to_sector(&mut self, up_to: u64) -> Result<(), VmdkWriteError> {
         while self.at < up_to {
             self.append(&[0; SECTOR])?;
         }
@@ -144,14 +144,14 @@ impl<W: Write> VmdkWriter<'_, W> {
     fn finish(mut self, capacity: u64) -> Result<(), VmdkWriteError> {
         self.close_table()?;
         let directory = std::mem::take(&mut self.directory);
-        let place = self.append_with_marker(Marker::GrainDirectory, &numbers(&directory))?;
-        self.append_with_marker(Marker::Footer, &header(capacity, place.into()))?;
+        let place = self.append_with_marker(Marker::GrainDirectory, &encode_table(&directory))?;
+        self.append_with_marker(Marker::Footer, &encode_header(capacity, place.into()))?;
         self.append(&Marker::EndOfStream.encode(0))?;
         Ok(())
     }
 }
 
-fn numbers(values: &[u32]) -> Vec<u8> {
+fn encode_table(values: &[u32]) -> Vec<u8> {
     values
         .iter()
         .flat_map(|value| value.to_le_bytes())
