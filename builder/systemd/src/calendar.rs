@@ -83,9 +83,9 @@ impl CalendarSpec {
         if text.is_empty() {
             return None;
         }
-        let rest = calendar.weekdays(text)?;
-        let rest = calendar.date(rest)?;
-        time(rest)?;
+        let rest = calendar.parse_weekdays(text)?;
+        let rest = calendar.parse_date(rest)?;
+        parse_time(rest)?;
         let last_day = if calendar.from_end { 28 } else { 31 };
         let valid = is_valid(&calendar.year, 1970, LAST_YEAR, false)
             && is_valid(&calendar.month, 1, 12, false)
@@ -100,7 +100,7 @@ impl CalendarSpec {
     }
 
     /// Whether the specification matches any future day.
-    pub fn comes(&self) -> bool {
+    pub fn matches_future_day(&self) -> bool {
         /// Start of the current year, in Unix seconds.
         const BEGAN: u64 = 1_767_225_600;
         if let Some(instant) = self.instant {
@@ -109,7 +109,7 @@ impl CalendarSpec {
         let every_weekday = !self.weekdays.contains(&true);
         let days = (FIRST_YEAR..=LAST_YEAR).flat_map(|year| {
             (1..=12)
-                .map(move |month| (year, month, length(year, month)))
+                .map(move |month| (year, month, days_in_month(year, month)))
                 .flat_map(|(year, month, length)| {
                     (1..=length).map(move |day| (year, month, day, length))
                 })
@@ -117,9 +117,9 @@ impl CalendarSpec {
         let mut weekday = 3; // 1 January 2026 was a Thursday.
         for (year, month, day, length) in days {
             let counted = if self.from_end { length - day + 1 } else { day };
-            if has(&self.year, year, false)
-                && has(&self.month, month, false)
-                && has(&self.day, counted, self.from_end)
+            if contains_value(&self.year, year, false)
+                && contains_value(&self.month, month, false)
+                && contains_value(&self.day, counted, self.from_end)
                 && (every_weekday || self.weekdays.get(weekday) == Some(&true))
             {
                 return true;
@@ -129,7 +129,7 @@ impl CalendarSpec {
         false
     }
 
-    fn weekdays<'a>(&mut self, text: &'a str) -> Option<&'a str> {
+    fn parse_weekdays<'a>(&mut self, text: &'a str) -> Option<&'a str> {
         let mut rest = text;
         let mut from: Option<usize> = None;
         let mut first = true;
@@ -164,16 +164,16 @@ impl CalendarSpec {
     }
 
     /// Parses an optional date and returns the remaining text.
-    fn date<'a>(&mut self, text: &'a str) -> Option<&'a str> {
+    fn parse_date<'a>(&mut self, text: &'a str) -> Option<&'a str> {
         if text.is_empty() {
             return Some(text);
         }
-        let (first, rest) = chain(text, false)?;
+        let (first, rest) = parse_component(text, false)?;
         if rest.is_empty() || rest.starts_with(':') {
             return Some(text);
         }
-        let (from_end, rest) = separator(rest)?;
-        let (second, rest) = chain(rest, false)?;
+        let (from_end, rest) = parse_separator(rest)?;
+        let (second, rest) = parse_component(rest, false)?;
         if rest.is_empty() || rest.starts_with(' ') {
             (self.month, self.day, self.from_end) = (first, second, from_end);
             return Some(rest.trim_start());
@@ -181,8 +181,8 @@ impl CalendarSpec {
         if from_end {
             return None;
         }
-        let (from_end, rest) = separator(rest)?;
-        let (third, rest) = chain(rest, false)?;
+        let (from_end, rest) = parse_separator(rest)?;
+        let (third, rest) = parse_component(rest, false)?;
         let of_century = |year: u32| match year {
             0..70 => year + 2000,
             70..100 => year + 1900,
@@ -202,21 +202,21 @@ impl CalendarSpec {
 }
 
 /// Parses a date separator and returns whether it means counting from the end of the month.
-fn separator(text: &str) -> Option<(bool, &str)> {
+fn parse_separator(text: &str) -> Option<(bool, &str)> {
     text.strip_prefix('~')
         .map(|rest| (true, rest))
         .or_else(|| Some((false, text.strip_prefix('-')?)))
 }
 
-fn time(text: &str) -> Option<()> {
+fn parse_time(text: &str) -> Option<()> {
     if text.is_empty() {
         return Some(());
     }
-    let (hours, rest) = chain(text, false)?;
-    let (minutes, rest) = chain(rest.strip_prefix(':')?, false)?;
+    let (hours, rest) = parse_component(text, false)?;
+    let (minutes, rest) = parse_component(rest.strip_prefix(':')?, false)?;
     let seconds = match rest {
         "" => ComponentValues::new(),
-        rest => match chain(rest.strip_prefix(':')?, true)? {
+        rest => match parse_component(rest.strip_prefix(':')?, true)? {
             (seconds, "") => seconds,
             _ => return None,
         },
@@ -228,20 +228,20 @@ fn time(text: &str) -> Option<()> {
 }
 
 /// Parses a component's values. Fractions are only allowed for seconds, and are truncated.
-fn chain(text: &str, fractions: bool) -> Option<(ComponentValues, &str)> {
+fn parse_component(text: &str, fractions: bool) -> Option<(ComponentValues, &str)> {
     if let Some(rest) = text.strip_prefix('*') {
         return Some((ComponentValues::new(), rest));
     }
     let (mut parts, mut rest) = (ComponentValues::new(), text);
     loop {
-        let (start, mut after) = number(rest, fractions)?;
+        let (start, mut after) = parse_number(rest, fractions)?;
         let (mut stop, mut step) = (None, None);
         if let Some(range) = after.strip_prefix("..") {
-            let (end, behind) = number(range, fractions)?;
+            let (end, behind) = parse_number(range, fractions)?;
             (stop, after) = (Some(end), behind);
         }
         if let Some(repeated) = after.strip_prefix('/') {
-            let (every, behind) = number(repeated, fractions)?;
+            let (every, behind) = parse_number(repeated, fractions)?;
             (step, after) = (Some(every), behind);
             // Sub-second steps are truncated to zero, so only seconds may have a zero step.
             if every == 0 && !fractions {
@@ -260,7 +260,7 @@ fn chain(text: &str, fractions: bool) -> Option<(ComponentValues, &str)> {
     }
 }
 
-fn number(text: &str, fractions: bool) -> Option<(u32, &str)> {
+fn parse_number(text: &str, fractions: bool) -> Option<(u32, &str)> {
     let rest = text.trim_start_matches(|c: char| c.is_ascii_digit());
     let value = text.get(..text.len() - rest.len())?.parse().ok()?;
     match rest.strip_prefix('.') {
@@ -287,7 +287,7 @@ fn is_valid(chain: &ComponentValues, from: u32, to: u32, from_end: bool) -> bool
     })
 }
 
-fn has(chain: &ComponentValues, value: u32, from_end: bool) -> bool {
+fn contains_value(chain: &ComponentValues, value: u32, from_end: bool) -> bool {
     chain.is_empty()
         || chain.iter().any(|part| {
             let step = part.step.or(part.stop.map(|_| 1));
@@ -308,8 +308,7 @@ fn has(chain: &ComponentValues, value: u32, from_end: bool) -> bool {
         })
 }
 
-/// Returns the number of days in a month.
-fn length(year: u32, month: u32) -> u32 {
+fn days_in_month(year: u32, month: u32) -> u32 {
     let leap = year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400));
     match month {
         2 if leap => 29,
@@ -338,7 +337,7 @@ mod tests {
     fn parsing_matches_systemd() {
         let kind = |text: &str| match CalendarSpec::parse(text) {
             None => "bad",
-            Some(calendar) if calendar.comes() => "comes",
+            Some(calendar) if calendar.matches_future_day() => "comes",
             Some(_) => "never",
         };
         for line in include_str!("calendar.txt").lines() {
@@ -352,7 +351,7 @@ mod tests {
     proptest! {
         #[test]
         fn parsing_never_panics(text in "[0-9*/.,:~ @a-dmonMT-]{0,24}") {
-            let _ = CalendarSpec::parse(&text).map(|calendar| calendar.comes());
+            let _ = CalendarSpec::parse(&text).map(|calendar| calendar.matches_future_day());
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Validates unit files in recipes.
 
 use crate::name::UnitName;
-use crate::syntax::{Meaning, UnitFile, lines};
+use crate::syntax::{LineContent, UnitFile, split_logical_lines};
 use crate::{settings, specifier, value};
 
 /// An error in the text of a unit.
@@ -55,14 +55,14 @@ impl SettingsFile {
 /// Returns a [`UnitTextError`] for the first such line.
 pub fn check_settings(file: SettingsFile, text: &str) -> Result<(), UnitTextError> {
     let file = file.key();
-    let known: Vec<&str> = settings::sections(file).into_iter().collect();
+    let known: Vec<&str> = settings::allowed_sections(file).into_iter().collect();
     check_sections(file, &known, text)
 }
 
 /// Checks a text that may have the sections `known`, with the settings listed for `file`.
 pub(crate) fn check_sections(file: &str, known: &[&str], text: &str) -> Result<(), UnitTextError> {
     let mut section: Option<String> = None;
-    for line in lines(text) {
+    for line in split_logical_lines(text) {
         let wrong = |problem: String, instead: Option<String>| {
             Err(UnitTextError {
                 line: line.number,
@@ -71,7 +71,7 @@ pub(crate) fn check_sections(file: &str, known: &[&str], text: &str) -> Result<(
             })
         };
         match (line.meaning, &section) {
-            (Meaning::Section(name), _) => {
+            (LineContent::Section(name), _) => {
                 if !known.contains(&name.as_str()) && !name.starts_with("X-") {
                     let near = settings::nearest(&name, known.iter().copied());
                     let instead = match near {
@@ -85,15 +85,16 @@ pub(crate) fn check_sections(file: &str, known: &[&str], text: &str) -> Result<(
                 }
                 section = Some(name);
             }
-            (Meaning::Neither(line), _) => {
+            (LineContent::Neither(line), _) => {
                 return wrong(format!("{line:?} is neither [Section] nor Key=value"), None);
             }
-            (Meaning::Setting { key, value }, None) => {
+            (LineContent::Setting { key, value }, None) => {
                 let line = format!("{key}={value}");
                 return wrong(format!("{line:?} is outside any section"), None);
             }
-            (Meaning::Setting { key, value }, Some(section)) => {
-                if let Some((problem, instead)) = setting(file, section, known, &key, &value) {
+            (LineContent::Setting { key, value }, Some(section)) => {
+                if let Some((problem, instead)) = check_setting(file, section, known, &key, &value)
+                {
                     return wrong(problem, instead);
                 }
             }
@@ -103,7 +104,7 @@ pub(crate) fn check_sections(file: &str, known: &[&str], text: &str) -> Result<(
 }
 
 /// Checks one setting and returns any problem with a suggested fix.
-fn setting(
+fn check_setting(
     file: &str,
     section: &str,
     others: &[&str],
@@ -113,17 +114,17 @@ fn setting(
     if section.starts_with("X-") || key.starts_with("X-") {
         return None;
     }
-    match settings::form(file, section, key) {
+    match settings::value_format(file, section, key) {
         None => {
             let problem = format!("the section [{section}] has no setting {key}=");
-            let meant = settings::meant(file, section, key, others);
+            let meant = settings::suggest_setting(file, section, key, others);
             Some((
                 problem,
                 meant.or_else(|| Some("see its manual page for the valid settings".to_owned())),
             ))
         }
         Some(form) => {
-            let (problem, instead) = value::problem(key, form, value)?;
+            let (problem, instead) = value::find_problem(key, form, value)?;
             Some((problem, Some(instead)))
         }
     }
@@ -134,10 +135,10 @@ fn fatal_specifier(section: &str, key: &str, value: &str) -> Option<(String, Opt
     let may_fail = value
         .trim_start_matches(['@', ':', '+', '!', '"', '\''])
         .starts_with('-');
-    if may_fail || settings::form("unit", section, key) != Some("command") {
+    if may_fail || settings::value_format("unit", section, key) != Some("command") {
         return None;
     }
-    let (problem, instead) = specifier::problem(key, specifier::unknown(value)?);
+    let (problem, instead) = specifier::describe_unknown(key, specifier::find_unknown(value)?);
     Some((problem, Some(instead)))
 }
 
@@ -170,7 +171,7 @@ pub fn check(name: &UnitName, text: &str, whole: bool) -> Result<(), UnitTextErr
         matches!(section, "Unit" | "Install") || section.starts_with("X-") || own == Some(section)
     };
     let mut sections = Vec::new();
-    for line in lines(text) {
+    for line in split_logical_lines(text) {
         let wrong = |problem: String| {
             Err(UnitTextError {
                 line: line.number,
@@ -179,8 +180,8 @@ pub fn check(name: &UnitName, text: &str, whole: bool) -> Result<(), UnitTextErr
             })
         };
         match line.meaning {
-            Meaning::Section(section) if known(&section) => sections.push(section),
-            Meaning::Section(section) => {
+            LineContent::Section(section) if known(&section) => sections.push(section),
+            LineContent::Section(section) => {
                 return wrong(match own {
                     Some(own) => format!(
                         "a .{kind} unit has no section [{section}]: expected [Unit], [{own}] or \
@@ -191,21 +192,21 @@ pub fn check(name: &UnitName, text: &str, whole: bool) -> Result<(), UnitTextErr
                     ),
                 });
             }
-            Meaning::Setting { key, value } if sections.is_empty() => {
+            LineContent::Setting { key, value } if sections.is_empty() => {
                 let line = format!("{key}={value}");
                 return wrong(format!(
                     "{line:?} is outside any section: expected [Unit] first"
                 ));
             }
-            Meaning::Neither(line) if sections.is_empty() => {
+            LineContent::Neither(line) if sections.is_empty() => {
                 return wrong(format!(
                     "{line:?} is outside any section: expected [Unit] first"
                 ));
             }
-            Meaning::Setting { key, value } => {
+            LineContent::Setting { key, value } => {
                 let section = sections.last().map_or("", String::as_str);
                 let others: Vec<&str> = ["Unit", "Install"].into_iter().chain(own).collect();
-                let found = setting("unit", section, &others, &key, &value)
+                let found = check_setting("unit", section, &others, &key, &value)
                     .or_else(|| fatal_specifier(section, &key, &value).filter(|_| whole));
                 if let Some((problem, instead)) = found {
                     return Err(UnitTextError {
@@ -215,7 +216,7 @@ pub fn check(name: &UnitName, text: &str, whole: bool) -> Result<(), UnitTextErr
                     });
                 }
             }
-            Meaning::Neither(line) => {
+            LineContent::Neither(line) => {
                 return wrong(format!("{line:?} is neither [Section] nor Key=value"));
             }
         }

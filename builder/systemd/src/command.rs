@@ -25,8 +25,8 @@ const GLOB_PROGRAMS: [&str; 8] = ["rm", "cp", "mv", "ls", "cat", "chown", "chmod
 
 /// Checks that systemd would run a command line as intended. Returns any problem with a suggested
 /// fix.
-pub(crate) fn problem(line: &str) -> Option<(String, String)> {
-    let Some(words) = words(line) else {
+pub(crate) fn find_problem(line: &str) -> Option<(String, String)> {
+    let Some(words) = split_command_line(line) else {
         let problem = "unterminated quote".to_owned();
         return Some((problem, "close the quotes".to_owned()));
     };
@@ -121,7 +121,7 @@ pub(crate) fn problem(line: &str) -> Option<(String, String)> {
 
 /// Returns the program that a command line runs, or `None` if it depends on the unit's instance.
 pub fn program(line: &str) -> Option<String> {
-    let words = words(line)?;
+    let words = split_command_line(line)?;
     let program = words
         .first()?
         .text
@@ -132,7 +132,7 @@ pub fn program(line: &str) -> Option<String> {
 }
 
 /// Splits a command line into words. Returns `None` if a quote is not closed.
-fn words(line: &str) -> Option<Vec<CommandWord>> {
+fn split_command_line(line: &str) -> Option<Vec<CommandWord>> {
     let mut words = Vec::new();
     let mut word: Option<CommandWord> = None;
     let mut quote: Option<char> = None;
@@ -181,7 +181,7 @@ mod tests {
             ("A=1 /bin/a", "\"A=1\" is not a program"),
             ("/bin/a 'b", "unterminated quote"),
         ] {
-            let (problem, _) = problem(line).unwrap();
+            let (problem, _) = find_problem(line).unwrap();
             assert!(problem.starts_with(expected), "{line}: {problem}");
         }
         for line in [
@@ -192,7 +192,7 @@ mod tests {
             "a $OPTIONS ${X} %i --pattern *",
             "/usr/bin/find /tmp -name *.x -exec rm {} \\;",
         ] {
-            assert_eq!(problem(line), None, "{line}");
+            assert_eq!(find_problem(line), None, "{line}");
         }
         assert_eq!(program("+!\"/bin/a b\" c").as_deref(), Some("/bin/a b"));
         assert_eq!(program("-/bin/a"), None);

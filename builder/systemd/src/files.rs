@@ -74,7 +74,7 @@ fn look_up(files: &impl UnitFiles, unit: &str) -> UnitLookup {
             match files.entry(&path) {
                 None => {}
                 Some(UnitEntry::File(text)) if text.is_empty() => return UnitLookup::Masked,
-                Some(UnitEntry::File(text)) => return parsed(path, &text),
+                Some(UnitEntry::File(text)) => return parse_unit_file(path, &text),
                 Some(UnitEntry::Link(target)) if target == "/dev/null" => {
                     return UnitLookup::Masked;
                 }
@@ -86,7 +86,7 @@ fn look_up(files: &impl UnitFiles, unit: &str) -> UnitLookup {
                     // A link to a file of the same name is a linked unit rather than an alias.
                     let path = from_root(dir, &target);
                     if let Some(UnitEntry::File(text)) = files.entry(&path) {
-                        return parsed(path, &text);
+                        return parse_unit_file(path, &text);
                     }
                 }
             }
@@ -106,7 +106,7 @@ fn look_up(files: &impl UnitFiles, unit: &str) -> UnitLookup {
     UnitLookup::Missing
 }
 
-fn parsed(path: String, text: &str) -> UnitLookup {
+fn parse_unit_file(path: String, text: &str) -> UnitLookup {
     let file = UnitFile::parse(text);
     UnitLookup::File { path, file }
 }

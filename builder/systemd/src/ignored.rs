@@ -3,7 +3,7 @@
 use crate::check::UnitTextError;
 use crate::name::UnitName;
 use crate::span::is_span;
-use crate::syntax::{Meaning, lines, split_words};
+use crate::syntax::{LineContent, split_logical_lines, split_words};
 use crate::value::FLAGS;
 use crate::{settings, specifier};
 use std::collections::BTreeMap;
@@ -57,7 +57,7 @@ type ValueForm = (&'static str, &'static str, fn(&str) -> bool);
 
 const FORMS: [ValueForm; 17] = [
     ("<boolean>", "yes, no", is_boolean),
-    ("<number>", "a number", |text| integer(text).is_some()),
+    ("<number>", "a number", |text| parse_integer(text).is_some()),
     ("<size>", "a size such as 500M or 2G", is_size),
     ("<time>", "a time such as 5min", is_span),
     ("<path>", "an absolute path", is_absolute),
@@ -81,31 +81,31 @@ const FORMS: [ValueForm; 17] = [
 /// files, or `network`. The errors quote no values, since those may be secret.
 pub fn ignored_lines(file: &str, text: &str) -> Vec<UnitTextError> {
     let (mut found, mut section) = (Vec::new(), String::new());
-    for line in lines(text) {
+    for line in split_logical_lines(text) {
         match line.meaning {
-            Meaning::Section(name) => section = name,
-            Meaning::Setting { key, value } => {
-                let problem = problem(file, &section, &key, &value);
+            LineContent::Section(name) => section = name,
+            LineContent::Setting { key, value } => {
+                let problem = find_problem(file, &section, &key, &value);
                 found.extend(problem.map(|(problem, instead)| UnitTextError {
                     line: line.number,
                     problem,
                     instead: Some(instead),
                 }));
             }
-            Meaning::Neither(_) => {}
+            LineContent::Neither(_) => {}
         }
     }
     found
 }
 
-fn problem(file: &str, section: &str, key: &str, value: &str) -> Option<(String, String)> {
-    let form = settings::form(file, section, key).filter(|_| !value.is_empty())?;
+fn find_problem(file: &str, section: &str, key: &str, value: &str) -> Option<(String, String)> {
+    let form = settings::value_format(file, section, key).filter(|_| !value.is_empty())?;
     if file == "unit" {
         let is_command = form == "command" || key == "Exec";
         if !is_command && !SECTIONS.contains(&section) {
             return None;
         }
-        if specifier::unknown(value).is_some() && !VERBATIM.contains(&key)
+        if specifier::find_unknown(value).is_some() && !VERBATIM.contains(&key)
             || is_command && specifier::is_in_date_format(value)
         {
             let problem = format!("systemd treats % in {key}= as a specifier");
@@ -139,7 +139,7 @@ fn problem(file: &str, section: &str, key: &str, value: &str) -> Option<(String,
     };
     // Specifiers and the scopes of addresses are resolved on the node.
     let is_valid = |word: &String| {
-        word.trim_end_matches('%').contains('%') || choices.iter().any(|it| accepts(it, word))
+        word.trim_end_matches('%').contains('%') || choices.iter().any(|it| accepts_word(it, word))
     };
     if words.iter().all(is_valid) {
         return None;
@@ -157,12 +157,12 @@ fn value_form(name: &str) -> Option<ValueForm> {
     FORMS.into_iter().find(|(known, ..)| *known == name)
 }
 
-fn accepts(choice: &str, word: &str) -> bool {
+fn accepts_word(choice: &str, word: &str) -> bool {
     if let Some((.., test)) = value_form(choice) {
         return test(word);
     }
     if let Some((min, max)) = choice.split_once("..") {
-        return (integer(min)..=integer(max)).contains(&integer(word));
+        return (parse_integer(min)..=parse_integer(max)).contains(&parse_integer(word));
     }
     match choice.split('*').collect::<Vec<_>>()[..] {
         [start, end] => word.starts_with(start) && word.ends_with(end),
@@ -171,7 +171,7 @@ fn accepts(choice: &str, word: &str) -> bool {
     }
 }
 
-fn integer(text: &str) -> Option<i128> {
+fn parse_integer(text: &str) -> Option<i128> {
     match text.strip_prefix("0x") {
         Some(digits) => i128::from_str_radix(digits, 16).ok(),
         None => text.parse().ok(),
@@ -223,7 +223,7 @@ fn is_syscall(text: &str) -> bool {
 
 fn is_cpu_list(text: &str) -> bool {
     let mut numbers = text.split([' ', ',', '-', '"']);
-    numbers.all(|number| number.is_empty() || integer(number).is_some())
+    numbers.all(|number| number.is_empty() || parse_integer(number).is_some())
 }
 
 /// A name server may be followed by `#` and its name.

@@ -54,7 +54,7 @@ impl Install {
             aliases: words("Alias"),
             // This is the only list that an empty assignment does not reset.
             also: file
-                .assigned(SECTION, "Also")
+                .all_assignments(SECTION, "Also")
                 .flat_map(crate::syntax::split_words)
                 .collect(),
             default_instance: file.value(SECTION, "DefaultInstance").map(str::to_owned),
@@ -77,7 +77,10 @@ impl Install {
     /// Returns the units that are enabled along with `unit`.
     pub fn also(&self, unit: &str) -> Result<Vec<String>, InstallSectionError> {
         let specifiers = Specifiers { unit };
-        self.also.iter().map(|text| specifiers.name(text)).collect()
+        self.also
+            .iter()
+            .map(|text| specifiers.expand_unit_name(text))
+            .collect()
     }
 
     /// Returns the links to the unit's file that `systemctl enable` would create, relative to
@@ -96,7 +99,7 @@ impl Install {
         };
         let mut links = Vec::new();
         for alias in &self.aliases {
-            let alias = Specifiers { unit }.name(alias)?;
+            let alias = Specifiers { unit }.expand_unit_name(alias)?;
             if alias != unit {
                 check_alias(unit, &alias)?;
                 links.push(alias);
@@ -109,7 +112,10 @@ impl Install {
         let lists = [&self.wanted_by, &self.required_by, &self.upheld_by];
         for (by, end) in lists.into_iter().zip(DEPENDENCY_DIR_SUFFIXES) {
             for by in by {
-                links.push(format!("{}{end}/{started}", specifiers.name(by)?));
+                links.push(format!(
+                    "{}{end}/{started}",
+                    specifiers.expand_unit_name(by)?
+                ));
             }
         }
         Ok(links)
@@ -169,7 +175,7 @@ impl Specifiers<'_> {
     }
 
     /// Expands `text` and checks that the result is a valid unit name.
-    fn name(&self, text: &str) -> Result<String, InstallSectionError> {
+    fn expand_unit_name(&self, text: &str) -> Result<String, InstallSectionError> {
         let name = self.expand(text)?;
         match name.parse::<UnitName>() {
             Ok(_) => Ok(name),

@@ -40,7 +40,7 @@ pub fn refusal(name: &str, unit: &UnitFile) -> Option<String> {
         !all.any(|key| !unit.values(section, key).is_empty())
     };
     match parts.kind {
-        "service" => of_service(unit).map(str::to_owned),
+        "service" => service_refusal(unit).map(str::to_owned),
         "timer" if lacks("Timer", &TIMERS) && !unit.is_true("Timer", "OnClockChange") => {
             Some("it has no schedule: set OnCalendar= or OnBootSec=".to_owned())
         }
@@ -102,7 +102,7 @@ pub fn escaped(path: &str) -> String {
 
 /// Checks a service like `service_verify` in src/core/service.c (systemd 257). The most common
 /// error is a drop-in that adds a second `ExecStart=` instead of replacing the first.
-fn of_service(service: &UnitFile) -> Option<&'static str> {
+fn service_refusal(service: &UnitFile) -> Option<&'static str> {
     let value = |key| service.value("Service", key);
     let starts = service.values("Service", "ExecStart").len();
     let stops = !service.values("Service", "ExecStop").is_empty();

@@ -25,15 +25,18 @@ pub enum Matches {
 impl KnownInterface {
     pub fn matches(&self, file: &UnitFile) -> Matches {
         let conditions = file.keys("Match").into_iter();
-        let results = conditions.map(|key| match self.test(key, &file.values("Match", key)) {
-            Some(true) => Matches::Yes,
-            Some(false) => Matches::No,
-            None => Matches::Maybe,
-        });
+        let results =
+            conditions.map(
+                |key| match self.test_condition(key, &file.values("Match", key)) {
+                    Some(true) => Matches::Yes,
+                    Some(false) => Matches::No,
+                    None => Matches::Maybe,
+                },
+            );
         results.min().unwrap_or(Matches::No)
     }
 
-    fn test(&self, key: &str, lines: &[&str]) -> Option<bool> {
+    fn test_condition(&self, key: &str, lines: &[&str]) -> Option<bool> {
         let card = [("eth", "ether"), ("wlan", "wlan")]
             .into_iter()
             .find_map(|(prefix, card)| self.name.starts_with(prefix).then_some(card));

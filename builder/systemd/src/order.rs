@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 const LOCAL: [&str; 6] = ["btrfs", "exfat", "ext4", "tmpfs", "vfat", "xfs"];
 
 /// Maps each unit to those that it waits for.
-type Order = BTreeMap<String, BTreeSet<String>>;
+type OrderGraph = BTreeMap<String, BTreeSet<String>>;
 
 /// Returns a cycle through one of `units`: each unit waits for the next, and the last is the first.
 pub fn ordering_cycle(files: &impl UnitFiles, units: &[String]) -> Option<Vec<String>> {
@@ -18,8 +18,8 @@ pub fn ordering_cycle(files: &impl UnitFiles, units: &[String]) -> Option<Vec<St
     units.iter().find_map(|unit| shortest_cycle(&order, unit))
 }
 
-fn read_order(files: &impl UnitFiles, units: &[String]) -> Order {
-    let (mut order, mut seen, mut open) = (Order::new(), BTreeSet::new(), units.to_vec());
+fn read_order(files: &impl UnitFiles, units: &[String]) -> OrderGraph {
+    let (mut order, mut seen, mut open) = (OrderGraph::new(), BTreeSet::new(), units.to_vec());
     while let Some(unit) = open.pop() {
         if seen.insert(unit.clone())
             && let Ok(Some(Definition::Unit { mut file, .. })) = find(files, &unit)
@@ -60,7 +60,7 @@ fn default_order(unit: &str, file: &UnitFile) -> &'static str {
     }
 }
 
-fn shortest_cycle(order: &Order, start: &str) -> Option<Vec<String>> {
+fn shortest_cycle(order: &OrderGraph, start: &str) -> Option<Vec<String>> {
     let mut seen = BTreeSet::new();
     let mut paths = VecDeque::from([vec![start.to_owned()]]);
     while let Some(path) = paths.pop_front() {

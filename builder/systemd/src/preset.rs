@@ -33,7 +33,7 @@ impl Presets {
             .flat_map(str::lines)
             .filter(|line| !line.trim_start().starts_with(['#', ';']));
         Self {
-            rules: lines.filter_map(rule).collect(),
+            rules: lines.filter_map(parse_rule).collect(),
         }
     }
 
@@ -42,7 +42,7 @@ impl Presets {
         let rule = self
             .rules
             .iter()
-            .find(|(pattern, _)| matches(pattern.as_bytes(), unit.as_bytes()));
+            .find(|(pattern, _)| matches_glob(pattern.as_bytes(), unit.as_bytes()));
         match rule {
             Some((_, preset)) => preset.clone(),
             None => Preset::Enable(Vec::new()),
@@ -50,7 +50,7 @@ impl Presets {
     }
 }
 
-fn rule(line: &str) -> Option<(String, Preset)> {
+fn parse_rule(line: &str) -> Option<(String, Preset)> {
     let words = split_words(line);
     let (verb, rest) = words.split_first()?;
     let (pattern, instances) = rest.split_first()?;
@@ -64,25 +64,24 @@ fn rule(line: &str) -> Option<(String, Preset)> {
 }
 
 /// Whether a glob matches the whole name, like fnmatch(3) with `FNM_NOESCAPE`.
-fn matches(pattern: &[u8], name: &[u8]) -> bool {
+fn matches_glob(pattern: &[u8], name: &[u8]) -> bool {
     match (pattern, name) {
         ([], name) => name.is_empty(),
-        ([b'*', rest @ ..], name) => {
-            (0..=name.len()).any(|skipped| matches(rest, name.get(skipped..).unwrap_or_default()))
-        }
+        ([b'*', rest @ ..], name) => (0..=name.len())
+            .any(|skipped| matches_glob(rest, name.get(skipped..).unwrap_or_default())),
         (_, []) => false,
-        ([b'?', rest @ ..], [_, name @ ..]) => matches(rest, name),
-        ([b'[', rest @ ..], [letter, name @ ..]) => match class(rest, *letter) {
-            Some((inside, rest)) => inside && matches(rest, name),
-            None => *letter == b'[' && matches(rest, name),
+        ([b'?', rest @ ..], [_, name @ ..]) => matches_glob(rest, name),
+        ([b'[', rest @ ..], [letter, name @ ..]) => match match_class(rest, *letter) {
+            Some((inside, rest)) => inside && matches_glob(rest, name),
+            None => *letter == b'[' && matches_glob(rest, name),
         },
-        ([own, rest @ ..], [letter, name @ ..]) => own == letter && matches(rest, name),
+        ([own, rest @ ..], [letter, name @ ..]) => own == letter && matches_glob(rest, name),
     }
 }
 
 /// Matches `letter` against the character class at the start of `pattern`, and returns the result
 /// with the rest of the pattern. Returns `None` if the class is not closed.
-fn class(pattern: &[u8], letter: u8) -> Option<(bool, &[u8])> {
+fn match_class(pattern: &[u8], letter: u8) -> Option<(bool, &[u8])> {
     let (negated, body) = match pattern {
         [b'!' | b'^', rest @ ..] => (true, rest),
         rest => (false, rest),
@@ -149,7 +148,7 @@ mod tests {
             ("a", "ab", false),
         ] {
             assert_eq!(
-                matches(pattern.as_bytes(), name.as_bytes()),
+                matches_glob(pattern.as_bytes(), name.as_bytes()),
                 expected,
                 "{pattern} {name}"
             );

@@ -54,7 +54,7 @@ pub(crate) fn from_root(dir: &str, target: &str) -> String {
 }
 
 /// Follows `path` for as long as it is a link.
-pub(crate) fn follow(files: &impl UnitFiles, path: &str) -> String {
+pub(crate) fn follow_links(files: &impl UnitFiles, path: &str) -> String {
     let mut path = path.to_owned();
     for _ in 0..MAX_SYMLINKS {
         let Some(UnitEntry::Link(target)) = files.entry(&path) else {
@@ -66,8 +66,8 @@ pub(crate) fn follow(files: &impl UnitFiles, path: &str) -> String {
 }
 
 /// Returns the text of a file, following links.
-pub(crate) fn read(files: &impl UnitFiles, path: &str) -> Option<String> {
-    match files.entry(&follow(files, path))? {
+pub(crate) fn read_text(files: &impl UnitFiles, path: &str) -> Option<String> {
+    match files.entry(&follow_links(files, path))? {
         UnitEntry::File(text) => Some(text),
         UnitEntry::Link(_) => None,
     }
@@ -97,7 +97,7 @@ pub(crate) fn drop_ins(files: &impl UnitFiles, dirs: impl Iterator<Item = String
         for name in files.names(&dir) {
             if name.ends_with(".conf") && !found.contains_key(&name) {
                 // A link to /dev/null masks a drop-in of the same name.
-                let text = read(files, &format!("{dir}/{name}")).unwrap_or_default();
+                let text = read_text(files, &format!("{dir}/{name}")).unwrap_or_default();
                 found.insert(name, text);
             }
         }

@@ -31,7 +31,7 @@ static KNOWN: LazyLock<BTreeMap<(&str, &str), SettingForms>> = LazyLock::new(|| 
 });
 
 /// Returns the sections allowed in a file type.
-pub(crate) fn sections(file: &str) -> BTreeSet<&'static str> {
+pub(crate) fn allowed_sections(file: &str) -> BTreeSet<&'static str> {
     KNOWN
         .keys()
         .filter(|(of, _)| *of == file)
@@ -40,13 +40,18 @@ pub(crate) fn sections(file: &str) -> BTreeSet<&'static str> {
 }
 
 /// Returns a setting's value format, or `None` if the section has no such setting.
-pub(crate) fn form(file: &str, section: &str, name: &str) -> Option<&'static str> {
+pub(crate) fn value_format(file: &str, section: &str, name: &str) -> Option<&'static str> {
     KNOWN.get(&(file, section))?.get(name).copied()
 }
 
 /// Suggests a fix for an unknown setting: the same name in a different section, or a similar name.
-pub(crate) fn meant(file: &str, section: &str, name: &str, others: &[&str]) -> Option<String> {
-    let elsewhere = |other: &&&str| form(file, other, name).is_some();
+pub(crate) fn suggest_setting(
+    file: &str,
+    section: &str,
+    name: &str,
+    others: &[&str],
+) -> Option<String> {
+    let elsewhere = |other: &&&str| value_format(file, other, name).is_some();
     if let Some(other) = others.iter().find(elsewhere) {
         return Some(format!("{name}= belongs in the section [{other}]"));
     }
@@ -85,7 +90,7 @@ mod tests {
 
     #[test]
     fn suggests_corrections_for_misspelt_settings() {
-        let of_service = |name| meant("unit", "Service", name, &["Unit", "Install"]);
+        let of_service = |name| suggest_setting("unit", "Service", name, &["Unit", "Install"]);
         for (name, expected) in [
             ("After", "After= belongs in the section [Unit]"),
             ("Enviroment", "did you mean Environment=?"),
@@ -98,7 +103,7 @@ mod tests {
             assert_eq!(of_service(name).as_deref(), Some(expected));
         }
         assert_eq!(of_service("Colour"), None);
-        assert_eq!(form("unit", "Service", "Restart"), Some("restart"));
-        assert_eq!(form("network", "Network", "DHCP"), Some(""));
+        assert_eq!(value_format("unit", "Service", "Restart"), Some("restart"));
+        assert_eq!(value_format("network", "Network", "DHCP"), Some(""));
     }
 }

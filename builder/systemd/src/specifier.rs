@@ -5,7 +5,7 @@ const KNOWN: &str = "aAbBcCdDEfgGhHiIjJlLmMnNopPqrRsStTuUvVwWyY";
 
 /// Returns the first letter or digit after a `%` that is not a specifier. Before any other
 /// character, a `%` stands for itself.
-pub(crate) fn unknown(value: &str) -> Option<char> {
+pub(crate) fn find_unknown(value: &str) -> Option<char> {
     (value.split("%%"))
         .flat_map(|part| part.split('%').skip(1))
         .filter_map(|rest| rest.chars().next())
@@ -13,7 +13,7 @@ pub(crate) fn unknown(value: &str) -> Option<char> {
 }
 
 /// Describes an unknown specifier, and its fix.
-pub(crate) fn problem(key: &str, letter: char) -> (String, String) {
+pub(crate) fn describe_unknown(key: &str, letter: char) -> (String, String) {
     (
         format!("%{letter} in {key}= is not a specifier, so systemd would not load the unit"),
         format!("double each percent sign, as in %%{letter}"),

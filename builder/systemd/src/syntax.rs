@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 /// The content of a logical line, after joining continuation lines.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Meaning {
+pub(crate) enum LineContent {
     /// `[Section]`.
     Section(String),
     /// `Key=value`.
@@ -23,12 +23,12 @@ pub(crate) enum Meaning {
 pub(crate) struct UnitLine {
     /// One-based number of its first line.
     pub(crate) number: usize,
-    pub(crate) meaning: Meaning,
+    pub(crate) meaning: LineContent,
 }
 
 /// Splits text into logical lines. A trailing backslash is replaced by a space and joins the line
 /// to the next, skipping any comments in between.
-pub(crate) fn lines(text: &str) -> Vec<UnitLine> {
+pub(crate) fn split_logical_lines(text: &str) -> Vec<UnitLine> {
     let mut found = Vec::new();
     let mut pending: Option<(usize, String)> = None;
     for (line, number) in text.lines().zip(1..) {
@@ -40,27 +40,27 @@ pub(crate) fn lines(text: &str) -> Vec<UnitLine> {
             Some((first, start)) => (first, start + line),
             None => (number, line.to_owned()),
         };
-        if continues(&whole) {
+        if has_continuation(&whole) {
             whole.pop();
             whole.push(' ');
             pending = Some((number, whole));
         } else {
-            found.extend(meaning(&whole).map(|meaning| UnitLine { number, meaning }));
+            found.extend(parse_line(&whole).map(|meaning| UnitLine { number, meaning }));
         }
     }
     if let Some((number, whole)) = pending {
-        found.extend(meaning(&whole).map(|meaning| UnitLine { number, meaning }));
+        found.extend(parse_line(&whole).map(|meaning| UnitLine { number, meaning }));
     }
     found
 }
 
 /// Whether the text ends with an unescaped backslash.
-fn continues(text: &str) -> bool {
+fn has_continuation(text: &str) -> bool {
     let backslashes = text.bytes().rev().take_while(|byte| *byte == b'\\').count();
     backslashes % 2 == 1
 }
 
-fn meaning(line: &str) -> Option<Meaning> {
+fn parse_line(line: &str) -> Option<LineContent> {
     let line = line.trim();
     if line.is_empty() {
         return None;
@@ -69,14 +69,14 @@ fn meaning(line: &str) -> Option<Meaning> {
         .strip_prefix('[')
         .and_then(|rest| rest.strip_suffix(']'));
     if let Some(section) = section {
-        return Some(Meaning::Section(section.to_owned()));
+        return Some(LineContent::Section(section.to_owned()));
     }
     Some(match line.split_once('=') {
-        Some((key, value)) if !key.trim().is_empty() => Meaning::Setting {
+        Some((key, value)) if !key.trim().is_empty() => LineContent::Setting {
             key: key.trim().to_owned(),
             value: value.trim().to_owned(),
         },
-        _ => Meaning::Neither(line.to_owned()),
+        _ => LineContent::Neither(line.to_owned()),
     })
 }
 
@@ -104,17 +104,17 @@ impl UnitFile {
     /// Applies a drop-in.
     pub fn add(&mut self, text: &str) {
         let mut inside: Option<String> = None;
-        for line in lines(text) {
+        for line in split_logical_lines(text) {
             match (line.meaning, &inside) {
-                (Meaning::Section(name), _) => inside = Some(name),
-                (Meaning::Setting { key, value }, Some(section)) => {
+                (LineContent::Section(name), _) => inside = Some(name),
+                (LineContent::Setting { key, value }, Some(section)) => {
                     self.settings.push(UnitSetting {
                         section: section.clone(),
                         key,
                         value,
                     })
                 }
-                (Meaning::Setting { .. }, None) | (Meaning::Neither(_), _) => {}
+                (LineContent::Setting { .. }, None) | (LineContent::Neither(_), _) => {}
             }
         }
     }
@@ -138,7 +138,7 @@ impl UnitFile {
 
     /// Returns the values of a list setting. An empty assignment resets the list.
     pub fn values(&self, section: &str, key: &str) -> Vec<&str> {
-        let all: Vec<&str> = self.assigned(section, key).collect();
+        let all: Vec<&str> = self.all_assignments(section, key).collect();
         let reset = all.iter().rposition(|value| value.is_empty());
         let from = reset.map_or(0, |at| at + 1);
         all.into_iter().skip(from).collect()
@@ -153,7 +153,7 @@ impl UnitFile {
     }
 
     /// Iterates over every value assigned to a key, without applying resets.
-    pub(crate) fn assigned(&self, section: &str, key: &str) -> impl Iterator<Item = &str> {
+    pub(crate) fn all_assignments(&self, section: &str, key: &str) -> impl Iterator<Item = &str> {
         self.settings
             .iter()
             .filter(move |one| one.section == section && one.key == key)
@@ -162,7 +162,7 @@ impl UnitFile {
 
     /// Returns the last value of a single-valued setting, or `None` if it is unset or empty.
     pub fn value(&self, section: &str, key: &str) -> Option<&str> {
-        let last = self.assigned(section, key).last();
+        let last = self.all_assignments(section, key).last();
         last.filter(|value| !value.is_empty())
     }
 

@@ -12,7 +12,7 @@ pub(crate) const FLAGS: [&str; 12] = [
 ];
 
 /// Returns the allowed values of an enumerated format, or an empty list for any other format.
-fn words(form: &str) -> &'static [&'static str] {
+fn allowed_words(form: &str) -> &'static [&'static str] {
     match form {
         "restart" => &[
             "no",
@@ -65,7 +65,7 @@ fn words(form: &str) -> &'static [&'static str] {
 }
 
 /// Validates a value and returns any problem with a suggested fix.
-pub(crate) fn problem(name: &str, form: &str, value: &str) -> Option<(String, String)> {
+pub(crate) fn find_problem(name: &str, form: &str, value: &str) -> Option<(String, String)> {
     // An empty value resets the setting, and specifiers can only be resolved on the node.
     if value.is_empty() || (value.contains('%') && form != "percent" && form != "command") {
         return None;
@@ -81,7 +81,7 @@ pub(crate) fn problem(name: &str, form: &str, value: &str) -> Option<(String, St
             instead,
         ));
     }
-    let known = words(form);
+    let known = allowed_words(form);
     if !known.is_empty() {
         let lower = value.to_ascii_lowercase();
         let is_flag = known.contains(&"yes") && FLAGS.contains(&lower.as_str());
@@ -99,11 +99,11 @@ pub(crate) fn problem(name: &str, form: &str, value: &str) -> Option<(String, St
     }
     let path = value.strip_prefix('-').unwrap_or(value);
     let is_good = match form {
-        "command" => return command::problem(value),
+        "command" => return command::find_problem(value),
         "calendar" => {
             return match CalendarSpec::parse(value) {
                 None => wrong("a time such as daily, Mon 03:00 or *-*-01 04:30"),
-                Some(calendar) if !calendar.comes() => Some((
+                Some(calendar) if !calendar.matches_future_day() => Some((
                     format!("{name}={value}: that date does not exist"),
                     "use a valid date, such as *-*-~1 for the last day of each month".to_owned(),
                 )),
@@ -279,12 +279,12 @@ mod tests {
             ("calendar", "*-02-29", "*-02-30"),
             ("number", "5", "five"),
         ] {
-            assert_eq!(problem("K", form, good), None, "{form}");
-            assert!(problem("K", form, bad).is_some(), "{form} {bad}");
+            assert_eq!(find_problem("K", form, good), None, "{form}");
+            assert!(find_problem("K", form, bad).is_some(), "{form} {bad}");
         }
-        let (_, instead) = problem("Restart", "restart", "allways").unwrap();
+        let (_, instead) = find_problem("Restart", "restart", "allways").unwrap();
         assert_eq!(instead, "did you mean Restart=always?");
-        let (_, instead) = problem("Restart", "restart", "always # for ever").unwrap();
+        let (_, instead) = find_problem("Restart", "restart", "always # for ever").unwrap();
         assert_eq!(
             instead,
             "move the comment to its own line, leaving Restart=always"
@@ -299,7 +299,7 @@ mod tests {
             .filter(|line| !line.starts_with(['#', '[']))
             .flat_map(str::split_whitespace);
         for (_, form) in forms.filter_map(|word| word.split_once(':')) {
-            assert!(problem("K", form, "\u{1}?'").is_some(), "{form}");
+            assert!(find_problem("K", form, "\u{1}?'").is_some(), "{form}");
         }
     }
 }

@@ -350,7 +350,7 @@ fn calendar_parsing_matches_systemd() {
         } else {
             None
         };
-        let found = CalendarSpec::parse(text).map(|calendar| calendar.comes());
+        let found = CalendarSpec::parse(text).map(|calendar| calendar.matches_future_day());
         assert_eq!(found, expected, "{text:?}");
     }
 }

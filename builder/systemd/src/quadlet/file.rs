@@ -104,7 +104,7 @@ impl QuadletFile {
         next_to_it
             .chain(self.value("Yaml"))
             .chain(absolute.filter(|path| path.starts_with('/')))
-            .map(|path| self.absolute(path))
+            .map(|path| self.absolute_path(path))
             .collect()
     }
 
@@ -126,13 +126,13 @@ impl QuadletFile {
             .chain(binds)
             .filter(|(source, _)| source.starts_with(['/', '.', '%']))
             .map(|(source, options)| BindMount {
-                source: self.absolute(source),
+                source: self.absolute_path(source),
                 is_writable: !options.split([':', ',']).any(|it| READ_ONLY.contains(&it)),
             })
             .collect()
     }
 
-    fn absolute(&self, path: &str) -> String {
+    fn absolute_path(&self, path: &str) -> String {
         if path.starts_with(['/', '%']) {
             return path.to_owned();
         }

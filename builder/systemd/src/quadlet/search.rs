@@ -2,7 +2,7 @@
 
 use super::file::QuadletFile;
 use super::kind::Quadlet;
-use crate::root::{UnitFiles, drop_in_dirs, drop_ins, follow, read};
+use crate::root::{UnitFiles, drop_in_dirs, drop_ins, follow_links, read_text};
 use crate::syntax::UnitFile;
 
 const SYSTEM_DIRS: [&str; 2] = ["etc/containers/systemd", "usr/share/containers/systemd"];
@@ -31,7 +31,7 @@ impl Quadlets {
     fn search(files: &impl UnitFiles, roots: &[&str], skip: &dyn Fn(&str) -> bool) -> Self {
         let mut dirs = Vec::new();
         for root in roots {
-            walk(files, root, skip, &mut dirs);
+            collect_directories(files, root, skip, &mut dirs);
         }
         let mut found = Self::default();
         for dir in &dirs {
@@ -39,7 +39,7 @@ impl Quadlets {
                 let path = format!("{dir}/{name}");
                 if let Some(kind) = Quadlet::from_file_name(&name)
                     && found.get(&name).is_none()
-                    && let Some(text) = read(files, &path)
+                    && let Some(text) = read_text(files, &path)
                 {
                     let mut settings = UnitFile::parse(&text);
                     let names = drop_in_dirs(&name);
@@ -83,8 +83,13 @@ impl Quadlets {
 }
 
 /// Adds `dir` and the directories below it to `dirs`, depth first.
-fn walk(files: &impl UnitFiles, dir: &str, skip: &dyn Fn(&str) -> bool, dirs: &mut Vec<String>) {
-    let dir = follow(files, dir);
+fn collect_directories(
+    files: &impl UnitFiles,
+    dir: &str,
+    skip: &dyn Fn(&str) -> bool,
+    dirs: &mut Vec<String>,
+) {
+    let dir = follow_links(files, dir);
     let mut names = files.names(&dir);
     if names.is_empty() || dir.ends_with(".d") || dirs.contains(&dir) {
         return;
@@ -93,7 +98,7 @@ fn walk(files: &impl UnitFiles, dir: &str, skip: &dyn Fn(&str) -> bool, dirs: &m
     dirs.push(dir.clone());
     for inner in names.iter().map(|name| format!("{dir}/{name}")) {
         if !skip(&inner) {
-            walk(files, &inner, skip, dirs);
+            collect_directories(files, &inner, skip, dirs);
         }
     }
 }
