@@ -127,7 +127,7 @@ struct Stanzas<'a> {
 }
 
 impl<'a> Stanzas<'a> {
-    fn read(&mut self) -> Result<Option<StanzaRef<'a>>, ControlError> {
+    fn read_stanza(&mut self) -> Result<Option<StanzaRef<'a>>, ControlError> {
         let mut begin: Option<usize> = None;
         let mut first_line = self.line;
         let mut error = None;
@@ -197,7 +197,7 @@ impl<'a> Iterator for Stanzas<'a> {
     type Item = Result<StanzaRef<'a>, ControlError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        self.read().transpose()
+        self.read_stanza().transpose()
     }
 }
 

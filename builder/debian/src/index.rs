@@ -120,7 +120,7 @@ pub enum Priority {
 }
 
 impl Priority {
-    fn read(text: &str) -> Self {
+    fn parse(text: &str) -> Self {
         match text {
             "required" => Self::Required,
             "important" => Self::Important,
@@ -215,7 +215,7 @@ impl<'a> IndexRecord<'a> {
                 .find(|field| field.eq_ignore_ascii_case(name))?;
             Some((name, value))
         });
-        let record = Self::read(stanza, fields, path)?;
+        let record = Self::parse(stanza, fields, path)?;
         match record.version.parse::<Version>() {
             Ok(_) => Ok(record),
             Err(_) => Err(bad_field(stanza, path, "Version", record.version)),
@@ -223,7 +223,7 @@ impl<'a> IndexRecord<'a> {
     }
 
     /// Parses a stanza in a single pass over its fields.
-    fn read(
+    fn parse(
         stanza: StanzaRef<'a>,
         fields: impl Iterator<Item = (&'a str, &'a str)>,
         path: &str,
@@ -260,7 +260,7 @@ impl<'a> IndexRecord<'a> {
                 "Conflicts" => record.conflicts = value,
                 "Breaks" => record.breaks = value,
                 "Essential" => record.essential = value == "yes",
-                "Priority" => record.priority = Priority::read(value),
+                "Priority" => record.priority = Priority::parse(value),
                 "Multi-Arch" => record.multi_arch = value,
                 "Source" => record.source = value.split(' ').next().unwrap_or(value),
                 // Flat repositories prefix the path with `./`.
@@ -316,7 +316,7 @@ impl VerifiedIndex {
             .stanzas()
             .map(|stanza| {
                 let stanza = stanza?;
-                IndexRecord::read(stanza, stanza.fields(), &self.source.path)
+                IndexRecord::parse(stanza, stanza.fields(), &self.source.path)
             })
             .collect::<Result<_, _>>()?;
         Ok(self.index_of(records))

@@ -160,7 +160,7 @@ impl FromStr for Relation {
             let (inner, after) = after
                 .split_once(')')
                 .ok_or_else(|| bad("the parenthesis is not closed"))?;
-            version = Some(constraint(inner.trim(), text)?);
+            version = Some(parse_constraint(inner.trim(), text)?);
             rest = after.trim_start();
         }
         let mut architectures = Vec::new();
@@ -188,7 +188,10 @@ impl FromStr for Relation {
 }
 
 /// Parses the version constraint inside the parentheses.
-fn constraint(inner: &str, relation: &str) -> Result<(VersionOperator, Version), RelationError> {
+fn parse_constraint(
+    inner: &str,
+    relation: &str,
+) -> Result<(VersionOperator, Version), RelationError> {
     let symbols = [
         ("<<", VersionOperator::Earlier),
         ("<=", VersionOperator::AtMost),

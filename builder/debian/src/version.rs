@@ -97,7 +97,7 @@ impl FromStr for Version {
 }
 
 /// Compares one part of a version like dpkg, alternating between runs of non-digits and digits.
-fn compare(left: &str, right: &str) -> Ordering {
+fn compare_parts(left: &str, right: &str) -> Ordering {
     let (mut left, mut right) = (left.as_bytes(), right.as_bytes());
     while !left.is_empty() || !right.is_empty() {
         // Compare non-digits byte by byte. The end of a run sorts after '~' and before everything
@@ -108,7 +108,7 @@ fn compare(left: &str, right: &str) -> Ordering {
             if a.is_none() && b.is_none() {
                 break;
             }
-            match weight(a).cmp(&weight(b)) {
+            match sort_weight(a).cmp(&sort_weight(b)) {
                 Ordering::Equal => (left, right) = (&left[1..], &right[1..]),
                 other => return other,
             }
@@ -129,7 +129,7 @@ fn compare(left: &str, right: &str) -> Ordering {
     Ordering::Equal
 }
 
-fn weight(byte: Option<u8>) -> u16 {
+fn sort_weight(byte: Option<u8>) -> u16 {
     match byte {
         Some(b'~') => 0,
         None => 1,
@@ -142,8 +142,8 @@ impl Ord for Version {
     fn cmp(&self, other: &Self) -> Ordering {
         self.epoch
             .cmp(&other.epoch)
-            .then_with(|| compare(self.upstream(), other.upstream()))
-            .then_with(|| compare(self.revision(), other.revision()))
+            .then_with(|| compare_parts(self.upstream(), other.upstream()))
+            .then_with(|| compare_parts(self.revision(), other.revision()))
     }
 }
 

@@ -75,10 +75,10 @@ impl UnpackedDeb {
         put_len(&mut to, self.rows.len());
         for PackEntry { path, meta, kind } in &self.rows {
             put_text(&mut to, path.as_str());
-            put(&mut to, meta.mode.into());
-            put(&mut to, meta.uid.into());
-            put(&mut to, meta.gid.into());
-            put(&mut to, meta.mtime.seconds());
+            put_varint(&mut to, meta.mode.into());
+            put_varint(&mut to, meta.uid.into());
+            put_varint(&mut to, meta.gid.into());
+            put_varint(&mut to, meta.mtime.seconds());
             match kind {
                 RowKind::Directory => to.push(b'd'),
                 RowKind::File(window) => {
@@ -93,8 +93,8 @@ impl UnpackedDeb {
                 }
                 RowKind::CharDevice { major, minor } => {
                     to.push(b'c');
-                    put(&mut to, u64::from(*major));
-                    put(&mut to, u64::from(*minor));
+                    put_varint(&mut to, u64::from(*major));
+                    put_varint(&mut to, u64::from(*minor));
                 }
             }
         }
@@ -116,25 +116,25 @@ impl UnpackedDeb {
         if from.take(MAGIC.len()).ok() != Some(MAGIC.as_slice()) {
             return Err(PackManifestError::Magic);
         }
-        let text = from.text()?;
+        let text = from.read_text()?;
         let control = Stanza::parse(text.as_bytes())?;
         if control.as_str() != text {
-            return Err(from.bad("a control stanza with blank lines around it"));
+            return Err(from.value_error("a control stanza with blank lines around it"));
         }
         let mut conffiles = Vec::new();
-        for _ in 0..from.number()? {
-            conffiles.push(from.path()?);
+        for _ in 0..from.read_varint()? {
+            conffiles.push(from.read_path()?);
         }
-        let control_files = from.control_files()?;
-        let expected = from.number()?;
+        let control_files = from.read_control_files()?;
+        let expected = from.read_varint()?;
         let mut rows: Vec<PackEntry> = Vec::new();
-        for _ in 0..from.number()? {
-            let path = from.path()?;
+        for _ in 0..from.read_varint()? {
+            let path = from.read_path()?;
             if rows.last().is_some_and(|last| last.path >= path) {
-                return Err(from.bad("a path out of order"));
+                return Err(from.value_error("a path out of order"));
             }
-            let meta = from.meta()?;
-            let kind = from.kind(expected)?;
+            let meta = from.read_meta()?;
+            let kind = from.read_kind(expected)?;
             rows.push(PackEntry { path, meta, kind });
         }
         let pack = package.slice(from.at..);
@@ -156,7 +156,7 @@ impl UnpackedDeb {
     }
 }
 
-fn put(to: &mut Vec<u8>, mut number: u64) {
+fn put_varint(to: &mut Vec<u8>, mut number: u64) {
     loop {
         let low = (number & 0x7f).to_le_bytes()[0];
         number >>= 7;
@@ -169,7 +169,7 @@ fn put(to: &mut Vec<u8>, mut number: u64) {
 }
 
 fn put_len(to: &mut Vec<u8>, len: usize) {
-    put(to, len as u64);
+    put_varint(to, len as u64);
 }
 
 fn put_text(to: &mut Vec<u8>, text: &str) {
@@ -183,7 +183,7 @@ struct ManifestReader<'a> {
 }
 
 impl<'a> ManifestReader<'a> {
-    const fn bad(&self, what: &'static str) -> PackManifestError {
+    const fn value_error(&self, what: &'static str) -> PackManifestError {
         PackManifestError::Value {
             what,
             offset: self.at,
@@ -199,14 +199,14 @@ impl<'a> ManifestReader<'a> {
         Ok(taken)
     }
 
-    fn byte(&mut self) -> Result<u8, PackManifestError> {
+    fn read_byte(&mut self) -> Result<u8, PackManifestError> {
         Ok(self.take(1)?[0])
     }
 
-    fn number(&mut self) -> Result<u64, PackManifestError> {
+    fn read_varint(&mut self) -> Result<u64, PackManifestError> {
         let mut number = 0_u64;
         for place in 0..10_u32 {
-            let byte = self.byte()?;
+            let byte = self.read_byte()?;
             let bits = u64::from(byte & 0x7f);
             if place == 9 && bits > 1 {
                 break;
@@ -214,89 +214,89 @@ impl<'a> ManifestReader<'a> {
             number |= bits << (7 * place);
             if byte & 0x80 == 0 {
                 if byte == 0 && place > 0 {
-                    return Err(self.bad("a number that is not in its shortest form"));
+                    return Err(self.value_error("a number that is not in its shortest form"));
                 }
                 return Ok(number);
             }
         }
-        Err(self.bad("a number of more than 64 bits"))
+        Err(self.value_error("a number of more than 64 bits"))
     }
 
-    fn narrow<T: TryFrom<u64>>(&mut self, what: &'static str) -> Result<T, PackManifestError> {
-        let number = self.number()?;
-        T::try_from(number).map_err(|_| self.bad(what))
+    fn read_narrow<T: TryFrom<u64>>(&mut self, what: &'static str) -> Result<T, PackManifestError> {
+        let number = self.read_varint()?;
+        T::try_from(number).map_err(|_| self.value_error(what))
     }
 
-    fn text(&mut self) -> Result<&'a str, PackManifestError> {
-        let len = self.narrow("a length out of range")?;
+    fn read_text(&mut self) -> Result<&'a str, PackManifestError> {
+        let len = self.read_narrow("a length out of range")?;
         let bytes = self.take(len)?;
-        std::str::from_utf8(bytes).map_err(|_| self.bad("a string that is not UTF-8"))
+        std::str::from_utf8(bytes).map_err(|_| self.value_error("a string that is not UTF-8"))
     }
 
-    fn path(&mut self) -> Result<TreePath, PackManifestError> {
-        let text = self.text()?;
+    fn read_path(&mut self) -> Result<TreePath, PackManifestError> {
+        let text = self.read_text()?;
         TreePath::new(text)
             .ok()
             .filter(|path| path.as_str() == text)
-            .ok_or_else(|| self.bad("a path that is not normalised"))
+            .ok_or_else(|| self.value_error("a path that is not normalised"))
     }
 
-    fn control_files(&mut self) -> Result<BTreeMap<ControlFile, Bytes>, PackManifestError> {
+    fn read_control_files(&mut self) -> Result<BTreeMap<ControlFile, Bytes>, PackManifestError> {
         let mut files = BTreeMap::new();
-        for _ in 0..self.number()? {
-            let name = self.text()?;
+        for _ in 0..self.read_varint()? {
+            let name = self.read_text()?;
             let file = ControlFile::named(name)
                 .filter(|file| files.last_key_value().is_none_or(|(last, _)| last < file))
-                .ok_or_else(|| self.bad("an unknown or out-of-order control file"))?;
-            let len = self.narrow("a length out of range")?;
+                .ok_or_else(|| self.value_error("an unknown or out-of-order control file"))?;
+            let len = self.read_narrow("a length out of range")?;
             files.insert(file, Bytes::copy_from_slice(self.take(len)?));
         }
         Ok(files)
     }
 
-    fn meta(&mut self) -> Result<Meta, PackManifestError> {
-        let mode: u16 = self.narrow("a mode out of range")?;
+    fn read_meta(&mut self) -> Result<Meta, PackManifestError> {
+        let mode: u16 = self.read_narrow("a mode out of range")?;
         if mode > 0o7777 {
-            return Err(self.bad("a mode out of range"));
+            return Err(self.value_error("a mode out of range"));
         }
         Ok(Meta {
             mode,
-            uid: self.narrow("an owner out of range")?,
-            gid: self.narrow("a group out of range")?,
-            mtime: Epoch::from_u32(self.narrow("a time out of range")?),
+            uid: self.read_narrow("an owner out of range")?,
+            gid: self.read_narrow("a group out of range")?,
+            mtime: Epoch::from_u32(self.read_narrow("a time out of range")?),
             capabilities: None,
         })
     }
 
-    fn kind(&mut self, pack: u64) -> Result<RowKind, PackManifestError> {
-        Ok(match self.byte()? {
+    fn read_kind(&mut self, pack: u64) -> Result<RowKind, PackManifestError> {
+        Ok(match self.read_byte()? {
             b'd' => RowKind::Directory,
             b'f' => {
-                let offset: usize = self.narrow("an offset out of range")?;
-                let len: usize = self.narrow("a length out of range")?;
+                let offset: usize = self.read_narrow("an offset out of range")?;
+                let len: usize = self.read_narrow("a length out of range")?;
                 let end = offset.checked_add(len).map(|end| end as u64);
                 if end.is_none_or(|end| end > pack) {
-                    return Err(self.bad("a body that lies outside the pack"));
+                    return Err(self.value_error("a body that lies outside the pack"));
                 }
                 let digest: [u8; 32] = self
                     .take(32)?
                     .try_into()
-                    .map_err(|_| self.bad("a truncated digest"))?;
+                    .map_err(|_| self.value_error("a truncated digest"))?;
                 RowKind::File(PackRange {
                     offset,
                     len,
                     digest: Digest::from_bytes(digest),
                 })
             }
-            b'l' => match self.text()? {
-                "" => return Err(self.bad("a symbolic link without a target")),
+            b'l' => match self.read_text()? {
+                "" => return Err(self.value_error("a symbolic link without a target")),
                 target => RowKind::Symlink(target.to_owned()),
             },
             b'c' => RowKind::CharDevice {
-                major: self.narrow("a device number out of range")?,
-                minor: self.narrow("a device number out of range")?,
+                major: self.read_narrow("a device number out of range")?,
+                minor: self.read_narrow("a device number out of range")?,
             },
-            _ => return Err(self.bad("an unknown kind of entry")),
+            _ => return Err(self.value_error("an unknown kind of entry")),
         })
     }
 }

@@ -213,7 +213,7 @@ const MERGED: [&str; 7] = ["bin", "sbin", "lib", "lib32", "lib64", "libo32", "li
 
 /// Maps a path to its merged-`/usr` location. `link` is set for symlinks: a top-level one belongs
 /// to base-files and is not moved.
-fn merged(path: TreePath, link: bool) -> Result<TreePath, PathError> {
+fn to_merged_usr(path: TreePath, link: bool) -> Result<TreePath, PathError> {
     let text = path.as_str();
     let (first, rest) = text.split_once('/').unwrap_or((text, ""));
     if MERGED.contains(&first) && !(link && rest.is_empty()) {

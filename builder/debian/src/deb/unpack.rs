@@ -2,7 +2,7 @@
 
 use super::container::{DebArchive, DebMember};
 use super::control_file::ControlFile;
-use super::{DebError, PackEntry, PackRange, RowKind, UnpackedDeb, merged};
+use super::{DebError, PackEntry, PackRange, RowKind, UnpackedDeb, to_merged_usr};
 use crate::control::Stanza;
 use bytes::Bytes;
 use imgbuild_base::{Digest, Epoch, Meta, TreePath};
@@ -24,7 +24,7 @@ use tar::{Archive, EntryType};
 /// packages do not ship.
 pub fn unpack(deb: &[u8], keep: &dyn Fn(&TreePath) -> bool) -> Result<UnpackedDeb, DebError> {
     let container = DebArchive::split(deb)?;
-    let Control {
+    let ControlMember {
         control,
         conffiles,
         files,
@@ -37,7 +37,7 @@ pub fn unpack(deb: &[u8], keep: &dyn Fn(&TreePath) -> bool) -> Result<UnpackedDe
         data = UnpackedData::read(&container.data, keep, &wanted)?;
     }
     check_parents(data.seen.iter().map(|(path, seen)| (path, seen.describe())))?;
-    let rows = data.rows();
+    let rows = data.take_entries();
     Ok(UnpackedDeb {
         control,
         conffiles,
@@ -51,19 +51,19 @@ pub fn unpack(deb: &[u8], keep: &dyn Fn(&TreePath) -> bool) -> Result<UnpackedDe
 const CONTROL_LIMIT: u64 = 16 << 20;
 
 /// Contents of the control member.
-struct Control {
+struct ControlMember {
     control: Stanza,
     conffiles: Vec<TreePath>,
     files: BTreeMap<ControlFile, Bytes>,
 }
 
-fn read_control(member: &DebMember<'_>) -> Result<Control, DebError> {
+fn read_control(member: &DebMember<'_>) -> Result<ControlMember, DebError> {
     let failed = |source| read_error(member, source);
     let mut archive = Archive::new(member.reader().map_err(failed)?);
     let (mut control, mut conffiles, mut files) = (None, Vec::new(), BTreeMap::new());
     for entry in archive.entries().map_err(failed)? {
         let mut entry = entry.map_err(failed)?;
-        let name = utf8(&entry.path_bytes())?;
+        let name = decode_utf8(&entry.path_bytes())?;
         let name = name.strip_prefix("./").unwrap_or(&name).to_owned();
         let file = ControlFile::named(&name);
         if file.is_none() && !matches!(name.as_str(), "control" | "conffiles") {
@@ -80,7 +80,7 @@ fn read_control(member: &DebMember<'_>) -> Result<Control, DebError> {
             (None, _) => conffiles = parse_conffiles(crate::control::text(&bytes)?)?,
         }
     }
-    Ok(Control {
+    Ok(ControlMember {
         control: control.ok_or_else(|| DebError::NoControl(member.name.to_owned()))?,
         conffiles,
         files,
@@ -93,7 +93,7 @@ fn parse_conffiles(text: &str) -> Result<Vec<TreePath>, DebError> {
     text.lines()
         .map(str::trim)
         .filter(|line| line.starts_with('/'))
-        .map(|line| Ok(merged(TreePath::new(line)?, false)?))
+        .map(|line| Ok(to_merged_usr(TreePath::new(line)?, false)?))
         .collect()
 }
 
@@ -138,7 +138,7 @@ impl UnpackedData {
         };
         let mut archive = Archive::new(member.reader().map_err(failed)?);
         for entry in archive.entries().map_err(failed)? {
-            data.add(entry.map_err(failed)?, member, keep, wanted)?;
+            data.add_entry(entry.map_err(failed)?, member, keep, wanted)?;
         }
         // Read to the end, where the compression format stores its checksum.
         io::copy(&mut archive.into_inner(), &mut io::sink()).map_err(failed)?;
@@ -146,7 +146,7 @@ impl UnpackedData {
         Ok(data)
     }
 
-    fn add<R: Read>(
+    fn add_entry<R: Read>(
         &mut self,
         mut entry: tar::Entry<'_, R>,
         member: &DebMember<'_>,
@@ -157,15 +157,15 @@ impl UnpackedData {
         if kind == EntryType::XGlobalHeader {
             return Ok(());
         }
-        let name = utf8(&entry.path_bytes())?;
+        let name = decode_utf8(&entry.path_bytes())?;
         if name.starts_with('/') {
             return Err(DebError::Absolute(name));
         }
         if matches!(name.as_str(), "." | "./") {
             return Ok(());
         }
-        let path = merged(TreePath::new(&name)?, kind == EntryType::Symlink)?;
-        let mut meta = meta(&entry, &name)?;
+        let path = to_merged_usr(TreePath::new(&name)?, kind == EntryType::Symlink)?;
+        let mut meta = read_meta(&entry, &name)?;
         let kept = keep(&path);
         let kind = match kind {
             EntryType::Directory => SeenKind::Row(RowKind::Directory),
@@ -182,7 +182,7 @@ impl UnpackedData {
             }
             EntryType::Link => {
                 let target = link_target(&entry, &path)?;
-                let target = merged(TreePath::new(&target)?, false)?;
+                let target = to_merged_usr(TreePath::new(&target)?, false)?;
                 let no_file = || DebError::HardLink {
                     path: path.clone(),
                     target: target.clone(),
@@ -241,7 +241,7 @@ impl UnpackedData {
     }
 
     /// Takes the kept entries, in path order.
-    fn rows(&mut self) -> Vec<PackEntry> {
+    fn take_entries(&mut self) -> Vec<PackEntry> {
         let bodies: Vec<&[u8]> = self
             .bodies
             .iter()
@@ -330,7 +330,7 @@ fn read_body(
     })
 }
 
-fn utf8(bytes: &[u8]) -> Result<String, DebError> {
+fn decode_utf8(bytes: &[u8]) -> Result<String, DebError> {
     match std::str::from_utf8(bytes) {
         Ok(text) => Ok(text.to_owned()),
         Err(_) => Err(DebError::NotUtf8(
@@ -341,12 +341,12 @@ fn utf8(bytes: &[u8]) -> Result<String, DebError> {
 
 fn link_target<R: Read>(entry: &tar::Entry<'_, R>, path: &TreePath) -> Result<String, DebError> {
     match entry.link_name_bytes() {
-        Some(bytes) if !bytes.is_empty() => utf8(&bytes),
+        Some(bytes) if !bytes.is_empty() => decode_utf8(&bytes),
         _ => Err(DebError::EmptyLink(path.clone())),
     }
 }
 
-fn meta<R: Read>(entry: &tar::Entry<'_, R>, name: &str) -> Result<Meta, DebError> {
+fn read_meta<R: Read>(entry: &tar::Entry<'_, R>, name: &str) -> Result<Meta, DebError> {
     let header = entry.header();
     let number = |what, value: io::Result<u64>| {
         value.map_err(|error| DebError::Number {

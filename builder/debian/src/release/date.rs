@@ -6,7 +6,7 @@ use time::PrimitiveDateTime;
 use time::macros::format_description;
 
 /// Parses the three forms of RFC 9110, section 5.6.7. Only UTC is allowed, in any spelling.
-pub(super) fn parse(text: &str) -> Option<Epoch> {
+pub(super) fn parse_http_date(text: &str) -> Option<Epoch> {
     let words: Vec<&str> = text.split_whitespace().collect();
     // The weekday is redundant, and some tools get it wrong.
     let date = match words[..] {
@@ -52,7 +52,11 @@ mod tests {
             "Sun Nov  6 08:49:37 1994",
             "Sunday, 06-Nov-94 08:49:37 GMT",
         ] {
-            assert_eq!(parse(text), Some(Epoch::from_u32(784_111_777)), "{text}");
+            assert_eq!(
+                parse_http_date(text),
+                Some(Epoch::from_u32(784_111_777)),
+                "{text}"
+            );
         }
     }
 
@@ -66,7 +70,7 @@ mod tests {
             "Sun, 31 Nov 1994 08:49:37 UTC",
             "1994-11-06T08:49:37Z",
         ] {
-            assert_eq!(parse(text), None, "{text}");
+            assert_eq!(parse_http_date(text), None, "{text}");
         }
     }
 }

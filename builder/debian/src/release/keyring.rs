@@ -105,7 +105,7 @@ pub(super) enum PgpSigner<'a> {
 
 impl PgpSigner<'_> {
     /// Whether this key made `signature` over `text`.
-    pub(super) fn made(&self, signature: &Signature, text: &[u8]) -> bool {
+    pub(super) fn has_signed(&self, signature: &Signature, text: &[u8]) -> bool {
         let checked = match self {
             Self::Primary(key) => signature.verify(*key, text),
             Self::Sub(sub) => signature.verify(&sub.key, text),
@@ -192,7 +192,7 @@ impl Keyring {
     }
 
     /// Finds the key that issued a signature, whether or not it may sign.
-    pub(super) fn issuer(
+    pub(super) fn find_issuer(
         &self,
         signature: &Signature,
     ) -> Option<(&SignedPublicKey, PgpSigner<'_>)> {
@@ -209,7 +209,7 @@ impl Keyring {
     }
 
     /// Returns every key that may sign at `now`, with the fingerprint of its primary key.
-    pub(super) fn signers(&self, now: Epoch) -> Vec<(PgpFingerprint, PgpSigner<'_>)> {
+    pub(super) fn valid_signers(&self, now: Epoch) -> Vec<(PgpFingerprint, PgpSigner<'_>)> {
         let mut signers = Vec::new();
         for key in &self.keys {
             let Some(own) = current_self_signature(key, now) else {
@@ -249,8 +249,8 @@ pub(super) fn key_fault(
         return Some(SignatureFault::KeyRevoked);
     }
     let ends = [
-        newest_self_signature(key, now).and_then(|statement| expiry(primary, statement)),
-        sub.and_then(|sub| expiry(&sub.key, newest_binding(primary, sub, now)?)),
+        newest_self_signature(key, now).and_then(|statement| expiry_time(primary, statement)),
+        sub.and_then(|sub| expiry_time(&sub.key, newest_binding(primary, sub, now)?)),
     ];
     let end = ends
         .into_iter()
@@ -264,7 +264,7 @@ pub(super) fn key_fault(
 /// none, or if the key is revoked, expired or not yet created.
 fn current_self_signature(key: &SignedPublicKey, now: Epoch) -> Option<&Signature> {
     newest_self_signature(key, now)
-        .filter(|newest| !is_revoked(key) && alive(&key.primary_key, newest, now))
+        .filter(|newest| !is_revoked(key) && is_unexpired(&key.primary_key, newest, now))
 }
 
 /// Whether the key is revoked. The revocation date is ignored, because the key may have leaked.
@@ -312,7 +312,7 @@ fn may_sign(primary: &PublicKey, sub: &SignedPublicSubKey, now: Epoch) -> bool {
         let agreed = binding
             .embedded_signature()
             .is_some_and(|back| back.verify_primary_key_binding(&sub.key, primary).is_ok());
-        binding.key_flags().sign() && agreed && alive(&sub.key, binding, now)
+        binding.key_flags().sign() && agreed && is_unexpired(&sub.key, binding, now)
     })
 }
 
@@ -336,13 +336,13 @@ fn newest_binding<'a>(
 }
 
 /// Whether a key was created before `now` and has not expired according to `statement`.
-fn alive(key: &impl KeyDetails, statement: &Signature, now: Epoch) -> bool {
+fn is_unexpired(key: &impl KeyDetails, statement: &Signature, now: Epoch) -> bool {
     let made = u64::from(key.created_at().as_secs());
-    made <= now.seconds() && expiry(key, statement).is_none_or(|end| now.seconds() < end)
+    made <= now.seconds() && expiry_time(key, statement).is_none_or(|end| now.seconds() < end)
 }
 
 /// Returns the key's expiry as a Unix timestamp.
-fn expiry(key: &impl KeyDetails, statement: &Signature) -> Option<u64> {
+fn expiry_time(key: &impl KeyDetails, statement: &Signature) -> Option<u64> {
     let lifetime = statement.key_expiration_time()?.as_secs();
     (lifetime != 0).then(|| u64::from(key.created_at().as_secs()) + u64::from(lifetime))
 }

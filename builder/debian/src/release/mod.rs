@@ -15,7 +15,7 @@ use crate::control::{ControlError, Stanza};
 use crate::lock::{Component, SuiteName};
 use imgbuild_base::{Arch, ByteSize, Digest, Epoch, counted};
 use pgp::composed::{CleartextSignedMessage, Deserializable as _, DetachedSignature};
-use signatures::{diagnose, issuers, valid_signatures};
+use signatures::{diagnose_signatures, format_issuers, valid_signatures};
 use std::collections::BTreeMap;
 
 /// Allowed clock skew for third-party repositories, in seconds, like apt's
@@ -140,7 +140,7 @@ impl Compression {
         Self::Plain,
     ];
 
-    const fn ending(self) -> &'static str {
+    const fn extension(self) -> &'static str {
         match self {
             Self::Xz => ".xz",
             Self::Gzip => ".gz",
@@ -170,12 +170,12 @@ pub fn verify_inrelease(
     now: Epoch,
     asked: &SuiteName,
 ) -> Result<DebianRelease, DebianReleaseError> {
-    let release = SignedRelease::Inline(bytes).read(keyring, now, asked)?;
+    let release = SignedRelease::Inline(bytes).verify_and_parse(keyring, now, asked)?;
     release.check_name(asked)?;
     if release.date.is_none() {
         return Err(DebianReleaseError::Date {
             field: "Date",
-            text: release.written("Date"),
+            text: release.field_or_empty("Date"),
         });
     }
     release.check_time(now)?;
@@ -204,13 +204,13 @@ pub fn verify_foreign(
     name: &SuiteName,
 ) -> Result<DebianRelease, DebianReleaseError> {
     let now = Epoch::from_u32(now.seconds_u32().saturating_add(CLOCK_TOLERANCE));
-    let release = signed.read(keyring, now, name)?;
+    let release = signed.verify_and_parse(keyring, now, name)?;
     release.check_time(now)?;
     Ok(release)
 }
 
 impl SignedRelease<'_> {
-    fn read(
+    fn verify_and_parse(
         self,
         keyring: &Keyring,
         now: Epoch,
@@ -243,29 +243,29 @@ impl SignedRelease<'_> {
         if signed_by.is_empty() {
             return Err(DebianReleaseError::Untrusted {
                 signatures: all.len(),
-                found: issuers(&all),
-                fault: diagnose(&all, &text, keyring, now),
+                found: format_issuers(&all),
+                fault: diagnose_signatures(&all, &text, keyring, now),
             });
         }
         let text = String::from_utf8_lossy(&text).replace("\r\n", "\n");
         let stanza = Stanza::parse(text.as_bytes())?;
-        DebianRelease::read(stanza, asked, signed_by)
+        DebianRelease::from_stanza(stanza, asked, signed_by)
     }
 }
 
 impl DebianRelease {
-    fn read(
+    fn from_stanza(
         stanza: Stanza,
         asked: &SuiteName,
         signed_by: Vec<PgpFingerprint>,
     ) -> Result<Self, DebianReleaseError> {
         let view = stanza.view();
-        let date = view.get("Date").and_then(date::parse);
+        let date = view.get("Date").and_then(date::parse_http_date);
         let valid_until = view
             .get("Valid-Until")
             .filter(|text| !text.is_empty())
             .map(|text| {
-                date::parse(text).ok_or_else(|| DebianReleaseError::Date {
+                date::parse_http_date(text).ok_or_else(|| DebianReleaseError::Date {
                     field: "Valid-Until",
                     text: text.to_owned(),
                 })
@@ -303,12 +303,15 @@ impl DebianRelease {
         })
     }
 
-    fn written(&self, field: &str) -> String {
+    fn field_or_empty(&self, field: &str) -> String {
         self.stanza.get(field).unwrap_or_default().to_owned()
     }
 
     fn check_name(&self, asked: &SuiteName) -> Result<(), DebianReleaseError> {
-        let (suite, codename) = (self.written("Suite"), self.written("Codename"));
+        let (suite, codename) = (
+            self.field_or_empty("Suite"),
+            self.field_or_empty("Codename"),
+        );
         if suite != asked.as_str() && codename != asked.as_str() {
             return Err(DebianReleaseError::Suite {
                 asked: asked.clone(),
@@ -323,14 +326,14 @@ impl DebianRelease {
         if self.date.is_some_and(|date| date > now) {
             return Err(DebianReleaseError::Future {
                 suite: self.suite.clone(),
-                date: self.written("Date"),
+                date: self.field_or_empty("Date"),
                 now,
             });
         }
         if self.valid_until.is_some_and(|until| until < now) {
             return Err(DebianReleaseError::Expired {
                 suite: self.suite.clone(),
-                until: self.written("Valid-Until"),
+                until: self.field_or_empty("Valid-Until"),
                 now,
             });
         }
@@ -407,7 +410,7 @@ impl DebianRelease {
     ) -> Result<(IndexRef, Vec<IndexRef>), DebianReleaseError> {
         let yes = |name: &str| self.stanza.get(name) == Some("yes");
         let form = |compression: Compression| {
-            let path = format!("{dir}Packages{}", compression.ending());
+            let path = format!("{dir}Packages{}", compression.extension());
             let &(sha256, size) = self.files.get(&path)?;
             let by_hash = yes("Acquire-By-Hash");
             Some(IndexRef {

@@ -12,7 +12,7 @@ pub(super) fn valid_signatures(
     keyring: &Keyring,
     now: Epoch,
 ) -> Vec<PgpFingerprint> {
-    let signers = keyring.signers(now);
+    let signers = keyring.valid_signers(now);
     let mut valid = Vec::new();
     for signature in all {
         let over_text = matches!(
@@ -22,7 +22,9 @@ pub(super) fn valid_signatures(
         if !has_strong_hash(signature) || !over_text || !keyring::in_force(signature, now) {
             continue;
         }
-        let by = signers.iter().find(|(_, key)| key.made(signature, text));
+        let by = signers
+            .iter()
+            .find(|(_, key)| key.has_signed(signature, text));
         if let Some((fingerprint, _)) = by
             && !valid.contains(fingerprint)
         {
@@ -33,7 +35,7 @@ pub(super) fn valid_signatures(
     valid
 }
 
-pub(super) fn issuers(signatures: &[Signature]) -> String {
+pub(super) fn format_issuers(signatures: &[Signature]) -> String {
     let mut names: Vec<String> = signatures
         .iter()
         .flat_map(|sig| {
@@ -58,18 +60,18 @@ fn has_strong_hash(signature: &Signature) -> bool {
 
 /// Explains why [`valid_signatures`] found none. Only used for error messages, never for trust
 /// decisions.
-pub(super) fn diagnose(
+pub(super) fn diagnose_signatures(
     all: &[Signature],
     text: &[u8],
     keyring: &Keyring,
     now: Epoch,
 ) -> SignatureFault {
     let diagnose = |signature: &Signature| {
-        let (key, signer) = keyring.issuer(signature)?;
+        let (key, signer) = keyring.find_issuer(signature)?;
         let created = Epoch::from_u32(signature.created().map_or(0, |time| time.as_secs()));
         Some(if !has_strong_hash(signature) {
             SignatureFault::WeakHash
-        } else if !signer.made(signature, text) {
+        } else if !signer.has_signed(signature, text) {
             SignatureFault::Changed
         } else if created > now {
             SignatureFault::Future(created)

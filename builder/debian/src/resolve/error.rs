@@ -9,7 +9,7 @@ use imgbuild_base::VersionPattern;
 pub enum ResolveError {
     #[error(
         "no package named {wanted:?}, or providing it, in {suites}: {}",
-        guess(similar)
+        suggest_names(similar)
     )]
     Unknown {
         wanted: String,
@@ -17,7 +17,10 @@ pub enum ResolveError {
         /// Similar package names to suggest.
         similar: Vec<String>,
     },
-    #[error("no version of {package} matches {wanted}: {}", list(available))]
+    #[error(
+        "no version of {package} matches {wanted}: {}",
+        describe_versions(available)
+    )]
     NoVersion {
         package: PackageName,
         wanted: VersionPattern,
@@ -43,7 +46,7 @@ pub enum ResolveError {
     },
 }
 
-fn list(versions: &[String]) -> String {
+fn describe_versions(versions: &[String]) -> String {
     match versions {
         [] => "it is a virtual package, or not in the chosen suite".to_owned(),
         [one] => format!("the only available version is {one}"),
@@ -51,7 +54,7 @@ fn list(versions: &[String]) -> String {
     }
 }
 
-fn guess(similar: &[String]) -> String {
+fn suggest_names(similar: &[String]) -> String {
     match similar {
         [] => "check the name and the architecture".to_owned(),
         [one] => format!("did you mean {one}?"),

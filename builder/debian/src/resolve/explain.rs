@@ -21,7 +21,7 @@ struct DependencyLink {
 
 /// Explains why `wishes`, a minimal unsatisfiable set, cannot be installed. Returns `None` if no
 /// single conflict is the cause.
-pub(super) fn explain(universe: &Universe<'_>, wishes: &[&Dependency]) -> Option<String> {
+pub(super) fn explain_conflict(universe: &Universe<'_>, wishes: &[&Dependency]) -> Option<String> {
     let mut steps: Vec<DependencyLink> = Vec::new();
     let mut seen: HashMap<usize, usize> = HashMap::new();
     let mut open: VecDeque<(usize, Dependency, Option<usize>)> = wishes
@@ -30,7 +30,7 @@ pub(super) fn explain(universe: &Universe<'_>, wishes: &[&Dependency]) -> Option
         .map(|(at, wish)| (at, (*wish).clone(), None))
         .collect();
     while let Some((wish, dependency, by)) = open.pop_front() {
-        match universe.best(&dependency) {
+        match universe.preferred_versions(&dependency) {
             PreferredVersions::Anything => {}
             PreferredVersions::Nothing => {
                 let there = describe_available(universe, &dependency);
@@ -39,7 +39,7 @@ pub(super) fn explain(universe: &Universe<'_>, wishes: &[&Dependency]) -> Option
                     Some(by) => format!(
                         "{} cannot be installed: {} needs {dependency}, but {there}",
                         wishes[wish],
-                        name(universe, wishes, &steps[by])
+                        describe_package(universe, wishes, &steps[by])
                     ),
                 });
             }
@@ -59,12 +59,12 @@ pub(super) fn explain(universe: &Universe<'_>, wishes: &[&Dependency]) -> Option
     }
     steps
         .iter()
-        .find_map(|step| conflict(universe, wishes, &steps, &seen, step))
+        .find_map(|step| describe_conflict(universe, wishes, &steps, &seen, step))
 }
 
 /// Describes the available alternatives to an unavailable package.
 fn describe_available(universe: &Universe<'_>, dependency: &Dependency) -> String {
-    let versions = universe.versions(dependency);
+    let versions = universe.available_versions(dependency);
     let only = format!("there is only {}", versions.join(", "));
     match (universe.ruled_out(dependency), versions.is_empty()) {
         (Some(reason), _) => format!("{reason}, and {only}"),
@@ -74,7 +74,7 @@ fn describe_available(universe: &Universe<'_>, dependency: &Dependency) -> Strin
 }
 
 /// Describes the first conflict between `step` and another visited package.
-fn conflict(
+fn describe_conflict(
     universe: &Universe<'_>,
     wishes: &[&Dependency],
     steps: &[DependencyLink],
@@ -89,13 +89,13 @@ fn conflict(
     for (field, verb) in fields {
         for dependency in parse_list(field).unwrap_or_default() {
             for relation in dependency.alternatives() {
-                let hit = universe.hit(step.package, relation);
+                let hit = universe.find_conflicting(step.package, relation);
                 let Some(other) = hit.iter().find_map(|hit| seen.get(hit)) else {
                     continue;
                 };
                 let other = &steps[*other];
-                let own = name(universe, wishes, step);
-                let others = name(universe, wishes, other);
+                let own = describe_package(universe, wishes, step);
+                let others = describe_package(universe, wishes, other);
                 let is_named =
                     universe.package(other.package).record.name == relation.name.as_str();
                 let what = if !is_named {
@@ -118,7 +118,11 @@ fn conflict(
 }
 
 /// Formats a package name, along with the request that pulled it in.
-fn name(universe: &Universe<'_>, wishes: &[&Dependency], step: &DependencyLink) -> String {
+fn describe_package(
+    universe: &Universe<'_>,
+    wishes: &[&Dependency],
+    step: &DependencyLink,
+) -> String {
     let name = universe.package(step.package).record.name;
     let wish = wishes[step.wish].to_string();
     if name == wish {

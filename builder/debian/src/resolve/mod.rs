@@ -46,15 +46,15 @@ pub fn resolve(
                 return Err(ResolveError::Excluded(relation.name.clone()));
             }
         }
-        if !universe.knows(wish) {
+        if !universe.has_any_alternative(wish) {
             let suites: BTreeSet<&str> = indexes.iter().map(|i| i.suite.as_str()).collect();
             return Err(ResolveError::Unknown {
                 wanted: wish.to_string(),
                 suites: suites.into_iter().collect::<Vec<_>>().join(", "),
-                similar: similar::similar(indexes, &wish.to_string()),
+                similar: similar::find_similar_names(indexes, &wish.to_string()),
             });
         }
-        requirements.push(universe.requirement(wish));
+        requirements.push(universe.to_requirement(wish));
     }
     let mut solver = Solver::new(universe);
     let all = requirements.iter().flatten().cloned().collect();
@@ -63,12 +63,13 @@ pub fn resolve(
         Ok(chosen) => chosen,
         Err(UnsolvableOrCancelled::Unsolvable(conflict)) => {
             let proof = conflict.display_user_friendly(&solver).to_string();
-            let needed = core(&mut solver, &requirements);
+            let needed = find_unsatisfiable_core(&mut solver, &requirements);
             let wishes: Vec<&Dependency> = needed.iter().map(|&at| &wanted[at]).collect();
-            let words = explain::explain(solver.provider(), &wishes).unwrap_or_else(|| {
-                let wishes: Vec<String> = wishes.iter().map(ToString::to_string).collect();
-                format!("{} cannot be installed:\n{proof}", wishes.join(" and "))
-            });
+            let words =
+                explain::explain_conflict(solver.provider(), &wishes).unwrap_or_else(|| {
+                    let wishes: Vec<String> = wishes.iter().map(ToString::to_string).collect();
+                    format!("{} cannot be installed:\n{proof}", wishes.join(" and "))
+                });
             return Err(ResolveError::Conflict(words));
         }
         Err(UnsolvableOrCancelled::Cancelled(_)) => {
@@ -81,9 +82,9 @@ pub fn resolve(
     let mut needs = BTreeMap::new();
     let name_of = |at: usize| universe.package(at).record.name.parse::<PackageName>().ok();
     for &at in &chosen {
-        let package = lock(universe.package(at), indexes)?;
+        let package = lock_package(universe.package(at), indexes)?;
         let needed = universe
-            .needs(at, &chosen)
+            .selected_dependencies(at, &chosen)
             .into_iter()
             .filter_map(name_of)
             .collect();
@@ -91,7 +92,9 @@ pub fn resolve(
         packages.push(package);
     }
     packages.sort_by(|a, b| a.name.cmp(&b.name));
-    let met = wanted.iter().map(|wish| universe.met(wish, &chosen));
+    let met = wanted
+        .iter()
+        .map(|wish| universe.find_satisfying(wish, &chosen));
     Ok(Resolution {
         packages,
         met: met
@@ -102,7 +105,7 @@ pub fn resolve(
 }
 
 /// Returns a minimal unsatisfiable subset of the requests, found by dropping each one in turn.
-fn core(
+fn find_unsatisfiable_core(
     solver: &mut Solver<Universe<'_>>,
     requirements: &[Option<ConditionalRequirement>],
 ) -> Vec<usize> {
@@ -123,7 +126,7 @@ fn core(
     core
 }
 
-fn lock(
+fn lock_package(
     package: &universe::PackageVersion<'_>,
     indexes: &[Index<'_>],
 ) -> Result<LockedPackage, ResolveError> {

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 const MAX_SUGGESTIONS: usize = 3;
 
 /// Returns package names similar to `wanted`, best match first.
-pub(super) fn similar(indexes: &[Index<'_>], wanted: &str) -> Vec<String> {
+pub(super) fn find_similar_names(indexes: &[Index<'_>], wanted: &str) -> Vec<String> {
     let names: BTreeSet<&str> = indexes
         .iter()
         .flat_map(|index| &index.records)
@@ -15,7 +15,7 @@ pub(super) fn similar(indexes: &[Index<'_>], wanted: &str) -> Vec<String> {
         .collect();
     let mut likely: Vec<(usize, usize, &str)> = names
         .into_iter()
-        .filter_map(|name| Some((distance(name, wanted)?, name.len(), name)))
+        .filter_map(|name| Some((name_distance(name, wanted)?, name.len(), name)))
         .collect();
     likely.sort_unstable();
     likely
@@ -26,7 +26,7 @@ pub(super) fn similar(indexes: &[Index<'_>], wanted: &str) -> Vec<String> {
 }
 
 /// Returns the distance between `name` and `wanted`, or `None` if they are too different.
-fn distance(name: &str, wanted: &str) -> Option<usize> {
+fn name_distance(name: &str, wanted: &str) -> Option<usize> {
     let typos = 1 + wanted.len() / 8;
     if name.len().abs_diff(wanted.len()) <= typos {
         let distance = strsim::osa_distance(name, wanted);

@@ -88,16 +88,16 @@ impl<'a> Universe<'a> {
         };
         for (at, index) in indexes.iter().enumerate() {
             for record in &index.records {
-                universe.add(record, at, index, options)?;
+                universe.add_record(record, at, index, options)?;
             }
         }
-        universe.order(indexes);
-        universe.pin(indexes, options);
+        universe.sort_versions(indexes);
+        universe.apply_pins(indexes, options);
         universe.choose_versions(options)?;
         Ok(universe)
     }
 
-    fn add(
+    fn add_record(
         &mut self,
         record: &'a IndexRecord<'a>,
         index: usize,
@@ -166,7 +166,7 @@ impl<'a> Universe<'a> {
     }
 
     /// Sorts the versions of each name by preference.
-    fn order(&mut self, indexes: &[Index<'_>]) {
+    fn sort_versions(&mut self, indexes: &[Index<'_>]) {
         let packages = &self.packages;
         self.rank = vec![0; packages.len()];
         for group in &mut self.of_name {
@@ -184,7 +184,7 @@ impl<'a> Universe<'a> {
         }
     }
 
-    fn pin(&mut self, indexes: &[Index<'_>], options: &ResolveOptions) {
+    fn apply_pins(&mut self, indexes: &[Index<'_>], options: &ResolveOptions) {
         for (name, pin) in &options.pins {
             let Some(&name) = self.by_name.get(name.as_str()) else {
                 continue;
@@ -193,7 +193,7 @@ impl<'a> Universe<'a> {
                 Pin::Version(version) => format!("it is pinned to version {version}"),
                 Pin::Suite(suite) => format!("it is pinned to suite {suite}"),
             };
-            let reason = self.string(reason);
+            let reason = self.add_string(reason);
             for &at in &self.of_name[name] {
                 let package = &self.packages[at];
                 let fits = match pin {
@@ -229,7 +229,7 @@ impl<'a> Universe<'a> {
                     available: versions.map(ToString::to_string).collect(),
                 });
             }
-            let reason = self.string(format!("the recipe asks for {package}={wanted}"));
+            let reason = self.add_string(format!("the recipe asks for {package}={wanted}"));
             self.ruled_out.extend(others.iter().map(|&at| (at, reason)));
         }
         Ok(())
@@ -240,7 +240,7 @@ impl<'a> Universe<'a> {
     }
 
     /// Whether any alternative of `wish` exists as a real or virtual package.
-    pub(super) fn knows(&self, wish: &Dependency) -> bool {
+    pub(super) fn has_any_alternative(&self, wish: &Dependency) -> bool {
         wish.alternatives().iter().any(|relation| {
             let name = relation.name.as_str();
             self.by_name.contains_key(name) || self.providers.contains_key(name)
@@ -249,7 +249,7 @@ impl<'a> Universe<'a> {
 
     /// Converts a dependency to a solver requirement. Returns `None` if it does not apply to this
     /// architecture or would be satisfied by an excluded package.
-    pub(super) fn requirement(&self, wish: &Dependency) -> Option<ConditionalRequirement> {
+    pub(super) fn to_requirement(&self, wish: &Dependency) -> Option<ConditionalRequirement> {
         let relations: Vec<&Relation> = wish
             .alternatives()
             .iter()
@@ -264,9 +264,9 @@ impl<'a> Universe<'a> {
         }
         let mut sets = Vec::new();
         for relation in &relations {
-            for (name, packages) in self.matching(relation) {
-                let shown = self.shown(name, relation);
-                sets.push(self.set(name, packages, shown));
+            for (name, packages) in self.find_matching(relation) {
+                let shown = self.describe_versions(name, relation);
+                sets.push(self.add_version_set(name, packages, shown));
             }
         }
         if sets.is_empty() {
@@ -275,9 +275,9 @@ impl<'a> Universe<'a> {
             if relations.iter().any(left_out) {
                 return None;
             }
-            let name = self.name(first.name.as_str());
-            let shown = self.shown(name, first);
-            sets.push(self.set(name, Vec::new(), shown));
+            let name = self.intern_name(first.name.as_str());
+            let shown = self.describe_versions(name, first);
+            sets.push(self.add_version_set(name, Vec::new(), shown));
         }
         let requirement = match sets.as_slice() {
             [one] => Requirement::Single(*one),
@@ -292,7 +292,7 @@ impl<'a> Universe<'a> {
 
     /// Returns the packages that satisfy a relation, grouped by name. The real package comes first,
     /// then its providers by priority, with ties going to Debian's default.
-    fn matching(&self, relation: &Relation) -> Vec<(usize, Vec<usize>)> {
+    fn find_matching(&self, relation: &Relation) -> Vec<(usize, Vec<usize>)> {
         let foreign = relation
             .qualifier
             .as_deref()
@@ -333,7 +333,7 @@ impl<'a> Universe<'a> {
     }
 
     /// Returns the display text for the versions of `name` that satisfy `relation`.
-    fn shown(&self, name: usize, relation: &Relation) -> String {
+    fn describe_versions(&self, name: usize, relation: &Relation) -> String {
         if self.names.borrow()[name] == relation.name.as_str() {
             return match &relation.version {
                 Some(_) => {
@@ -346,7 +346,7 @@ impl<'a> Universe<'a> {
         format!("(as {relation})")
     }
 
-    fn set(&self, name: usize, packages: Vec<usize>, shown: String) -> VersionSetId {
+    fn add_version_set(&self, name: usize, packages: Vec<usize>, shown: String) -> VersionSetId {
         let mut sets = self.sets.borrow_mut();
         sets.push(VersionSet {
             name,
@@ -357,7 +357,7 @@ impl<'a> Universe<'a> {
     }
 
     /// Returns the ID of a name, allocating one if there is no such package.
-    fn name(&self, name: &str) -> usize {
+    fn intern_name(&self, name: &str) -> usize {
         if let Some(&number) = self.by_name.get(name) {
             return number;
         }
@@ -366,7 +366,7 @@ impl<'a> Universe<'a> {
         names.len() - 1
     }
 
-    fn string(&self, text: String) -> StringId {
+    fn add_string(&self, text: String) -> StringId {
         let mut strings = self.strings.borrow_mut();
         strings.push(text);
         StringId::from_index(strings.len() - 1)
@@ -378,13 +378,13 @@ impl<'a> Universe<'a> {
         let mut known = KnownDependencies::default();
         for field in [record.pre_depends, record.depends] {
             for dependency in parse_list(field)? {
-                known.requirements.extend(self.requirement(&dependency));
+                known.requirements.extend(self.to_requirement(&dependency));
             }
         }
         for field in [record.conflicts, record.breaks] {
             for dependency in parse_list(field)? {
                 for relation in dependency.alternatives() {
-                    self.conflict(package, relation, &mut known);
+                    self.add_conflict(package, relation, &mut known);
                 }
             }
         }
@@ -394,7 +394,7 @@ impl<'a> Universe<'a> {
     /// Adds the constraints for a conflict. A package never conflicts with itself, even through a
     /// name it provides (Policy 7.4), and its other versions cannot be selected at the same time
     /// anyway.
-    fn conflict(
+    fn add_conflict(
         &self,
         package: &PackageVersion<'_>,
         relation: &Relation,
@@ -403,7 +403,7 @@ impl<'a> Universe<'a> {
         if !relation.applies_to(self.arch) {
             return;
         }
-        for (name, hit) in self.matching(relation) {
+        for (name, hit) in self.find_matching(relation) {
             if name == package.name {
                 continue;
             }
@@ -413,7 +413,9 @@ impl<'a> Universe<'a> {
                 .filter(|at| !hit.contains(at))
                 .collect();
             let shown = format!("not {relation}");
-            known.constrains.push(self.set(name, spared, shown));
+            known
+                .constrains
+                .push(self.add_version_set(name, spared, shown));
         }
     }
 }

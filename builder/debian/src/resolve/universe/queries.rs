@@ -16,7 +16,7 @@ pub(in crate::resolve) enum PreferredVersions {
 
 impl Universe<'_> {
     /// Returns the package that apt would select for a dependency.
-    pub(in crate::resolve) fn best(&self, wish: &Dependency) -> PreferredVersions {
+    pub(in crate::resolve) fn preferred_versions(&self, wish: &Dependency) -> PreferredVersions {
         let applies = |relation: &&Relation| relation.applies_to(self.arch);
         let relations: Vec<&Relation> = wish.alternatives().iter().filter(applies).collect();
         let any_in = |names: &dyn Fn(&str) -> bool| {
@@ -29,7 +29,7 @@ impl Universe<'_> {
         }
         let mut packages = relations
             .iter()
-            .flat_map(|relation| self.matching(relation))
+            .flat_map(|relation| self.find_matching(relation))
             .flat_map(|(_, packages)| packages);
         match packages.find(|at| !self.ruled_out.contains_key(at)) {
             Some(package) => PreferredVersions::Package(package),
@@ -41,7 +41,7 @@ impl Universe<'_> {
     }
 
     /// Lists the available versions of the packages named in a dependency.
-    pub(in crate::resolve) fn versions(&self, wish: &Dependency) -> Vec<String> {
+    pub(in crate::resolve) fn available_versions(&self, wish: &Dependency) -> Vec<String> {
         wish.alternatives()
             .iter()
             .filter_map(|relation| self.by_name.get(relation.name.as_str()))
@@ -67,12 +67,16 @@ impl Universe<'_> {
     }
 
     /// Returns the packages that package `number` conflicts with through `relation`.
-    pub(in crate::resolve) fn hit(&self, number: usize, relation: &Relation) -> Vec<usize> {
+    pub(in crate::resolve) fn find_conflicting(
+        &self,
+        number: usize,
+        relation: &Relation,
+    ) -> Vec<usize> {
         if !relation.applies_to(self.arch) {
             return Vec::new();
         }
         let own = self.packages[number].name;
-        self.matching(relation)
+        self.find_matching(relation)
             .into_iter()
             .filter(|(name, _)| *name != own)
             .flat_map(|(_, packages)| packages)
@@ -80,7 +84,7 @@ impl Universe<'_> {
     }
 
     /// Returns the selected package that satisfies a dependency, preferring earlier alternatives.
-    pub(in crate::resolve) fn met(
+    pub(in crate::resolve) fn find_satisfying(
         &self,
         wish: &Dependency,
         chosen: &HashSet<usize>,
@@ -89,18 +93,22 @@ impl Universe<'_> {
         wish.alternatives()
             .iter()
             .filter(applies)
-            .flat_map(|relation| self.matching(relation))
+            .flat_map(|relation| self.find_matching(relation))
             .find_map(|(_, packages)| packages.into_iter().find(|at| chosen.contains(at)))
     }
 
     /// Returns the selected packages that satisfy a package's dependencies.
-    pub(in crate::resolve) fn needs(&self, number: usize, chosen: &HashSet<usize>) -> Vec<usize> {
+    pub(in crate::resolve) fn selected_dependencies(
+        &self,
+        number: usize,
+        chosen: &HashSet<usize>,
+    ) -> Vec<usize> {
         let record = self.packages[number].record;
         // These fields already parsed once, or the package would not have been selected.
         [record.pre_depends, record.depends]
             .into_iter()
             .flat_map(|field| parse_list(field).unwrap_or_default())
-            .filter_map(|dependency| self.met(&dependency, chosen))
+            .filter_map(|dependency| self.find_satisfying(&dependency, chosen))
             .collect()
     }
 }

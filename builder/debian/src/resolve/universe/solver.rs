@@ -99,7 +99,7 @@ impl DependencyProvider for Universe<'_> {
     async fn get_dependencies(&self, solvable: SolvableId) -> Dependencies {
         match self.known_dependencies(solvable.to_index()) {
             Ok(known) => Dependencies::Known(known),
-            Err(error) => Dependencies::Unknown(self.string(error.to_string())),
+            Err(error) => Dependencies::Unknown(self.add_string(error.to_string())),
         }
     }
 }
