@@ -6,10 +6,10 @@
 //! any key.
 
 use crate::authority::key_identifier;
-use crate::certificate::read;
+use crate::certificate::parse_der;
 use crate::key::{KeyPair, rsa_sha256};
 use crate::pkcs7::{self, Authenticode};
-use crate::validity::date;
+use crate::validity::to_date_time;
 use crate::{Certificate, ClusterSecret, KeyKind, KeyLabel, PrivateText};
 use imgbuild_base::{AnyError, ClusterName, Digest, Epoch, Failure};
 use rcgen::{CertificateParams, DistinguishedName, DnType, IsCa, KeyIdMethod, SigningKey as _};
@@ -44,7 +44,7 @@ impl fmt::Debug for BootKeys {
     }
 }
 
-fn unusable(error: impl Into<Box<dyn Error + Send + Sync>>) -> AnyError {
+fn unusable_key_error(error: impl Into<Box<dyn Error + Send + Sync>>) -> AnyError {
     Failure::Recipe.error(error)
 }
 
@@ -57,7 +57,7 @@ impl BootKey {
     /// so its content must never change.
     fn derive(secret: &ClusterSecret, cluster: &ClusterName, name: &str) -> Result<Self, AnyError> {
         let label = KeyLabel::new(["secure-boot", name]);
-        let key = KeyPair::derive(secret, &label, KeyKind::Rsa2048).map_err(unusable)?;
+        let key = KeyPair::derive(secret, &label, KeyKind::Rsa2048).map_err(unusable_key_error)?;
         let id = key_identifier(key.public());
         let mut params = CertificateParams::default();
         params.distinguished_name = DistinguishedName::new();
@@ -66,27 +66,38 @@ impl BootKey {
             .push(DnType::OrganizationName, cluster.as_str());
         params.distinguished_name.push(DnType::CommonName, name);
         params.is_ca = IsCa::ExplicitNoCa;
-        params.not_before = date(BootKeys::VALID_FROM);
-        params.not_after = date(VALID_UNTIL);
+        params.not_before = to_date_time(BootKeys::VALID_FROM);
+        params.not_after = to_date_time(VALID_UNTIL);
         params.serial_number = Some([&[1], &id[..15]].concat().into());
         params.key_identifier_method = KeyIdMethod::PreSpecified(id);
-        let der = params.self_signed(&key).map_err(unusable)?.der().to_vec();
+        let der = params
+            .self_signed(&key)
+            .map_err(unusable_key_error)?
+            .der()
+            .to_vec();
         Ok(Self {
-            certificate: Certificate::from_der(der).map_err(unusable)?,
+            certificate: Certificate::from_der(der).map_err(unusable_key_error)?,
             private: Some(key),
         })
     }
 
     fn new(certificate: Certificate, private: Option<&str>) -> Result<Self, AnyError> {
         if public_key(&certificate).is_none_or(|key| key.n().bits() != 2048) {
-            return Err(unusable("the certificate is not for RSA with 2048 bits, the only kind that all firmware supports")
+            return Err(unusable_key_error("the certificate is not for RSA with 2048 bits, the only kind that all firmware supports")
                 .hint("create a pair with `openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=boot -keyout boot.key -out boot.crt`"));
         }
-        let private = private.map(KeyPair::parse).transpose().map_err(unusable)?;
+        let private = private
+            .map(KeyPair::parse)
+            .transpose()
+            .map_err(unusable_key_error)?;
         if let Some(key) = &private
-            && !is_signed_by(&certificate, b"", &key.sign(b"").map_err(unusable)?)
+            && !is_signed_by(
+                &certificate,
+                b"",
+                &key.sign(b"").map_err(unusable_key_error)?,
+            )
         {
-            return Err(unusable(
+            return Err(unusable_key_error(
                 "the private key does not belong to the certificate",
             ));
         }
@@ -108,7 +119,7 @@ impl BootKeys {
         replaced: u32,
     ) -> Result<Self, AnyError> {
         let name = signing_name(replaced);
-        Self::with(secret, cluster, BootKey::derive(secret, cluster, &name)?)
+        Self::with_signing_key(secret, cluster, BootKey::derive(secret, cluster, &name)?)
     }
 
     /// Like [`Self::derive`], but with a user-supplied signing key. Both arguments are PEM.
@@ -118,11 +129,11 @@ impl BootKeys {
         certificate: &str,
         key: &str,
     ) -> Result<Self, AnyError> {
-        let certificate = Certificate::parse(certificate).map_err(unusable)?;
-        Self::with(secret, cluster, BootKey::new(certificate, Some(key))?)
+        let certificate = Certificate::parse(certificate).map_err(unusable_key_error)?;
+        Self::with_signing_key(secret, cluster, BootKey::new(certificate, Some(key))?)
     }
 
-    fn with(
+    fn with_signing_key(
         secret: &ClusterSecret,
         cluster: &ClusterName,
         signing: BootKey,
@@ -138,13 +149,13 @@ impl BootKeys {
     pub fn parse(text: &str) -> Result<Self, AnyError> {
         let certificates = Certificate::parse_all(text).unwrap_or_default();
         let Ok([signing, platform]) = <[Certificate; 2]>::try_from(certificates) else {
-            return Err(unusable(
+            return Err(unusable_key_error(
                 "expected the certificates of the signing key and of the platform key",
             )
             .hint("`imgbuild secret boot-key NAME --out FILE` writes such a file"));
         };
         let signatures = pem::parse_many(text)
-            .map_err(unusable)?
+            .map_err(unusable_key_error)?
             .into_iter()
             .filter(|block| block.tag() == SIGNATURE_TAG);
         Ok(Self {
@@ -158,7 +169,7 @@ impl BootKeys {
     pub fn public_pem(&self) -> String {
         let config = pem::EncodeConfig::new().set_line_ending(pem::LineEnding::LF);
         let mut text = [self.certificate().pem(), self.platform_certificate().pem()].concat();
-        for signature in self.recorded().iter() {
+        for signature in self.lock_recorded().iter() {
             text += &pem::encode_config(&pem::Pem::new(SIGNATURE_TAG, signature.clone()), config);
         }
         text
@@ -170,8 +181,12 @@ impl BootKeys {
             .signing
             .private
             .as_ref()
-            .ok_or_else(|| unusable("the private signing key is missing"))?;
-        let text = [key.to_pem().map_err(unusable)?.expose(), &self.public_pem()].concat();
+            .ok_or_else(|| unusable_key_error("the private signing key is missing"))?;
+        let text = [
+            key.to_pem().map_err(unusable_key_error)?.expose(),
+            &self.public_pem(),
+        ]
+        .concat();
         Ok(PrivateText::new(Zeroizing::new(text)))
     }
 
@@ -214,23 +229,24 @@ impl BootKeys {
         let signature = self.sign(&program.message())?;
         program
             .encode(self.certificate(), &signature)
-            .map_err(unusable)
+            .map_err(unusable_key_error)
     }
 
     /// Signs an update of PK, KEK or db with the platform key.
     pub fn sign_variable(&self, message: &[u8]) -> Result<Vec<u8>, AnyError> {
         let signature = self.sign_with(&self.platform, message)?;
-        pkcs7::detached(self.platform_certificate(), &signature).map_err(unusable)
+        pkcs7::encode_detached_signature(self.platform_certificate(), &signature)
+            .map_err(unusable_key_error)
     }
 
     fn sign_with(&self, key: &BootKey, message: &[u8]) -> Result<Vec<u8>, AnyError> {
         if let Some(private) = &key.private {
-            let signature = private.sign(message).map_err(unusable)?;
-            self.recorded().insert(signature.clone());
+            let signature = private.sign(message).map_err(unusable_key_error)?;
+            self.lock_recorded().insert(signature.clone());
             return Ok(signature);
         }
         let fits = |signature: &&Vec<u8>| is_signed_by(&key.certificate, message, signature);
-        self.recorded().iter().find(fits).cloned().ok_or_else(|| {
+        self.lock_recorded().iter().find(fits).cloned().ok_or_else(|| {
             Failure::Verify.error(format!(
                 "this build differs from the one that {:?} signed, and its private key is not available",
                 key.certificate.subject()
@@ -238,13 +254,13 @@ impl BootKeys {
         })
     }
 
-    fn recorded(&self) -> MutexGuard<'_, BTreeSet<Vec<u8>>> {
+    fn lock_recorded(&self) -> MutexGuard<'_, BTreeSet<Vec<u8>>> {
         self.recorded.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 fn public_key(certificate: &Certificate) -> Option<RsaPublicKey> {
-    RsaPublicKey::from_public_key_der(read(certificate.der()).ok()?.public_key().raw).ok()
+    RsaPublicKey::from_public_key_der(parse_der(certificate.der()).ok()?.public_key().raw).ok()
 }
 
 /// Verifies a signature created by [`BootKeys::sign`].

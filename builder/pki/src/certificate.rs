@@ -60,7 +60,7 @@ impl Certificate {
 
     /// Whether `bytes` is a DER-encoded certificate.
     pub fn is_der(bytes: &[u8]) -> bool {
-        read(bytes).is_ok()
+        parse_der(bytes).is_ok()
     }
 
     /// Parses a DER certificate.
@@ -68,14 +68,14 @@ impl Certificate {
     /// # Errors
     /// Returns [`CertificateError`] if the input is not a certificate or has trailing bytes.
     pub fn from_der(der: Vec<u8>) -> Result<Self, CertificateError> {
-        let parsed = read(&der)?;
+        let parsed = parse_der(&der)?;
         let instant = |time: x509_parser::time::ASN1Time| {
             u64::try_from(time.timestamp())
                 .map_err(|error| error.to_string())
                 .and_then(|seconds| Epoch::try_from(seconds).map_err(|error| error.to_string()))
                 .map_err(CertificateError::Date)
         };
-        let validity = Validity::read(
+        let validity = Validity::from_certificate_times(
             instant(parsed.validity().not_before)?,
             instant(parsed.validity().not_after)?,
         );
@@ -117,7 +117,7 @@ impl Certificate {
 
     /// Whether the certificate is self-issued (RFC 5280 3.2).
     pub fn is_self_issued(&self) -> bool {
-        read(&self.der).is_ok_and(|read| read.subject().as_raw() == read.issuer().as_raw())
+        parse_der(&self.der).is_ok_and(|read| read.subject().as_raw() == read.issuer().as_raw())
     }
 
     /// Returns the SHA-256 of the DER encoding, formatted like `openssl x509 -fingerprint -sha256`.
@@ -134,7 +134,7 @@ impl Certificate {
     /// Whether `other` has the same subject but a different key of the same type, as the CAs of two
     /// different clusters do.
     pub fn is_namesake_of(&self, other: &Self) -> bool {
-        let (Ok(one), Ok(two)) = (read(&self.der), read(&other.der)) else {
+        let (Ok(one), Ok(two)) = (parse_der(&self.der), parse_der(&other.der)) else {
             return false;
         };
         let (one, two) = (one.public_key().raw, two.public_key().raw);
@@ -144,7 +144,7 @@ impl Certificate {
 }
 
 /// Parses `der` as a certificate, rejecting trailing bytes.
-pub(crate) fn read(der: &[u8]) -> Result<X509Certificate<'_>, CertificateError> {
+pub(crate) fn parse_der(der: &[u8]) -> Result<X509Certificate<'_>, CertificateError> {
     match X509Certificate::from_der(der) {
         Ok(([], certificate)) => Ok(certificate),
         Ok((rest, _)) => Err(CertificateError::Der(format!(

@@ -8,7 +8,7 @@
 //! features that most of the workspace is compiled with.
 
 use crate::fingerprint::SecretFingerprint;
-use crate::secret::checksum;
+use crate::secret::tagged_checksum;
 use crate::{ClusterSecret, PrivateText, SecretError};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -79,7 +79,7 @@ impl SecretPart {
         let (content, sum) = bytes.split_last_chunk()?;
         let (&[needed, place], rest) = content.split_first_chunk()?;
         let (of, share) = rest.split_first_chunk()?;
-        let good = checksum(TAG, content) == *sum && needed > 1 && place > 0;
+        let good = tagged_checksum(TAG, content) == *sum && needed > 1 && place > 0;
         let share = Zeroizing::new(share.try_into().ok()?);
         good.then_some(Self {
             needed,
@@ -95,7 +95,7 @@ impl SecretPart {
         bytes.extend([self.needed, self.place]);
         bytes.extend(self.of.as_bytes());
         bytes.extend(self.share.iter());
-        let sum = checksum(TAG, &bytes);
+        let sum = tagged_checksum(TAG, &bytes);
         bytes.extend(sum);
         let encoded = Zeroizing::new(STANDARD.encode(&*bytes));
         PrivateText::new(Zeroizing::new(format!(
@@ -132,7 +132,7 @@ impl ClusterSecret {
             let mut share = Zeroizing::new([0; 32]);
             for term in &terms {
                 for (value, term) in share.iter_mut().zip(term.iter()) {
-                    *value = multiply(*value, place) ^ term;
+                    *value = gf_multiply(*value, place) ^ term;
                 }
             }
             SecretPart {
@@ -173,9 +173,9 @@ impl ClusterSecret {
         used.truncate(usize::from(first.needed));
         let mut secret = Zeroizing::new([0; 32]);
         for part in &used {
-            let mut weight = at_zero(part.place, &used);
+            let mut weight = lagrange_basis_at_zero(part.place, &used);
             for (byte, share) in secret.iter_mut().zip(part.share.iter()) {
-                *byte ^= multiply(*share, weight);
+                *byte ^= gf_multiply(*share, weight);
             }
             weight.zeroize();
         }
@@ -189,17 +189,17 @@ impl ClusterSecret {
 }
 
 /// Evaluates the Lagrange basis polynomial for `place` at 0.
-fn at_zero(place: u8, all: &[&SecretPart]) -> u8 {
+fn lagrange_basis_at_zero(place: u8, all: &[&SecretPart]) -> u8 {
     all.iter()
         .map(|part| part.place)
         .filter(|other| *other != place)
         .fold(1, |value, other| {
-            multiply(value, multiply(other, inverse(other ^ place)))
+            gf_multiply(value, gf_multiply(other, gf_inverse(other ^ place)))
         })
 }
 
 /// Multiplies in GF(256), in constant time.
-fn multiply(mut one: u8, other: u8) -> u8 {
+fn gf_multiply(mut one: u8, other: u8) -> u8 {
     const MODULUS: u8 = 0x1d;
     let mut product = 0;
     for bit in 0..8 {
@@ -210,8 +210,8 @@ fn multiply(mut one: u8, other: u8) -> u8 {
 }
 
 /// Returns the multiplicative inverse of a nonzero `value`.
-fn inverse(value: u8) -> u8 {
-    (0..254).fold(1, |product, _| multiply(product, value))
+fn gf_inverse(value: u8) -> u8 {
+    (0..254).fold(1, |product, _| gf_multiply(product, value))
 }
 
 #[cfg(test)]
@@ -320,10 +320,10 @@ mod tests {
     proptest! {
         #[test]
         fn gf256_satisfies_the_field_axioms(a: u8, b: u8, c: u8) {
-            prop_assert_eq!(multiply(a, b), multiply(b, a));
-            prop_assert_eq!(multiply(multiply(a, b), c), multiply(a, multiply(b, c)));
-            prop_assert_eq!(multiply(a, b ^ c), multiply(a, b) ^ multiply(a, c));
-            prop_assert_eq!(multiply(a, inverse(a)), u8::from(a != 0));
+            prop_assert_eq!(gf_multiply(a, b), gf_multiply(b, a));
+            prop_assert_eq!(gf_multiply(gf_multiply(a, b), c), gf_multiply(a, gf_multiply(b, c)));
+            prop_assert_eq!(gf_multiply(a, b ^ c), gf_multiply(a, b) ^ gf_multiply(a, c));
+            prop_assert_eq!(gf_multiply(a, gf_inverse(a)), u8::from(a != 0));
         }
     }
 }

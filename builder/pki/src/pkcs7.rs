@@ -1,7 +1,7 @@
 //! PKCS #7 `SignedData` (RFC 2315) in the two forms that UEFI firmware accepts. Neither contains a
 //! timestamp, so the output is deterministic.
 
-use crate::certificate::{Certificate, CertificateError, read};
+use crate::certificate::{Certificate, CertificateError, parse_der};
 use imgbuild_base::Digest;
 use yasna::models::{ObjectIdentifier, TaggedDerValue};
 use yasna::tags::{TAG_BITSTRING, TAG_INTEGER, TAG_NULL, TAG_OCTETSTRING, TAG_SEQUENCE, TAG_SET};
@@ -16,33 +16,33 @@ const SHA256: &[u64] = &[2, 16, 840, 1, 101, 3, 4, 2, 1];
 const SPC_INDIRECT_DATA: &[u64] = &[1, 3, 6, 1, 4, 1, 311, 2, 1, 4];
 const SPC_PE_IMAGE_DATA: &[u64] = &[1, 3, 6, 1, 4, 1, 311, 2, 1, 15];
 
-fn encode(tag: Tag, form: PCBit, content: Vec<u8>) -> Vec<u8> {
+fn der_value(tag: Tag, form: PCBit, content: Vec<u8>) -> Vec<u8> {
     let value = TaggedDerValue::from_tag_pc_and_bytes(tag, form, content);
     yasna::construct_der(|writer| writer.write_tagged_der(&value))
 }
 
-fn primitive(tag: Tag, content: &[u8]) -> Vec<u8> {
-    encode(tag, PCBit::Primitive, content.to_vec())
+fn der_primitive(tag: Tag, content: &[u8]) -> Vec<u8> {
+    der_value(tag, PCBit::Primitive, content.to_vec())
 }
 
-fn sequence(parts: &[&[u8]]) -> Vec<u8> {
-    encode(TAG_SEQUENCE, PCBit::Constructed, parts.concat())
+fn der_sequence(parts: &[&[u8]]) -> Vec<u8> {
+    der_value(TAG_SEQUENCE, PCBit::Constructed, parts.concat())
 }
 
-fn set(content: &[u8]) -> Vec<u8> {
-    encode(TAG_SET, PCBit::Constructed, content.to_vec())
+fn der_set(content: &[u8]) -> Vec<u8> {
+    der_value(TAG_SET, PCBit::Constructed, content.to_vec())
 }
 
-fn tagged(number: u64, content: &[u8]) -> Vec<u8> {
-    encode(Tag::context(number), PCBit::Constructed, content.to_vec())
+fn der_tagged(number: u64, content: &[u8]) -> Vec<u8> {
+    der_value(Tag::context(number), PCBit::Constructed, content.to_vec())
 }
 
-fn oid(arcs: &[u64]) -> Vec<u8> {
+fn der_oid(arcs: &[u64]) -> Vec<u8> {
     yasna::construct_der(|writer| writer.write_oid(&ObjectIdentifier::from_slice(arcs)))
 }
 
-fn algorithm(arcs: &[u64]) -> Vec<u8> {
-    sequence(&[&oid(arcs), &primitive(TAG_NULL, &[])])
+fn der_algorithm(arcs: &[u64]) -> Vec<u8> {
+    der_sequence(&[&der_oid(arcs), &der_primitive(TAG_NULL, &[])])
 }
 
 fn signed_data(
@@ -51,36 +51,36 @@ fn signed_data(
     signer: &Certificate,
     signature: &[u8],
 ) -> Result<Vec<u8>, CertificateError> {
-    let parsed = read(signer.der())?;
-    let version = primitive(TAG_INTEGER, &[1]);
-    let id = sequence(&[
+    let parsed = parse_der(signer.der())?;
+    let version = der_primitive(TAG_INTEGER, &[1]);
+    let id = der_sequence(&[
         parsed.issuer().as_raw(),
-        &primitive(TAG_INTEGER, parsed.raw_serial()),
+        &der_primitive(TAG_INTEGER, parsed.raw_serial()),
     ]);
-    let signature = primitive(TAG_OCTETSTRING, signature);
-    let info = sequence(&[
+    let signature = der_primitive(TAG_OCTETSTRING, signature);
+    let info = der_sequence(&[
         &version,
         &id,
-        &algorithm(SHA256),
+        &der_algorithm(SHA256),
         attributes,
-        &algorithm(RSA),
+        &der_algorithm(RSA),
         &signature,
     ]);
-    Ok(sequence(&[
+    Ok(der_sequence(&[
         &version,
-        &set(&algorithm(SHA256)),
+        &der_set(&der_algorithm(SHA256)),
         content,
-        &tagged(0, signer.der()),
-        &set(&info),
+        &der_tagged(0, signer.der()),
+        &der_set(&info),
     ]))
 }
 
 /// Encodes a signature for a variable update, without content or attributes (UEFI 2.10, 8.2.2).
-pub(crate) fn detached(
+pub(crate) fn encode_detached_signature(
     signer: &Certificate,
     signature: &[u8],
 ) -> Result<Vec<u8>, CertificateError> {
-    signed_data(&sequence(&[&oid(DATA)]), &[], signer, signature)
+    signed_data(&der_sequence(&[&der_oid(DATA)]), &[], signer, signature)
 }
 
 /// The Authenticode signature of the EFI binary with this digest.
@@ -89,28 +89,31 @@ pub(crate) struct Authenticode(pub(crate) Digest);
 impl Authenticode {
     /// The fields of `SpcIndirectDataContent`.
     fn content(&self) -> Vec<u8> {
-        let no_file = tagged(0, &tagged(2, &primitive(Tag::context(0), &[])));
-        let image = sequence(&[&primitive(TAG_BITSTRING, &[0]), &no_file]);
-        let digest = primitive(TAG_OCTETSTRING, self.0.as_bytes());
+        let no_file = der_tagged(0, &der_tagged(2, &der_primitive(Tag::context(0), &[])));
+        let image = der_sequence(&[&der_primitive(TAG_BITSTRING, &[0]), &no_file]);
+        let digest = der_primitive(TAG_OCTETSTRING, self.0.as_bytes());
         [
-            sequence(&[&oid(SPC_PE_IMAGE_DATA), &image]),
-            sequence(&[&algorithm(SHA256), &digest]),
+            der_sequence(&[&der_oid(SPC_PE_IMAGE_DATA), &image]),
+            der_sequence(&[&der_algorithm(SHA256), &digest]),
         ]
         .concat()
     }
 
     fn attributes(&self) -> Vec<u8> {
-        let digest = primitive(TAG_OCTETSTRING, Digest::of(&self.content()).as_bytes());
+        let digest = der_primitive(TAG_OCTETSTRING, Digest::of(&self.content()).as_bytes());
         [
-            sequence(&[&oid(CONTENT_TYPE), &set(&oid(SPC_INDIRECT_DATA))]),
-            sequence(&[&oid(MESSAGE_DIGEST), &set(&digest)]),
+            der_sequence(&[
+                &der_oid(CONTENT_TYPE),
+                &der_set(&der_oid(SPC_INDIRECT_DATA)),
+            ]),
+            der_sequence(&[&der_oid(MESSAGE_DIGEST), &der_set(&digest)]),
         ]
         .concat()
     }
 
     /// Returns the bytes to sign.
     pub(crate) fn message(&self) -> Vec<u8> {
-        set(&self.attributes())
+        der_set(&self.attributes())
     }
 
     pub(crate) fn encode(
@@ -118,25 +121,33 @@ impl Authenticode {
         signer: &Certificate,
         signature: &[u8],
     ) -> Result<Vec<u8>, CertificateError> {
-        let content = sequence(&[
-            &oid(SPC_INDIRECT_DATA),
-            &tagged(0, &sequence(&[&self.content()])),
+        let content = der_sequence(&[
+            &der_oid(SPC_INDIRECT_DATA),
+            &der_tagged(0, &der_sequence(&[&self.content()])),
         ]);
-        let signed = signed_data(&content, &tagged(0, &self.attributes()), signer, signature)?;
-        Ok(sequence(&[&oid(SIGNED_DATA), &tagged(0, &signed)]))
+        let signed = signed_data(
+            &content,
+            &der_tagged(0, &self.attributes()),
+            signer,
+            signature,
+        )?;
+        Ok(der_sequence(&[
+            &der_oid(SIGNED_DATA),
+            &der_tagged(0, &signed),
+        ]))
     }
 
     /// Extracts the signer and signature from the output of [`Self::encode`] for this binary.
     pub(crate) fn decode<'a>(&self, der: &'a [u8]) -> Option<(Certificate, &'a [u8])> {
-        let signer = Certificate::from_der(field(der, &[0, 1, 0, 3])?.to_vec()).ok()?;
-        let signature = field(der, &[0, 1, 0, 4, 0, 5])?;
+        let signer = Certificate::from_der(find_nested_value(der, &[0, 1, 0, 3])?.to_vec()).ok()?;
+        let signature = find_nested_value(der, &[0, 1, 0, 4, 0, 5])?;
         der.starts_with(&self.encode(&signer, signature).ok()?)
             .then_some((signer, signature))
     }
 }
 
 /// Returns the content of a nested DER value, given its index at each level.
-fn field<'a>(der: &'a [u8], path: &[usize]) -> Option<&'a [u8]> {
+fn find_nested_value<'a>(der: &'a [u8], path: &[usize]) -> Option<&'a [u8]> {
     use x509_parser::asn1_rs::{Any, FromDer as _};
     path.iter().try_fold(der, |values, position| {
         let rest = (0..*position).try_fold(values, |rest, _| Some(Any::from_der(rest).ok()?.0))?;

@@ -174,7 +174,7 @@ pub fn open<R: BufRead>(
     } else {
         let read: Vec<Vec<_>> = identities
             .iter()
-            .map(|file| file.keys(ask, &unanswered))
+            .map(|file| file.parse_keys(ask, &unanswered))
             .collect::<Result<_, _>>()?;
         read.into_iter().flatten().collect()
     };
@@ -246,7 +246,7 @@ impl IdentityFile {
 
     /// Parses the file's keys. Sets `unanswered` if a key needs a passphrase but prompting is not
     /// possible.
-    fn keys(
+    fn parse_keys(
         &self,
         ask: AskPassphrase,
         unanswered: &Arc<AtomicBool>,

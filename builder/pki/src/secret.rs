@@ -109,7 +109,7 @@ impl ClusterSecret {
             .filter(|(_, rest)| rest.len() == CHECKSUM)
             .ok_or(SecretError::Encoding(number))?;
         let secret = Self::from_bytes(*secret);
-        if self::checksum(TAG, secret.0.as_slice()) != checksum {
+        if self::tagged_checksum(TAG, secret.0.as_slice()) != checksum {
             return Err(SecretError::Checksum(number));
         }
         Ok(secret)
@@ -118,7 +118,7 @@ impl ClusterSecret {
     /// Serialises the secret in the format that [`ClusterSecret::parse`] reads.
     pub fn to_text(&self) -> PrivateText {
         let mut bytes = Zeroizing::new(self.0.to_vec());
-        bytes.extend(checksum(TAG, self.0.as_slice()));
+        bytes.extend(tagged_checksum(TAG, self.0.as_slice()));
         let encoded = Zeroizing::new(STANDARD.encode(&*bytes));
         PrivateText::new(Zeroizing::new(format!(
             "# Every key of one etcd cluster is derived from this secret. Anyone who has it can sign for the cluster:\n\
@@ -168,7 +168,7 @@ impl ClusterSecret {
 }
 
 /// Returns a truncated SHA-256 of a format's tag and content.
-pub(crate) fn checksum(tag: &str, content: &[u8]) -> [u8; CHECKSUM] {
+pub(crate) fn tagged_checksum(tag: &str, content: &[u8]) -> [u8; CHECKSUM] {
     let mut keyed = Zeroizing::new(tag.as_bytes().to_vec());
     keyed.extend_from_slice(content);
     let digest = Digest::of(&keyed);

@@ -33,7 +33,7 @@ pub(crate) enum Subject<'a> {
 /// (`server`, `client`), the number of alternative names (four big-endian bytes), and each name's
 /// kind (`dns` or `ip`) and value (text, or 4 or 16 bytes). Changing this changes every
 /// certificate, and therefore every node layer.
-pub(crate) fn serial(content: &CertificateContent<'_>) -> Vec<u8> {
+pub(crate) fn derive_serial(content: &CertificateContent<'_>) -> Vec<u8> {
     let mut hasher = Hasher::new();
     hasher
         .field("imgbuild certificate serial 2")
@@ -45,7 +45,7 @@ pub(crate) fn serial(content: &CertificateContent<'_>) -> Vec<u8> {
         Subject::Authority(common_name) => {
             hasher.field(common_name).field("authority");
         }
-        Subject::Leaf(spec) => leaf(&mut hasher, spec),
+        Subject::Leaf(spec) => hash_leaf_spec(&mut hasher, spec),
     }
     let mut serial = hasher.finish().as_bytes()[..20].to_vec();
     // Keep the number positive and exactly 20 bytes long.
@@ -53,7 +53,7 @@ pub(crate) fn serial(content: &CertificateContent<'_>) -> Vec<u8> {
     serial
 }
 
-fn leaf(hasher: &mut Hasher, spec: &LeafSpec) {
+fn hash_leaf_spec(hasher: &mut Hasher, spec: &LeafSpec) {
     hasher
         .field(spec.common_name.as_deref().unwrap_or_default())
         .field("leaf")

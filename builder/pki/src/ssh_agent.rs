@@ -31,7 +31,7 @@ impl SshAgent {
     /// Returns the response to `message`. Neither includes the length prefix.
     pub fn answer(&self, message: &[u8]) -> Vec<u8> {
         let answer = match message.split_first() {
-            Some((&REQUEST_IDENTITIES, _)) => Some(self.identities()),
+            Some((&REQUEST_IDENTITIES, _)) => Some(self.list_identities()),
             Some((&SIGN_REQUEST, rest)) => self.sign(rest),
             // Extensions and requests to add or remove keys are not supported.
             _ => None,
@@ -39,41 +39,42 @@ impl SshAgent {
         answer.unwrap_or_else(|| vec![FAILURE])
     }
 
-    fn public(&self) -> Vec<u8> {
+    fn encode_public_key(&self) -> Vec<u8> {
         let key = self.key.verifying_key();
-        [text(ED25519), text(key.as_bytes())].concat()
+        [encode_string(ED25519), encode_string(key.as_bytes())].concat()
     }
 
-    fn identities(&self) -> Vec<u8> {
+    fn list_identities(&self) -> Vec<u8> {
         let count = 1_u32.to_be_bytes();
-        let comment = text(b"imgbuild");
+        let comment = encode_string(b"imgbuild");
         [
             &[IDENTITIES_ANSWER],
             &count[..],
-            &text(&self.public()),
+            &encode_string(&self.encode_public_key()),
             &comment,
         ]
         .concat()
     }
 
     fn sign(&self, request: &[u8]) -> Option<Vec<u8>> {
-        let (key, rest) = read(request)?;
-        let (data, _flags) = read(rest)?;
+        let (key, rest) = read_string(request)?;
+        let (data, _flags) = read_string(rest)?;
         let signature = self.key.sign(data).to_bytes();
-        let signature = [text(ED25519), text(&signature)].concat();
-        (key == self.public()).then(|| [&[SIGN_RESPONSE], &text(&signature)[..]].concat())
+        let signature = [encode_string(ED25519), encode_string(&signature)].concat();
+        (key == self.encode_public_key())
+            .then(|| [&[SIGN_RESPONSE], &encode_string(&signature)[..]].concat())
     }
 }
 
 /// Encodes a length-prefixed SSH string (RFC 4251, section 5).
-fn text(bytes: &[u8]) -> Vec<u8> {
+fn encode_string(bytes: &[u8]) -> Vec<u8> {
     // Keys, signatures and names are short.
     let length = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
     [&length.to_be_bytes(), bytes].concat()
 }
 
 /// Decodes a length-prefixed SSH string and returns it with the remaining input.
-fn read(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
+fn read_string(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     let (length, rest) = bytes.split_first_chunk::<4>()?;
     rest.split_at_checked(u32::from_be_bytes(*length) as usize)
 }
@@ -92,9 +93,20 @@ mod tests {
     #[test]
     fn signs_only_with_its_own_key() {
         let (ours, other) = (agent(1), agent(2));
-        let ask = |key: &[u8]| [&[SIGN_REQUEST], &text(key)[..], &text(b"data"), &[0; 4]].concat();
-        assert_eq!(ours.answer(&ask(&ours.public()))[0], SIGN_RESPONSE);
-        assert_eq!(ours.answer(&ask(&other.public())), [FAILURE]);
+        let ask = |key: &[u8]| {
+            [
+                &[SIGN_REQUEST],
+                &encode_string(key)[..],
+                &encode_string(b"data"),
+                &[0; 4],
+            ]
+            .concat()
+        };
+        assert_eq!(
+            ours.answer(&ask(&ours.encode_public_key()))[0],
+            SIGN_RESPONSE
+        );
+        assert_eq!(ours.answer(&ask(&other.encode_public_key())), [FAILURE]);
     }
 
     #[test]

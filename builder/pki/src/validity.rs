@@ -58,8 +58,7 @@ impl Validity {
         }
     }
 
-    /// Creates a period from the times in a certificate.
-    pub(crate) const fn read(not_before: Epoch, not_after: Epoch) -> Self {
+    pub(crate) const fn from_certificate_times(not_before: Epoch, not_after: Epoch) -> Self {
         Self {
             not_before,
             not_after,
@@ -77,11 +76,11 @@ impl Validity {
 
 /// Formats a timestamp as an ISO 8601 date in UTC.
 pub fn day(epoch: Epoch) -> String {
-    date(epoch).date().to_string()
+    to_date_time(epoch).date().to_string()
 }
 
 /// Converts a timestamp to the type that rcgen expects.
-pub(crate) fn date(epoch: Epoch) -> OffsetDateTime {
+pub(crate) fn to_date_time(epoch: Epoch) -> OffsetDateTime {
     OffsetDateTime::from_unix_timestamp(i64::from(epoch.seconds_u32()))
         .unwrap_or(OffsetDateTime::UNIX_EPOCH)
 }

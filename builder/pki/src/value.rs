@@ -29,7 +29,7 @@ impl SecretValue {
     pub fn password(secret: &ClusterSecret, label: &KeyLabel, length: usize) -> Self {
         let mut text = Zeroizing::new(String::with_capacity(length));
         // Skipping the values beyond the alphabet keeps all characters equally likely.
-        let characters = stream(secret, "password", label)
+        let characters = derive_byte_stream(secret, "password", label)
             .filter_map(|byte| ALPHABET.get(usize::from(byte & 63)))
             .skip_while(|character| character.is_ascii_digit());
         text.extend(characters.take(length).copied().map(char::from));
@@ -38,7 +38,7 @@ impl SecretValue {
 
     pub fn bytes(secret: &ClusterSecret, label: &KeyLabel, length: usize) -> Self {
         let mut bytes = Zeroizing::new(Vec::with_capacity(length));
-        bytes.extend(stream(secret, "secret-bytes", label).take(length));
+        bytes.extend(derive_byte_stream(secret, "secret-bytes", label).take(length));
         Self::Bytes(bytes)
     }
 
@@ -110,7 +110,7 @@ impl SecretValue {
 }
 
 /// Concatenates blocks of 32 bytes, each derived for `label` and the block's number.
-fn stream<'a>(
+fn derive_byte_stream<'a>(
     secret: &'a ClusterSecret,
     purpose: &'a str,
     label: &'a KeyLabel,

@@ -35,7 +35,7 @@ pub fn authority(data: &[u8]) {
         return;
     };
     let now = Epoch::from_u32(1_795_000_000);
-    outcome::note(&Authority::bring(certificate, key, now));
+    outcome::note(&Authority::from_external(certificate, key, now));
 }
 
 /// Parses a cluster secret file and checks that it round-trips.

@@ -114,7 +114,7 @@ pub fn composer<'a>(
     };
     let cert = read_pem(&files.cert, |inside| (inside.certificate, "crt"))?;
     let key = read_pem(&files.key, |inside| (inside.key, "key"))?;
-    let authority = Authority::bring(&cert, &key, issuance.from).map_err(|error| {
+    let authority = Authority::from_external(&cert, &key, issuance.from).map_err(|error| {
         let (cert, key) = (files.cert.display(), files.key.display());
         let doing = format!("reading your own CA, {cert} and {key}");
         Failure::Recipe.error(error).while_doing(doing)

@@ -2,7 +2,7 @@
 
 use super::Authority;
 use super::limits::{LimitError, SigningLimits};
-use crate::certificate::read;
+use crate::certificate::parse_der;
 use crate::key::KeyPair;
 use crate::validity::day;
 use crate::{Certificate, CertificateError, PrivateKeyError};
@@ -84,7 +84,7 @@ impl Authority {
     /// # Errors
     /// Returns [`ExternalCaError`] if the certificate and key cannot be parsed, do not match or are
     /// not allowed to sign.
-    pub fn bring(
+    pub fn from_external(
         certificate_pem: &str,
         key_pem: &str,
         now: Epoch,
@@ -92,10 +92,10 @@ impl Authority {
         let mut certificates = Certificate::parse_all(certificate_pem)?;
         let key = KeyPair::parse(key_pem)?;
         check_chain(&certificates, now)?;
-        let limits = SigningLimits::of(&certificates)??;
+        let limits = SigningLimits::collect(&certificates)??;
         let certificate = certificates.remove(0);
         let subject = certificate.subject().to_owned();
-        let parsed = read(certificate.der())?;
+        let parsed = parse_der(certificate.der())?;
         if *parsed.public_key().subject_public_key.data != *key.public() {
             return Err(ExternalCaError::Mismatch(subject));
         }
@@ -130,7 +130,7 @@ fn check_chain(certificates: &[Certificate], now: Epoch) -> Result<(), ExternalC
     let mut below: Option<(&Certificate, X509Certificate<'_>)> = None;
     for (depth, certificate) in certificates.iter().enumerate() {
         let name = || certificate.subject().to_owned();
-        let parsed = read(certificate.der())?;
+        let parsed = parse_der(certificate.der())?;
         check_authority(certificate, &parsed, depth)?;
         if certificate.validity().not_after() < now {
             return Err(ExternalCaError::Expired {
@@ -208,7 +208,7 @@ fn encodes_identically(name: &DistinguishedName, key: &KeyPair, expected: &[u8])
     let mut params = CertificateParams::default();
     params.distinguished_name = name.clone();
     params.serial_number = Some(SerialNumber::from(1));
-    params
-        .self_signed(key)
-        .is_ok_and(|trial| read(trial.der()).is_ok_and(|trial| trial.issuer().as_raw() == expected))
+    params.self_signed(key).is_ok_and(|trial| {
+        parse_der(trial.der()).is_ok_and(|trial| trial.issuer().as_raw() == expected)
+    })
 }

@@ -89,7 +89,7 @@ impl std::fmt::Display for Subtree {
             Self::Dns(domain) => f.write_str(domain),
             Self::Ip(address, mask) => {
                 let prefix: u32 = mask.iter().map(|byte| byte.count_ones()).sum();
-                match ip(address) {
+                match parse_ip(address) {
                     Some(ip) => write!(f, "{ip}/{prefix}"),
                     None => f.write_str("a network of unknown form"),
                 }
@@ -98,7 +98,7 @@ impl std::fmt::Display for Subtree {
     }
 }
 
-fn ip(bytes: &[u8]) -> Option<IpAddr> {
+fn parse_ip(bytes: &[u8]) -> Option<IpAddr> {
     let four = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
     four.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from))
         .ok()
@@ -106,9 +106,9 @@ fn ip(bytes: &[u8]) -> Option<IpAddr> {
 
 impl Subtree {
     /// Whether the subtree contains `name`, or `None` if the name is of a different type.
-    fn holds(&self, name: &AltName) -> Option<bool> {
+    fn contains(&self, name: &AltName) -> Option<bool> {
         match (self, name) {
-            (Self::Dns(domain), AltName::Dns(name)) => Some(below(name, domain)),
+            (Self::Dns(domain), AltName::Dns(name)) => Some(is_in_domain(name, domain)),
             (Self::Ip(address, mask), AltName::Ip(ip)) => {
                 let bytes = match ip {
                     IpAddr::V4(four) => four.octets().to_vec(),
@@ -124,7 +124,7 @@ impl Subtree {
 }
 
 /// Whether `name` matches `domain` or one of its subdomains, ignoring case.
-fn below(name: &str, domain: &str) -> bool {
+fn is_in_domain(name: &str, domain: &str) -> bool {
     let (name, domain) = (name.to_ascii_lowercase(), domain.to_ascii_lowercase());
     match domain.strip_prefix('.') {
         _ if domain.is_empty() => true,
@@ -143,7 +143,7 @@ impl SigningLimits {
     /// # Errors
     /// Returns [`LimitError::Unknown`] or [`LimitError::Critical`] for constraints that Go does not
     /// support.
-    pub(super) fn of(
+    pub(super) fn collect(
         certificates: &[Certificate],
     ) -> Result<Result<Self, LimitError>, CertificateError> {
         let mut all = Vec::new();
@@ -156,7 +156,7 @@ impl SigningLimits {
                 servers: true,
                 clients: true,
             };
-            for extension in certificate::read(one.der())?.iter_extensions() {
+            for extension in certificate::parse_der(one.der())?.iter_extensions() {
                 let id = extension.oid.to_id_string();
                 if extension.critical && !MAY_BE_CRITICAL.contains(&id.as_str()) {
                     return Ok(Err(LimitError::Critical {
@@ -167,9 +167,9 @@ impl SigningLimits {
                 match extension.parsed_extension() {
                     ParsedExtension::NameConstraints(constraints) => {
                         let (permitted, known) =
-                            subtrees(constraints.permitted_subtrees.as_deref());
+                            parse_subtrees(constraints.permitted_subtrees.as_deref());
                         let (excluded, also_known) =
-                            subtrees(constraints.excluded_subtrees.as_deref());
+                            parse_subtrees(constraints.excluded_subtrees.as_deref());
                         if extension.critical && !(known && also_known) {
                             return Ok(Err(LimitError::Unknown(authority)));
                         }
@@ -233,7 +233,7 @@ impl CertificateConstraints {
             AltName::Dns(name) => name.clone(),
             AltName::Ip(ip) => ip.to_string(),
         };
-        let excludes = |subtree: &&Subtree| subtree.holds(name) == Some(true);
+        let excludes = |subtree: &&Subtree| subtree.contains(name) == Some(true);
         if let Some(excluded) = self.excluded.iter().find(excludes) {
             return Err(LimitError::Excluded {
                 authority: self.authority.clone(),
@@ -244,12 +244,12 @@ impl CertificateConstraints {
         let of_kind: Vec<&Subtree> = self
             .permitted
             .iter()
-            .filter(|subtree| subtree.holds(name).is_some())
+            .filter(|subtree| subtree.contains(name).is_some())
             .collect();
         if of_kind.is_empty()
             || of_kind
                 .iter()
-                .any(|subtree| subtree.holds(name) == Some(true))
+                .any(|subtree| subtree.contains(name) == Some(true))
         {
             return Ok(());
         }
@@ -263,7 +263,7 @@ impl CertificateConstraints {
 }
 
 /// Returns the DNS and IP subtrees, and whether Go supports all the name types present.
-fn subtrees(all: Option<&[GeneralSubtree<'_>]>) -> (Vec<Subtree>, bool) {
+fn parse_subtrees(all: Option<&[GeneralSubtree<'_>]>) -> (Vec<Subtree>, bool) {
     let mut found = Vec::new();
     let mut known = true;
     for subtree in all.unwrap_or_default() {
@@ -282,7 +282,7 @@ fn subtrees(all: Option<&[GeneralSubtree<'_>]>) -> (Vec<Subtree>, bool) {
 
 #[cfg(test)]
 mod tests {
-    use super::below;
+    use super::is_in_domain;
 
     #[test]
     fn domain_constraint_matches_subdomains() {
@@ -294,7 +294,7 @@ mod tests {
             ("A.Example.org", ".example.ORG", true),
             ("n1", "", true),
         ] {
-            assert_eq!(below(name, domain), expected, "{name} {domain}");
+            assert_eq!(is_in_domain(name, domain), expected, "{name} {domain}");
         }
     }
 }

@@ -5,9 +5,9 @@ pub use external::ExternalCaError;
 pub use limits::LimitError;
 
 use crate::key::KeyPair;
-use crate::serial::{CertificateContent, Subject, serial};
+use crate::serial::{CertificateContent, Subject, derive_serial};
 use crate::spec::{AltName, AuthoritySpec, CertificateUsage, LeafSpec};
-use crate::validity::{date, day};
+use crate::validity::{day, to_date_time};
 use crate::{Certificate, CertificateError, ClusterSecret, KeyLabel, PrivateKeyError, PrivateText};
 use imgbuild_base::{Classified, Epoch, ErrorClass, Failure};
 use rcgen::{
@@ -119,7 +119,7 @@ impl Authority {
     /// Returns [`IssueError`] if the certificate cannot be encoded.
     pub fn derive(secret: &ClusterSecret, spec: &AuthoritySpec) -> Result<Self, IssueError> {
         let name = check_common_name(&spec.common_name)?;
-        let label = generation(&spec.label, spec.generation);
+        let label = label_for_generation(&spec.label, spec.generation);
         let key = KeyPair::derive(secret, &label, spec.kind)?;
         let key_id = key_identifier(key.public());
         let mut params = CertificateParams::default();
@@ -130,7 +130,7 @@ impl Authority {
             KeyUsagePurpose::KeyCertSign,
             KeyUsagePurpose::CrlSign,
         ];
-        if key.enciphers() {
+        if key.supports_encipherment() {
             params.key_usages.push(KeyUsagePurpose::KeyEncipherment);
         }
         let content = CertificateContent {
@@ -139,7 +139,7 @@ impl Authority {
             validity: spec.validity,
             subject: Subject::Authority(name),
         };
-        finish(&mut params, &key_id, &content);
+        fill_derived_fields(&mut params, &key_id, &content);
         let made = params
             .self_signed(&key)
             .map_err(|error| IssueError::Encoding(name.to_owned(), error))?;
@@ -201,7 +201,7 @@ impl Authority {
                 until: own.not_after(),
             });
         }
-        let label = generation(&spec.label, spec.generation);
+        let label = label_for_generation(&spec.label, spec.generation);
         let key = KeyPair::derive(secret, &label, spec.kind)?;
         let mut params = CertificateParams::default();
         params.distinguished_name = distinguished_name(common_name, organisation);
@@ -238,7 +238,7 @@ impl Authority {
             validity: spec.validity,
             subject: Subject::Leaf(spec),
         };
-        finish(&mut params, &key_id, &content);
+        fill_derived_fields(&mut params, &key_id, &content);
         let made = params
             .signed_by(&key, &self.issuer)
             .map_err(|error| IssueError::Encoding(name.to_owned(), error))?;
@@ -250,7 +250,7 @@ impl Authority {
     }
 }
 
-fn generation(label: &KeyLabel, generation: u32) -> KeyLabel {
+fn label_for_generation(label: &KeyLabel, generation: u32) -> KeyLabel {
     label.clone().with(generation.to_string())
 }
 
@@ -278,10 +278,14 @@ pub(crate) fn key_identifier(public: &[u8]) -> Vec<u8> {
 }
 
 /// Fills in the derived fields: key identifiers, validity and serial number.
-fn finish(params: &mut CertificateParams, key_id: &[u8], content: &CertificateContent<'_>) {
-    params.not_before = date(content.validity.not_before());
-    params.not_after = date(content.validity.not_after());
+fn fill_derived_fields(
+    params: &mut CertificateParams,
+    key_id: &[u8],
+    content: &CertificateContent<'_>,
+) {
+    params.not_before = to_date_time(content.validity.not_before());
+    params.not_after = to_date_time(content.validity.not_after());
     params.key_identifier_method = KeyIdMethod::PreSpecified(key_id.to_vec());
     params.use_authority_key_identifier_extension = true;
-    params.serial_number = Some(SerialNumber::from(serial(content)));
+    params.serial_number = Some(SerialNumber::from(derive_serial(content)));
 }

@@ -49,22 +49,25 @@ enum KeyMaterial {
 }
 
 impl KeyPair {
-    fn p256(secret: SecretKey) -> Self {
+    fn from_p256(secret: SecretKey) -> Self {
         Self {
             public: secret.public_key().to_sec1_bytes().into_vec(),
             secret: KeyMaterial::P256(secret),
         }
     }
 
-    fn rsa(secret: RsaPrivateKey) -> Result<Self, PrivateKeyError> {
-        let public = secret.to_public_key().to_pkcs1_der().map_err(encoding)?;
+    fn from_rsa(secret: RsaPrivateKey) -> Result<Self, PrivateKeyError> {
+        let public = secret
+            .to_public_key()
+            .to_pkcs1_der()
+            .map_err(encoding_error)?;
         Ok(Self {
             public: public.into_vec(),
             secret: KeyMaterial::Rsa(Box::new(secret)),
         })
     }
 
-    fn ed25519(seed: &[u8; 32]) -> Self {
+    fn from_ed25519_seed(seed: &[u8; 32]) -> Self {
         let secret = ed25519_dalek::SigningKey::from_bytes(seed);
         Self {
             public: secret.verifying_key().to_bytes().to_vec(),
@@ -84,9 +87,15 @@ impl KeyPair {
     ) -> Result<Self, PrivateKeyError> {
         match kind {
             KeyKind::P256 => Ok(Self::derive_p256(secret, label)),
-            KeyKind::Ed25519 => Ok(Self::ed25519(&secret.expand::<32>("ed25519", label))),
-            KeyKind::Rsa2048 => Self::from_primes(&primes::pair::<128>(secret, "rsa-2048", label)),
-            KeyKind::Rsa4096 => Self::from_primes(&primes::pair::<256>(secret, "rsa-4096", label)),
+            KeyKind::Ed25519 => Ok(Self::from_ed25519_seed(
+                &secret.expand::<32>("ed25519", label),
+            )),
+            KeyKind::Rsa2048 => {
+                Self::from_primes(&primes::derive_prime_pair::<128>(secret, "rsa-2048", label))
+            }
+            KeyKind::Rsa4096 => {
+                Self::from_primes(&primes::derive_prime_pair::<256>(secret, "rsa-4096", label))
+            }
         }
     }
 
@@ -99,22 +108,22 @@ impl KeyPair {
                 let bytes = secret.expand::<32>("ecdsa-p256", &label);
                 SecretKey::from_slice(bytes.as_slice()).ok()
             })
-            .map(Self::p256)
+            .map(Self::from_p256)
             .expect("one of 2^64 candidates is a key")
     }
 
     fn from_primes([p, q]: &[Zeroizing<BigUint>; 2]) -> Result<Self, PrivateKeyError> {
         let exponent = BigUint::from(primes::EXPONENT);
         RsaPrivateKey::from_p_q((**p).clone(), (**q).clone(), exponent)
-            .map_err(encoding)
-            .and_then(Self::rsa)
+            .map_err(encoding_error)
+            .and_then(Self::from_rsa)
     }
 
     /// Encodes the key as PKCS #8 PEM ("PRIVATE KEY"), which Go, OpenSSL and Java can all read.
     pub(crate) fn to_pem(&self) -> Result<PrivateText, PrivateKeyError> {
         match &self.secret {
-            KeyMaterial::P256(key) => key.to_pkcs8_pem(LineEnding::LF).map_err(encoding),
-            KeyMaterial::Rsa(key) => key.to_pkcs8_pem(LineEnding::LF).map_err(encoding),
+            KeyMaterial::P256(key) => key.to_pkcs8_pem(LineEnding::LF).map_err(encoding_error),
+            KeyMaterial::Rsa(key) => key.to_pkcs8_pem(LineEnding::LF).map_err(encoding_error),
             KeyMaterial::Ed25519(key) => Ok(ed25519_pem(key.as_bytes())),
         }
         .map(PrivateText::new)
@@ -132,13 +141,12 @@ impl KeyPair {
         pem::encode_config(&block, config)
     }
 
-    /// Whether the key supports key encipherment.
-    pub(crate) const fn enciphers(&self) -> bool {
+    pub(crate) const fn supports_encipherment(&self) -> bool {
         matches!(self.secret, KeyMaterial::Rsa(_))
     }
 }
 
-fn encoding(error: impl std::fmt::Display) -> PrivateKeyError {
+fn encoding_error(error: impl std::fmt::Display) -> PrivateKeyError {
     PrivateKeyError::Encoding(error.to_string())
 }
 

@@ -29,33 +29,33 @@ impl KeyPair {
             _ if block.headers().get("Proc-Type").is_some() => Err(PrivateKeyError::Encrypted),
             "ENCRYPTED PRIVATE KEY" => Err(PrivateKeyError::Encrypted),
             "EC PRIVATE KEY" => SecretKey::from_sec1_der(der)
-                .map(Self::p256)
-                .map_err(|_| other_curve()),
+                .map(Self::from_p256)
+                .map_err(|_| unsupported_curve_error()),
             "RSA PRIVATE KEY" => RsaPrivateKey::from_pkcs1_der(der)
-                .map_err(unreadable)
+                .map_err(unreadable_error)
                 .and_then(read_rsa),
-            "PRIVATE KEY" => pkcs8(der),
+            "PRIVATE KEY" => parse_pkcs8(der),
             other => Err(PrivateKeyError::Kind(format!("a {other:?} block"))),
         }
     }
 }
 
-fn pkcs8(der: &[u8]) -> Result<KeyPair, PrivateKeyError> {
-    let info = PrivateKeyInfo::try_from(der).map_err(unreadable)?;
+fn parse_pkcs8(der: &[u8]) -> Result<KeyPair, PrivateKeyError> {
+    let info = PrivateKeyInfo::try_from(der).map_err(unreadable_error)?;
     match info.algorithm.oid.to_string().as_str() {
         "1.2.840.10045.2.1" => SecretKey::from_pkcs8_der(der)
-            .map(KeyPair::p256)
-            .map_err(|_| other_curve()),
+            .map(KeyPair::from_p256)
+            .map_err(|_| unsupported_curve_error()),
         "1.2.840.113549.1.1.1" => RsaPrivateKey::from_pkcs8_der(der)
-            .map_err(unreadable)
+            .map_err(unreadable_error)
             .and_then(read_rsa),
         // RFC 8410 7: the key is an OCTET STRING of 32 bytes inside the OCTET STRING.
         "1.3.101.112" => match info.private_key {
             [0x04, 0x20, seed @ ..] => seed
                 .try_into()
-                .map(KeyPair::ed25519)
-                .map_err(|_| unreadable("an Ed25519 key must be 32 bytes")),
-            _ => Err(unreadable("an Ed25519 key must be 32 bytes")),
+                .map(KeyPair::from_ed25519_seed)
+                .map_err(|_| unreadable_error("an Ed25519 key must be 32 bytes")),
+            _ => Err(unreadable_error("an Ed25519 key must be 32 bytes")),
         },
         other => Err(PrivateKeyError::Kind(format!("of algorithm {other}"))),
     }
@@ -63,17 +63,17 @@ fn pkcs8(der: &[u8]) -> Result<KeyPair, PrivateKeyError> {
 
 fn read_rsa(key: RsaPrivateKey) -> Result<KeyPair, PrivateKeyError> {
     match key.n().bits() {
-        2048..=8192 => KeyPair::rsa(key),
+        2048..=8192 => KeyPair::from_rsa(key),
         bits => Err(PrivateKeyError::Kind(format!(
             "an RSA key with {bits} bits"
         ))),
     }
 }
 
-fn other_curve() -> PrivateKeyError {
+fn unsupported_curve_error() -> PrivateKeyError {
     PrivateKeyError::Kind("an EC key on an unsupported curve".into())
 }
 
-fn unreadable(error: impl std::fmt::Display) -> PrivateKeyError {
+fn unreadable_error(error: impl std::fmt::Display) -> PrivateKeyError {
     PrivateKeyError::Unreadable(error.to_string())
 }

@@ -21,7 +21,7 @@ const ROUNDS: usize = 8;
 const TRIAL_DIVISION_BOUND: u32 = 4096;
 
 /// Derives the two primes of a key, `N` bytes each.
-pub(super) fn pair<const N: usize>(
+pub(super) fn derive_prime_pair<const N: usize>(
     secret: &ClusterSecret,
     purpose: &str,
     label: &KeyLabel,
@@ -39,9 +39,10 @@ pub(super) fn pair<const N: usize>(
             })
             .find(|candidate| {
                 // FIPS 186-5 A.1.1: the primes must differ within their first 100 bits.
-                let apart = |other: &BigUint| leading::<N>(candidate) != leading::<N>(other);
+                let apart =
+                    |other: &BigUint| leading_bits::<N>(candidate) != leading_bits::<N>(other);
                 not.is_none_or(apart)
-                    && residue(candidate, EXPONENT) != 1
+                    && remainder_of(candidate, EXPONENT) != 1
                     && !has_small_factor(candidate, &small)
                     && probably_prime(candidate, ROUNDS)
             })
@@ -53,7 +54,7 @@ pub(super) fn pair<const N: usize>(
 }
 
 /// Returns the top 96 bits of an `N`-byte number.
-fn leading<const N: usize>(number: &BigUint) -> BigUint {
+fn leading_bits<const N: usize>(number: &BigUint) -> BigUint {
     number >> (8 * N - 96)
 }
 
@@ -83,7 +84,7 @@ fn small_primes() -> Vec<(u64, Vec<u64>)> {
 }
 
 /// Returns `number` modulo `by`.
-fn residue(number: &BigUint, by: u64) -> u64 {
+fn remainder_of(number: &BigUint, by: u64) -> u64 {
     let rest = (number % by).to_bytes_be();
     rest.iter()
         .fold(0, |rest, byte| rest << 8 | u64::from(*byte))
@@ -91,7 +92,7 @@ fn residue(number: &BigUint, by: u64) -> u64 {
 
 fn has_small_factor(number: &BigUint, small: &[(u64, Vec<u64>)]) -> bool {
     small.iter().any(|(product, primes)| {
-        let rest = residue(number, *product);
+        let rest = remainder_of(number, *product);
         primes.iter().any(|prime| rest.is_multiple_of(*prime))
     })
 }
@@ -104,9 +105,9 @@ mod tests {
     fn computes_residues() {
         let number = (BigUint::from(1_u32) << 100) + BigUint::from(9_u32);
         // 2^100 = 4 (mod 12), and 2^100 = (2^16)^6 * 16 = 16 (mod 65537).
-        assert_eq!(residue(&number, 12), 1);
-        assert_eq!(residue(&number, 65_537), 25);
-        assert_eq!(residue(&BigUint::from(14_u32), 7), 0);
+        assert_eq!(remainder_of(&number, 12), 1);
+        assert_eq!(remainder_of(&number, 65_537), 25);
+        assert_eq!(remainder_of(&BigUint::from(14_u32), 7), 0);
     }
 
     #[test]

@@ -18,7 +18,7 @@ const CA: &str = "-addext keyUsage=critical,keyCertSign,cRLSign";
 
 fn bring(desk: &Desk) -> Result<Authority, ExternalCaError> {
     let read = |name: &str| fs::read_to_string(desk.path().join(name)).unwrap();
-    Authority::bring(&read("own.crt"), &read("own.key"), Epoch::from_u32(NOW))
+    Authority::from_external(&read("own.crt"), &read("own.key"), Epoch::from_u32(NOW))
 }
 
 fn refusal(desk: &Desk) -> ExternalCaError {
@@ -263,7 +263,7 @@ fn rejects_unusable_external_cas() {
     let read = |name: &str| fs::read_to_string(desk.path().join(name)).unwrap();
     let late = Epoch::from_u32(4_200_000_000);
     assert!(matches!(
-        Authority::bring(&read("own.crt"), &read("own.key"), late),
+        Authority::from_external(&read("own.crt"), &read("own.key"), late),
         Err(ExternalCaError::Expired { now, .. }) if now == late
     ));
 

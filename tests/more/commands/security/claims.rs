@@ -31,7 +31,7 @@ fn members_reject_clients_signed_by_the_parent_ca() {
     let read = |name: &str| fs_err::read_to_string(path(name)).unwrap();
     let now = Epoch::from_u32(today());
     let chain = read("own.crt") + &read("top.crt");
-    let authority = Authority::bring(&chain, &read("own.key"), now).unwrap();
+    let authority = Authority::from_external(&chain, &read("own.key"), now).unwrap();
     let (recipe, secret, files) = (recipe("", ""), secret(), RecipeFiles::default());
     let composer =
         Composer::with_authority(&recipe, &secret, now.into(), &files, authority).unwrap();
