@@ -31,14 +31,16 @@ impl LazyClient {
         options: &FetchOptions,
         events: &Events,
     ) -> Result<&Client, MirrorFault> {
-        let built = self.0.get_or_init(|| build(&self.1, options, events));
+        let built = self
+            .0
+            .get_or_init(|| build_client(&self.1, options, events));
         built
             .as_ref()
             .map_err(|why| MirrorFault::Connect(why.clone()))
     }
 }
 
-fn build(
+fn build_client(
     settings: &ClientSettings,
     options: &FetchOptions,
     events: &Events,

@@ -85,8 +85,7 @@ impl MirrorHistory {
 }
 
 impl DownloadContext {
-    /// Fetches a pinned file.
-    pub(crate) async fn item<T: PartialFile>(
+    pub(crate) async fn fetch_pinned<T: PartialFile>(
         &self,
         item: &FetchItem,
         mut target: T,
@@ -121,14 +120,14 @@ impl DownloadContext {
             target.restart().map_err(sink)?;
         }
         if !at_hand {
-            self.rounds(&wanted, &mut target, check).await?;
+            self.try_in_rounds(&wanted, &mut target, check).await?;
         }
         // Syncing to disk is slow, so let other downloads continue in the meantime.
         tokio::task::block_in_place(|| target.commit()).map_err(sink)
     }
 
     /// Fills `target` from the first location that satisfies `check`, and returns that location.
-    pub(crate) async fn rounds<T: PartialFile>(
+    pub(crate) async fn try_in_rounds<T: PartialFile>(
         &self,
         wanted: &DownloadRequest<'_>,
         target: &mut T,
@@ -152,7 +151,7 @@ impl DownloadContext {
                     ServerState::Abandoned(latest) => Err(latest.into()),
                     ServerState::Down(latest) if round == 1 => Err(latest.into()),
                     ServerState::Up | ServerState::Down(_) => {
-                        self.place(wanted, place, times, target, &check, &task)
+                        self.try_location(wanted, place, times, target, &check, &task)
                             .await
                     }
                 };
@@ -167,7 +166,7 @@ impl DownloadContext {
                                 fault.is_missing() && place.server() == from.server()
                             };
                             if let Some(fault) = fault.as_ref().filter(|fault| !usual(fault)) {
-                                self.told.passed_over(what, place, fault);
+                                self.told.report_skipped_location(what, place, fault);
                             }
                         }
                         return Ok(from);
@@ -217,7 +216,7 @@ impl DownloadContext {
         }
         (may_recover && round <= self.options.retries).then(|| {
             self.told
-                .retrying(what, round + 1, self.options.retries + 1);
+                .report_retry(what, round + 1, self.options.retries + 1);
             pause
         })
     }
@@ -231,14 +230,14 @@ impl DownloadContext {
             .filter(|(_, _, fault)| fault.as_ref().is_some_and(MirrorFault::is_throttled))
             .filter_map(|(place, _, _)| {
                 let throttle = self.throttles.get(place)?;
-                Some((throttle.reopens()?, throttle))
+                Some((throttle.reopens_at()?, throttle))
             })
             .min_by_key(|(until, _)| *until)
             .map(|(_, throttle)| throttle)
     }
 
     /// Tries one location, respecting its server's rate limit.
-    async fn place<T: PartialFile>(
+    async fn try_location<T: PartialFile>(
         &self,
         wanted: &DownloadRequest<'_>,
         place: &Location,
@@ -271,10 +270,10 @@ impl DownloadContext {
             .record(place, fault, begun, self.options.outage);
         match &result {
             Err(AttemptError::Fault(MirrorFault::Throttled { code, retry_after })) => {
-                throttle.refused(*code, *retry_after, &self.options);
+                throttle.record_refusal(*code, *retry_after, &self.options);
             }
             Err(AttemptError::Fault(fault)) if !fault.is_missing() => {}
-            _ => throttle.served(),
+            _ => throttle.record_success(),
         }
         result
     }
@@ -309,12 +308,12 @@ impl DownloadContext {
                     }
                     Ok(response) => {
                         validator = http::read_validator(&response).cloned();
-                        http::receive(response, &self.options, length, target, task).await
+                        http::receive_body(response, &self.options, length, target, task).await
                     }
                     Err(fault) => Err(AttemptError::Fault(fault)),
                 },
                 (None, Some(path)) => {
-                    tokio::task::block_in_place(|| local::copy(path, target, length, task))
+                    tokio::task::block_in_place(|| local::copy_file(path, target, length, task))
                 }
                 (None, None) => Err(AttemptError::Fault(MirrorFault::Offline)),
             };
@@ -357,8 +356,8 @@ impl DownloadContext {
         }
         let client = self.client.get(&self.options, &self.events)?;
         let request =
-            |url: &Url| Ok(http::request(client, url, offset).headers(self.headers.get(url)));
-        http::follow(self.options.stall_timeout, url, |_| false, request).await
+            |url: &Url| Ok(http::build_request(client, url, offset).headers(self.headers.get(url)));
+        http::follow_redirects(self.options.stall_timeout, url, |_| false, request).await
     }
 
     /// Whether an attempt was fast enough to justify resuming from the same location.

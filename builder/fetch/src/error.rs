@@ -226,13 +226,13 @@ pub struct Attempt {
 
 impl fmt::Display for Attempt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.location, self.outcome())
+        write!(f, "{}: {}", self.location, self.describe_outcome())
     }
 }
 
 impl Attempt {
     /// Describes the last fault and the number of tries.
-    fn outcome(&self) -> String {
+    fn describe_outcome(&self) -> String {
         match self.times {
             0 | 1 => self.fault.to_string(),
             times => format!("{} (tried {times} times)", self.fault),
@@ -242,7 +242,7 @@ impl Attempt {
 
 #[derive(Debug, thiserror::Error)]
 pub enum ItemError {
-    #[error("cannot fetch {what}{}", lines(tries))]
+    #[error("cannot fetch {what}{}", format_attempts(tries))]
     Failed {
         what: String,
         /// All locations, in order. Empty if the item has none.
@@ -251,7 +251,7 @@ pub enum ItemError {
     /// The file is not available locally, and network access is disabled.
     #[error(
         "{what} is not available locally, and --offline is set{}",
-        lines(tries)
+        format_attempts(tries)
     )]
     Offline {
         what: String,
@@ -289,7 +289,7 @@ impl Classified for ItemError {
 
 impl ItemError {
     /// Returns the item and its attempts if a server failed, and no other location has the file.
-    fn unreached(&self) -> Option<(&str, &[Attempt])> {
+    fn as_unreachable(&self) -> Option<(&str, &[Attempt])> {
         match self {
             Self::Failed { what, tries } | Self::Offline { what, tries } => {
                 let server = |one: &Attempt| one.fault.is_server_wide() || one.fault.is_missing();
@@ -303,10 +303,13 @@ impl ItemError {
 }
 
 /// Formats one message for several items that failed because no server was reachable.
-fn together(errors: &[&ItemError]) -> String {
+fn format_unreachable(errors: &[&ItemError]) -> String {
     /// Maximum number of items listed by name.
     const NAMED: usize = 5;
-    let all: Vec<(&str, &[Attempt])> = errors.iter().filter_map(|one| one.unreached()).collect();
+    let all: Vec<(&str, &[Attempt])> = errors
+        .iter()
+        .filter_map(|one| one.as_unreachable())
+        .collect();
     let named = all.iter().take(NAMED).map(|(what, _)| *what);
     let mut text = format!("cannot fetch {}", named.collect::<Vec<_>>().join(", "));
     if all.len() > NAMED {
@@ -321,14 +324,14 @@ fn together(errors: &[&ItemError]) -> String {
         if let Some(server) = one.location.server()
             && !told.contains(&server)
         {
-            text.push_str(&format!("\n  {server}: {}", one.outcome()));
+            text.push_str(&format!("\n  {server}: {}", one.describe_outcome()));
             told.push(server);
         }
     }
     text
 }
 
-fn lines(tries: &[Attempt]) -> String {
+fn format_attempts(tries: &[Attempt]) -> String {
     if tries.is_empty() {
         return ": it has no mirrors".to_owned();
     }
@@ -339,7 +342,7 @@ fn lines(tries: &[Attempt]) -> String {
 #[derive(Debug, thiserror::Error)]
 pub enum FetchError {
     /// The items that failed, in request order. The others were fetched and kept.
-    #[error("{}", each(.0))]
+    #[error("{}", format_failures(.0))]
     Items(Vec<ItemError>),
     #[error("cannot set up downloads: {0}")]
     Setup(String),
@@ -414,13 +417,14 @@ impl Classified for FetchError {
 
 /// Formats every failed item with its locations. Items that failed because no server was reachable
 /// are grouped, listing each server once.
-fn each(errors: &[ItemError]) -> String {
-    let (unreached, others): (Vec<_>, Vec<_>) =
-        errors.iter().partition(|error| error.unreached().is_some());
+fn format_failures(errors: &[ItemError]) -> String {
+    let (unreached, others): (Vec<_>, Vec<_>) = errors
+        .iter()
+        .partition(|error| error.as_unreachable().is_some());
     let mut text = match &unreached[..] {
         [] => String::new(),
         [one] => one.to_string(),
-        all => together(all),
+        all => format_unreachable(all),
     };
     for error in others {
         if !text.is_empty() {

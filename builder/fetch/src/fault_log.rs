@@ -26,7 +26,12 @@ impl FaultLog {
 
     /// Reports a fault at a location that was skipped in favour of another. Misses in local
     /// directories are normal and not reported.
-    pub(crate) fn passed_over(&self, what: &str, place: &Location, fault: &MirrorFault) {
+    pub(crate) fn report_skipped_location(
+        &self,
+        what: &str,
+        place: &Location,
+        fault: &MirrorFault,
+    ) {
         let Some(server) = place.server() else {
             return;
         };
@@ -58,7 +63,7 @@ impl FaultLog {
     }
 
     /// Reports that no location has served a file yet and that attempt `round` is starting.
-    pub(crate) fn retrying(&self, what: &str, round: usize, of: usize) {
+    pub(crate) fn report_retry(&self, what: &str, round: usize, of: usize) {
         let mut told = self.rounds.lock().unwrap_or_else(PoisonError::into_inner);
         if round > *told {
             *told = round;

@@ -82,7 +82,7 @@ impl Fetcher {
                     let _slot = slots.acquire().await.ok();
                     let begun = tokio::task::block_in_place(|| sink.begin(&item));
                     let fetched = match begun {
-                        Ok(target) => context.item(&item, target).await,
+                        Ok(target) => context.fetch_pinned(&item, target).await,
                         Err(source) => Err(ItemError::Sink {
                             what: item.what.clone(),
                             source,
@@ -132,7 +132,7 @@ impl Fetcher {
         candidates: &[Location],
         max_size: u64,
     ) -> Result<(Unverified<Bytes>, Location), FetchError> {
-        self.unpinned(what, candidates, max_size, MemoryFile::default())
+        self.download_unpinned(what, candidates, max_size, MemoryFile::default())
     }
 
     /// Like [`Self::get_unpinned`], but writes to a new file at `path` instead of memory.
@@ -150,7 +150,7 @@ impl Fetcher {
             let what = what.to_owned();
             FetchError::Items(vec![ItemError::Sink { what, source }])
         })?;
-        self.unpinned(what, candidates, max_size, file)
+        self.download_unpinned(what, candidates, max_size, file)
     }
 
     /// Prepares downloads from the repository `name` on `host`. They use the credentials that
@@ -165,10 +165,10 @@ impl Fetcher {
 
     /// Returns what to do about a failed download from a repository.
     pub fn repository_hint(&self, host: &str, name: &str, error: &FetchError) -> String {
-        registry::hint(&self.context.options.registries, host, name, error)
+        registry::hint_for_error(&self.context.options.registries, host, name, error)
     }
 
-    fn unpinned<T: PartialFile>(
+    fn download_unpinned<T: PartialFile>(
         &self,
         what: &str,
         candidates: &[Location],
@@ -182,7 +182,7 @@ impl Fetcher {
             pinned: false,
         };
         self.runtime.block_on(async {
-            let from = self.context.rounds(&wanted, &mut target, |_| Ok(()));
+            let from = self.context.try_in_rounds(&wanted, &mut target, |_| Ok(()));
             let from = from.await.map_err(|error| FetchError::Items(vec![error]))?;
             let done = target.commit().map_err(|source| {
                 let what = what.to_owned();

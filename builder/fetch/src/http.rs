@@ -25,7 +25,7 @@ const BLOCKED: u16 = 509;
 /// Creates the request for a file from `offset` on.
 ///
 /// `client` must not follow redirects automatically.
-pub(crate) fn request(client: &Client, url: &Url, offset: u64) -> RequestBuilder {
+pub(crate) fn build_request(client: &Client, url: &Url, offset: u64) -> RequestBuilder {
     let request = client.get(url.clone());
     if offset > 0 {
         request.header(RANGE, format!("bytes={offset}-"))
@@ -35,7 +35,7 @@ pub(crate) fn request(client: &Client, url: &Url, offset: u64) -> RequestBuilder
 }
 
 /// Reads the response to a request for the part of the file that `target` is still missing.
-pub(crate) async fn receive<T: PartialFile>(
+pub(crate) async fn receive_body<T: PartialFile>(
     mut response: Response,
     options: &FetchOptions,
     length: Length,
@@ -63,27 +63,27 @@ pub(crate) async fn receive<T: PartialFile>(
             let page = page.ok().and_then(Result::ok).flatten().unwrap_or_default();
             return Err(MirrorFault::Blocked(summarise_page(&page)).into());
         }
-        _ => return Err(refusal(&response).into()),
+        _ => return Err(fault_from_status(&response).into()),
     }
     if let Some(len) = response.content_length() {
-        length.announced(target.len().saturating_add(len))?;
+        length.check_announced(target.len().saturating_add(len))?;
     }
     let mut pace = MinimumRate::new(options);
     loop {
         let piece = timeout(options.stall_timeout, response.chunk()).await;
-        let piece = piece.map_err(|_| stalled(options.stall_timeout))?;
+        let piece = piece.map_err(|_| stall_fault(options.stall_timeout))?;
         let piece = piece.map_err(|error| MirrorFault::Cut {
             got: target.len(),
-            why: reason(&error),
+            why: root_cause(&error),
         })?;
         let Some(piece) = piece else {
-            return Ok(length.ended(target.len())?);
+            return Ok(length.check_final(target.len())?);
         };
         let len = piece.len() as u64;
-        length.after(target.len() + len)?;
+        length.check_received(target.len() + len)?;
         target.write_all(&piece).map_err(AttemptError::Sink)?;
         task.advance(len);
-        pace.brought(len)?;
+        pace.record_bytes(len)?;
     }
 }
 
@@ -116,7 +116,7 @@ pub(crate) fn is_other_version(response: &Response, validator: Option<&HeaderVal
     response.status() == StatusCode::PARTIAL_CONTENT && read_validator(response) != validator
 }
 
-pub(crate) fn refusal(response: &Response) -> MirrorFault {
+pub(crate) fn fault_from_status(response: &Response) -> MirrorFault {
     let status = response.status();
     let code = status.as_u16();
     match (status, retry_after(response.headers())) {
@@ -149,7 +149,7 @@ fn retry_after(headers: &HeaderMap) -> Option<Duration> {
 /// Follows redirects and returns the final response. `request` is called for each URL, so that
 /// credentials need not follow a redirect to a different server. `ignores_proxies` tells for which URLs
 /// its client does that.
-pub(crate) async fn follow(
+pub(crate) async fn follow_redirects(
     stall: Duration,
     asked: &Url,
     ignores_proxies: fn(&Url) -> bool,
@@ -159,13 +159,14 @@ pub(crate) async fn follow(
     for _ in 0..=MAX_REDIRECTS {
         let request = request(&url)?;
         let response = timeout(stall, request.send()).await;
-        let response = response.map_err(|_| stalled(stall))?;
-        let response = response
-            .map_err(|error| sending(&error, Some(&url).filter(|url| !ignores_proxies(url))))?;
+        let response = response.map_err(|_| stall_fault(stall))?;
+        let response = response.map_err(|error| {
+            classify_send_error(&error, Some(&url).filter(|url| !ignores_proxies(url)))
+        })?;
         let Some(to) = target_of(&response)? else {
             return Ok(response);
         };
-        allow(asked, &to).await?;
+        check_redirect(asked, &to).await?;
         url = to;
     }
     Err(MirrorFault::Redirect {
@@ -198,12 +199,12 @@ fn target_of(response: &Response) -> Result<Option<Url>, MirrorFault> {
 /// A redirect must not point to local files, or to this machine or its private network unless the
 /// user's original URL is also internal. It must not downgrade from TLS either, since TLS is the
 /// only basis for trusting upstream's checksums.
-pub(crate) async fn allow(asked: &Url, to: &Url) -> Result<(), MirrorFault> {
+pub(crate) async fn check_redirect(asked: &Url, to: &Url) -> Result<(), MirrorFault> {
     let why = if !matches!(to.scheme(), "http" | "https") {
         "only http and https are followed"
     } else if asked.scheme() == "https" && to.scheme() != "https" {
         "it is not encrypted, but the original URL is"
-    } else if internal::is(to).await && !internal::is(asked).await {
+    } else if internal::is_internal_url(to).await && !internal::is_internal_url(asked).await {
         "it is on this machine or a private network, but the original URL is not"
     } else {
         return Ok(());
@@ -232,7 +233,7 @@ impl MinimumRate {
         }
     }
 
-    fn brought(&mut self, bytes: u64) -> Result<(), MirrorFault> {
+    fn record_bytes(&mut self, bytes: u64) -> Result<(), MirrorFault> {
         self.got += bytes;
         let took = self.begun.elapsed();
         if took < self.window {
@@ -250,7 +251,7 @@ impl MinimumRate {
     }
 }
 
-const fn stalled(limit: Duration) -> MirrorFault {
+const fn stall_fault(limit: Duration) -> MirrorFault {
     MirrorFault::Stalled { limit }
 }
 
@@ -262,8 +263,8 @@ fn range_start(response: &Response) -> Option<u64> {
 }
 
 /// Classifies a failed request. `proxied` is its URL, unless the client ignores proxies.
-fn sending(error: &reqwest::Error, proxied: Option<&Url>) -> MirrorFault {
-    let mut why = reason(error);
+fn classify_send_error(error: &reqwest::Error, proxied: Option<&Url>) -> MirrorFault {
+    let mut why = root_cause(error);
     if let Some(proxy) = proxied.and_then(find_proxy) {
         why = format!("{why}, through the proxy {proxy} that the environment sets");
     }
@@ -281,7 +282,7 @@ fn find_proxy(url: &Url) -> Option<String> {
 }
 
 /// Returns the root cause, since the outer errors add no information.
-pub(crate) fn reason(error: &reqwest::Error) -> String {
+pub(crate) fn root_cause(error: &reqwest::Error) -> String {
     let mut cause: &dyn std::error::Error = error;
     while let Some(inner) = cause.source() {
         cause = inner;
@@ -313,7 +314,7 @@ mod tests {
     async fn rejects_redirects_from_https_to_http() {
         let may = async |asked: &str, to: &str| {
             let (asked, to) = (asked.parse().unwrap(), to.parse().unwrap());
-            allow(&asked, &to).await.is_ok()
+            check_redirect(&asked, &to).await.is_ok()
         };
         let (secure, plain) = ("https://1.1.1.1/SHA256SUMS", "http://1.0.0.1/SHA256SUMS");
         assert!(may(secure, secure).await);

@@ -8,7 +8,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 ///
 /// DNS could return a different address at connection time. The download is verified against a
 /// digest or signature regardless.
-pub(crate) async fn is(url: &Url) -> bool {
+pub(crate) async fn is_internal_url(url: &Url) -> bool {
     let Some(host) = url.host_str() else {
         return false;
     };
@@ -30,7 +30,7 @@ pub(crate) async fn is(url: &Url) -> bool {
 fn is_internal(address: IpAddr) -> bool {
     match address {
         IpAddr::V4(address) => is_internal_v4(address),
-        IpAddr::V6(address) => match embedded(address) {
+        IpAddr::V6(address) => match embedded_ipv4(address) {
             Some(address) => is_internal_v4(address),
             None => is_internal_v6(address),
         },
@@ -65,7 +65,7 @@ fn is_internal_v6(address: Ipv6Addr) -> bool {
 
 /// Extracts the IPv4 address from a mapped (RFC 4291 2.5.5.2), translated (RFC 6052 2.1) or 6to4
 /// (RFC 3056) IPv6 address.
-fn embedded(address: Ipv6Addr) -> Option<Ipv4Addr> {
+fn embedded_ipv4(address: Ipv6Addr) -> Option<Ipv4Addr> {
     let of = |high: u16, low: u16| {
         let ([a, b], [c, d]) = (high.to_be_bytes(), low.to_be_bytes());
         Ipv4Addr::new(a, b, c, d)
@@ -130,10 +130,13 @@ mod tests {
             "http://2130706433/",
             "http://127.1/",
         ] {
-            assert!(is(&internal.parse().unwrap()).await, "{internal}");
+            assert!(
+                is_internal_url(&internal.parse().unwrap()).await,
+                "{internal}"
+            );
         }
         for public in ["https://151.101.2.132/", "file:///etc/passwd"] {
-            assert!(!is(&public.parse().unwrap()).await, "{public}");
+            assert!(!is_internal_url(&public.parse().unwrap()).await, "{public}");
         }
     }
 }

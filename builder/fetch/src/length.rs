@@ -20,7 +20,7 @@ impl Length {
     }
 
     /// Checks the total length announced by the server.
-    pub(crate) const fn announced(self, found: u64) -> Result<(), MirrorFault> {
+    pub(crate) const fn check_announced(self, found: u64) -> Result<(), MirrorFault> {
         match self {
             Self::Exactly(expected) if found != expected => {
                 Err(MirrorFault::WrongLength { expected, found })
@@ -31,7 +31,7 @@ impl Length {
     }
 
     /// Checks the number of bytes received so far.
-    pub(crate) const fn after(self, len: u64) -> Result<(), MirrorFault> {
+    pub(crate) const fn check_received(self, len: u64) -> Result<(), MirrorFault> {
         match self {
             Self::Exactly(limit) | Self::AtMost(limit) if len > limit => {
                 Err(MirrorFault::TooLong { limit })
@@ -41,7 +41,7 @@ impl Length {
     }
 
     /// Checks the final length after the body ended without a transport error.
-    pub(crate) fn ended(self, got: u64) -> Result<(), MirrorFault> {
+    pub(crate) fn check_final(self, got: u64) -> Result<(), MirrorFault> {
         match self {
             Self::Exactly(expected) if got < expected => Err(MirrorFault::Cut {
                 got,

@@ -9,7 +9,7 @@ use std::io::Read as _;
 use std::path::Path;
 
 /// Copies the whole file at `path` into `target`.
-pub(crate) fn copy(
+pub(crate) fn copy_file(
     path: &Path,
     target: &mut impl PartialFile,
     length: Length,
@@ -30,16 +30,16 @@ pub(crate) fn copy(
         return Err(MirrorFault::Local(format!("{} is not a file", path.display())).into());
     }
     let mut file = fs_err::File::open(path).map_err(fault)?;
-    length.announced(metadata.len())?;
+    length.check_announced(metadata.len())?;
     let mut buffer = vec![0; 256 << 10];
     loop {
         let read = match file.read(&mut buffer) {
-            Ok(0) => return Ok(length.ended(target.len())?),
+            Ok(0) => return Ok(length.check_final(target.len())?),
             Ok(read) => read,
             Err(error) if error.kind() == std::io::ErrorKind::Interrupted => continue,
             Err(error) => return Err(fault(error).into()),
         };
-        length.after(target.len() + read as u64)?;
+        length.check_received(target.len() + read as u64)?;
         target
             .write_all(&buffer[..read])
             .map_err(AttemptError::Sink)?;

@@ -102,7 +102,7 @@ impl Location {
     }
 
     /// Returns the sibling location with the last path component replaced by `name`.
-    pub(crate) fn beside(&self, name: &str) -> Self {
+    pub(crate) fn with_file_name(&self, name: &str) -> Self {
         match &self.0 {
             LocationKind::Local(path) => Self(LocationKind::Local(path.with_file_name(name))),
             LocationKind::Web(url) => {

@@ -23,7 +23,7 @@ impl Fetcher {
     /// A login in a URL takes precedence.
     pub fn log_in(&self, text: &str, locations: &[Location]) {
         for url in locations.iter().filter_map(Location::as_url) {
-            let Some(login) = url.host_str().and_then(|host| find(text, host)) else {
+            let Some(login) = url.host_str().and_then(|host| find_login(text, host)) else {
                 continue;
             };
             if !url.username().is_empty() || url.password().is_some() {
@@ -55,8 +55,8 @@ fn is_confidential(url: &Url) -> bool {
 
 /// Returns `login:password` of the first entry for `host`. The `default` entry is ignored, since
 /// any server that a recipe names would get it.
-fn find(text: &str, host: &str) -> Option<String> {
-    let mut words = words(text).into_iter();
+fn find_login(text: &str, host: &str) -> Option<String> {
+    let mut words = split_words(text).into_iter();
     let (mut is_host, mut login, mut password) = (false, None, None);
     while let Some(word) = words.next() {
         match word.as_str() {
@@ -72,7 +72,7 @@ fn find(text: &str, host: &str) -> Option<String> {
 }
 
 /// Splits the file into words, which may be quoted. Skips comments and macros.
-fn words(text: &str) -> Vec<String> {
+fn split_words(text: &str) -> Vec<String> {
     let mut words = Vec::new();
     let mut is_macro = false;
     for line in text.lines().map(str::trim) {
@@ -109,10 +109,10 @@ mod tests {
                     machine B.example\n  password \"two \\\"words\"\n\
                     machine c.example login nobody\n\
                     default login all password no\n";
-        assert_eq!(find(text, "a.example").unwrap(), "me:machine");
-        assert_eq!(find(text, "b.example").unwrap(), ":two \"words");
+        assert_eq!(find_login(text, "a.example").unwrap(), "me:machine");
+        assert_eq!(find_login(text, "b.example").unwrap(), ":two \"words");
         for host in ["old.example", "macro.example", "c.example", "example"] {
-            assert_eq!(find(text, host), None, "{host}");
+            assert_eq!(find_login(text, host), None, "{host}");
         }
     }
 

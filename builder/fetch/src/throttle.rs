@@ -42,11 +42,11 @@ impl Throttles {
 pub(crate) struct Throttle {
     server: String,
     connections: Semaphore,
-    state: Mutex<State>,
+    state: Mutex<ThrottleState>,
 }
 
 #[derive(Default)]
-struct State {
+struct ThrottleState {
     /// The latest pause. It is kept after it ends, to mark the server as one that throttles.
     pause: Option<Pause>,
     /// Number of pauses since the server last served a request.
@@ -65,18 +65,18 @@ struct Pause {
 }
 
 impl Throttle {
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn lock_state(&self) -> MutexGuard<'_, ThrottleState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Waits for a free connection if the server is known to throttle. During a pause, fails with
     /// the server's last response so that the caller can try a different server.
     pub(crate) async fn admit(&self) -> Result<Option<SemaphorePermit<'_>>, MirrorFault> {
-        if self.state().pause.is_none() {
+        if self.lock_state().pause.is_none() {
             return Ok(None);
         }
         let permit = self.connections.acquire().await.ok();
-        match &self.state().pause {
+        match &self.lock_state().pause {
             Some(pause) if pause.until > Instant::now() => Err(MirrorFault::Throttled {
                 code: pause.status,
                 retry_after: pause.retry_after,
@@ -85,22 +85,21 @@ impl Throttle {
         }
     }
 
-    /// Records that the server served a request.
-    pub(crate) fn served(&self) {
-        let mut state = self.state();
+    pub(crate) fn record_success(&self) {
+        let mut state = self.lock_state();
         state.streak = 0;
         state.waited = Duration::ZERO;
     }
 
     /// Records a refusal, and starts or extends the pause.
-    pub(crate) fn refused(
+    pub(crate) fn record_refusal(
         &self,
         status: u16,
         retry_after: Option<Duration>,
         options: &FetchOptions,
     ) {
         let now = Instant::now();
-        let mut state = self.state();
+        let mut state = self.lock_state();
         // Requests that were in flight when the pause began must not escalate the backoff.
         let remaining = state.pause.as_ref().map_or(Duration::ZERO, |pause| {
             pause.until.saturating_duration_since(now)
@@ -128,8 +127,8 @@ impl Throttle {
     }
 
     /// Returns the end of the latest pause, unless it is too long to wait for.
-    pub(crate) fn reopens(&self) -> Option<Instant> {
-        let state = self.state();
+    pub(crate) fn reopens_at(&self) -> Option<Instant> {
+        let state = self.lock_state();
         let pause = state.pause.as_ref()?;
         (!pause.too_long).then_some(pause.until)
     }
@@ -137,8 +136,8 @@ impl Throttle {
     /// Sleeps until the pause ends. The first download to wait shows the progress line.
     pub(crate) async fn wait(&self, events: &Events) {
         let mut task = None;
-        while let Some(until) = self.reopens().filter(|until| *until > Instant::now()) {
-            if let Some(text) = self.announcement() {
+        while let Some(until) = self.reopens_at().filter(|until| *until > Instant::now()) {
+            if let Some(text) = self.take_announcement() {
                 task.get_or_insert_with(|| events.start(text, None, Unit::Items));
             }
             sleep_until(until).await;
@@ -148,8 +147,8 @@ impl Throttle {
         }
     }
 
-    fn announcement(&self) -> Option<String> {
-        let mut state = self.state();
+    fn take_announcement(&self) -> Option<String> {
+        let mut state = self.lock_state();
         let pause = state.pause.as_mut().filter(|pause| !pause.announced)?;
         pause.announced = true;
         let seconds = pause
@@ -174,7 +173,7 @@ mod tests {
     }
 
     fn end_pause(throttle: &Throttle) {
-        throttle.state().pause.as_mut().unwrap().until = Instant::now();
+        throttle.lock_state().pause.as_mut().unwrap().until = Instant::now();
     }
 
     #[test]
@@ -182,11 +181,11 @@ mod tests {
         let (throttle, options) = (throttle(), FetchOptions::default());
         let mut totals = Vec::new();
         loop {
-            throttle.refused(429, None, &options);
-            if throttle.reopens().is_none() {
+            throttle.record_refusal(429, None, &options);
+            if throttle.reopens_at().is_none() {
                 break;
             }
-            totals.push(throttle.state().waited.as_secs());
+            totals.push(throttle.lock_state().waited.as_secs());
             end_pause(&throttle);
         }
         assert_eq!(totals[..8], [1, 3, 7, 15, 31, 63, 123, 183]);
@@ -197,10 +196,10 @@ mod tests {
     fn served_request_resets_the_wait_budget() {
         let (throttle, options) = (throttle(), FetchOptions::default());
         for _ in 0..5 {
-            throttle.refused(429, Some(Duration::from_secs(400)), &options);
-            assert!(throttle.reopens().is_some());
+            throttle.record_refusal(429, Some(Duration::from_secs(400)), &options);
+            assert!(throttle.reopens_at().is_some());
             end_pause(&throttle);
-            throttle.served();
+            throttle.record_success();
         }
     }
 
@@ -208,17 +207,17 @@ mod tests {
     fn concurrent_refusals_count_as_one_pause() {
         let (throttle, options) = (throttle(), FetchOptions::default());
         for _ in 0..8 {
-            throttle.refused(429, Some(Duration::from_secs(300)), &options);
+            throttle.record_refusal(429, Some(Duration::from_secs(300)), &options);
         }
-        assert_eq!(throttle.state().streak, 1);
-        assert!(throttle.reopens().is_some());
+        assert_eq!(throttle.lock_state().streak, 1);
+        assert!(throttle.reopens_at().is_some());
     }
 
     #[tokio::test]
     async fn throttled_server_is_limited_to_two_connections() {
         let throttle = throttle();
         assert!(throttle.admit().await.unwrap().is_none());
-        throttle.refused(
+        throttle.record_refusal(
             429,
             Some(Duration::from_secs(300)),
             &FetchOptions::default(),

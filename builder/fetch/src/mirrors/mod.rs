@@ -125,19 +125,19 @@ const fn origin_in_words(origin: MirrorOrigin) -> &'static str {
 pub fn mirrors(config: &MirrorConfig) -> Result<Vec<Mirror>, MirrorError> {
     let mut list = MirrorList(Vec::new());
     for text in &config.recipe {
-        list.named(text, MirrorOrigin::Recipe)?;
+        list.add_named(text, MirrorOrigin::Recipe)?;
     }
     for text in &config.flag {
-        list.named(text, MirrorOrigin::Flag)?;
+        list.add_named(text, MirrorOrigin::Flag)?;
     }
     let environment = config.environment.as_deref().unwrap_or_default();
     for text in environment.split([',', ' ', '\t', '\n']) {
         if !text.is_empty() {
-            list.named(text, MirrorOrigin::Environment)?;
+            list.add_named(text, MirrorOrigin::Environment)?;
         }
     }
     for text in &config.settings {
-        list.named(text, MirrorOrigin::Settings)?;
+        list.add_named(text, MirrorOrigin::Settings)?;
     }
     for base in &config.host {
         if let Some(archive) = archive_of(base) {
@@ -161,7 +161,7 @@ pub fn mirrors(config: &MirrorConfig) -> Result<Vec<Mirror>, MirrorError> {
         .map_err(|source| MirrorError::Location { origin, source })?;
     for archive in [Archive::Main, Archive::Security] {
         for time in &times {
-            list.add(archive, snapshot(&base, archive, time)?, origin);
+            list.add(archive, snapshot_location(&base, archive, time)?, origin);
         }
     }
     Ok(list.0)
@@ -185,7 +185,11 @@ pub fn candidates<'p>(
 }
 
 /// Returns the location of an archive at a given time in Debian's snapshot archive.
-fn snapshot(base: &Location, archive: Archive, time: &str) -> Result<Location, MirrorError> {
+fn snapshot_location(
+    base: &Location,
+    archive: Archive,
+    time: &str,
+) -> Result<Location, MirrorError> {
     let bad = || MirrorError::Snapshot(time.to_owned());
     let form = "dddddddd.dddddd.";
     let fits = |(is, want): (u8, u8)| (want == b'd') == is.is_ascii_digit();
@@ -228,14 +232,14 @@ impl MirrorList {
         }
     }
 
-    fn named(&mut self, text: &str, origin: MirrorOrigin) -> Result<(), MirrorError> {
+    fn add_named(&mut self, text: &str, origin: MirrorOrigin) -> Result<(), MirrorError> {
         let base: Location = text
             .parse()
             .map_err(|source| MirrorError::Location { origin, source })?;
         match archive_of(&base) {
             Some(Archive::Security) => self.add(Archive::Security, base, origin),
             Some(Archive::Main) => {
-                let beside = base.beside(Archive::Security.directory());
+                let beside = base.with_file_name(Archive::Security.directory());
                 self.add(Archive::Main, base, origin);
                 self.add(Archive::Security, beside, origin);
             }
@@ -333,7 +337,7 @@ mod tests {
             "2026-04-01T08:30",
             "20260401T08300éZ",
         ] {
-            let refused = snapshot(&SNAPSHOT_ARCHIVE.parse().unwrap(), Archive::Main, bad);
+            let refused = snapshot_location(&SNAPSHOT_ARCHIVE.parse().unwrap(), Archive::Main, bad);
             assert_eq!(refused, Err(MirrorError::Snapshot(bad.to_owned())));
         }
     }

@@ -7,7 +7,7 @@ use std::error::Error;
 use std::path::{Path, PathBuf};
 
 /// Unusable files are skipped with a warning, since the registry may not need them.
-pub(super) fn read(dirs: &[PathBuf], host: &str, events: &Events) -> ClientSettings {
+pub(super) fn read_directories(dirs: &[PathBuf], host: &str, events: &Events) -> ClientSettings {
     let mut settings = ClientSettings::default();
     for dir in dirs {
         // Usually the directory does not exist, or only root can read it.
@@ -15,7 +15,7 @@ pub(super) fn read(dirs: &[PathBuf], host: &str, events: &Events) -> ClientSetti
         let mut paths: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
         paths.sort();
         for path in paths {
-            if let Err(error) = add(&mut settings, &path) {
+            if let Err(error) = add_file(&mut settings, &path) {
                 let (path, error) = (path.display(), with_causes(&*error));
                 events.warn(format!("ignoring the certificate {path}: {error}"));
             }
@@ -24,7 +24,7 @@ pub(super) fn read(dirs: &[PathBuf], host: &str, events: &Events) -> ClientSetti
     settings
 }
 
-fn add(settings: &mut ClientSettings, path: &Path) -> Result<(), Box<dyn Error>> {
+fn add_file(settings: &mut ClientSettings, path: &Path) -> Result<(), Box<dyn Error>> {
     match path.extension().and_then(|extension| extension.to_str()) {
         Some("crt") => {
             let authorities = Certificate::from_pem_bundle(&fs_err::read(path)?)?;

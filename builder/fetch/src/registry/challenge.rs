@@ -22,7 +22,7 @@ pub(super) struct TokenService {
 }
 
 /// Returns the challenges of all headers, tokens first. Unknown schemes count as `Basic`.
-pub(super) fn parse(headers: &HeaderMap) -> Vec<Challenge> {
+pub(super) fn parse_headers(headers: &HeaderMap) -> Vec<Challenge> {
     let mut all = Vec::new();
     for value in headers.get_all(WWW_AUTHENTICATE) {
         let text = String::from_utf8_lossy(value.as_bytes());

@@ -26,7 +26,8 @@ pub(super) struct Connection {
 
 impl Connection {
     pub(super) fn new(host: &str, options: &FetchOptions, events: &Events) -> Self {
-        let settings = certificates::read(&options.registries.certificates, host, events);
+        let settings =
+            certificates::read_directories(&options.registries.certificates, host, events);
         Self {
             local: LazyClient::new(ClientSettings {
                 ignores_proxies: true,
@@ -44,7 +45,7 @@ impl Connection {
         url: &Url,
         request: impl Fn(&Client, &Url) -> RequestBuilder,
     ) -> Result<Response, MirrorFault> {
-        http::follow(self.options.stall_timeout, url, is_loopback, |url| {
+        http::follow_redirects(self.options.stall_timeout, url, is_loopback, |url| {
             let client = if is_loopback(url) {
                 &self.local
             } else {
@@ -70,7 +71,7 @@ impl Connection {
     }
 
     /// Reads a response's body. Returns `Null` if it is not JSON.
-    pub(super) async fn json(&self, mut response: Response) -> Result<Value, MirrorFault> {
+    pub(super) async fn read_json(&self, mut response: Response) -> Result<Value, MirrorFault> {
         let mut body = Vec::new();
         let read = async {
             while let Some(piece) = response.chunk().await? {
@@ -84,16 +85,16 @@ impl Connection {
         let limit = self.options.stall_timeout;
         let read = timeout(limit, read).await;
         read.map_err(|_| MirrorFault::Stalled { limit })?
-            .map_err(|error| MirrorFault::Protocol(http::reason(&error)))?;
+            .map_err(|error| MirrorFault::Protocol(http::root_cause(&error)))?;
         Ok(serde_json::from_slice(&body).unwrap_or_default())
     }
 
     /// Returns the fault for an error response, with the server's explanation (distribution-spec,
     /// "Error Codes"; RFC 6749, section 5.2).
-    pub(super) async fn refusal(&self, response: Response) -> MirrorFault {
-        let mut fault = http::refusal(&response);
+    pub(super) async fn read_refusal(&self, response: Response) -> MirrorFault {
+        let mut fault = http::fault_from_status(&response);
         if let MirrorFault::Status { reason, .. } = &mut fault {
-            let body = self.json(response).await.unwrap_or_default();
+            let body = self.read_json(response).await.unwrap_or_default();
             let explanation = ["/errors/0/message", "/error_description", "/details"]
                 .into_iter()
                 .find_map(|pointer| body.pointer(pointer)?.as_str());

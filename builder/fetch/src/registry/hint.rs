@@ -1,11 +1,16 @@
 //! Advice for a download from a registry that has failed.
 
-use super::login::{self, Obstacle, Search};
+use super::login::{self, LoginObstacle, LoginSearch};
 use crate::error::{FetchError, ItemError, MirrorFault, RegistryStep, TlsProblem};
 use crate::registry_paths::RegistryPaths;
 use imgbuild_base::Untrusted;
 
-pub(crate) fn hint(paths: &RegistryPaths, host: &str, name: &str, error: &FetchError) -> String {
+pub(crate) fn hint_for_error(
+    paths: &RegistryPaths,
+    host: &str,
+    name: &str,
+    error: &FetchError,
+) -> String {
     if error.is_offline() {
         return "run it once without --offline".to_owned();
     }
@@ -17,7 +22,7 @@ pub(crate) fn hint(paths: &RegistryPaths, host: &str, name: &str, error: &FetchE
     if let Some(problem) = fault.tls_problem() {
         return tls_hint(host, problem);
     }
-    let search = || login::search(&paths.logins, host, name);
+    let search = || login::find_login(&paths.logins, host, name);
     match (step, fault) {
         (Some(RegistryStep::Redirect(_)), MirrorFault::Status { code: 401, .. }) => {
             format!(
@@ -69,15 +74,15 @@ fn tls_hint(host: &str, problem: TlsProblem) -> String {
 }
 
 /// Registries do not distinguish a missing image from one that the user may not see.
-fn login_hint(host: &str, search: Search) -> String {
+fn login_hint(host: &str, search: LoginSearch) -> String {
     let advice = match (search.obstacle, search.login) {
-        (Some(Obstacle::Helper { file, name }), _) => format!(
+        (Some(LoginObstacle::Helper { file, name }), _) => format!(
             "{} delegates the login to the credential helper docker-credential-{}, which imgbuild does \
              not run: run `podman login --authfile FILE {host}`, and set REGISTRY_AUTH_FILE=FILE",
             file.display(),
             Untrusted(name)
         ),
-        (Some(Obstacle::Unusable { file, why }), _) => {
+        (Some(LoginObstacle::Unusable { file, why }), _) => {
             format!("correct {}: {why}", file.display())
         }
         (None, Some(login)) => {

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 pub(super) const DOCKER_HUB: &str = "docker.io";
 
 /// Returns the usual name of a registry that has several.
-pub(super) fn canonical(host: &str) -> &str {
+pub(super) fn canonical_host(host: &str) -> &str {
     match host {
         "index.docker.io" | "registry-1.docker.io" => DOCKER_HUB,
         other => other,
@@ -29,7 +29,7 @@ pub(super) struct Login {
 
 /// A reason why a login that the user has saved may not be available.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Obstacle {
+pub(super) enum LoginObstacle {
     /// The file leaves the login to the program `docker-credential-NAME`.
     Helper {
         file: PathBuf,
@@ -42,17 +42,17 @@ pub(super) enum Obstacle {
 }
 
 #[derive(Default)]
-pub(super) struct Search {
+pub(super) struct LoginSearch {
     pub(super) login: Option<Login>,
     /// The first obstacle on the way to `login`.
-    pub(super) obstacle: Option<Obstacle>,
+    pub(super) obstacle: Option<LoginObstacle>,
 }
 
 /// Returns the login for a repository from the first file that has one.
-pub(super) fn search(files: &[PathBuf], host: &str, name: &str) -> Search {
-    let mut search = Search::default();
+pub(super) fn find_login(files: &[PathBuf], host: &str, name: &str) -> LoginSearch {
+    let mut search = LoginSearch::default();
     for file in files {
-        match read(file) {
+        match read_auth_file(file) {
             Ok(content) => search.look_in(file, &content, host, name),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             // Only the owner may look into /run/containers.
@@ -66,44 +66,45 @@ pub(super) fn search(files: &[PathBuf], host: &str, name: &str) -> Search {
     search
 }
 
-fn read(file: &Path) -> io::Result<Value> {
+fn read_auth_file(file: &Path) -> io::Result<Value> {
     let content: Value = serde_json::from_slice(&fs_err::read(file)?)?;
     // Docker's first format has only the entries.
-    if file.ends_with(".dockercfg") && field(&content, "auths").is_null() {
+    if file.ends_with(".dockercfg") && get_field(&content, "auths").is_null() {
         return Ok(serde_json::json!({ "auths": content }));
     }
     Ok(content)
 }
 
-impl Search {
+impl LoginSearch {
     fn note_unusable(&mut self, file: &Path, why: String) {
         let file = file.to_owned();
         self.obstacle
-            .get_or_insert(Obstacle::Unusable { file, why });
+            .get_or_insert(LoginObstacle::Unusable { file, why });
     }
 
     fn note_helper(&mut self, file: &Path, name: &str) {
         let (file, name) = (file.to_owned(), name.to_owned());
-        self.obstacle.get_or_insert(Obstacle::Helper { file, name });
+        self.obstacle
+            .get_or_insert(LoginObstacle::Helper { file, name });
     }
 
     fn look_in(&mut self, file: &Path, content: &Value, host: &str, name: &str) {
         let matching = |table: &str| {
-            let entries = field(content, table).as_object().into_iter().flatten();
+            let entries = get_field(content, table).as_object().into_iter().flatten();
             let mut ranked: Vec<_> = entries
-                .filter_map(|(key, entry)| Some((rank(key, host, name)?, entry)))
+                .filter_map(|(key, entry)| Some((rank_key(key, host, name)?, entry)))
                 .collect();
             ranked.sort_by_key(|(rank, _)| *rank);
             ranked.into_iter().map(|(_, entry)| entry)
         };
-        if let Some(helper) = matching("credHelpers").find_map(text) {
+        if let Some(helper) = matching("credHelpers").find_map(non_empty_str) {
             self.note_helper(file, helper);
         }
-        self.login = matching("auths").find_map(|entry| login(file, entry));
+        self.login = matching("auths").find_map(|entry| parse_login(file, entry));
         if self.login.is_some() {
             return;
         }
-        if let Some(helper) = text(field(content, "credsStore")) {
+        if let Some(helper) = non_empty_str(get_field(content, "credsStore")) {
             self.note_helper(file, helper);
         } else if matching("auths").next().is_some() {
             let why = format!("its entry for {host} needs `auth`, with USER:PASSWORD in Base64");
@@ -114,7 +115,7 @@ impl Search {
 
 /// How well a key matches a repository, from best to worst.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Rank {
+enum KeyRank {
     /// The registry or a path in it, with the key's length.
     Exact(Reverse<usize>),
     /// The URL of the registry's API, as docker writes it for Docker Hub.
@@ -124,27 +125,27 @@ enum Rank {
     OtherUrl,
 }
 
-fn rank(key: &str, host: &str, name: &str) -> Option<Rank> {
-    let host = canonical(host);
+fn rank_key(key: &str, host: &str, name: &str) -> Option<KeyRank> {
+    let host = canonical_host(host);
     if format!("{host}/{name}/").starts_with(&format!("{key}/")) {
-        return Some(Rank::Exact(Reverse(key.len())));
+        return Some(KeyRank::Exact(Reverse(key.len())));
     }
     let Some((_, url)) = key.split_once("://") else {
-        return (canonical(key) == host).then_some(Rank::Alias);
+        return (canonical_host(key) == host).then_some(KeyRank::Alias);
     };
     let (server, path) = url.split_once('/').unwrap_or((url, ""));
     match path.trim_end_matches('/') {
-        _ if canonical(server) != host => None,
-        "" | "v1" | "v2" => Some(Rank::Api),
+        _ if canonical_host(server) != host => None,
+        "" | "v1" | "v2" => Some(KeyRank::Api),
         // Docker's login in the browser also saves these, but registries do not accept them.
         path if path.ends_with("access-token") || path.ends_with("refresh-token") => None,
-        _ => Some(Rank::OtherUrl),
+        _ => Some(KeyRank::OtherUrl),
     }
 }
 
-fn login(file: &Path, entry: &Value) -> Option<Login> {
-    let identity_token = text(field(entry, "identitytoken")).map(str::to_owned);
-    let pair = match text(field(entry, "auth")) {
+fn parse_login(file: &Path, entry: &Value) -> Option<Login> {
+    let identity_token = non_empty_str(get_field(entry, "identitytoken")).map(str::to_owned);
+    let pair = match non_empty_str(get_field(entry, "auth")) {
         Some(auth) => {
             // base64(1) wraps long lines.
             let auth: String = auth.split_whitespace().collect();
@@ -167,13 +168,13 @@ fn login(file: &Path, entry: &Value) -> Option<Login> {
 }
 
 /// Returns a field, or `Null`. Go's JSON parser ignores the case of names, so these files may too.
-fn field<'a>(object: &'a Value, name: &str) -> &'a Value {
+fn get_field<'a>(object: &'a Value, name: &str) -> &'a Value {
     let mut fields = object.as_object().into_iter().flatten();
     let found = fields.find(|(key, _)| key.eq_ignore_ascii_case(name));
     found.map_or(&Value::Null, |(_, value)| value)
 }
 
-fn text(value: &Value) -> Option<&str> {
+fn non_empty_str(value: &Value) -> Option<&str> {
     value.as_str().filter(|text| !text.is_empty())
 }
 
@@ -188,7 +189,7 @@ mod tests {
         let auths = entries.iter().map(|(key, password)| (*key, auth(password)));
         let content = json!({ "auths": auths.collect::<Value>() });
         let (host, name) = repository.split_once('/').unwrap();
-        let mut search = Search::default();
+        let mut search = LoginSearch::default();
         search.look_in(Path::new("config.json"), &content, host, name);
         let basic = search.login?.basic;
         let pair = STANDARD

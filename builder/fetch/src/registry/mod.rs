@@ -11,7 +11,7 @@ mod login;
 mod session;
 mod token;
 
-pub(crate) use hint::hint;
+pub(crate) use hint::hint_for_error;
 pub(crate) use session::Session;
 
 use crate::location::Location;
@@ -46,7 +46,7 @@ impl Repository {
 pub(crate) struct Sessions(Mutex<BTreeMap<String, Arc<Session>>>);
 
 impl Sessions {
-    fn all(&self) -> MutexGuard<'_, BTreeMap<String, Arc<Session>>> {
+    fn lock_all(&self) -> MutexGuard<'_, BTreeMap<String, Arc<Session>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -58,19 +58,19 @@ impl Sessions {
         open: impl FnOnce() -> Result<Session, E>,
     ) -> Result<Repository, E> {
         let key = format!("{host}/{name}");
-        if let Some(session) = self.all().get(&key) {
+        if let Some(session) = self.lock_all().get(&key) {
             return Ok(Repository(session.base().clone()));
         }
         // Opening may wait for a server, so other downloads must not be locked out meanwhile.
         let session = Arc::new(open()?);
-        let base = self.all().entry(key).or_insert(session).base().clone();
+        let base = self.lock_all().entry(key).or_insert(session).base().clone();
         Ok(Repository(base))
     }
 
     /// Returns the session of the repository that contains a manifest or blob.
     pub(crate) fn find(&self, url: &Url) -> Option<Arc<Session>> {
         let base = url.join("..").ok()?;
-        let all = self.all();
+        let all = self.lock_all();
         all.values().find(|one| *one.base() == base).cloned()
     }
 }

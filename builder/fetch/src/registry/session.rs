@@ -57,7 +57,7 @@ impl Session {
         options: &FetchOptions,
         events: &Events,
     ) -> Result<Self, FetchError> {
-        let server = match login::canonical(host) {
+        let server = match login::canonical_host(host) {
             login::DOCKER_HUB => "registry-1.docker.io",
             other => other,
         };
@@ -72,7 +72,7 @@ impl Session {
             api: url(scheme, "")?,
             base: url(scheme, &format!("{name}/"))?,
             scope: format!("repository:{name}:pull"),
-            login: login::search(&options.registries.logins, host, name).login,
+            login: login::find_login(&options.registries.logins, host, name).login,
             connection,
             challenges: OnceCell::new(),
             accepted: Mutex::default(),
@@ -83,7 +83,7 @@ impl Session {
         &self.base
     }
 
-    fn accepted(&self) -> MutexGuard<'_, Option<Grant>> {
+    fn lock_accepted(&self) -> MutexGuard<'_, Option<Grant>> {
         self.accepted.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -93,10 +93,10 @@ impl Session {
         let challenges = self.challenges.get_or_try_init(|| self.ping()).await?;
         let mut challenges = challenges.clone();
         let (mut answered, mut last_fault) = (0, None);
-        let mut grant = self.accepted().clone().filter(Grant::is_fresh);
+        let mut grant = self.lock_accepted().clone().filter(Grant::is_fresh);
         loop {
             while grant.is_none() && answered < challenges.len().min(MAX_CHALLENGES) {
-                match self.answer(&challenges[answered]).await {
+                match self.answer_challenge(&challenges[answered]).await {
                     Ok(answer) => grant = answer,
                     Err(fault) if fault.is_transient() => return Err(fault),
                     Err(fault) => last_fault = Some(fault),
@@ -109,25 +109,25 @@ impl Session {
             let response = self.send(url, offset, grant.as_ref()).await?;
             let status = response.status();
             if status.is_success() || status == StatusCode::RANGE_NOT_SATISFIABLE {
-                *self.accepted() = grant;
+                *self.lock_accepted() = grant;
                 return Ok(response);
             }
             // The login is only for the registry, so the challenges of other servers are ignored.
             let origin = response.url().origin();
             if origin != self.api.origin() {
                 let step = RegistryStep::Redirect(origin.ascii_serialization());
-                return Err(self.connection.refusal(response).await.during(step));
+                return Err(self.connection.read_refusal(response).await.during(step));
             }
             if status != StatusCode::UNAUTHORIZED {
-                return Err(self.connection.refusal(response).await);
+                return Err(self.connection.read_refusal(response).await);
             }
-            for challenge in challenge::parse(response.headers()) {
+            for challenge in challenge::parse_headers(response.headers()) {
                 let challenge = self.with_own_scope(challenge);
                 if !challenges.contains(&challenge) {
                     challenges.push(challenge);
                 }
             }
-            (grant, last_fault) = (None, Some(self.connection.refusal(response).await));
+            (grant, last_fault) = (None, Some(self.connection.read_refusal(response).await));
         }
     }
 
@@ -138,7 +138,7 @@ impl Session {
         grant: Option<&Grant>,
     ) -> Result<Response, MirrorFault> {
         let response = self.connection.send(url, |client, url| {
-            let request = http::request(client, url, offset).header(ACCEPT, MANIFEST_TYPES);
+            let request = http::build_request(client, url, offset).header(ACCEPT, MANIFEST_TYPES);
             match grant.filter(|_| url.origin() == self.api.origin()) {
                 Some(grant) => request.header(AUTHORIZATION, grant.header.clone()),
                 None => request,
@@ -151,11 +151,11 @@ impl Session {
     async fn ping(&self) -> Result<Vec<Challenge>, MirrorFault> {
         let response = self.send(&self.api, 0, None).await?;
         // A registry of static files may answer 403 or 404 here, and still serve its images.
-        if http::refusal(&response).is_transient() {
-            let fault = self.connection.refusal(response).await;
+        if http::fault_from_status(&response).is_transient() {
+            let fault = self.connection.read_refusal(response).await;
             return Err(fault.during(RegistryStep::Ping));
         }
-        let mut challenges = challenge::parse(response.headers());
+        let mut challenges = challenge::parse_headers(response.headers());
         for challenge in &mut challenges {
             // The scope of this URL is a placeholder, if there is one.
             if let Challenge::Bearer(service) = challenge {
@@ -175,7 +175,7 @@ impl Session {
     }
 
     /// Returns `None` if the challenge needs a login and there is none.
-    async fn answer(&self, challenge: &Challenge) -> Result<Option<Grant>, MirrorFault> {
+    async fn answer_challenge(&self, challenge: &Challenge) -> Result<Option<Grant>, MirrorFault> {
         let (issued, login) = (Instant::now(), self.login.as_ref());
         let Challenge::Bearer(service) = challenge else {
             return Ok(login.map(|login| Grant {
@@ -186,8 +186,8 @@ impl Session {
         };
         let token = async {
             // The registry chooses this address, so the rules for redirects apply.
-            http::allow(&self.api, &service.realm).await?;
-            token::fetch(&self.connection, service, login).await
+            http::check_redirect(&self.api, &service.realm).await?;
+            token::fetch_token(&self.connection, service, login).await
         };
         let Token { header, lifetime } = token.await.map_err(|fault| {
             let server = service.realm.origin().ascii_serialization();

@@ -17,14 +17,14 @@ pub(super) struct Token {
     pub(super) lifetime: Duration,
 }
 
-pub(super) async fn fetch(
+pub(super) async fn fetch_token(
     connection: &Connection,
     service: &TokenService,
     login: Option<&Login>,
 ) -> Result<Token, MirrorFault> {
     let with_password = login.filter(|login| login.has_password);
     if let Some(identity) = login.and_then(|login| login.identity_token.as_deref()) {
-        match exchange(connection, service, identity).await {
+        match exchange_identity_token(connection, service, identity).await {
             // Not every service implements OAuth 2.
             Err(fault) if with_password.is_some() && !fault.is_transient() => {}
             result => return result,
@@ -41,11 +41,11 @@ pub(super) async fn fetch(
             None => request,
         }
     });
-    read(connection, response.await?).await
+    read_token(connection, response.await?).await
 }
 
 /// Exchanges an identity token, which is a refresh token of OAuth 2 (RFC 6749, section 6).
-async fn exchange(
+async fn exchange_identity_token(
     connection: &Connection,
     service: &TokenService,
     identity: &str,
@@ -67,7 +67,7 @@ async fn exchange(
             .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
             .body(form.query().unwrap_or_default().to_owned())
     });
-    read(connection, response.await?).await
+    read_token(connection, response.await?).await
 }
 
 fn with_parameters(mut url: Url, service: &TokenService) -> Url {
@@ -77,11 +77,11 @@ fn with_parameters(mut url: Url, service: &TokenService) -> Url {
     url
 }
 
-async fn read(connection: &Connection, response: Response) -> Result<Token, MirrorFault> {
+async fn read_token(connection: &Connection, response: Response) -> Result<Token, MirrorFault> {
     if !response.status().is_success() {
-        return Err(connection.refusal(response).await);
+        return Err(connection.read_refusal(response).await);
     }
-    let answer = connection.json(response).await?;
+    let answer = connection.read_json(response).await?;
     let mut header = ["token", "access_token"]
         .into_iter()
         .find_map(|name| answer[name].as_str().filter(|token| !token.is_empty()))

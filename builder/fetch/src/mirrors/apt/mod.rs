@@ -3,7 +3,7 @@
 mod sources;
 
 use crate::location::Location;
-use sources::Source;
+use sources::AptSource;
 use std::path::{Path, PathBuf};
 
 const DEBIAN_COMPONENTS: [&str; 4] = ["main", "contrib", "non-free", "non-free-firmware"];
@@ -15,11 +15,11 @@ pub fn apt_mirrors(root: &Path) -> Vec<Location> {
     read_sources(&root.join("etc/apt"))
         .iter()
         .filter(|source| is_debian(root, source))
-        .flat_map(|source| locations(root, &source.uri))
+        .flat_map(|source| resolve_uri(root, &source.uri))
         .collect()
 }
 
-fn read_sources(etc: &Path) -> Vec<Source> {
+fn read_sources(etc: &Path) -> Vec<AptSource> {
     let mut files: Vec<PathBuf> = fs_err::read_dir(etc.join("sources.list.d"))
         .into_iter()
         .flatten()
@@ -32,8 +32,8 @@ fn read_sources(etc: &Path) -> Vec<Source> {
         .filter_map(|file| {
             let text = fs_err::read_to_string(file).ok()?;
             match file.extension()?.to_str()? {
-                "list" => Some(sources::one_line(&text)),
-                "sources" => Some(sources::deb822(&text)),
+                "list" => Some(sources::parse_one_line_format(&text)),
+                "sources" => Some(sources::parse_deb822(&text)),
                 _ => None,
             }
         })
@@ -44,7 +44,7 @@ fn read_sources(etc: &Path) -> Vec<Source> {
 /// Whether a source is a Debian mirror. The URL is not enough, since many vendor URLs also end in
 /// `/debian`. Uses the origin of the release that apt last downloaded or, before the first
 /// `apt update`, the components and signing key.
-fn is_debian(root: &Path, source: &Source) -> bool {
+fn is_debian(root: &Path, source: &AptSource) -> bool {
     let origin = source
         .suites
         .iter()
@@ -109,12 +109,12 @@ fn list_name(uri: &str) -> Option<String> {
 }
 
 /// Resolves a source's URI, which may point to a mirror list file, as on Debian's cloud images.
-fn locations(root: &Path, uri: &str) -> Vec<Location> {
+fn resolve_uri(root: &Path, uri: &str) -> Vec<Location> {
     let Some(list) = uri.strip_prefix("mirror+file:") else {
         return uri.parse().into_iter().collect();
     };
     let text = fs_err::read_to_string(root.join(list.trim_start_matches('/'))).unwrap_or_default();
-    sources::mirror_list(&text)
+    sources::parse_mirror_list(&text)
         .into_iter()
         .filter_map(|uri| uri.parse().ok())
         .collect()

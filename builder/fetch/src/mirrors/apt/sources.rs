@@ -2,7 +2,7 @@
 
 /// An enabled source of binary packages.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Source {
+pub(super) struct AptSource {
     pub(super) uri: String,
     pub(super) suites: Vec<String>,
     pub(super) components: Vec<String>,
@@ -11,11 +11,11 @@ pub(super) struct Source {
 }
 
 /// Parses lines of the form `deb [ option=value … ] uri suite component…`.
-pub(super) fn one_line(text: &str) -> Vec<Source> {
+pub(super) fn parse_one_line_format(text: &str) -> Vec<AptSource> {
     text.lines().filter_map(parse_line).collect()
 }
 
-fn parse_line(line: &str) -> Option<Source> {
+fn parse_line(line: &str) -> Option<AptSource> {
     let rest = line.split('#').next()?.trim().strip_prefix("deb")?;
     // "deb-src" is a different type.
     if !rest.starts_with([' ', '\t', '[']) {
@@ -26,7 +26,7 @@ fn parse_line(line: &str) -> Option<Source> {
         None => ("", rest),
     };
     let mut words = rest.split_whitespace().map(str::to_owned);
-    Some(Source {
+    Some(AptSource {
         uri: words.next()?,
         suites: vec![words.next()?],
         components: words.collect(),
@@ -38,7 +38,7 @@ fn parse_line(line: &str) -> Option<Source> {
 }
 
 /// Parses a deb822 file into one source for each URI.
-pub(super) fn deb822(text: &str) -> Vec<Source> {
+pub(super) fn parse_deb822(text: &str) -> Vec<AptSource> {
     let mut sources = Vec::new();
     let mut stanza = Stanza::default();
     for line in text.lines().chain([""]) {
@@ -76,7 +76,7 @@ impl Stanza<'_> {
         value.split_whitespace().map(str::to_owned).collect()
     }
 
-    fn sources(&self) -> Vec<Source> {
+    fn sources(&self) -> Vec<AptSource> {
         // The spellings of "no" in apt.conf(5); anything else enables the stanza.
         const NO: [&str; 6] = ["no", "false", "without", "off", "disable", "0"];
         let disabled = self
@@ -87,7 +87,7 @@ impl Stanza<'_> {
         }
         self.words("URIs")
             .into_iter()
-            .map(|uri| Source {
+            .map(|uri| AptSource {
                 uri,
                 suites: self.words("Suites"),
                 components: self.words("Components"),
@@ -98,7 +98,7 @@ impl Stanza<'_> {
 }
 
 /// Returns the URIs of a mirror list, lowest `priority:` first.
-pub(super) fn mirror_list(text: &str) -> Vec<&str> {
+pub(super) fn parse_mirror_list(text: &str) -> Vec<&str> {
     let mut entries: Vec<(u64, &str)> = text
         .lines()
         .filter_map(|line| {
@@ -117,13 +117,13 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    fn uris(sources: &[Source]) -> Vec<&str> {
+    fn uris(sources: &[AptSource]) -> Vec<&str> {
         sources.iter().map(|source| source.uri.as_str()).collect()
     }
 
     #[test]
     fn parses_one_line_format() {
-        let sources = one_line(
+        let sources = parse_one_line_format(
             "\
 # deb http://commented.example/debian trixie main
 deb http://a.example/debian trixie main contrib # near
@@ -153,7 +153,7 @@ debian http://d.example/debian x
 
     #[test]
     fn parses_deb822_format() {
-        let sources = deb822(
+        let sources = parse_deb822(
             "\
 Types: deb deb-src
 # a comment within
@@ -193,7 +193,7 @@ uris: http://c.example/debian",
     fn mirror_lists_are_sorted_by_priority() {
         let text = "# near\nhttp://c/debian\n\nhttp://b/debian\tarch:all priority:2\nhttp://a/debian\tpriority:1\n";
         assert_eq!(
-            mirror_list(text),
+            parse_mirror_list(text),
             ["http://a/debian", "http://b/debian", "http://c/debian"]
         );
     }
@@ -201,7 +201,7 @@ uris: http://c.example/debian",
     proptest! {
         #[test]
         fn parsing_never_panics(text in "(?s).*") {
-            for Source { uri, .. } in one_line(&text).into_iter().chain(deb822(&text)) {
+            for AptSource { uri, .. } in parse_one_line_format(&text).into_iter().chain(parse_deb822(&text)) {
                 prop_assert!(!uri.is_empty() && !uri.contains(char::is_whitespace));
             }
         }
