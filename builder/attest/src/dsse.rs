@@ -77,7 +77,7 @@ impl Envelope {
         let bytes = signed_bytes(&envelope.payload_type, &payload);
         let signed = envelope.signatures.iter().any(|one| {
             let signature = STANDARD.decode(&one.sig);
-            signature.is_ok_and(|signature| key.holds(&bytes, &signature))
+            signature.is_ok_and(|signature| key.verify_bare(&bytes, &signature))
         });
         if signed {
             Ok(payload)

@@ -46,8 +46,8 @@ impl Material {
     /// Describes a Debian package. `arch` is as in its file name, and `digest` is that of the .deb.
     pub fn package(name: &str, version: &str, arch: &str, suite: &str, digest: Digest) -> Self {
         let firmware = name.starts_with("firmware-") || name.ends_with("-firmware");
-        let (plain, code) = (encoded(name), encoded(version));
-        let suite = encoded(suite);
+        let (plain, code) = (percent_encode(name), percent_encode(version));
+        let suite = percent_encode(suite);
         Self {
             kind: if firmware {
                 MaterialKind::Firmware
@@ -63,7 +63,7 @@ impl Material {
 
     /// Describes a .deb package that does not come from Debian.
     pub fn own_package(name: &str, version: &str, arch: &str, digest: Digest) -> Self {
-        let (plain, code) = (encoded(name), encoded(version));
+        let (plain, code) = (percent_encode(name), percent_encode(version));
         Self {
             purl: format!("pkg:generic/{plain}@{code}?arch={arch}"),
             ..Self::package(name, version, arch, "", digest)
@@ -74,7 +74,7 @@ impl Material {
     pub fn go_module(path: &str, version: &str, h1: Digest) -> Self {
         Self {
             kind: MaterialKind::GoModule,
-            purl: golang(path, version),
+            purl: go_module_purl(path, version),
             name: path.to_owned(),
             version: version.to_owned(),
             digest: h1,
@@ -87,7 +87,7 @@ impl Material {
         let module = "golang.org/toolchain";
         Self {
             kind: MaterialKind::Toolchain,
-            purl: golang(module, version),
+            purl: go_module_purl(module, version),
             name: module.to_owned(),
             version: version.to_owned(),
             digest,
@@ -99,7 +99,7 @@ impl Material {
     pub fn standard_library(go: &str, digest: Digest) -> Self {
         Self {
             kind: MaterialKind::StandardLibrary,
-            purl: golang("std", go),
+            purl: go_module_purl("std", go),
             name: "std".to_owned(),
             version: go.to_owned(),
             digest,
@@ -113,9 +113,9 @@ impl Material {
             kind: MaterialKind::Download,
             purl: format!(
                 "pkg:generic/{}@{}?download_url={}",
-                encoded(name),
-                encoded(&version),
-                encoded(url)
+                percent_encode(name),
+                percent_encode(&version),
+                percent_encode(url)
             ),
             name: name.to_owned(),
             version,
@@ -131,9 +131,9 @@ impl Material {
             kind: MaterialKind::ContainerImage,
             purl: format!(
                 "pkg:oci/{}@sha256%3A{digest}?repository_url={}&tag={}",
-                encoded(name.rsplit('/').next().unwrap_or_default()),
-                encoded(name),
-                encoded(tag)
+                percent_encode(name.rsplit('/').next().unwrap_or_default()),
+                percent_encode(name),
+                percent_encode(tag)
             ),
             name: name.to_owned(),
             version: tag.to_owned(),
@@ -143,7 +143,7 @@ impl Material {
 
     /// Describes an upstream etcd archive.
     pub fn archive(tag: &str, arch: Arch, digest: Digest) -> Self {
-        let code = encoded(tag);
+        let code = percent_encode(tag);
         Self {
             kind: MaterialKind::Archive,
             purl: format!("pkg:github/etcd-io/etcd@{code}?arch={}", arch.goarch()),
@@ -155,15 +155,15 @@ impl Material {
 }
 
 /// Returns a Go module's package URL. The purl type definition requires lowercase.
-pub(crate) fn golang(path: &str, version: &str) -> String {
-    let parts: Vec<String> = path.split('/').map(encoded).collect();
+pub(crate) fn go_module_purl(path: &str, version: &str) -> String {
+    let parts: Vec<String> = path.split('/').map(percent_encode).collect();
     let path = parts.join("/").to_ascii_lowercase();
-    format!("pkg:golang/{path}@{}", encoded(version))
+    format!("pkg:golang/{path}@{}", percent_encode(version))
 }
 
 /// Percent-encodes text for a package URL. Every byte except letters, digits, `.`, `-`, `_`, `~`
 /// and `:` is escaped.
-pub(crate) fn encoded(text: &str) -> String {
+pub(crate) fn percent_encode(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for byte in text.bytes() {
         match byte {

@@ -130,7 +130,7 @@ impl Statement {
             .into_iter()
             .map(|file| Resource {
                 uri: file.path.to_string(),
-                digest: digest("sha256", file.sha256),
+                digest: digest_set("sha256", file.sha256),
             });
         let mut materials: Vec<&Material> = origin
             .materials
@@ -144,7 +144,7 @@ impl Statement {
                 .into_iter()
                 .map(|(name, sha256)| StatementSubject {
                     name,
-                    digest: digest("sha256", sha256),
+                    digest: digest_set("sha256", sha256),
                 })
                 .collect(),
             predicate_type: PREDICATE.to_owned(),
@@ -161,7 +161,9 @@ impl Statement {
                     internal_parameters: Internal {
                         epoch: origin.epoch,
                     },
-                    resolved_dependencies: own.chain(materials.into_iter().map(resource)).collect(),
+                    resolved_dependencies: own
+                        .chain(materials.into_iter().map(describe_material))
+                        .collect(),
                 },
                 run_details: RunDetails {
                     builder: BuilderId {
@@ -215,7 +217,7 @@ impl Statement {
     }
 
     /// Returns whether the release includes per-node images, and how its images are compressed.
-    pub fn wishes(&self) -> (bool, Packing) {
+    pub fn release_options(&self) -> (bool, Packing) {
         let wishes = &self.predicate.build_definition.external_parameters;
         (wishes.secrets, wishes.packing)
     }
@@ -232,7 +234,7 @@ impl Statement {
     }
 }
 
-fn resource(material: &Material) -> Resource {
+fn describe_material(material: &Material) -> Resource {
     // in-toto's name for the Go module hash (see "DigestSet").
     let algorithm = match material.kind {
         MaterialKind::GoModule => "goModuleH1",
@@ -240,10 +242,10 @@ fn resource(material: &Material) -> Resource {
     };
     Resource {
         uri: material.purl.clone(),
-        digest: digest(algorithm, material.digest),
+        digest: digest_set(algorithm, material.digest),
     }
 }
 
-fn digest(algorithm: &str, digest: Digest) -> BTreeMap<String, Digest> {
+fn digest_set(algorithm: &str, digest: Digest) -> BTreeMap<String, Digest> {
     [(algorithm.to_owned(), digest)].into()
 }

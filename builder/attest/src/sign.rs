@@ -94,24 +94,28 @@ impl SigningKey {
         let record = STANDARD
             .decode(line)
             .map(Zeroizing::new)
-            .map_err(|_| secret("its second line is not base64"))?;
+            .map_err(|_| secret_key_error("its second line is not base64"))?;
         let record = match (record.get(KDF), passphrase) {
             (Some([0, 0]), _) => record,
             (Some(b"Sc"), None) => return Err(SigningKeyError::Passphrase),
             (Some(b"Sc"), Some(passphrase)) => {
                 let key = minisign::SecretKeyBox::from_string(text);
                 let key = key.and_then(|key| key.into_secret_key(Some(passphrase.to_owned())));
-                Zeroizing::new(key.map_err(secret)?.to_bytes())
+                Zeroizing::new(key.map_err(secret_key_error)?.to_bytes())
             }
-            _ => return Err(secret("its key derivation algorithm is unknown")),
+            _ => return Err(secret_key_error("its key derivation algorithm is unknown")),
         };
-        let part = |range: Range<usize>| record.get(range).ok_or_else(|| secret("it is too short"));
-        let seed: &[u8; 32] = part(SEED)?.try_into().map_err(secret)?;
+        let part = |range: Range<usize>| {
+            record
+                .get(range)
+                .ok_or_else(|| secret_key_error("it is too short"))
+        };
+        let seed: &[u8; 32] = part(SEED)?.try_into().map_err(secret_key_error)?;
         let key = ed25519_dalek::SigningKey::from_bytes(seed);
         // minisign 0.11 leaves the checksum of an unencrypted key empty, so check against the
         // embedded public key instead.
         if key.verifying_key().as_bytes() != part(PUBLIC)? {
-            return Err(secret("it is damaged"));
+            return Err(secret_key_error("it is damaged"));
         }
         let id = KeyId::new(part(KEY_ID)?)?;
         Ok(Self { id, key })
@@ -158,7 +162,7 @@ fn unsigned_line(key: KeyId) -> String {
     format!("untrusted comment: signature by the minisign key {key}")
 }
 
-fn secret(error: impl fmt::Display) -> SigningKeyError {
+fn secret_key_error(error: impl fmt::Display) -> SigningKeyError {
     SigningKeyError::Secret(error.to_string())
 }
 
@@ -237,7 +241,7 @@ impl PublicKey {
     }
 
     /// Verifies a raw Ed25519 signature of `content`.
-    pub fn holds(&self, content: &[u8], signature: &[u8]) -> bool {
+    pub fn verify_bare(&self, content: &[u8], signature: &[u8]) -> bool {
         let signature = Signature::from_slice(signature);
         signature.is_ok_and(|signature| self.key.verify_strict(content, &signature).is_ok())
     }
@@ -295,8 +299,8 @@ mod tests {
             other.check(b"content", &signature),
             Err(SignatureError::Key { .. })
         ));
-        assert!(public.holds(b"x", &key.sign_bare(b"x")));
-        assert!(!public.holds(b"y", &key.sign_bare(b"x")));
+        assert!(public.verify_bare(b"x", &key.sign_bare(b"x")));
+        assert!(!public.verify_bare(b"y", &key.sign_bare(b"x")));
     }
 
     #[test]

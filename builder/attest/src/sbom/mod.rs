@@ -100,7 +100,7 @@ impl Bom {
         parts.sort_by(|a, b| a.material.cmp(&b.material));
         let mut components: Vec<SbomComponent> = parts
             .into_iter()
-            .map(|part| component(part, content.debian))
+            .map(|part| package_component(part, content.debian))
             .collect();
         for module in &content.embedded {
             let module = match module {
@@ -115,9 +115,9 @@ impl Bom {
             content
                 .files
                 .iter()
-                .map(|(path, digest)| file((path, digest))),
+                .map(|(path, digest)| file_component((path, digest))),
         );
-        components.push(scanners::debian(content.debian));
+        components.push(scanners::debian_component(content.debian));
         let builder = Builder::this();
         let mut bom = Self {
             bom_format: "CycloneDX".to_owned(),
@@ -125,7 +125,7 @@ impl Bom {
             serial_number: String::new(),
             version: 1,
             metadata: SbomMetadata {
-                timestamp: timestamp(content.epoch)?,
+                timestamp: format_timestamp(content.epoch)?,
                 tools: SbomTools {
                     components: vec![SbomComponent {
                         kind: "application".to_owned(),
@@ -144,7 +144,7 @@ impl Bom {
             },
             components,
         };
-        bom.serial_number = serial(&serde_json::to_vec(&bom)?);
+        bom.serial_number = derive_serial_number(&serde_json::to_vec(&bom)?);
         Ok(bom)
     }
 
@@ -182,7 +182,7 @@ impl Bom {
     }
 
     /// Returns the name of the SBOM's subject and the tool that generated it.
-    pub fn about(&self) -> (&str, Option<Builder>) {
+    pub fn subject_and_builder(&self) -> (&str, Option<Builder>) {
         let tool = self.metadata.tools.components.first();
         let builder = tool.map(|tool| Builder {
             name: tool.name.clone(),
@@ -202,7 +202,7 @@ pub enum BomError {
     Time(Epoch),
 }
 
-fn component(part: &SbomItem, debian: &str) -> SbomComponent {
+fn package_component(part: &SbomItem, debian: &str) -> SbomComponent {
     let material = &part.material;
     let property = |name: &str, value: &str| Property {
         name: format!("imgbuild:{name}"),
@@ -244,14 +244,14 @@ fn component(part: &SbomItem, debian: &str) -> SbomComponent {
         },
     };
     let mut component = SbomComponent {
-        hashes: vec![sha256(material.digest)],
+        hashes: vec![sha256_hash(material.digest)],
         licenses: licences
             .into_iter()
             .map(|one| LicenceChoice {
                 license: one.clone(),
             })
             .collect(),
-        components: part.files.iter().map(file).collect(),
+        components: part.files.iter().map(file_component).collect(),
         properties,
         ..named
     };
@@ -261,23 +261,23 @@ fn component(part: &SbomItem, debian: &str) -> SbomComponent {
     component
 }
 
-fn file((path, digest): (&String, &Digest)) -> SbomComponent {
+fn file_component((path, digest): (&String, &Digest)) -> SbomComponent {
     SbomComponent {
         kind: "file".to_owned(),
         name: path.clone(),
-        hashes: vec![sha256(*digest)],
+        hashes: vec![sha256_hash(*digest)],
         ..SbomComponent::default()
     }
 }
 
-fn sha256(content: Digest) -> Hash {
+fn sha256_hash(content: Digest) -> Hash {
     Hash {
         alg: "SHA-256".to_owned(),
         content,
     }
 }
 
-fn timestamp(epoch: Epoch) -> Result<String, BomError> {
+fn format_timestamp(epoch: Epoch) -> Result<String, BomError> {
     let seconds = i64::try_from(epoch.seconds()).ok();
     let time = seconds.and_then(|seconds| OffsetDateTime::from_unix_timestamp(seconds).ok());
     time.and_then(|time| time.format(&Rfc3339).ok())
@@ -285,7 +285,7 @@ fn timestamp(epoch: Epoch) -> Result<String, BomError> {
 }
 
 /// Derives a UUID from the SBOM's hash (RFC 9562, version 8).
-fn serial(bom: &[u8]) -> String {
+fn derive_serial_number(bom: &[u8]) -> String {
     let mut id = [0; 16];
     id.copy_from_slice(&Digest::of(bom).as_bytes()[..16]);
     id[6] = id[6] & 0x0f | 0x80;

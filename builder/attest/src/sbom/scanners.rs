@@ -5,7 +5,7 @@
 //! `cyclonedxutil/helpers`.
 
 use super::component::{Property, SbomComponent};
-use crate::material::{encoded, golang};
+use crate::material::{go_module_purl, percent_encode};
 
 /// The source package of a Debian package. Debian tracks vulnerabilities per source package.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,7 +27,7 @@ impl SourcePackage {
     }
 
     /// Returns the value of the `upstream` qualifier, from which Grype reads the source package.
-    fn upstream(&self, package: &SbomComponent) -> Option<String> {
+    fn upstream_qualifier(&self, package: &SbomComponent) -> Option<String> {
         if self.version != package.version {
             Some(format!("{}@{}", self.name, self.version))
         } else {
@@ -55,7 +55,7 @@ impl SourcePackage {
 
 /// Creates the component that scanners use to select Debian's advisories. An SBOM must list only
 /// one operating system.
-pub(super) fn debian(version: &str) -> SbomComponent {
+pub(super) fn debian_component(version: &str) -> SbomComponent {
     SbomComponent {
         kind: "operating-system".to_owned(),
         reference: format!("debian-{version}"),
@@ -72,8 +72,8 @@ pub(super) fn add_source(package: &mut SbomComponent, source: &SourcePackage, de
         return;
     }
     let mut purl = format!("{}&distro=debian-{debian}", identity(&package.purl));
-    if let Some(upstream) = source.upstream(package) {
-        purl = format!("{purl}&upstream={}", encoded(&upstream));
+    if let Some(upstream) = source.upstream_qualifier(package) {
+        purl = format!("{purl}&upstream={}", percent_encode(&upstream));
     }
     package.purl = purl;
     package.properties.extend(source.trivy_properties());
@@ -92,10 +92,10 @@ pub(super) fn standard_library(go: &str) -> SbomComponent {
 pub(super) fn go_module(path: &str, version: &str) -> SbomComponent {
     SbomComponent {
         kind: "library".to_owned(),
-        reference: golang(path, version),
+        reference: go_module_purl(path, version),
         name: path.to_owned(),
         version: version.to_owned(),
-        purl: golang(path, version),
+        purl: go_module_purl(path, version),
         ..SbomComponent::default()
     }
 }

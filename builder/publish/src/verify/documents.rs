@@ -182,8 +182,8 @@ fn provenance(
     let agree = statement.name() == manifest.name
         && statement.epoch() == manifest.epoch
         && statement.is_by(&manifest.builder)
-        && statement.wishes().0 == secrets
-        && packing.is_none_or(|packing| packing == statement.wishes().1);
+        && statement.release_options().0 == secrets
+        && packing.is_none_or(|packing| packing == statement.release_options().1);
     if !agree {
         problems.add(format!(
             "{path} and {MANIFEST} disagree on the release's name, time, builder or options"
@@ -225,7 +225,7 @@ fn bills(
             }
         };
         same(path, "the part", &expected, &bill.contents(), problems);
-        if bill.about() != (manifest.name.as_str(), Some(manifest.builder.clone())) {
+        if bill.subject_and_builder() != (manifest.name.as_str(), Some(manifest.builder.clone())) {
             problems.add(format!(
                 "{path} belongs to a different release or builder than {MANIFEST}"
             ));
