@@ -95,8 +95,8 @@ impl BuildInfo {
             return Err(BuildInfoError::Section);
         }
         let mut rest = section.get(STRINGS..).ok_or(BuildInfoError::Section)?;
-        let go = string(&mut rest)?;
-        let lines = string(&mut rest)?;
+        let go = take_string(&mut rest)?;
+        let lines = take_string(&mut rest)?;
         let go = String::from_utf8(go.to_vec()).map_err(|_| BuildInfoError::Section)?;
         let lines = match lines.len() {
             0 => lines,
@@ -116,7 +116,7 @@ impl BuildInfo {
         };
         lines
             .lines()
-            .try_fold((read, None), line)
+            .try_fold((read, None), parse_line)
             .map(|(read, _)| read)
     }
 
@@ -127,13 +127,13 @@ impl BuildInfo {
             .values()
             .map(|one| one.replaced.as_ref().unwrap_or(&one.module))
             .chain([&self.main])
-            .filter_map(|module| pseudo_version::time(&module.version))
+            .filter_map(|module| pseudo_version::commit_time(&module.version))
             .max()
     }
 
     /// Lists the differences from `other`, ordered by Go version, package, modules and settings.
     pub fn differences(&self, other: &Self) -> Vec<BuildDifference> {
-        let (first, second) = (self.facts(), other.facts());
+        let (first, second) = (self.flatten_fields(), other.flatten_fields());
         let whats: BTreeSet<_> = first.keys().chain(second.keys()).collect();
         whats
             .into_iter()
@@ -147,7 +147,7 @@ impl BuildInfo {
     }
 
     /// Flattens all fields into names and values. The number in each key sets the order.
-    fn facts(&self) -> BTreeMap<(u8, String), String> {
+    fn flatten_fields(&self) -> BTreeMap<(u8, String), String> {
         let mut facts = BTreeMap::from([
             ((0, "Go".to_owned()), self.go.clone()),
             ((1, "package".to_owned()), self.path.clone()),
@@ -178,7 +178,7 @@ impl fmt::Display for ModuleInfo {
 }
 
 /// Reads the next length-prefixed string from the section.
-fn string<'a>(rest: &mut &'a [u8]) -> Result<&'a [u8], BuildInfoError> {
+fn take_string<'a>(rest: &mut &'a [u8]) -> Result<&'a [u8], BuildInfoError> {
     let mut len: usize = 0;
     // A varint longer than four bytes would mean a string of at least 256 MiB.
     for at in 0..4 {
@@ -198,7 +198,7 @@ fn string<'a>(rest: &mut &'a [u8]) -> Result<&'a [u8], BuildInfoError> {
 
 /// Parses one line into the accumulated info, tracking the last dependency in case a replacement
 /// line follows.
-fn line(
+fn parse_line(
     (mut read, last): (BuildInfo, Option<String>),
     line: &str,
 ) -> Result<(BuildInfo, Option<String>), BuildInfoError> {
@@ -235,7 +235,7 @@ fn line(
                 .replaced = Some(module());
         }
         "build" => {
-            let (name, value) = setting(value).ok_or_else(bad)?;
+            let (name, value) = parse_setting(value).ok_or_else(bad)?;
             read.settings.insert(name, value);
         }
         _ => return Err(bad()),
@@ -244,19 +244,19 @@ fn line(
 }
 
 /// Parses `name=value`, where either side may be a quoted Go string.
-fn setting(text: &str) -> Option<(String, String)> {
+fn parse_setting(text: &str) -> Option<(String, String)> {
     let (name, rest) = if text.starts_with(['"', '`']) {
         let quote = text.chars().next()?;
         let end = text[1..].find(quote)? + 2;
-        (unquoted(&text[..end])?, &text[end..])
+        (unquote_string(&text[..end])?, &text[end..])
     } else {
         let end = text.find('=')?;
         (text[..end].to_owned(), &text[end..])
     };
-    Some((name, unquoted(rest.strip_prefix('=')?)?))
+    Some((name, unquote_string(rest.strip_prefix('=')?)?))
 }
 
-fn unquoted(text: &str) -> Option<String> {
+fn unquote_string(text: &str) -> Option<String> {
     match text.chars().next() {
         // The escapes that Go uses in flags and paths are also valid JSON.
         Some('"') => serde_json::from_str(text).ok(),
@@ -304,7 +304,7 @@ mod tests {
         assert_eq!(replaced.to_string(), "../b (devel)");
         assert_eq!(info.settings["-ldflags"], "-s -w");
         assert_eq!(
-            setting("\"a b\"=`c`"),
+            parse_setting("\"a b\"=`c`"),
             Some(("a b".to_owned(), "c".to_owned()))
         );
     }

@@ -33,8 +33,8 @@ impl<W: Write> Writer<W> {
     /// # Errors
     /// Fails if the name is out of order or not normalized, or on a write error.
     pub fn add(&mut self, name: &str, executable: bool, bytes: &[u8]) -> Result<(), AnyError> {
-        if name <= self.last.as_str() || !plain(name) {
-            return Err(misplaced(name));
+        if name <= self.last.as_str() || !is_normalized_path(name) {
+            return Err(misplaced_name_error(name));
         }
         name.clone_into(&mut self.last);
         let mut header = tar::Header::new_gnu();
@@ -56,13 +56,13 @@ impl<W: Write> Writer<W> {
     }
 }
 
-fn misplaced(name: &str) -> AnyError {
+fn misplaced_name_error(name: &str) -> AnyError {
     Failure::Verify.error(format!(
         "{name:?} is not allowed at this position in a bundle: expected plain relative names in order"
     ))
 }
 
-fn unexpected(bundle: &Path, expected: Digest, found: Digest) -> AnyError {
+fn digest_mismatch_error(bundle: &Path, expected: Digest, found: Digest) -> AnyError {
     let path = bundle.display();
     Failure::Verify.error(format!(
         "the bundle {path} has SHA-256 {found}, but the lock has {expected}: remove it"
@@ -70,7 +70,7 @@ fn unexpected(bundle: &Path, expected: Digest, found: Digest) -> AnyError {
 }
 
 /// Whether the name is a normalized relative path.
-fn plain(name: &str) -> bool {
+fn is_normalized_path(name: &str) -> bool {
     TreePath::new(name).is_ok_and(|path| path.as_str() == name)
 }
 
@@ -89,8 +89,8 @@ pub fn unpack(bundle: &Path, expected: Digest, into: &Path) -> Result<(), AnyErr
             let text = format!("the bundle has an entry that is not a regular file: {name:?}");
             return Err(Failure::Verify.error(text));
         }
-        if !plain(&name) {
-            return Err(misplaced(&name));
+        if !is_normalized_path(&name) {
+            return Err(misplaced_name_error(&name));
         }
         let mode = if entry.header().mode()? & 0o100 == 0 {
             0o644
@@ -116,12 +116,12 @@ pub fn unpack(bundle: &Path, expected: Digest, into: &Path) -> Result<(), AnyErr
     if found == expected {
         Ok(())
     } else {
-        Err(unexpected(bundle, expected, found))
+        Err(digest_mismatch_error(bundle, expected, found))
     }
 }
 
 /// Writes a bundle atomically. It only appears at `out` once it is complete and matches `expected`.
-pub(crate) fn publish(
+pub(crate) fn write_atomically(
     out: &Path,
     expected: Option<Digest>,
     fill: impl FnOnce(&mut Writer<io::BufWriter<fs_err::File>>) -> Result<(), AnyError>,
@@ -132,7 +132,7 @@ pub(crate) fn publish(
     let checked = fill(&mut writer).and_then(|()| {
         let found = writer.finish()?.0;
         match expected {
-            Some(expected) if expected != found => Err(unexpected(out, expected, found)),
+            Some(expected) if expected != found => Err(digest_mismatch_error(out, expected, found)),
             _ => Ok(found),
         }
     });
@@ -151,7 +151,7 @@ mod tests {
     fn bundle(dir: &Path) -> (PathBuf, Digest) {
         let out = dir.join("bundle.tar");
         let long = format!("src/{}/file", "x".repeat(150));
-        let digest = publish(&out, None, |writer| {
+        let digest = write_atomically(&out, None, |writer| {
             writer.add("bin/go", true, b"program")?;
             writer.add(&long, false, b"text")
         })
@@ -197,7 +197,7 @@ mod tests {
         let error = unpack(&path, Digest::of(b""), &into).unwrap_err();
         assert!(error.to_string().contains("SHA-256"), "{error}");
         let out = dir.path().join("other");
-        let error = publish(&out, Some(Digest::of(b"")), |_| Ok(())).unwrap_err();
+        let error = write_atomically(&out, Some(Digest::of(b"")), |_| Ok(())).unwrap_err();
         assert!(error.to_string().contains("SHA-256"), "{error}");
         assert!(!out.exists() && !out.with_extension("part").exists());
     }

@@ -119,7 +119,12 @@ fn build_all(
                     check(compiler)?;
                 }
                 let cgo = compiler.list_with_cgo(&dir, &arguments, events);
-                return Err(explain(request, name, failure, &cgo.unwrap_or_default()));
+                return Err(explain_failure(
+                    request,
+                    name,
+                    failure,
+                    &cgo.unwrap_or_default(),
+                ));
             }
         }
     }
@@ -136,14 +141,14 @@ fn check_packages(
     arguments: &[&str],
     events: &Events,
 ) -> Result<usize, AnyError> {
-    let packages = compiler.list(dir, arguments, events)?;
+    let packages = compiler.list_packages(dir, arguments, events)?;
     packages.check(
         &request.lock.programs,
         || compiler.list_with_cgo(dir, arguments, events),
-        |message| locate(request, message),
+        |message| rewrite_positions(request, message),
     )?;
     for (name, _) in request.values {
-        crate::variables::check(&packages, name, events)?;
+        crate::variables::check_variable(&packages, name, events)?;
     }
     // `unsafe` is never compiled.
     let compiled = packages.0.iter().filter(|one| one.import_path != "unsafe");
@@ -154,12 +159,12 @@ fn check_packages(
 
 /// Writes the main module, and returns its directory for [`Compiler::build`].
 fn write_sources(compiler: &Compiler, request: &CompileRequest<'_>) -> Result<String, AnyError> {
-    let root = compiler.dir("main")?;
+    let root = compiler.create_dir("main")?;
     let Some(module) = request.local else {
         write_main_module(request.lock, &root)?;
         return Ok("main".to_owned());
     };
-    let inside = module.write(&root)?;
+    let inside = module.copy_into(&root)?;
     for (name, package) in &request.lock.programs {
         let command = package.strip_prefix("./").unwrap_or(package);
         check_command(&root.join(&inside), name, command)?;
@@ -167,15 +172,15 @@ fn write_sources(compiler: &Compiler, request: &CompileRequest<'_>) -> Result<St
     Ok(format!("main/{}", inside.display()))
 }
 
-fn locate(request: &CompileRequest<'_>, message: &str) -> String {
+fn rewrite_positions(request: &CompileRequest<'_>, message: &str) -> String {
     match request.local {
-        Some(module) => module.locate(message),
+        Some(module) => module.rewrite_positions(message),
         None => message.to_owned(),
     }
 }
 
 /// Finds the setting that caused a failed build. `cgo` has the packages as they are with cgo.
-fn explain(
+fn explain_failure(
     request: &CompileRequest<'_>,
     name: &str,
     failure: BuildFailure,
@@ -203,7 +208,7 @@ fn explain(
         Some(_) => "correct the source, and build again",
         None => "check that this version supports the architecture, and whether it needs `tags`",
     };
-    let (arch, output) = (request.arch, locate(request, &lines.join("\n")));
+    let (arch, output) = (request.arch, rewrite_positions(request, &lines.join("\n")));
     Setting::Source.error(
         format!("{name} does not compile for {arch}:\n{output}"),
         hint,

@@ -2,11 +2,13 @@
 //! a sandbox around all three.
 
 use crate::bundle::{self, BundleFile};
-use crate::host::tail;
+use crate::host::last_lines;
 use crate::lock::{HostPlatform, ToolchainLock};
 use crate::packages::{LIST, Packages};
-use crate::sandbox::{Confinement, Mount, MountAccess, Namespaces, Sandbox, SandboxOutput, escape};
-use crate::seal::{self, Seal, Sealed};
+use crate::sandbox::{
+    Confinement, Mount, MountAccess, Namespaces, Sandbox, SandboxOutput, escape_braces,
+};
+use crate::seal::{self, Seal, SealedDirectory};
 use crate::toolchain;
 use imgbuild_base::event::{Task, Unit};
 use imgbuild_base::{AnyError, Arch, Events, Failure};
@@ -21,7 +23,7 @@ pub struct CompiledProgram {
 }
 
 /// Returns the error for a host that has no supported compiler.
-pub(crate) fn no_host() -> AnyError {
+pub(crate) fn unsupported_host_error() -> AnyError {
     Failure::Other
         .error("compiling needs Linux on amd64 or arm64; use etcd's source = \"release\" here")
 }
@@ -69,13 +71,13 @@ pub(crate) struct Compiler {
     /// Counts compiled packages, if progress is reported.
     task: Option<Task>,
     /// The directories to keep for the next compilation, if any.
-    kept: Option<(Seal, [Sealed<'static>; 4])>,
+    kept: Option<(Seal, [SealedDirectory<'static>; 4])>,
 }
 
 impl Compiler {
     /// Unpacks the toolchain and modules, and prepares the sandbox.
     pub(crate) fn set_up(request: &CompilerSetup<'_>) -> Result<Self, AnyError> {
-        let host = HostPlatform::current().ok_or_else(no_host)?;
+        let host = HostPlatform::current().ok_or_else(unsupported_host_error)?;
         let root = fs_err::canonicalize(request.scratch)?;
         let dir = |name: &str| -> io::Result<PathBuf> {
             let dir = root.join(name);
@@ -84,14 +86,14 @@ impl Compiler {
         };
         let (mut kept, mut present) = (None, Vec::new());
         if request.reuse == Reuse::Verified {
-            let pinned = toolchain::pinned(request.toolchain.0, host)?;
+            let pinned = toolchain::pinned_digest(request.toolchain.0, host)?;
             let dirs = [
                 ("go", Some(pinned)),
                 ("modules", Some(request.modules.digest)),
                 ("build/mod", Some(request.modules.digest)),
                 ("build/cache", None),
             ]
-            .map(|(dir, bundle)| Sealed {
+            .map(|(dir, bundle)| SealedDirectory {
                 dir,
                 bundle,
                 is_read_only: !dir.starts_with("build/"),
@@ -106,7 +108,7 @@ impl Compiler {
             toolchain::unpack(request.toolchain.0, host, request.toolchain.1, &go)?;
         }
         if !present.contains(&"modules") {
-            seal::remove(&root.join(PACKAGE_COUNT))?;
+            seal::remove_if_exists(&root.join(PACKAGE_COUNT))?;
             bundle::unpack(&request.modules.path, request.modules.digest, &modules)?;
         }
         for name in ["out", "tmp"] {
@@ -119,12 +121,12 @@ impl Compiler {
         Ok(Self {
             sandbox: Sandbox {
                 mounts: vec![
-                    mount("go", &go, MountAccess::Read),
-                    mount("modules", &modules, MountAccess::Read),
-                    mount("build", &build, MountAccess::Write),
+                    mount_at_root("go", &go, MountAccess::Read),
+                    mount_at_root("modules", &modules, MountAccess::Read),
+                    mount_at_root("build", &build, MountAccess::Write),
                 ],
                 root: dir("root")?,
-                env: environment(request.arch),
+                env: compiler_environment(request.arch),
                 argv: Vec::new(),
                 cwd: String::new(),
                 namespaces: request.namespaces,
@@ -157,7 +159,7 @@ impl Compiler {
     }
 
     /// Creates a build directory.
-    pub(crate) fn dir(&self, name: &str) -> io::Result<PathBuf> {
+    pub(crate) fn create_dir(&self, name: &str) -> io::Result<PathBuf> {
         let dir = self.build.join(name);
         fs_err::create_dir_all(&dir)?;
         Ok(dir)
@@ -168,7 +170,7 @@ impl Compiler {
         self.confinement
     }
 
-    /// Runs `go build` for a package in a directory created by [`Self::dir`].
+    /// Runs `go build` for a package in a directory created by [`Self::create_dir`].
     pub(crate) fn build(
         &mut self,
         name: &str,
@@ -193,8 +195,13 @@ impl Compiler {
         // -v prints each package as it is compiled and has no other effect.
         let mut argv = ["build", "-v", "-o"].map(str::to_owned).to_vec();
         argv.push(format!("{{build}}/out/{name}"));
-        argv.extend(flags.iter().chain([&package]).map(|word| escape(word)));
-        let done = self.go(argv, dir, events)?;
+        argv.extend(
+            flags
+                .iter()
+                .chain([&package])
+                .map(|word| escape_braces(word)),
+        );
+        let done = self.run_go(argv, dir, events)?;
         if !done.status.success() {
             let message = String::from_utf8_lossy(&done.stderr);
             let is_progress = |line: &str| is_package(line) || line.starts_with("go: downloading");
@@ -211,17 +218,19 @@ impl Compiler {
     }
 
     /// Runs `go list` in `dir`.
-    pub(crate) fn list(
+    pub(crate) fn list_packages(
         &mut self,
         dir: &str,
         arguments: &[&str],
         events: &Events,
     ) -> Result<Packages, AnyError> {
-        let argv = LIST.iter().chain(arguments).map(|word| escape(word));
-        let done = self.go(argv.collect(), dir, events)?;
+        let argv = LIST.iter().chain(arguments).map(|word| escape_braces(word));
+        let done = self.run_go(argv.collect(), dir, events)?;
         if !done.status.success() {
-            let (status, message) = (done.status, tail(&done.stderr));
-            return Err(failed(format!("go list failed ({status}): {message}")));
+            let (status, message) = (done.status, last_lines(&done.stderr));
+            return Err(compiler_error(format!(
+                "go list failed ({status}): {message}"
+            )));
         }
         let mut packages = Packages::parse(&done.stdout)?;
         if matches!(done.confinement, Confinement::Namespaces { .. }) {
@@ -239,20 +248,20 @@ impl Compiler {
         Ok(packages)
     }
 
-    /// Like [`Self::list`], but selects files as if there were a C compiler.
+    /// Like [`Self::list_packages`], but selects files as if there were a C compiler.
     pub(crate) fn list_with_cgo(
         &mut self,
         dir: &str,
         arguments: &[&str],
         events: &Events,
     ) -> Result<Packages, AnyError> {
-        self.set("CGO_ENABLED", "1");
-        let listed = self.list(dir, arguments, events);
-        self.set("CGO_ENABLED", "0");
+        self.set_env("CGO_ENABLED", "1");
+        let listed = self.list_packages(dir, arguments, events);
+        self.set_env("CGO_ENABLED", "0");
         listed
     }
 
-    fn set(&mut self, name: &str, value: &str) {
+    fn set_env(&mut self, name: &str, value: &str) {
         self.sandbox.env.retain(|(other, _)| other != name);
         self.sandbox.env.push((name.to_owned(), value.to_owned()));
     }
@@ -272,7 +281,7 @@ impl Compiler {
     /// [`Self::finish_progress`] is called.
     pub(crate) fn start_progress(&mut self, total: usize, events: &Events) {
         if total > MANY_PACKAGES {
-            self.set("GOMEMLIMIT", LARGE_MEMORY_LIMIT);
+            self.set_env("GOMEMLIMIT", LARGE_MEMORY_LIMIT);
         }
         let what = format!("compiling Go packages for {}", self.arch);
         self.task = Some(events.start(what, Some(total as u64), Unit::Items));
@@ -285,8 +294,8 @@ impl Compiler {
         }
     }
 
-    /// Runs `go` in a directory created by [`Self::dir`].
-    fn go(
+    /// Runs `go` in a directory created by [`Self::create_dir`].
+    fn run_go(
         &mut self,
         argv: Vec<String>,
         dir: &str,
@@ -316,10 +325,13 @@ impl Compiler {
         source: &str,
         events: &Events,
     ) -> Result<(), AnyError> {
-        let dir = self.dir(name)?;
+        let dir = self.create_dir(name)?;
         fs_err::write(dir.join("go.mod"), format!("module {name}\n"))?;
         fs_err::write(dir.join("main.go"), source)?;
-        let target = std::mem::replace(&mut self.sandbox.env, environment(self.host.arch()));
+        let target = std::mem::replace(
+            &mut self.sandbox.env,
+            compiler_environment(self.host.arch()),
+        );
         let built = self.build(name, name, ".", &["-trimpath", "-buildvcs=false"], events);
         self.sandbox.env = target;
         built?;
@@ -328,7 +340,7 @@ impl Compiler {
         if !self.sandbox.mounts.iter().any(|one| one.name == "tools") {
             self.sandbox
                 .mounts
-                .push(mount("tools", &self.tools, MountAccess::Read));
+                .push(mount_at_root("tools", &self.tools, MountAccess::Read));
             let path = ("PATH".to_owned(), "{tools}".to_owned());
             self.sandbox.env.push(path);
         }
@@ -350,8 +362,8 @@ impl BuildFailure {
     }
 
     pub(crate) fn into_error(self, name: &str, arch: Arch) -> AnyError {
-        let (status, output) = (self.status, tail(self.output.as_bytes()));
-        failed(format!(
+        let (status, output) = (self.status, last_lines(self.output.as_bytes()));
+        compiler_error(format!(
             "go build {name} for {arch} failed ({status}): {output}"
         ))
     }
@@ -362,7 +374,7 @@ fn remove_leftovers(build: &Path) -> io::Result<()> {
     for entry in fs_err::read_dir(build)? {
         let entry = entry?;
         if entry.file_name() != "mod" && entry.file_name() != "cache" {
-            seal::remove(&entry.path())?;
+            seal::remove_if_exists(&entry.path())?;
         }
     }
     Ok(())
@@ -370,7 +382,7 @@ fn remove_leftovers(build: &Path) -> io::Result<()> {
 
 /// Converts compiler output to an error. The build directory is inside the store, hence the hint
 /// for a full disk.
-fn failed(text: String) -> AnyError {
+fn compiler_error(text: String) -> AnyError {
     let is_full = text.contains("no space left on device");
     let error = Failure::Other.error(text);
     if is_full {
@@ -385,7 +397,7 @@ fn is_package(line: &str) -> bool {
     !line.is_empty() && !line.contains(|c: char| c.is_whitespace() || c == ':')
 }
 
-fn mount(name: &str, host: &Path, access: MountAccess) -> Mount {
+fn mount_at_root(name: &str, host: &Path, access: MountAccess) -> Mount {
     Mount {
         name: name.to_owned(),
         host: host.to_owned(),
@@ -395,7 +407,7 @@ fn mount(name: &str, host: &Path, access: MountAccess) -> Mount {
 }
 
 /// Returns the compiler's complete environment.
-fn environment(arch: Arch) -> Vec<(String, String)> {
+fn compiler_environment(arch: Arch) -> Vec<(String, String)> {
     let mut env = vec![
         ("HOME", "{build}/home"),
         ("TMPDIR", "{build}/tmp"),
@@ -437,7 +449,7 @@ mod tests {
 
     #[test]
     fn full_disk_error_has_a_hint() {
-        let hint = |message: &str| failed(message.to_owned()).class().hint;
+        let hint = |message: &str| compiler_error(message.to_owned()).class().hint;
         let full = "go: writing /build/out/etcd: no space left on device";
         assert!(hint(full).unwrap().contains("--store DIR"));
         assert_eq!(hint("undefined: x"), None);

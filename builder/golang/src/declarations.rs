@@ -13,10 +13,10 @@ pub(crate) enum Declaration {
     Constant,
 }
 
-pub(crate) fn declarations(source: &str) -> BTreeMap<String, Declaration> {
+pub(crate) fn parse_declarations(source: &str) -> BTreeMap<String, Declaration> {
     let code = without_literals(source);
     let mut found = BTreeMap::new();
-    for statement in statements(&code) {
+    for statement in split_statements(&code) {
         let end = statement.find(|c| !is_identifier(c));
         let (keyword, rest) = statement.split_at(end.unwrap_or(0));
         if keyword != "var" && keyword != "const" {
@@ -26,7 +26,7 @@ pub(crate) fn declarations(source: &str) -> BTreeMap<String, Declaration> {
         let group = rest
             .strip_prefix('(')
             .and_then(|rest| rest.strip_suffix(')'));
-        for spec in statements(group.unwrap_or(rest)) {
+        for spec in split_statements(group.unwrap_or(rest)) {
             let (names, values) = spec.split_once('=').unwrap_or((spec, ""));
             let values = split_outside_brackets(values, |c, _| c == ',');
             let names = split_outside_brackets(names, |c, _| c == ',');
@@ -66,7 +66,7 @@ fn has_call(expression: &str) -> bool {
 }
 
 /// Splits code where Go inserts semicolons (Go specification, "Semicolons").
-fn statements(code: &str) -> Vec<&str> {
+fn split_statements(code: &str) -> Vec<&str> {
     let can_end = |last: char| is_identifier(last) || "\")]}".contains(last);
     split_outside_brackets(code, |c, last| c == ';' || (c == '\n' && can_end(last)))
 }
@@ -159,6 +159,6 @@ var table = lib.Table{
             ("table", uses(&["lib.Table"])),
         ];
         let expected = expected.map(|(name, kind)| (name.to_owned(), kind));
-        assert_eq!(declarations(source), expected.into());
+        assert_eq!(parse_declarations(source), expected.into());
     }
 }

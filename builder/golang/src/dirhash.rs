@@ -21,14 +21,12 @@ pub struct H1([u8; 32]);
 #[error("{0:?} is not a Go module hash: expected h1: and 32 bytes in base64")]
 pub struct H1Error(pub String);
 
-/// Returns the error for an invalid module zip archive.
-pub(crate) fn unreadable(error: ZipError) -> AnyError {
+pub(crate) fn invalid_zip_error(error: ZipError) -> AnyError {
     let error = Failure::Verify.error(error);
     error.while_doing("reading the module's zip archive")
 }
 
-/// Returns the error for an unreadable file in a module zip archive.
-pub(crate) fn broken(name: &str, error: io::Error) -> AnyError {
+pub(crate) fn unreadable_member_error(name: &str, error: io::Error) -> AnyError {
     let error = Failure::Verify.error(error);
     error.while_doing(format!("reading {name} in the module's zip archive"))
 }
@@ -41,17 +39,18 @@ impl H1 {
 
     /// Hashes the files in a module's zip archive.
     pub fn of_zip(archive: impl Read + Seek) -> Result<Self, AnyError> {
-        let mut archive = zip::ZipArchive::new(archive).map_err(unreadable)?;
+        let mut archive = zip::ZipArchive::new(archive).map_err(invalid_zip_error)?;
         let mut listing = BTreeMap::new();
         for index in 0..archive.len() {
-            let mut file = archive.by_index(index).map_err(unreadable)?;
-            let name = file.name().map_err(unreadable)?.into_owned();
+            let mut file = archive.by_index(index).map_err(invalid_zip_error)?;
+            let name = file.name().map_err(invalid_zip_error)?.into_owned();
             if name.contains('\n') {
                 let text = "the module's zip archive has a file name with a newline";
                 return Err(Failure::Verify.error(format!("{text}: {name:?}")));
             }
             let mut hasher = Hasher::new();
-            io::copy(&mut file, &mut hasher).map_err(|error| broken(&name, error))?;
+            io::copy(&mut file, &mut hasher)
+                .map_err(|error| unreadable_member_error(&name, error))?;
             listing.insert(name, hasher.finish());
         }
         Ok(Self::of_listing(&listing))

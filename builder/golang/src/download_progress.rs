@@ -10,13 +10,13 @@ use std::time::Duration;
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Returns `go`'s download cache under `home`.
-pub(crate) fn cache(home: &Path) -> PathBuf {
+pub(crate) fn download_cache_dir(home: &Path) -> PathBuf {
     home.join("mod/cache/download")
 }
 
 /// Runs `work`, which downloads modules into the cache under `home`, and reports progress to
 /// `events`. `total` is the expected number of modules, if known.
-pub(crate) fn counted<T, E>(
+pub(crate) fn with_download_progress<T, E>(
     events: &Events,
     what: impl Into<String>,
     total: Option<u64>,
@@ -24,7 +24,7 @@ pub(crate) fn counted<T, E>(
     work: impl FnOnce() -> Result<T, E>,
 ) -> Result<T, E> {
     let task = events.start(what, total, Unit::Items);
-    let (cache, counting) = (cache(home), &task);
+    let (cache, counting) = (download_cache_dir(home), &task);
     let (going_on, ended) = channel::<()>();
     let done = std::thread::scope(|scope| {
         scope.spawn(move || {
@@ -86,7 +86,7 @@ mod tests {
         let heard = told.clone();
         let events = Events::new(move |event| heard.lock().unwrap().push(event));
         let home = tempfile::tempdir().unwrap();
-        let dir = cache(home.path()).join("example.org/m/@v");
+        let dir = download_cache_dir(home.path()).join("example.org/m/@v");
         let work = || {
             fs_err::create_dir_all(&dir).unwrap();
             for name in ["v1.zip", "v1.mod", "v2.zip"] {
@@ -94,7 +94,10 @@ mod tests {
             }
             end
         };
-        assert_eq!(counted(&events, "modules", Some(2), home.path(), work), end);
+        assert_eq!(
+            with_download_progress(&events, "modules", Some(2), home.path(), work),
+            end
+        );
         let told = told.lock().unwrap();
         told.clone()
     }

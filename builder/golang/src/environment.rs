@@ -29,7 +29,7 @@ const GIT_REPOSITORY: [&str; 16] = [
     "GIT_WORK_TREE",
 ];
 
-pub(crate) fn inherited() -> impl Iterator<Item = (OsString, OsString)> {
+pub(crate) fn inherited_variables() -> impl Iterator<Item = (OsString, OsString)> {
     std::env::vars_os().filter(|(name, _)| is_inherited(&name.to_string_lossy()))
 }
 

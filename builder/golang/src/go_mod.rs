@@ -23,11 +23,11 @@ pub(crate) struct Replacement {
     pub(crate) path: String,
     /// Limits the replacement to one version.
     pub(crate) version: Option<String>,
-    pub(crate) target: Target,
+    pub(crate) target: ReplacementTarget,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Target {
+pub(crate) enum ReplacementTarget {
     Directory(String),
     Module { path: String, version: String },
 }
@@ -37,19 +37,19 @@ impl GoMod {
         let mut go_mod = Self::default();
         let mut block = None;
         for line in text.lines() {
-            let words = words(line);
+            let words = split_words(line);
             match (block, &words[..]) {
                 (Some(_), [")"]) => block = None,
-                (Some(verb), arguments) => go_mod.add(verb, arguments),
+                (Some(verb), arguments) => go_mod.add_directive(verb, arguments),
                 (None, [verb, "("]) => block = Some(*verb),
-                (None, [verb, arguments @ ..]) => go_mod.add(verb, arguments),
+                (None, [verb, arguments @ ..]) => go_mod.add_directive(verb, arguments),
                 (None, []) => {}
             }
         }
         go_mod
     }
 
-    fn add(&mut self, verb: &str, arguments: &[&str]) {
+    fn add_directive(&mut self, verb: &str, arguments: &[&str]) {
         match (verb, arguments) {
             ("module", &[path]) => self.module = path.to_owned(),
             ("go", &[version]) => self.go = first_release(version),
@@ -67,17 +67,17 @@ impl GoMod {
             ("exclude", &[path, version]) => {
                 self.exclude.push((path.to_owned(), version.to_owned()));
             }
-            ("replace", _) => self.replace.extend(replacement(arguments)),
+            ("replace", _) => self.replace.extend(parse_replacement(arguments)),
             _ => {}
         }
     }
 }
 
-fn replacement(words: &[&str]) -> Option<Replacement> {
+fn parse_replacement(words: &[&str]) -> Option<Replacement> {
     let (old, new) = words.split_at(words.iter().position(|word| *word == "=>")?);
     let target = match *new {
-        [_, directory] => Target::Directory(directory.to_owned()),
-        [_, path, version] => Target::Module {
+        [_, directory] => ReplacementTarget::Directory(directory.to_owned()),
+        [_, path, version] => ReplacementTarget::Module {
             path: path.to_owned(),
             version: version.to_owned(),
         },
@@ -101,7 +101,7 @@ fn first_release(version: &str) -> Option<GoVersion> {
 
 /// Splits a line into words, without quotes and without its comment. The patterns of `//go:embed`
 /// have the same syntax.
-pub(crate) fn words(line: &str) -> Vec<&str> {
+pub(crate) fn split_words(line: &str) -> Vec<&str> {
     let mut words = Vec::new();
     let mut rest = line.trim_start();
     while let Some(first) = rest.chars().next().filter(|_| !rest.starts_with("//")) {
@@ -149,8 +149,13 @@ mod tests {
         let [directory, module] = &go_mod.replace[..] else {
             panic!("{:?}", go_mod.replace);
         };
-        assert_eq!(directory.target, Target::Directory("../my b".to_owned()));
+        assert_eq!(
+            directory.target,
+            ReplacementTarget::Directory("../my b".to_owned())
+        );
         assert_eq!(module.version.as_deref(), Some("v1.0.0"));
-        assert!(matches!(&module.target, Target::Module { path, .. } if path == "d.org/d"));
+        assert!(
+            matches!(&module.target, ReplacementTarget::Module { path, .. } if path == "d.org/d")
+        );
     }
 }

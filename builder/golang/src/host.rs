@@ -32,7 +32,7 @@ pub struct HostGo {
 /// A downloaded module, as printed by `go mod download -json`.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "PascalCase")]
-pub(crate) struct Downloaded {
+pub(crate) struct DownloadedModule {
     pub(crate) zip: PathBuf,
     pub(crate) sum: String,
     /// The extracted files.
@@ -69,8 +69,8 @@ impl HostGo {
         let mut command = Command::new(go);
         command.args(["env", "-json"]).args(SETTINGS);
         command.env("GOTOOLCHAIN", "local").current_dir("/");
-        let text = run(&mut command, "env")?;
-        let settings = json(&text, "env")?;
+        let text = run_for_stdout(&mut command, "env")?;
+        let settings = parse_json(&text, "env")?;
         Ok(Self {
             go: go.to_owned(),
             settings,
@@ -86,7 +86,7 @@ impl HostGo {
     }
 
     /// Returns a copy that only downloads from a local module cache.
-    pub(crate) fn offline(&self, download: &Path) -> Self {
+    pub(crate) fn with_local_cache(&self, download: &Path) -> Self {
         let proxy = format!("file://{}", download.display());
         let settings = [("GOPROXY", proxy.as_str()), ("GOSUMDB", "off")];
         let own = |(name, value): (&str, &str)| (name.to_owned(), value.to_owned());
@@ -102,7 +102,7 @@ impl HostGo {
         let mut command = Command::new(&self.go);
         command
             .env_clear()
-            .envs(environment::inherited())
+            .envs(environment::inherited_variables())
             .envs(self.settings.iter().filter(|(_, value)| !value.is_empty()))
             .env("GOENV", "off")
             .env("GOFLAGS", format!("-modcacherw {flags}").trim_end())
@@ -123,9 +123,10 @@ impl HostGo {
         &self,
         home: &Path,
         modules: &[String],
-    ) -> Result<Vec<Downloaded>, AnyError> {
+    ) -> Result<Vec<DownloadedModule>, AnyError> {
         let (output, what) = self.mod_download(home, modules)?;
-        json_stream(&stdout_or_error(output, &what)?).map_err(|error| no_json(&what, error))
+        json_stream(&stdout_or_error(output, &what)?)
+            .map_err(|error| invalid_json_error(&what, error))
     }
 
     /// Downloads the `go.mod` files of modules given as `path@version`, and returns their paths.
@@ -143,7 +144,7 @@ impl HostGo {
             Ok(found) if found.len() == modules.len() => {
                 Ok(found.into_iter().map(|module| module.go_mod).collect())
             }
-            _ => Err(failed(output, &what)),
+            _ => Err(command_error(output, &what)),
         }
     }
 
@@ -158,7 +159,7 @@ impl HostGo {
         Ok(serde_json::from_slice(&output.stdout).map_err(|_| {
             match serde_json::from_slice(&output.stdout) {
                 Ok(MissingModule { error }) => error,
-                Err(_) => tail(&output.stderr),
+                Err(_) => last_lines(&output.stderr),
             }
         }))
     }
@@ -179,12 +180,12 @@ impl HostGo {
         dir: &Path,
     ) -> Result<T, AnyError> {
         let mut command = self.command(home, dir, "");
-        let text = run(command.args(["mod", "edit", "-json"]), "mod edit")?;
-        json(&text, "mod edit")
+        let text = run_for_stdout(command.args(["mod", "edit", "-json"]), "mod edit")?;
+        parse_json(&text, "mod edit")
     }
 
     /// Downloads the dependencies of a main module's programs for all architectures.
-    pub(crate) fn load(
+    pub(crate) fn download_dependencies(
         &self,
         home: &Path,
         source: &Path,
@@ -192,8 +193,8 @@ impl HostGo {
         programs: &[&str],
     ) -> Result<(), AnyError> {
         for arch in Arch::ALL {
-            let mut command = self.list(home, source, "-mod=readonly", arch, tags);
-            let listed = packages(command.arg("-deps").args(programs), home)?;
+            let mut command = self.list_command(home, source, "-mod=readonly", arch, tags);
+            let listed = list_packages(command.arg("-deps").args(programs), home)?;
             // A program need not support every architecture.
             let mut supported = listed.0.iter().filter(|package| !package.is_excluded());
             if let Some(error) = supported.find_map(|package| package.error()) {
@@ -213,8 +214,8 @@ impl HostGo {
         programs: &[&str],
     ) -> Result<(), AnyError> {
         for arch in Arch::ALL {
-            let mut command = self.list(home, source, "-mod=mod", arch, tags);
-            let listed = packages(command.arg("-deps").args(programs), home)?;
+            let mut command = self.list_command(home, source, "-mod=mod", arch, tags);
+            let listed = list_packages(command.arg("-deps").args(programs), home)?;
             let mut unavailable = listed.0.iter().filter(|one| one.dir.as_os_str().is_empty());
             if let Some(error) = unavailable.find_map(|package| package.error()) {
                 return Err(Failure::Fetch.error(error));
@@ -223,8 +224,8 @@ impl HostGo {
         Ok(())
     }
 
-    /// Creates a `go list` command for [`packages`].
-    pub(crate) fn list(
+    /// Creates a `go list` command for [`list_packages`].
+    pub(crate) fn list_command(
         &self,
         home: &Path,
         source: &Path,
@@ -240,9 +241,9 @@ impl HostGo {
     }
 }
 
-/// Runs a command from [`HostGo::list`].
-pub(crate) fn packages(command: &mut Command, home: &Path) -> Result<Packages, AnyError> {
-    Packages::parse(&download(command, home, "list")?)
+/// Runs a command from [`HostGo::list_command`].
+pub(crate) fn list_packages(command: &mut Command, home: &Path) -> Result<Packages, AnyError> {
+    Packages::parse(&run_download(command, home, "list")?)
 }
 
 /// Writes the lock's main module into a directory.
@@ -252,17 +253,16 @@ pub(crate) fn write_main_module(lock: &GoLock, dir: &Path) -> io::Result<()> {
     fs_err::write(dir.join("go.sum"), lock.go_sum.to_string())
 }
 
-/// Runs a command and returns its standard output.
-pub(crate) fn run(command: &mut Command, what: &str) -> Result<Vec<u8>, AnyError> {
+pub(crate) fn run_for_stdout(command: &mut Command, what: &str) -> Result<Vec<u8>, AnyError> {
     let output = command
         .stdin(Stdio::null())
         .output()
-        .map_err(|source| cannot_start(command, source))?;
+        .map_err(|source| start_error(command, source))?;
     stdout_or_error(output, what)
 }
 
-/// Like [`run`], but for a [`HostGo::command`] that downloads into the cache under `home`.
-pub(crate) fn download(
+/// Like [`run_for_stdout`], but for a [`HostGo::command`] that downloads into the cache under `home`.
+pub(crate) fn run_download(
     command: &mut Command,
     home: &Path,
     what: &str,
@@ -273,17 +273,17 @@ pub(crate) fn download(
 fn run_with_retries(command: &mut Command, home: &Path) -> Result<Output, AnyError> {
     RetryPolicy::MODULE_PROXY
         .run(command, home)
-        .map_err(|source| cannot_start(command, source))?
+        .map_err(|source| start_error(command, source))?
         .map_err(DownloadFailure::into_error)
 }
 
-fn cannot_start(command: &Command, error: io::Error) -> AnyError {
+fn start_error(command: &Command, error: io::Error) -> AnyError {
     let go = command.get_program().to_string_lossy();
     let error = Failure::Other.error(error);
     error.while_doing(format!("starting {go}"))
 }
 
-fn no_json(what: &str, error: serde_json::Error) -> AnyError {
+fn invalid_json_error(what: &str, error: serde_json::Error) -> AnyError {
     let error = Failure::Other.error(error);
     error.while_doing(format!("go {what} printed invalid JSON"))
 }
@@ -292,25 +292,25 @@ fn stdout_or_error(output: Output, what: &str) -> Result<Vec<u8>, AnyError> {
     if output.status.success() {
         return Ok(output.stdout);
     }
-    Err(failed(output, what))
+    Err(command_error(output, what))
 }
 
-fn failed(output: Output, what: &str) -> AnyError {
+fn command_error(output: Output, what: &str) -> AnyError {
     // With -json, errors are printed to standard output.
     let message = [output.stderr, output.stdout].concat();
-    let (status, message) = (output.status, tail(&message));
+    let (status, message) = (output.status, last_lines(&message));
     Failure::Other.error(format!("go {what} failed ({status}): {message}"))
 }
 
 /// Returns the last lines of a program's output, for error messages.
-pub(crate) fn tail(text: &[u8]) -> String {
+pub(crate) fn last_lines(text: &[u8]) -> String {
     let text = String::from_utf8_lossy(text);
     let lines: Vec<&str> = text.trim().lines().collect();
     lines[lines.len().saturating_sub(20)..].join("\n")
 }
 
-fn json<'a, T: Deserialize<'a>>(text: &'a [u8], what: &str) -> Result<T, AnyError> {
-    serde_json::from_slice(text).map_err(|error| no_json(what, error))
+fn parse_json<'a, T: Deserialize<'a>>(text: &'a [u8], what: &str) -> Result<T, AnyError> {
+    serde_json::from_slice(text).map_err(|error| invalid_json_error(what, error))
 }
 
 fn json_stream<T: DeserializeOwned>(text: &[u8]) -> serde_json::Result<Vec<T>> {
@@ -410,7 +410,7 @@ mod tests {
         let archive = zip_of(&[("example.org/m@v1.0.0/go.mod", GO_MOD.as_bytes())]);
         fs_err::write(dir.join("v1.0.0.zip"), archive).unwrap();
         let go = HostGo::find().expect("go is installed");
-        let go = go.offline(proxy.path());
+        let go = go.with_local_cache(proxy.path());
         let home = tempfile::tempdir().unwrap();
         let mut modules = vec!["example.org/m@v1.0.0".to_owned()];
 
@@ -427,7 +427,7 @@ mod tests {
     #[test]
     fn waits_for_a_slow_proxy_but_not_a_stalled_one() {
         let slow = downloaded(&proxy(Duration::from_secs(1), usize::MAX, 0)).unwrap();
-        assert!(slow.status.success(), "{}", tail(&slow.stdout));
+        assert!(slow.status.success(), "{}", last_lines(&slow.stdout));
         let stalled = downloaded(&proxy(Duration::ZERO, 2, 0));
         assert!(
             matches!(stalled, Err(DownloadFailure::Silent(_))),
@@ -438,7 +438,7 @@ mod tests {
     #[test]
     fn repeats_a_broken_transfer_a_few_times() {
         let output = downloaded(&proxy(Duration::ZERO, usize::MAX, 3)).unwrap();
-        assert!(output.status.success(), "{}", tail(&output.stdout));
+        assert!(output.status.success(), "{}", last_lines(&output.stdout));
         let failure = downloaded(&proxy(Duration::ZERO, usize::MAX, 20)).unwrap_err();
         let error = failure.into_error().to_string();
         assert!(error.contains("v1.0.0.zip\": unexpected EOF"), "{error}");

@@ -10,7 +10,7 @@ pub(crate) struct Import<'a> {
 }
 
 /// Stops at the first declaration of a different kind, since imports must precede those.
-pub(crate) fn imports(source: &str) -> Vec<Import<'_>> {
+pub(crate) fn parse_imports(source: &str) -> Vec<Import<'_>> {
     let mut rest = source.trim_start_matches('\u{feff}');
     let (mut found, mut name) = (Vec::new(), None);
     while let Some(first) = rest.chars().next() {
@@ -53,7 +53,9 @@ import (
 )
 var text = "e"
 "#;
-        let found = imports(source).into_iter().map(|one| (one.name, one.path));
+        let found = parse_imports(source)
+            .into_iter()
+            .map(|one| (one.name, one.path));
         let expected = [
             (None, "a"),
             (Some("b"), "x/b"),

@@ -4,8 +4,8 @@
 //! they embed. The directory may therefore also hold the recipe, its secret and its images.
 
 use crate::error::Setting;
-use crate::go_mod::{GoMod, Target, words};
-use crate::imports::imports;
+use crate::go_mod::{GoMod, ReplacementTarget, split_words};
+use crate::imports::parse_imports;
 use globset::GlobBuilder;
 use imgbuild_base::{AnyError, ByteSize, Digest, Hasher};
 use std::collections::{BTreeMap, BTreeSet};
@@ -54,11 +54,11 @@ impl LocalModule {
         };
         module.add_module(Path::new(""))?;
         if module.dir.join("go.sum").exists() {
-            module.add(Path::new("go.sum"))?;
+            module.add_file(Path::new("go.sum"))?;
         }
         let mut roots = vec![(module.go_mod.module.clone(), PathBuf::new())];
         for replacement in module.go_mod.replace.clone() {
-            let Target::Directory(target) = &replacement.target else {
+            let ReplacementTarget::Directory(target) = &replacement.target else {
                 continue;
             };
             let about = format!("go.mod replaces {} with {target}", replacement.path);
@@ -68,7 +68,7 @@ impl LocalModule {
                     "use a path relative to go.mod",
                 ));
             }
-            let root = normalize(Path::new(target));
+            let root = normalize_path(Path::new(target));
             if module.dir.join(&root).join("go.mod").is_file() {
                 module.add_module(&root)?;
                 roots.push((replacement.path.clone(), root));
@@ -116,7 +116,7 @@ impl LocalModule {
     /// Returns each file's path on the host, and its content.
     pub fn files(&self) -> impl Iterator<Item = (PathBuf, &[u8])> {
         let files = self.files.iter();
-        files.map(|(path, bytes)| (normalize(&self.dir.join(path)), bytes.as_slice()))
+        files.map(|(path, bytes)| (normalize_path(&self.dir.join(path)), bytes.as_slice()))
     }
 
     /// Whether the snapshot contains the host's file `path`, or a file below that directory.
@@ -129,7 +129,7 @@ impl LocalModule {
         !dir.starts_with(&path)
             && self.files.keys().map(|own| dir.join(own)).any(|own| {
                 // A package may be behind a link.
-                normalize(&own).starts_with(&path)
+                normalize_path(&own).starts_with(&path)
                     || fs_err::canonicalize(own).is_ok_and(|real| real.starts_with(&path))
             })
     }
@@ -141,12 +141,12 @@ impl LocalModule {
 
     /// Copies the files below `into`, and returns the module's directory relative to it. That is
     /// nested deeply enough for all replacements to stay inside.
-    pub(crate) fn write(&self, into: &Path) -> io::Result<PathBuf> {
+    pub(crate) fn copy_into(&self, into: &Path) -> io::Result<PathBuf> {
         let depth = |path: &PathBuf| path.iter().take_while(|part| *part == "..").count();
         let deepest = self.files.keys().map(depth).max().unwrap_or(0);
         let main: PathBuf = std::iter::repeat_n("imgbuild.d", deepest).collect();
         for (path, bytes) in &self.files {
-            let path = into.join(normalize(&main.join(path)));
+            let path = into.join(normalize_path(&main.join(path)));
             if let Some(parent) = path.parent() {
                 fs_err::create_dir_all(parent)?;
             }
@@ -157,10 +157,10 @@ impl LocalModule {
 
     /// Rewrites the `file:line` at the start of each line of a message from `go` to lead from the
     /// user's working directory to the original file.
-    pub(crate) fn locate(&self, message: &str) -> String {
+    pub(crate) fn rewrite_positions(&self, message: &str) -> String {
         let locate = |line: &str| match line.split_once(':') {
-            Some((file, rest)) if self.files.contains_key(&normalize(Path::new(file))) => {
-                format!("{}:{rest}", normalize(&self.dir.join(file)).display())
+            Some((file, rest)) if self.files.contains_key(&normalize_path(Path::new(file))) => {
+                format!("{}:{rest}", normalize_path(&self.dir.join(file)).display())
             }
             _ => line.to_owned(),
         };
@@ -168,10 +168,10 @@ impl LocalModule {
     }
 
     fn add_module(&mut self, root: &Path) -> Result<(), AnyError> {
-        self.add(&root.join("go.mod"))?;
+        self.add_file(&root.join("go.mod"))?;
         let mut dirs = vec![root.to_owned()];
         while let Some(dir) = dirs.pop() {
-            for (name, kind) in self.entries(&dir)? {
+            for (name, kind) in self.list_directory(&dir)? {
                 let path = dir.join(&name);
                 if name.starts_with('.') {
                     continue;
@@ -200,7 +200,7 @@ impl LocalModule {
     ) -> Result<(), AnyError> {
         let commands = commands
             .iter()
-            .map(|dir| (Path::new(""), normalize(Path::new(dir))));
+            .map(|dir| (Path::new(""), normalize_path(Path::new(dir))));
         let mut wanted: Vec<(&Path, PathBuf)> = commands.collect();
         for (path, source) in &self.files {
             wanted.extend(local_imports(path, source, roots));
@@ -211,7 +211,7 @@ impl LocalModule {
             if !seen.insert(dir.clone()) || !self.has_package(root, &package) {
                 continue;
             }
-            for (name, _) in self.entries(&dir)? {
+            for (name, _) in self.list_directory(&dir)? {
                 if let Some(path) = self.add_source(&dir, &name)? {
                     wanted.extend(local_imports(&path, &self.files[&path], roots));
                 }
@@ -237,7 +237,7 @@ impl LocalModule {
         if name.starts_with('.') || !is_source(name) || !self.dir.join(&path).is_file() {
             return Ok(None);
         }
-        self.add(&path)?;
+        self.add_file(&path)?;
         for pattern in embed_patterns(&self.files[&path]) {
             self.add_embedded(dir, &pattern)?;
         }
@@ -257,7 +257,10 @@ impl LocalModule {
             let glob = glob.compile_matcher();
             for parent in std::mem::take(&mut matches) {
                 if self.dir.join(&parent).is_dir() {
-                    let names = self.entries(&parent)?.into_iter().map(|(name, _)| name);
+                    let names = self
+                        .list_directory(&parent)?
+                        .into_iter()
+                        .map(|(name, _)| name);
                     let names = names.filter(|name| glob.is_match(name));
                     matches.extend(names.map(|name| parent.join(name)));
                 }
@@ -268,7 +271,7 @@ impl LocalModule {
                 return Err(Setting::Source.error(
                     format!(
                         "cannot embed {}: it is a symbolic link",
-                        normalize(&self.dir.join(path)).display()
+                        normalize_path(&self.dir.join(path)).display()
                     ),
                     "replace the link with a copy",
                 ));
@@ -277,9 +280,9 @@ impl LocalModule {
         while let Some(path) = matches.pop() {
             let on_host = self.dir.join(&path);
             if on_host.is_file() {
-                self.add(&path)?;
+                self.add_file(&path)?;
             } else if on_host.is_dir() && !self.is_module(&path) && !path.ends_with(".git") {
-                for (name, kind) in self.entries(&path)? {
+                for (name, kind) in self.list_directory(&path)? {
                     let is_visible = with_hidden.is_some() || !name.starts_with(['.', '_']);
                     if is_visible && !kind.is_symlink() {
                         matches.push(path.join(name));
@@ -296,7 +299,7 @@ impl LocalModule {
 
     /// Lists a directory. Like `go`, skips directories that cannot be entered, and names that are
     /// not UTF-8.
-    fn entries(&self, dir: &Path) -> io::Result<Vec<(String, std::fs::FileType)>> {
+    fn list_directory(&self, dir: &Path) -> io::Result<Vec<(String, std::fs::FileType)>> {
         let listing = match fs_err::read_dir(self.dir.join(dir)) {
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied => return Ok(Vec::new()),
             listing => listing?,
@@ -311,7 +314,7 @@ impl LocalModule {
         Ok(entries)
     }
 
-    fn add(&mut self, path: &Path) -> Result<(), AnyError> {
+    fn add_file(&mut self, path: &Path) -> Result<(), AnyError> {
         if self.files.contains_key(path) {
             return Ok(());
         }
@@ -329,7 +332,7 @@ impl LocalModule {
 }
 
 fn not_a_module(dir: &Path) -> AnyError {
-    let shown = normalize(dir);
+    let shown = normalize_path(dir);
     let shown = Some(shown.as_path()).filter(|dir| !dir.as_os_str().is_empty());
     let shown = shown.unwrap_or(Path::new(".")).display();
     if !dir.is_dir() {
@@ -362,7 +365,7 @@ fn local_imports<'a>(
     }
     let source = String::from_utf8_lossy(source);
     let mut found = Vec::new();
-    for import in imports(&source) {
+    for import in parse_imports(&source) {
         for (module, root) in roots {
             if let Ok(package) = Path::new(import.path).strip_prefix(module) {
                 found.push((root.as_path(), package.to_owned()));
@@ -376,13 +379,13 @@ fn embed_patterns(source: &[u8]) -> BTreeSet<String> {
     String::from_utf8_lossy(source)
         .lines()
         .filter_map(|line| line.trim_start().strip_prefix("//go:embed"))
-        .flat_map(words)
+        .flat_map(split_words)
         .map(str::to_owned)
         .collect()
 }
 
 /// Removes `.`, and `..` that is not at the start.
-fn normalize(path: &Path) -> PathBuf {
+fn normalize_path(path: &Path) -> PathBuf {
     let mut normal = PathBuf::new();
     for part in path.components() {
         match part {
@@ -487,7 +490,7 @@ mod tests {
 
         let main = dir
             .join("copy")
-            .join(module.write(&dir.join("copy")).unwrap());
+            .join(module.copy_into(&dir.join("copy")).unwrap());
         assert!(main.join("main.go").exists() && dir.join("copy/lib/lib.go").exists());
 
         write(dir, "lib/lib.go", "package lib");

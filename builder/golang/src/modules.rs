@@ -5,11 +5,11 @@
 //! `go.sum` covers the names and contents of a module's files, but not their order or compression
 //! in the archive. Those vary between proxies and Go versions, so the bundle's digest varies too.
 
-use crate::bundle::{BundleFile, publish};
+use crate::bundle::{BundleFile, write_atomically};
 use crate::dirhash::H1;
-use crate::download_progress::{cache, counted};
+use crate::download_progress::{download_cache_dir, with_download_progress};
 use crate::gosum::{GoSum, ModuleHash};
-use crate::host::{HostGo, download, write_main_module};
+use crate::host::{HostGo, run_download, write_main_module};
 use crate::lock::GoLock;
 use imgbuild_base::{AnyError, Events, Failure};
 use std::collections::BTreeMap;
@@ -31,15 +31,15 @@ pub fn acquire(
 ) -> Result<BundleFile, AnyError> {
     let packages: Vec<&str> = lock.programs.values().map(String::as_str).collect();
     let total = Some(lock.modules().count() as u64);
-    counted(events, "downloading Go modules", total, scratch, || {
+    with_download_progress(events, "downloading Go modules", total, scratch, || {
         if lock.go_mod.is_empty() {
             return download_listed(&lock.go_sum, go, scratch);
         }
         let source = scratch.join("main");
         write_main_module(lock, &source)?;
-        go.load(scratch, &source, &lock.tags, &packages)
+        go.download_dependencies(scratch, &source, &lock.tags, &packages)
     })?;
-    pack(&cache(scratch), &lock.go_sum, out)
+    write_verified_bundle(&download_cache_dir(scratch), &lock.go_sum, out)
 }
 
 /// Downloads the files in `sum` without a main module.
@@ -54,16 +54,20 @@ fn download_listed(sum: &GoSum, go: &HostGo, home: &Path) -> Result<(), AnyError
             .collect();
         if !modules.is_empty() {
             let mut command = go.command(home, home, "");
-            // `pack` checks the files against the lock instead.
+            // `write_verified_bundle` checks the files against the lock instead.
             command.env("GOSUMDB", "off").args(arguments).args(modules);
-            download(&mut command, home, &arguments.join(" "))?;
+            run_download(&mut command, home, &arguments.join(" "))?;
         }
     }
     Ok(())
 }
 
 /// Verifies every file listed in `sum` and writes them to a bundle.
-pub(crate) fn pack(cache: &Path, sum: &GoSum, out: &Path) -> Result<BundleFile, AnyError> {
+pub(crate) fn write_verified_bundle(
+    cache: &Path,
+    sum: &GoSum,
+    out: &Path,
+) -> Result<BundleFile, AnyError> {
     let mut files = BTreeMap::new();
     for (module, expected) in sum.iter() {
         let name = file_name(module);
@@ -87,7 +91,7 @@ pub(crate) fn pack(cache: &Path, sum: &GoSum, out: &Path) -> Result<BundleFile, 
         }
         files.insert(name, bytes);
     }
-    let digest = publish(out, None, |writer| {
+    let digest = write_atomically(out, None, |writer| {
         files
             .iter()
             .try_for_each(|(name, bytes)| writer.add(name, false, bytes))
@@ -144,18 +148,18 @@ mod tests {
 
         let dir = cache_with(&module, &bytes);
         let out = dir.path().join("out.tar");
-        pack(dir.path(), &sum, &out).unwrap();
+        write_verified_bundle(dir.path(), &sum, &out).unwrap();
         assert!(out.exists());
 
         let other = zip_of(&[("example.org/VividCortex/ewma@v1.2.0/a.go", b"package b")]);
         let dir = cache_with(&module, &other);
         let out = dir.path().join("out.tar");
-        let error = pack(dir.path(), &sum, &out).unwrap_err();
+        let error = write_verified_bundle(dir.path(), &sum, &out).unwrap_err();
         assert!(error.to_string().contains("has hash"), "{error}");
         assert!(!out.exists());
 
         let empty = tempfile::tempdir().unwrap();
-        let error = pack(empty.path(), &sum, &out).unwrap_err();
+        let error = write_verified_bundle(empty.path(), &sum, &out).unwrap_err();
         assert!(error.to_string().contains("did not download"), "{error}");
     }
 }

@@ -1,6 +1,6 @@
 //! Checks a program's packages, as reported by `go list`, before anything is compiled.
 
-use crate::declarations::{declarations, is_identifier};
+use crate::declarations::{is_identifier, parse_declarations};
 use crate::error::{Setting, nearest};
 use imgbuild_base::{AnyError, Failure};
 use serde::Deserialize;
@@ -37,14 +37,14 @@ struct PackageError {
 }
 
 impl Package {
-    fn read(&self, file: &str) -> String {
+    fn read_file(&self, file: &str) -> String {
         let bytes = fs_err::read(self.dir.join(file)).unwrap_or_default();
         String::from_utf8_lossy(&bytes).into_owned()
     }
 
     /// Returns the text of each file that is compiled.
     pub(crate) fn sources(&self) -> impl Iterator<Item = String> {
-        self.go_files.iter().map(|file| self.read(file))
+        self.go_files.iter().map(|file| self.read_file(file))
     }
 
     /// Returns the error, with its position in the source if there is one.
@@ -95,8 +95,8 @@ impl Packages {
         }
         self.using_cgo().find(|package| {
             package.cgo_files.iter().any(|file| {
-                let source = package.read(file);
-                let mut names = declarations(&source).into_keys();
+                let source = package.read_file(file);
+                let mut names = parse_declarations(&source).into_keys();
                 let words: Vec<&str> = source.split(|c| !is_identifier(c)).collect();
                 names.any(|name| missing.contains(name.as_str()))
                     || words
@@ -184,12 +184,12 @@ pub(crate) fn check_command(base: &Path, name: &str, command: &str) -> Result<()
     Err(Setting::Command(name.to_owned()).error(problem, hint))
 }
 
-fn entries(dir: &Path) -> impl Iterator<Item = fs_err::DirEntry> {
+fn list_directory(dir: &Path) -> impl Iterator<Item = fs_err::DirEntry> {
     fs_err::read_dir(dir).into_iter().flatten().flatten()
 }
 
 fn is_command(dir: &Path) -> bool {
-    entries(dir).any(|entry| {
+    list_directory(dir).any(|entry| {
         let name = entry.file_name().to_string_lossy().into_owned();
         let is_main = |line: &str| {
             let words = line.split(|c| !is_identifier(c));
@@ -210,7 +210,7 @@ fn commands_below(base: &Path, dir: &Path, found: &mut Vec<String>) {
         let name = dir.to_str().filter(|name| !name.is_empty());
         found.push(name.unwrap_or(".").to_owned());
     }
-    for entry in entries(&base.join(dir)) {
+    for entry in list_directory(&base.join(dir)) {
         let name = entry.file_name().to_string_lossy().into_owned();
         let is_ignored = name.starts_with(['.', '_']) || name == "testdata" || name == "vendor";
         if !is_ignored && entry.file_type().is_ok_and(|kind| kind.is_dir()) {

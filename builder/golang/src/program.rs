@@ -1,9 +1,9 @@
 //! Pins the toolchain and modules of any Go program, whether it is published or local.
 
-use crate::download_progress::{cache, counted};
+use crate::download_progress::{download_cache_dir, with_download_progress};
 use crate::error::{ProgramError, Setting};
-use crate::go_mod::{GoMod, Target};
-use crate::host::{FoundModule, HostGo, download};
+use crate::go_mod::{GoMod, ReplacementTarget};
+use crate::host::{FoundModule, HostGo, run_download};
 use crate::local::LocalModule;
 use crate::lock::{GoLock, GoVersion};
 use crate::packages::check_command;
@@ -75,20 +75,22 @@ impl Resolver<'_> {
                 path,
                 version,
                 replace,
-            } => self.published(request, path, version, replace),
-            ProgramSource::Local(module) => self.local(request, module).map_err(untidy),
+            } => self.pin_published(request, path, version, replace),
+            ProgramSource::Local(module) => self
+                .pin_local(request, module)
+                .map_err(explain_untidy_module),
         }
     }
 
-    fn published(
+    fn pin_published(
         &self,
         request: &ProgramRequest<'_>,
         path: &str,
         query: &str,
         replace: &BTreeMap<String, String>,
     ) -> Result<ResolvedProgram, AnyError> {
-        let (home, source) = (self.download_dir("all")?, self.dir("main")?);
-        let module = counted(
+        let (home, source) = (self.download_dir("all")?, self.create_scratch_dir("main")?);
+        let module = with_download_progress(
             self.events,
             format!("looking up {path}"),
             None,
@@ -108,7 +110,7 @@ impl Resolver<'_> {
         let version = choose_toolchain(&go_mod, request.toolchain)?;
         let main = main_module(&module.version, &go_mod, version, replace)?;
         fs_err::write(source.join("go.mod"), main)?;
-        let toolchain = self.toolchain(version)?;
+        let toolchain = self.pin_toolchain(version)?;
         let go = &toolchain.go;
 
         let name = format!("{}@{}", module.path, module.version);
@@ -126,7 +128,7 @@ impl Resolver<'_> {
         }
         let programs = packages(path, request.commands);
         let arguments: Vec<&str> = programs.values().map(String::as_str).collect();
-        counted(self.events, "resolving Go modules", None, &home, || {
+        with_download_progress(self.events, "resolving Go modules", None, &home, || {
             go.add_requirements(&home, &source, request.tags, &arguments)
         })?;
         let main = fs_err::read_to_string(source.join("go.mod"))?;
@@ -137,7 +139,7 @@ impl Resolver<'_> {
                 format!("use {selected} or a later version"),
             ));
         }
-        self.check(go, &source, request, &programs, str::to_owned)?;
+        self.check_packages(go, &source, request, &programs, str::to_owned)?;
         let (go_sum, modules) = self.needed_modules(go, &source, request.tags, &arguments)?;
         let lock = GoLock {
             toolchain: toolchain.lock,
@@ -159,13 +161,13 @@ impl Resolver<'_> {
     }
 
     /// Pins every module that `go.mod` requires, so that the lock does not depend on the imports.
-    fn local(
+    fn pin_local(
         &self,
         request: &ProgramRequest<'_>,
         module: &LocalModule,
     ) -> Result<ResolvedProgram, AnyError> {
-        let (home, copy) = (self.download_dir("all")?, self.dir("main")?);
-        let source = copy.join(module.write(&copy)?);
+        let (home, copy) = (self.download_dir("all")?, self.create_scratch_dir("main")?);
+        let source = copy.join(module.copy_into(&copy)?);
         for (name, command) in request.commands {
             check_command(&source, name, command)?;
         }
@@ -176,20 +178,22 @@ impl Resolver<'_> {
                 module.path()
             ));
         }
-        let toolchain = self.toolchain(choose_toolchain(&module.go_mod, request.toolchain)?)?;
+        let toolchain = self.pin_toolchain(choose_toolchain(&module.go_mod, request.toolchain)?)?;
         let go = &toolchain.go;
-        counted(self.events, "downloading Go modules", None, &home, || {
+        with_download_progress(self.events, "downloading Go modules", None, &home, || {
             ["graph", "download"].into_iter().try_for_each(|verb| {
                 let mut command = go.command(&home, &source, "");
-                download(command.args(["mod", verb]), &home, &format!("mod {verb}")).map(drop)
+                run_download(command.args(["mod", verb]), &home, &format!("mod {verb}")).map(drop)
             })
         })?;
         // `go` may have added checksums to the copy, which would hide that they are missing.
-        module.write(&copy)?;
+        module.copy_into(&copy)?;
         fs_err::write(source.join("go.sum"), module.go_sum())?;
         let programs = packages(".", request.commands);
-        self.check(go, &source, request, &programs, |text| module.locate(text))?;
-        let (go_sum, modules) = self.pack(&source, &cache(&home))?;
+        self.check_packages(go, &source, request, &programs, |text| {
+            module.rewrite_positions(text)
+        })?;
+        let (go_sum, modules) = self.bundle_modules(&source, &download_cache_dir(&home))?;
         let lock = GoLock {
             toolchain: toolchain.lock,
             modules: modules.digest,
@@ -211,7 +215,7 @@ impl Resolver<'_> {
 
     /// Checks the packages, and reports those whose C parts are left out. Some of them compile to
     /// stubs that fail only when they run.
-    fn check(
+    fn check_packages(
         &self,
         go: &HostGo,
         source: &Path,
@@ -223,12 +227,13 @@ impl Resolver<'_> {
         let mut paths = BTreeSet::new();
         for &arch in request.archs {
             let list = |cgo: &str| {
-                let mut command = go.list(&home, source, "-mod=readonly", arch, request.tags);
+                let mut command =
+                    go.list_command(&home, source, "-mod=readonly", arch, request.tags);
                 command
                     .env("CGO_ENABLED", cgo)
                     .arg("-deps")
                     .args(programs.values());
-                crate::host::packages(&mut command, &home)
+                crate::host::list_packages(&mut command, &home)
             };
             list("0")?.check(programs, || list("1"), &locate)?;
             paths.extend(list("1")?.using_cgo().map(|one| one.import_path.clone()));
@@ -244,7 +249,7 @@ impl Resolver<'_> {
 }
 
 /// Blames a local module for errors of `go` that are about its go.mod or go.sum.
-fn untidy(error: AnyError) -> AnyError {
+fn explain_untidy_module(error: AnyError) -> AnyError {
     let message = error.to_string();
     let signs = [
         "missing go.sum entry",
@@ -330,10 +335,12 @@ fn main_module(
     for replacement in go_mod.replace.iter().filter(|one| one.path != *module) {
         let path = &replacement.path;
         let new = match &replacement.target {
-            Target::Module { path, version } => format!("{path} {version}"),
-            Target::Directory(_) => {
-                let matching = replace.iter().filter(|(pattern, _)| matches(pattern, path));
-                unused.retain(|pattern| !matches(pattern, path));
+            ReplacementTarget::Module { path, version } => format!("{path} {version}"),
+            ReplacementTarget::Directory(_) => {
+                let matching = replace
+                    .iter()
+                    .filter(|(pattern, _)| matches_pattern(pattern, path));
+                unused.retain(|pattern| !matches_pattern(pattern, path));
                 match matching.max_by_key(|(pattern, _)| (*pattern == path, pattern.len())) {
                     Some((_, version)) => format!("{path} {version}"),
                     None => {
@@ -354,11 +361,11 @@ fn main_module(
     }
     match &missing[..] {
         [] => Ok(text),
-        [first, rest @ ..] => Err(unreplaced(module, *first, rest)),
+        [first, rest @ ..] => Err(missing_replacement_error(module, *first, rest)),
     }
 }
 
-fn matches(pattern: &str, path: &str) -> bool {
+fn matches_pattern(pattern: &str, path: &str) -> bool {
     match pattern.strip_suffix('*') {
         Some(prefix) => path.starts_with(prefix),
         None => pattern == path,
@@ -366,7 +373,11 @@ fn matches(pattern: &str, path: &str) -> bool {
 }
 
 /// Returns the error for required modules, with their versions, that `replace` does not cover.
-fn unreplaced(module: &str, first: (&String, &String), rest: &[(&String, &String)]) -> AnyError {
+fn missing_replacement_error(
+    module: &str,
+    first: (&String, &String),
+    rest: &[(&String, &String)],
+) -> AnyError {
     let (path, required) = first;
     let shared_prefix = path
         .rmatch_indices('/')

@@ -9,7 +9,7 @@ const HASH_LEN: usize = 12;
 
 /// Extracts the time from a pseudo-version (Go modules reference, "Pseudo-versions"), such as
 /// `v0.0.0-20240826202546-f6391c0de4c7` or `v1.2.4-0.20191109021931-daa7c04131f5`.
-pub(crate) fn time(version: &str) -> Option<Epoch> {
+pub(crate) fn commit_time(version: &str) -> Option<Epoch> {
     let (before, hash) = version.rsplit_once('-')?;
     let hash = hash.strip_suffix("+incompatible").unwrap_or(hash);
     if hash.len() != HASH_LEN || !hash.bytes().all(|byte| byte.is_ascii_hexdigit()) {
@@ -28,7 +28,7 @@ mod tests {
 
     #[test]
     fn extracts_the_time_from_every_form() {
-        let seconds = |version| time(version).map(Epoch::seconds);
+        let seconds = |version| commit_time(version).map(Epoch::seconds);
         for (version, found) in [
             ("v0.0.0-20240826202546-f6391c0de4c7", Some(1_724_703_946)),
             ("v1.2.4-0.20240826202546-f6391c0de4c7", Some(1_724_703_946)),

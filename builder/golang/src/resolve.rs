@@ -3,10 +3,10 @@
 use crate::Fetch;
 use crate::bundle::BundleFile;
 use crate::compiler;
-use crate::download_progress::{cache, counted};
+use crate::download_progress::{download_cache_dir, with_download_progress};
 use crate::go_mod::GoMod;
 use crate::gosum::{GoSum, GoSumError};
-use crate::host::{HostGo, download};
+use crate::host::{HostGo, run_download};
 use crate::lock::{GoLock, GoVersion, HostPlatform, ToolchainLock};
 use crate::modules::{self, file_name};
 use crate::toolchain::{self, ToolchainSources};
@@ -77,17 +77,17 @@ impl<'a> Resolver<'a> {
         downloads: &'a Path,
         events: &'a Events,
     ) -> Result<Self, AnyError> {
-        let host = HostPlatform::current().ok_or_else(compiler::no_host)?;
+        let host = HostPlatform::current().ok_or_else(compiler::unsupported_host_error)?;
         let go = match sources.go {
             Some(go) => go.clone(),
             None => {
-                let at = subdirectory(scratch, "bootstrap")?;
+                let at = create_subdirectory(scratch, "bootstrap")?;
                 if let Some((lock, bundle)) = known(BOOTSTRAP) {
                     toolchain::unpack(&lock, host, &bundle, &at)?;
                 } else {
                     events.note(format!("no go command found: fetching Go {BOOTSTRAP}"));
                     let bundle = scratch.join("bootstrap.tar");
-                    let work = subdirectory(downloads, "bootstrap")?;
+                    let work = create_subdirectory(downloads, "bootstrap")?;
                     let digest = toolchain::discover(BOOTSTRAP, host, sources, &work, &bundle)?;
                     crate::bundle::unpack(&bundle, digest, &at)?;
                 }
@@ -111,14 +111,14 @@ impl<'a> Resolver<'a> {
             Some(version) => version,
             None => wanted_go(request, &self.go, &self.download_dir("ask")?)?,
         };
-        let toolchain = self.toolchain(version)?;
-        let source = self.dir("main")?;
+        let toolchain = self.pin_toolchain(version)?;
+        let source = self.create_scratch_dir("main")?;
         fs_err::write(source.join("go.mod"), main_module(request, version))?;
-        fs_err::write(source.join("programs.go"), imports(request))?;
+        fs_err::write(source.join("programs.go"), render_imports(request))?;
         let home = self.download_dir("all")?;
         let mut tidy = toolchain.go.command(&home, &source, "-mod=mod");
-        counted(self.events, "resolving Go modules", None, &home, || {
-            download(tidy.args(["mod", "tidy"]), &home, "mod tidy")
+        with_download_progress(self.events, "resolving Go modules", None, &home, || {
+            run_download(tidy.args(["mod", "tidy"]), &home, "mod tidy")
         })?;
         fs_err::remove_file(source.join("programs.go"))?;
         let packages: Vec<&str> = request.programs.values().map(String::as_str).collect();
@@ -137,17 +137,17 @@ impl<'a> Resolver<'a> {
         })
     }
 
-    pub(crate) fn dir(&self, name: &str) -> io::Result<PathBuf> {
-        subdirectory(self.scratch, name)
+    pub(crate) fn create_scratch_dir(&self, name: &str) -> io::Result<PathBuf> {
+        create_subdirectory(self.scratch, name)
     }
 
     pub(crate) fn download_dir(&self, name: &str) -> io::Result<PathBuf> {
-        subdirectory(self.downloads, name)
+        create_subdirectory(self.downloads, name)
     }
 
     /// Pins a Go release for all hosts.
-    pub(crate) fn toolchain(&self, version: GoVersion) -> Result<PinnedToolchain, AnyError> {
-        let unpacked = self.dir("pinned")?;
+    pub(crate) fn pin_toolchain(&self, version: GoVersion) -> Result<PinnedToolchain, AnyError> {
+        let unpacked = self.create_scratch_dir("pinned")?;
         let go = self.go.with_binary(&unpacked.join("bin/go"));
         let mut downloaded = Vec::new();
         if let Some((lock, bundle)) = (self.known)(version) {
@@ -193,19 +193,25 @@ impl<'a> Resolver<'a> {
         tags: &[String],
         packages: &[&str],
     ) -> Result<(GoSum, BundleFile), AnyError> {
-        let (second, all) = (self.dir("needed")?, cache(&self.download_dir("all")?));
-        counted(
+        let (second, all) = (
+            self.create_scratch_dir("needed")?,
+            download_cache_dir(&self.download_dir("all")?),
+        );
+        with_download_progress(
             self.events,
             "choosing the modules to pin",
             None,
             &second,
-            || go.offline(&all).load(&second, source, tags, packages),
+            || {
+                go.with_local_cache(&all)
+                    .download_dependencies(&second, source, tags, packages)
+            },
         )?;
-        self.pack(source, &cache(&second))
+        self.bundle_modules(source, &download_cache_dir(&second))
     }
 
     /// Bundles the files of a download cache that the `go.sum` in `source` lists.
-    pub(crate) fn pack(
+    pub(crate) fn bundle_modules(
         &self,
         source: &Path,
         cache: &Path,
@@ -214,12 +220,13 @@ impl<'a> Resolver<'a> {
             .parse()
             .map_err(|error: GoSumError| Failure::Fetch.error(error))?;
         go_sum.retain(|module| cache.join(file_name(module)).is_file());
-        let modules = modules::pack(cache, &go_sum, &self.scratch.join("modules.tar"))?;
+        let modules =
+            modules::write_verified_bundle(cache, &go_sum, &self.scratch.join("modules.tar"))?;
         Ok((go_sum, modules))
     }
 }
 
-fn subdirectory(parent: &Path, name: &str) -> io::Result<PathBuf> {
+fn create_subdirectory(parent: &Path, name: &str) -> io::Result<PathBuf> {
     let dir = parent.join(name);
     fs_err::create_dir_all(&dir)?;
     Ok(dir)
@@ -239,13 +246,13 @@ fn wanted_go(
     let mut newest = None;
     for (go_mod, name) in go.download_go_mods(home, &names)?.iter().zip(&names) {
         let text = fs_err::read_to_string(go_mod)?;
-        let version = go_of(&text).ok_or_else(|| no_go(name))?;
+        let version = go_of(&text).ok_or_else(|| no_go_version_error(name))?;
         newest = newest.max(Some(version));
     }
-    newest.ok_or_else(|| no_go("none of them"))
+    newest.ok_or_else(|| no_go_version_error("none of them"))
 }
 
-fn no_go(module: &str) -> AnyError {
+fn no_go_version_error(module: &str) -> AnyError {
     Failure::Fetch.error(format!(
         "{module}'s go.mod sets no released Go version in its go and toolchain lines"
     ))
@@ -267,7 +274,7 @@ fn main_module(request: &ResolveRequest<'_>, go: GoVersion) -> String {
 
 /// Generates a source file that imports the programs, so that `go mod tidy` keeps their
 /// dependencies.
-fn imports(request: &ResolveRequest<'_>) -> String {
+fn render_imports(request: &ResolveRequest<'_>) -> String {
     let mut text = "package programs\n\nimport (\n".to_owned();
     for package in request.programs.values() {
         text += &format!("\t_ {package:?}\n");

@@ -1,7 +1,7 @@
 //! Repeats a `go` command whose downloads failed, since `go` never retries (golang/go issue 28194).
 //! Each run continues with the module cache of the previous one.
 
-use crate::download_progress::{cache, count_files};
+use crate::download_progress::{count_files, download_cache_dir};
 use crate::stall::StallTimeout;
 use imgbuild_base::{AnyError, Failure, credentials};
 use std::collections::BTreeSet;
@@ -87,7 +87,7 @@ impl RetryPolicy {
                     line => line,
                 },
             };
-            let arrived = count_files(&cache(home), &["zip", "mod", "info"]);
+            let arrived = count_files(&download_cache_dir(home), &["zip", "mod", "info"]);
             if arrived > files {
                 (files, stalls, failures) = (arrived, 0, 0);
             }

@@ -14,7 +14,7 @@ const FILE: &str = "seal";
 
 /// A directory that is kept between compilations.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Sealed<'a> {
+pub(crate) struct SealedDirectory<'a> {
     /// Relative to the work directory.
     pub(crate) dir: &'a str,
     /// Identifies the bundle that the files come from, if they are only usable as a whole.
@@ -25,7 +25,7 @@ pub(crate) struct Sealed<'a> {
 
 /// Enough of a file's metadata to notice that `go` has rewritten it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Stamp {
+struct FileStamp {
     len: u64,
     changed: (i64, i64),
     is_executable: bool,
@@ -35,7 +35,7 @@ struct Stamp {
 pub(crate) struct Seal {
     root: PathBuf,
     /// The files that have been hashed, by path relative to `root`.
-    hashed: BTreeMap<String, (Stamp, Digest)>,
+    hashed: BTreeMap<String, (FileStamp, Digest)>,
     /// The summaries of the intact read-only directories.
     verified: BTreeMap<String, String>,
 }
@@ -51,15 +51,15 @@ impl Seal {
 
     /// Removes everything from `dirs` that does not match the recorded seal. Returns the
     /// directories that are still present.
-    pub(crate) fn verify<'a>(&mut self, dirs: &[Sealed<'a>]) -> io::Result<Vec<&'a str>> {
+    pub(crate) fn verify<'a>(&mut self, dirs: &[SealedDirectory<'a>]) -> io::Result<Vec<&'a str>> {
         let recorded = fs_err::read_to_string(self.root.join(FILE)).unwrap_or_default();
         let recorded: std::collections::HashSet<&str> = recorded.lines().collect();
         let mut present = Vec::new();
         for sealed in dirs {
-            let files = self.hash(sealed.dir)?;
+            let files = self.hash_files(sealed.dir)?;
             let is_intact = match sealed.bundle {
                 Some(bundle) => {
-                    let summary = summary(sealed.dir, bundle, &files);
+                    let summary = summarize_directory(sealed.dir, bundle, &files);
                     let is_intact = recorded.contains(summary.as_str());
                     if is_intact && sealed.is_read_only {
                         self.verified.insert(sealed.dir.to_owned(), summary);
@@ -68,7 +68,7 @@ impl Seal {
                 }
                 None => {
                     for (path, digest) in &files {
-                        if !recorded.contains(line(path, *digest).as_str()) {
+                        if !recorded.contains(format_line(path, *digest).as_str()) {
                             fs_err::remove_file(self.root.join(path))?;
                         }
                     }
@@ -78,24 +78,28 @@ impl Seal {
             if is_intact {
                 present.push(sealed.dir);
             } else {
-                remove(&self.root.join(sealed.dir))?;
+                remove_if_exists(&self.root.join(sealed.dir))?;
             }
         }
         Ok(present)
     }
 
     /// Records the current files of `dirs`.
-    pub(crate) fn record(&mut self, dirs: &[Sealed<'_>]) -> io::Result<()> {
+    pub(crate) fn record(&mut self, dirs: &[SealedDirectory<'_>]) -> io::Result<()> {
         let mut lines = Vec::new();
         for sealed in dirs {
             if let Some(summary) = self.verified.get(sealed.dir) {
                 lines.push(summary.clone());
                 continue;
             }
-            let files = self.hash(sealed.dir)?;
+            let files = self.hash_files(sealed.dir)?;
             match sealed.bundle {
-                Some(bundle) => lines.push(summary(sealed.dir, bundle, &files)),
-                None => lines.extend(files.iter().map(|(path, digest)| line(path, *digest))),
+                Some(bundle) => lines.push(summarize_directory(sealed.dir, bundle, &files)),
+                None => lines.extend(
+                    files
+                        .iter()
+                        .map(|(path, digest)| format_line(path, *digest)),
+                ),
             }
         }
         let new = self.root.join(FILE).with_extension("new");
@@ -104,11 +108,11 @@ impl Seal {
     }
 
     /// Returns the digest of each file below `dir`, sorted by path.
-    fn hash(&mut self, dir: &str) -> io::Result<Vec<(String, Digest)>> {
+    fn hash_files(&mut self, dir: &str) -> io::Result<Vec<(String, Digest)>> {
         let mut files = Vec::new();
-        list(&self.root, dir, &mut files)?;
+        list_regular_files(&self.root, dir, &mut files)?;
         files.sort_unstable_by(|a, b| a.0.cmp(&b.0));
-        let hash = |(path, stamp): &(String, Stamp)| match self.hashed.get(path) {
+        let hash = |(path, stamp): &(String, FileStamp)| match self.hashed.get(path) {
             Some((known, digest)) if known == stamp => Ok(*digest),
             _ => {
                 let mut hasher = Hasher::new();
@@ -131,21 +135,25 @@ impl Seal {
     }
 }
 
-fn line(path: &str, digest: Digest) -> String {
+fn format_line(path: &str, digest: Digest) -> String {
     format!("{digest} {path}")
 }
 
-fn summary(dir: &str, bundle: Digest, files: &[(String, Digest)]) -> String {
+fn summarize_directory(dir: &str, bundle: Digest, files: &[(String, Digest)]) -> String {
     let mut hasher = Hasher::new();
     hasher.field(bundle.as_bytes());
     for (path, digest) in files {
         hasher.field(path).field(digest.as_bytes());
     }
-    line(dir, hasher.finish())
+    format_line(dir, hasher.finish())
 }
 
 /// Lists the regular files below `dir`, and removes other kinds of files, which `go` never creates.
-fn list(root: &Path, dir: &str, files: &mut Vec<(String, Stamp)>) -> io::Result<()> {
+fn list_regular_files(
+    root: &Path,
+    dir: &str,
+    files: &mut Vec<(String, FileStamp)>,
+) -> io::Result<()> {
     let entries = match fs_err::read_dir(root.join(dir)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         entries => entries?,
@@ -154,23 +162,25 @@ fn list(root: &Path, dir: &str, files: &mut Vec<(String, Stamp)>) -> io::Result<
         let entry = entry?;
         let metadata = entry.metadata()?;
         match entry.file_name().to_str() {
-            Some(name) if metadata.is_dir() => list(root, &format!("{dir}/{name}"), files)?,
+            Some(name) if metadata.is_dir() => {
+                list_regular_files(root, &format!("{dir}/{name}"), files)?
+            }
             Some(name) if metadata.is_file() => {
-                let stamp = Stamp {
+                let stamp = FileStamp {
                     len: metadata.len(),
                     changed: (metadata.ctime(), metadata.ctime_nsec()),
                     is_executable: metadata.mode() & 0o100 != 0,
                 };
                 files.push((format!("{dir}/{name}"), stamp));
             }
-            _ => remove(&entry.path())?,
+            _ => remove_if_exists(&entry.path())?,
         }
     }
     Ok(())
 }
 
 /// Removes a file or directory, if it exists.
-pub(crate) fn remove(path: &Path) -> io::Result<()> {
+pub(crate) fn remove_if_exists(path: &Path) -> io::Result<()> {
     match fs_err::symlink_metadata(path) {
         Ok(metadata) if metadata.is_dir() => fs_err::remove_dir_all(path),
         Ok(_) => fs_err::remove_file(path),
@@ -188,12 +198,12 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let root = root.path();
         let dirs = |bundle: &[u8]| {
-            let go = Sealed {
+            let go = SealedDirectory {
                 dir: "go",
                 bundle: Some(Digest::of(bundle)),
                 is_read_only: true,
             };
-            let cache = Sealed {
+            let cache = SealedDirectory {
                 dir: "cache",
                 bundle: None,
                 is_read_only: false,

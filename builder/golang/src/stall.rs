@@ -22,8 +22,8 @@ impl StallTimeout {
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .spawn()?;
-        let stdout = child.stdout.take().map(collect);
-        let stderr = child.stderr.take().map(collect);
+        let stdout = child.stdout.take().map(spawn_reader);
+        let stderr = child.stderr.take().map(spawn_reader);
         let mut pause = Duration::from_millis(1);
         let (mut seen, mut since) = (None, Instant::now());
         let mut look = Instant::now();
@@ -32,7 +32,7 @@ impl StallTimeout {
                 Ok(Some(status)) => break status,
                 Ok(None) => {}
                 Err(error) => {
-                    end(&mut child);
+                    kill_and_wait(&mut child);
                     return Err(error);
                 }
             }
@@ -43,7 +43,7 @@ impl StallTimeout {
                     (seen, since) = (now, Instant::now());
                 } else if since.elapsed() >= self.silence {
                     // Do not wait for the pipes, since its children may still hold them open.
-                    end(&mut child);
+                    kill_and_wait(&mut child);
                     return Ok(None);
                 }
             }
@@ -52,8 +52,8 @@ impl StallTimeout {
         };
         Ok(Some(Output {
             status,
-            stdout: collected(stdout)?,
-            stderr: collected(stderr)?,
+            stdout: join_reader(stdout)?,
+            stderr: join_reader(stderr)?,
         }))
     }
 }
@@ -68,20 +68,20 @@ fn read_cpu_time(child: &Child) -> Option<u64> {
     Some(ticks? / 10)
 }
 
-fn end(child: &mut Child) {
+fn kill_and_wait(child: &mut Child) {
     // Both only fail if the process has already exited.
     let _ = child.kill();
     let _ = child.wait();
 }
 
-fn collect(mut pipe: impl Read + Send + 'static) -> JoinHandle<io::Result<Vec<u8>>> {
+fn spawn_reader(mut pipe: impl Read + Send + 'static) -> JoinHandle<io::Result<Vec<u8>>> {
     std::thread::spawn(move || {
         let mut bytes = Vec::new();
         pipe.read_to_end(&mut bytes).map(|_| bytes)
     })
 }
 
-fn collected(reader: Option<JoinHandle<io::Result<Vec<u8>>>>) -> io::Result<Vec<u8>> {
+fn join_reader(reader: Option<JoinHandle<io::Result<Vec<u8>>>>) -> io::Result<Vec<u8>> {
     match reader.map(JoinHandle::join) {
         Some(Ok(bytes)) => bytes,
         Some(Err(panic)) => std::panic::resume_unwind(panic),
@@ -134,7 +134,7 @@ mod tests {
             std::thread::sleep(Duration::from_millis(20));
         }
         let time = read_cpu_time(&child);
-        end(&mut child);
+        kill_and_wait(&mut child);
         assert!(time > Some(0), "{time:?}");
     }
 

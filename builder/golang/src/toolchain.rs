@@ -9,9 +9,9 @@
 //! `pkg/tool` and `src` (without `src/cmd`, tests and test data), and derives executable bits from
 //! the paths. Both sources therefore yield byte-identical bundles.
 
-use crate::bundle::publish;
+use crate::bundle::write_atomically;
 use crate::dirhash::H1;
-use crate::host::{Downloaded, HostGo};
+use crate::host::{DownloadedModule, HostGo};
 use crate::lock::{GoVersion, HostPlatform, ToolchainLock};
 use crate::{Fetch, bundle, module_zip};
 use imgbuild_base::{AnyError, Bounded, ByteSize, Digest, Failure, with_causes};
@@ -47,9 +47,9 @@ pub fn acquire(
     scratch: &Path,
     out: &Path,
 ) -> Result<(), AnyError> {
-    let pinned = pinned(lock, host)?;
-    let files = obtain(lock.version, host, sources, scratch, false)?;
-    pack(&files, out, Some(pinned)).map(|_| ())
+    let pinned = pinned_digest(lock, host)?;
+    let files = download_toolchain(lock.version, host, sources, scratch, false)?;
+    write_bundle(&files, out, Some(pinned)).map(|_| ())
 }
 
 /// Writes the bundle of a toolchain that is not pinned yet, and returns the digest to pin. The
@@ -62,17 +62,17 @@ pub fn discover(
     scratch: &Path,
     out: &Path,
 ) -> Result<Digest, AnyError> {
-    let files = obtain(version, host, sources, scratch, true)?;
-    pack(&files, out, None)
+    let files = download_toolchain(version, host, sources, scratch, true)?;
+    write_bundle(&files, out, None)
 }
 
 /// Returns the digest of the bundle for `host`.
-pub(crate) fn pinned(lock: &ToolchainLock, host: HostPlatform) -> Result<Digest, AnyError> {
+pub(crate) fn pinned_digest(lock: &ToolchainLock, host: HostPlatform) -> Result<Digest, AnyError> {
     let digest = lock.bundles.get(&host).copied();
-    digest.ok_or_else(|| unpinned(host))
+    digest.ok_or_else(|| unpinned_host_error(host))
 }
 
-fn unpinned(host: HostPlatform) -> AnyError {
+fn unpinned_host_error(host: HostPlatform) -> AnyError {
     Failure::Fetch.error(format!(
         "the lock pins no Go toolchain for {host}: lock again, or use etcd's source = \"release\""
     ))
@@ -80,13 +80,13 @@ fn unpinned(host: HostPlatform) -> AnyError {
 
 /// Returns the error for an invalid Go release. It is not one of fetching, after which callers would
 /// keep the download.
-fn bad(why: impl Display) -> AnyError {
+fn invalid_release_error(why: impl Display) -> AnyError {
     Failure::Other.error(format!("reading the Go release: {why}"))
 }
 
 type ToolchainFiles = BTreeMap<String, Vec<u8>>;
 
-fn obtain(
+fn download_toolchain(
     version: GoVersion,
     host: HostPlatform,
     sources: ToolchainSources<'_>,
@@ -130,9 +130,14 @@ fn obtain(
     )))
 }
 
-fn from_module(module: &str, downloaded: Option<&Downloaded>) -> Result<ToolchainFiles, AnyError> {
+fn from_module(
+    module: &str,
+    downloaded: Option<&DownloadedModule>,
+) -> Result<ToolchainFiles, AnyError> {
     let Some(downloaded) = downloaded else {
-        return Err(bad(format!("go did not download {module}")));
+        return Err(invalid_release_error(format!(
+            "go did not download {module}"
+        )));
     };
     let open = || fs_err::File::open(&downloaded.zip);
     let found = H1::of_zip(io::BufReader::new(open()?))?;
@@ -146,7 +151,7 @@ fn from_module(module: &str, downloaded: Option<&Downloaded>) -> Result<Toolchai
 }
 
 fn from_zip(file: impl Read + io::Seek, prefix: &str) -> Result<ToolchainFiles, AnyError> {
-    module_zip::files(file, prefix, keep)
+    module_zip::extract_files(file, prefix, name_in_bundle)
 }
 
 /// Maximum unpacked size of a Go archive, which is unpacked before its hash is known. Go 1.26 takes
@@ -159,17 +164,19 @@ fn from_archive(file: impl Read) -> Result<ToolchainFiles, AnyError> {
     let unpacked = Bounded::new(unpacked, MAX_UNPACKED_SIZE, "Go's archive, unpacked,");
     let mut archive = tar::Archive::new(unpacked);
     let mut files = ToolchainFiles::new();
-    for entry in archive.entries().map_err(bad)? {
-        let mut entry = entry.map_err(bad)?;
+    for entry in archive.entries().map_err(invalid_release_error)? {
+        let mut entry = entry.map_err(invalid_release_error)?;
         let path = entry.path_bytes().into_owned();
         let name = std::str::from_utf8(&path).ok();
         let name = name
             .and_then(|name| name.strip_prefix("go/"))
-            .and_then(keep);
+            .and_then(name_in_bundle);
         let regular = entry.header().entry_type() == tar::EntryType::Regular;
         if let (Some(name), true) = (name, regular) {
             let mut bytes = Vec::new();
-            entry.read_to_end(&mut bytes).map_err(bad)?;
+            entry
+                .read_to_end(&mut bytes)
+                .map_err(invalid_release_error)?;
             files.insert(name, bytes);
         }
     }
@@ -180,7 +187,8 @@ fn from_archive(file: impl Read) -> Result<ToolchainFiles, AnyError> {
 fn check_published(name: &str, path: &Path, fetch: Fetch<'_>) -> Result<(), AnyError> {
     let url = format!("{FILE_SERVER}/{name}.sha256");
     let checksum = path.with_extension("sha256");
-    fetch(&url, &checksum).map_err(|error| bad(with_causes(&*error)).as_failure(Failure::Fetch))?;
+    fetch(&url, &checksum)
+        .map_err(|error| invalid_release_error(with_causes(&*error)).as_failure(Failure::Fetch))?;
     let text = fs_err::read(&checksum)?;
     let Ok(expected) = String::from_utf8_lossy(&text).trim().parse::<Digest>() else {
         let error = Failure::Other.error(format!("{url} did not return a SHA-256 checksum"));
@@ -199,7 +207,7 @@ fn check_published(name: &str, path: &Path, fetch: Fetch<'_>) -> Result<(), AnyE
 }
 
 /// Maps a release file to its name in the bundle, or to `None` if it is omitted.
-fn keep(name: &str) -> Option<String> {
+fn name_in_bundle(name: &str) -> Option<String> {
     let (dir, file) = name.rsplit_once('/').unwrap_or(("", name));
     let test = file.ends_with("_test.go") || name.split('/').any(|part| part == "testdata");
     let wanted = matches!(name, "VERSION" | "go.env" | "bin/go")
@@ -216,12 +224,16 @@ fn keep(name: &str) -> Option<String> {
     })
 }
 
-fn pack(files: &ToolchainFiles, out: &Path, pinned: Option<Digest>) -> Result<Digest, AnyError> {
+fn write_bundle(
+    files: &ToolchainFiles,
+    out: &Path,
+    pinned: Option<Digest>,
+) -> Result<Digest, AnyError> {
     if !files.contains_key("bin/go") {
-        return Err(bad("it has no bin/go"));
+        return Err(invalid_release_error("it has no bin/go"));
     }
     let executable = |name: &str| name.starts_with("bin/") || name.starts_with("pkg/tool/");
-    publish(out, pinned, |writer| {
+    write_atomically(out, pinned, |writer| {
         files
             .iter()
             .try_for_each(|(name, bytes)| writer.add(name, executable(name), bytes))
@@ -235,7 +247,7 @@ pub fn unpack(
     bundle: &Path,
     into: &Path,
 ) -> Result<(), AnyError> {
-    let pinned = pinned(lock, host)?;
+    let pinned = pinned_digest(lock, host)?;
     bundle::unpack(bundle, pinned, into)
 }
 
@@ -295,8 +307,8 @@ mod tests {
         assert_eq!(one, two);
         assert_eq!(one.len(), FILES.len());
         let dir = tempfile::tempdir().unwrap();
-        let digest = pack(&one, &dir.path().join("one"), None).unwrap();
-        pack(&two, &dir.path().join("two"), Some(digest)).unwrap();
+        let digest = write_bundle(&one, &dir.path().join("one"), None).unwrap();
+        write_bundle(&two, &dir.path().join("two"), Some(digest)).unwrap();
     }
 
     #[test]

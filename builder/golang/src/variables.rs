@@ -1,15 +1,19 @@
 //! Checks that the linker can set a variable. It silently ignores `-X` for anything but a variable
 //! with a constant initial value.
 
-use crate::declarations::{Declaration, declarations};
+use crate::declarations::{Declaration, parse_declarations};
 use crate::error::{Setting, nearest};
-use crate::imports::imports;
+use crate::imports::parse_imports;
 use crate::packages::{Package, Packages};
 use imgbuild_base::{AnyError, Events};
 use std::collections::BTreeSet;
 
 /// Checks the variable `full_name`, given as `package.name`.
-pub(crate) fn check(all: &Packages, full_name: &str, events: &Events) -> Result<(), AnyError> {
+pub(crate) fn check_variable(
+    all: &Packages,
+    full_name: &str,
+    events: &Events,
+) -> Result<(), AnyError> {
     let fail = |problem: String, hint: &str| {
         Err(Setting::Variable(full_name.to_owned()).error(problem, hint))
     };
@@ -35,10 +39,10 @@ pub(crate) fn check(all: &Packages, full_name: &str, events: &Events) -> Result<
     }
     let (mut is_settable, mut problems) = (false, Vec::new());
     for package in &packages {
-        let Some((declaration, source)) = find(package, name) else {
+        let Some((declaration, source)) = find_declaration(package, name) else {
             continue;
         };
-        match obstacle(all, package, &source, &declaration) {
+        match explain_unsettable(all, package, &source, &declaration) {
             Some(why) => problems.push((&package.import_path, format!("{full_name} {why}"))),
             None => is_settable = true,
         }
@@ -56,7 +60,7 @@ pub(crate) fn check(all: &Packages, full_name: &str, events: &Events) -> Result<
     let declared: BTreeSet<String> = packages
         .iter()
         .flat_map(|package| package.sources())
-        .flat_map(|source| declarations(&source).into_keys())
+        .flat_map(|source| parse_declarations(&source).into_keys())
         .collect();
     let meant = nearest(name, declared.iter().map(String::as_str));
     let hint = meant.map(|meant| format!("did you mean \"{path}.{meant}\"?"));
@@ -73,13 +77,13 @@ fn linked_as(package: &Package) -> &str {
 }
 
 /// Returns the declaration of `name`, and the file that contains it.
-fn find(package: &Package, name: &str) -> Option<(Declaration, String)> {
+fn find_declaration(package: &Package, name: &str) -> Option<(Declaration, String)> {
     let mut sources = package.sources().filter(|source| source.contains(name));
-    sources.find_map(|source| Some((declarations(&source).remove(name)?, source)))
+    sources.find_map(|source| Some((parse_declarations(&source).remove(name)?, source)))
 }
 
 /// Returns why a declaration in the file `source` of `package` cannot be set.
-fn obstacle(
+fn explain_unsettable(
     all: &Packages,
     package: &Package,
     source: &str,
@@ -103,12 +107,12 @@ fn obstacle(
 fn is_variable(all: &Packages, package: &Package, source: &str, used: &str) -> bool {
     let mut parts = used.split('.');
     let (first, second) = (parts.next().unwrap_or_default(), parts.next());
-    let found = find(package, first).or_else(|| {
-        imports(source).into_iter().find_map(|import| {
+    let found = find_declaration(package, first).or_else(|| {
+        parse_imports(source).into_iter().find_map(|import| {
             let imported = all.0.iter().find(|one| one.import_path == import.path)?;
             match import.name.unwrap_or(&imported.name) {
-                "." => find(imported, first),
-                name if name == first => find(imported, second?),
+                "." => find_declaration(imported, first),
+                name if name == first => find_declaration(imported, second?),
                 _ => None,
             }
         })
@@ -204,7 +208,7 @@ func pair() (string, string) { return variable, variable }
         assert_eq!(printed.len(), names.len());
         let packages = Packages::parse(&go(&[&LIST[..], &["-deps", "."]].concat()).stdout).unwrap();
         for (name, value) in names.iter().zip(printed) {
-            let checked = check(&packages, &format!("main.{name}"), &Events::none());
+            let checked = check_variable(&packages, &format!("main.{name}"), &Events::none());
             assert_eq!(
                 checked.is_ok(),
                 value == "set",

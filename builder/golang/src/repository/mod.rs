@@ -11,10 +11,10 @@ mod commit;
 
 pub use commit::{Commit, CommitError};
 
-use crate::bundle::{self, BundleFile, publish};
+use crate::bundle::{self, BundleFile, write_atomically};
 use crate::compiler::{CompiledProgram, Compiler, CompilerSetup, Reuse};
 use crate::dirhash::H1;
-use crate::download_progress::cache;
+use crate::download_progress::download_cache_dir;
 use crate::gosum::{GoSum, GoSumError, ModuleHash};
 use crate::host::HostGo;
 use crate::lock::ToolchainLock;
@@ -107,44 +107,44 @@ pub fn acquire(
         files: BTreeMap::new(),
     };
     for program in request.programs {
-        let module = module(program.path, request.version);
-        layout.put(program.dir, module)?;
+        let module = archive_key(program.path, request.version);
+        layout.place_module(program.dir, module)?;
     }
     for program in request.programs {
-        for (dir, module) in layout.replaced(program.dir)? {
-            layout.put(&dir, module)?;
+        for (dir, module) in layout.find_replacements(program.dir)? {
+            layout.place_module(&dir, module)?;
         }
     }
     let files = layout.files;
     let mut sums = String::new();
     for program in request.programs {
         let dir = tree.join(program.dir);
-        go.load(&home, &dir, &[], &["."])?;
+        go.download_dependencies(&home, &dir, &[], &["."])?;
         sums += &fs_err::read_to_string(dir.join("go.sum"))?;
     }
     let mut sum: GoSum = sums.parse().map_err(|error: GoSumError| {
         let error = Failure::Fetch.error(error);
         error.while_doing("the go.sum files of the repository")
     })?;
-    let downloaded = cache(&home);
+    let downloaded = download_cache_dir(&home);
     sum.retain(|module| downloaded.join(modules::file_name(module)).is_file());
     let bundle = |name: &str| scratch.join(name);
     let (tree, modules) = (bundle("tree.tar"), bundle("modules.tar"));
     Ok(Bundles {
         tree: BundleFile {
-            digest: publish(&tree, None, |writer| {
+            digest: write_atomically(&tree, None, |writer| {
                 files
                     .iter()
                     .try_for_each(|(name, bytes)| writer.add(name, false, bytes))
             })?,
             path: tree,
         },
-        modules: modules::pack(&downloaded, &sum, &modules)?,
+        modules: modules::write_verified_bundle(&downloaded, &sum, &modules)?,
     })
 }
 
 /// Returns the `go.sum` key for a module's archive.
-fn module(path: &str, version: &str) -> ModuleHash {
+fn archive_key(path: &str, version: &str) -> ModuleHash {
     ModuleHash {
         path: path.to_owned(),
         version: version.to_owned(),
@@ -165,7 +165,7 @@ struct RepositoryLayout<'a> {
 
 impl RepositoryLayout<'_> {
     /// Places a module in its directory, unless it is already there.
-    fn put(&mut self, dir: &str, module: ModuleHash) -> Result<(), AnyError> {
+    fn place_module(&mut self, dir: &str, module: ModuleHash) -> Result<(), AnyError> {
         match self.modules.get(dir) {
             Some(there) if *there == module => return Ok(()),
             Some(there) => {
@@ -190,7 +190,8 @@ impl RepositoryLayout<'_> {
                     "{module} has hash {found}, but {expected} is expected: do not use this proxy"
                 )));
             }
-            let files = module_zip::files(io::Cursor::new(&bytes), &format!("{name}/"), place);
+            let files =
+                module_zip::extract_files(io::Cursor::new(&bytes), &format!("{name}/"), place);
             for (file, bytes) in files.map_err(bad)? {
                 let path = self.tree.join(&file);
                 fs_err::create_dir_all(path.parent().unwrap_or(self.tree))?;
@@ -203,7 +204,7 @@ impl RepositoryLayout<'_> {
     }
 
     /// Returns the in-repository replacements of the module in `dir`, with their directories.
-    fn replaced(&self, dir: &str) -> Result<Vec<(String, ModuleHash)>, AnyError> {
+    fn find_replacements(&self, dir: &str) -> Result<Vec<(String, ModuleHash)>, AnyError> {
         let read: GoMod = self.go.read_go_mod(self.home, &self.tree.join(dir))?;
         let required: BTreeMap<String, String> = read
             .require
@@ -217,7 +218,7 @@ impl RepositoryLayout<'_> {
             .filter_map(|one| Some((required.get(&one.old.path)?, one)))
             .map(
                 |(version, Replaced { old, new })| match resolve_relative(dir, &new.path) {
-                    Some(to) => Ok((to, module(&old.path, version))),
+                    Some(to) => Ok((to, archive_key(&old.path, version))),
                     None => Err(Failure::Fetch.error(format!(
                         "{dir}/go.mod replaces {} with {}, which is not in the repository",
                         old.path, new.path
@@ -278,7 +279,7 @@ pub fn build(
         reuse: Reuse::Never,
         namespaces: request.namespaces,
     })?;
-    let dir = compiler.dir(DIR)?;
+    let dir = compiler.create_dir(DIR)?;
     bundle::unpack(&tree.path, tree.digest, &dir)?;
     if let Some(top) = request.top {
         fs_err::write(dir.join("go.mod"), format!("module {top}\n"))?;

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 /// Sockets of any family, including local ones: landlock does not restrict connections to file
 /// system sockets, such as those of a container engine or session bus. Also io_uring, which can
 /// create sockets without these calls. (So can `socketcall` on 32-bit x86, but foreign-architecture
-/// calls kill the program; see [`program`].)
+/// calls kill the program; see [`build_filter`].)
 const SOCKETS: &[libc::c_long] = &[
     libc::SYS_socket,
     libc::SYS_io_uring_setup,
@@ -166,14 +166,14 @@ pub(super) enum FileConfinement {
 ///
 /// # Errors
 /// Returns a message if the kernel rejects the filter.
-pub(super) fn install(files: FileConfinement) -> Result<(), String> {
-    let program = program(files).map_err(|error| error.to_string())?;
+pub(super) fn install_filter(files: FileConfinement) -> Result<(), String> {
+    let program = build_filter(files).map_err(|error| error.to_string())?;
     apply_filter(&program).map_err(|error| error.to_string())
 }
 
 /// Builds the BPF program. Calls for a foreign architecture (32-bit calls on a 64-bit kernel) kill
 /// the program, and x32 calls fail with `ENOSYS`.
-fn program(files: FileConfinement) -> Result<BpfProgram, seccompiler::BackendError> {
+fn build_filter(files: FileConfinement) -> Result<BpfProgram, seccompiler::BackendError> {
     let mut rules = BTreeMap::new();
     let mut groups = vec![SOCKETS, PROCESSES, SHARED, WATCHING, OLD_WATCHING, KERNEL];
     if files == FileConfinement::Reachable {
@@ -185,7 +185,7 @@ fn program(files: FileConfinement) -> Result<BpfProgram, seccompiler::BackendErr
     // A call with no conditions is always denied.
     let groups = groups.into_iter().flatten();
     rules.extend(groups.map(|call| (*call, Vec::new())));
-    rules.extend(conditional()?);
+    rules.extend(conditional_rules()?);
     let filter = SeccompFilter::new(
         rules,
         SeccompAction::Allow,
@@ -198,9 +198,9 @@ fn program(files: FileConfinement) -> Result<BpfProgram, seccompiler::BackendErr
 }
 
 /// Returns the calls that are denied only for certain arguments.
-fn conditional() -> Result<Vec<(libc::c_long, Vec<SeccompRule>)>, seccompiler::BackendError> {
-    let ne = |at, value: i32| argument(at, SeccompCmpOp::Ne, value.unsigned_abs());
-    let eq = |at, value: u32| argument(at, SeccompCmpOp::Eq, value);
+fn conditional_rules() -> Result<Vec<(libc::c_long, Vec<SeccompRule>)>, seccompiler::BackendError> {
+    let ne = |at, value: i32| argument_rule(at, SeccompCmpOp::Ne, value.unsigned_abs());
+    let eq = |at, value: u32| argument_rule(at, SeccompCmpOp::Eq, value);
     const F_SETOWN_EX: u32 = 15;
     const F_SETSIG: u32 = 10;
     const FIOSETOWN: u32 = 0x8901;
@@ -234,7 +234,7 @@ fn conditional() -> Result<Vec<(libc::c_long, Vec<SeccompRule>)>, seccompiler::B
 const TIOCSTI: u32 = 0x5412;
 
 /// Builds a rule on the low 32 bits of an argument, which is all that these calls use.
-fn argument(
+fn argument_rule(
     at: u8,
     operator: SeccompCmpOp,
     value: u32,
@@ -276,7 +276,7 @@ mod tests {
     fn filter_fits_the_kernel_instruction_limit() {
         for files in [FileConfinement::Hidden, FileConfinement::Reachable] {
             // The upper bound is the kernel's BPF_MAXINSNS.
-            let length = program(files).unwrap().len();
+            let length = build_filter(files).unwrap().len();
             assert!((100..4096).contains(&length), "{length} instructions");
         }
     }

@@ -4,7 +4,7 @@
 use super::filter::{self, FileConfinement};
 use super::{
     Confinement, HELPER_ARG, Mount, MountAccess, Namespaces, Sandbox, SandboxReport,
-    SandboxRequest, expand,
+    SandboxRequest, expand_placeholders,
 };
 use landlock::{
     ABI, Access as _, AccessFs, AccessNet, BitFlags, CompatLevel, Compatible as _, Ruleset,
@@ -37,11 +37,11 @@ pub fn sandbox_main() {
     {
         return;
     }
-    let code = match serve() {
+    let code = match run_request() {
         Ok(code) => code,
         Err(why) => {
             // If the parent is gone, there is nowhere to report the error.
-            let _ = report(&SandboxReport::Failed(why));
+            let _ = write_report(&SandboxReport::Failed(why));
             1
         }
     };
@@ -49,7 +49,7 @@ pub fn sandbox_main() {
 }
 
 /// Reads the request, confines this process, runs the program and returns its exit code.
-fn serve() -> Result<i32, String> {
+fn run_request() -> Result<i32, String> {
     let mut text = Vec::new();
     io::stdin()
         .read_to_end(&mut text)
@@ -75,9 +75,9 @@ fn serve() -> Result<i32, String> {
             mount.host.clone()
         }
     };
-    let restricted = restrict(&sandbox.mounts, path);
+    let restricted = apply_landlock(&sandbox.mounts, path);
     if let (false, Err(why)) = (inside, &restricted) {
-        report(&SandboxReport::Unsupported(why.clone()))
+        write_report(&SandboxReport::Unsupported(why.clone()))
             .map_err(|error| format!("reporting: {error}"))?;
         return Ok(1);
     }
@@ -87,7 +87,7 @@ fn serve() -> Result<i32, String> {
     } else {
         FileConfinement::Reachable
     };
-    let filter = filter::install(files).is_ok();
+    let filter = filter::install_filter(files).is_ok();
     let confinement = if inside {
         Confinement::Namespaces {
             landlock: restricted.is_ok(),
@@ -98,7 +98,7 @@ fn serve() -> Result<i32, String> {
     };
 
     let expand = |text: &str| {
-        expand(text, &sandbox.mounts, |mount| {
+        expand_placeholders(text, &sandbox.mounts, |mount| {
             if inside { &mount.inside } else { &mount.host }
         })
     };
@@ -125,14 +125,15 @@ fn serve() -> Result<i32, String> {
     let status = child
         .wait()
         .map_err(|error| format!("waiting for {program}: {error}"))?;
-    report(&SandboxReport::Confined(confinement)).map_err(|error| format!("reporting: {error}"))?;
+    write_report(&SandboxReport::Confined(confinement))
+        .map_err(|error| format!("reporting: {error}"))?;
     Ok(status
         .code()
         .unwrap_or_else(|| 128 + status.signal().unwrap_or(0)))
 }
 
 /// Writes the report line for the parent, after all of the program's output.
-fn report(report: &SandboxReport) -> io::Result<()> {
+fn write_report(report: &SandboxReport) -> io::Result<()> {
     let mut line = vec![b'\n'];
     line.extend(serde_json::to_vec(report)?);
     let mut stdout = io::stdout();
@@ -260,7 +261,7 @@ fn build_root(sandbox: &Sandbox) -> Result<(), String> {
         if access == MountAccess::Read {
             flags |= MsFlags::MS_RDONLY;
         }
-        flags |= locked(&target)?;
+        flags |= locked_mount_flags(&target)?;
         mount(None::<&str>, &target, None::<&str>, flags, None::<&str>)
             .map_err(|error| say("restricting", &inside, &error))?;
     }
@@ -277,7 +278,7 @@ fn build_root(sandbox: &Sandbox) -> Result<(), String> {
 
 /// Returns the flags of the mount at `path` that a remount must preserve. `relatime` needs no flag,
 /// because a remount without atime flags leaves that setting unchanged (mount(2), MS_REMOUNT).
-fn locked(path: &Path) -> Result<MsFlags, String> {
+fn locked_mount_flags(path: &Path) -> Result<MsFlags, String> {
     let have = statvfs(path)
         .map_err(|error| format!("querying {}: {error}", path.display()))?
         .flags();
@@ -297,7 +298,7 @@ fn locked(path: &Path) -> Result<MsFlags, String> {
 
 /// Confines this process and its children with landlock, as far as the kernel's ABI version allows:
 /// files always, TCP from version 4, and signals and abstract sockets from version 6.
-fn restrict(mounts: &[Mount], path: impl Fn(&Mount) -> PathBuf) -> Result<(), String> {
+fn apply_landlock(mounts: &[Mount], path: impl Fn(&Mount) -> PathBuf) -> Result<(), String> {
     let abi = ABI::V6;
     let every = AccessFs::from_all(abi);
     let of = |wanted: MountAccess| -> BitFlags<AccessFs> {

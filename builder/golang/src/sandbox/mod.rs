@@ -156,7 +156,8 @@ impl Sandbox {
             sandbox: self.clone(),
             parent: std::process::id(),
         };
-        let order = serde_json::to_vec(&order).map_err(|error| refused(&error.to_string()))?;
+        let order =
+            serde_json::to_vec(&order).map_err(|error| confinement_error(&error.to_string()))?;
         let mut helper = Command::new("/proc/self/exe")
             .arg(HELPER_ARG)
             .env_clear()
@@ -164,12 +165,12 @@ impl Sandbox {
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .spawn()
-            .map_err(no_helper)?;
+            .map_err(missing_helper_error)?;
         if let Some(mut stdin) = helper.stdin.take() {
             // If the helper has already died, that is detected when reading its report.
             let _ = stdin.write_all(&order);
         }
-        let output = wait(helper, told).map_err(no_helper)?;
+        let output = wait_with_streaming(helper, told).map_err(missing_helper_error)?;
         let split = output.stdout.iter().rposition(|&byte| byte == b'\n');
         let report = split.and_then(|at| serde_json::from_slice(&output.stdout[at..]).ok());
         match (report, split) {
@@ -184,8 +185,8 @@ impl Sandbox {
                     confinement,
                 })
             }
-            (Some(SandboxReport::Unsupported(why)), _) => Err(unsupported(&why)),
-            (Some(SandboxReport::Failed(why)), _) => Err(refused(&why)),
+            (Some(SandboxReport::Unsupported(why)), _) => Err(no_sandbox_error(&why)),
+            (Some(SandboxReport::Failed(why)), _) => Err(confinement_error(&why)),
             _ => Err(Failure::Other.error(format!(
                 "the sandbox's helper ended early ({}): {}",
                 output.status,
@@ -195,20 +196,19 @@ impl Sandbox {
     }
 }
 
-fn no_helper(error: io::Error) -> AnyError {
+fn missing_helper_error(error: io::Error) -> AnyError {
     let error = Failure::Other.error(error);
     error.while_doing("starting the sandbox's helper (/proc/self/exe)")
 }
 
-/// Returns the error for a program that could not be confined.
-fn refused(why: &str) -> AnyError {
+fn confinement_error(why: &str) -> AnyError {
     Failure::Other.error(format!("confining the program: {why}"))
 }
 
 /// Creates the error for a host that allows no sandbox. Docker's default seccomp profile denies
 /// `unshare`, and its AppArmor profile denies `mount` (moby/profiles, `seccomp/default.json` and
 /// `apparmor/template.go`). No sysctl can override that.
-fn unsupported(landlock: &str) -> AnyError {
+fn no_sandbox_error(landlock: &str) -> AnyError {
     let error = Failure::Other.error(format!(
         "cannot sandbox the Go compiler: user namespaces are denied, and landlock is not available \
          ({landlock})"
@@ -222,7 +222,10 @@ fn unsupported(landlock: &str) -> AnyError {
 }
 
 /// Waits for a program to exit, streaming each line of its standard error to `told`.
-fn wait(mut child: Child, mut told: impl FnMut(&str)) -> io::Result<std::process::Output> {
+fn wait_with_streaming(
+    mut child: Child,
+    mut told: impl FnMut(&str),
+) -> io::Result<std::process::Output> {
     let (stdout, stderr) = (child.stdout.take(), child.stderr.take());
     std::thread::scope(|scope| {
         let collect = move || {
@@ -253,12 +256,12 @@ fn wait(mut child: Child, mut told: impl FnMut(&str)) -> io::Result<std::process
 }
 
 /// Protects text that may contain braces from the replacement of placeholders.
-pub(crate) fn escape(text: &str) -> String {
+pub(crate) fn escape_braces(text: &str) -> String {
     text.replace('{', "{{")
 }
 
 /// Replaces `{name}` placeholders with the paths of the mounts, and `{{` with `{`.
-fn expand(text: &str, mounts: &[Mount], path: impl Fn(&Mount) -> &Path) -> String {
+fn expand_placeholders(text: &str, mounts: &[Mount], path: impl Fn(&Mount) -> &Path) -> String {
     let expand = |part: &str| {
         mounts.iter().fold(part.to_owned(), |text, mount| {
             let name = format!("{{{}}}", mount.name);
