@@ -101,7 +101,7 @@ impl Invocation<'_> {
             return Ok(Bytes::new());
         };
         if let Some(device) = stream.endless_device() {
-            return Err(self.endless(device));
+            return Err(self.endless_device_error(device));
         }
         Ok(stream.read_all(&mut self.world.files).unwrap_or_default())
     }
@@ -127,12 +127,12 @@ impl Invocation<'_> {
         }
         let path = self.process.absolute(path);
         match self.world.files.read(&path) {
-            Err(FileError::Endless(device)) => Err(self.endless(device)),
+            Err(FileError::Endless(device)) => Err(self.endless_device_error(device)),
             other => Ok(other),
         }
     }
 
-    fn endless(&self, device: &str) -> InterpretError {
+    fn endless_device_error(&self, device: &str) -> InterpretError {
         self.impossible(format!(
             "{device} is not available: it is endless, and images must be reproducible"
         ))
@@ -155,7 +155,7 @@ impl Invocation<'_> {
 
     /// Charges `count` bytes to the script's budget for memory and output.
     pub fn charge(&mut self, count: usize) -> Result<(), InterpretError> {
-        self.world.budget.bytes(count, &self.process.at)
+        self.world.budget.charge_bytes(count, &self.process.at)
     }
 
     /// Returns an error that marks this invocation as uninterpretable for `reason`.

@@ -5,7 +5,7 @@ use std::fmt;
 /// An expanded command can hold a whole program, or thousands of file names.
 const MAX_QUOTED_CHARS: usize = 200;
 
-fn shorten(text: &str) -> String {
+fn shorten_quote(text: &str) -> String {
     match text.char_indices().nth(MAX_QUOTED_CHARS) {
         Some((end, _)) => format!("{}…", &text[..end]),
         None => text.to_owned(),
@@ -61,7 +61,7 @@ pub enum RefusalReason {
     },
     #[error("imgbuild does not implement this command")]
     Unknown,
-    #[error("imgbuild's {command} does not support {}", shorten(argument))]
+    #[error("imgbuild's {command} does not support {}", shorten_quote(argument))]
     Argument {
         command: String,
         /// The option or argument as written.
@@ -77,7 +77,7 @@ pub enum RefusalReason {
 
 /// A command that imgbuild cannot interpret.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{at}: `{}` cannot be interpreted: {reason}", shorten(command))]
+#[error("{at}: `{}` cannot be interpreted: {reason}", shorten_quote(command))]
 pub struct Uninterpretable {
     pub at: ScriptLine,
     /// The command with its arguments, after expansion.

@@ -50,7 +50,7 @@ impl Budget {
     pub fn step(&mut self, count: usize, at: &ScriptLine) -> Result<(), InterpretError> {
         self.steps = self.steps.saturating_add(count as u64);
         if self.steps > self.limits.steps {
-            return Err(reached(at, self.limits.steps, "steps"));
+            return Err(limit_error(at, self.limits.steps, "steps"));
         }
         Ok(())
     }
@@ -59,10 +59,10 @@ impl Budget {
     ///
     /// # Errors
     /// Returns [`InterpretError::Limit`] if the byte limit is exceeded.
-    pub fn bytes(&mut self, count: usize, at: &ScriptLine) -> Result<(), InterpretError> {
+    pub fn charge_bytes(&mut self, count: usize, at: &ScriptLine) -> Result<(), InterpretError> {
         self.bytes = self.bytes.saturating_add(count as u64);
         if self.bytes > self.limits.bytes {
-            return Err(reached(at, self.limits.bytes, "bytes written"));
+            return Err(limit_error(at, self.limits.bytes, "bytes written"));
         }
         Ok(())
     }
@@ -75,7 +75,7 @@ impl Budget {
         self.depth += 1;
         if self.depth > self.limits.depth {
             let depth = u64::from(self.limits.depth);
-            return Err(reached(at, depth, "nested calls"));
+            return Err(limit_error(at, depth, "nested calls"));
         }
         Ok(())
     }
@@ -90,7 +90,7 @@ impl Budget {
     }
 }
 
-fn reached(at: &ScriptLine, amount: u64, what: &'static str) -> InterpretError {
+fn limit_error(at: &ScriptLine, amount: u64, what: &'static str) -> InterpretError {
     InterpretError::Limit(Box::new(LimitReached {
         at: at.clone(),
         amount,

@@ -41,7 +41,7 @@ enum CharClass {
 }
 
 impl CharClass {
-    fn named(name: &str) -> Option<Self> {
+    fn from_name(name: &str) -> Option<Self> {
         Some(match name {
             "alnum" => Self::Alnum,
             "alpha" => Self::Alpha,
@@ -59,7 +59,7 @@ impl CharClass {
         })
     }
 
-    fn has(self, char: char) -> bool {
+    fn contains(self, char: char) -> bool {
         match self {
             Self::Alnum => char.is_ascii_alphanumeric(),
             Self::Alpha => char.is_ascii_alphabetic(),
@@ -85,7 +85,7 @@ impl Atom {
             Self::Set { negated, members } => {
                 let inside = members.iter().any(|member| match member {
                     BracketItem::Range(first, last) => (*first..=*last).contains(&char),
-                    BracketItem::Class(class) => class.has(char),
+                    BracketItem::Class(class) => class.contains(char),
                 });
                 inside != *negated
             }
@@ -116,7 +116,7 @@ impl Pattern {
                     }
                     None => Atom::Char('\\'),
                 },
-                '[' => match set(&chars[at..]) {
+                '[' => match parse_bracket(&chars[at..]) {
                     Some((atom, length)) => {
                         at += length;
                         atom
@@ -166,7 +166,7 @@ impl Pattern {
     }
 
     /// Returns the byte length of the shortest or longest matching prefix of `text`.
-    pub(crate) fn prefix(&self, text: &str, longest: bool) -> Option<usize> {
+    pub(crate) fn match_prefix(&self, text: &str, longest: bool) -> Option<usize> {
         let chars: Vec<char> = text.chars().collect();
         let mut ends: Box<dyn Iterator<Item = usize>> = if longest {
             Box::new((0..=chars.len()).rev())
@@ -178,7 +178,7 @@ impl Pattern {
     }
 
     /// Returns the byte length of the shortest or longest matching suffix of `text`.
-    pub(crate) fn suffix(&self, text: &str, longest: bool) -> Option<usize> {
+    pub(crate) fn match_suffix(&self, text: &str, longest: bool) -> Option<usize> {
         let chars: Vec<char> = text.chars().collect();
         let mut starts: Box<dyn Iterator<Item = usize>> = if longest {
             Box::new(0..=chars.len())
@@ -195,7 +195,7 @@ impl Pattern {
             .map(|(at, _)| at)
             .chain([text.len()])
             .find_map(|start| {
-                let length = self.prefix(&text[start..], true)?;
+                let length = self.match_prefix(&text[start..], true)?;
                 (length > 0).then_some((start, start + length))
             })
     }
@@ -203,7 +203,7 @@ impl Pattern {
 
 /// Parses a bracket expression, starting after the `[`. Also returns the number of characters
 /// consumed.
-fn set(chars: &[char]) -> Option<(Atom, usize)> {
+fn parse_bracket(chars: &[char]) -> Option<(Atom, usize)> {
     let mut at = 0;
     let negated = matches!(chars.first(), Some('!' | '^'));
     if negated {
@@ -220,16 +220,16 @@ fn set(chars: &[char]) -> Option<(Atom, usize)> {
                     .windows(2)
                     .position(|pair| pair == [':', ']'])?;
                 let name: String = chars[at + 2..at + 2 + length].iter().collect();
-                members.push(BracketItem::Class(CharClass::named(&name)?));
+                members.push(BracketItem::Class(CharClass::from_name(&name)?));
                 at += length + 4;
             }
             _ => {
-                let (first, next) = member(chars, at)?;
+                let (first, next) = parse_bracket_char(chars, at)?;
                 at = next;
                 let is_range = chars.get(at) == Some(&'-')
                     && chars.get(at + 1).is_some_and(|char| *char != ']');
                 if is_range {
-                    let (last, next) = member(chars, at + 1)?;
+                    let (last, next) = parse_bracket_char(chars, at + 1)?;
                     at = next;
                     members.push(BracketItem::Range(first, last));
                 } else {
@@ -240,7 +240,7 @@ fn set(chars: &[char]) -> Option<(Atom, usize)> {
     }
 }
 
-fn member(chars: &[char], at: usize) -> Option<(char, usize)> {
+fn parse_bracket_char(chars: &[char], at: usize) -> Option<(char, usize)> {
     match chars.get(at)? {
         '\\' => Some((*chars.get(at + 1)?, at + 2)),
         char => Some((*char, at + 1)),
@@ -248,7 +248,7 @@ fn member(chars: &[char], at: usize) -> Option<(char, usize)> {
 }
 
 /// Appends `text` to `pattern`, escaped so that it matches literally.
-pub(crate) fn escape(text: &str, pattern: &mut String) {
+pub(crate) fn push_escaped(text: &str, pattern: &mut String) {
     for char in text.chars() {
         if "*?[]\\-!^".contains(char) {
             pattern.push('\\');
@@ -295,19 +295,19 @@ mod tests {
     #[test]
     fn finds_shortest_and_longest_prefix_and_suffix() {
         let pattern = Pattern::new("*/");
-        assert_eq!(pattern.prefix("a/b/c", false), Some(2));
-        assert_eq!(pattern.prefix("a/b/c", true), Some(4));
+        assert_eq!(pattern.match_prefix("a/b/c", false), Some(2));
+        assert_eq!(pattern.match_prefix("a/b/c", true), Some(4));
         let pattern = Pattern::new(".*");
-        assert_eq!(pattern.suffix("a.b.c", false), Some(2));
-        assert_eq!(pattern.suffix("a.b.c", true), Some(4));
-        assert_eq!(pattern.suffix("abc", true), None);
+        assert_eq!(pattern.match_suffix("a.b.c", false), Some(2));
+        assert_eq!(pattern.match_suffix("a.b.c", true), Some(4));
+        assert_eq!(pattern.match_suffix("abc", true), None);
     }
 
     proptest! {
         #[test]
         fn escaped_text_matches_only_itself(text in "[ab*?\\[\\]!^\\\\-]{0,8}", other in "[ab*?\\[\\]-]{0,8}") {
             let mut pattern = String::new();
-            escape(&text, &mut pattern);
+            push_escaped(&text, &mut pattern);
             let pattern = Pattern::new(&pattern);
             prop_assert!(pattern.matches(&text));
             prop_assert_eq!(pattern.matches(&other), text == other);

@@ -61,7 +61,7 @@ impl Variables {
     }
 
     /// Marks a variable as read-only.
-    pub fn protect(&mut self, name: &str) {
+    pub fn make_readonly(&mut self, name: &str) {
         self.by_name.entry(name.to_owned()).or_default().readonly = true;
     }
 

@@ -33,29 +33,29 @@ enum OpenStream {
 pub struct Stream(Rc<RefCell<OpenStream>>);
 
 impl Stream {
-    fn of(open: OpenStream) -> Self {
+    fn wrap(open: OpenStream) -> Self {
         Self(Rc::new(RefCell::new(open)))
     }
 
     /// Creates a stream that reads as empty and discards writes.
     pub fn null() -> Self {
-        Self::of(OpenStream::Null)
+        Self::wrap(OpenStream::Null)
     }
 
     /// Creates a stream that reads from `data`.
     pub fn reader(data: impl Into<Bytes>) -> Self {
         let data = data.into();
-        Self::of(OpenStream::Reader { data, position: 0 })
+        Self::wrap(OpenStream::Reader { data, position: 0 })
     }
 
     /// Creates a stream that buffers writes for [`Stream::take`].
     pub fn sink() -> Self {
-        Self::of(OpenStream::Sink(Vec::new()))
+        Self::wrap(OpenStream::Sink(Vec::new()))
     }
 
     /// Creates a stream that writes to a file in the tree.
     pub fn file(path: TreePath, append: bool, readable: bool) -> Self {
-        Self::of(OpenStream::File {
+        Self::wrap(OpenStream::File {
             path,
             position: 0,
             append,
@@ -66,7 +66,7 @@ impl Stream {
     /// Creates a stream for an endless device such as `/dev/zero`. Reading from it aborts the
     /// script.
     pub fn endless(device: &'static str) -> Self {
-        Self::of(OpenStream::Endless(device))
+        Self::wrap(OpenStream::Endless(device))
     }
 
     /// Drains and returns the contents of a sink.
@@ -212,13 +212,13 @@ impl Streams {
         budget: &mut Budget,
         at: &ScriptLine,
     ) -> Result<Result<(), FileError>, InterpretError> {
-        budget.bytes(bytes.len(), at)?;
+        budget.charge_bytes(bytes.len(), at)?;
         let written = match self.get(descriptor) {
             Some(stream) => stream.write(bytes, files),
             None => Err(FileError::BadDescriptor),
         };
         if let Ok(copied) = written {
-            budget.bytes(copied, at)?;
+            budget.charge_bytes(copied, at)?;
         }
         Ok(written.map(|_| ()))
     }

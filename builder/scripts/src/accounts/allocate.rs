@@ -67,12 +67,12 @@ impl Accounts {
 
     /// Returns the UID that a new user must get, if any: its pinned one, or else `requested`.
     pub(crate) fn fixed_uid(&self, name: &str, requested: Option<u32>) -> Option<u32> {
-        fixed(&self.pinned.users, name, requested)
+        choose_fixed_id(&self.pinned.users, name, requested)
     }
 
     /// Like [`Self::fixed_uid`], for a group.
     pub(crate) fn fixed_gid(&self, name: &str, requested: Option<u32>) -> Option<u32> {
-        fixed(&self.pinned.groups, name, requested)
+        choose_fixed_id(&self.pinned.groups, name, requested)
     }
 
     /// Adds the group named after a new user, if possible with the user's number.
@@ -87,7 +87,7 @@ impl Accounts {
 }
 
 /// A requested number that is pinned to a different name is refused: it owns files in /var.
-fn fixed(pinned: &IdTable, name: &str, requested: Option<u32>) -> Option<u32> {
+fn choose_fixed_id(pinned: &IdTable, name: &str, requested: Option<u32>) -> Option<u32> {
     let requested = requested.filter(|id| !pinned.has_id(*id));
     pinned.get(name).or(requested)
 }

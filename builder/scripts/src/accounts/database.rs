@@ -55,9 +55,8 @@ impl Aging {
     }
 }
 
-/// A shadow(5) entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Password {
+pub(crate) struct ShadowEntry {
     pub(crate) name: String,
     /// The password hash, or a placeholder that matches no password.
     pub(crate) hash: String,
@@ -81,7 +80,7 @@ pub(crate) struct Accounts {
     users: Vec<PasswdEntry>,
     groups: Vec<GroupEntry>,
     /// `None` if the file does not exist because pwconv(8) has not been run.
-    passwords: Option<Vec<Password>>,
+    passwords: Option<Vec<ShadowEntry>>,
     group_passwords: Option<Vec<GroupPassword>>,
     /// Numbers that are reserved for these names, whether or not the accounts exist.
     pub(crate) pinned: AccountIds,
@@ -97,7 +96,7 @@ impl Accounts {
     ) -> Result<Self, AccountsError> {
         Ok(Self {
             pinned: AccountIds::default(),
-            users: lines("passwd", passwd, 7, |fields| {
+            users: parse_entries("passwd", passwd, 7, |fields| {
                 Some(PasswdEntry {
                     name: fields[0].to_owned(),
                     uid: fields[2].parse().ok()?,
@@ -107,24 +106,26 @@ impl Accounts {
                     shell: fields[6].to_owned(),
                 })
             })?,
-            groups: lines("group", group, 4, |fields| {
+            groups: parse_entries("group", group, 4, |fields| {
                 Some(GroupEntry {
                     name: fields[0].to_owned(),
                     gid: fields[2].parse().ok()?,
-                    members: list(fields[3]),
+                    members: split_names(fields[3]),
                 })
             })?,
             passwords: shadow
-                .map(|text| lines("shadow", text, 9, |fields| Some(password(fields))))
+                .map(|text| {
+                    parse_entries("shadow", text, 9, |fields| Some(parse_shadow_entry(fields)))
+                })
                 .transpose()?,
             group_passwords: gshadow
                 .map(|text| {
-                    lines("gshadow", text, 4, |fields| {
+                    parse_entries("gshadow", text, 4, |fields| {
                         Some(GroupPassword {
                             name: fields[0].to_owned(),
                             hash: fields[1].to_owned(),
                             administrators: fields[2].to_owned(),
-                            members: list(fields[3]),
+                            members: split_names(fields[3]),
                         })
                     })
                 })
@@ -132,8 +133,7 @@ impl Accounts {
         })
     }
 
-    /// Renders the passwd(5) file.
-    pub(crate) fn passwd(&self) -> String {
+    pub(crate) fn render_passwd(&self) -> String {
         let mut text = String::new();
         let hash = if self.passwords.is_some() { "x" } else { "*" };
         for user in &self.users {
@@ -150,8 +150,7 @@ impl Accounts {
         text
     }
 
-    /// Renders the group(5) file.
-    pub(crate) fn group(&self) -> String {
+    pub(crate) fn render_group(&self) -> String {
         let mut text = String::new();
         let hash = if self.group_passwords.is_some() {
             "x"
@@ -165,10 +164,10 @@ impl Accounts {
     }
 
     /// Renders the shadow(5) file, if there is one.
-    pub(crate) fn shadow(&self) -> Option<String> {
+    pub(crate) fn render_shadow(&self) -> Option<String> {
         let mut text = String::new();
         for password in self.passwords.as_ref()? {
-            let Password {
+            let ShadowEntry {
                 name,
                 hash,
                 changed,
@@ -190,7 +189,7 @@ impl Accounts {
     }
 
     /// Renders the gshadow(5) file, if there is one.
-    pub(crate) fn gshadow(&self) -> Option<String> {
+    pub(crate) fn render_gshadow(&self) -> Option<String> {
         let mut text = String::new();
         for group in self.group_passwords.as_ref()? {
             let GroupPassword {
@@ -208,7 +207,7 @@ impl Accounts {
     /// gets a usable password.
     pub(crate) fn enable_shadow(&mut self, today: u32) {
         if self.passwords.is_none() {
-            let passwords = self.users.iter().map(|user| Password {
+            let passwords = self.users.iter().map(|user| ShadowEntry {
                 name: user.name.clone(),
                 hash: "*".to_owned(),
                 changed: Some(today),
@@ -255,13 +254,13 @@ impl Accounts {
         self.groups.iter().find(|group| group.gid == gid)
     }
 
-    pub(crate) fn password_mut(&mut self, name: &str) -> Option<&mut Password> {
+    pub(crate) fn password_mut(&mut self, name: &str) -> Option<&mut ShadowEntry> {
         let passwords = self.passwords.as_mut()?;
         passwords.iter_mut().find(|password| password.name == name)
     }
 
     /// Adds a new user, along with its shadow entry if shadow passwords are enabled.
-    pub(crate) fn add_user(&mut self, user: PasswdEntry, password: Password) {
+    pub(crate) fn add_user(&mut self, user: PasswdEntry, password: ShadowEntry) {
         if let Some(passwords) = &mut self.passwords {
             passwords.push(password);
         }
@@ -286,7 +285,7 @@ impl Accounts {
     }
 
     /// Adds a user to a group. Returns `true` if the membership is new.
-    pub(crate) fn join(&mut self, user: &str, group: &str) -> bool {
+    pub(crate) fn add_to_group(&mut self, user: &str, group: &str) -> bool {
         let Some(found) = self.groups.iter_mut().find(|found| found.name == group) else {
             return false;
         };
@@ -302,7 +301,7 @@ impl Accounts {
     }
 
     /// Removes a user from a group. Returns `true` if the user was a member.
-    pub(crate) fn leave(&mut self, user: &str, group: &str) -> bool {
+    pub(crate) fn remove_from_group(&mut self, user: &str, group: &str) -> bool {
         let mut left = false;
         for found in self.groups.iter_mut().filter(|found| found.name == group) {
             let before = found.members.len();
@@ -326,7 +325,7 @@ impl Accounts {
         }
         let groups: Vec<String> = self.groups.iter().map(|group| group.name.clone()).collect();
         for group in groups {
-            self.leave(name, &group);
+            self.remove_from_group(name, &group);
         }
         self.users.len() != before
     }
@@ -342,9 +341,9 @@ impl Accounts {
     }
 }
 
-fn password(fields: &[&str]) -> Password {
+fn parse_shadow_entry(fields: &[&str]) -> ShadowEntry {
     let number = |at: usize| fields[at].parse().ok();
-    Password {
+    ShadowEntry {
         name: fields[0].to_owned(),
         hash: fields[1].to_owned(),
         changed: number(2),
@@ -358,7 +357,7 @@ fn password(fields: &[&str]) -> Password {
     }
 }
 
-fn list(field: &str) -> Vec<String> {
+fn split_names(field: &str) -> Vec<String> {
     field
         .split(',')
         .filter(|name| !name.is_empty())
@@ -366,7 +365,7 @@ fn list(field: &str) -> Vec<String> {
         .collect()
 }
 
-fn lines<T>(
+fn parse_entries<T>(
     file: &'static str,
     text: &str,
     fields: usize,
@@ -407,21 +406,27 @@ mod tests {
     #[test]
     fn account_files_round_trip() {
         let read = accounts();
-        assert_eq!(read.passwd(), PASSWD);
-        assert_eq!(read.group(), GROUP);
-        assert_eq!(read.shadow().unwrap(), SHADOW);
-        assert_eq!(read.gshadow().unwrap(), GSHADOW);
+        assert_eq!(read.render_passwd(), PASSWD);
+        assert_eq!(read.render_group(), GROUP);
+        assert_eq!(read.render_shadow().unwrap(), SHADOW);
+        assert_eq!(read.render_gshadow().unwrap(), GSHADOW);
     }
 
     #[test]
     fn remove_user_updates_all_four_files() {
         let mut changed = accounts();
         assert!(changed.remove_user("www"));
-        assert_eq!(changed.passwd(), "root:x:0:0:root:/root:/bin/bash\n");
-        assert_eq!(changed.shadow().unwrap(), "root:*:20000:0:99999:7:::\n");
-        assert_eq!(changed.group(), "root:x:0:\nwww:x:33:\nadm:x:4:root\n");
+        assert_eq!(changed.render_passwd(), "root:x:0:0:root:/root:/bin/bash\n");
         assert_eq!(
-            changed.gshadow().unwrap(),
+            changed.render_shadow().unwrap(),
+            "root:*:20000:0:99999:7:::\n"
+        );
+        assert_eq!(
+            changed.render_group(),
+            "root:x:0:\nwww:x:33:\nadm:x:4:root\n"
+        );
+        assert_eq!(
+            changed.render_gshadow().unwrap(),
             "root:*::\nwww:!::\nadm:*::root\n"
         );
         assert!(!changed.remove_user("www"));
@@ -430,14 +435,14 @@ mod tests {
     #[test]
     fn enabling_shadow_is_idempotent() {
         let mut accounts = Accounts::parse(PASSWD, GROUP, None, None).unwrap();
-        assert_eq!(accounts.shadow(), None);
+        assert_eq!(accounts.render_shadow(), None);
         accounts.enable_shadow(20_000);
         assert_eq!(
-            accounts.shadow().unwrap(),
+            accounts.render_shadow().unwrap(),
             "root:*:20000:0:99999:7:::\nwww:*:20000:0:99999:7:::\n"
         );
         accounts.enable_shadow(1);
-        assert!(accounts.shadow().unwrap().contains(":20000:"));
+        assert!(accounts.render_shadow().unwrap().contains(":20000:"));
     }
 
     #[test]

@@ -5,4 +5,4 @@ mod allocate;
 mod database;
 
 pub(crate) use allocate::IdRange;
-pub(crate) use database::{Accounts, Aging, GroupEntry, PasswdEntry, Password};
+pub(crate) use database::{Accounts, Aging, GroupEntry, PasswdEntry, ShadowEntry};

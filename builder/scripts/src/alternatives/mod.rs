@@ -86,8 +86,7 @@ impl LinkGroup {
         }
     }
 
-    /// Renders the group's state file.
-    pub(crate) fn text(&self) -> String {
+    pub(crate) fn render_state_file(&self) -> String {
         let mode = match self.mode {
             SelectionMode::Auto => "auto",
             SelectionMode::Manual => "manual",
@@ -110,7 +109,7 @@ impl LinkGroup {
 
     /// Returns the path with the highest priority. Ties go to the first path, and `added` sorts
     /// after the existing ones.
-    pub(crate) fn best(&self, added: Option<&str>) -> Option<&str> {
+    pub(crate) fn find_best_path(&self, added: Option<&str>) -> Option<&str> {
         let mut best: Option<(&str, i32)> = None;
         let is_new = |path: &str| Some(path) == added;
         let known = self.choices.iter().filter(|(path, _)| !is_new(path));
@@ -124,7 +123,7 @@ impl LinkGroup {
     }
 
     /// Adds an alternative, replacing any existing entry for `path`.
-    pub(crate) fn add(
+    pub(crate) fn add_choice(
         &mut self,
         path: &str,
         priority: i32,
@@ -152,8 +151,8 @@ mod tests {
     #[test]
     fn link_group_round_trips() {
         let group = LinkGroup::parse(EDITOR).unwrap();
-        assert_eq!(group.text(), EDITOR);
-        assert_eq!(group.best(None), Some("/usr/bin/vim.basic"));
+        assert_eq!(group.render_state_file(), EDITOR);
+        assert_eq!(group.find_best_path(None), Some("/usr/bin/vim.basic"));
         assert_eq!(group.choices["/bin/nano"].slaves.len(), 1);
         assert_eq!(LinkGroup::parse("what\n"), None);
     }
@@ -167,11 +166,11 @@ mod tests {
             "editor.1.gz".to_owned(),
             "/usr/share/man/man1/nano.1.gz".to_owned(),
         );
-        group.add("/bin/nano", 40, [slave]);
-        group.add("/bin/ed", -100, []);
-        assert_eq!(group.best(None), Some("/bin/nano"));
-        group.add("/bin/aaa", 40, []);
-        assert_eq!(group.best(Some("/bin/aaa")), Some("/bin/nano"));
-        assert_eq!(LinkGroup::parse(&group.text()), Some(group));
+        group.add_choice("/bin/nano", 40, [slave]);
+        group.add_choice("/bin/ed", -100, []);
+        assert_eq!(group.find_best_path(None), Some("/bin/nano"));
+        group.add_choice("/bin/aaa", 40, []);
+        assert_eq!(group.find_best_path(Some("/bin/aaa")), Some("/bin/nano"));
+        assert_eq!(LinkGroup::parse(&group.render_state_file()), Some(group));
     }
 }

@@ -50,17 +50,17 @@ impl Debconf {
     }
 
     /// Loads a package's templates and registers a question of the same name for each.
-    pub(crate) fn load(&mut self, text: &str) -> Result<(), QuestionTemplateError> {
-        for template in template::parse(text)? {
+    pub(crate) fn load_templates(&mut self, text: &str) -> Result<(), QuestionTemplateError> {
+        for template in template::parse_templates(text)? {
             let name = template.name.clone();
             self.templates.insert(name.clone(), template);
-            self.register(&name, &name);
+            self.register_question(&name, &name);
         }
         Ok(())
     }
 
     /// Preseeds an answer, whether or not the question is registered yet.
-    pub(crate) fn answer(&mut self, question: &str, value: &str) {
+    pub(crate) fn preseed_answer(&mut self, question: &str, value: &str) {
         self.answers.insert(question.to_owned(), value.to_owned());
         if let Some(known) = self.questions.get_mut(question) {
             known.value = Some(value.to_owned());
@@ -69,7 +69,7 @@ impl Debconf {
     }
 
     /// Creates a question from a template, unless the question already exists.
-    fn register(&mut self, template: &str, name: &str) {
+    fn register_question(&mut self, template: &str, name: &str) {
         self.registered.insert(name.to_owned());
         let answer = self.answers.get(name);
         self.questions.entry(name.to_owned()).or_insert_with(|| {
@@ -85,7 +85,7 @@ impl Debconf {
 
     /// Returns the `questions` that were never registered, each with the registered questions of
     /// the same package. The package name is the part before the first `/` (debconf-devel(7)).
-    pub(crate) fn unasked<'a>(
+    pub(crate) fn find_unasked<'a>(
         &self,
         questions: impl Iterator<Item = &'a String>,
     ) -> BTreeMap<String, Vec<String>> {
@@ -123,12 +123,12 @@ mod tests {
             .iter()
             .map(|&(name, value)| (name.to_owned(), value.to_owned()));
         let mut debconf = Debconf::new(answers.collect());
-        debconf.load(TEMPLATES).unwrap();
+        debconf.load_templates(TEMPLATES).unwrap();
         debconf
     }
 
     fn ask(debconf: &mut Debconf, request: &str) -> (u8, String) {
-        let Reply { code, text } = debconf.request(request);
+        let Reply { code, text } = debconf.handle_request(request);
         (code, text)
     }
 
@@ -154,7 +154,7 @@ mod tests {
     fn answers_to_unregistered_questions_are_reported() {
         let debconf = debconf(&[]);
         let answers = ["a/host".to_owned(), "a/hots".to_owned(), "b/x".to_owned()];
-        let unasked = debconf.unasked(answers.iter());
+        let unasked = debconf.find_unasked(answers.iter());
         let names: Vec<&String> = unasked.keys().collect();
         assert_eq!(names, ["a/hots", "b/x"]);
         assert_eq!(unasked["a/hots"], ["a/host", "a/mode"]);

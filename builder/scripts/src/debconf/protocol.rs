@@ -9,67 +9,69 @@ const SKIPPED: u8 = 30;
 
 impl Debconf {
     /// Handles a request such as `GET package/question`.
-    pub(crate) fn request(&mut self, line: &str) -> Reply {
-        let (command, rest) = word(line);
-        let (first, after) = word(rest);
-        let (second, third) = word(after);
+    pub(crate) fn handle_request(&mut self, line: &str) -> Reply {
+        let (command, rest) = split_first_word(line);
+        let (first, after) = split_first_word(rest);
+        let (second, third) = split_first_word(after);
         match command.to_ascii_uppercase().as_str() {
-            "VERSION" => reply(DONE, "2.0"),
-            "CAPB" => reply(DONE, "multiselect escape"),
+            "VERSION" => make_reply(DONE, "2.0"),
+            "CAPB" => make_reply(DONE, "multiselect escape"),
             "TITLE" | "SETTITLE" | "INFO" | "BEGINBLOCK" | "ENDBLOCK" | "STOP" | "PROGRESS"
-            | "CLEAR" | "DATA" | "X_LOADTEMPLATEFILE" => reply(DONE, ""),
-            "INPUT" => self.input(second),
-            "GO" => self.go(),
-            "GET" => self.with(first, |debconf| {
+            | "CLEAR" | "DATA" | "X_LOADTEMPLATEFILE" => make_reply(DONE, ""),
+            "INPUT" => self.queue_question(second),
+            "GO" => self.apply_default_choices(),
+            "GET" => self.with_question(first, |debconf| {
                 let value = debconf.value(first).unwrap_or("");
-                reply(DONE, &debconf.substituted(first, value))
+                make_reply(DONE, &debconf.expand_variables(first, value))
             }),
-            "SET" => self.with(first, |debconf| {
+            "SET" => self.with_question(first, |debconf| {
                 if let Some(question) = debconf.questions.get_mut(first) {
                     question.value = Some(after.trim().to_owned());
                 }
-                reply(DONE, "value set")
+                make_reply(DONE, "value set")
             }),
-            "RESET" => self.with(first, |debconf| {
+            "RESET" => self.with_question(first, |debconf| {
                 if let Some(question) = debconf.questions.get_mut(first) {
                     question.value = None;
                     question.flags.insert("seen".to_owned(), false);
                 }
-                reply(DONE, "")
+                make_reply(DONE, "")
             }),
-            "SUBST" => self.with(first, |debconf| {
+            "SUBST" => self.with_question(first, |debconf| {
                 if let Some(question) = debconf.questions.get_mut(first) {
                     let value = third.to_owned();
                     question.variables.insert(second.to_owned(), value);
                 }
-                reply(DONE, "")
+                make_reply(DONE, "")
             }),
-            "FGET" => self.with(first, |debconf| {
+            "FGET" => self.with_question(first, |debconf| {
                 let question = debconf.questions.get(first);
                 let set = question.and_then(|question| question.flags.get(second));
-                reply(DONE, &set.copied().unwrap_or(false).to_string())
+                make_reply(DONE, &set.copied().unwrap_or(false).to_string())
             }),
-            "FSET" => self.with(first, |debconf| {
+            "FSET" => self.with_question(first, |debconf| {
                 let value = third.trim() == "true";
                 if let Some(question) = debconf.questions.get_mut(first) {
                     question.flags.insert(second.to_owned(), value);
                 }
-                reply(DONE, &value.to_string())
+                make_reply(DONE, &value.to_string())
             }),
-            "METAGET" => self.with(first, |debconf| debconf.field(first, second.trim())),
+            "METAGET" => {
+                self.with_question(first, |debconf| debconf.get_field(first, second.trim()))
+            }
             "REGISTER" => {
                 if !self.templates.contains_key(first) {
-                    return reply(BAD_PARAMETERS, &format!("no such template, \"{first}\""));
+                    return make_reply(BAD_PARAMETERS, &format!("no such template, \"{first}\""));
                 }
-                self.register(first, second.trim());
-                reply(DONE, "")
+                self.register_question(first, second.trim());
+                make_reply(DONE, "")
             }
             "UNREGISTER" => {
                 self.questions.remove(first);
-                reply(DONE, "")
+                make_reply(DONE, "")
             }
-            "PURGE" => reply(DONE, ""),
-            _ => reply(
+            "PURGE" => make_reply(DONE, ""),
+            _ => make_reply(
                 NOT_UNDERSTOOD,
                 &format!(
                     "Unsupported command \"{command}\" (full line was \"{line}\") received from confmodule."
@@ -78,26 +80,26 @@ impl Debconf {
         }
     }
 
-    fn with(&mut self, question: &str, answer: impl FnOnce(&mut Self) -> Reply) -> Reply {
+    fn with_question(&mut self, question: &str, answer: impl FnOnce(&mut Self) -> Reply) -> Reply {
         if self.questions.contains_key(question) {
             return answer(self);
         }
-        reply(BAD_PARAMETERS, &format!("{question} doesn't exist"))
+        make_reply(BAD_PARAMETERS, &format!("{question} doesn't exist"))
     }
 
     /// Queues the question without prompting. `GO` later ensures that queued questions have a
     /// value.
-    fn input(&mut self, name: &str) -> Reply {
+    fn queue_question(&mut self, name: &str) -> Reply {
         let name = name.trim();
-        self.with(name, |debconf| {
+        self.with_question(name, |debconf| {
             debconf.put.push(name.to_owned());
-            reply(SKIPPED, "question skipped")
+            make_reply(SKIPPED, "question skipped")
         })
     }
 
     /// Sets each queued `select` question whose value is not a valid choice to its first choice,
     /// like debconf's `noninteractive` frontend.
-    fn go(&mut self) -> Reply {
+    fn apply_default_choices(&mut self) -> Reply {
         for name in std::mem::take(&mut self.put) {
             let template = self.questions.get(&name).map(|found| &found.template);
             let Some(template) = template.and_then(|name| self.templates.get(name)) else {
@@ -106,7 +108,7 @@ impl Debconf {
             if template.field("type") != Some("select") {
                 continue;
             }
-            let choices = self.substituted(&name, template.field("choices").unwrap_or(""));
+            let choices = self.expand_variables(&name, template.field("choices").unwrap_or(""));
             let choices: Vec<&str> = choices.split(',').map(str::trim).collect();
             let known = self
                 .value(&name)
@@ -115,26 +117,26 @@ impl Debconf {
                 question.value = choices.first().map(|&first| first.to_owned());
             }
         }
-        reply(DONE, "ok")
+        make_reply(DONE, "ok")
     }
 
-    fn field(&self, name: &str, field: &str) -> Reply {
+    fn get_field(&self, name: &str, field: &str) -> Reply {
         let question = self.questions.get(name);
         if let ("value", Some(value)) = (field, self.value(name)) {
-            return reply(DONE, value);
+            return make_reply(DONE, value);
         }
         let template = question.and_then(|question| self.templates.get(&question.template));
         // `choices-c` is the untranslated form of `choices`.
         let plain = field.strip_suffix("-c").unwrap_or(field);
         let found = template.and_then(|template| template.field(field).or(template.field(plain)));
         match found {
-            Some(text) => reply(DONE, &self.substituted(name, text)),
-            None => reply(BAD_PARAMETERS, &format!("{field} does not exist")),
+            Some(text) => make_reply(DONE, &self.expand_variables(name, text)),
+            None => make_reply(BAD_PARAMETERS, &format!("{field} does not exist")),
         }
     }
 
     /// Expands the question's `${variables}` in `text`.
-    fn substituted(&self, name: &str, text: &str) -> String {
+    fn expand_variables(&self, name: &str, text: &str) -> String {
         let mut text = text.to_owned();
         let question = self.questions.get(name);
         for (variable, value) in question.iter().flat_map(|found| &found.variables) {
@@ -144,7 +146,7 @@ impl Debconf {
     }
 }
 
-fn reply(code: u8, text: &str) -> Reply {
+fn make_reply(code: u8, text: &str) -> Reply {
     Reply {
         code,
         text: text.to_owned(),
@@ -152,7 +154,7 @@ fn reply(code: u8, text: &str) -> Reply {
 }
 
 /// Splits off the first word and skips the whitespace after it.
-fn word(line: &str) -> (&str, &str) {
+fn split_first_word(line: &str) -> (&str, &str) {
     let line = line.trim_start();
     match line.split_once([' ', '\t', '\n']) {
         Some((first, rest)) => (first, rest.trim_start_matches([' ', '\t'])),

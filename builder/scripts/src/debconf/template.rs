@@ -25,8 +25,7 @@ impl QuestionTemplate {
     }
 }
 
-/// Parses a package's templates file.
-pub(super) fn parse(text: &str) -> Result<Vec<QuestionTemplate>, QuestionTemplateError> {
+pub(super) fn parse_templates(text: &str) -> Result<Vec<QuestionTemplate>, QuestionTemplateError> {
     control::stanzas(text)
         .map(|stanza| {
             let stanza = stanza?;
@@ -42,7 +41,7 @@ pub(super) fn parse(text: &str) -> Result<Vec<QuestionTemplate>, QuestionTemplat
                     "description" => {
                         let (short, long) = value.split_once('\n').unwrap_or((value, ""));
                         template.fields.insert(name, short.trim().to_owned());
-                        let long = paragraphs(long);
+                        let long = normalize_description(long);
                         template
                             .fields
                             .insert("extended_description".to_owned(), long);
@@ -63,7 +62,7 @@ pub(super) fn parse(text: &str) -> Result<Vec<QuestionTemplate>, QuestionTemplat
 
 /// Normalizes an extended description by stripping indentation and turning each lone `.` into a
 /// blank line.
-fn paragraphs(text: &str) -> String {
+fn normalize_description(text: &str) -> String {
     let lines: Vec<&str> = text
         .lines()
         .map(str::trim)

@@ -9,7 +9,7 @@ use imgbuild_base::Kind;
 const SKELETON: &str = "/etc/skel";
 
 /// Reads the file at `path` as text. Returns `None` if it cannot be read.
-pub(crate) fn text(files: &mut FileSystem, path: &str) -> Option<String> {
+pub(crate) fn read_text(files: &mut FileSystem, path: &str) -> Option<String> {
     let bytes = files.read(path).ok()?;
     Some(decode(&bytes).into_owned())
 }
@@ -34,12 +34,12 @@ pub(crate) fn is_file(files: &mut FileSystem, path: &str) -> bool {
 }
 
 /// Writes a text file, creating parent directories as needed. `mode` applies only to a new file.
-pub(crate) fn put(files: &mut FileSystem, path: &str, text: &str, mode: u16) {
-    put_bytes(files, path, encode(text).into_owned(), mode);
+pub(crate) fn write_text(files: &mut FileSystem, path: &str, text: &str, mode: u16) {
+    write_bytes(files, path, encode(text).into_owned(), mode);
 }
 
-/// Like [`put`], but for arbitrary bytes.
-pub(crate) fn put_bytes(files: &mut FileSystem, path: &str, content: Vec<u8>, mode: u16) {
+/// Like [`write_text`], but for arbitrary bytes.
+pub(crate) fn write_bytes(files: &mut FileSystem, path: &str, content: Vec<u8>, mode: u16) {
     make_parents(files, path);
     let _ = files.write(path, content, mode);
 }
@@ -52,7 +52,7 @@ pub(crate) fn put_link(files: &mut FileSystem, path: &str, target: &str) {
 }
 
 /// Removes `path` unless it is a directory.
-pub(crate) fn remove(files: &mut FileSystem, path: &str) {
+pub(crate) fn remove_file(files: &mut FileSystem, path: &str) {
     let _ = files.unlink(path);
 }
 
@@ -107,14 +107,14 @@ pub(crate) fn copy_skeleton(files: &mut FileSystem, home: &str, uid: u32, gid: u
 }
 
 /// Lists all paths under `dir` recursively, in path order.
-pub(crate) fn below(files: &mut FileSystem, dir: &str) -> Vec<String> {
+pub(crate) fn list_recursively(files: &mut FileSystem, dir: &str) -> Vec<String> {
     let mut found = Vec::new();
     for name in files.list(dir).unwrap_or_default() {
         let path = format!("{}/{name}", dir.trim_end_matches('/'));
         let entry = files.stat(&path, Follow::No);
         found.push(path.clone());
         if entry.is_ok_and(|entry| matches!(entry.kind, Kind::Directory)) {
-            found.extend(below(files, &path));
+            found.extend(list_recursively(files, &path));
         }
     }
     found

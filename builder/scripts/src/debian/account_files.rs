@@ -8,13 +8,13 @@ use crate::{InterpretError, Invocation, World};
 const SHADOW: u32 = 42;
 
 /// Reads the account files, treating missing ones as empty.
-pub(super) fn read(call: &mut Invocation<'_>) -> Result<Accounts, InterpretError> {
-    of(call.world).map_err(|error| call.impossible(error))
+pub(super) fn read_accounts(call: &mut Invocation<'_>) -> Result<Accounts, InterpretError> {
+    parse_accounts(call.world).map_err(|error| call.impossible(error))
 }
 
 /// Parses the tree's account files. Returns an error message if they are malformed.
-pub(crate) fn of(world: &mut World) -> Result<Accounts, String> {
-    let mut text = |path| access::text(&mut world.files, path);
+pub(crate) fn parse_accounts(world: &mut World) -> Result<Accounts, String> {
+    let mut text = |path| access::read_text(&mut world.files, path);
     let (passwd, group) = (text("/etc/passwd"), text("/etc/group"));
     let (shadow, gshadow) = (text("/etc/shadow"), text("/etc/gshadow"));
     let mut accounts = Accounts::parse(
@@ -28,25 +28,33 @@ pub(crate) fn of(world: &mut World) -> Result<Accounts, String> {
     Ok(accounts)
 }
 
-/// Writes the account files back.
-pub(crate) fn write(world: &mut World, accounts: &Accounts) {
-    access::put(&mut world.files, "/etc/passwd", &accounts.passwd(), 0o644);
-    access::put(&mut world.files, "/etc/group", &accounts.group(), 0o644);
+pub(crate) fn write_accounts(world: &mut World, accounts: &Accounts) {
+    access::write_text(
+        &mut world.files,
+        "/etc/passwd",
+        &accounts.render_passwd(),
+        0o644,
+    );
+    access::write_text(
+        &mut world.files,
+        "/etc/group",
+        &accounts.render_group(),
+        0o644,
+    );
     let secret = [
-        ("/etc/shadow", accounts.shadow()),
-        ("/etc/gshadow", accounts.gshadow()),
+        ("/etc/shadow", accounts.render_shadow()),
+        ("/etc/gshadow", accounts.render_gshadow()),
     ];
     for (path, text) in secret {
         let Some(text) = text else { continue };
         let new = !world.files.exists(path);
-        access::put(&mut world.files, path, &text, 0o640);
+        access::write_text(&mut world.files, path, &text, 0o640);
         if new {
             access::set_owner(&mut world.files, path, Some(0), Some(SHADOW));
         }
     }
 }
 
-/// Returns the current date in days since 1970-01-01.
-pub(super) fn today(world: &World) -> u32 {
+pub(super) fn days_since_epoch(world: &World) -> u32 {
     u32::try_from(world.now.seconds() / 86_400).unwrap_or(u32::MAX)
 }

@@ -2,12 +2,12 @@
 //! adduser.conf(5) defaults.
 
 use super::access;
-use super::account_files::{self, today};
-use super::options::{CallArguments, Known, flag, value};
-use crate::accounts::{Accounts, Aging, IdRange, PasswdEntry, Password};
+use super::account_files::{self, days_since_epoch};
+use super::options::{CallArguments, KnownOption, flag, value};
+use crate::accounts::{Accounts, Aging, IdRange, PasswdEntry, ShadowEntry};
 use crate::{CommandStatus, InterpretError, Invocation};
 
-const KNOWN: [Known; 29] = [
+const KNOWN: [KnownOption; 29] = [
     flag("system", None),
     flag("group", None),
     flag("quiet", Some('q')),
@@ -48,7 +48,7 @@ pub(super) fn adduser(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
         Err(unknown) => return Err(call.unknown_argument(&unknown)),
     };
     match (options.operand(0), options.operand(1)) {
-        (Some(user), Some(group)) => join(call, user, group),
+        (Some(user), Some(group)) => add_user_to_group(call, user, group),
         (Some(group), None) if options.has("group") && !options.has("system") => {
             add_group(call, group, &options)
         }
@@ -66,7 +66,7 @@ pub(super) fn addgroup(call: &mut Invocation<'_>) -> Result<CommandStatus, Inter
         Err(unknown) => return Err(call.unknown_argument(&unknown)),
     };
     match (options.operand(0), options.operand(1)) {
-        (Some(user), Some(group)) => join(call, user, group),
+        (Some(user), Some(group)) => add_user_to_group(call, user, group),
         (Some(group), None) => add_group(call, group, &options),
         _ => {
             call.complain("only one or two names allowed")?;
@@ -84,12 +84,12 @@ pub(super) fn deluser(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
         call.complain("a name is needed")?;
         return Ok(CommandStatus::USAGE);
     };
-    let mut accounts = account_files::read(call)?;
+    let mut accounts = account_files::read_accounts(call)?;
     let done = match options.operand(1) {
-        Some(group) => accounts.leave(user, group),
+        Some(group) => accounts.remove_from_group(user, group),
         None => accounts.remove_user(user),
     };
-    account_files::write(call.world, &accounts);
+    account_files::write_accounts(call.world, &accounts);
     // Removing a nonexistent system account is not an error.
     Ok(CommandStatus::of(
         done || options.has("system") || options.has("quiet"),
@@ -101,22 +101,22 @@ pub(super) fn delgroup(call: &mut Invocation<'_>) -> Result<CommandStatus, Inter
         Ok(options) => options,
         Err(unknown) => return Err(call.unknown_argument(&unknown)),
     };
-    let mut accounts = account_files::read(call)?;
+    let mut accounts = account_files::read_accounts(call)?;
     let removed = options
         .operand(0)
         .is_some_and(|name| accounts.remove_group(name));
-    account_files::write(call.world, &accounts);
+    account_files::write_accounts(call.world, &accounts);
     Ok(CommandStatus::of(
         removed || options.has("system") || options.has("quiet"),
     ))
 }
 
-fn join(
+fn add_user_to_group(
     call: &mut Invocation<'_>,
     user: &str,
     group: &str,
 ) -> Result<CommandStatus, InterpretError> {
-    let mut accounts = account_files::read(call)?;
+    let mut accounts = account_files::read_accounts(call)?;
     if accounts.user(user).is_none() {
         call.complain(format_args!("The user `{user}' does not exist."))?;
         return Ok(CommandStatus::FAILURE);
@@ -125,8 +125,8 @@ fn join(
         call.complain(format_args!("The group `{group}' does not exist."))?;
         return Ok(CommandStatus::FAILURE);
     }
-    accounts.join(user, group);
-    account_files::write(call.world, &accounts);
+    accounts.add_to_group(user, group);
+    account_files::write_accounts(call.world, &accounts);
     Ok(CommandStatus::SUCCESS)
 }
 
@@ -135,7 +135,7 @@ fn add_group(
     name: &str,
     options: &CallArguments,
 ) -> Result<CommandStatus, InterpretError> {
-    let mut accounts = account_files::read(call)?;
+    let mut accounts = account_files::read_accounts(call)?;
     if accounts.named_group(name).is_some() {
         // An existing group is an error unless `--system` is given.
         return Ok(CommandStatus::of(options.has("system")));
@@ -154,7 +154,7 @@ fn add_group(
         return Ok(CommandStatus::FAILURE);
     };
     accounts.add_group(name, gid, "!");
-    account_files::write(call.world, &accounts);
+    account_files::write_accounts(call.world, &accounts);
     Ok(CommandStatus::SUCCESS)
 }
 
@@ -193,7 +193,7 @@ fn add_user(
     name: &str,
     options: &CallArguments,
 ) -> Result<CommandStatus, InterpretError> {
-    let mut accounts = account_files::read(call)?;
+    let mut accounts = account_files::read_accounts(call)?;
     let system = options.has("system");
     if accounts.user(name).is_some() {
         return Ok(CommandStatus::of(system));
@@ -246,10 +246,10 @@ fn add_user(
             home: home.clone(),
             shell: options.value("shell").unwrap_or(default_shell).to_owned(),
         },
-        Password {
+        ShadowEntry {
             name: name.to_owned(),
             hash: "!".to_owned(),
-            changed: Some(today(call.world)),
+            changed: Some(days_since_epoch(call.world)),
             aging: if system {
                 Aging::default()
             } else {
@@ -257,7 +257,7 @@ fn add_user(
             },
         },
     );
-    account_files::write(call.world, &accounts);
+    account_files::write_accounts(call.world, &accounts);
     let create = !options.has("no-create-home") && home != NO_HOME;
     if create && !call.world.files.exists(&home) {
         // SYS_DIR_MODE and DIR_MODE of adduser.conf(5).

@@ -4,7 +4,7 @@
 //! systemd first and skip their service without one, or start the service without enabling it.
 
 use super::access;
-use super::enablement::{self, Manager};
+use super::enablement::{self, ServiceManager};
 use crate::{CommandStatus, FileSystem, InterpretError, Invocation, World};
 use imgbuild_base::TreePath;
 
@@ -20,26 +20,26 @@ const HIDDEN_POLICY: &str = "/proc/1/policy-rc.d";
 const TOOLS: [&str; 4] = ["pgrep", "pidof", "ps", "systemctl"];
 const PLACEHOLDER: &str = "replaces a program while a script runs\n";
 
-/// Makes the system appear booted until [`leave`] is called.
-pub(crate) fn enter(world: &mut World) {
+/// Makes the system appear booted until [`undo_boot`] is called.
+pub(crate) fn simulate_boot(world: &mut World) {
     world.state.manager.is_running = true;
     let files = &mut world.files;
     access::make_directories(files, "/run/systemd/system");
-    access::put(files, "/proc/1/comm", "systemd\n", 0o644);
-    access::put(files, "/proc/1/cmdline", "/sbin/init\0", 0o444);
-    access::put(files, "/proc/1/status", "Name:\tsystemd\nPid:\t1\n", 0o444);
+    access::write_text(files, "/proc/1/comm", "systemd\n", 0o644);
+    access::write_text(files, "/proc/1/cmdline", "/sbin/init\0", 0o444);
+    access::write_text(files, "/proc/1/status", "Name:\tsystemd\nPid:\t1\n", 0o444);
     access::put_link(files, "/proc/1/exe", SYSTEMD);
     access::put_link(files, "/proc/1/root", "/");
     let _ = files.rename(POLICY, HIDDEN_POLICY);
     for tool in TOOLS {
         let path = format!("/usr/bin/{tool}");
         if !access::lexists(files, &path) {
-            access::put(files, &path, PLACEHOLDER, 0o755);
+            access::write_text(files, &path, PLACEHOLDER, 0o755);
         }
     }
 }
 
-pub(crate) fn leave(world: &mut World) {
+pub(crate) fn undo_boot(world: &mut World) {
     world.state.manager.is_running = false;
     let files = &mut world.files;
     let _ = files.rename(HIDDEN_POLICY, POLICY);
@@ -48,7 +48,7 @@ pub(crate) fn leave(world: &mut World) {
     for tool in TOOLS {
         let path = format!("/usr/bin/{tool}");
         if files.read(&path).is_ok_and(|found| found == PLACEHOLDER) {
-            access::remove(files, &path);
+            access::remove_file(files, &path);
         }
     }
 }
@@ -58,14 +58,16 @@ pub(crate) fn leave(world: &mut World) {
 pub(crate) fn keep_started(world: &mut World, is_debians: impl Fn(&TreePath) -> bool) {
     let files = &mut world.files;
     for unit in std::mem::take(&mut world.state.manager.started) {
-        let Some((path, _)) = enablement::install(files, Manager::System, &unit) else {
+        let Some((path, _)) =
+            enablement::read_install_section(files, ServiceManager::System, &unit)
+        else {
             continue;
         };
         let real = files.canonical(&path).unwrap_or_default();
         if TreePath::new(real.trim_start_matches('/')).is_ok_and(|real| is_debians(&real)) {
             continue;
         }
-        enablement::enable(files, Manager::System, &unit);
+        enablement::enable_unit(files, ServiceManager::System, &unit);
         if !is_wanted(files, &unit) {
             let link = format!("/etc/systemd/system/multi-user.target.wants/{unit}");
             access::put_link(files, &link, &path);
@@ -75,7 +77,7 @@ pub(crate) fn keep_started(world: &mut World, is_debians: impl Fn(&TreePath) -> 
 
 /// Whether `unit` exists, has an `[Install]` section and is not enabled.
 pub(crate) fn can_enable(files: &mut FileSystem, unit: &str) -> bool {
-    let found = enablement::install(files, Manager::System, unit);
+    let found = enablement::read_install_section(files, ServiceManager::System, unit);
     let links = found.and_then(|(_, install)| install.links(unit).ok());
     links.is_some_and(|links| !links.is_empty()) && !is_wanted(files, unit)
 }
@@ -83,14 +85,14 @@ pub(crate) fn can_enable(files: &mut FileSystem, unit: &str) -> bool {
 /// Whether another unit pulls in `unit` through a link in /etc.
 fn is_wanted(files: &mut FileSystem, unit: &str) -> bool {
     let ends = [format!(".wants/{unit}"), format!(".requires/{unit}")];
-    let links = access::below(files, &Manager::System.own());
+    let links = access::list_recursively(files, &ServiceManager::System.admin_directory());
     links
         .iter()
         .any(|link| ends.iter().any(|end| link.ends_with(end)))
 }
 
 /// Records the effect of a verb of systemctl(1) or service(8) on a unit.
-pub(super) fn control(world: &mut World, verb: &str, unit: String) {
+pub(super) fn record_verb(world: &mut World, verb: &str, unit: String) {
     let manager = &mut world.state.manager;
     match verb {
         _ if !manager.is_running => {}
@@ -101,7 +103,7 @@ pub(super) fn control(world: &mut World, verb: &str, unit: String) {
 }
 
 /// Answers the verbs of systemctl(1) that query the running manager. Returns `None` for others.
-pub(super) fn query(
+pub(super) fn answer_query(
     call: &mut Invocation<'_>,
     verb: &str,
     units: &[String],
@@ -125,7 +127,8 @@ pub(super) fn query(
                     if (units.is_empty() || units.contains(&name))
                         && access::is_file(files, &format!("{dir}/{name}"))
                     {
-                        let is_enabled = enablement::is_enabled(files, Manager::System, &name);
+                        let is_enabled =
+                            enablement::is_enabled(files, ServiceManager::System, &name);
                         let state = if is_enabled { "enabled" } else { "disabled" };
                         text.push_str(&[&name, " ", state, " enabled\n"].concat());
                     }
@@ -207,7 +210,7 @@ pub(super) fn ps(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
 }
 
 /// Implements ischroot(1), and `systemd-notify --booted` with the opposite result.
-pub(super) fn detect(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+pub(super) fn detect_boot(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let is_running = call.world.state.manager.is_running;
     Ok(CommandStatus::of(is_running != (call.name == "ischroot")))
 }
@@ -215,13 +218,15 @@ pub(super) fn detect(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpr
 /// Implements `systemd --version`, which scripts also call as `init`.
 pub(super) fn systemd(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     if call.arguments == ["--version"] {
-        version(call)
+        print_systemd_version(call)
     } else {
         Err(call.impossible("systemd runs only on the node"))
     }
 }
 
-pub(super) fn version(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+pub(super) fn print_systemd_version(
+    call: &mut Invocation<'_>,
+) -> Result<CommandStatus, InterpretError> {
     /// The version in Debian 13, for scripts that run before systemd is unpacked.
     const DEFAULT: &str = "257";
     let package = call.world.state.packages.get("systemd");

@@ -50,13 +50,13 @@ const NAMES: [&str; 41] = [
 
 /// The three capability sets of a process, as bitmasks.
 #[derive(Clone, Copy, Default)]
-struct Sets {
+struct CapabilitySets {
     effective: u64,
     inheritable: u64,
     permitted: u64,
 }
 
-impl Sets {
+impl CapabilitySets {
     /// Parses clauses such as `cap_net_raw,cap_net_admin=ep`. Returns `None` if any clause is
     /// malformed.
     fn parse(text: &str) -> Option<Self> {
@@ -64,7 +64,7 @@ impl Sets {
         for clause in text.split_whitespace() {
             let start = clause.find(['=', '+', '-'])?;
             let (names, mut actions) = clause.split_at(start);
-            let which = capabilities(names)?;
+            let which = parse_capability_mask(names)?;
             // The names can be omitted only before `=`, which then means `all=`.
             if names.is_empty() && !actions.starts_with('=') {
                 return None;
@@ -72,14 +72,14 @@ impl Sets {
             while let Some(operator) = actions.chars().next() {
                 let rest = &actions[1..];
                 let end = rest.find(['=', '+', '-']).unwrap_or(rest.len());
-                sets.act(operator, &rest[..end], which)?;
+                sets.apply_operator(operator, &rest[..end], which)?;
                 actions = &rest[end..];
             }
         }
         Some(sets)
     }
 
-    fn act(&mut self, operator: char, flags: &str, which: u64) -> Option<()> {
+    fn apply_operator(&mut self, operator: char, flags: &str, which: u64) -> Option<()> {
         if operator == '=' {
             for set in [
                 &mut self.effective,
@@ -118,7 +118,7 @@ impl Sets {
 }
 
 /// Converts a comma-separated list of capability names to a bitmask.
-fn capabilities(names: &str) -> Option<u64> {
+fn parse_capability_mask(names: &str) -> Option<u64> {
     let every = (1 << NAMES.len()) - 1;
     if names.is_empty() || names.eq_ignore_ascii_case("all") {
         return Some(every);
@@ -143,7 +143,7 @@ pub(super) fn setcap(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpr
         let capabilities = match wanted.as_str() {
             "-r" => None,
             option if option.starts_with('-') => return Err(call.unknown_argument(option)),
-            text => match Sets::parse(text).and_then(Sets::of_file) {
+            text => match CapabilitySets::parse(text).and_then(CapabilitySets::of_file) {
                 Some(capabilities) => Some(capabilities),
                 None => {
                     call.complain(format_args!("{text}: Invalid argument"))?;

@@ -32,7 +32,7 @@ pub(super) fn openssl(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
         .map(|dir| call.process.absolute(dir))
         .collect();
     for dir in dirs {
-        rehash(&mut call.world.files, &dir);
+        rehash_directory(&mut call.world.files, &dir);
     }
     Ok(CommandStatus::SUCCESS)
 }
@@ -41,17 +41,17 @@ pub(super) fn openssl(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
 pub(super) fn c_rehash(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     for dir in call.arguments {
         let dir = call.process.absolute(dir);
-        rehash(&mut call.world.files, &dir);
+        rehash_directory(&mut call.world.files, &dir);
     }
     Ok(CommandStatus::SUCCESS)
 }
 
-fn rehash(files: &mut FileSystem, dir: &str) {
+fn rehash_directory(files: &mut FileSystem, dir: &str) {
     let names = files.list(dir).unwrap_or_default();
     for name in names.iter().filter(|name| is_hash(name)) {
         let path = format!("{dir}/{name}");
         if access::link_target(files, &path).is_some() {
-            access::remove(files, &path);
+            access::remove_file(files, &path);
         }
     }
     // Deduplicated certificates, keyed by subject hash.
@@ -61,7 +61,7 @@ fn rehash(files: &mut FileSystem, dir: &str) {
         if !EXTENSIONS.contains(&ending) {
             continue;
         }
-        let Some(der) = certificate(files, &format!("{dir}/{name}")) else {
+        let Some(der) = read_single_certificate(files, &format!("{dir}/{name}")) else {
             continue;
         };
         let Some(hash) = subject_hash(&der) else {
@@ -89,7 +89,7 @@ fn is_hash(name: &str) -> bool {
         && number.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-fn certificate(files: &mut FileSystem, path: &str) -> Option<Vec<u8>> {
+fn read_single_certificate(files: &mut FileSystem, path: &str) -> Option<Vec<u8>> {
     let bytes = files.read(path).ok()?;
     let mut all = Pem::iter_from_buffer(&bytes).filter_map(Result::ok);
     let first = all.find(|pem| pem.label.ends_with("CERTIFICATE"))?;
@@ -101,19 +101,19 @@ fn certificate(files: &mut FileSystem, path: &str) -> Option<Vec<u8>> {
 /// subject, read as little-endian.
 fn subject_hash(der: &[u8]) -> Option<u32> {
     let (_, certificate) = X509Certificate::from_der(der).ok()?;
-    let digest = Sha1::digest(canonical(certificate.subject()));
+    let digest = Sha1::digest(encode_canonical_name(certificate.subject()));
     let first: [u8; 4] = digest[..4].try_into().ok()?;
     Some(u32::from_le_bytes(first))
 }
 
 /// Encodes a name in canonical form: strings become lowercase UTF-8 with whitespace trimmed and
 /// collapsed, and the outermost header is omitted.
-fn canonical(name: &X509Name<'_>) -> Vec<u8> {
+fn encode_canonical_name(name: &X509Name<'_>) -> Vec<u8> {
     let mut out = Vec::new();
     for part in name.iter_rdn() {
         let mut set = Vec::new();
         for attribute in part.iter() {
-            let mut pair = tlv(0x06, attribute.attr_type().as_bytes());
+            let mut pair = encode_tlv(0x06, attribute.attr_type().as_bytes());
             let value = attribute.attr_value();
             let text = match value.tag() {
                 Tag::Utf8String | Tag::PrintableString | Tag::Ia5String | Tag::VisibleString => {
@@ -137,19 +137,22 @@ fn canonical(name: &X509Name<'_>) -> Vec<u8> {
                 Some(text) => {
                     let words: Vec<&str> = text.split_ascii_whitespace().collect();
                     let text = words.join(" ").to_ascii_lowercase();
-                    pair.extend(tlv(0x0c, text.as_bytes()));
+                    pair.extend(encode_tlv(0x0c, text.as_bytes()));
                 }
-                None => pair.extend(tlv(u8::try_from(value.tag().0).unwrap_or(0), value.data)),
+                None => pair.extend(encode_tlv(
+                    u8::try_from(value.tag().0).unwrap_or(0),
+                    value.data,
+                )),
             }
-            set.extend(tlv(0x30, &pair));
+            set.extend(encode_tlv(0x30, &pair));
         }
-        out.extend(tlv(0x31, &set));
+        out.extend(encode_tlv(0x31, &set));
     }
     out
 }
 
 /// Encodes a DER tag-length-value.
-fn tlv(tag: u8, content: &[u8]) -> Vec<u8> {
+fn encode_tlv(tag: u8, content: &[u8]) -> Vec<u8> {
     let mut out = vec![tag];
     let length = content.len().to_be_bytes();
     let significant = length
@@ -179,8 +182,8 @@ mod tests {
 
     #[test]
     fn tlv_uses_shortest_length_encoding() {
-        assert_eq!(tlv(4, &[7]), [4, 1, 7]);
-        assert_eq!(tlv(4, &[0; 200])[..3], [4, 0x81, 200]);
-        assert_eq!(tlv(4, &[0; 300])[..4], [4, 0x82, 1, 44]);
+        assert_eq!(encode_tlv(4, &[7]), [4, 1, 7]);
+        assert_eq!(encode_tlv(4, &[0; 200])[..3], [4, 0x81, 200]);
+        assert_eq!(encode_tlv(4, &[0; 300])[..4], [4, 0x82, 1, 44]);
     }
 }

@@ -6,17 +6,17 @@ use crate::FileSystem;
 use std::collections::BTreeMap;
 
 /// Returns the directories for `kind`, such as `sysusers.d`, from lowest to highest priority.
-fn directories(kind: &str) -> [String; 3] {
+fn search_path(kind: &str) -> [String; 3] {
     ["/usr/lib", "/run", "/etc"].map(|above| format!("{above}/{kind}"))
 }
 
 /// Returns the contents of all `kind` files, sorted by file name.
-pub(super) fn all(files: &mut FileSystem, kind: &str) -> Vec<String> {
+pub(super) fn read_all(files: &mut FileSystem, kind: &str) -> Vec<String> {
     let mut by_name = BTreeMap::new();
-    for dir in directories(kind) {
+    for dir in search_path(kind) {
         for name in files.list(&dir).unwrap_or_default() {
             if name.ends_with(".conf") {
-                let text = access::text(files, &format!("{dir}/{name}"));
+                let text = access::read_text(files, &format!("{dir}/{name}"));
                 by_name.insert(name, text.unwrap_or_default());
             }
         }
@@ -25,13 +25,13 @@ pub(super) fn all(files: &mut FileSystem, kind: &str) -> Vec<String> {
 }
 
 /// Reads a single configuration file by name or path.
-pub(super) fn named(files: &mut FileSystem, kind: &str, name: &str) -> Option<String> {
+pub(super) fn read_named(files: &mut FileSystem, kind: &str, name: &str) -> Option<String> {
     if name.contains('/') {
-        return access::text(files, name);
+        return access::read_text(files, name);
     }
-    let dirs = directories(kind);
+    let dirs = search_path(kind);
     dirs.iter()
         .rev()
         .map(|dir| format!("{dir}/{name}"))
-        .find_map(|path| access::text(files, &path))
+        .find_map(|path| access::read_text(files, &path))
 }

@@ -34,23 +34,22 @@ const FUNCTIONS: [&str; 24] = [
 /// The library that scripts source.
 const CONFMODULE: &str = "/usr/share/debconf/confmodule";
 
-/// Registers debconf's functions and commands.
-pub(super) fn register(registry: &mut Registry) {
-    registry.replace_sourced(CONFMODULE, load);
-    registry.replace_sourced("/usr/share/debconf/confmodule.sh", load);
+pub(super) fn register_commands(registry: &mut Registry) {
+    registry.replace_sourced(CONFMODULE, source_confmodule);
+    registry.replace_sourced("/usr/share/debconf/confmodule.sh", source_confmodule);
     for name in FUNCTIONS {
-        registry.add(name, Presence::Always, function);
+        registry.add(name, Presence::Always, call_db_function);
     }
-    registry.add("debconf-communicate", Presence::InTree, communicate);
+    registry.add("debconf-communicate", Presence::InTree, debconf_communicate);
     registry.add("debconf-set-selections", Presence::InTree, set_selections);
-    registry.add("debconf-show", Presence::InTree, show);
-    registry.add("dpkg-reconfigure", Presence::InTree, show);
-    registry.add("dpkg-preconfigure", Presence::InTree, show);
+    registry.add("debconf-show", Presence::InTree, ignore_command);
+    registry.add("dpkg-reconfigure", Presence::InTree, ignore_command);
+    registry.add("dpkg-preconfigure", Presence::InTree, ignore_command);
 }
 
 /// Handles `. /usr/share/debconf/confmodule`. The functions are always registered, so there is
 /// nothing to define.
-fn load(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+fn source_confmodule(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let variables = &mut call.process.variables;
     variables.set("DEBIAN_HAS_FRONTEND", "1");
     variables.export("DEBIAN_HAS_FRONTEND");
@@ -58,21 +57,21 @@ fn load(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
 }
 
 /// Sends a request and stores the reply in `RET`.
-fn function(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+fn call_db_function(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let command = call.name.trim_start_matches("db_");
     let request = format!("{command} {}", call.arguments.join(" "));
-    let Reply { code, text } = call.world.state.debconf.request(&request);
+    let Reply { code, text } = call.world.state.debconf.handle_request(&request);
     call.process.variables.set("RET", text);
     Ok(CommandStatus(code))
 }
 
 /// Implements `debconf-communicate`, which reads one request per line and prints one reply per
 /// line.
-fn communicate(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+fn debconf_communicate(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let input = call.input()?;
     let mut last = 0;
     for line in decode(&input).lines() {
-        let Reply { code, text } = call.world.state.debconf.request(line);
+        let Reply { code, text } = call.world.state.debconf.handle_request(line);
         call.print(&format!("{code} {text}\n"))?;
         last = code;
     }
@@ -92,13 +91,13 @@ fn set_selections(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
         let mut words = line.trim_start().splitn(4, [' ', '\t']);
         if let (Some(_), Some(question), Some(_)) = (words.next(), words.next(), words.next()) {
             let value = words.next().unwrap_or("");
-            call.world.state.debconf.answer(question, value);
+            call.world.state.debconf.preseed_answer(question, value);
         }
     }
     Ok(CommandStatus::SUCCESS)
 }
 
 /// Does nothing, because questions are never shown or asked again.
-fn show(_: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+fn ignore_command(_: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     Ok(CommandStatus::SUCCESS)
 }

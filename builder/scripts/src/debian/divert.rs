@@ -6,13 +6,12 @@ use crate::dpkg::diversions::{Diversion, DiversionOwner, Diversions, FILE};
 use crate::pattern::Pattern;
 use crate::{CommandStatus, InterpretError, Invocation, World};
 
-/// Reads the tree's diversions.
-pub(crate) fn read(world: &mut World) -> Diversions {
-    Diversions::parse(&access::text(&mut world.files, FILE).unwrap_or_default())
+pub(crate) fn read_diversions(world: &mut World) -> Diversions {
+    Diversions::parse(&access::read_text(&mut world.files, FILE).unwrap_or_default())
 }
 
-fn write(world: &mut World, diversions: &Diversions) {
-    access::put(&mut world.files, FILE, &diversions.text(), 0o644);
+fn write_diversions(world: &mut World, diversions: &Diversions) {
+    access::write_text(&mut world.files, FILE, &diversions.render(), 0o644);
 }
 
 pub(super) fn dpkg_divert(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
@@ -37,23 +36,23 @@ pub(super) fn dpkg_divert(call: &mut Invocation<'_>) -> Result<CommandStatus, In
         Ok(options) => options,
         Err(unknown) => return Err(call.unknown_argument(&unknown)),
     };
-    let diversions = read(call.world);
+    let diversions = read_diversions(call.world);
     let Some(path) = options.operand(0) else {
         if options.has("list") {
-            return list(call, &diversions, "*");
+            return list_diversions(call, &diversions, "*");
         }
         return Ok(CommandStatus::USAGE);
     };
     if options.has("list") {
-        return list(call, &diversions, path);
+        return list_diversions(call, &diversions, path);
     }
     if options.has("truename") {
-        let name = diversions.of(path).map_or(path, |found| &found.to);
+        let name = diversions.get(path).map_or(path, |found| &found.to);
         call.print(&format!("{name}\n"))?;
         return Ok(CommandStatus::SUCCESS);
     }
     if options.has("listpackage") {
-        if let Some(found) = diversions.of(path) {
+        if let Some(found) = diversions.get(path) {
             let owner = match &found.owner {
                 DiversionOwner::Local => "LOCAL",
                 DiversionOwner::Package(package) => package,
@@ -73,15 +72,15 @@ pub(super) fn dpkg_divert(call: &mut Invocation<'_>) -> Result<CommandStatus, In
     let rename = options.has("rename");
     let to = options.value("divert");
     if options.has("remove") {
-        remove(call, diversions, path, to, rename)
+        remove_diversion(call, diversions, path, to, rename)
     } else {
         let to = to.map_or_else(|| format!("{path}.distrib"), str::to_owned);
         let path = path.to_owned();
-        add(call, diversions, Diversion { path, to, owner }, rename)
+        add_diversion(call, diversions, Diversion { path, to, owner }, rename)
     }
 }
 
-fn list(
+fn list_diversions(
     call: &mut Invocation<'_>,
     diversions: &Diversions,
     pattern: &str,
@@ -104,13 +103,13 @@ fn list(
     Ok(CommandStatus::SUCCESS)
 }
 
-fn add(
+fn add_diversion(
     call: &mut Invocation<'_>,
     mut diversions: Diversions,
     wanted: Diversion,
     rename: bool,
 ) -> Result<CommandStatus, InterpretError> {
-    if let Some(found) = diversions.of(&wanted.path) {
+    if let Some(found) = diversions.get(&wanted.path) {
         if *found == wanted {
             return Ok(CommandStatus::SUCCESS);
         }
@@ -122,11 +121,11 @@ fn add(
     }
     let Diversion { path, to, owner } = wanted.clone();
     let own = match &owner {
-        DiversionOwner::Package(name) => ships(call.world, name, &path),
+        DiversionOwner::Package(name) => ships_path(call.world, name, &path),
         DiversionOwner::Local => false,
     };
     diversions.add(wanted);
-    write(call.world, &diversions);
+    write_diversions(call.world, &diversions);
     if rename && !own && access::lexists(&mut call.world.files, &path) {
         let _ = call.world.files.rename(&path, &to);
     }
@@ -134,19 +133,19 @@ fn add(
 }
 
 /// Whether an unpacked package ships a path.
-fn ships(world: &World, package: &str, path: &str) -> bool {
+fn ships_path(world: &World, package: &str, path: &str) -> bool {
     let package = world.state.packages.get(package);
     package.is_some_and(|package| package.paths.iter().any(|own| own.absolute() == path))
 }
 
-fn remove(
+fn remove_diversion(
     call: &mut Invocation<'_>,
     mut diversions: Diversions,
     path: &str,
     to: Option<&str>,
     rename: bool,
 ) -> Result<CommandStatus, InterpretError> {
-    let Some(found) = diversions.of(path).cloned() else {
+    let Some(found) = diversions.get(path).cloned() else {
         return Ok(CommandStatus::SUCCESS);
     };
     if to.is_some_and(|to| to != found.to) {
@@ -156,7 +155,7 @@ fn remove(
         return Ok(CommandStatus::USAGE);
     }
     diversions.remove(path);
-    write(call.world, &diversions);
+    write_diversions(call.world, &diversions);
     if rename && access::lexists(&mut call.world.files, &found.to) {
         let _ = call.world.files.rename(&found.to, path);
     }

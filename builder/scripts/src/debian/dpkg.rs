@@ -17,7 +17,7 @@ pub(super) fn dpkg(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     };
     match action.as_str() {
         "--compare-versions" => match rest {
-            [left, relation, right] => compare(call, left, relation, right),
+            [left, relation, right] => compare_versions(call, left, relation, right),
             _ => Ok(CommandStatus::USAGE),
         },
         "--print-architecture" => {
@@ -30,10 +30,10 @@ pub(super) fn dpkg(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
             call.print("Debian 'dpkg' package management program.\n")?;
             Ok(CommandStatus::SUCCESS)
         }
-        "-s" | "--status" => query::status(call, rest),
-        "-l" | "--list" => query::list(call, rest),
+        "-s" | "--status" => query::print_status(call, rest),
+        "-l" | "--list" => query::list_packages(call, rest),
         "-L" | "--listfiles" => query::list_files(call, rest),
-        "-S" | "--search" => query::search(call, rest),
+        "-S" | "--search" => query::search_paths(call, rest),
         "--get-selections" => {
             let names: Vec<String> = call
                 .world
@@ -70,7 +70,7 @@ fn is_setting(word: &str) -> bool {
     word.starts_with("--admindir=") || word.starts_with("--root=") || word.starts_with("--force-")
 }
 
-fn compare(
+fn compare_versions(
     call: &mut Invocation<'_>,
     left: &str,
     relation: &str,

@@ -5,7 +5,7 @@ use super::access;
 use crate::{CommandStatus, FileSystem, InterpretError, Invocation, Presence, Registry};
 
 /// A deferred program, the service that needs its output, and the command to run on the node.
-struct Deferred {
+struct DeferredProgram {
     program: &'static str,
     unit: &'static str,
     /// A path that must exist. Otherwise the program is skipped.
@@ -23,36 +23,36 @@ const MAIL_TABLES: &str = "/bin/sh -c 'newaliases; \
     for table in $$(postconf -nxh | grep -oE \"(btree|cdb|hash|lmdb):/etc/[^ ,]+\" | grep -v aliases); \
     do test ! -f $${table#*:} || postmap $$table; done'";
 
-const DEFERRED: [Deferred; 5] = [
-    Deferred {
+const DEFERRED: [DeferredProgram; 5] = [
+    DeferredProgram {
         program: "newaliases",
         unit: "postfix.service",
         needs: "/etc/postfix/main.cf",
         command: MAIL_TABLES,
         makes: &[],
     },
-    Deferred {
+    DeferredProgram {
         program: "mariadb-install-db",
         unit: "mariadb.service",
         needs: "/usr/bin/mariadb-install-db",
         command: DATABASE,
         makes: &[],
     },
-    Deferred {
+    DeferredProgram {
         program: "mysql_install_db",
         unit: "mariadb.service",
         needs: "/usr/bin/mariadb-install-db",
         command: DATABASE,
         makes: &[],
     },
-    Deferred {
+    DeferredProgram {
         program: "munin-node-configure",
         unit: "munin-node.service",
         needs: "/etc/munin/plugins",
         command: "/bin/sh -c 'munin-node-configure --shell | sh'",
         makes: &[],
     },
-    Deferred {
+    DeferredProgram {
         program: "rndc-confgen",
         unit: "named.service",
         needs: "/etc/bind",
@@ -61,9 +61,9 @@ const DEFERRED: [Deferred; 5] = [
     },
 ];
 
-pub(super) fn register(registry: &mut Registry) {
+pub(super) fn register_commands(registry: &mut Registry) {
     for deferred in &DEFERRED {
-        registry.add(deferred.program, Presence::InTree, defer);
+        registry.add(deferred.program, Presence::InTree, defer_to_first_start);
     }
 }
 
@@ -101,11 +101,11 @@ pub(super) fn random_file(
 fn before_start(files: &mut FileSystem, unit: &str, command: &str) {
     let path = format!("/etc/systemd/system/{unit}.d/first-start.conf");
     let text = format!("[Service]\nExecStartPre=+-{command}\n");
-    access::put(files, &path, &text, 0o644);
+    access::write_text(files, &path, &text, 0o644);
 }
 
 /// Configures systemd to run the program with full privileges before its service starts.
-fn defer(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+fn defer_to_first_start(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let files = &mut call.world.files;
     for deferred in DEFERRED.iter().filter(|known| known.program == call.name) {
         if !files.exists(deferred.needs) {
@@ -119,6 +119,6 @@ fn defer(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
 
 pub(super) fn make_empty(files: &mut FileSystem, made: &[(&str, u16)]) {
     for (path, mode) in made {
-        access::put(files, path, "", *mode);
+        access::write_text(files, path, "", *mode);
     }
 }

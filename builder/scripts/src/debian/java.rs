@@ -33,21 +33,21 @@ pub(super) fn java(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
         .lines()
         .filter_map(|line| line.strip_prefix('+'))
     {
-        let pem = access::text(&mut call.world.files, path).unwrap_or_default();
+        let pem = access::read_text(&mut call.world.files, path).unwrap_or_default();
         let name = path.rsplit('/').next().unwrap_or(path);
-        if let Some(der) = der(&pem) {
+        if let Some(der) = decode_first_certificate(&pem) {
             certificates.push((format!("debian:{}", name.to_lowercase()), der));
         }
     }
     certificates.sort();
     certificates.dedup_by(|one, other| one.0 == other.0);
     let store = key_store(&certificates, &password, call.world.now.seconds());
-    access::put_bytes(&mut call.world.files, STORE, store, 0o644);
+    access::write_bytes(&mut call.world.files, STORE, store, 0o644);
     Ok(CommandStatus::SUCCESS)
 }
 
 /// Returns the DER bytes of the first certificate in `pem`.
-fn der(pem: &str) -> Option<Vec<u8>> {
+fn decode_first_certificate(pem: &str) -> Option<Vec<u8>> {
     let first = Pem::iter_from_buffer(pem.as_bytes()).next()?;
     first.ok().map(|pem| pem.contents)
 }

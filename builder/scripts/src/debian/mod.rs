@@ -78,12 +78,12 @@ const ESSENTIAL: [(&str, CommandFn); 22] = [
 /// Commands that are available only if their package is installed.
 const OTHERS: [(&str, CommandFn); 52] = [
     ("/usr/lib/systemd/systemd", booted::systemd),
-    ("ischroot", booted::detect),
+    ("ischroot", booted::detect_boot),
     ("localedef", stubs::localedef),
     ("pgrep", booted::find_process),
     ("pidof", booted::find_process),
     ("ps", booted::ps),
-    ("systemd-notify", booted::detect),
+    ("systemd-notify", booted::detect_boot),
     ("pg_conftool", stubs::pg_conftool),
     ("sudo", other_user::sudo),
     ("lsb_release", stubs::lsb_release),
@@ -93,15 +93,21 @@ const OTHERS: [(&str, CommandFn); 52] = [
     ("gpg", stubs::gpg),
     ("iscsi-iname", stubs::iscsi_iname),
     ("update-locale", locale::update_locale),
-    ("a2disconf", web_server_modules::apache),
-    ("a2dismod", web_server_modules::apache),
-    ("a2dissite", web_server_modules::apache),
-    ("a2enconf", web_server_modules::apache),
-    ("a2enmod", web_server_modules::apache),
-    ("a2ensite", web_server_modules::apache),
-    ("a2query", web_server_modules::query),
-    ("lighty-disable-mod", web_server_modules::lighttpd),
-    ("lighty-enable-mod", web_server_modules::lighttpd),
+    ("a2disconf", web_server_modules::switch_apache_component),
+    ("a2dismod", web_server_modules::switch_apache_component),
+    ("a2dissite", web_server_modules::switch_apache_component),
+    ("a2enconf", web_server_modules::switch_apache_component),
+    ("a2enmod", web_server_modules::switch_apache_component),
+    ("a2ensite", web_server_modules::switch_apache_component),
+    ("a2query", web_server_modules::a2query),
+    (
+        "lighty-disable-mod",
+        web_server_modules::switch_lighttpd_module,
+    ),
+    (
+        "lighty-enable-mod",
+        web_server_modules::switch_lighttpd_module,
+    ),
     ("addgroup", adduser::addgroup),
     ("adduser", adduser::adduser),
     ("c_rehash", certificates::c_rehash),
@@ -139,10 +145,10 @@ pub fn register(registry: &mut Registry) {
     for (name, run) in OTHERS {
         registry.add(name, Presence::InTree, run);
     }
-    debconf_commands::register(registry);
-    first_start::register(registry);
-    setup_units::register(registry);
-    no_ops::register(registry);
+    debconf_commands::register_commands(registry);
+    first_start::register_commands(registry);
+    setup_units::register_commands(registry);
+    no_ops::register_commands(registry);
 }
 
 #[cfg(test)]

@@ -17,20 +17,24 @@ pub(super) fn getent(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpr
     let [database, keys @ ..] = &words[..] else {
         return Ok(CommandStatus::FAILURE);
     };
-    let accounts = account_files::read(call)?;
-    let passwords = accounts.shadow().unwrap_or_default();
+    let accounts = account_files::read_accounts(call)?;
+    let passwords = accounts.render_shadow().unwrap_or_default();
     let lines: Vec<String> = match (database.as_str(), keys) {
-        ("passwd", []) => accounts.passwd().lines().map(str::to_owned).collect(),
-        ("group", []) => accounts.group().lines().map(str::to_owned).collect(),
+        ("passwd", []) => accounts
+            .render_passwd()
+            .lines()
+            .map(str::to_owned)
+            .collect(),
+        ("group", []) => accounts.render_group().lines().map(str::to_owned).collect(),
         ("shadow", []) => passwords.lines().map(str::to_owned).collect(),
         ("passwd", keys) => keys
             .iter()
-            .filter_map(|key| user(&accounts, key))
+            .filter_map(|key| find_user(&accounts, key))
             .map(user_line)
             .collect(),
         ("group", keys) => keys
             .iter()
-            .filter_map(|key| group(&accounts, key))
+            .filter_map(|key| find_group(&accounts, key))
             .map(group_line)
             .collect(),
         ("shadow", keys) => {
@@ -42,7 +46,7 @@ pub(super) fn getent(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpr
                 .collect()
         }
         ("services" | "protocols" | "networks" | "rpc" | "ethers", keys) => {
-            let text = access::text(&mut call.world.files, &format!("/etc/{database}"))
+            let text = access::read_text(&mut call.world.files, &format!("/etc/{database}"))
                 .unwrap_or_default();
             let wanted = |line: &&str| {
                 keys.is_empty() || {
@@ -73,14 +77,14 @@ pub(super) fn getent(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpr
     })
 }
 
-fn user<'a>(accounts: &'a Accounts, key: &str) -> Option<&'a PasswdEntry> {
+fn find_user<'a>(accounts: &'a Accounts, key: &str) -> Option<&'a PasswdEntry> {
     match key.parse() {
         Ok(uid) => accounts.user_by_id(uid),
         Err(_) => accounts.user(key),
     }
 }
 
-fn group<'a>(accounts: &'a Accounts, key: &str) -> Option<&'a GroupEntry> {
+fn find_group<'a>(accounts: &'a Accounts, key: &str) -> Option<&'a GroupEntry> {
     match key.parse() {
         Ok(gid) => accounts.group_by_id(gid),
         Err(_) => accounts.named_group(key),
@@ -123,9 +127,9 @@ pub(super) fn id(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
     if let Some(unknown) = letters.chars().find(|letter| !"ugGnr".contains(*letter)) {
         return Err(call.unknown_argument(&format!("-{unknown}")));
     }
-    let accounts = account_files::read(call)?;
+    let accounts = account_files::read_accounts(call)?;
     let current = call.world.files.user.uid.to_string();
-    let found = user(&accounts, name.unwrap_or(&current));
+    let found = find_user(&accounts, name.unwrap_or(&current));
     // Scripts run as root even before base-passwd has created `/etc/passwd`.
     let (login, uid, gid) = match (found, name) {
         (Some(user), _) => (user.name.clone(), user.uid, user.gid),

@@ -144,7 +144,7 @@ enum SkipReason {
     Nobody,
 }
 
-pub(super) fn register(registry: &mut Registry) {
+pub(super) fn register_commands(registry: &mut Registry) {
     for (name, why) in NO_OPS {
         registry.add(
             name,

@@ -2,7 +2,7 @@
 
 /// An option that a command accepts.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Known {
+pub(super) struct KnownOption {
     /// The long name, which is used for lookups. An option without one uses its letter.
     pub(super) name: &'static str,
     pub(super) letter: Option<char>,
@@ -10,16 +10,16 @@ pub(super) struct Known {
 }
 
 /// Declares an option that takes no value.
-pub(super) const fn flag(name: &'static str, letter: Option<char>) -> Known {
-    Known {
+pub(super) const fn flag(name: &'static str, letter: Option<char>) -> KnownOption {
+    KnownOption {
         name,
         letter,
         takes_value: false,
     }
 }
 
-pub(super) const fn value(name: &'static str, letter: Option<char>) -> Known {
-    Known {
+pub(super) const fn value(name: &'static str, letter: Option<char>) -> KnownOption {
+    KnownOption {
         name,
         letter,
         takes_value: true,
@@ -37,7 +37,7 @@ pub(super) struct CallArguments {
 impl CallArguments {
     /// Splits arguments into options and operands. On an unknown option or a missing value, returns
     /// the offending argument as the error.
-    pub(super) fn parse(arguments: &[String], known: &[Known]) -> Result<Self, String> {
+    pub(super) fn parse(arguments: &[String], known: &[KnownOption]) -> Result<Self, String> {
         let mut options = Self::default();
         let mut rest = arguments.iter();
         while let Some(argument) = rest.next() {
@@ -62,7 +62,7 @@ impl CallArguments {
                 };
                 options.given.push((found.name, value));
             } else if argument.len() > 1 && argument.starts_with('-') {
-                options.letters(argument, known, &mut rest)?;
+                options.parse_short_options(argument, known, &mut rest)?;
             } else {
                 options.operands.push(argument.clone());
             }
@@ -71,10 +71,10 @@ impl CallArguments {
     }
 
     /// Parses short options: `-abc`, `-bVALUE` or `-b VALUE`.
-    fn letters<'a>(
+    fn parse_short_options<'a>(
         &mut self,
         argument: &str,
-        known: &[Known],
+        known: &[KnownOption],
         rest: &mut impl Iterator<Item = &'a String>,
     ) -> Result<(), String> {
         for (at, letter) in argument[1..].char_indices() {
@@ -119,7 +119,7 @@ impl CallArguments {
 mod tests {
     use super::*;
 
-    const KNOWN: [Known; 3] = [
+    const KNOWN: [KnownOption; 3] = [
         flag("quiet", Some('q')),
         value("home", Some('d')),
         flag("system", Some('r')),

@@ -15,7 +15,7 @@ impl UserCommand {
     /// Parses `su [-] [-s SHELL] [-c COMMAND] USER` (in any order) or
     /// `runuser -u USER [--] COMMAND`. Returns `None` for an interactive shell or an unsupported
     /// option.
-    fn read(arguments: &[String]) -> Option<Self> {
+    fn parse(arguments: &[String]) -> Option<Self> {
         let (mut user, mut command) = (None, None);
         let mut words = arguments.iter();
         while let Some(word) = words.next() {
@@ -42,7 +42,7 @@ impl UserCommand {
 }
 
 pub(super) fn su(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
-    let Some(command) = UserCommand::read(call.arguments) else {
+    let Some(command) = UserCommand::parse(call.arguments) else {
         return Err(call.unknown_argument(&call.arguments.join(" ")));
     };
     run_as(call, &command)
@@ -89,7 +89,7 @@ pub(super) fn setpriv(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
     ];
     let options = CallArguments::parse(&call.arguments[..at], &known)
         .map_err(|unknown| call.unknown_argument(&unknown))?;
-    let accounts = account_files::read(call)?;
+    let accounts = account_files::read_accounts(call)?;
     let current = call.world.files.user.clone();
     let uid = options.value("reuid").map_or(Some(current.uid), |name| {
         name.parse().ok().or_else(|| Some(accounts.user(name)?.uid))
@@ -103,7 +103,7 @@ pub(super) fn setpriv(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
         return Ok(CommandStatus::FAILURE);
     };
     let words = &call.arguments[at + 1..];
-    launch(
+    launch_as(
         call,
         Credentials {
             uid,
@@ -120,7 +120,7 @@ fn run_as(
     command: &UserCommand,
 ) -> Result<CommandStatus, InterpretError> {
     let name = &command.user;
-    let accounts = account_files::read(call)?;
+    let accounts = account_files::read_accounts(call)?;
     let Some(user) = accounts.user(name) else {
         call.complain(format_args!("user {name} does not exist"))?;
         return Ok(CommandStatus::FAILURE);
@@ -135,10 +135,10 @@ fn run_as(
             .collect(),
     };
     let environment = [("HOME", &user.home), ("USER", name), ("LOGNAME", name)];
-    launch(call, credentials, &environment, &command.words)
+    launch_as(call, credentials, &environment, &command.words)
 }
 
-fn launch(
+fn launch_as(
     call: &mut Invocation<'_>,
     user: Credentials,
     environment: &[(&str, &String)],
@@ -163,7 +163,7 @@ mod tests {
     fn accepts_user_and_command_in_any_order() {
         let read = |line: &str| {
             let words: Vec<String> = line.split(' ').map(str::to_owned).collect();
-            UserCommand::read(&words).map(|wanted| (wanted.user, wanted.words.join(" ")))
+            UserCommand::parse(&words).map(|wanted| (wanted.user, wanted.words.join(" ")))
         };
         let as_postgres = |words: &str| Some(("postgres".to_owned(), words.to_owned()));
         for line in [

@@ -31,10 +31,10 @@ pub(super) fn pam_auth_update(call: &mut Invocation<'_>) -> Result<CommandStatus
         }
     }
     let files = &mut call.world.files;
-    let seen = lines(files, &format!("{SAVED}/seen"));
+    let seen = read_lines(files, &format!("{SAVED}/seen"));
     let in_use: BTreeSet<String> = pam::STACKS
         .iter()
-        .flat_map(|stack| lines(files, &format!("{SAVED}/{stack}")))
+        .flat_map(|stack| read_lines(files, &format!("{SAVED}/{stack}")))
         .filter_map(|line| line.strip_prefix("Module: ").map(str::to_owned))
         .collect();
     let mut profiles = Vec::new();
@@ -43,12 +43,12 @@ pub(super) fn pam_auth_update(call: &mut Invocation<'_>) -> Result<CommandStatus
         if let (false, false, Some(text)) = (
             backup,
             remove.contains(&name),
-            access::text(files, &format!("{PROFILES}/{name}")),
+            access::read_text(files, &format!("{PROFILES}/{name}")),
         ) {
             profiles.push(PamProfile::parse(&name, &text));
         }
     }
-    pam::sort(&mut profiles);
+    pam::sort_by_priority(&mut profiles);
     let known: Vec<String> = profiles
         .iter()
         .map(|profile| profile.name.clone())
@@ -58,25 +58,25 @@ pub(super) fn pam_auth_update(call: &mut Invocation<'_>) -> Result<CommandStatus
         let new = profile.is_default() && !seen.contains(name);
         !disable.contains(name) && (enable.contains(name) || in_use.contains(name) || new)
     });
-    let profiles = pam::ordered(profiles);
+    let profiles = pam::select_profiles(profiles);
     for stack in pam::STACKS {
-        let template = access::text(files, &format!("{TEMPLATES}/common-{stack}"));
-        let text = template.and_then(|template| pam::stack(&template, stack, &profiles));
+        let template = access::read_text(files, &format!("{TEMPLATES}/common-{stack}"));
+        let text = template.and_then(|template| pam::render_stack(&template, stack, &profiles));
         let Some(text) = text else { continue };
-        access::put(files, &format!("{STACKS}/common-{stack}"), &text, 0o644);
-        access::put(
+        access::write_text(files, &format!("{STACKS}/common-{stack}"), &text, 0o644);
+        access::write_text(
             files,
             &format!("{SAVED}/{stack}"),
-            &pam::saved(stack, &profiles),
+            &pam::render_saved_state(stack, &profiles),
             0o644,
         );
     }
     let known: String = known.iter().map(|name| format!("{name}\n")).collect();
-    access::put(files, &format!("{SAVED}/seen"), &known, 0o644);
+    access::write_text(files, &format!("{SAVED}/seen"), &known, 0o644);
     Ok(CommandStatus::SUCCESS)
 }
 
-fn lines(files: &mut FileSystem, path: &str) -> Vec<String> {
-    let text = access::text(files, path).unwrap_or_default();
+fn read_lines(files: &mut FileSystem, path: &str) -> Vec<String> {
+    let text = access::read_text(files, path).unwrap_or_default();
     text.lines().map(str::to_owned).collect()
 }

@@ -25,19 +25,19 @@ pub(super) fn postconf(call: &mut Invocation<'_>) -> Result<CommandStatus, Inter
         Ok(options) => options,
         Err(unknown) => return Err(call.unknown_argument(&unknown)),
     };
-    let mut text = access::text(&mut call.world.files, FILE).unwrap_or_default();
+    let mut text = access::read_text(&mut call.world.files, FILE).unwrap_or_default();
     if options.has("edit") || options.has("comment") {
         for operand in &options.operands {
             text = match operand.split_once('=') {
-                Some((name, value)) => set(&text, name.trim(), value.trim()),
-                None => comment(&text, operand),
+                Some((name, value)) => set_parameter(&text, name.trim(), value.trim()),
+                None => comment_out_parameter(&text, operand),
             };
         }
-        access::put(&mut call.world.files, FILE, &text, 0o644);
+        access::write_text(&mut call.world.files, FILE, &text, 0o644);
         return Ok(CommandStatus::SUCCESS);
     }
     for name in &options.operands {
-        let value = value(&text, name);
+        let value = get_parameter(&text, name);
         if options.has("value") {
             call.print(&format!("{value}\n"))?
         } else {
@@ -47,14 +47,13 @@ pub(super) fn postconf(call: &mut Invocation<'_>) -> Result<CommandStatus, Inter
     Ok(CommandStatus::SUCCESS)
 }
 
-/// Whether `line` sets the parameter `name`.
-fn sets(line: &str, name: &str) -> bool {
+fn sets_parameter(line: &str, name: &str) -> bool {
     line.split_once('=')
         .is_some_and(|(key, _)| key.trim_end() == name)
 }
 
-fn value(text: &str, name: &str) -> String {
-    let line = text.lines().rfind(|line| sets(line, name));
+fn get_parameter(text: &str, name: &str) -> String {
+    let line = text.lines().rfind(|line| sets_parameter(line, name));
     let set = line.and_then(|line| line.split_once('='));
     let default = || DEFAULTS.iter().find(|(known, _)| *known == name).copied();
     set.or_else(default)
@@ -63,7 +62,7 @@ fn value(text: &str, name: &str) -> String {
 
 /// Replaces a parameter's line, including its continuation lines. Returns `None` if the parameter
 /// is not set.
-fn replaced(text: &str, name: &str, by: impl Fn(&str) -> String) -> Option<String> {
+fn replace_parameter(text: &str, name: &str, by: impl Fn(&str) -> String) -> Option<String> {
     let mut result = String::new();
     let mut found = false;
     let mut inside = false;
@@ -72,7 +71,7 @@ fn replaced(text: &str, name: &str, by: impl Fn(&str) -> String) -> Option<Strin
         if inside && continues {
             continue;
         }
-        inside = sets(line, name);
+        inside = sets_parameter(line, name);
         if inside {
             found = true;
             result.push_str(&by(line));
@@ -84,13 +83,13 @@ fn replaced(text: &str, name: &str, by: impl Fn(&str) -> String) -> Option<Strin
     found.then_some(result)
 }
 
-fn set(text: &str, name: &str, value: &str) -> String {
+fn set_parameter(text: &str, name: &str, value: &str) -> String {
     let line = format!("{name} = {value}");
-    replaced(text, name, |_| line.clone()).unwrap_or_else(|| format!("{text}{line}\n"))
+    replace_parameter(text, name, |_| line.clone()).unwrap_or_else(|| format!("{text}{line}\n"))
 }
 
-fn comment(text: &str, name: &str) -> String {
-    replaced(text, name, |line| format!("#{line}")).unwrap_or_else(|| text.to_owned())
+fn comment_out_parameter(text: &str, name: &str) -> String {
+    replace_parameter(text, name, |line| format!("#{line}")).unwrap_or_else(|| text.to_owned())
 }
 
 #[cfg(test)]
@@ -100,11 +99,14 @@ mod tests {
     #[test]
     fn sets_comments_out_and_reads_parameters() {
         let text = "a = 1\n# a = 2\nb = x,\n  y\nc = 3\n";
-        assert_eq!(set(text, "b", "z"), "a = 1\n# a = 2\nb = z\nc = 3\n");
-        assert_eq!(set("a = 1\n", "d", ""), "a = 1\nd = \n");
-        assert_eq!(comment("a = 1\nc=3\n", "c"), "a = 1\n#c=3\n");
-        assert_eq!(value(text, "c"), "3");
-        assert_eq!(value(text, "default_transport"), "smtp");
-        assert_eq!(value(text, "none"), "");
+        assert_eq!(
+            set_parameter(text, "b", "z"),
+            "a = 1\n# a = 2\nb = z\nc = 3\n"
+        );
+        assert_eq!(set_parameter("a = 1\n", "d", ""), "a = 1\nd = \n");
+        assert_eq!(comment_out_parameter("a = 1\nc=3\n", "c"), "a = 1\n#c=3\n");
+        assert_eq!(get_parameter(text, "c"), "3");
+        assert_eq!(get_parameter(text, "default_transport"), "smtp");
+        assert_eq!(get_parameter(text, "none"), "");
     }
 }

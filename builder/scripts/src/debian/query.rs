@@ -31,15 +31,15 @@ pub(super) fn dpkg_query(call: &mut Invocation<'_>) -> Result<CommandStatus, Int
     };
     let names = options.operands.clone();
     if options.has("show") {
-        show(call, options.value("showformat").unwrap_or(SHOW), &names)
+        show_packages(call, options.value("showformat").unwrap_or(SHOW), &names)
     } else if options.has("status") {
-        status(call, &names)
+        print_status(call, &names)
     } else if options.has("list") {
-        list(call, &names)
+        list_packages(call, &names)
     } else if options.has("listfiles") {
         list_files(call, &names)
     } else if options.has("search") {
-        search(call, &names)
+        search_paths(call, &names)
     } else if options.has("control-path") {
         control_path(call, &names)
     } else {
@@ -49,7 +49,7 @@ pub(super) fn dpkg_query(call: &mut Invocation<'_>) -> Result<CommandStatus, Int
 
 /// Returns the packages matching the given names or patterns, and prints an error for each one that
 /// has no match.
-fn find(
+fn find_packages(
     call: &mut Invocation<'_>,
     names: &[String],
 ) -> Result<(Vec<DpkgPackage>, CommandStatus), InterpretError> {
@@ -102,20 +102,20 @@ fn control_path(
     Ok(CommandStatus::SUCCESS)
 }
 
-fn show(
+fn show_packages(
     call: &mut Invocation<'_>,
     format: &str,
     names: &[String],
 ) -> Result<CommandStatus, InterpretError> {
-    let (found, status) = find(call, names)?;
+    let (found, status) = find_packages(call, names)?;
     for package in found {
-        call.print(&formatted(format, &package))?;
+        call.print(&expand_format(format, &package))?;
     }
     Ok(status)
 }
 
 /// Expands a dpkg-query(1) format string. Supports `${field}`, `${field;width}`, `\n` and `\t`.
-fn formatted(format: &str, package: &DpkgPackage) -> String {
+fn expand_format(format: &str, package: &DpkgPackage) -> String {
     let mut text = String::new();
     let mut rest = format;
     while let Some(at) = rest.find(['$', '\\']) {
@@ -164,9 +164,9 @@ fn field_value(name: &str, package: &DpkgPackage) -> String {
         "db:Status-Status" => package.status().to_owned(),
         "db:Status-Want" => "install".to_owned(),
         "db:Status-Eflag" => "ok".to_owned(),
-        "db:Status-Abbrev" => abbreviation(package).to_owned(),
+        "db:Status-Abbrev" => abbreviate_status(package).to_owned(),
         "binary:Package" => package.qualified_name(),
-        "binary:Summary" => summary(package).to_owned(),
+        "binary:Summary" => short_description(package).to_owned(),
         "source:Package" => match package.field("Source") {
             "" => package.field("Package").to_owned(),
             source => source.split(' ').next().unwrap_or(source).to_owned(),
@@ -180,19 +180,19 @@ fn field_value(name: &str, package: &DpkgPackage) -> String {
     }
 }
 
-const fn abbreviation(package: &DpkgPackage) -> &'static str {
+const fn abbreviate_status(package: &DpkgPackage) -> &'static str {
     match package.progress {
         crate::dpkg::packages::InstallStatus::Installed => "ii ",
         crate::dpkg::packages::InstallStatus::Unpacked => "iU ",
     }
 }
 
-fn summary(package: &DpkgPackage) -> &str {
+fn short_description(package: &DpkgPackage) -> &str {
     package.field("Description").lines().next().unwrap_or("")
 }
 
 /// Implements `dpkg --status`.
-pub(super) fn status(
+pub(super) fn print_status(
     call: &mut Invocation<'_>,
     names: &[String],
 ) -> Result<CommandStatus, InterpretError> {
@@ -220,19 +220,19 @@ pub(super) fn status(
 }
 
 /// Implements `dpkg --list`.
-pub(super) fn list(
+pub(super) fn list_packages(
     call: &mut Invocation<'_>,
     names: &[String],
 ) -> Result<CommandStatus, InterpretError> {
-    let (found, status) = find(call, names)?;
+    let (found, status) = find_packages(call, names)?;
     for package in found {
         let line = format!(
             "{} {} {} {} {}\n",
-            abbreviation(&package),
+            abbreviate_status(&package),
             package.qualified_name(),
             package.field("Version"),
             package.field("Architecture"),
-            summary(&package)
+            short_description(&package)
         );
         call.print(&line)?;
     }
@@ -245,20 +245,20 @@ pub(super) fn list_files(
     names: &[String],
 ) -> Result<CommandStatus, InterpretError> {
     let mut all = CommandStatus::SUCCESS;
-    let diversions = super::divert::read(call.world);
+    let diversions = super::divert::read_diversions(call.world);
     for name in names {
         let Some(package) = call.world.state.packages.get(name) else {
             call.complain(format_args!("package '{name}' is not installed"))?;
             all = CommandStatus::FAILURE;
             continue;
         };
-        let text = files(package, &diversions);
+        let text = format_file_list(package, &diversions);
         call.print(&text)?;
     }
     Ok(all)
 }
 
-fn files(package: &DpkgPackage, diversions: &Diversions) -> String {
+fn format_file_list(package: &DpkgPackage, diversions: &Diversions) -> String {
     let mut text = "/.\n".to_owned();
     let own = package.field("Package");
     for path in &package.paths {
@@ -275,7 +275,7 @@ fn files(package: &DpkgPackage, diversions: &Diversions) -> String {
 }
 
 /// Implements `dpkg --search`.
-pub(super) fn search(
+pub(super) fn search_paths(
     call: &mut Invocation<'_>,
     patterns: &[String],
 ) -> Result<CommandStatus, InterpretError> {

@@ -1,6 +1,6 @@
 //! update-rc.d(8), and the commands that would start and stop services.
 
-use super::enablement::{self, Manager};
+use super::enablement::{self, ServiceManager};
 use super::{access, booted};
 use crate::{CommandStatus, FileSystem, InterpretError, Invocation};
 
@@ -12,7 +12,7 @@ pub(super) fn not_started(_: &mut Invocation<'_>) -> Result<CommandStatus, Inter
 
 pub(super) fn service(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     if let [name, verb, ..] = call.arguments {
-        booted::control(call.world, verb, format!("{name}.service"));
+        booted::record_verb(call.world, verb, format!("{name}.service"));
     }
     Ok(CommandStatus::SUCCESS)
 }
@@ -33,8 +33,8 @@ pub(super) fn update_rc_d(call: &mut Invocation<'_>) -> Result<CommandStatus, In
             Ok(CommandStatus::SUCCESS)
         }
         "remove" => {
-            for link in links(files, script) {
-                access::remove(files, &link);
+            for link in find_runlevel_links(files, script) {
+                access::remove_file(files, &link);
             }
             Ok(CommandStatus::SUCCESS)
         }
@@ -43,15 +43,15 @@ pub(super) fn update_rc_d(call: &mut Invocation<'_>) -> Result<CommandStatus, In
                 "enable" => ('K', 'S'),
                 _ => ('S', 'K'),
             };
-            for link in links(files, script) {
+            for link in find_runlevel_links(files, script) {
                 switch_link_prefix(files, &link, old, new);
             }
             let native = call.process.variables.get("_SKIP_SYSTEMD_NATIVE") != Some("1");
             let unit = format!("{script}.service");
             if native && new == 'S' {
-                enablement::enable(files, Manager::System, &unit);
+                enablement::enable_unit(files, ServiceManager::System, &unit);
             } else if native {
-                enablement::disable(files, Manager::System, &unit);
+                enablement::disable_unit(files, ServiceManager::System, &unit);
             }
             Ok(CommandStatus::SUCCESS)
         }
@@ -60,7 +60,7 @@ pub(super) fn update_rc_d(call: &mut Invocation<'_>) -> Result<CommandStatus, In
 }
 
 /// Returns the runlevels listed under `key` in an init script's LSB header.
-fn runlevels(text: &str, key: &str) -> Vec<String> {
+fn parse_runlevels(text: &str, key: &str) -> Vec<String> {
     text.lines()
         .skip_while(|line| line.trim_end() != "### BEGIN INIT INFO")
         .take_while(|line| line.trim_end() != "### END INIT INFO")
@@ -75,8 +75,7 @@ fn runlevels(text: &str, key: &str) -> Vec<String> {
         .collect()
 }
 
-/// Returns the runlevel symlinks for an init script.
-fn links(files: &mut FileSystem, script: &str) -> Vec<String> {
+fn find_runlevel_links(files: &mut FileSystem, script: &str) -> Vec<String> {
     let mut found = Vec::new();
     for level in "0123456S".chars() {
         let dir = format!("/etc/rc{level}.d");
@@ -93,14 +92,14 @@ fn links(files: &mut FileSystem, script: &str) -> Vec<String> {
 }
 
 fn make_links(files: &mut FileSystem, script: &str, start: char) {
-    let Some(text) = access::text(files, &format!("/etc/init.d/{script}")) else {
+    let Some(text) = access::read_text(files, &format!("/etc/init.d/{script}")) else {
         return;
     };
-    if !links(files, script).is_empty() {
+    if !find_runlevel_links(files, script).is_empty() {
         return;
     }
     for (key, letter) in [("Default-Start", start), ("Default-Stop", 'K')] {
-        for level in runlevels(&text, key) {
+        for level in parse_runlevels(&text, key) {
             let link = format!("/etc/rc{level}.d/{letter}01{script}");
             access::put_link(files, &link, &format!("../init.d/{script}"));
         }

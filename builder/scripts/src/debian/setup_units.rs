@@ -4,14 +4,14 @@
 use super::{access, account_files, first_start};
 use crate::{CommandStatus, FileSystem, InterpretError, Invocation, Presence, Registry};
 
-pub(super) fn register(registry: &mut Registry) {
+pub(super) fn register_commands(registry: &mut Registry) {
     registry.add("make-ssl-cert", Presence::InTree, make_ssl_cert);
     registry.add("pg_createcluster", Presence::InTree, pg_createcluster);
 }
 
 fn add_unit(files: &mut FileSystem, name: &str, wanted_by: &str, text: &str) {
     let path = format!("/etc/systemd/system/{name}");
-    access::put(files, &path, text, 0o644);
+    access::write_text(files, &path, text, 0o644);
     let link = format!("/etc/systemd/system/{wanted_by}.wants/{name}");
     access::put_link(files, &link, &path);
 }
@@ -29,7 +29,7 @@ fn make_ssl_cert(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
     if call.arguments.first().map(String::as_str) != Some("generate-default-snakeoil") {
         return Err(call.impossible("certificates are created on the node"));
     }
-    let accounts = account_files::read(call)?;
+    let accounts = account_files::read_accounts(call)?;
     let group = accounts.named_group("ssl-cert").map(|group| group.gid);
     let files = &mut call.world.files;
     put_snakeoil_placeholders(files);

@@ -2,9 +2,9 @@
 //! using the defaults from Debian's login.defs(5) and /etc/default/useradd.
 
 use super::access;
-use super::account_files::{self, today};
-use super::options::{CallArguments, Known, flag, value};
-use crate::accounts::{Accounts, Aging, IdRange, PasswdEntry, Password};
+use super::account_files::{self, days_since_epoch};
+use super::options::{CallArguments, KnownOption, flag, value};
+use crate::accounts::{Accounts, Aging, IdRange, PasswdEntry, ShadowEntry};
 use crate::{CommandStatus, InterpretError, Invocation};
 
 /// Exit status when the user or group name is already in use (useradd(8), groupadd(8)).
@@ -14,7 +14,7 @@ const UNKNOWN: CommandStatus = CommandStatus(6);
 /// Exit status when no ID is free (useradd(8)).
 const NO_ID: CommandStatus = CommandStatus(4);
 
-const USER: [Known; 27] = [
+const USER: [KnownOption; 27] = [
     flag("system", Some('r')),
     flag("create-home", Some('m')),
     flag("no-create-home", Some('M')),
@@ -45,11 +45,11 @@ const USER: [Known; 27] = [
 ];
 
 pub(super) fn useradd(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
-    let options = parse(call, &USER)?;
+    let options = parse_options(call, &USER)?;
     let Some(name) = options.operand(0) else {
         return Ok(CommandStatus::USAGE);
     };
-    let mut accounts = account_files::read(call)?;
+    let mut accounts = account_files::read_accounts(call)?;
     if accounts.user(name).is_some() {
         call.complain(format_args!("user '{name}' already exists"))?;
         return Ok(NAME_IN_USE);
@@ -94,7 +94,7 @@ pub(super) fn useradd(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
         // The `GROUP=` default in /etc/default/useradd.
         None => 100,
     };
-    let home = match home(&options) {
+    let home = match home_option(&options) {
         Some(home) => home.to_owned(),
         None => format!("{}/{name}", options.value("base-dir").unwrap_or("/home")),
     };
@@ -107,10 +107,10 @@ pub(super) fn useradd(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
             home: home.clone(),
             shell: options.value("shell").unwrap_or("/bin/sh").to_owned(),
         },
-        Password {
+        ShadowEntry {
             name: name.to_owned(),
             hash: options.value("password").unwrap_or("!").to_owned(),
-            changed: Some(today(call.world)),
+            changed: Some(days_since_epoch(call.world)),
             aging: if system {
                 Aging::default()
             } else {
@@ -118,10 +118,10 @@ pub(super) fn useradd(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
             },
         },
     );
-    for group in listed(&options) {
-        accounts.join(name, group);
+    for group in split_groups_option(&options) {
+        accounts.add_to_group(name, group);
     }
-    account_files::write(call.world, &accounts);
+    account_files::write_accounts(call.world, &accounts);
     if options.has("create-home") && !call.world.files.exists(&home) {
         access::make_directories(&mut call.world.files, &home);
         access::set_owner(&mut call.world.files, &home, Some(uid), Some(gid));
@@ -132,11 +132,11 @@ pub(super) fn useradd(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
 }
 
 pub(super) fn usermod(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
-    let options = parse(call, &USER)?;
+    let options = parse_options(call, &USER)?;
     let Some(name) = options.operand(0) else {
         return Ok(CommandStatus::USAGE);
     };
-    let mut accounts = account_files::read(call)?;
+    let mut accounts = account_files::read_accounts(call)?;
     let gid = match options.value("gid") {
         Some(group) => match group_id(&accounts, group) {
             Some(gid) => Some(gid),
@@ -151,7 +151,7 @@ pub(super) fn usermod(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
         call.complain(format_args!("user '{name}' does not exist"))?;
         return Ok(UNKNOWN);
     };
-    if let Some(home) = home(&options) {
+    if let Some(home) = home_option(&options) {
         user.home = home.to_owned();
     }
     if let Some(shell) = options.value("shell") {
@@ -172,11 +172,11 @@ pub(super) fn usermod(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
             password.hash.insert(0, '!');
         }
     }
-    let wished: Vec<&str> = listed(&options).collect();
+    let wished: Vec<&str> = split_groups_option(&options).collect();
     if options.value("groups").is_some() && !options.has("append") {
         let all: Vec<String> = accounts.groups().iter().map(|g| g.name.clone()).collect();
         for group in all.iter().filter(|group| !wished.contains(&group.as_str())) {
-            accounts.leave(name, group);
+            accounts.remove_from_group(name, group);
         }
     }
     for group in wished {
@@ -184,19 +184,19 @@ pub(super) fn usermod(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
             call.complain(format_args!("group '{group}' does not exist"))?;
             return Ok(UNKNOWN);
         }
-        accounts.join(name, group);
+        accounts.add_to_group(name, group);
     }
-    account_files::write(call.world, &accounts);
+    account_files::write_accounts(call.world, &accounts);
     Ok(CommandStatus::SUCCESS)
 }
 
 pub(super) fn userdel(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
-    let options = parse(call, &[flag("remove", Some('r')), flag("force", Some('f'))])?;
-    let mut accounts = account_files::read(call)?;
+    let options = parse_options(call, &[flag("remove", Some('r')), flag("force", Some('f'))])?;
+    let mut accounts = account_files::read_accounts(call)?;
     let removed = options
         .operand(0)
         .is_some_and(|name| accounts.remove_user(name));
-    account_files::write(call.world, &accounts);
+    account_files::write_accounts(call.world, &accounts);
     Ok(if removed {
         CommandStatus::SUCCESS
     } else {
@@ -213,11 +213,11 @@ pub(super) fn groupadd(call: &mut Invocation<'_>) -> Result<CommandStatus, Inter
         value("key", Some('K')),
         value("password", Some('p')),
     ];
-    let options = parse(call, &known)?;
+    let options = parse_options(call, &known)?;
     let Some(name) = options.operand(0) else {
         return Ok(CommandStatus::USAGE);
     };
-    let mut accounts = account_files::read(call)?;
+    let mut accounts = account_files::read_accounts(call)?;
     if accounts.named_group(name).is_some() {
         if options.has("force") {
             return Ok(CommandStatus::SUCCESS);
@@ -239,17 +239,17 @@ pub(super) fn groupadd(call: &mut Invocation<'_>) -> Result<CommandStatus, Inter
         return Ok(NO_ID);
     };
     accounts.add_group(name, gid, "!");
-    account_files::write(call.world, &accounts);
+    account_files::write_accounts(call.world, &accounts);
     Ok(CommandStatus::SUCCESS)
 }
 
 pub(super) fn groupdel(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
-    let options = parse(call, &[flag("force", Some('f'))])?;
-    let mut accounts = account_files::read(call)?;
+    let options = parse_options(call, &[flag("force", Some('f'))])?;
+    let mut accounts = account_files::read_accounts(call)?;
     let removed = options
         .operand(0)
         .is_some_and(|name| accounts.remove_group(name));
-    account_files::write(call.world, &accounts);
+    account_files::write_accounts(call.world, &accounts);
     Ok(if removed {
         CommandStatus::SUCCESS
     } else {
@@ -263,11 +263,11 @@ pub(super) fn gpasswd(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
         value("delete", Some('d')),
         value("members", Some('M')),
     ];
-    let options = parse(call, &known)?;
+    let options = parse_options(call, &known)?;
     let Some(group) = options.operand(0) else {
         return Ok(CommandStatus::USAGE);
     };
-    let mut accounts = account_files::read(call)?;
+    let mut accounts = account_files::read_accounts(call)?;
     if accounts.named_group(group).is_none() {
         call.complain(format_args!("group '{group}' does not exist in /etc/group"))?;
         return Ok(CommandStatus::FAILURE);
@@ -277,19 +277,19 @@ pub(super) fn gpasswd(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
             call.complain(format_args!("user '{user}' does not exist"))?;
             return Ok(CommandStatus::FAILURE);
         }
-        accounts.join(user, group);
+        accounts.add_to_group(user, group);
     }
     if let Some(user) = options.value("delete") {
-        accounts.leave(user, group);
+        accounts.remove_from_group(user, group);
     }
     for user in options
         .value("members")
         .into_iter()
         .flat_map(|list| list.split(','))
     {
-        accounts.join(user, group);
+        accounts.add_to_group(user, group);
     }
-    account_files::write(call.world, &accounts);
+    account_files::write_accounts(call.world, &accounts);
     Ok(CommandStatus::SUCCESS)
 }
 
@@ -303,8 +303,8 @@ pub(super) fn chfn(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
         value("home-phone", Some('h')),
         value("other", Some('o')),
     ];
-    let options = parse(call, &known)?;
-    let mut accounts = account_files::read(call)?;
+    let options = parse_options(call, &known)?;
+    let mut accounts = account_files::read_accounts(call)?;
     let user = options.operand(0).and_then(|name| accounts.user_mut(name));
     let Some(user) = user else {
         return Ok(CommandStatus::FAILURE);
@@ -321,19 +321,19 @@ pub(super) fn chfn(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
         parts.pop();
     }
     user.gecos = parts.join(",");
-    account_files::write(call.world, &accounts);
+    account_files::write_accounts(call.world, &accounts);
     Ok(CommandStatus::SUCCESS)
 }
 
 pub(super) fn chsh(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
-    let options = parse(call, &[value("shell", Some('s'))])?;
-    let mut accounts = account_files::read(call)?;
+    let options = parse_options(call, &[value("shell", Some('s'))])?;
+    let mut accounts = account_files::read_accounts(call)?;
     let user = options.operand(0).and_then(|name| accounts.user_mut(name));
     let (Some(user), Some(shell)) = (user, options.value("shell")) else {
         return Ok(CommandStatus::FAILURE);
     };
     user.shell = shell.to_owned();
-    account_files::write(call.world, &accounts);
+    account_files::write_accounts(call.world, &accounts);
     Ok(CommandStatus::SUCCESS)
 }
 
@@ -346,15 +346,15 @@ pub(super) fn chage(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
         value("inactive", Some('I')),
         value("expiredate", Some('E')),
     ];
-    let options = parse(call, &known)?;
-    let mut accounts = account_files::read(call)?;
+    let options = parse_options(call, &known)?;
+    let mut accounts = account_files::read_accounts(call)?;
     let found = options
         .operand(0)
         .and_then(|name| accounts.password_mut(name));
     let Some(password) = found else {
         return Ok(CommandStatus::FAILURE);
     };
-    let Password { changed, aging, .. } = password;
+    let ShadowEntry { changed, aging, .. } = password;
     for (name, field) in [
         ("lastday", changed),
         ("mindays", &mut aging.minimum),
@@ -373,7 +373,7 @@ pub(super) fn chage(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
             },
         }
     }
-    account_files::write(call.world, &accounts);
+    account_files::write_accounts(call.world, &accounts);
     Ok(CommandStatus::SUCCESS)
 }
 
@@ -385,8 +385,8 @@ pub(super) fn passwd(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpr
         flag("delete", Some('d')),
         flag("quiet", Some('q')),
     ];
-    let options = parse(call, &known)?;
-    let mut accounts = account_files::read(call)?;
+    let options = parse_options(call, &known)?;
+    let mut accounts = account_files::read_accounts(call)?;
     let found = options
         .operand(0)
         .and_then(|name| accounts.password_mut(name));
@@ -410,7 +410,7 @@ pub(super) fn passwd(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpr
     } else {
         return Err(call.impossible("passwords cannot be entered while an image is built"));
     }
-    account_files::write(call.world, &accounts);
+    account_files::write_accounts(call.world, &accounts);
     Ok(CommandStatus::SUCCESS)
 }
 
@@ -418,25 +418,28 @@ pub(super) fn passwd(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpr
 pub(super) fn shadowconfig(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     match call.arguments {
         [on] if on == "on" => {
-            let mut accounts = account_files::read(call)?;
-            accounts.enable_shadow(today(call.world));
-            account_files::write(call.world, &accounts);
+            let mut accounts = account_files::read_accounts(call)?;
+            accounts.enable_shadow(days_since_epoch(call.world));
+            account_files::write_accounts(call.world, &accounts);
             Ok(CommandStatus::SUCCESS)
         }
         _ => Err(call.unknown_argument(&call.arguments.join(" "))),
     }
 }
 
-fn parse(call: &Invocation<'_>, known: &[Known]) -> Result<CallArguments, InterpretError> {
+fn parse_options(
+    call: &Invocation<'_>,
+    known: &[KnownOption],
+) -> Result<CallArguments, InterpretError> {
     CallArguments::parse(call.arguments, known).map_err(|unknown| call.unknown_argument(&unknown))
 }
 
 /// Returns the home directory option, which is `--home-dir` in useradd and `--home` in usermod.
-fn home(options: &CallArguments) -> Option<&str> {
+fn home_option(options: &CallArguments) -> Option<&str> {
     options.value("home-dir").or_else(|| options.value("home"))
 }
 
-fn listed(options: &CallArguments) -> impl Iterator<Item = &str> {
+fn split_groups_option(options: &CallArguments) -> impl Iterator<Item = &str> {
     options
         .value("groups")
         .unwrap_or("")

@@ -3,17 +3,16 @@
 use super::access;
 use super::account_files;
 use super::options::{CallArguments, flag, value};
-use crate::dpkg::overrides::{FILE, Override, Overrides};
+use crate::dpkg::overrides::{FILE, StatOverride, StatOverrides};
 use crate::pattern::Pattern;
 use crate::{CommandStatus, InterpretError, Invocation, World};
 
-/// Reads the tree's stat overrides.
-pub(crate) fn read(world: &mut World) -> Overrides {
-    Overrides::parse(&access::text(&mut world.files, FILE).unwrap_or_default())
+pub(crate) fn read_overrides(world: &mut World) -> StatOverrides {
+    StatOverrides::parse(&access::read_text(&mut world.files, FILE).unwrap_or_default())
 }
 
-fn write(world: &mut World, overrides: &Overrides) {
-    access::put(&mut world.files, FILE, &overrides.text(), 0o644);
+fn write_overrides(world: &mut World, overrides: &StatOverrides) {
+    access::write_text(&mut world.files, FILE, &overrides.render(), 0o644);
 }
 
 pub(super) fn dpkg_statoverride(
@@ -38,7 +37,7 @@ pub(super) fn dpkg_statoverride(
         Err(unknown) => return Err(call.unknown_argument(&unknown)),
     };
     if options.has("list") {
-        return list(call, options.operand(0).unwrap_or("*"));
+        return list_overrides(call, options.operand(0).unwrap_or("*"));
     }
     let forced = [
         "force",
@@ -47,12 +46,12 @@ pub(super) fn dpkg_statoverride(
         "force-statoverride-remove",
     ];
     let forced = forced.iter().any(|name| options.has(name));
-    let mut overrides = read(call.world);
+    let mut overrides = read_overrides(call.world);
     if options.has("remove") {
         let removed = options
             .operand(0)
             .is_some_and(|path| overrides.remove(path));
-        write(call.world, &overrides);
+        write_overrides(call.world, &overrides);
         return Ok(if removed || forced {
             CommandStatus::SUCCESS
         } else {
@@ -70,56 +69,58 @@ pub(super) fn dpkg_statoverride(
         call.complain(format_args!("invalid mode {mode}"))?;
         return Ok(CommandStatus::USAGE);
     };
-    if overrides.of(path).is_some() && !forced {
+    if overrides.get(path).is_some() && !forced {
         call.complain(format_args!(
             "error: an override for '{path}' already exists; aborting"
         ))?;
         return Ok(CommandStatus::USAGE);
     }
-    let wanted = Override {
+    let wanted = StatOverride {
         user: user.clone(),
         group: group.clone(),
         mode,
     };
-    if ids(call.world, &wanted).is_none() {
+    if resolve_owner(call.world, &wanted).is_none() {
         call.complain(format_args!(
             "error: user '{user}' or group '{group}' does not exist"
         ))?;
         return Ok(CommandStatus::USAGE);
     }
     if options.has("update") && call.world.files.exists(path) {
-        apply(call.world, path, &wanted);
+        apply_override(call.world, path, &wanted);
     }
     overrides.add(path, wanted);
-    write(call.world, &overrides);
+    write_overrides(call.world, &overrides);
     Ok(CommandStatus::SUCCESS)
 }
 
-fn list(call: &mut Invocation<'_>, pattern: &str) -> Result<CommandStatus, InterpretError> {
-    let overrides = read(call.world);
+fn list_overrides(
+    call: &mut Invocation<'_>,
+    pattern: &str,
+) -> Result<CommandStatus, InterpretError> {
+    let overrides = read_overrides(call.world);
     let mut found = false;
     for (path, wanted) in overrides
         .iter()
         .filter(|(path, _)| Pattern::new(pattern).matches(path))
     {
         found = true;
-        call.print(&format!("{}\n", wanted.line(path)))?;
+        call.print(&format!("{}\n", wanted.format_line(path)))?;
     }
     Ok(CommandStatus::of(found))
 }
 
 /// Resolves an override's user and group to numeric IDs.
-fn ids(world: &mut World, wanted: &Override) -> Option<(u32, u32)> {
-    let accounts = account_files::of(world).ok()?;
+fn resolve_owner(world: &mut World, wanted: &StatOverride) -> Option<(u32, u32)> {
+    let accounts = account_files::parse_accounts(world).ok()?;
     let number = |text: &str| text.strip_prefix('#')?.parse().ok();
     let uid = number(&wanted.user).or_else(|| Some(accounts.user(&wanted.user)?.uid))?;
     let gid = number(&wanted.group).or_else(|| Some(accounts.named_group(&wanted.group)?.gid))?;
     Some((uid, gid))
 }
 
-/// Applies an override's owner and mode to a file.
-pub(crate) fn apply(world: &mut World, path: &str, wanted: &Override) {
-    if let Some((uid, gid)) = ids(world, wanted) {
+pub(crate) fn apply_override(world: &mut World, path: &str, wanted: &StatOverride) {
+    if let Some((uid, gid)) = resolve_owner(world, wanted) {
         access::set_owner(&mut world.files, path, Some(uid), Some(gid));
         access::set_mode(&mut world.files, path, wanted.mode);
     }

@@ -142,7 +142,7 @@ pub(super) fn lsb_release(call: &mut Invocation<'_>) -> Result<CommandStatus, In
         Ok(options) => options,
         Err(unknown) => return Err(call.unknown_argument(&unknown)),
     };
-    let text = access::text(&mut call.world.files, "/etc/os-release").unwrap_or_default();
+    let text = access::read_text(&mut call.world.files, "/etc/os-release").unwrap_or_default();
     let setting = |name: &str| {
         let value = text
             .lines()

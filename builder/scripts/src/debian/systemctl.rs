@@ -2,7 +2,9 @@
 
 use super::access;
 use super::booted::{self, NOT_RUNNING};
-use super::enablement::{Manager, disable, enable, is_enabled, preset, unit_name};
+use super::enablement::{
+    ServiceManager, apply_preset, disable_unit, enable_unit, is_enabled, unit_name,
+};
 use super::options::{CallArguments, flag, value};
 use crate::{CommandStatus, InterpretError, Invocation};
 
@@ -40,7 +42,7 @@ pub(super) fn systemctl(call: &mut Invocation<'_>) -> Result<CommandStatus, Inte
         Err(unknown) => return Err(call.unknown_argument(&unknown)),
     };
     if options.has("version") {
-        return booted::version(call);
+        return booted::print_systemd_version(call);
     }
     let is_booted = call.world.state.manager.is_running;
     let (action, operands) = match options.operands.split_first() {
@@ -49,32 +51,36 @@ pub(super) fn systemctl(call: &mut Invocation<'_>) -> Result<CommandStatus, Inte
         None => return Ok(CommandStatus::FAILURE),
     };
     let manager = if options.has("global") || options.has("user") {
-        Manager::User
+        ServiceManager::User
     } else {
-        Manager::System
+        ServiceManager::System
     };
     let units: Vec<String> = operands.iter().map(|unit| unit_name(unit)).collect();
-    if is_booted && let Some((text, status)) = booted::query(call, action, &units) {
+    if is_booted && let Some((text, status)) = booted::answer_query(call, action, &units) {
         if !options.has("quiet") {
             call.print(&text)?;
         }
         return Ok(status);
     }
-    if manager == Manager::System {
+    if manager == ServiceManager::System {
         let verb = match action {
             "enable" if options.has("now") => "start",
             "disable" | "mask" if options.has("now") => "stop",
             verb => verb,
         };
         for unit in &units {
-            booted::control(call.world, verb, unit.clone());
+            booted::record_verb(call.world, verb, unit.clone());
         }
     }
     let files = &mut call.world.files;
     if matches!(action, "enable" | "link") {
         for (path, unit) in operands.iter().zip(&units) {
-            if path.starts_with('/') && manager.find(files, unit).is_none() {
-                access::put_link(files, &format!("{}/{unit}", manager.own()), path);
+            if path.starts_with('/') && manager.find_unit_file(files, unit).is_none() {
+                access::put_link(
+                    files,
+                    &format!("{}/{unit}", manager.admin_directory()),
+                    path,
+                );
             }
         }
     }
@@ -84,32 +90,36 @@ pub(super) fn systemctl(call: &mut Invocation<'_>) -> Result<CommandStatus, Inte
         "enable" | "reenable" => {
             let mut all = true;
             for unit in units {
-                all &= enable(files, manager, &unit);
+                all &= enable_unit(files, manager, &unit);
             }
             Ok(CommandStatus::of(all))
         }
         "disable" => {
-            units.for_each(|unit| disable(files, manager, &unit));
+            units.for_each(|unit| disable_unit(files, manager, &unit));
             Ok(CommandStatus::SUCCESS)
         }
         "preset" => {
             let only = options.value("preset-mode");
             for unit in units {
-                preset(files, manager, &unit, only);
+                apply_preset(files, manager, &unit, only);
             }
             Ok(CommandStatus::SUCCESS)
         }
         "mask" => {
             for unit in units {
-                access::put_link(files, &format!("{}/{unit}", manager.own()), "/dev/null");
+                access::put_link(
+                    files,
+                    &format!("{}/{unit}", manager.admin_directory()),
+                    "/dev/null",
+                );
             }
             Ok(CommandStatus::SUCCESS)
         }
         "unmask" => {
             for unit in units {
-                let path = format!("{}/{unit}", manager.own());
+                let path = format!("{}/{unit}", manager.admin_directory());
                 if access::link_target(files, &path).as_deref() == Some("/dev/null") {
-                    access::remove(files, &path);
+                    access::remove_file(files, &path);
                 }
             }
             Ok(CommandStatus::SUCCESS)

@@ -1,9 +1,9 @@
 //! systemd-sysusers(8).
 
-use super::account_files::{self, today};
+use super::account_files::{self, days_since_epoch};
 use super::options::{CallArguments, flag, value};
 use super::{configuration, words};
-use crate::accounts::{Accounts, Aging, IdRange, PasswdEntry, Password};
+use crate::accounts::{Accounts, Aging, IdRange, PasswdEntry, ShadowEntry};
 use crate::{CommandStatus, InterpretError, Invocation, World, decode};
 
 /// The name of the configuration directory.
@@ -24,7 +24,7 @@ pub(super) fn systemd_sysusers(call: &mut Invocation<'_>) -> Result<CommandStatu
     };
     let mut lines = Vec::new();
     if options.operands.is_empty() {
-        let texts = configuration::all(&mut call.world.files, KIND);
+        let texts = configuration::read_all(&mut call.world.files, KIND);
         lines.extend(
             texts
                 .iter()
@@ -39,7 +39,7 @@ pub(super) fn systemd_sysusers(call: &mut Invocation<'_>) -> Result<CommandStatu
             let text = call.input()?;
             lines.extend(decode(&text).lines().map(str::to_owned));
         } else {
-            let Some(text) = configuration::named(&mut call.world.files, KIND, operand) else {
+            let Some(text) = configuration::read_named(&mut call.world.files, KIND, operand) else {
                 call.complain(format_args!(
                     "Failed to open '{operand}': No such file or directory"
                 ))?;
@@ -48,29 +48,29 @@ pub(super) fn systemd_sysusers(call: &mut Invocation<'_>) -> Result<CommandStatu
             lines.extend(text.lines().map(str::to_owned));
         }
     }
-    let entries: Vec<Vec<String>> = lines.iter().map(|line| words::split(line)).collect();
-    let mut accounts = account_files::read(call)?;
-    let day = today(call.world);
-    if let Err(wrong) = apply(&mut accounts, &entries, day) {
+    let entries: Vec<Vec<String>> = lines.iter().map(|line| words::split_fields(line)).collect();
+    let mut accounts = account_files::read_accounts(call)?;
+    let day = days_since_epoch(call.world);
+    if let Err(wrong) = apply_entries(&mut accounts, &entries, day) {
         call.complain(wrong)?;
         return Ok(CommandStatus::FAILURE);
     }
-    account_files::write(call.world, &accounts);
+    account_files::write_accounts(call.world, &accounts);
     Ok(CommandStatus::SUCCESS)
 }
 
 /// Creates the accounts declared in sysusers.d(5) text. Returns an error message if it is invalid.
-pub(crate) fn make(world: &mut World, text: &str) -> Result<(), String> {
-    let entries: Vec<Vec<String>> = text.lines().map(words::split).collect();
-    let mut accounts = account_files::of(world)?;
-    let day = today(world);
-    apply(&mut accounts, &entries, day)?;
-    account_files::write(world, &accounts);
+pub(crate) fn create_accounts(world: &mut World, text: &str) -> Result<(), String> {
+    let entries: Vec<Vec<String>> = text.lines().map(words::split_fields).collect();
+    let mut accounts = account_files::parse_accounts(world)?;
+    let day = days_since_epoch(world);
+    apply_entries(&mut accounts, &entries, day)?;
+    account_files::write_accounts(world, &accounts);
     Ok(())
 }
 
 /// Creates groups, then users, then memberships, regardless of line order.
-fn apply(accounts: &mut Accounts, entries: &[Vec<String>], day: u32) -> Result<(), String> {
+fn apply_entries(accounts: &mut Accounts, entries: &[Vec<String>], day: u32) -> Result<(), String> {
     accounts.enable_shadow(day);
     let of = |kind: &'static str| {
         entries.iter().filter(move |words| {
@@ -80,22 +80,23 @@ fn apply(accounts: &mut Accounts, entries: &[Vec<String>], day: u32) -> Result<(
         })
     };
     for entry in of("g") {
-        let name = words::field(entry, 1).ok_or("a group has no name")?;
+        let name = words::get_field(entry, 1).ok_or("a group has no name")?;
         add_group(
             accounts,
             name,
-            words::field(entry, 2).and_then(|id| id.parse().ok()),
+            words::get_field(entry, 2).and_then(|id| id.parse().ok()),
         )?;
     }
     for entry in of("u") {
         add_user(accounts, entry, day)?;
     }
     for entry in of("m") {
-        let (Some(user), Some(group)) = (words::field(entry, 1), words::field(entry, 2)) else {
+        let (Some(user), Some(group)) = (words::get_field(entry, 1), words::get_field(entry, 2))
+        else {
             return Err("a membership needs a user and a group".to_owned());
         };
         add_group(accounts, group, None)?;
-        accounts.join(user, group);
+        accounts.add_to_group(user, group);
     }
     Ok(())
 }
@@ -113,11 +114,11 @@ fn add_group(accounts: &mut Accounts, name: &str, id: Option<u32>) -> Result<u32
 }
 
 fn add_user(accounts: &mut Accounts, entry: &[String], day: u32) -> Result<(), String> {
-    let name = words::field(entry, 1).ok_or("a user has no name")?;
+    let name = words::get_field(entry, 1).ok_or("a user has no name")?;
     if accounts.user(name).is_some() {
         return Ok(());
     }
-    let (uid, group) = match words::field(entry, 2) {
+    let (uid, group) = match words::get_field(entry, 2) {
         Some(ids) => match ids.split_once(':') {
             Some((uid, group)) => (uid.parse().ok(), Some(group)),
             None => (ids.parse().ok(), None),
@@ -152,13 +153,13 @@ fn add_user(accounts: &mut Accounts, entry: &[String], day: u32) -> Result<(), S
             name: name.to_owned(),
             uid,
             gid,
-            gecos: words::field(entry, 3).unwrap_or("").to_owned(),
-            home: words::field(entry, 4).unwrap_or("/").to_owned(),
-            shell: words::field(entry, 5)
+            gecos: words::get_field(entry, 3).unwrap_or("").to_owned(),
+            home: words::get_field(entry, 4).unwrap_or("/").to_owned(),
+            shell: words::get_field(entry, 5)
                 .unwrap_or("/usr/sbin/nologin")
                 .to_owned(),
         },
-        Password {
+        ShadowEntry {
             name: name.to_owned(),
             hash: LOCKED.to_owned(),
             changed: Some(day),
@@ -185,21 +186,22 @@ mod tests {
             "g adm 4 -",
             "u other 33:root",
         ];
-        let entries: Vec<Vec<String>> = lines.iter().map(|line| words::split(line)).collect();
-        apply(&mut accounts, &entries, 20_000).unwrap();
+        let entries: Vec<Vec<String>> =
+            lines.iter().map(|line| words::split_fields(line)).collect();
+        apply_entries(&mut accounts, &entries, 20_000).unwrap();
         assert_eq!(
-            accounts.passwd(),
+            accounts.render_passwd(),
             "root:x:0:0:root:/root:/bin/sh\n\
              daemon:x:999:999:A daemon:/var/lib/d:/usr/sbin/nologin\n\
              other:x:33:0::/:/usr/sbin/nologin\n"
         );
         assert_eq!(
-            accounts.group(),
+            accounts.render_group(),
             "root:x:0:\nadm:x:4:daemon\ndaemon:x:999:\n"
         );
         assert!(
             accounts
-                .shadow()
+                .render_shadow()
                 .unwrap()
                 .contains("daemon:!*:20000:::::1:\n")
         );

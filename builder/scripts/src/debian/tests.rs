@@ -252,7 +252,7 @@ fn ucf_installs_new_files_and_keeps_existing_ones() {
 fn debconf_returns_answers_without_prompting() {
     let mut world = world(&[], &["debconf-set-selections"]);
     let templates = "Template: demo/port\nType: string\nDefault: 80\n";
-    world.state.debconf.load(templates).unwrap();
+    world.state.debconf.load_templates(templates).unwrap();
     let script = "set -e\n. /usr/share/debconf/confmodule\n\
         db_input high demo/port || true\ndb_go || true\n\
         db_get demo/port\necho \"$RET\"\n\

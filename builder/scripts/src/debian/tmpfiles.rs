@@ -32,7 +32,7 @@ pub(super) fn systemd_tmpfiles(call: &mut Invocation<'_>) -> Result<CommandStatu
     }
     let mut texts = Vec::new();
     if options.operands.is_empty() {
-        texts = configuration::all(&mut call.world.files, KIND);
+        texts = configuration::read_all(&mut call.world.files, KIND);
     }
     for operand in &options.operands {
         if operand == "-" {
@@ -40,7 +40,7 @@ pub(super) fn systemd_tmpfiles(call: &mut Invocation<'_>) -> Result<CommandStatu
             texts.push(decode(&text).into_owned());
             continue;
         }
-        let Some(text) = configuration::named(&mut call.world.files, KIND, operand) else {
+        let Some(text) = configuration::read_named(&mut call.world.files, KIND, operand) else {
             call.complain(format_args!(
                 "Failed to open '{operand}': No such file or directory"
             ))?;
@@ -48,11 +48,11 @@ pub(super) fn systemd_tmpfiles(call: &mut Invocation<'_>) -> Result<CommandStatu
         };
         texts.push(text);
     }
-    let accounts = account_files::read(call)?;
+    let accounts = account_files::read_accounts(call)?;
     let mut entries: Vec<Vec<String>> = texts
         .iter()
         .flat_map(|text| text.lines())
-        .map(words::split)
+        .map(words::split_fields)
         .collect();
     entries.retain(|entry| {
         let boot = entry.first().is_some_and(|kind| kind.contains('!'));
@@ -69,7 +69,7 @@ pub(super) fn systemd_tmpfiles(call: &mut Invocation<'_>) -> Result<CommandStatu
     entries.sort_by(|one, other| one[1].cmp(&other[1]));
     let mut good = true;
     for entry in &entries {
-        good &= create(&mut call.world.files, &accounts, entry);
+        good &= apply_entry(&mut call.world.files, &accounts, entry);
     }
     Ok(CommandStatus::of(good))
 }
@@ -90,7 +90,7 @@ struct TmpfilesLine<'a> {
 
 /// Applies one entry. Returns `false` if the line is unsupported or its owner or group does not
 /// exist.
-fn create(files: &mut FileSystem, accounts: &Accounts, entry: &[String]) -> bool {
+fn apply_entry(files: &mut FileSystem, accounts: &Accounts, entry: &[String]) -> bool {
     // These specifiers can only be expanded on a running system.
     if ["%b", "%m", "%H", "%v", "%l", "%q"]
         .iter()
@@ -98,19 +98,19 @@ fn create(files: &mut FileSystem, accounts: &Accounts, entry: &[String]) -> bool
     {
         return true;
     }
-    let path = expand(&entry[1]);
+    let path = expand_specifiers(&entry[1]);
     let number = |text: &str, find: &dyn Fn(&str) -> Option<u32>| {
         let text = text.trim_start_matches(':');
         text.parse().ok().or_else(|| find(text))
     };
     let user = |name: &str| accounts.user(name).map(|user| user.uid);
     let group = |name: &str| accounts.named_group(name).map(|group| group.gid);
-    let uid = words::field(entry, 3).map(|text| number(text, &user));
-    let gid = words::field(entry, 4).map(|text| number(text, &group));
+    let uid = words::get_field(entry, 3).map(|text| number(text, &user));
+    let gid = words::get_field(entry, 4).map(|text| number(text, &group));
     if uid == Some(None) || gid == Some(None) {
         return false;
     }
-    let mode = words::field(entry, 2);
+    let mode = words::get_field(entry, 2);
     let line = TmpfilesLine {
         kind: entry[0].chars().next().unwrap_or(' '),
         modifiers: entry[0].get(1..).unwrap_or(""),
@@ -128,7 +128,7 @@ fn create(files: &mut FileSystem, accounts: &Accounts, entry: &[String]) -> bool
     line.apply(files)
 }
 
-fn expand(text: &str) -> String {
+fn expand_specifiers(text: &str) -> String {
     text.replace("%S", "/var/lib")
         .replace("%C", "/var/cache")
         .replace("%L", "/var/log")
@@ -149,36 +149,36 @@ impl TmpfilesLine<'_> {
                     access::make_directories(files, path);
                 }
                 if files.is_directory(path) {
-                    self.set(files, path, 0o755, !there);
+                    self.set_owner_and_mode(files, path, 0o755, !there);
                 }
             }
             'e' => {
-                for path in matching(files, path) {
+                for path in expand_glob(files, path) {
                     if files.is_directory(&path) {
-                        self.set(files, &path, 0o755, false);
+                        self.set_owner_and_mode(files, &path, 0o755, false);
                     }
                 }
             }
             'f' | 'F' => {
                 if !there || self.modifiers.contains('+') || self.kind == 'F' {
-                    access::put(files, path, self.argument, 0o644);
+                    access::write_text(files, path, self.argument, 0o644);
                 }
-                self.set(files, path, 0o644, !there);
+                self.set_owner_and_mode(files, path, 0o644, !there);
             }
             'w' => {
-                for path in matching(files, path) {
+                for path in expand_glob(files, path) {
                     let before = if self.modifiers.contains('+') {
-                        access::text(files, &path).unwrap_or_default()
+                        access::read_text(files, &path).unwrap_or_default()
                     } else {
                         String::new()
                     };
-                    access::put(files, &path, &format!("{before}{}", self.argument), 0o644);
+                    access::write_text(files, &path, &format!("{before}{}", self.argument), 0o644);
                 }
             }
             'L' => {
                 let target = match self.argument {
                     "" => format!("/usr/share/factory{path}"),
-                    target => expand(target),
+                    target => expand_specifiers(target),
                 };
                 let wanted = !self.modifiers.contains('?') || files.exists(&target);
                 let replace = self.modifiers.contains('+');
@@ -189,22 +189,22 @@ impl TmpfilesLine<'_> {
             'C' => {
                 let from = match self.argument {
                     "" => format!("/usr/share/factory{path}"),
-                    from => expand(from),
+                    from => expand_specifiers(from),
                 };
                 let empty = files.list(path).is_ok_and(|names| names.is_empty());
                 if !there || empty {
-                    copy(files, &from, path);
+                    copy_recursively(files, &from, path);
                 }
                 if files.exists(path) {
-                    self.set(files, path, 0o644, false);
+                    self.set_owner_and_mode(files, path, 0o644, false);
                 }
             }
             'z' | 'Z' | 'm' => {
-                for path in matching(files, path) {
-                    self.set(files, &path, 0o644, false);
+                for path in expand_glob(files, path) {
+                    self.set_owner_and_mode(files, &path, 0o644, false);
                     if self.kind == 'Z' {
-                        for below in access::below(files, &path) {
-                            self.set(files, &below, 0o644, false);
+                        for below in access::list_recursively(files, &path) {
+                            self.set_owner_and_mode(files, &below, 0o644, false);
                         }
                     }
                 }
@@ -218,7 +218,7 @@ impl TmpfilesLine<'_> {
     }
 
     /// Sets the owner and mode. A new entry gets `default` if the line specifies no mode.
-    fn set(&self, files: &mut FileSystem, path: &str, default: u16, new: bool) {
+    fn set_owner_and_mode(&self, files: &mut FileSystem, path: &str, default: u16, new: bool) {
         let link = files.stat(path, Follow::No);
         if link.is_ok_and(|entry| matches!(entry.kind, Kind::Symlink(_))) && !new {
             return;
@@ -233,7 +233,7 @@ impl TmpfilesLine<'_> {
 }
 
 /// Expands a glob pattern to existing paths.
-fn matching(files: &mut FileSystem, pattern: &str) -> Vec<String> {
+fn expand_glob(files: &mut FileSystem, pattern: &str) -> Vec<String> {
     if !is_glob(pattern) {
         let there = access::lexists(files, pattern);
         return there.then(|| pattern.to_owned()).into_iter().collect();
@@ -259,13 +259,13 @@ fn matching(files: &mut FileSystem, pattern: &str) -> Vec<String> {
     found
 }
 
-fn copy(files: &mut FileSystem, from: &str, to: &str) {
+fn copy_recursively(files: &mut FileSystem, from: &str, to: &str) {
     let Ok(entry) = files.stat(from, Follow::Yes) else {
         return;
     };
     access::make_directories(files, to.rsplit_once('/').map_or("/", |(parent, _)| parent));
     let _ = files.create(to, entry);
-    for path in access::below(files, from) {
+    for path in access::list_recursively(files, from) {
         if let (Ok(entry), Some(rest)) = (files.stat(&path, Follow::No), path.strip_prefix(from)) {
             let _ = files.create(&format!("{to}{rest}"), entry);
         }

@@ -34,7 +34,7 @@ pub(super) fn ucf(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
     };
     if options.has("purge") {
         let gone = options.operand(0).unwrap_or("").to_owned();
-        rewrite(
+        rewrite_lines(
             call,
             SUMS,
             |line| !line.ends_with(&format!(" {gone}")),
@@ -60,7 +60,7 @@ pub(super) fn ucf(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
     let content = files.read(&new).unwrap_or_default();
     let sum = hex::encode(Md5::digest(&content));
     if !files.exists(&old) {
-        access::remove(files, &old);
+        access::remove_file(files, &old);
         entry.meta.mtime = call.world.now;
         let _ = files.create(&old, entry.clone());
     }
@@ -68,11 +68,11 @@ pub(super) fn ucf(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
     if options.has("three-way") || content.len() < LARGEST_COPY {
         let copy = format!("{COPIES}/{}", old.replace('/', ":"));
         access::make_directories(files, COPIES);
-        access::remove(files, &copy);
+        access::remove_file(files, &copy);
         let _ = files.create(&copy, entry);
     }
     let other = |line: &str| !line.ends_with(&format!(" {old}"));
-    rewrite(call, SUMS, other, Some(format!("{sum}  {old}")));
+    rewrite_lines(call, SUMS, other, Some(format!("{sum}  {old}")));
     Ok(CommandStatus::SUCCESS)
 }
 
@@ -96,7 +96,7 @@ pub(super) fn ucfr(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     };
     let line = (!options.has("purge")).then(|| format!("{package} \t {path}"));
     let other = |line: &str| line.split_whitespace().nth(1) != Some(path);
-    rewrite(call, OWNERS, other, line);
+    rewrite_lines(call, OWNERS, other, line);
     Ok(CommandStatus::SUCCESS)
 }
 
@@ -108,7 +108,7 @@ pub(super) fn ucfq(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
         Ok(options) if options.has("with-colons") => options,
         _ => return Err(call.unknown_argument(&call.arguments.join(" "))),
     };
-    let owners = access::text(&mut call.world.files, OWNERS).unwrap_or_default();
+    let owners = access::read_text(&mut call.world.files, OWNERS).unwrap_or_default();
     for path in &options.operands {
         let owner = owners
             .lines()
@@ -128,14 +128,14 @@ pub(super) fn ucfq(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
 }
 
 /// Rewrites a file with only the lines that satisfy `keep`, then appends `added`.
-fn rewrite(
+fn rewrite_lines(
     call: &mut Invocation<'_>,
     path: &str,
     keep: impl Fn(&str) -> bool,
     added: Option<String>,
 ) {
     let files = &mut call.world.files;
-    let text = access::text(files, path).unwrap_or_default();
+    let text = access::read_text(files, path).unwrap_or_default();
     let lines: String = text
         .lines()
         .filter(|line| keep(line))
@@ -143,5 +143,5 @@ fn rewrite(
         .chain(added)
         .map(|line| line + "\n")
         .collect();
-    access::put(files, path, &lines, 0o644);
+    access::write_text(files, path, &lines, 0o644);
 }

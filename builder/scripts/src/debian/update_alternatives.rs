@@ -34,14 +34,14 @@ pub(super) fn update_alternatives(
                     return Ok(CommandStatus::USAGE);
                 };
                 let slaves = slaves.iter().map(|&slave| slave.to_owned()).collect();
-                install(call, [link, name, path], priority, slaves, force)
+                install_alternative(call, [link, name, path], priority, slaves, force)
             }
-            ("--remove", [name, path]) => change(call, name, |group| {
+            ("--remove", [name, path]) => edit_group(call, name, |group| {
                 group.choices.remove(*path);
                 Some(())
             })
             .map(|_| CommandStatus::SUCCESS),
-            ("--remove-all", [name]) => change(call, name, |group| {
+            ("--remove-all", [name]) => edit_group(call, name, |group| {
                 group.choices.clear();
                 Some(())
             })
@@ -51,9 +51,9 @@ pub(super) fn update_alternatives(
                     group.mode = SelectionMode::Manual;
                     group.choices.contains_key(*path).then_some(())
                 };
-                let changed = change(call, name, known)?;
+                let changed = edit_group(call, name, known)?;
                 if changed {
-                    switch(call.world, name, path, force);
+                    point_links_at(call.world, name, path, force);
                 }
                 Ok(if changed {
                     CommandStatus::SUCCESS
@@ -62,7 +62,7 @@ pub(super) fn update_alternatives(
                 })
             }
             ("--auto", [name]) => {
-                let changed = change(call, name, |group| {
+                let changed = edit_group(call, name, |group| {
                     group.mode = SelectionMode::Auto;
                     Some(())
                 })?;
@@ -75,7 +75,7 @@ pub(super) fn update_alternatives(
             // Installation is not interactive.
             ("--config", [_]) | ("--all", []) => Ok(CommandStatus::SUCCESS),
             ("--list", [name]) => {
-                let group = group(call.world, name);
+                let group = read_group(call.world, name);
                 for path in group.iter().flat_map(|group| group.choices.keys()) {
                     call.print(&format!("{path}\n"))?;
                 }
@@ -85,22 +85,25 @@ pub(super) fn update_alternatives(
                     CommandStatus::USAGE
                 })
             }
-            ("--display" | "--query", [name]) => query(call, name),
+            ("--display" | "--query", [name]) => query_group(call, name),
             _ => Err(call.unknown_argument(word)),
         };
     }
     Ok(CommandStatus::USAGE)
 }
 
-fn admin(name: &str) -> String {
+fn state_file_path(name: &str) -> String {
     format!("{ADMIN}/{name}")
 }
 
-fn group(world: &mut World, name: &str) -> Option<LinkGroup> {
-    LinkGroup::parse(&access::text(&mut world.files, &admin(name))?)
+fn read_group(world: &mut World, name: &str) -> Option<LinkGroup> {
+    LinkGroup::parse(&access::read_text(
+        &mut world.files,
+        &state_file_path(name),
+    )?)
 }
 
-fn install(
+fn install_alternative(
     call: &mut Invocation<'_>,
     [link, name, path]: [&str; 3],
     priority: i32,
@@ -120,34 +123,34 @@ fn install(
             _ => return Err(call.unknown_argument(&slave.join(" "))),
         }
     }
-    let mut group = group(call.world, name).unwrap_or_else(|| LinkGroup::new(link.to_owned()));
+    let mut group = read_group(call.world, name).unwrap_or_else(|| LinkGroup::new(link.to_owned()));
     if group.link != link {
         // The master link moved, so remove the old one.
-        unlink(call.world, name, &group.link);
+        remove_link_chain(call.world, name, &group.link);
         link.clone_into(&mut group.link);
     }
-    group.add(path, priority, added);
-    save(call.world, name, &group);
+    group.add_choice(path, priority, added);
+    write_group(call.world, name, &group);
     let chosen = match group.mode {
-        SelectionMode::Auto => group.best(Some(path)).map(str::to_owned),
+        SelectionMode::Auto => group.find_best_path(Some(path)).map(str::to_owned),
         SelectionMode::Manual => {
             access::link_target(&mut call.world.files, &format!("{CHOSEN}/{name}"))
         }
     };
     if let Some(chosen) = chosen {
-        switch(call.world, name, &chosen, force);
+        point_links_at(call.world, name, &chosen, force);
     }
     Ok(CommandStatus::SUCCESS)
 }
 
 /// Edits a group and updates its links. Returns `false` if the group does not exist or `edit`
 /// fails.
-fn change(
+fn edit_group(
     call: &mut Invocation<'_>,
     name: &str,
     edit: impl FnOnce(&mut LinkGroup) -> Option<()>,
 ) -> Result<bool, InterpretError> {
-    let Some(mut group) = group(call.world, name) else {
+    let Some(mut group) = read_group(call.world, name) else {
         call.complain(format_args!("error: no alternatives for {name}"))?;
         return Ok(false);
     };
@@ -164,25 +167,32 @@ fn change(
             .iter()
             .map(|(name, link)| (name.as_str(), link.as_str()));
         for (name, link) in links.chain([(name, group.link.as_str())]) {
-            unlink(world, name, link);
+            remove_link_chain(world, name, link);
         }
-        access::remove(&mut world.files, &admin(name));
+        access::remove_file(&mut world.files, &state_file_path(name));
         return Ok(true);
     }
-    save(world, name, &group);
-    if let (SelectionMode::Auto, Some(best)) = (group.mode, group.best(None).map(str::to_owned)) {
-        switch(world, name, &best, false);
+    write_group(world, name, &group);
+    if let (SelectionMode::Auto, Some(best)) =
+        (group.mode, group.find_best_path(None).map(str::to_owned))
+    {
+        point_links_at(world, name, &best, false);
     }
     Ok(true)
 }
 
-fn save(world: &mut World, name: &str, group: &LinkGroup) {
-    access::put(&mut world.files, &admin(name), &group.text(), 0o644);
+fn write_group(world: &mut World, name: &str, group: &LinkGroup) {
+    access::write_text(
+        &mut world.files,
+        &state_file_path(name),
+        &group.render_state_file(),
+        0o644,
+    );
 }
 
 /// Points a group's links at the alternative `path`.
-fn switch(world: &mut World, name: &str, path: &str, force: bool) {
-    let Some(group) = group(world, name) else {
+fn point_links_at(world: &mut World, name: &str, path: &str, force: bool) {
+    let Some(group) = read_group(world, name) else {
         return;
     };
     let Some(choice) = group.choices.get(path) else {
@@ -193,7 +203,7 @@ fn switch(world: &mut World, name: &str, path: &str, force: bool) {
     for (name, link) in &group.slaves {
         match slaves.get(name).filter(|file| world.files.exists(file)) {
             Some(file) => create_link_chain(world, name, link, file, force),
-            None => unlink(world, name, link),
+            None => remove_link_chain(world, name, link),
         }
     }
 }
@@ -210,16 +220,16 @@ fn create_link_chain(world: &mut World, name: &str, link: &str, file: &str, forc
     }
 }
 
-fn unlink(world: &mut World, name: &str, link: &str) {
-    access::remove(&mut world.files, &format!("{CHOSEN}/{name}"));
+fn remove_link_chain(world: &mut World, name: &str, link: &str) {
+    access::remove_file(&mut world.files, &format!("{CHOSEN}/{name}"));
     if access::link_target(&mut world.files, link).is_some() {
-        access::remove(&mut world.files, link);
+        access::remove_file(&mut world.files, link);
     }
 }
 
 /// Implements `--query`, in the format described in update-alternatives(1).
-fn query(call: &mut Invocation<'_>, name: &str) -> Result<CommandStatus, InterpretError> {
-    let Some(group) = group(call.world, name) else {
+fn query_group(call: &mut Invocation<'_>, name: &str) -> Result<CommandStatus, InterpretError> {
+    let Some(group) = read_group(call.world, name) else {
         call.complain(format_args!("error: no alternatives for {name}"))?;
         return Ok(CommandStatus::USAGE);
     };
@@ -244,7 +254,7 @@ fn query(call: &mut Invocation<'_>, name: &str) -> Result<CommandStatus, Interpr
         group.link,
         slaves(&group.slaves)
     );
-    if let Some(best) = group.best(None) {
+    if let Some(best) = group.find_best_path(None) {
         text.push_str(&format!("Best: {best}\n"));
     }
     text.push_str(&format!("Value: {}\n", value.as_deref().unwrap_or("none")));

@@ -30,7 +30,9 @@ const SITE: ConfigKind = ConfigKind {
 };
 
 /// Implements `a2enmod`, `a2dismod`, `a2enconf`, `a2disconf`, `a2ensite` and `a2dissite`.
-pub(super) fn apache(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+pub(super) fn switch_apache_component(
+    call: &mut Invocation<'_>,
+) -> Result<CommandStatus, InterpretError> {
     let sort = match &call.name[call.name.len() - 3..] {
         "mod" => MODULE,
         "onf" => CONFIGURATION,
@@ -68,7 +70,7 @@ fn enable_apache(
     call.step(1)?;
     let (directory, suffix) = (sort.directory, sort.suffix);
     let source = format!("/etc/apache2/{directory}-available/{name}{suffix}");
-    let Some(text) = access::text(&mut call.world.files, &source) else {
+    let Some(text) = access::read_text(&mut call.world.files, &source) else {
         call.complain(format!("{name} does not exist!"))?;
         return Ok(false);
     };
@@ -94,21 +96,21 @@ fn enable_apache(
             access::put_link(files, &format!("{enabled}/{file}"), &target);
         }
     }
-    record(call, sort, name, &format!("enabled_by_{who}"));
+    record_decision(call, sort, name, &format!("enabled_by_{who}"));
     Ok(true)
 }
 
 fn disable_apache(call: &mut Invocation<'_>, sort: &ConfigKind, name: &str, who: &str) {
     for suffix in [sort.suffix, ".conf"] {
         let link = format!("/etc/apache2/{}-enabled/{name}{suffix}", sort.directory);
-        access::remove(&mut call.world.files, &link);
+        access::remove_file(&mut call.world.files, &link);
     }
-    record(call, sort, name, &format!("disabled_by_{who}"));
+    record_decision(call, sort, name, &format!("disabled_by_{who}"));
 }
 
 /// Implements a2query(1), which checks whether a component is enabled or lists all enabled ones.
 /// `-M` prints the multi-processing module.
-pub(super) fn query(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+pub(super) fn a2query(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let mut words = call.arguments.iter().filter(|word| *word != "-q");
     let (option, name) = (words.next().map(String::as_str), words.next());
     let sort = match option {
@@ -150,18 +152,20 @@ pub(super) fn query(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
 }
 
 /// Records who last enabled or disabled a component.
-fn record(call: &mut Invocation<'_>, sort: &ConfigKind, name: &str, decision: &str) {
+fn record_decision(call: &mut Invocation<'_>, sort: &ConfigKind, name: &str, decision: &str) {
     let files = &mut call.world.files;
     let directory = format!("/var/lib/apache2/{}", sort.record);
     for old in files.list(&directory).unwrap_or_default() {
-        access::remove(files, &format!("{directory}/{old}/{name}"));
+        access::remove_file(files, &format!("{directory}/{old}/{name}"));
     }
-    access::put(files, &format!("{directory}/{decision}/{name}"), "", 0o644);
+    access::write_text(files, &format!("{directory}/{decision}/{name}"), "", 0o644);
 }
 
 /// Implements `lighty-enable-mod NAME…` and `lighty-disable-mod`. The file names have a numeric
 /// prefix before `NAME`.
-pub(super) fn lighttpd(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+pub(super) fn switch_lighttpd_module(
+    call: &mut Invocation<'_>,
+) -> Result<CommandStatus, InterpretError> {
     const AVAILABLE: &str = "/etc/lighttpd/conf-available";
     const ENABLED: &str = "/etc/lighttpd/conf-enabled";
     let files = &mut call.world.files;
@@ -178,14 +182,14 @@ pub(super) fn lighttpd(call: &mut Invocation<'_>) -> Result<CommandStatus, Inter
         };
         let link = format!("{ENABLED}/{file}");
         if call.name == "lighty-disable-mod" {
-            access::remove(files, &link);
+            access::remove_file(files, &link);
             continue;
         }
         if access::lexists(files, &link) {
             status = CommandStatus::USAGE;
             continue;
         }
-        let text = access::text(files, &format!("{AVAILABLE}/{file}")).unwrap_or_default();
+        let text = access::read_text(files, &format!("{AVAILABLE}/{file}")).unwrap_or_default();
         let depends = text
             .lines()
             .find_map(|line| {

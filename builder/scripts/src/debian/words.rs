@@ -2,7 +2,7 @@
 //! (sysusers.d(5), tmpfiles.d(5)).
 
 /// Splits a line into words. A comment line yields none.
-pub(super) fn split(line: &str) -> Vec<String> {
+pub(super) fn split_fields(line: &str) -> Vec<String> {
     let mut words = Vec::new();
     let line = line.trim();
     if line.starts_with('#') {
@@ -36,7 +36,7 @@ pub(super) fn split(line: &str) -> Vec<String> {
 }
 
 /// Returns the field at index `at`, or `None` if it is missing, empty or `-`.
-pub(super) fn field(words: &[String], at: usize) -> Option<&str> {
+pub(super) fn get_field(words: &[String], at: usize) -> Option<&str> {
     let text = words.get(at)?.as_str();
     (text != "-" && !text.is_empty()).then_some(text)
 }
@@ -48,9 +48,9 @@ mod tests {
     #[test]
     fn split_handles_quotes_and_comments() {
         assert_eq!(
-            split("u! net - \"Network  Management\" 'a'b \"\""),
+            split_fields("u! net - \"Network  Management\" 'a'b \"\""),
             ["u!", "net", "-", "Network  Management", "ab", ""]
         );
-        assert!(split("  # nothing").is_empty());
+        assert!(split_fields("  # nothing").is_empty());
     }
 }

@@ -40,7 +40,7 @@ impl Diversions {
         Self(all.collect())
     }
 
-    pub(crate) fn text(&self) -> String {
+    pub(crate) fn render(&self) -> String {
         let mut text = String::new();
         for Diversion { path, to, owner } in &self.0 {
             let owner = match owner {
@@ -56,7 +56,7 @@ impl Diversions {
         self.0.iter()
     }
 
-    pub(crate) fn of(&self, path: &str) -> Option<&Diversion> {
+    pub(crate) fn get(&self, path: &str) -> Option<&Diversion> {
         self.0.iter().find(|diversion| diversion.path == path)
     }
 
@@ -70,7 +70,7 @@ impl Diversions {
 
     /// Returns the install location of the file that `package` ships at the absolute `path`.
     pub(crate) fn target<'a>(&'a self, path: &'a str, package: &str) -> &'a str {
-        match self.of(path) {
+        match self.get(path) {
             Some(Diversion {
                 owner: DiversionOwner::Package(owner),
                 ..
@@ -90,7 +90,7 @@ mod tests {
         let text =
             "/usr/sbin/reboot\n/usr/sbin/reboot.no-molly-guard\nmolly-guard\n/etc/a\n/etc/b\n:\n";
         let diversions = Diversions::parse(text);
-        assert_eq!(diversions.text(), text);
+        assert_eq!(diversions.render(), text);
         let reboot = "/usr/sbin/reboot";
         assert_eq!(diversions.target(reboot, "molly-guard"), reboot);
         assert_eq!(

@@ -8,7 +8,7 @@ pub(crate) const FILE: &str = "/var/lib/dpkg/statoverride";
 
 /// The owner and mode to apply to a path.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Override {
+pub(crate) struct StatOverride {
     /// A user name or `#UID`.
     pub(crate) user: String,
     /// A group name or `#GID`.
@@ -18,16 +18,16 @@ pub(crate) struct Override {
 
 /// All overrides, keyed by absolute path.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Overrides(BTreeMap<String, Override>);
+pub(crate) struct StatOverrides(BTreeMap<String, StatOverride>);
 
-impl Overrides {
+impl StatOverrides {
     /// Parses dpkg's override file, skipping malformed lines.
     pub(crate) fn parse(text: &str) -> Self {
         let lines = text.lines().filter_map(|line| {
             let mut words = line.splitn(4, ' ');
             let (user, group) = (words.next()?, words.next()?);
             let mode = u16::from_str_radix(words.next()?, 8).ok()?;
-            let wanted = Override {
+            let wanted = StatOverride {
                 user: user.to_owned(),
                 group: group.to_owned(),
                 mode,
@@ -37,23 +37,23 @@ impl Overrides {
         Self(lines.collect())
     }
 
-    pub(crate) fn text(&self) -> String {
+    pub(crate) fn render(&self) -> String {
         let mut text = String::new();
         for (path, wanted) in &self.0 {
-            let _ = writeln!(text, "{}", wanted.line(path));
+            let _ = writeln!(text, "{}", wanted.format_line(path));
         }
         text
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&str, &Override)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&str, &StatOverride)> {
         self.0.iter().map(|(path, wanted)| (path.as_str(), wanted))
     }
 
-    pub(crate) fn of(&self, path: &str) -> Option<&Override> {
+    pub(crate) fn get(&self, path: &str) -> Option<&StatOverride> {
         self.0.get(path)
     }
 
-    pub(crate) fn add(&mut self, path: &str, wanted: Override) {
+    pub(crate) fn add(&mut self, path: &str, wanted: StatOverride) {
         self.0.insert(path.to_owned(), wanted);
     }
 
@@ -63,9 +63,9 @@ impl Overrides {
     }
 }
 
-impl Override {
+impl StatOverride {
     /// Formats the override as a line of dpkg's override file.
-    pub(crate) fn line(&self, path: &str) -> String {
+    pub(crate) fn format_line(&self, path: &str) -> String {
         let Self { user, group, mode } = self;
         format!("{user} {group} {mode:o} {path}")
     }
@@ -78,6 +78,6 @@ mod tests {
     #[test]
     fn overrides_round_trip() {
         let text = "root messagebus 4754 /usr/lib/dbus-1.0/dbus-daemon-launch-helper\n";
-        assert_eq!(Overrides::parse(text).text(), text);
+        assert_eq!(StatOverrides::parse(text).render(), text);
     }
 }

@@ -54,18 +54,17 @@ pub(crate) struct Packages {
 impl Packages {
     /// Looks up a package by name, ignoring any architecture qualifier.
     pub(crate) fn get(&self, name: &str) -> Option<&DpkgPackage> {
-        self.by_name.get(plain(name))
+        self.by_name.get(strip_architecture(name))
     }
 
-    /// Records an unpacked package.
-    pub(crate) fn put(&mut self, package: DpkgPackage) {
+    pub(crate) fn add_unpacked(&mut self, package: DpkgPackage) {
         self.by_name
             .insert(package.field("Package").to_owned(), package);
     }
 
     /// Marks a package as installed after its postinst has run.
-    pub(crate) fn installed(&mut self, name: &str) {
-        if let Some(package) = self.by_name.get_mut(plain(name)) {
+    pub(crate) fn mark_installed(&mut self, name: &str) {
+        if let Some(package) = self.by_name.get_mut(strip_architecture(name)) {
             package.progress = InstallStatus::Installed;
         }
     }
@@ -76,7 +75,6 @@ impl Packages {
     }
 }
 
-/// Strips the architecture qualifier from a package name.
-fn plain(name: &str) -> &str {
+fn strip_architecture(name: &str) -> &str {
     name.split_once(':').map_or(name, |(name, _)| name)
 }

@@ -59,7 +59,7 @@ pub(crate) struct Triggers {
 
 impl Triggers {
     /// Registers the interests of an unpacked package.
-    pub(crate) fn interest(&mut self, package: &str, declared: &DeclaredTriggers) {
+    pub(crate) fn register_interests(&mut self, package: &str, declared: &DeclaredTriggers) {
         for trigger in &declared.interests {
             let interested = self.interests.entry(trigger.clone()).or_default();
             interested.insert(package.to_owned());
@@ -100,13 +100,13 @@ impl Triggers {
     }
 
     /// Marks a package as configured, which also clears its pending triggers.
-    pub(crate) fn configured(&mut self, package: &str) {
+    pub(crate) fn mark_configured(&mut self, package: &str) {
         self.pending.retain(|(name, _)| name != package);
         self.configured.insert(package.to_owned());
     }
 
     /// Pops the next triggered package along with its pending triggers.
-    pub(crate) fn next(&mut self) -> Option<(String, Vec<String>)> {
+    pub(crate) fn pop_pending(&mut self) -> Option<(String, Vec<String>)> {
         (!self.pending.is_empty()).then(|| self.pending.remove(0))
     }
 }
@@ -120,7 +120,7 @@ mod tests {
         let declared =
             DeclaredTriggers::parse("# all\ninterest-noawait /usr/share/man\ninterest named\n")
                 .unwrap();
-        triggers.interest("man-db", &declared);
+        triggers.register_interests("man-db", &declared);
         triggers
     }
 
@@ -128,16 +128,16 @@ mod tests {
     fn only_configured_packages_are_triggered() {
         let mut triggers = triggers();
         triggers.activate_path("/usr/share/man/man1/a.1.gz");
-        assert_eq!(triggers.next(), None);
-        triggers.configured("man-db");
+        assert_eq!(triggers.pop_pending(), None);
+        triggers.mark_configured("man-db");
         triggers.activate("named");
         triggers.activate("unknown");
         triggers.activate_path("/usr/share/man/man1/a.1.gz");
         triggers.activate_path("/usr/share/man/man1/b.1.gz");
         triggers.activate_path("/usr/share/manual");
         let pending = vec!["named".to_owned(), "/usr/share/man".to_owned()];
-        assert_eq!(triggers.next(), Some(("man-db".to_owned(), pending)));
-        assert_eq!(triggers.next(), None);
+        assert_eq!(triggers.pop_pending(), Some(("man-db".to_owned(), pending)));
+        assert_eq!(triggers.pop_pending(), None);
     }
 
     #[test]

@@ -95,7 +95,7 @@ impl FileSystem {
     /// symlinks loop, or if a name is too long. A trailing slash requires a directory.
     pub fn locate(&mut self, path: &str, follow: Follow) -> Result<ResolvedPath, FileError> {
         self.flush_pending();
-        resolve::locate(&self.tree, path, follow, &mut self.compared)
+        resolve::resolve_path(&self.tree, path, follow, &mut self.compared)
     }
 
     /// Resolves symlinks, `.` and `..` in `path`. The last component need not exist.
@@ -236,7 +236,7 @@ impl FileSystem {
 
     /// Creates a directory.
     pub fn make_directory(&mut self, path: &str, mode: u16) -> Result<(), FileError> {
-        let path = self.vacancy(path)?;
+        let path = self.locate_vacant_path(path)?;
         let inherited = self.inherited_group(&path).map_or(0, |_| SETGID);
         let meta = self.new_meta(&path, mode | inherited);
         self.tree.put_dir(path, meta);
@@ -245,7 +245,7 @@ impl FileSystem {
 
     /// Creates an entry that belongs to the current user. `path` must not exist.
     pub fn create_own(&mut self, path: &str, mode: u16, kind: Kind) -> Result<(), FileError> {
-        let path = self.vacancy(path)?;
+        let path = self.locate_vacant_path(path)?;
         let meta = self.new_meta(&path, mode);
         self.tree.put(path, Entry { meta, kind });
         Ok(())
@@ -275,12 +275,12 @@ impl FileSystem {
 
     /// Creates an arbitrary entry, such as a copied file or a device. `path` must not exist.
     pub fn create(&mut self, path: &str, entry: Entry) -> Result<(), FileError> {
-        let path = self.vacancy(path)?;
+        let path = self.locate_vacant_path(path)?;
         self.tree.put(path, entry);
         Ok(())
     }
 
-    fn vacancy(&mut self, path: &str) -> Result<TreePath, FileError> {
+    fn locate_vacant_path(&mut self, path: &str) -> Result<TreePath, FileError> {
         match self.locate(path, Follow::No)? {
             ResolvedPath::Missing(path) => Ok(path),
             ResolvedPath::Root | ResolvedPath::Found(_) | ResolvedPath::Device(_) => {

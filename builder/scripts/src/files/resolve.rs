@@ -44,7 +44,7 @@ pub enum StandardDevice {
 }
 
 impl StandardDevice {
-    fn named(path: &str) -> Option<Self> {
+    fn from_path(path: &str) -> Option<Self> {
         Some(match path {
             "dev/null" => Self::Null,
             "dev/full" => Self::Full,
@@ -91,7 +91,7 @@ impl StandardDevice {
 }
 
 /// Resolves the absolute `path` and adds the number of path bytes looked up to `compared`.
-pub(super) fn locate(
+pub(super) fn resolve_path(
     tree: &Tree,
     path: &str,
     follow: Follow,
@@ -108,7 +108,7 @@ pub(super) fn locate(
     }
     let wants_directory = path.ends_with('/') || path.ends_with("/.");
     // Stack of the components that remain to be resolved.
-    let mut ahead: Vec<String> = components(path);
+    let mut ahead: Vec<String> = reversed_components(path);
     let mut at = String::new();
     let mut links = 0;
     while let Some(name) = ahead.pop() {
@@ -127,7 +127,7 @@ pub(super) fn locate(
         at.push_str(&name);
         *compared += at.len();
         let last = ahead.is_empty();
-        if let Some(device) = StandardDevice::named(&at) {
+        if let Some(device) = StandardDevice::from_path(&at) {
             return if last && !wants_directory {
                 Ok(ResolvedPath::Device(device))
             } else {
@@ -145,7 +145,7 @@ pub(super) fn locate(
                     return Err(FileError::Loop);
                 }
                 at.truncate(if target.starts_with('/') { 0 } else { length });
-                ahead.extend(components(target));
+                ahead.extend(reversed_components(target));
             }
             Some(Kind::Directory) => {}
             Some(_) if last && !wants_directory => {}
@@ -159,7 +159,7 @@ pub(super) fn locate(
 }
 
 /// Returns a path's components in reverse order, skipping empty ones and `.`.
-fn components(path: &str) -> Vec<String> {
+fn reversed_components(path: &str) -> Vec<String> {
     path.rsplit('/')
         .filter(|part| !matches!(*part, "" | "."))
         .map(str::to_owned)

@@ -22,7 +22,7 @@ use imgbuild_base::tree::Collision;
 use imgbuild_base::{AccountIds, Arch, Epoch, Tree};
 use imgbuild_debian::control::Stanza;
 use imgbuild_debian::deb::{ControlFile, UnpackedDeb};
-use order::{InstallAction, OrderError, order};
+use order::{InstallAction, OrderError, plan_installation};
 use std::collections::{BTreeMap, BTreeSet};
 use unpack::Unpacker;
 
@@ -133,9 +133,9 @@ pub struct Installed {
 /// [`Installed::problems`] instead.
 pub fn install(request: &InstallRequest<'_>) -> Result<Installed, InstallError> {
     let stanzas: Vec<&Stanza> = request.packages.iter().map(UnpackedDeb::control).collect();
-    let actions = order(&stanzas)?;
+    let actions = plan_installation(&stanzas)?;
     let mut installation = Installation::new(request);
-    stand_ins::put(&mut installation.world, &stanzas);
+    stand_ins::create_placeholders(&mut installation.world, &stanzas);
     for action in actions {
         match action {
             InstallAction::Unpack(at) => installation.unpack(&request.packages[at])?,
@@ -147,15 +147,15 @@ pub fn install(request: &InstallRequest<'_>) -> Result<Installed, InstallError> 
         .world
         .state
         .debconf
-        .unasked(request.answers.keys());
+        .find_unasked(request.answers.keys());
     booted::keep_started(&mut installation.world, |unit| {
         let mut debians = request.packages.iter();
         debians.any(|deb| {
             !request.third_party.contains(deb.name()) && deb.paths().any(|path| path == unit)
         })
     });
-    stand_ins::remove(&mut installation.world);
-    unpack::finish(&mut installation.world);
+    stand_ins::remove_placeholders(&mut installation.world);
+    unpack::remove_temporary_files(&mut installation.world);
     Ok(Installed {
         tree: installation.world.files.into_tree(),
         problems: installation.problems,
@@ -171,7 +171,7 @@ pub fn add_accounts(tree: Tree, now: Epoch, lines: &str, ids: AccountIds) -> Res
     // The architecture does not affect accounts.
     let mut world = World::new(tree, now, Arch::Amd64);
     world.state.pinned_ids = ids;
-    sysusers::make(&mut world, lines)?;
+    sysusers::create_accounts(&mut world, lines)?;
     Ok(world.files.into_tree())
 }
 
@@ -193,7 +193,7 @@ impl<'a> Installation<'a> {
         let mut world = World::new(Tree::new(), request.now, request.arch);
         world.state.pinned_ids = request.ids.clone();
         world.state.debconf = Debconf::new(request.answers.clone());
-        unpack::prepare(&mut world);
+        unpack::prepare_root(&mut world);
         Self {
             world,
             interpreter: Interpreter::new(registry),
@@ -207,23 +207,26 @@ impl<'a> Installation<'a> {
 
     fn unpack(&mut self, deb: &UnpackedDeb) -> Result<(), InstallError> {
         let name = deb.name().to_owned();
-        let declared = declared(deb)?;
+        let declared = read_declared_triggers(deb)?;
         self.load_templates(deb)?;
-        self.run(deb, ControlFile::Preinst, &["install"]);
-        let laid = self.unpacker.lay_files(&mut self.world, deb);
+        self.run_script(deb, ControlFile::Preinst, &["install"]);
+        let laid = self.unpacker.unpack_files(&mut self.world, deb);
         self.note_collisions(&name, laid);
         // apt configures recommended packages first, and Postfix enables TLS only if it finds the
         // key. Following that order here would renumber the users of existing locks.
         if name == "ssl-cert" {
             setup_units::put_snakeoil_placeholders(&mut self.world.files);
         }
-        self.world.state.packages.put(DpkgPackage {
+        self.world.state.packages.add_unpacked(DpkgPackage {
             control: deb.control().clone(),
             progress: InstallStatus::Unpacked,
             paths: deb.paths().cloned().collect(),
             conffiles: unpack::conffile_sums(deb),
         });
-        self.world.state.triggers.interest(&name, &declared);
+        self.world
+            .state
+            .triggers
+            .register_interests(&name, &declared);
         for trigger in &declared.activates {
             self.world.state.triggers.activate(trigger);
         }
@@ -232,17 +235,17 @@ impl<'a> Installation<'a> {
 
     fn configure(&mut self, deb: &UnpackedDeb) -> Result<(), InstallError> {
         let name = deb.name().to_owned();
-        let laid = self.unpacker.lay_conffiles(&mut self.world, deb);
+        let laid = self.unpacker.unpack_conffiles(&mut self.world, deb);
         self.note_collisions(&name, laid);
-        self.run(deb, ControlFile::Config, &["configure", ""]);
-        self.run(deb, ControlFile::Postinst, &["configure", ""]);
+        self.run_script(deb, ControlFile::Config, &["configure", ""]);
+        self.run_script(deb, ControlFile::Postinst, &["configure", ""]);
         if name == ACCOUNTS {
-            let made = sysusers::make(&mut self.world, self.accounts);
+            let made = sysusers::create_accounts(&mut self.world, self.accounts);
             made.map_err(InstallError::Accounts)?;
         }
-        self.world.state.packages.installed(&name);
-        self.world.state.triggers.configured(&name);
-        for trigger in declared(deb)?.activates {
+        self.world.state.packages.mark_installed(&name);
+        self.world.state.triggers.mark_configured(&name);
+        for trigger in read_declared_triggers(deb)?.activates {
             self.world.state.triggers.activate(&trigger);
         }
         Ok(())
@@ -260,12 +263,12 @@ impl<'a> Installation<'a> {
 
     fn process_triggers(&mut self, packages: &[UnpackedDeb]) {
         for _ in 0..MAX_TRIGGER_ROUNDS {
-            let Some((package, triggers)) = self.world.state.triggers.next() else {
+            let Some((package, triggers)) = self.world.state.triggers.pop_pending() else {
                 return;
             };
             if let Some(deb) = packages.iter().find(|deb| deb.name() == package) {
                 let triggers = triggers.join(" ");
-                self.run(deb, ControlFile::Postinst, &["triggered", &triggers]);
+                self.run_script(deb, ControlFile::Postinst, &["triggered", &triggers]);
             }
         }
     }
@@ -274,7 +277,7 @@ impl<'a> Installation<'a> {
         let Some(bytes) = deb.control_file(ControlFile::Templates) else {
             return Ok(());
         };
-        let loaded = self.world.state.debconf.load(&decode(bytes));
+        let loaded = self.world.state.debconf.load_templates(&decode(bytes));
         loaded.map_err(|source| InstallError::Templates {
             package: deb.name().to_owned(),
             source,
@@ -282,7 +285,7 @@ impl<'a> Installation<'a> {
     }
 
     /// Runs one of a package's maintainer scripts, if present.
-    fn run(&mut self, deb: &UnpackedDeb, file: ControlFile, arguments: &[&str]) {
+    fn run_script(&mut self, deb: &UnpackedDeb, file: ControlFile, arguments: &[&str]) {
         let name = deb.name();
         let Some(text) = deb.control_file(file) else {
             return;
@@ -292,11 +295,11 @@ impl<'a> Installation<'a> {
         }
         let is_third_party = self.third_party.contains(name);
         if is_third_party {
-            booted::enter(&mut self.world);
+            booted::simulate_boot(&mut self.world);
         }
-        let result = self.interpret(deb, file, text, arguments);
+        let result = self.interpret_script(deb, file, text, arguments);
         if is_third_party {
-            booted::leave(&mut self.world);
+            booted::undo_boot(&mut self.world);
         }
         if let Err(cause) = result {
             let mut disabled = units_to_enable(&decode(text));
@@ -310,7 +313,7 @@ impl<'a> Installation<'a> {
         }
     }
 
-    fn interpret(
+    fn interpret_script(
         &mut self,
         deb: &UnpackedDeb,
         file: ControlFile,
@@ -330,11 +333,11 @@ impl<'a> Installation<'a> {
             &Call {
                 script: Script {
                     package: Some(deb.name().to_owned()),
-                    name: path(deb, file),
+                    name: script_path(deb, file),
                 },
                 source: text,
                 arguments: &arguments,
-                environment: &environment(deb, file),
+                environment: &script_environment(deb, file),
                 input: Bytes::new(),
             },
         )?;
@@ -342,7 +345,7 @@ impl<'a> Installation<'a> {
             CommandStatus::SUCCESS => Ok(()),
             CommandStatus(status) => Err(Cause::Failed {
                 status,
-                complaint: ending(&errors),
+                complaint: stderr_tail(&errors),
             }),
         }
     }
@@ -381,7 +384,7 @@ fn other_language(text: &[u8]) -> Option<String> {
     (!matches!(name, "sh" | "dash" | "bash")).then(|| program.to_owned())
 }
 
-fn declared(deb: &UnpackedDeb) -> Result<DeclaredTriggers, InstallError> {
+fn read_declared_triggers(deb: &UnpackedDeb) -> Result<DeclaredTriggers, InstallError> {
     let text = deb
         .control_file(ControlFile::Triggers)
         .map(|bytes| decode(bytes))
@@ -393,7 +396,7 @@ fn declared(deb: &UnpackedDeb) -> Result<DeclaredTriggers, InstallError> {
 }
 
 /// Returns the path that dpkg runs a script from (`$0`).
-fn path(deb: &UnpackedDeb, file: ControlFile) -> String {
+fn script_path(deb: &UnpackedDeb, file: ControlFile) -> String {
     let name = deb.name();
     match (file, deb.control().get("Multi-Arch")) {
         (ControlFile::Preinst, _) => "/var/lib/dpkg/tmp.ci/preinst".to_owned(),
@@ -406,7 +409,7 @@ fn path(deb: &UnpackedDeb, file: ControlFile) -> String {
 }
 
 /// Returns the environment that dpkg passes to scripts (dpkg(1), "INTERNAL ENVIRONMENT").
-fn environment(deb: &UnpackedDeb, file: ControlFile) -> Vec<(String, String)> {
+fn script_environment(deb: &UnpackedDeb, file: ControlFile) -> Vec<(String, String)> {
     let field = |name| deb.control().get(name).unwrap_or("");
     let variables = [
         ("DPKG_MAINTSCRIPT_PACKAGE", field("Package")),
@@ -425,7 +428,7 @@ fn environment(deb: &UnpackedDeb, file: ControlFile) -> Vec<(String, String)> {
     owned.into()
 }
 
-fn ending(bytes: &[u8]) -> String {
+fn stderr_tail(bytes: &[u8]) -> String {
     let from = bytes.len().saturating_sub(MAX_STDERR_BYTES);
     String::from_utf8_lossy(&bytes[from..]).into_owned()
 }

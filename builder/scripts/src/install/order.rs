@@ -27,10 +27,10 @@ pub struct OrderError {
 }
 
 /// Computes the installation order from the packages' control stanzas.
-pub(crate) fn order(packages: &[&Stanza]) -> Result<Vec<InstallAction>, OrderError> {
+pub(crate) fn plan_installation(packages: &[&Stanza]) -> Result<Vec<InstallAction>, OrderError> {
     let graph = DependencyGraph::new(packages)?;
     let mut walk = OrderWalk::new(&graph);
-    let essential = graph.essential(packages);
+    let essential = graph.find_essential(packages);
     walk.install(&essential);
     let all: Vec<usize> = graph.by_name.values().copied().collect();
     walk.install(&all);
@@ -50,8 +50,8 @@ impl DependencyGraph {
         let mut by_name = BTreeMap::new();
         let mut providers: BTreeMap<String, Vec<usize>> = BTreeMap::new();
         for (at, package) in packages.iter().enumerate() {
-            by_name.insert(name(package).to_owned(), at);
-            for provided in relations(package, "Provides")? {
+            by_name.insert(package_name(package).to_owned(), at);
+            for provided in parse_relations(package, "Provides")? {
                 for relation in provided.alternatives() {
                     let name = relation.name.as_str().to_owned();
                     providers.entry(name).or_default().push(at);
@@ -60,8 +60,8 @@ impl DependencyGraph {
         }
         let meet = |package: &Stanza, field| {
             let mut met = Vec::new();
-            for dependency in relations(package, field)? {
-                met.extend(provider(&dependency, &by_name, &providers));
+            for dependency in parse_relations(package, field)? {
+                met.extend(find_providers(&dependency, &by_name, &providers));
             }
             Ok(met)
         };
@@ -82,7 +82,7 @@ impl DependencyGraph {
     }
 
     /// Returns the Essential packages and their transitive dependencies, sorted by name.
-    fn essential(&self, packages: &[&Stanza]) -> Vec<usize> {
+    fn find_essential(&self, packages: &[&Stanza]) -> Vec<usize> {
         let mut found = BTreeSet::new();
         let is_essential = |at: &&usize| packages[**at].get("Essential") == Some("yes");
         let mut open: Vec<usize> = self
@@ -104,13 +104,13 @@ impl DependencyGraph {
     }
 }
 
-fn name(package: &Stanza) -> &str {
+fn package_name(package: &Stanza) -> &str {
     package.get("Package").unwrap_or("")
 }
 
-fn relations(package: &Stanza, field: &'static str) -> Result<Vec<Dependency>, OrderError> {
+fn parse_relations(package: &Stanza, field: &'static str) -> Result<Vec<Dependency>, OrderError> {
     parse_list(package.get(field).unwrap_or("")).map_err(|source| OrderError {
-        package: name(package).to_owned(),
+        package: package_name(package).to_owned(),
         field,
         source,
     })
@@ -118,7 +118,7 @@ fn relations(package: &Stanza, field: &'static str) -> Result<Vec<Dependency>, O
 
 /// Returns the packages that satisfy a dependency, using the first alternative that is available
 /// directly or through `Provides`.
-fn provider(
+fn find_providers(
     dependency: &Dependency,
     by_name: &BTreeMap<String, usize>,
     providers: &BTreeMap<String, Vec<usize>>,
@@ -206,11 +206,11 @@ mod tests {
             .map(|text| Stanza::parse(text.as_bytes()).unwrap())
             .collect();
         let borrowed: Vec<&Stanza> = stanzas.iter().collect();
-        let told = order(&borrowed).unwrap();
+        let told = plan_installation(&borrowed).unwrap();
         told.into_iter()
             .map(|action| match action {
-                InstallAction::Unpack(at) => format!("unpack {}", name(&stanzas[at])),
-                InstallAction::Configure(at) => format!("configure {}", name(&stanzas[at])),
+                InstallAction::Unpack(at) => format!("unpack {}", package_name(&stanzas[at])),
+                InstallAction::Configure(at) => format!("configure {}", package_name(&stanzas[at])),
                 InstallAction::ProcessTriggers => "triggers".to_owned(),
             })
             .collect()

@@ -49,23 +49,23 @@ const PROGRAMS: [(&str, &[&str]); 8] = [
 const CONTENT: &str = "replaces a program while packages are installed\n";
 
 /// Creates placeholders for the programs of missing dependencies.
-pub(super) fn put(world: &mut World, packages: &[&Stanza]) {
-    let missing = missing(packages);
-    for program in programs(|package| missing.contains(package)) {
-        access::put(&mut world.files, &program, CONTENT, 0o755);
+pub(super) fn create_placeholders(world: &mut World, packages: &[&Stanza]) {
+    let missing = find_missing_dependencies(packages);
+    for program in program_paths(|package| missing.contains(package)) {
+        access::write_text(&mut world.files, &program, CONTENT, 0o755);
     }
 }
 
 /// Removes the placeholders that no package has overwritten.
-pub(super) fn remove(world: &mut World) {
-    for program in programs(|_| true) {
-        if access::text(&mut world.files, &program).is_some_and(|text| text == CONTENT) {
-            access::remove(&mut world.files, &program);
+pub(super) fn remove_placeholders(world: &mut World) {
+    for program in program_paths(|_| true) {
+        if access::read_text(&mut world.files, &program).is_some_and(|text| text == CONTENT) {
+            access::remove_file(&mut world.files, &program);
         }
     }
 }
 
-fn programs(is_wanted: impl Fn(&str) -> bool) -> impl Iterator<Item = String> {
+fn program_paths(is_wanted: impl Fn(&str) -> bool) -> impl Iterator<Item = String> {
     PROGRAMS
         .iter()
         .filter(move |(package, _)| is_wanted(package))
@@ -73,7 +73,7 @@ fn programs(is_wanted: impl Fn(&str) -> bool) -> impl Iterator<Item = String> {
 }
 
 /// Returns the dependencies that are not in `packages`.
-fn missing(packages: &[&Stanza]) -> BTreeSet<String> {
+fn find_missing_dependencies(packages: &[&Stanza]) -> BTreeSet<String> {
     let named: BTreeSet<&str> = packages
         .iter()
         .filter_map(|package| package.get("Package"))
@@ -111,11 +111,11 @@ mod tests {
         ];
         let packages: Vec<&Stanza> = packages.iter().collect();
         let mut world = World::new(Tree::new(), Epoch::ZERO, Arch::Amd64);
-        put(&mut world, &packages);
+        create_placeholders(&mut world, &packages);
         assert!(world.files.exists("/usr/sbin/adduser"));
         assert!(!world.files.exists("/usr/sbin/ucf"));
-        access::put(&mut world.files, "/usr/sbin/addgroup", "a real one", 0o755);
-        remove(&mut world);
+        access::write_text(&mut world.files, "/usr/sbin/addgroup", "a real one", 0o755);
+        remove_placeholders(&mut world);
         assert!(!world.files.exists("/usr/sbin/adduser"));
         assert!(world.files.exists("/usr/sbin/addgroup"));
     }

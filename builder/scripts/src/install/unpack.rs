@@ -3,7 +3,7 @@
 
 use crate::debian::{access, statoverride};
 use crate::dpkg::diversions::{self, Diversions};
-use crate::dpkg::overrides::{self, Overrides};
+use crate::dpkg::overrides::{self, StatOverrides};
 use crate::{FileError, Follow, ResolvedPath, World};
 use imgbuild_base::tree::Collision;
 use imgbuild_base::{Body, Entry, Kind, Tree, TreePath};
@@ -18,23 +18,23 @@ const POLICY: &str = "/usr/sbin/policy-rc.d";
 /// The resolver configuration, which is an empty file during installation.
 const RESOLVER: &str = "/etc/resolv.conf";
 
-/// Removes the temporary files created by [`prepare`].
-pub(super) fn finish(world: &mut World) {
-    access::remove(&mut world.files, POLICY);
-    if access::text(&mut world.files, RESOLVER).is_some_and(|text| text.is_empty()) {
-        access::remove(&mut world.files, RESOLVER);
+/// Removes the temporary files created by [`prepare_root`].
+pub(super) fn remove_temporary_files(world: &mut World) {
+    access::remove_file(&mut world.files, POLICY);
+    if access::read_text(&mut world.files, RESOLVER).is_some_and(|text| text.is_empty()) {
+        access::remove_file(&mut world.files, RESOLVER);
     }
 }
 
 /// Creates the files and directories that exist before dpkg starts.
-pub(super) fn prepare(world: &mut World) {
+pub(super) fn prepare_root(world: &mut World) {
     for dir in ["info", "alternatives", "updates", "triggers", "parts"] {
         access::make_directories(&mut world.files, &format!("/var/lib/dpkg/{dir}"));
     }
-    access::put(&mut world.files, POLICY, "#!/bin/sh\nexit 101\n", 0o755);
-    access::put(&mut world.files, RESOLVER, "", 0o644);
+    access::write_text(&mut world.files, POLICY, "#!/bin/sh\nexit 101\n", 0o755);
+    access::write_text(&mut world.files, RESOLVER, "", 0o644);
     for file in ["status", "available", "diversions"] {
-        access::put(
+        access::write_text(
             &mut world.files,
             &format!("/var/lib/dpkg/{file}"),
             "",
@@ -69,7 +69,7 @@ struct OwningPackage {
 
 impl Unpacker {
     /// Unpacks all of a package's files except its conffiles.
-    pub(super) fn lay_files(
+    pub(super) fn unpack_files(
         &mut self,
         world: &mut World,
         deb: &UnpackedDeb,
@@ -77,11 +77,11 @@ impl Unpacker {
         let conffiles: BTreeSet<&TreePath> = deb.conffiles().iter().collect();
         let mut tree = deb.tree();
         tree.retain(|path, _| !conffiles.contains(path));
-        self.lay(world, deb, tree)
+        self.unpack_tree(world, deb, tree)
     }
 
     /// Installs a package's conffiles, skipping those that scripts have already created.
-    pub(super) fn lay_conffiles(
+    pub(super) fn unpack_conffiles(
         &mut self,
         world: &mut World,
         deb: &UnpackedDeb,
@@ -96,10 +96,10 @@ impl Unpacker {
         }
         // The implicitly added parent directories already exist.
         tree.retain(|_, entry| !matches!(entry.kind, Kind::Directory));
-        self.lay(world, deb, tree)
+        self.unpack_tree(world, deb, tree)
     }
 
-    fn lay(
+    fn unpack_tree(
         &mut self,
         world: &mut World,
         deb: &UnpackedDeb,
@@ -108,28 +108,28 @@ impl Unpacker {
         let package = deb.name();
         let owner = OwningPackage {
             package: package.to_owned(),
-            replaces: replaced(deb),
+            replaces: replaced_packages(deb),
         };
         let read =
-            |world: &mut World, path| access::text(&mut world.files, path).unwrap_or_default();
+            |world: &mut World, path| access::read_text(&mut world.files, path).unwrap_or_default();
         let diversions = Diversions::parse(&read(world, diversions::FILE));
-        let overrides = Overrides::parse(&read(world, overrides::FILE));
+        let overrides = StatOverrides::parse(&read(world, overrides::FILE));
         let mut collisions = Vec::new();
         for (path, entry) in tree {
             let shipped = path.absolute();
             let target = diversions.target(&shipped, package).to_owned();
-            if let Err(collision) = self.lay_one(world, &owner, &target, entry) {
+            if let Err(collision) = self.unpack_entry(world, &owner, &target, entry) {
                 collisions.push(collision);
             }
-            if let Some(wanted) = overrides.of(&shipped) {
-                statoverride::apply(world, &target, wanted);
+            if let Some(wanted) = overrides.get(&shipped) {
+                statoverride::apply_override(world, &target, wanted);
             }
             world.state.triggers.activate_path(&shipped);
         }
         collisions
     }
 
-    fn lay_one(
+    fn unpack_entry(
         &mut self,
         world: &mut World,
         owner: &OwningPackage,
@@ -160,7 +160,7 @@ impl Unpacker {
                 return Ok(());
             }
             match self.owners.get(&path) {
-                Some(other) if other.package != owner.package && !same(&old, &entry) => {
+                Some(other) if other.package != owner.package && !is_same_entry(&old, &entry) => {
                     if other.replaces.contains(&owner.package) {
                         return Ok(());
                     }
@@ -184,8 +184,7 @@ impl Unpacker {
     }
 }
 
-/// Whether two packages' entries are identical.
-fn same(one: &Entry, other: &Entry) -> bool {
+fn is_same_entry(one: &Entry, other: &Entry) -> bool {
     let digest = |entry: &Entry| match &entry.kind {
         Kind::File(body) => Some(Body::digest(body)),
         _ => None,
@@ -197,7 +196,7 @@ fn same(one: &Entry, other: &Entry) -> bool {
 }
 
 /// Returns the packages whose files `deb` may overwrite.
-fn replaced(deb: &UnpackedDeb) -> BTreeSet<String> {
+fn replaced_packages(deb: &UnpackedDeb) -> BTreeSet<String> {
     let field = deb.control().get("Replaces").unwrap_or("");
     let relations = parse_list(field).unwrap_or_default();
     relations

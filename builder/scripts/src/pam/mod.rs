@@ -91,7 +91,7 @@ impl PamProfile {
         self.field("Default") == "yes"
     }
 
-    fn conflicts(&self, other: &Self) -> bool {
+    fn conflicts_with(&self, other: &Self) -> bool {
         self.field("Conflicts")
             .split(',')
             .any(|name| name.trim() == other.name)
@@ -99,8 +99,8 @@ impl PamProfile {
 
     /// Returns the profile's lines for one block of a stack. The first profile in a block uses its
     /// `-Initial` variant, if it has one.
-    fn lines(&self, stack: &str, block: &str, first: bool) -> Option<&str> {
-        let stack = capitalised(stack);
+    fn block_lines(&self, stack: &str, block: &str, first: bool) -> Option<&str> {
+        let stack = capitalise_first(stack);
         if self.field(&format!("{stack}-Type")) != block {
             return None;
         }
@@ -113,26 +113,28 @@ impl PamProfile {
     }
 }
 
-fn capitalised(stack: &str) -> String {
+fn capitalise_first(stack: &str) -> String {
     let (first, rest) = stack.split_at(1);
     format!("{}{rest}", first.to_ascii_uppercase())
 }
 
 /// Sorts profiles by descending priority.
-pub(crate) fn sort(profiles: &mut [PamProfile]) {
+pub(crate) fn sort_by_priority(profiles: &mut [PamProfile]) {
     profiles.sort_by(|a, b| b.priority().cmp(&a.priority()).then(b.name.cmp(&a.name)));
 }
 
 /// Sorts profiles by descending priority and drops any that a higher-priority profile conflicts
 /// with.
-pub(crate) fn ordered(mut profiles: Vec<PamProfile>) -> Vec<PamProfile> {
-    sort(&mut profiles);
+pub(crate) fn select_profiles(mut profiles: Vec<PamProfile>) -> Vec<PamProfile> {
+    sort_by_priority(&mut profiles);
     let mut refused = BTreeSet::new();
     for profile in &profiles {
         if refused.contains(&profile.name) {
             continue;
         }
-        let others = profiles.iter().filter(|other| profile.conflicts(other));
+        let others = profiles
+            .iter()
+            .filter(|other| profile.conflicts_with(other));
         refused.extend(others.map(|other| other.name.clone()));
     }
     profiles.retain(|profile| !refused.contains(&profile.name));
@@ -140,11 +142,15 @@ pub(crate) fn ordered(mut profiles: Vec<PamProfile>) -> Vec<PamProfile> {
 }
 
 /// Returns the entries of a block as (profile name, lines) pairs.
-fn block<'a>(profiles: &'a [PamProfile], stack: &str, block: &str) -> Vec<(&'a str, &'a str)> {
+fn collect_block<'a>(
+    profiles: &'a [PamProfile],
+    stack: &str,
+    block: &str,
+) -> Vec<(&'a str, &'a str)> {
     let mut lines = Vec::new();
     let mut first = true;
     for profile in profiles {
-        if let Some(text) = profile.lines(stack, block, first) {
+        if let Some(text) = profile.block_lines(stack, block, first) {
             first = false;
             lines.push((profile.name.as_str(), text));
         }
@@ -153,7 +159,7 @@ fn block<'a>(profiles: &'a [PamProfile], stack: &str, block: &str) -> Vec<(&'a s
 }
 
 /// Renders a stack from its template. Returns `None` if the template lacks the block markers.
-pub(crate) fn stack(template: &str, stack: &str, profiles: &[PamProfile]) -> Option<String> {
+pub(crate) fn render_stack(template: &str, stack: &str, profiles: &[PamProfile]) -> Option<String> {
     let kind = stack.strip_suffix("-noninteractive").unwrap_or(stack);
     let mut text = String::new();
     let mut lines = template.lines();
@@ -165,7 +171,11 @@ pub(crate) fn stack(template: &str, stack: &str, profiles: &[PamProfile]) -> Opt
                 break;
             }
         }
-        text.push_str(&block_text(kind, name, &block(profiles, stack, name)));
+        text.push_str(&block_text(
+            kind,
+            name,
+            &collect_block(profiles, stack, name),
+        ));
         loop {
             let line = lines.next()?;
             if line.starts_with(closing) {
@@ -218,9 +228,9 @@ fn module_and_options(line: &str) -> (&str, &str) {
 }
 
 /// Renders the state that pam-auth-update saves for a stack in `/var/lib/pam`.
-pub(crate) fn saved(stack: &str, profiles: &[PamProfile]) -> String {
+pub(crate) fn render_saved_state(stack: &str, profiles: &[PamProfile]) -> String {
     let mut text = String::new();
-    let primary = block(profiles, stack, PRIMARY);
+    let primary = collect_block(profiles, stack, PRIMARY);
     let entry = |text: &mut String, (name, lines): (&str, &str)| {
         let _ = write!(text, "Module: {name}\n{lines}\n");
     };
@@ -228,7 +238,7 @@ pub(crate) fn saved(stack: &str, profiles: &[PamProfile]) -> String {
     if primary.is_empty() {
         text.push_str("Module: null\n[default=1]\t\t\tpam_permit.so\n");
     }
-    for found in block(profiles, stack, ADDITIONAL) {
+    for found in collect_block(profiles, stack, ADDITIONAL) {
         entry(&mut text, found);
     }
     text
@@ -245,7 +255,7 @@ mod tests {
     fn profiles() -> Vec<PamProfile> {
         let unix = "Name: Unix\nDefault: yes\nPriority: 256\nAuth-Type: Primary\nAuth:\n\t[success=end default=ignore]\tpam_unix.so nullok try_first_pass\nAuth-Initial:\n\t[success=end default=ignore]\tpam_unix.so nullok\nSession-Type: Additional\nSession:\n\trequired\tpam_unix.so\n";
         let krb5 = "Name: Kerberos\nDefault: yes\nPriority: 704\nAuth-Type: Primary\nAuth:\n\t[success=end default=ignore]\tpam_krb5.so minimum_uid=1000\n";
-        ordered(vec![
+        select_profiles(vec![
             PamProfile::parse("unix", unix),
             PamProfile::parse("krb5", krb5),
         ])
@@ -253,7 +263,7 @@ mod tests {
 
     #[test]
     fn fills_blocks_and_computes_jumps() {
-        let text = stack(TEMPLATE, "auth", &profiles()).unwrap();
+        let text = render_stack(TEMPLATE, "auth", &profiles()).unwrap();
         let lines: Vec<&str> = text.lines().collect();
         assert_eq!(
             lines[2..4],
@@ -267,24 +277,24 @@ mod tests {
 
     #[test]
     fn empty_primary_block_uses_pam_permit() {
-        let text = stack(TEMPLATE, "session-noninteractive", &profiles()).unwrap();
+        let text = render_stack(TEMPLATE, "session-noninteractive", &profiles()).unwrap();
         assert!(
             text.contains("session\t[default=1]\t\t\tpam_permit.so\n"),
             "{text}"
         );
         assert!(text.contains("session\trequired\tpam_unix.so \n"), "{text}");
         assert_eq!(
-            saved("session", &profiles()),
+            render_saved_state("session", &profiles()),
             "Module: null\n[default=1]\t\t\tpam_permit.so\nModule: unix\nrequired\tpam_unix.so\n"
         );
-        assert_eq!(stack("# other", "auth", &profiles()), None);
+        assert_eq!(render_stack("# other", "auth", &profiles()), None);
     }
 
     #[test]
     fn higher_priority_wins_a_conflict() {
         let strong = PamProfile::parse("strong", "Priority: 9\nConflicts: weak, other\n");
         let weak = PamProfile::parse("weak", "Priority: 1\nConflicts: strong\n");
-        let kept = ordered(vec![weak, strong]);
+        let kept = select_profiles(vec![weak, strong]);
         assert_eq!(kept.len(), 1);
         assert_eq!(kept[0].name, "strong");
     }

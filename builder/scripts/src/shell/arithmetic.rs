@@ -7,13 +7,12 @@ use crate::syntax::ast::{ShellWord, is_name, is_name_char};
 const MAX_DEPTH: u32 = 100;
 
 impl Shell<'_> {
-    /// Evaluates an arithmetic expression.
-    pub(super) fn arithmetic(&mut self, word: &ShellWord) -> Result<i64, Unwind> {
+    pub(super) fn evaluate_arithmetic(&mut self, word: &ShellWord) -> Result<i64, Unwind> {
         let text = self.expand_text(word)?;
-        self.arithmetic_text(&text)
+        self.evaluate_arithmetic_text(&text)
     }
 
-    pub(super) fn arithmetic_text(&mut self, text: &str) -> Result<i64, Unwind> {
+    pub(super) fn evaluate_arithmetic_text(&mut self, text: &str) -> Result<i64, Unwind> {
         let chars: Vec<char> = text.chars().filter(|char| *char != '"').collect();
         let mut expression = ArithmeticParser {
             shell: self,
@@ -24,13 +23,13 @@ impl Shell<'_> {
             // evaluated.
             skipping: 0,
         };
-        expression.blanks();
+        expression.skip_blanks();
         let is_bash = expression.shell.dialect == crate::syntax::Dialect::Bash;
         if is_bash && expression.at == expression.chars.len() {
             return Ok(0);
         }
-        let value = expression.assignment()?;
-        expression.blanks();
+        let value = expression.parse_assignment()?;
+        expression.skip_blanks();
         if expression.at == expression.chars.len() {
             Ok(value)
         } else {
@@ -67,7 +66,7 @@ impl ArithmeticParser<'_, '_> {
             .fail(&format!("arithmetic expression: {what}: \"{text}\""))
     }
 
-    fn blanks(&mut self) {
+    fn skip_blanks(&mut self) {
         while self
             .chars
             .get(self.at)
@@ -84,7 +83,7 @@ impl ArithmeticParser<'_, '_> {
     }
 
     fn eat(&mut self, text: &str) -> bool {
-        self.blanks();
+        self.skip_blanks();
         let there = self.looking_at(text);
         if there {
             self.at += text.len();
@@ -94,7 +93,7 @@ impl ArithmeticParser<'_, '_> {
 
     /// Consumes a binary operator, unless it is the prefix of a longer one.
     fn eat_operator(&mut self, operator: &str) -> bool {
-        self.blanks();
+        self.skip_blanks();
         let next = self.chars.get(self.at + operator.len()).copied();
         let longer = match operator {
             "|" | "&" => next == operator.chars().next() || next == Some('='),
@@ -105,21 +104,21 @@ impl ArithmeticParser<'_, '_> {
         self.looking_at(operator) && !longer && self.eat(operator)
     }
 
-    fn assignment(&mut self) -> Result<i64, Unwind> {
+    fn parse_assignment(&mut self) -> Result<i64, Unwind> {
         self.depth += 1;
         if self.depth > MAX_DEPTH {
             return self.error("nested too deeply");
         }
-        self.blanks();
+        self.skip_blanks();
         let start = self.at;
-        let name = self.name();
-        let value = match self.assigning(&name) {
+        let name = self.read_name();
+        let value = match self.eat_assignment_operator(&name) {
             Some(operator) => {
-                let right = self.assignment()?;
+                let right = self.parse_assignment()?;
                 let value = match operator {
                     Some(operator) => {
-                        let left = self.variable(&name)?;
-                        self.apply(operator, left, right)?
+                        let left = self.evaluate_variable(&name)?;
+                        self.apply_operator(operator, left, right)?
                     }
                     None => right,
                 };
@@ -130,7 +129,7 @@ impl ArithmeticParser<'_, '_> {
             }
             None => {
                 self.at = start;
-                self.ternary()?
+                self.parse_ternary()?
             }
         };
         self.depth -= 1;
@@ -138,11 +137,11 @@ impl ArithmeticParser<'_, '_> {
     }
 
     /// Consumes the assignment operator that follows `name`, if any.
-    fn assigning(&mut self, name: &str) -> Option<Option<&'static str>> {
+    fn eat_assignment_operator(&mut self, name: &str) -> Option<Option<&'static str>> {
         if name.is_empty() {
             return None;
         }
-        self.blanks();
+        self.skip_blanks();
         if self.looking_at("=") && !self.looking_at("==") {
             self.at += 1;
             return Some(None);
@@ -154,7 +153,7 @@ impl ArithmeticParser<'_, '_> {
         Some(Some(operator))
     }
 
-    fn name(&mut self) -> String {
+    fn read_name(&mut self) -> String {
         let start = self.at;
         if self.chars.get(start).is_some_and(char::is_ascii_digit) {
             return String::new();
@@ -165,20 +164,20 @@ impl ArithmeticParser<'_, '_> {
         self.chars[start..self.at].iter().collect()
     }
 
-    fn ternary(&mut self) -> Result<i64, Unwind> {
-        let condition = self.or()?;
+    fn parse_ternary(&mut self) -> Result<i64, Unwind> {
+        let condition = self.parse_or()?;
         if !self.eat("?") {
             return Ok(condition);
         }
-        let yes = self.maybe(condition != 0, Self::assignment)?;
+        let yes = self.evaluate_if(condition != 0, Self::parse_assignment)?;
         if !self.eat(":") {
             return self.error("expecting ':'");
         }
-        let no = self.maybe(condition == 0, Self::assignment)?;
+        let no = self.evaluate_if(condition == 0, Self::parse_assignment)?;
         Ok(if condition != 0 { yes } else { no })
     }
 
-    fn maybe(
+    fn evaluate_if(
         &mut self,
         wanted: bool,
         inner: fn(&mut Self) -> Result<i64, Unwind>,
@@ -190,40 +189,40 @@ impl ArithmeticParser<'_, '_> {
         value
     }
 
-    fn or(&mut self) -> Result<i64, Unwind> {
-        let mut value = self.and()?;
+    fn parse_or(&mut self) -> Result<i64, Unwind> {
+        let mut value = self.parse_and()?;
         while self.eat("||") {
-            let right = self.maybe(value == 0, Self::and)?;
+            let right = self.evaluate_if(value == 0, Self::parse_and)?;
             value = i64::from(value != 0 || right != 0);
         }
         Ok(value)
     }
 
-    fn and(&mut self) -> Result<i64, Unwind> {
-        let mut value = self.binary(0)?;
+    fn parse_and(&mut self) -> Result<i64, Unwind> {
+        let mut value = self.parse_binary(0)?;
         while self.eat("&&") {
-            let right = self.maybe(value != 0, |inner| inner.binary(0))?;
+            let right = self.evaluate_if(value != 0, |inner| inner.parse_binary(0))?;
             value = i64::from(value != 0 && right != 0);
         }
         Ok(value)
     }
 
-    fn binary(&mut self, level: usize) -> Result<i64, Unwind> {
+    fn parse_binary(&mut self, level: usize) -> Result<i64, Unwind> {
         let Some(operators) = LEVELS.get(level) else {
-            return self.unary();
+            return self.parse_unary();
         };
-        let mut value = self.binary(level + 1)?;
+        let mut value = self.parse_binary(level + 1)?;
         while let Some(operator) = operators
             .iter()
             .find(|operator| self.eat_operator(operator))
         {
-            let right = self.binary(level + 1)?;
-            value = self.apply(operator, value, right)?;
+            let right = self.parse_binary(level + 1)?;
+            value = self.apply_operator(operator, value, right)?;
         }
         Ok(value)
     }
 
-    fn apply(&mut self, operator: &str, left: i64, right: i64) -> Result<i64, Unwind> {
+    fn apply_operator(&mut self, operator: &str, left: i64, right: i64) -> Result<i64, Unwind> {
         let shift = u32::try_from(right & 63).unwrap_or(0);
         Ok(match operator {
             "|" => left | right,
@@ -247,37 +246,37 @@ impl ArithmeticParser<'_, '_> {
         })
     }
 
-    fn unary(&mut self) -> Result<i64, Unwind> {
+    fn parse_unary(&mut self) -> Result<i64, Unwind> {
         self.depth += 1;
         if self.depth > MAX_DEPTH {
             return self.error("nested too deeply");
         }
         let value = if self.eat("!") {
-            i64::from(self.unary()? == 0)
+            i64::from(self.parse_unary()? == 0)
         } else if self.eat("~") {
-            !self.unary()?
+            !self.parse_unary()?
         } else if self.eat("-") {
-            self.unary()?.wrapping_neg()
+            self.parse_unary()?.wrapping_neg()
         } else if self.eat("+") {
-            self.unary()?
+            self.parse_unary()?
         } else if self.eat("(") {
-            let value = self.assignment()?;
+            let value = self.parse_assignment()?;
             if !self.eat(")") {
                 return self.error("expecting ')'");
             }
             value
         } else {
-            self.primary()?
+            self.parse_primary()?
         };
         self.depth -= 1;
         Ok(value)
     }
 
-    fn primary(&mut self) -> Result<i64, Unwind> {
-        self.blanks();
-        let name = self.name();
+    fn parse_primary(&mut self) -> Result<i64, Unwind> {
+        self.skip_blanks();
+        let name = self.read_name();
         if !name.is_empty() {
-            let value = self.variable(&name)?;
+            let value = self.evaluate_variable(&name)?;
             // bash's x++ and x--.
             for (operator, step) in [("++", 1), ("--", -1)] {
                 if self.shell.dialect == crate::syntax::Dialect::Bash && self.eat(operator) {
@@ -296,14 +295,14 @@ impl ArithmeticParser<'_, '_> {
             self.at += 1;
         }
         let text: String = self.chars[start..self.at].iter().collect();
-        match number(&text) {
+        match parse_integer(&text) {
             Some(value) => Ok(value),
             None => self.error("expecting primary"),
         }
     }
 
-    fn variable(&mut self, name: &str) -> Result<i64, Unwind> {
-        let Some(text) = self.shell.text(name) else {
+    fn evaluate_variable(&mut self, name: &str) -> Result<i64, Unwind> {
+        let Some(text) = self.shell.parameter_text(name) else {
             if self.shell.options.nounset && self.skipping == 0 {
                 return self.shell.fail(&format!("{name}: parameter not set"));
             }
@@ -314,7 +313,7 @@ impl ArithmeticParser<'_, '_> {
             Some(digits) => (true, digits),
             None => (false, text.strip_prefix('+').unwrap_or(text)),
         };
-        match number(digits) {
+        match parse_integer(digits) {
             _ if text.is_empty() => Ok(0),
             Some(value) if negative => Ok(value.wrapping_neg()),
             Some(value) => Ok(value),
@@ -325,7 +324,7 @@ impl ArithmeticParser<'_, '_> {
 }
 
 /// Parses a C integer literal: decimal, octal with a leading `0`, or hexadecimal with `0x`.
-fn number(text: &str) -> Option<i64> {
+fn parse_integer(text: &str) -> Option<i64> {
     let (digits, radix) = match text.strip_prefix("0x").or_else(|| text.strip_prefix("0X")) {
         Some(digits) => (digits, 16),
         None if text.len() > 1 && text.starts_with('0') => (&text[1..], 8),

@@ -7,12 +7,15 @@ use crate::utilities::test;
 use regex::Regex;
 
 impl Shell<'_> {
-    /// Evaluates a condition.
-    pub(super) fn condition(&mut self, condition: &Condition) -> Result<bool, Unwind> {
+    pub(super) fn evaluate_condition(&mut self, condition: &Condition) -> Result<bool, Unwind> {
         Ok(match condition {
-            Condition::Not(inner) => !self.condition(inner)?,
-            Condition::And(left, right) => self.condition(left)? && self.condition(right)?,
-            Condition::Or(left, right) => self.condition(left)? || self.condition(right)?,
+            Condition::Not(inner) => !self.evaluate_condition(inner)?,
+            Condition::And(left, right) => {
+                self.evaluate_condition(left)? && self.evaluate_condition(right)?
+            }
+            Condition::Or(left, right) => {
+                self.evaluate_condition(left)? || self.evaluate_condition(right)?
+            }
             Condition::Matches {
                 word,
                 pattern,

@@ -24,15 +24,15 @@ pub(super) struct FieldCollector {
 
 impl FieldCollector {
     /// Appends literal text. Even an empty string creates a field.
-    pub(super) fn quoted(&mut self, text: &str) {
+    pub(super) fn push_quoted(&mut self, text: &str) {
         self.exists = true;
         self.after_blank = false;
         self.current.text.push_str(text);
-        pattern::escape(text, &mut self.current.pattern);
+        pattern::push_escaped(text, &mut self.current.pattern);
     }
 
     /// Appends text without splitting it, leaving `*`, `?` and `[` active.
-    pub(super) fn unquoted(&mut self, text: &str) {
+    pub(super) fn push_unquoted(&mut self, text: &str) {
         if text.is_empty() {
             return;
         }
@@ -44,30 +44,30 @@ impl FieldCollector {
     }
 
     /// Appends the result of an expansion, splitting it on `separators`.
-    pub(super) fn split(&mut self, text: &str, separators: &str) {
+    pub(super) fn push_and_split(&mut self, text: &str, separators: &str) {
         let mut start = 0;
         for (at, char) in text.char_indices() {
             if !separators.contains(char) {
                 continue;
             }
-            self.unquoted(&text[start..at]);
+            self.push_unquoted(&text[start..at]);
             start = at + char.len_utf8();
             if matches!(char, ' ' | '\t' | '\n') {
                 if self.exists {
-                    self.end();
+                    self.end_field();
                     self.after_blank = true;
                 }
             } else if self.after_blank && !self.exists {
                 self.after_blank = false;
             } else {
-                self.end();
+                self.end_field();
             }
         }
-        self.unquoted(&text[start..]);
+        self.push_unquoted(&text[start..]);
     }
 
     /// Ends the current field, even if it is empty.
-    pub(super) fn end(&mut self) {
+    pub(super) fn end_field(&mut self) {
         self.done.push(std::mem::take(&mut self.current));
         self.exists = false;
         self.after_blank = false;
@@ -76,7 +76,7 @@ impl FieldCollector {
     /// Ends the current field, if one has been started.
     pub(super) fn end_if_started(&mut self) {
         if self.exists {
-            self.end();
+            self.end_field();
         }
     }
 
@@ -86,7 +86,7 @@ impl FieldCollector {
     }
 
     /// Returns the single field produced when splitting is disabled.
-    pub(super) fn joined(self) -> ExpandedField {
+    pub(super) fn into_single_field(self) -> ExpandedField {
         self.current
     }
 }
@@ -97,7 +97,7 @@ mod tests {
 
     fn split(text: &str, separators: &str) -> Vec<String> {
         let mut fields = FieldCollector::default();
-        fields.split(text, separators);
+        fields.push_and_split(text, separators);
         fields
             .finish()
             .into_iter()

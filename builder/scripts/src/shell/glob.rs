@@ -6,7 +6,7 @@ use crate::pattern::{Pattern, is_glob};
 
 impl Shell<'_> {
     /// Returns the paths that match `pattern`, sorted bytewise. The result may be empty.
-    pub(super) fn glob(&mut self, pattern: &str) -> Result<Vec<String>, Unwind> {
+    pub(super) fn expand_glob(&mut self, pattern: &str) -> Result<Vec<String>, Unwind> {
         let (root, relative) = match pattern.strip_prefix('/') {
             Some(rest) => ("/", rest),
             None => ("", pattern),
@@ -18,7 +18,7 @@ impl Shell<'_> {
             let mut next = Vec::new();
             for base in &found {
                 self.world.budget.step(1, &self.process.at)?;
-                self.descend(base, part, last, &mut next)?;
+                self.match_component(base, part, last, &mut next)?;
             }
             found = next;
         }
@@ -26,7 +26,7 @@ impl Shell<'_> {
         Ok(found)
     }
 
-    fn descend(
+    fn match_component(
         &mut self,
         base: &str,
         part: &str,
@@ -40,7 +40,7 @@ impl Shell<'_> {
                 .replace("\\?", "")
                 .replace("\\[", ""),
         ) {
-            let path = format!("{base}{}{end}", unescaped(part));
+            let path = format!("{base}{}{end}", unescape_pattern(part));
             let there = part.is_empty() || {
                 let absolute = self.process.absolute(path.trim_end_matches('/'));
                 self.world.files.stat(&absolute, Follow::No).is_ok()
@@ -74,7 +74,7 @@ impl Shell<'_> {
     }
 }
 
-fn unescaped(pattern: &str) -> String {
+fn unescape_pattern(pattern: &str) -> String {
     let mut text = String::with_capacity(pattern.len());
     let mut chars = pattern.chars();
     while let Some(char) = chars.next() {

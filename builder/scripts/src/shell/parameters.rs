@@ -4,7 +4,7 @@ use super::state::{PROCESS_ID, Shell, Unwind};
 use crate::encode;
 use crate::pattern::Pattern;
 use crate::syntax::Dialect;
-use crate::syntax::ast::{Fallback, Operation, Parameter, ShellWord};
+use crate::syntax::ast::{Fallback, Parameter, ParameterOperation, ShellWord};
 
 /// The result of a parameter expansion.
 pub(super) enum Expansion<'w> {
@@ -47,25 +47,25 @@ impl ParameterValue {
 }
 
 impl Shell<'_> {
-    pub(super) fn parameter<'w>(
+    pub(super) fn expand_parameter<'w>(
         &mut self,
         parameter: &'w Parameter,
         quoted: bool,
     ) -> Result<Expansion<'w>, Unwind> {
-        if matches!(parameter.operation, Operation::Bad) {
+        if matches!(parameter.operation, ParameterOperation::Bad) {
             return self.fail("Bad substitution");
         }
-        let value = self.value(parameter, quoted)?;
-        if let Operation::Fallback { kind, colon, word } = &parameter.operation {
-            return self.fallback(parameter, value, *kind, *colon, word);
+        let value = self.look_up_parameter(parameter, quoted)?;
+        if let ParameterOperation::Fallback { kind, colon, word } = &parameter.operation {
+            return self.apply_fallback(parameter, value, *kind, *colon, word);
         }
         if value.is_unset() && self.options.nounset && !matches!(parameter.name.as_str(), "@" | "*")
         {
             return self.fail(&format!("{}: parameter not set", parameter.name));
         }
         let value = match &parameter.operation {
-            Operation::Length => return self.length(parameter, &value),
-            Operation::Remove {
+            ParameterOperation::Length => return self.expand_length(parameter, &value),
+            ParameterOperation::Remove {
                 suffix,
                 longest,
                 pattern,
@@ -74,18 +74,22 @@ impl Shell<'_> {
                 if let ParameterValue::Text(text) = &value {
                     self.world.budget.step(text.len() / 16, &self.process.at)?;
                 }
-                value.map(|text| removed(text, &pattern, *suffix, *longest))
+                value.map(|text| remove_affix(text, &pattern, *suffix, *longest))
             }
-            Operation::Substring { offset, length } => {
-                self.substring(value, offset, length.as_ref())?
+            ParameterOperation::Substring { offset, length } => {
+                self.take_substring(value, offset, length.as_ref())?
             }
-            Operation::Replace { all, pattern, text } => {
+            ParameterOperation::Replace { all, pattern, text } => {
                 let pattern = self.expand_pattern(pattern)?;
                 let text = self.expand_text(text)?;
-                value.map(|value| replaced(value, &pattern, &text, *all))
+                value.map(|value| replace_matches(value, &pattern, &text, *all))
             }
-            Operation::Case { upper, all } => value.map(|text| cased(text, *upper, *all)),
-            Operation::Plain | Operation::Fallback { .. } | Operation::Bad => value,
+            ParameterOperation::Case { upper, all } => {
+                value.map(|text| change_case(text, *upper, *all))
+            }
+            ParameterOperation::Plain
+            | ParameterOperation::Fallback { .. }
+            | ParameterOperation::Bad => value,
         };
         Ok(match value {
             ParameterValue::Unset => Expansion::Text(String::new()),
@@ -94,7 +98,7 @@ impl Shell<'_> {
         })
     }
 
-    fn fallback<'w>(
+    fn apply_fallback<'w>(
         &mut self,
         parameter: &'w Parameter,
         value: ParameterValue,
@@ -137,16 +141,20 @@ impl Shell<'_> {
         }
     }
 
-    fn value(&mut self, parameter: &Parameter, quoted: bool) -> Result<ParameterValue, Unwind> {
+    fn look_up_parameter(
+        &mut self,
+        parameter: &Parameter,
+        quoted: bool,
+    ) -> Result<ParameterValue, Unwind> {
         let name = parameter.name.as_str();
         if let Some(index) = &parameter.index {
-            return self.element(name, index, quoted);
+            return self.index_array(name, index, quoted);
         }
         Ok(match name {
             "@" => ParameterValue::List(self.positional.clone()),
-            "*" if quoted => ParameterValue::Text(self.joined(&self.positional)),
+            "*" if quoted => ParameterValue::Text(self.join_fields(&self.positional)),
             "*" => ParameterValue::List(self.positional.clone()),
-            _ => match self.text(name) {
+            _ => match self.parameter_text(name) {
                 Some(text) => ParameterValue::Text(text),
                 None => ParameterValue::Unset,
             },
@@ -154,21 +162,25 @@ impl Shell<'_> {
     }
 
     /// Returns one or all elements of a bash array.
-    fn element(
+    fn index_array(
         &mut self,
         name: &str,
         index: &ShellWord,
         quoted: bool,
     ) -> Result<ParameterValue, Unwind> {
-        let scalar = || self.text(name).map(|text| vec![text]).unwrap_or_default();
+        let scalar = || {
+            self.parameter_text(name)
+                .map(|text| vec![text])
+                .unwrap_or_default()
+        };
         let values = self.arrays.get(name).cloned().unwrap_or_else(scalar);
-        match index.literal() {
+        match index.as_literal() {
             Some("@") => return Ok(ParameterValue::List(values)),
-            Some("*") if quoted => return Ok(ParameterValue::Text(self.joined(&values))),
+            Some("*") if quoted => return Ok(ParameterValue::Text(self.join_fields(&values))),
             Some("*") => return Ok(ParameterValue::List(values)),
             _ => {}
         }
-        let index = self.arithmetic(index)?;
+        let index = self.evaluate_arithmetic(index)?;
         let index = match usize::try_from(index) {
             Ok(index) => Some(index),
             Err(_) => i64::try_from(values.len())
@@ -181,7 +193,7 @@ impl Shell<'_> {
     }
 
     /// Joins values with the first character of IFS, as in `"$*"`.
-    pub(super) fn joined(&self, values: &[String]) -> String {
+    pub(super) fn join_fields(&self, values: &[String]) -> String {
         let separator = self
             .process
             .variables
@@ -191,7 +203,7 @@ impl Shell<'_> {
     }
 
     /// Returns the value of a variable, positional parameter or special parameter, if it is set.
-    pub(super) fn text(&self, name: &str) -> Option<String> {
+    pub(super) fn parameter_text(&self, name: &str) -> Option<String> {
         Some(match name {
             "#" => self.positional.len().to_string(),
             "?" => self.status.0.to_string(),
@@ -214,7 +226,7 @@ impl Shell<'_> {
         })
     }
 
-    fn length<'w>(
+    fn expand_length<'w>(
         &mut self,
         parameter: &Parameter,
         value: &ParameterValue,
@@ -228,26 +240,26 @@ impl Shell<'_> {
         Ok(Expansion::Text(length.to_string()))
     }
 
-    fn substring(
+    fn take_substring(
         &mut self,
         value: ParameterValue,
         offset: &ShellWord,
         length: Option<&ShellWord>,
     ) -> Result<ParameterValue, Unwind> {
-        let offset = self.arithmetic(offset)?;
+        let offset = self.evaluate_arithmetic(offset)?;
         let length = match length {
-            Some(length) => Some(self.arithmetic(length)?),
+            Some(length) => Some(self.evaluate_arithmetic(length)?),
             None => None,
         };
         Ok(match value {
             ParameterValue::Unset => ParameterValue::Unset,
             ParameterValue::Text(text) => {
                 let chars: Vec<char> = text.chars().collect();
-                let (start, end) = window(chars.len(), offset, length);
+                let (start, end) = substring_range(chars.len(), offset, length);
                 ParameterValue::Text(chars[start..end].iter().collect())
             }
             ParameterValue::List(values) => {
-                let (start, end) = window(values.len(), offset, length);
+                let (start, end) = substring_range(values.len(), offset, length);
                 ParameterValue::List(values[start..end].to_vec())
             }
         })
@@ -255,7 +267,7 @@ impl Shell<'_> {
 }
 
 /// Converts an offset and a length to a range. Negative values count from the end.
-fn window(count: usize, offset: i64, length: Option<i64>) -> (usize, usize) {
+fn substring_range(count: usize, offset: i64, length: Option<i64>) -> (usize, usize) {
     let count = i64::try_from(count).unwrap_or(i64::MAX);
     let start = if offset < 0 {
         (count + offset).max(0)
@@ -273,25 +285,25 @@ fn window(count: usize, offset: i64, length: Option<i64>) -> (usize, usize) {
     )
 }
 
-fn removed(text: &str, pattern: &Pattern, suffix: bool, longest: bool) -> String {
+fn remove_affix(text: &str, pattern: &Pattern, suffix: bool, longest: bool) -> String {
     if suffix {
-        let length = pattern.suffix(text, longest).unwrap_or(0);
+        let length = pattern.match_suffix(text, longest).unwrap_or(0);
         text[..text.len() - length].to_owned()
     } else {
-        let length = pattern.prefix(text, longest).unwrap_or(0);
+        let length = pattern.match_prefix(text, longest).unwrap_or(0);
         text[length..].to_owned()
     }
 }
 
-fn replaced(value: &str, pattern: &str, text: &str, all: bool) -> String {
+fn replace_matches(value: &str, pattern: &str, text: &str, all: bool) -> String {
     if let Some(prefix) = pattern.strip_prefix('#') {
-        return match Pattern::new(prefix).prefix(value, true) {
+        return match Pattern::new(prefix).match_prefix(value, true) {
             Some(length) => format!("{text}{}", &value[length..]),
             None => value.to_owned(),
         };
     }
     if let Some(suffix) = pattern.strip_prefix('%') {
-        return match Pattern::new(suffix).suffix(value, true) {
+        return match Pattern::new(suffix).match_suffix(value, true) {
             Some(length) => format!("{}{text}", &value[..value.len() - length]),
             None => value.to_owned(),
         };
@@ -311,7 +323,7 @@ fn replaced(value: &str, pattern: &str, text: &str, all: bool) -> String {
     result
 }
 
-fn cased(text: &str, upper: bool, all: bool) -> String {
+fn change_case(text: &str, upper: bool, all: bool) -> String {
     let change = |text: &str| {
         if upper {
             text.to_uppercase()

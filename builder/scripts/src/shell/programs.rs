@@ -2,7 +2,7 @@
 //! tree.
 
 use super::interpreter::Interpreter;
-use super::run::{TextOrigin, stop};
+use super::run::{TextOrigin, uninterpretable_error};
 use super::state::{Flow, Shell};
 use crate::{
     CommandStatus, FileError, Follow, InterpretError, Invocation, Presence, Process, RefusalReason,
@@ -88,8 +88,7 @@ impl CommandLocation {
 }
 
 impl Interpreter {
-    /// Resolves a command name.
-    pub(super) fn find(
+    pub(super) fn find_command(
         &self,
         world: &mut World,
         process: &Process,
@@ -157,17 +156,19 @@ impl Interpreter {
         if is_program && matches!(file, "sh" | "dash" | "bash") {
             return self.launch_shell(world, process, words);
         }
-        match self.find(world, process, name) {
+        match self.find_command(world, process, name) {
             Some(CommandLocation::Command(command, _)) => {
                 let name = name.rsplit('/').next().unwrap_or(name);
                 self.invoke(world, process, command.run, name, arguments)
             }
             Some(CommandLocation::File(path)) => self.launch_file(world, process, &path, words),
-            Some(CommandLocation::Unknown) => {
-                Err(stop(&process.at, words.join(" "), RefusalReason::Unknown))
-            }
+            Some(CommandLocation::Unknown) => Err(uninterpretable_error(
+                &process.at,
+                words.join(" "),
+                RefusalReason::Unknown,
+            )),
             None => {
-                complain(world, process, &format!("{name}: not found"))?;
+                print_error(world, process, &format!("{name}: not found"))?;
                 Ok(CommandStatus::NOT_FOUND)
             }
         }
@@ -230,7 +231,7 @@ impl Interpreter {
             && !from_input
             && rest.first().is_some_and(|script| script.contains('/'))
             && matches!(
-                self.find(world, process, &rest[0]),
+                self.find_command(world, process, &rest[0]),
                 Some(CommandLocation::Command(..))
             )
         {
@@ -239,14 +240,14 @@ impl Interpreter {
         let mut child = process.child();
         let Some((first, arguments)) = rest.split_first().filter(|_| !from_input) else {
             if commands {
-                complain(world, process, "-c requires an argument")?;
+                print_error(world, process, "-c requires an argument")?;
                 return Ok(CommandStatus::USAGE);
             }
             let input = match child.streams.get(0).cloned() {
                 Some(stream) => stream.read_all(&mut world.files).unwrap_or_default(),
                 None => bytes::Bytes::new(),
             };
-            return self.child(
+            return self.run_child_shell(
                 world,
                 child,
                 &words[0],
@@ -258,17 +259,17 @@ impl Interpreter {
         if commands {
             let text = TextOrigin::Command(first.as_bytes());
             let (name, arguments) = arguments.split_first().unwrap_or((&words[0], &[]));
-            return self.child(world, child, name, text, arguments, &options);
+            return self.run_child_shell(world, child, name, text, arguments, &options);
         }
         let path = child.absolute(first);
         match world.files.read(&path) {
             Ok(content) => {
                 child.at.script.name = path;
                 let text = TextOrigin::Script(&content);
-                self.child(world, child, first, text, arguments, &options)
+                self.run_child_shell(world, child, first, text, arguments, &options)
             }
             Err(_) => {
-                complain(
+                print_error(
                     world,
                     process,
                     &format!("cannot open {first}: No such file"),
@@ -278,7 +279,7 @@ impl Interpreter {
         }
     }
 
-    fn child(
+    fn run_child_shell(
         &self,
         world: &mut World,
         child: Process,
@@ -289,7 +290,7 @@ impl Interpreter {
     ) -> Result<CommandStatus, InterpretError> {
         let at = child.at.clone();
         world.budget.enter(&at)?;
-        let status = self.script(world, child, name, text, arguments, options);
+        let status = self.run_script(world, child, name, text, arguments, options);
         world.budget.leave();
         status
     }
@@ -311,16 +312,16 @@ impl Interpreter {
         };
         // Anything other than an existing executable file is "Permission denied".
         if refused != Some(FileError::Exists) {
-            complain(world, process, &format!("{name}: Permission denied"))?;
+            print_error(world, process, &format!("{name}: Permission denied"))?;
             return Ok(CommandStatus(126));
         }
         let content = world.files.read(path).unwrap_or_default();
-        match language(&content) {
+        match detect_language(&content) {
             Language::Shell => {
                 let mut child = process.child();
                 child.at.script.name = path.to_owned();
                 child.at.line = 1;
-                self.child(
+                self.run_child_shell(
                     world,
                     child,
                     name,
@@ -331,7 +332,7 @@ impl Interpreter {
             }
             Language::Compiled => {
                 let path = path.to_owned();
-                Err(stop(
+                Err(uninterpretable_error(
                     &process.at,
                     words.join(" "),
                     RefusalReason::Compiled { path },
@@ -340,7 +341,7 @@ impl Interpreter {
             Language::Other(interpreter) => {
                 let path = path.to_owned();
                 let reason = RefusalReason::OtherLanguage { path, interpreter };
-                Err(stop(&process.at, words.join(" "), reason))
+                Err(uninterpretable_error(&process.at, words.join(" "), reason))
             }
         }
     }
@@ -348,14 +349,14 @@ impl Interpreter {
 
 impl Shell<'_> {
     /// Runs a command that is neither a function nor a builtin.
-    pub(super) fn program(&mut self, words: &[String]) -> Flow {
+    pub(super) fn run_program(&mut self, words: &[String]) -> Flow {
         Ok(self
             .interpreter
             .launch_program(self.world, &mut self.process, words)?)
     }
 
     /// Runs a registry command by name, regardless of its location in the tree.
-    pub(super) fn registered(&mut self, name: &str, arguments: &[String]) -> Flow {
+    pub(super) fn run_registered(&mut self, name: &str, arguments: &[String]) -> Flow {
         match self.interpreter.registry.get(name) {
             Some(command) => {
                 let interpreter = self.interpreter;
@@ -365,13 +366,13 @@ impl Shell<'_> {
             None => {
                 let mut words = vec![name.to_owned()];
                 words.extend_from_slice(arguments);
-                self.program(&words)
+                self.run_program(&words)
             }
         }
     }
 }
 
-fn complain(world: &mut World, process: &Process, message: &str) -> Result<(), InterpretError> {
+fn print_error(world: &mut World, process: &Process, message: &str) -> Result<(), InterpretError> {
     let text = format!("sh: {}: {message}\n", process.at.line);
     let World { files, budget, .. } = world;
     process
@@ -400,7 +401,7 @@ enum Language {
     Other(String),
 }
 
-fn language(content: &[u8]) -> Language {
+fn detect_language(content: &[u8]) -> Language {
     let first = content
         .split(|byte| *byte == b'\n')
         .next()

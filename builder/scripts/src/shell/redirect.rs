@@ -5,7 +5,7 @@ use crate::syntax::ast::{Redirection, RedirectionKind};
 use crate::{CommandStatus, FileDescriptor, FileError, RefusalReason, ResolvedPath, Stream};
 
 /// The descriptors' streams before redirection, in the order that they were changed.
-pub(super) type Saved = Vec<(FileDescriptor, Option<Stream>)>;
+pub(super) type SavedStreams = Vec<(FileDescriptor, Option<Stream>)>;
 
 /// The reason a redirection failed.
 enum RedirectFailure {
@@ -20,23 +20,23 @@ impl From<Unwind> for RedirectFailure {
 }
 
 impl Shell<'_> {
-    /// Applies redirections. The caller must pass the result to [`Shell::restore`]. If a file
+    /// Applies redirections. The caller must pass the result to [`Shell::restore_streams`]. If a file
     /// cannot be opened, all changes are undone and the inner error holds the exit status.
-    pub(super) fn redirect(
+    pub(super) fn apply_redirections(
         &mut self,
         redirections: &[Redirection],
-    ) -> Result<Result<Saved, CommandStatus>, Unwind> {
-        let mut saved = Saved::new();
+    ) -> Result<Result<SavedStreams, CommandStatus>, Unwind> {
+        let mut saved = SavedStreams::new();
         for redirection in redirections {
-            match self.open(redirection, &mut saved) {
+            match self.apply_redirection(redirection, &mut saved) {
                 Ok(()) => {}
                 Err(RedirectFailure::Unwind(unwind)) => {
-                    self.restore(saved);
+                    self.restore_streams(saved);
                     return Err(unwind);
                 }
                 Err(RedirectFailure::Message(message)) => {
                     self.complain(&message)?;
-                    self.restore(saved);
+                    self.restore_streams(saved);
                     return Ok(Err(CommandStatus::USAGE));
                 }
             }
@@ -44,7 +44,7 @@ impl Shell<'_> {
         Ok(Ok(saved))
     }
 
-    pub(super) fn restore(&mut self, saved: Saved) {
+    pub(super) fn restore_streams(&mut self, saved: SavedStreams) {
         for (descriptor, stream) in saved.into_iter().rev() {
             match stream {
                 Some(stream) => self.process.streams.set(descriptor, stream),
@@ -53,10 +53,10 @@ impl Shell<'_> {
         }
     }
 
-    fn open(
+    fn apply_redirection(
         &mut self,
         redirection: &Redirection,
-        saved: &mut Saved,
+        saved: &mut SavedStreams,
     ) -> Result<(), RedirectFailure> {
         let default = match &redirection.kind {
             RedirectionKind::Read(_)
@@ -112,14 +112,14 @@ impl Shell<'_> {
                     saved.push((descriptor, self.process.streams.close(descriptor)));
                     return Ok(());
                 }
-                self.duplicate(&from)?
+                self.duplicate_stream(&from)?
             }
         };
         saved.push((descriptor, self.process.streams.set(descriptor, stream)));
         Ok(())
     }
 
-    fn duplicate(&self, from: &str) -> Result<Stream, RedirectFailure> {
+    fn duplicate_stream(&self, from: &str) -> Result<Stream, RedirectFailure> {
         let number: Option<FileDescriptor> = from.parse().ok();
         match number.and_then(|number| self.process.streams.get(number)) {
             Some(stream) => Ok(stream.clone()),
@@ -143,7 +143,7 @@ impl Shell<'_> {
                 .strip_prefix("/dev/fd/")
                 .or_else(|| path.strip_prefix("/proc/self/fd/"))?,
         };
-        Some(self.duplicate(number))
+        Some(self.duplicate_stream(number))
     }
 
     fn open_to_read(&mut self, path: &str) -> Result<Stream, RedirectFailure> {
@@ -157,7 +157,7 @@ impl Shell<'_> {
             Err(FileError::IsDirectory) => Ok(Stream::null()),
             Err(error) => Err(RedirectFailure::Message(format!(
                 "cannot open {path}: {}",
-                short(error)
+                describe_open_error(error)
             ))),
         }
     }
@@ -191,7 +191,7 @@ impl Shell<'_> {
             Ok(None) => Ok(Stream::null()),
             Err(error) => Err(RedirectFailure::Message(format!(
                 "cannot create {path}: {}",
-                short(error)
+                describe_open_error(error)
             ))),
         }
     }
@@ -204,7 +204,7 @@ impl Shell<'_> {
                     "{device} is not available: it is endless, and images must be reproducible"
                 ));
                 let command = "read".to_owned();
-                Err(super::run::stop(&self.process.at, command, reason).into())
+                Err(super::run::uninterpretable_error(&self.process.at, command, reason).into())
             }
             None => Ok(()),
         }
@@ -219,7 +219,7 @@ enum OpenMode {
 }
 
 /// Returns dash's message for a failure to open a file.
-fn short(error: FileError) -> String {
+fn describe_open_error(error: FileError) -> String {
     match error {
         FileError::NotFound => "No such file".to_owned(),
         FileError::NotDirectory => "Directory nonexistent".to_owned(),

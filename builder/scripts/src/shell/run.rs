@@ -51,7 +51,7 @@ impl Interpreter {
             match running.map(std::thread::ScopedJoinHandle::join) {
                 Ok(Ok(result)) => result,
                 Ok(Err(panic)) => std::panic::resume_unwind(panic),
-                Err(error) => Err(stop(
+                Err(error) => Err(uninterpretable_error(
                     &ScriptLine {
                         script: call.script.clone(),
                         line: 1,
@@ -80,7 +80,7 @@ impl Interpreter {
             process.variables.set(name, value.as_str());
             process.variables.export(name);
         }
-        let status = self.script(
+        let status = self.run_script(
             world,
             process,
             &call.script.name,
@@ -96,7 +96,7 @@ impl Interpreter {
     }
 
     /// Runs a script in a new shell.
-    pub(super) fn script(
+    pub(super) fn run_script(
         &self,
         world: &mut World,
         process: Process,
@@ -108,7 +108,7 @@ impl Interpreter {
         let (TextOrigin::Script(source) | TextOrigin::Command(source)) = text;
         let source = decode(source);
         let first = source.lines().next().unwrap_or_default();
-        let (dialect, mut options) = shebang(first);
+        let (dialect, mut options) = parse_shebang(first);
         options.push_str(more_options);
         let mut shell = Shell {
             interpreter: self,
@@ -136,9 +136,9 @@ impl Interpreter {
         for option in options.chars() {
             shell.options.set(option, true);
         }
-        let flow = shell.deeper(|shell| match text {
-            TextOrigin::Script(_) => shell.source(&source, 1, false),
-            TextOrigin::Command(_) => match shell.evaluate(&source, 1, false)? {
+        let flow = shell.run_nested(|shell| match text {
+            TextOrigin::Script(_) => shell.run_source(&source, 1, false),
+            TextOrigin::Command(_) => match shell.try_run_source(&source, 1, false)? {
                 Ok(status) => Ok(status),
                 Err(error) => shell.fail(&error.to_string()),
             },
@@ -156,7 +156,7 @@ pub(super) enum TextOrigin<'a> {
 }
 
 /// Parses the dialect and shell options from a shebang line.
-fn shebang(line: &str) -> (Dialect, String) {
+fn parse_shebang(line: &str) -> (Dialect, String) {
     let Some(interpreter) = line.strip_prefix("#!") else {
         return (Dialect::Posix, String::new());
     };
@@ -188,26 +188,31 @@ impl Launcher for Interpreter {
     }
 
     fn locate(&self, world: &mut World, process: &Process, name: &str) -> Option<String> {
-        self.find(world, process, name)
+        self.find_command(world, process, name)
             .map(|found| found.path(name))
     }
 }
 
 impl Shell<'_> {
     /// Runs `source` one command at a time. A syntax error aborts interpretation.
-    pub(super) fn source(&mut self, source: &str, line: u32, tested: bool) -> super::state::Flow {
-        match self.evaluate(source, line, tested)? {
+    pub(super) fn run_source(
+        &mut self,
+        source: &str,
+        line: u32,
+        tested: bool,
+    ) -> super::state::Flow {
+        match self.try_run_source(source, line, tested)? {
             Ok(status) => Ok(status),
             Err(error) => {
                 self.process.at.line = error.line;
                 let reason = RefusalReason::Syntax(error.to_string());
-                Err(stop(&self.process.at, self.name.clone(), reason).into())
+                Err(uninterpretable_error(&self.process.at, self.name.clone(), reason).into())
             }
         }
     }
 
     /// Runs `source` one command at a time. A syntax error is returned as the inner error.
-    pub(super) fn evaluate(
+    pub(super) fn try_run_source(
         &mut self,
         source: &str,
         line: u32,
@@ -217,7 +222,7 @@ impl Shell<'_> {
         let mut status = CommandStatus::SUCCESS;
         loop {
             match parser.next_command() {
-                Ok(Some(list)) => status = self.list(&list, tested)?,
+                Ok(Some(list)) => status = self.run_list(&list, tested)?,
                 Ok(None) => return Ok(Ok(status)),
                 Err(error) => return Ok(Err(error)),
             }
@@ -236,7 +241,7 @@ impl Shell<'_> {
         self.status = status;
         self.loops = 0;
         let line = self.process.at.line;
-        match self.evaluate(&trap, line, false) {
+        match self.try_run_source(&trap, line, false) {
             Ok(_) => Ok(status),
             flow @ Err(Unwind::Exit(_) | Unwind::Error(_) | Unwind::Stop(_)) => {
                 self.final_status(flow.map(|_| status))
@@ -257,7 +262,11 @@ impl Shell<'_> {
     }
 }
 
-pub(super) fn stop(at: &ScriptLine, command: String, reason: RefusalReason) -> InterpretError {
+pub(super) fn uninterpretable_error(
+    at: &ScriptLine,
+    command: String,
+    reason: RefusalReason,
+) -> InterpretError {
     let at = at.clone();
     InterpretError::Uninterpretable(Box::new(Uninterpretable {
         at,

@@ -7,7 +7,7 @@ use crate::{CommandStatus, Variable};
 use std::rc::Rc;
 
 impl Shell<'_> {
-    pub(super) fn simple(
+    pub(super) fn run_simple_command(
         &mut self,
         assignments: &[Assignment],
         words: &[ShellWord],
@@ -30,24 +30,31 @@ impl Shell<'_> {
             line.push('\n');
             self.write(2, &line)?;
         }
-        let builtin = builtins::find(name);
+        let builtin = builtins::find_builtin(name);
         if let Some(Builtin::Special(run)) = builtin {
-            return self.special(run, name, assignments, arguments, redirections, tested);
+            return self.run_special_builtin(
+                run,
+                name,
+                assignments,
+                arguments,
+                redirections,
+                tested,
+            );
         }
-        let saved = match self.redirect(redirections)? {
+        let saved = match self.apply_redirections(redirections)? {
             Ok(saved) => saved,
             Err(status) => return Ok(status),
         };
         let flow = self.with_assignments(assignments, |shell| {
             if let Some(body) = shell.functions.get(name).map(Rc::clone) {
-                return shell.call(&body, arguments, tested);
+                return shell.call_function(&body, arguments, tested);
             }
             match builtin {
                 Some(Builtin::Regular(run)) => run(shell, arguments, tested),
-                _ => shell.program(&words),
+                _ => shell.run_program(&words),
             }
         });
-        self.restore(saved);
+        self.restore_streams(saved);
         flow
     }
 
@@ -56,33 +63,35 @@ impl Shell<'_> {
         assignments: &[Assignment],
         redirections: &[Redirection],
     ) -> Flow {
-        match self.redirect(redirections)? {
-            Ok(saved) => self.restore(saved),
+        match self.apply_redirections(redirections)? {
+            Ok(saved) => self.restore_streams(saved),
             Err(status) => return Ok(status),
         }
         for assignment in assignments {
-            self.perform(assignment)?;
+            self.perform_assignment(assignment)?;
         }
         Ok(self.substituted.unwrap_or(CommandStatus::SUCCESS))
     }
 
     /// Runs a special builtin. Its assignments persist, and a redirection error is fatal.
-    fn special(
+    fn run_special_builtin(
         &mut self,
-        run: builtins::Run,
+        run: builtins::BuiltinFn,
         name: &str,
         assignments: &[Assignment],
         arguments: &[String],
         redirections: &[Redirection],
         tested: bool,
     ) -> Flow {
-        let saved = match self.redirect(redirections)? {
+        let saved = match self.apply_redirections(redirections)? {
             Ok(saved) => saved,
             Err(status) => return Err(Unwind::Error(status)),
         };
         let mut flow = Ok(CommandStatus::SUCCESS);
         for assignment in assignments {
-            flow = self.perform(assignment).map(|()| CommandStatus::SUCCESS);
+            flow = self
+                .perform_assignment(assignment)
+                .map(|()| CommandStatus::SUCCESS);
             if flow.is_err() {
                 break;
             }
@@ -92,7 +101,7 @@ impl Shell<'_> {
         }
         // `exec` without a command makes its redirections permanent.
         if !(name == "exec" && arguments.is_empty()) {
-            self.restore(saved);
+            self.restore_streams(saved);
         }
         flow
     }
@@ -109,7 +118,9 @@ impl Shell<'_> {
             let name = assignment.name.clone();
             let old = self.process.variables.variable(&name).cloned();
             before.push((name, old));
-            flow = self.perform(assignment).map(|()| CommandStatus::SUCCESS);
+            flow = self
+                .perform_assignment(assignment)
+                .map(|()| CommandStatus::SUCCESS);
             if flow.is_err() {
                 break;
             }
@@ -124,7 +135,7 @@ impl Shell<'_> {
         flow
     }
 
-    fn perform(&mut self, assignment: &Assignment) -> Result<(), Unwind> {
+    fn perform_assignment(&mut self, assignment: &Assignment) -> Result<(), Unwind> {
         let Assignment {
             name,
             append,
@@ -134,7 +145,7 @@ impl Shell<'_> {
             AssignedValue::Scalar(word) => {
                 let mut value = self.expand_text(word)?;
                 if *append {
-                    value.insert_str(0, &self.text(name).unwrap_or_default());
+                    value.insert_str(0, &self.parameter_text(name).unwrap_or_default());
                 }
                 if self.options.xtrace {
                     let prefix = self

@@ -123,7 +123,9 @@ impl Shell<'_> {
 
     /// Sets a variable. Assigning to a read-only variable is fatal.
     pub(super) fn assign(&mut self, name: &str, value: String) -> Result<(), Unwind> {
-        self.world.budget.bytes(value.len(), &self.process.at)?;
+        self.world
+            .budget
+            .charge_bytes(value.len(), &self.process.at)?;
         if name == "OPTIND" {
             self.option_offset = 0;
         }
@@ -144,7 +146,7 @@ impl Shell<'_> {
     }
 
     /// Runs `inner` one nesting level deeper, subject to the budget's depth limit.
-    pub(super) fn deeper<T>(
+    pub(super) fn run_nested<T>(
         &mut self,
         inner: impl FnOnce(&mut Self) -> Result<T, Unwind>,
     ) -> Result<T, Unwind> {

@@ -62,7 +62,7 @@ pub(crate) enum CommandKind {
     },
     Case {
         word: ShellWord,
-        arms: Vec<Arm>,
+        arms: Vec<CaseArm>,
     },
     Function {
         name: String,
@@ -74,9 +74,8 @@ pub(crate) enum CommandKind {
     Arithmetic(ShellWord),
 }
 
-/// One arm of a `case`.
 #[derive(Clone, Debug)]
-pub(crate) struct Arm {
+pub(crate) struct CaseArm {
     pub(crate) patterns: Vec<ShellWord>,
     pub(crate) body: CommandList,
 }
@@ -168,12 +167,12 @@ pub(crate) struct Parameter {
     pub(crate) name: String,
     /// bash's `[index]`.
     pub(crate) index: Option<ShellWord>,
-    pub(crate) operation: Operation,
+    pub(crate) operation: ParameterOperation,
 }
 
 /// The operation applied in a parameter expansion.
 #[derive(Clone, Debug)]
-pub(crate) enum Operation {
+pub(crate) enum ParameterOperation {
     Plain,
     /// `${#x}`
     Length,
@@ -220,7 +219,7 @@ pub(crate) enum Fallback {
 
 impl ShellWord {
     /// Returns the text if the word is a single unquoted literal, such as a keyword or name.
-    pub(crate) fn literal(&self) -> Option<&str> {
+    pub(crate) fn as_literal(&self) -> Option<&str> {
         match self.0.as_slice() {
             [WordPart::Literal(text)] => Some(text),
             _ => None,

@@ -6,8 +6,8 @@ use super::lexer::{ShellToken, SyntaxError};
 
 impl ConstructParser<'_> {
     /// Parses a condition and the closing `]]`. The opening `[[` has already been consumed.
-    pub(super) fn condition(&mut self) -> Result<Condition, SyntaxError> {
-        let condition = self.alternatives()?;
+    pub(super) fn parse_condition(&mut self) -> Result<Condition, SyntaxError> {
+        let condition = self.parse_disjunction()?;
         if self.eat_keyword("]]")? {
             Ok(condition)
         } else {
@@ -15,45 +15,45 @@ impl ConstructParser<'_> {
         }
     }
 
-    fn alternatives(&mut self) -> Result<Condition, SyntaxError> {
-        let mut condition = self.conjunction()?;
+    fn parse_disjunction(&mut self) -> Result<Condition, SyntaxError> {
+        let mut condition = self.parse_conjunction()?;
         while self.eat_operator("||")? {
             self.skip_newlines()?;
-            condition = Condition::Or(Box::new(condition), Box::new(self.conjunction()?));
+            condition = Condition::Or(Box::new(condition), Box::new(self.parse_conjunction()?));
         }
         Ok(condition)
     }
 
-    fn conjunction(&mut self) -> Result<Condition, SyntaxError> {
-        let mut condition = self.primary()?;
+    fn parse_conjunction(&mut self) -> Result<Condition, SyntaxError> {
+        let mut condition = self.parse_primary()?;
         while self.eat_operator("&&")? {
             self.skip_newlines()?;
-            condition = Condition::And(Box::new(condition), Box::new(self.primary()?));
+            condition = Condition::And(Box::new(condition), Box::new(self.parse_primary()?));
         }
         Ok(condition)
     }
 
-    fn primary(&mut self) -> Result<Condition, SyntaxError> {
+    fn parse_primary(&mut self) -> Result<Condition, SyntaxError> {
         self.lexer.enter()?;
         self.skip_newlines()?;
         let condition = if self.eat_keyword("!")? {
-            Condition::Not(Box::new(self.primary()?))
+            Condition::Not(Box::new(self.parse_primary()?))
         } else if self.eat_operator("(")? {
-            let condition = self.alternatives()?;
+            let condition = self.parse_disjunction()?;
             self.expect_operator(")")?;
             condition
         } else {
-            self.comparison()?
+            self.parse_comparison()?
         };
         self.lexer.depth -= 1;
         Ok(condition)
     }
 
-    fn comparison(&mut self) -> Result<Condition, SyntaxError> {
+    fn parse_comparison(&mut self) -> Result<Condition, SyntaxError> {
         let mut words = Vec::new();
         loop {
             let is_end = match self.peek()? {
-                ShellToken::Word(word) => word.literal() == Some("]]"),
+                ShellToken::Word(word) => word.as_literal() == Some("]]"),
                 ShellToken::Operator(text) => !matches!(*text, "<" | ">"),
                 _ => true,
             };
@@ -62,8 +62,8 @@ impl ConstructParser<'_> {
             }
             let is_regex = words.len() == 1;
             match self.take()? {
-                ShellToken::Word(word) if is_regex && word.literal() == Some("=~") => {
-                    let expression = self.lexer.expression()?;
+                ShellToken::Word(word) if is_regex && word.as_literal() == Some("=~") => {
+                    let expression = self.lexer.read_regex()?;
                     let word = words.remove(0);
                     return Ok(Condition::Regex { word, expression });
                 }
@@ -74,7 +74,7 @@ impl ConstructParser<'_> {
                 token => return self.unexpected(&token, None),
             }
         }
-        let operator = words.get(1).and_then(ShellWord::literal);
+        let operator = words.get(1).and_then(ShellWord::as_literal);
         match operator {
             Some(operator @ ("=" | "==" | "!=")) if words.len() == 3 => {
                 let negated = operator == "!=";

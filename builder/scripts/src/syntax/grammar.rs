@@ -1,7 +1,7 @@
 //! Lists, pipelines and compound commands (POSIX 2.9, 2.10).
 
 use super::ast::{
-    Arm, CommandKind, CommandList, Connector, ListItem, Pipeline, Redirection, RedirectionKind,
+    CaseArm, CommandKind, CommandList, Connector, ListItem, Pipeline, Redirection, RedirectionKind,
     ShellCommand, ShellWord, is_name,
 };
 use super::lexer::{Dialect, Lexer, ShellToken, SyntaxError};
@@ -28,7 +28,7 @@ impl ScriptParser {
         if matches!(grammar.peek()?, ShellToken::End) {
             return Ok(None);
         }
-        let list = grammar.list(false)?;
+        let list = grammar.parse_list(false)?;
         match grammar.take()? {
             ShellToken::Newline | ShellToken::End => Ok(Some(list)),
             token => grammar.unexpected(&token, None),
@@ -37,15 +37,15 @@ impl ScriptParser {
 }
 
 /// Parses a parenthesized list and its closing `)`. The opening `(` has already been consumed.
-pub(super) fn list_in_parentheses(lexer: &mut Lexer) -> Result<CommandList, SyntaxError> {
+pub(super) fn parse_list_in_parentheses(lexer: &mut Lexer) -> Result<CommandList, SyntaxError> {
     let mut grammar = ConstructParser::new(lexer);
-    let list = grammar.list(true)?;
+    let list = grammar.parse_list(true)?;
     grammar.expect_operator(")")?;
     Ok(list)
 }
 
 /// Parses source embedded in a script, such as a backquote substitution.
-pub(super) fn nested_list(
+pub(super) fn parse_nested_list(
     source: &str,
     line: u32,
     dialect: Dialect,
@@ -53,7 +53,7 @@ pub(super) fn nested_list(
 ) -> Result<CommandList, SyntaxError> {
     let mut lexer = Lexer::new(source, line, dialect, depth);
     let mut grammar = ConstructParser::new(&mut lexer);
-    let list = grammar.list(true)?;
+    let list = grammar.parse_list(true)?;
     match grammar.take()? {
         ShellToken::End => Ok(list),
         token => grammar.unexpected(&token, None),
@@ -84,7 +84,7 @@ impl<'l> ConstructParser<'l> {
     pub(super) fn peek(&mut self) -> Result<&ShellToken, SyntaxError> {
         let token = match self.peeked.take() {
             Some(token) => token,
-            None => self.lexer.token()?,
+            None => self.lexer.next_token()?,
         };
         Ok(self.peeked.insert(token))
     }
@@ -92,7 +92,7 @@ impl<'l> ConstructParser<'l> {
     pub(super) fn take(&mut self) -> Result<ShellToken, SyntaxError> {
         match self.peeked.take() {
             Some(token) => Ok(token),
-            None => self.lexer.token(),
+            None => self.lexer.next_token(),
         }
     }
 
@@ -102,7 +102,7 @@ impl<'l> ConstructParser<'l> {
         expected: Option<&str>,
     ) -> Result<T, SyntaxError> {
         let token = match token {
-            ShellToken::Word(word) => match word.literal() {
+            ShellToken::Word(word) => match word.as_literal() {
                 Some(text) if KEYWORDS.contains(&text) => format!("\"{text}\""),
                 _ => "word".to_owned(),
             },
@@ -144,7 +144,7 @@ impl<'l> ConstructParser<'l> {
 
     pub(super) fn eat_keyword(&mut self, keyword: &str) -> Result<bool, SyntaxError> {
         let there =
-            matches!(self.peek()?, ShellToken::Word(word) if word.literal() == Some(keyword));
+            matches!(self.peek()?, ShellToken::Word(word) if word.as_literal() == Some(keyword));
         if there {
             self.take()?;
         }
@@ -153,7 +153,7 @@ impl<'l> ConstructParser<'l> {
 
     fn expect_keyword(&mut self, keyword: &str) -> Result<(), SyntaxError> {
         match self.take()? {
-            ShellToken::Word(word) if word.literal() == Some(keyword) => Ok(()),
+            ShellToken::Word(word) if word.as_literal() == Some(keyword) => Ok(()),
             token => self.unexpected(&token, Some(keyword)),
         }
     }
@@ -163,13 +163,15 @@ impl<'l> ConstructParser<'l> {
         Ok(match self.peek()? {
             ShellToken::End | ShellToken::Newline => true,
             ShellToken::Operator(text) => matches!(*text, ")" | ";;"),
-            ShellToken::Word(word) => word.literal().is_some_and(|text| CLOSING.contains(&text)),
+            ShellToken::Word(word) => word
+                .as_literal()
+                .is_some_and(|text| CLOSING.contains(&text)),
             ShellToken::Descriptor(_) => false,
         })
     }
 
     /// Parses commands separated by `;` or `&`, and also by newlines if `many_lines` is set.
-    fn list(&mut self, many_lines: bool) -> Result<CommandList, SyntaxError> {
+    fn parse_list(&mut self, many_lines: bool) -> Result<CommandList, SyntaxError> {
         self.lexer.enter()?;
         let mut items = Vec::new();
         loop {
@@ -179,7 +181,7 @@ impl<'l> ConstructParser<'l> {
             if (many_lines || !items.is_empty()) && self.at_end_of_list()? {
                 break;
             }
-            let mut item = self.and_or()?;
+            let mut item = self.parse_and_or()?;
             item.background = self.eat_operator("&")?;
             let separated = item.background || self.eat_operator(";")?;
             items.push(item);
@@ -193,14 +195,14 @@ impl<'l> ConstructParser<'l> {
     }
 
     /// Parses a non-empty list terminated by `keyword`.
-    fn list_until(&mut self, keyword: &str) -> Result<CommandList, SyntaxError> {
-        let list = self.body()?;
+    fn parse_list_until(&mut self, keyword: &str) -> Result<CommandList, SyntaxError> {
+        let list = self.parse_body()?;
         self.expect_keyword(keyword)?;
         Ok(list)
     }
 
-    fn body(&mut self) -> Result<CommandList, SyntaxError> {
-        let list = self.list(true)?;
+    fn parse_body(&mut self) -> Result<CommandList, SyntaxError> {
+        let list = self.parse_list(true)?;
         if list.0.is_empty() {
             let token = self.take()?;
             return self.unexpected(&token, None);
@@ -208,8 +210,8 @@ impl<'l> ConstructParser<'l> {
         Ok(list)
     }
 
-    fn and_or(&mut self) -> Result<ListItem, SyntaxError> {
-        let first = self.pipeline()?;
+    fn parse_and_or(&mut self) -> Result<ListItem, SyntaxError> {
+        let first = self.parse_pipeline()?;
         let mut rest = Vec::new();
         loop {
             let connector = if self.eat_operator("&&")? {
@@ -220,7 +222,7 @@ impl<'l> ConstructParser<'l> {
                 break;
             };
             self.skip_newlines()?;
-            rest.push((connector, self.pipeline()?));
+            rest.push((connector, self.parse_pipeline()?));
         }
         let background = false;
         Ok(ListItem {
@@ -230,29 +232,29 @@ impl<'l> ConstructParser<'l> {
         })
     }
 
-    fn pipeline(&mut self) -> Result<Pipeline, SyntaxError> {
+    fn parse_pipeline(&mut self) -> Result<Pipeline, SyntaxError> {
         let negated = self.eat_keyword("!")?;
-        let mut commands = vec![self.command()?];
+        let mut commands = vec![self.parse_command()?];
         while self.eat_operator("|")? {
             self.skip_newlines()?;
-            commands.push(self.command()?);
+            commands.push(self.parse_command()?);
         }
         Ok(Pipeline { negated, commands })
     }
 
-    fn command(&mut self) -> Result<ShellCommand, SyntaxError> {
+    fn parse_command(&mut self) -> Result<ShellCommand, SyntaxError> {
         self.lexer.enter()?;
         self.peek()?;
         let line = self.lexer.line;
-        let (kind, mut redirections) = match self.compound()? {
+        let (kind, mut redirections) = match self.parse_compound()? {
             Some(kind) => (kind, Vec::new()),
-            None => self.simple()?,
+            None => self.parse_simple_command()?,
         };
         if !matches!(
             kind,
             CommandKind::Simple { .. } | CommandKind::Function { .. }
         ) {
-            while let Some(redirection) = self.redirection()? {
+            while let Some(redirection) = self.parse_redirection()? {
                 redirections.push(redirection);
             }
         }
@@ -264,7 +266,7 @@ impl<'l> ConstructParser<'l> {
         })
     }
 
-    fn compound(&mut self) -> Result<Option<CommandKind>, SyntaxError> {
+    fn parse_compound(&mut self) -> Result<Option<CommandKind>, SyntaxError> {
         let bash = self.lexer.dialect == Dialect::Bash;
         if bash
             && matches!(self.peek()?, ShellToken::Operator("("))
@@ -272,15 +274,15 @@ impl<'l> ConstructParser<'l> {
         {
             self.take()?;
             self.lexer.next();
-            return Ok(Some(CommandKind::Arithmetic(self.lexer.arithmetic()?)));
+            return Ok(Some(CommandKind::Arithmetic(self.lexer.read_arithmetic()?)));
         }
         if self.eat_operator("(")? {
-            let list = self.body()?;
+            let list = self.parse_body()?;
             self.expect_operator(")")?;
             return Ok(Some(CommandKind::Subshell(list)));
         }
         let keyword = match self.peek()? {
-            ShellToken::Word(word) => match word.literal() {
+            ShellToken::Word(word) => match word.as_literal() {
                 Some(text) => text.to_owned(),
                 None => return Ok(None),
             },
@@ -289,13 +291,13 @@ impl<'l> ConstructParser<'l> {
         Ok(Some(match keyword.as_str() {
             "{" => {
                 self.take()?;
-                CommandKind::Group(self.list_until("}")?)
+                CommandKind::Group(self.parse_list_until("}")?)
             }
-            "if" => self.if_clause()?,
+            "if" => self.parse_if()?,
             "while" | "until" => {
                 self.take()?;
-                let condition = self.list_until("do")?;
-                let body = self.list_until("done")?;
+                let condition = self.parse_list_until("do")?;
+                let body = self.parse_list_until("done")?;
                 let until = keyword == "until";
                 CommandKind::Loop {
                     until,
@@ -303,19 +305,19 @@ impl<'l> ConstructParser<'l> {
                     body,
                 }
             }
-            "for" => self.for_clause()?,
-            "case" => self.case_clause()?,
+            "for" => self.parse_for()?,
+            "case" => self.parse_case()?,
             "[[" if bash => {
                 self.take()?;
-                CommandKind::Condition(self.condition()?)
+                CommandKind::Condition(self.parse_condition()?)
             }
             "function" if bash => {
                 self.take()?;
-                let name = self.plain_word()?;
+                let name = self.parse_plain_word()?;
                 if self.eat_operator("(")? {
                     self.expect_operator(")")?;
                 }
-                self.function(name)?
+                self.parse_function(name)?
             }
             text if CLOSING.contains(&text) => {
                 let token = self.take()?;
@@ -325,25 +327,25 @@ impl<'l> ConstructParser<'l> {
         }))
     }
 
-    pub(super) fn function(&mut self, name: String) -> Result<CommandKind, SyntaxError> {
+    pub(super) fn parse_function(&mut self, name: String) -> Result<CommandKind, SyntaxError> {
         self.skip_newlines()?;
-        let body = Rc::new(self.command()?);
+        let body = Rc::new(self.parse_command()?);
         Ok(CommandKind::Function { name, body })
     }
 
-    fn if_clause(&mut self) -> Result<CommandKind, SyntaxError> {
+    fn parse_if(&mut self) -> Result<CommandKind, SyntaxError> {
         self.take()?;
         let mut branches = Vec::new();
         let mut otherwise = None;
         loop {
-            let condition = self.list_until("then")?;
-            let body = self.body()?;
+            let condition = self.parse_list_until("then")?;
+            let body = self.parse_body()?;
             branches.push((condition, body));
             if self.eat_keyword("elif")? {
                 continue;
             }
             if self.eat_keyword("else")? {
-                otherwise = Some(self.body()?);
+                otherwise = Some(self.parse_body()?);
             }
             self.expect_keyword("fi")?;
             return Ok(CommandKind::If {
@@ -353,9 +355,9 @@ impl<'l> ConstructParser<'l> {
         }
     }
 
-    fn plain_word(&mut self) -> Result<String, SyntaxError> {
+    fn parse_plain_word(&mut self) -> Result<String, SyntaxError> {
         match self.take()? {
-            ShellToken::Word(word) => match word.literal() {
+            ShellToken::Word(word) => match word.as_literal() {
                 Some(text) => Ok(text.to_owned()),
                 None => self.lexer.error("Bad function name"),
             },
@@ -363,11 +365,11 @@ impl<'l> ConstructParser<'l> {
         }
     }
 
-    fn for_clause(&mut self) -> Result<CommandKind, SyntaxError> {
+    fn parse_for(&mut self) -> Result<CommandKind, SyntaxError> {
         self.take()?;
         let variable = match self.take()? {
-            ShellToken::Word(word) if word.literal().is_some_and(is_name) => {
-                word.literal().unwrap_or_default().to_owned()
+            ShellToken::Word(word) if word.as_literal().is_some_and(is_name) => {
+                word.as_literal().unwrap_or_default().to_owned()
             }
             _ => return self.lexer.error("Bad for loop variable"),
         };
@@ -393,7 +395,7 @@ impl<'l> ConstructParser<'l> {
         };
         self.skip_newlines()?;
         self.expect_keyword("do")?;
-        let body = self.list_until("done")?;
+        let body = self.parse_list_until("done")?;
         Ok(CommandKind::For {
             variable,
             words,
@@ -401,7 +403,7 @@ impl<'l> ConstructParser<'l> {
         })
     }
 
-    fn case_clause(&mut self) -> Result<CommandKind, SyntaxError> {
+    fn parse_case(&mut self) -> Result<CommandKind, SyntaxError> {
         self.take()?;
         let word = match self.take()? {
             ShellToken::Word(word) => word,
@@ -427,8 +429,8 @@ impl<'l> ConstructParser<'l> {
                 }
             }
             self.expect_operator(")")?;
-            let body = self.list(true)?;
-            arms.push(Arm { patterns, body });
+            let body = self.parse_list(true)?;
+            arms.push(CaseArm { patterns, body });
             self.skip_newlines()?;
             if !self.eat_operator(";;")? {
                 self.expect_keyword("esac")?;
@@ -438,7 +440,7 @@ impl<'l> ConstructParser<'l> {
     }
 
     /// Parses a redirection, if one is next.
-    pub(super) fn redirection(&mut self) -> Result<Option<Redirection>, SyntaxError> {
+    pub(super) fn parse_redirection(&mut self) -> Result<Option<Redirection>, SyntaxError> {
         let descriptor = match self.peek()? {
             ShellToken::Descriptor(descriptor) => {
                 let descriptor = *descriptor;
@@ -456,11 +458,11 @@ impl<'l> ConstructParser<'l> {
             ShellToken::Word(word) => word,
             token => return self.unexpected(&token, None),
         };
-        let kind = self.redirection_kind(operator, word);
+        let kind = self.parse_redirection_kind(operator, word);
         Ok(Some(Redirection { descriptor, kind }))
     }
 
-    fn redirection_kind(&mut self, operator: &str, word: ShellWord) -> RedirectionKind {
+    fn parse_redirection_kind(&mut self, operator: &str, word: ShellWord) -> RedirectionKind {
         match operator {
             "<" => RedirectionKind::Read(word),
             ">>" => RedirectionKind::Append(word),

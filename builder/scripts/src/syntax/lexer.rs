@@ -147,7 +147,7 @@ impl Lexer {
         }
     }
 
-    pub(super) fn token(&mut self) -> Result<ShellToken, SyntaxError> {
+    pub(super) fn next_token(&mut self) -> Result<ShellToken, SyntaxError> {
         self.skip_blanks();
         let Some(char) = self.peek() else {
             self.read_documents()?;
@@ -158,7 +158,7 @@ impl Lexer {
             self.read_documents()?;
             return Ok(ShellToken::Newline);
         }
-        if let Some(operator) = self.operator() {
+        if let Some(operator) = self.eat_operator() {
             return Ok(ShellToken::Operator(operator));
         }
         let start = self.at;
@@ -176,10 +176,10 @@ impl Lexer {
                 self.at = start;
             }
         }
-        self.word().map(ShellToken::Word)
+        self.read_word().map(ShellToken::Word)
     }
 
-    fn operator(&mut self) -> Option<&'static str> {
+    fn eat_operator(&mut self) -> Option<&'static str> {
         let (posix, bash) = OPERATORS.split_at(BASH_OPERATORS);
         let bash = match self.dialect {
             Dialect::Bash => bash,
@@ -200,7 +200,7 @@ impl Lexer {
         strip_tabs: bool,
     ) -> Rc<OnceCell<ShellWord>> {
         let mut text = String::new();
-        let quoted = flatten(&delimiter.0, &mut text);
+        let quoted = flatten_delimiter(&delimiter.0, &mut text);
         let body = Rc::new(OnceCell::new());
         self.pending.push(PendingHereDocument {
             delimiter: text,
@@ -219,7 +219,7 @@ impl Lexer {
                 ShellWord(vec![WordPart::Quoted(text)])
             } else {
                 let mut inner = Self::new(&text, line, self.dialect, self.depth);
-                ShellWord(vec![WordPart::Double(inner.document_parts()?)])
+                ShellWord(vec![WordPart::Double(inner.read_document_parts()?)])
             };
             document.body.set(word).ok();
         }
@@ -263,7 +263,7 @@ impl Lexer {
 }
 
 /// Appends a here-document's delimiter to `text`. Returns whether any part of it is quoted.
-fn flatten(parts: &[WordPart], text: &mut String) -> bool {
+fn flatten_delimiter(parts: &[WordPart], text: &mut String) -> bool {
     let mut quoted = false;
     for part in parts {
         match part {
@@ -273,7 +273,7 @@ fn flatten(parts: &[WordPart], text: &mut String) -> bool {
                 quoted = true;
             }
             WordPart::Double(parts) => {
-                flatten(parts, text);
+                flatten_delimiter(parts, text);
                 quoted = true;
             }
             WordPart::Tilde(user) => {

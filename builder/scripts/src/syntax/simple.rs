@@ -9,30 +9,34 @@ use super::tilde::with_tilde;
 
 impl ConstructParser<'_> {
     /// Parses a simple command with its redirections, or a function definition.
-    pub(super) fn simple(&mut self) -> Result<(CommandKind, Vec<Redirection>), SyntaxError> {
+    pub(super) fn parse_simple_command(
+        &mut self,
+    ) -> Result<(CommandKind, Vec<Redirection>), SyntaxError> {
         let mut assignments = Vec::new();
         let mut words: Vec<ShellWord> = Vec::new();
         let mut redirections = Vec::new();
         loop {
-            if let Some(redirection) = self.redirection()? {
+            if let Some(redirection) = self.parse_redirection()? {
                 redirections.push(redirection);
                 continue;
             }
             match self.peek()? {
                 ShellToken::Word(_) => {}
                 ShellToken::Operator("(") if words.len() == 1 && assignments.is_empty() => {
-                    return self.named_function(&words).map(|kind| (kind, redirections));
+                    return self
+                        .parse_named_function(&words)
+                        .map(|kind| (kind, redirections));
                 }
                 _ => break,
             }
             let ShellToken::Word(word) = self.take()? else {
                 break;
             };
-            match assignment(&word) {
+            match parse_assignment(&word) {
                 Some(assignment) if words.is_empty() => {
                     assignments.push(self.with_array(assignment)?);
                 }
-                _ => words.push(self.declaration_argument(&words, word)),
+                _ => words.push(self.parse_declaration_argument(&words, word)),
             }
         }
         if assignments.is_empty() && words.is_empty() && redirections.is_empty() {
@@ -42,11 +46,11 @@ impl ConstructParser<'_> {
         Ok((CommandKind::Simple { assignments, words }, redirections))
     }
 
-    fn named_function(&mut self, words: &[ShellWord]) -> Result<CommandKind, SyntaxError> {
+    fn parse_named_function(&mut self, words: &[ShellWord]) -> Result<CommandKind, SyntaxError> {
         self.expect_operator("(")?;
         self.expect_operator(")")?;
-        match words.first().and_then(ShellWord::literal) {
-            Some(name) => self.function(name.to_owned()),
+        match words.first().and_then(ShellWord::as_literal) {
+            Some(name) => self.parse_function(name.to_owned()),
             None => self.lexer.error("Bad function name"),
         }
     }
@@ -73,12 +77,12 @@ impl ConstructParser<'_> {
 
     /// Applies assignment-style tilde expansion to a `NAME=value` argument of `export`, `readonly`
     /// or `local`.
-    fn declaration_argument(&self, words: &[ShellWord], word: ShellWord) -> ShellWord {
+    fn parse_declaration_argument(&self, words: &[ShellWord], word: ShellWord) -> ShellWord {
         let declares = words
             .first()
-            .and_then(ShellWord::literal)
+            .and_then(ShellWord::as_literal)
             .is_some_and(|name| matches!(name, "export" | "readonly" | "local"));
-        match (declares, assignment(&word)) {
+        match (declares, parse_assignment(&word)) {
             (
                 true,
                 Some(Assignment {
@@ -96,8 +100,7 @@ impl ConstructParser<'_> {
     }
 }
 
-/// Parses a word as an assignment, if it is one.
-fn assignment(word: &ShellWord) -> Option<Assignment> {
+fn parse_assignment(word: &ShellWord) -> Option<Assignment> {
     let (first, rest) = word.0.split_first()?;
     let WordPart::Literal(text) = first else {
         return None;

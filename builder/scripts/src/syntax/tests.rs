@@ -1,4 +1,4 @@
-use super::ast::{CommandKind, Operation, WordPart};
+use super::ast::{CommandKind, ParameterOperation, WordPart};
 use super::{Dialect, ScriptParser};
 
 fn parse(source: &str) -> Result<usize, String> {
@@ -61,13 +61,13 @@ fn parses_parameter_operations() {
             part => panic!("{part:?}"),
         })
         .collect();
-    assert!(matches!(operations[0], ("x", Operation::Length)));
-    assert!(matches!(operations[1], ("#", Operation::Plain)));
+    assert!(matches!(operations[0], ("x", ParameterOperation::Length)));
+    assert!(matches!(operations[1], ("#", ParameterOperation::Plain)));
     assert!(matches!(
         operations[2],
         (
             "x",
-            Operation::Remove {
+            ParameterOperation::Remove {
                 suffix: false,
                 longest: true,
                 ..

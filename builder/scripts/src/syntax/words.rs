@@ -1,7 +1,7 @@
 //! Parsing of words, including quoting and expansions (POSIX 2.2, 2.6).
 
-use super::ast::{Fallback, Operation, Parameter, ShellWord, WordPart, is_name_char};
-use super::grammar::{list_in_parentheses, nested_list};
+use super::ast::{Fallback, Parameter, ParameterOperation, ShellWord, WordPart, is_name_char};
+use super::grammar::{parse_list_in_parentheses, parse_nested_list};
 use super::lexer::{Dialect, Lexer, SyntaxError};
 use super::tilde::with_tilde;
 use std::rc::Rc;
@@ -45,7 +45,7 @@ impl WordContext {
 struct WordBuilder(Vec<WordPart>);
 
 impl WordBuilder {
-    fn literal(&mut self, char: char) {
+    fn push_literal(&mut self, char: char) {
         if let Some(WordPart::Literal(text)) = self.0.last_mut() {
             text.push(char);
         } else {
@@ -53,7 +53,7 @@ impl WordBuilder {
         }
     }
 
-    fn quoted(&mut self, char: char) {
+    fn push_quoted(&mut self, char: char) {
         if let Some(WordPart::Quoted(text)) = self.0.last_mut() {
             text.push(char);
         } else {
@@ -64,25 +64,25 @@ impl WordBuilder {
 
 impl Lexer {
     /// Parses a word up to the next blank or operator.
-    pub(super) fn word(&mut self) -> Result<ShellWord, SyntaxError> {
-        let parts = self.parts(WordContext::Word)?;
+    pub(super) fn read_word(&mut self) -> Result<ShellWord, SyntaxError> {
+        let parts = self.read_parts(WordContext::Word)?;
         Ok(ShellWord(with_tilde(parts, false)))
     }
 
     /// Parses the entire input as a here-document body.
-    pub(super) fn document_parts(&mut self) -> Result<Vec<WordPart>, SyntaxError> {
-        self.parts(WordContext::Document)
+    pub(super) fn read_document_parts(&mut self) -> Result<Vec<WordPart>, SyntaxError> {
+        self.read_parts(WordContext::Document)
     }
 
     /// Parses the regular expression after bash's `=~`.
-    pub(super) fn expression(&mut self) -> Result<ShellWord, SyntaxError> {
+    pub(super) fn read_regex(&mut self) -> Result<ShellWord, SyntaxError> {
         while self.eat(" ") {}
-        self.parts(WordContext::Expression).map(ShellWord)
+        self.read_parts(WordContext::Expression).map(ShellWord)
     }
 
     /// Parses an arithmetic expression and consumes the closing `))`.
-    pub(super) fn arithmetic(&mut self) -> Result<ShellWord, SyntaxError> {
-        let parts = self.parts(WordContext::Arithmetic)?;
+    pub(super) fn read_arithmetic(&mut self) -> Result<ShellWord, SyntaxError> {
+        let parts = self.read_parts(WordContext::Arithmetic)?;
         if self.eat("))") {
             Ok(ShellWord(parts))
         } else {
@@ -90,7 +90,7 @@ impl Lexer {
         }
     }
 
-    fn parts(&mut self, context: WordContext) -> Result<Vec<WordPart>, SyntaxError> {
+    fn read_parts(&mut self, context: WordContext) -> Result<Vec<WordPart>, SyntaxError> {
         self.enter()?;
         let mut parts = WordBuilder::default();
         let mut parentheses = 0_u32;
@@ -104,18 +104,18 @@ impl Lexer {
                     _ => return self.error("Missing '}'"),
                 }
             };
-            if parentheses == 0 && self.ends(context, char) {
+            if parentheses == 0 && self.is_terminator(context, char) {
                 break;
             }
             match char {
-                '\\' => self.backslash(context, &mut parts),
-                '\'' if !context.is_double() => self.single_quotes(&mut parts)?,
+                '\\' => self.read_backslash(context, &mut parts),
+                '\'' if !context.is_double() => self.read_single_quotes(&mut parts)?,
                 '"' if !matches!(context, WordContext::Document | WordContext::Arithmetic) => {
-                    self.double_quotes(&mut parts)?;
+                    self.read_double_quotes(&mut parts)?;
                 }
-                '$' => self.dollar(context, &mut parts)?,
+                '$' => self.read_dollar(context, &mut parts)?,
                 '`' => {
-                    let part = self.backquotes(context)?;
+                    let part = self.read_backquotes(context)?;
                     parts.0.push(part);
                 }
                 _ => {
@@ -127,7 +127,7 @@ impl Lexer {
                         }
                     }
                     self.next();
-                    parts.literal(char);
+                    parts.push_literal(char);
                 }
             }
         }
@@ -135,7 +135,7 @@ impl Lexer {
         Ok(parts.0)
     }
 
-    fn ends(&self, context: WordContext, char: char) -> bool {
+    fn is_terminator(&self, context: WordContext, char: char) -> bool {
         match context {
             WordContext::Word => matches!(
                 char,
@@ -152,10 +152,10 @@ impl Lexer {
         }
     }
 
-    fn backslash(&mut self, context: WordContext, parts: &mut WordBuilder) {
+    fn read_backslash(&mut self, context: WordContext, parts: &mut WordBuilder) {
         self.next();
         let Some(char) = self.peek() else {
-            parts.quoted('\\');
+            parts.push_quoted('\\');
             return;
         };
         let escapes = match context {
@@ -165,14 +165,14 @@ impl Lexer {
             _ => true,
         };
         if !escapes {
-            parts.quoted('\\');
+            parts.push_quoted('\\');
             return;
         }
         self.next();
-        parts.quoted(char);
+        parts.push_quoted(char);
     }
 
-    fn single_quotes(&mut self, parts: &mut WordBuilder) -> Result<(), SyntaxError> {
+    fn read_single_quotes(&mut self, parts: &mut WordBuilder) -> Result<(), SyntaxError> {
         self.next();
         let start = self.at;
         while self.peek().is_some_and(|char| char != '\'') {
@@ -185,36 +185,40 @@ impl Lexer {
         }
     }
 
-    fn double_quotes(&mut self, parts: &mut WordBuilder) -> Result<(), SyntaxError> {
+    fn read_double_quotes(&mut self, parts: &mut WordBuilder) -> Result<(), SyntaxError> {
         self.next();
-        let inner = self.parts(WordContext::Double)?;
+        let inner = self.read_parts(WordContext::Double)?;
         parts.0.push(WordPart::Double(inner));
         self.next();
         Ok(())
     }
 
-    fn dollar(&mut self, context: WordContext, parts: &mut WordBuilder) -> Result<(), SyntaxError> {
+    fn read_dollar(
+        &mut self,
+        context: WordContext,
+        parts: &mut WordBuilder,
+    ) -> Result<(), SyntaxError> {
         if self.dialect == Dialect::Bash && !context.is_double() && self.looking_at("$'") {
             self.eat("$'");
-            parts.0.push(WordPart::Quoted(self.ansi_quotes()?));
+            parts.0.push(WordPart::Quoted(self.read_ansi_quotes()?));
             return Ok(());
         }
         self.next();
         self.skip_continuations();
         let part = match self.peek() {
-            Some('(') if self.peek_at(1) == Some('(') => self.arithmetic_or_subshell()?,
-            Some('(') => self.substitution()?,
-            Some('{') => self.braces(context)?,
+            Some('(') if self.peek_at(1) == Some('(') => self.read_arithmetic_or_subshell()?,
+            Some('(') => self.read_substitution()?,
+            Some('{') => self.read_braces(context)?,
             Some(char) if is_name_char(char) && !char.is_ascii_digit() => {
-                let name = self.name();
-                plain(name)
+                let name = self.read_name();
+                plain_parameter(name)
             }
             Some(char) if char.is_ascii_digit() || "@*#?-$!".contains(char) => {
                 self.next();
-                plain(char.to_string())
+                plain_parameter(char.to_string())
             }
             _ => {
-                parts.literal('$');
+                parts.push_literal('$');
                 return Ok(());
             }
         };
@@ -222,7 +226,7 @@ impl Lexer {
         Ok(())
     }
 
-    fn name(&mut self) -> String {
+    fn read_name(&mut self) -> String {
         let start = self.at;
         while self.peek().is_some_and(is_name_char) {
             self.next();
@@ -232,28 +236,28 @@ impl Lexer {
 
     /// Parses `$((` as arithmetic. If there is no matching `))`, falls back to a command
     /// substitution that starts with a subshell.
-    fn arithmetic_or_subshell(&mut self) -> Result<WordPart, SyntaxError> {
+    fn read_arithmetic_or_subshell(&mut self) -> Result<WordPart, SyntaxError> {
         let (at, line, depth) = (self.at, self.line, self.depth);
         self.eat("((");
-        match self.arithmetic() {
+        match self.read_arithmetic() {
             Ok(word) => Ok(WordPart::Arithmetic(word)),
             Err(error) => {
                 (self.at, self.line, self.depth) = (at, line, depth);
-                self.substitution().map_err(|_| error)
+                self.read_substitution().map_err(|_| error)
             }
         }
     }
 
     /// Parses the `(commands)` of a command substitution.
-    fn substitution(&mut self) -> Result<WordPart, SyntaxError> {
+    fn read_substitution(&mut self) -> Result<WordPart, SyntaxError> {
         self.next();
         self.enter()?;
-        let list = list_in_parentheses(self)?;
+        let list = parse_list_in_parentheses(self)?;
         self.depth -= 1;
         Ok(WordPart::Substitution(Rc::new(list)))
     }
 
-    fn backquotes(&mut self, context: WordContext) -> Result<WordPart, SyntaxError> {
+    fn read_backquotes(&mut self, context: WordContext) -> Result<WordPart, SyntaxError> {
         self.next();
         let line = self.line;
         let mut text = String::new();
@@ -279,13 +283,13 @@ impl Lexer {
             }
         }
         self.enter()?;
-        let list = nested_list(&text, line, self.dialect, self.depth)?;
+        let list = parse_nested_list(&text, line, self.dialect, self.depth)?;
         self.depth -= 1;
         Ok(WordPart::Substitution(Rc::new(list)))
     }
 
     /// Parses the `{...}` after a `$`.
-    fn braces(&mut self, context: WordContext) -> Result<WordPart, SyntaxError> {
+    fn read_braces(&mut self, context: WordContext) -> Result<WordPart, SyntaxError> {
         self.next();
         self.skip_continuations();
         // ${#x} is a length, whereas ${#}, ${#-word} and similar forms refer to the parameter `#`.
@@ -306,7 +310,7 @@ impl Lexer {
                 }
                 self.text_from(start)
             }
-            Some(char) if is_name_char(char) => self.name(),
+            Some(char) if is_name_char(char) => self.read_name(),
             Some(char) if "@*#?-$!".contains(char) => {
                 self.next();
                 char.to_string()
@@ -315,17 +319,17 @@ impl Lexer {
         };
         let mut index = None;
         if self.dialect == Dialect::Bash && self.eat("[") {
-            index = Some(ShellWord(self.parts(WordContext::Index)?));
+            index = Some(ShellWord(self.read_parts(WordContext::Index)?));
             self.eat("]");
         }
         self.skip_continuations();
         let operation = if is_length {
-            Operation::Length
+            ParameterOperation::Length
         } else if self.peek() == Some('}') {
-            Operation::Plain
+            ParameterOperation::Plain
         } else {
-            match self.operation(context)? {
-                Operation::Bad => return self.bad_braces(),
+            match self.read_operation(context)? {
+                ParameterOperation::Bad => return self.bad_braces(),
                 operation => operation,
             }
         };
@@ -341,16 +345,16 @@ impl Lexer {
 
     /// Skips an unrecognized `${...}`. The error is deferred until the word is expanded.
     fn bad_braces(&mut self) -> Result<WordPart, SyntaxError> {
-        self.parts(WordContext::Braces)?;
+        self.read_parts(WordContext::Braces)?;
         self.eat("}");
         Ok(WordPart::Parameter(Box::new(Parameter {
             name: String::new(),
             index: None,
-            operation: Operation::Bad,
+            operation: ParameterOperation::Bad,
         })))
     }
 
-    fn operation(&mut self, context: WordContext) -> Result<Operation, SyntaxError> {
+    fn read_operation(&mut self, context: WordContext) -> Result<ParameterOperation, SyntaxError> {
         let colon = self.eat(":");
         let Some(char) = self.peek() else {
             return self.error("Missing '}'");
@@ -369,33 +373,33 @@ impl Lexer {
             } else {
                 WordContext::Braces
             };
-            let parts = self.parts(inner)?;
+            let parts = self.read_parts(inner)?;
             let word = ShellWord(match inner {
                 WordContext::DoubleBraces => parts,
                 _ => with_tilde(parts, false),
             });
-            return Ok(Operation::Fallback { kind, colon, word });
+            return Ok(ParameterOperation::Fallback { kind, colon, word });
         }
         let bash = self.dialect == Dialect::Bash;
         if colon {
             if !bash {
-                return Ok(Operation::Bad);
+                return Ok(ParameterOperation::Bad);
             }
-            let offset = ShellWord(self.parts(WordContext::Colon)?);
+            let offset = ShellWord(self.read_parts(WordContext::Colon)?);
             let length = if self.eat(":") {
-                Some(ShellWord(self.parts(WordContext::Braces)?))
+                Some(ShellWord(self.read_parts(WordContext::Braces)?))
             } else {
                 None
             };
-            return Ok(Operation::Substring { offset, length });
+            return Ok(ParameterOperation::Substring { offset, length });
         }
         match char {
             '#' | '%' => {
                 self.next();
                 let longest = self.eat(&char.to_string());
-                let pattern = ShellWord(with_tilde(self.parts(WordContext::Braces)?, false));
+                let pattern = ShellWord(with_tilde(self.read_parts(WordContext::Braces)?, false));
                 let suffix = char == '%';
-                Ok(Operation::Remove {
+                Ok(ParameterOperation::Remove {
                     suffix,
                     longest,
                     pattern,
@@ -404,26 +408,26 @@ impl Lexer {
             '/' if bash => {
                 self.next();
                 let all = self.eat("/");
-                let pattern = ShellWord(self.parts(WordContext::Slash)?);
+                let pattern = ShellWord(self.read_parts(WordContext::Slash)?);
                 let text = if self.eat("/") {
-                    ShellWord(self.parts(WordContext::Braces)?)
+                    ShellWord(self.read_parts(WordContext::Braces)?)
                 } else {
                     ShellWord::default()
                 };
-                Ok(Operation::Replace { all, pattern, text })
+                Ok(ParameterOperation::Replace { all, pattern, text })
             }
             '^' | ',' if bash => {
                 self.next();
                 let all = self.eat(&char.to_string());
                 let upper = char == '^';
-                Ok(Operation::Case { upper, all })
+                Ok(ParameterOperation::Case { upper, all })
             }
-            _ => Ok(Operation::Bad),
+            _ => Ok(ParameterOperation::Bad),
         }
     }
 
     /// Parses bash's `$'...'`, starting after the opening quote.
-    fn ansi_quotes(&mut self) -> Result<String, SyntaxError> {
+    fn read_ansi_quotes(&mut self) -> Result<String, SyntaxError> {
         let mut text = String::new();
         loop {
             match self.next() {
@@ -445,10 +449,10 @@ impl Lexer {
     }
 }
 
-fn plain(name: String) -> WordPart {
+fn plain_parameter(name: String) -> WordPart {
     WordPart::Parameter(Box::new(Parameter {
         name,
         index: None,
-        operation: Operation::Plain,
+        operation: ParameterOperation::Plain,
     }))
 }

@@ -2,7 +2,12 @@
 
 use crate::{World, decode};
 
-fn field(world: &mut World, file: &str, key: (usize, &str), wanted: usize) -> Option<String> {
+fn look_up_field(
+    world: &mut World,
+    file: &str,
+    key: (usize, &str),
+    wanted: usize,
+) -> Option<String> {
     let content = world.files.read(file).ok()?;
     let content = decode(&content);
     let line = content
@@ -14,32 +19,44 @@ fn field(world: &mut World, file: &str, key: (usize, &str), wanted: usize) -> Op
 
 /// Resolves a user name or numeric ID to a UID.
 pub(super) fn user_id(world: &mut World, name: &str) -> Option<u32> {
-    let known = field(world, "/etc/passwd", (0, name), 2);
-    known.as_deref().unwrap_or(name).parse().ok().or(root(name))
+    let known = look_up_field(world, "/etc/passwd", (0, name), 2);
+    known
+        .as_deref()
+        .unwrap_or(name)
+        .parse()
+        .ok()
+        .or(resolve_root(name))
 }
 
 /// Resolves a group name or numeric ID to a GID.
 pub(super) fn group_id(world: &mut World, name: &str) -> Option<u32> {
-    let known = field(world, "/etc/group", (0, name), 2);
-    known.as_deref().unwrap_or(name).parse().ok().or(root(name))
+    let known = look_up_field(world, "/etc/group", (0, name), 2);
+    known
+        .as_deref()
+        .unwrap_or(name)
+        .parse()
+        .ok()
+        .or(resolve_root(name))
 }
 
 /// Resolves `root`, which must work even before base-passwd is configured.
-fn root(name: &str) -> Option<u32> {
+fn resolve_root(name: &str) -> Option<u32> {
     (name == "root").then_some(0)
 }
 
 /// Returns a user's primary GID.
 pub(super) fn login_group(world: &mut World, name: &str) -> Option<u32> {
-    field(world, "/etc/passwd", (0, name), 3)?.parse().ok()
+    look_up_field(world, "/etc/passwd", (0, name), 3)?
+        .parse()
+        .ok()
 }
 
 pub(super) fn user_name(world: &mut World, id: u32) -> Option<String> {
-    let known = field(world, "/etc/passwd", (2, &id.to_string()), 0);
+    let known = look_up_field(world, "/etc/passwd", (2, &id.to_string()), 0);
     known.or_else(|| (id == 0).then(|| "root".to_owned()))
 }
 
 pub(super) fn group_name(world: &mut World, id: u32) -> Option<String> {
-    let known = field(world, "/etc/group", (2, &id.to_string()), 0);
+    let known = look_up_field(world, "/etc/group", (2, &id.to_string()), 0);
     known.or_else(|| (id == 0).then(|| "root".to_owned()))
 }

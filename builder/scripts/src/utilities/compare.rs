@@ -22,7 +22,7 @@ pub(super) fn cmp(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
     };
     let (one, two) = match (call.read(first)?, call.read(second)?) {
         (Ok(one), Ok(two)) => (one, two),
-        (one, two) => return missing(call, &options, [(first, one), (second, two)]),
+        (one, two) => return report_missing_files(call, &options, [(first, one), (second, two)]),
     };
     if one == two {
         return Ok(CommandStatus::SUCCESS);
@@ -45,7 +45,7 @@ pub(super) fn cmp(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
     Ok(CommandStatus::FAILURE)
 }
 
-fn missing(
+fn report_missing_files(
     call: &mut Invocation<'_>,
     options: &ParsedOptions,
     files: [(&String, Result<Bytes, FileError>); 2],
@@ -86,7 +86,7 @@ pub(super) fn diff(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     };
     let (one, two) = match (read(call, first)?, read(call, second)?) {
         (Ok(one), Ok(two)) => (one, two),
-        (one, two) => return missing(call, &options, [(first, one), (second, two)]),
+        (one, two) => return report_missing_files(call, &options, [(first, one), (second, two)]),
     };
     let blanks_count = !options.has("bBwZ");
     let plain = |bytes: &Bytes| -> Vec<String> {
@@ -116,7 +116,9 @@ pub(super) fn diff(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
 
 /// Implements md5sum, sha1sum, sha224sum, sha256sum, sha384sum and sha512sum, selected by command
 /// name.
-pub(super) fn checksum(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
+pub(super) fn run_checksum_command(
+    call: &mut Invocation<'_>,
+) -> Result<CommandStatus, InterpretError> {
     const GRAMMAR: OptionGrammar = OptionGrammar {
         short: "bctwz",
         long: &[
@@ -133,16 +135,16 @@ pub(super) fn checksum(call: &mut Invocation<'_>) -> Result<CommandStatus, Inter
     let options = ParsedOptions::read(call, &GRAMMAR)?;
     let name = call.name.to_owned();
     if options.has("c") {
-        return check(call, &options, &name);
+        return verify_checksums(call, &options, &name);
     }
     let mark = if options.has("b") { '*' } else { ' ' };
     each_file(call, &options.operands, |call, file, content| {
-        let sum = digest(&name, &content);
+        let sum = compute_digest(&name, &content);
         call.print(&format!("{sum} {mark}{file}\n"))
     })
 }
 
-fn check(
+fn verify_checksums(
     call: &mut Invocation<'_>,
     options: &ParsedOptions,
     name: &str,
@@ -156,7 +158,7 @@ fn check(
             };
             let file = &file[file.len().min(1)..];
             let matches = match call.read(file)? {
-                Ok(content) => digest(name, &content) == sum.to_ascii_lowercase(),
+                Ok(content) => compute_digest(name, &content) == sum.to_ascii_lowercase(),
                 Err(_) => false,
             };
             good &= matches;
@@ -174,7 +176,7 @@ fn check(
     })
 }
 
-fn digest(name: &str, content: &[u8]) -> String {
+fn compute_digest(name: &str, content: &[u8]) -> String {
     use sha2::Digest as _;
     match name {
         "md5sum" | "md5sum.textutils" => hex::encode(md5::Md5::digest(content)),

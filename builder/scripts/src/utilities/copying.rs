@@ -8,7 +8,7 @@ use crate::{CommandStatus, FileError, Follow, InterpretError, Invocation};
 use imgbuild_base::{Entry, Kind, Meta};
 
 /// Settings for a copy operation.
-struct Copying<'o> {
+struct CopyJob<'o> {
     options: &'o ParsedOptions,
     /// Whether to preserve the owner, mode and mtime.
     preserve: bool,
@@ -49,7 +49,7 @@ pub(super) fn cp(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
             return Err(call.unknown_argument(&format!("-{letter}")));
         }
     }
-    let copying = Copying {
+    let copying = CopyJob {
         options: &options,
         preserve: options.has("ap"),
         recursive: options.has("arR"),
@@ -110,7 +110,7 @@ fn each_pair(
     Ok(CommandStatus::of(good))
 }
 
-impl Copying<'_> {
+impl CopyJob<'_> {
     fn copy(
         &self,
         call: &mut Invocation<'_>,
@@ -154,12 +154,12 @@ impl Copying<'_> {
             }
             Kind::Directory => return self.copy_directory(call, from, to, &entry),
             Kind::File(_) if self.options.has("s") => call.world.files.symlink(from, &target),
-            _ => self.put(call, &source, &target, &entry, existing.as_ref()),
+            _ => self.create_copy(call, &source, &target, &entry, existing.as_ref()),
         };
-        self.report(call, result, to)
+        self.report_failure(call, result, to)
     }
 
-    fn report(
+    fn report_failure(
         &self,
         call: &mut Invocation<'_>,
         result: Result<(), FileError>,
@@ -174,7 +174,7 @@ impl Copying<'_> {
         }
     }
 
-    fn put(
+    fn create_copy(
         &self,
         call: &mut Invocation<'_>,
         source: &str,
@@ -242,7 +242,7 @@ impl Copying<'_> {
         if !call.world.files.is_directory(&target) {
             let mode = entry.meta.mode & 0o777 & !call.process.umask;
             let made = call.world.files.make_directory(&target, mode);
-            if !self.report(call, made, to)? {
+            if !self.report_failure(call, made, to)? {
                 return Ok(false);
             }
         }

@@ -89,12 +89,14 @@ pub(super) fn touch(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
             }
         }
     }
-    let stamp = options.value('t').and_then(super::date::stamp);
+    let stamp = options
+        .value('t')
+        .and_then(super::date::parse_touch_timestamp);
     if options.has("t") && stamp.is_none() {
         return Err(call.unknown_argument("-t"));
     }
     if let Some(text) = options.value('d') {
-        time = match super::date::parse(text, call.world.now) {
+        time = match super::date::parse_date(text, call.world.now) {
             Some(time) => time,
             None => return Err(call.unknown_argument(text)),
         };

@@ -56,7 +56,7 @@ pub(super) fn date(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
         }
     }
     if let Some(text) = options.value('d') {
-        time = match parse(text, call.world.now) {
+        time = match parse_date(text, call.world.now) {
             Some(time) => time,
             None => return Err(call.unknown_argument(text)),
         };
@@ -73,7 +73,7 @@ pub(super) fn date(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
         },
         None => "%a %b %e %H:%M:%S %Z %Y",
     };
-    match write(time, format) {
+    match format_time(time, format) {
         Some(text) => call.print(&format!("{text}\n"))?,
         None => return Err(call.unknown_argument(format)),
     }
@@ -94,7 +94,7 @@ struct DateFields {
 
 /// Converts a timestamp to calendar fields. The algorithm counts from 0000-03-01 so that leap days
 /// fall at the end of the year.
-fn calendar(time: Epoch) -> DateFields {
+fn to_date_fields(time: Epoch) -> DateFields {
     let seconds = time.seconds();
     let days = seconds / 86_400;
     let shifted = days + 719_468;
@@ -134,8 +134,8 @@ fn days_to(year: u64, month: u64, day: u64) -> u64 {
 
 /// Formats a time like strftime(3) in the C locale and UTC. Returns `None` for an unsupported
 /// conversion.
-pub(super) fn write(time: Epoch, format: &str) -> Option<String> {
-    let at = calendar(time);
+pub(super) fn format_time(time: Epoch, format: &str) -> Option<String> {
+    let at = to_date_fields(time);
     let mut text = String::new();
     let mut chars = format.chars();
     while let Some(char) = chars.next() {
@@ -183,11 +183,11 @@ pub(super) fn write(time: Epoch, format: &str) -> Option<String> {
             's' => time.seconds().to_string(),
             'Z' => "UTC".to_owned(),
             'z' => "+0000".to_owned(),
-            'F' => write(time, "%Y-%m-%d")?,
-            'T' => write(time, "%H:%M:%S")?,
-            'R' => write(time, "%H:%M")?,
-            'D' => write(time, "%m/%d/%y")?,
-            'c' => write(time, "%a %b %e %H:%M:%S %Y")?,
+            'F' => format_time(time, "%Y-%m-%d")?,
+            'T' => format_time(time, "%H:%M:%S")?,
+            'R' => format_time(time, "%H:%M")?,
+            'D' => format_time(time, "%m/%d/%y")?,
+            'c' => format_time(time, "%a %b %e %H:%M:%S %Y")?,
             'n' => "\n".to_owned(),
             't' => "\t".to_owned(),
             '%' => "%".to_owned(),
@@ -198,7 +198,7 @@ pub(super) fn write(time: Epoch, format: &str) -> Option<String> {
 }
 
 /// Parses the `-d` forms that scripts use: `@SECONDS`, `now` and `YYYY-MM-DD [HH:MM[:SS]] [UTC]`.
-pub(super) fn parse(text: &str, now: Epoch) -> Option<Epoch> {
+pub(super) fn parse_date(text: &str, now: Epoch) -> Option<Epoch> {
     let text = text.trim();
     if matches!(text, "now" | "today" | "") {
         return Some(now);
@@ -216,7 +216,7 @@ pub(super) fn parse(text: &str, now: Epoch) -> Option<Epoch> {
     let mut time = time.split(':').map(|part| part.parse::<u64>().ok());
     let (hour, minute) = (time.next()??, time.next()??);
     let second = time.next().unwrap_or(Some(0))?;
-    instant([year, month, day, hour, minute, second])
+    epoch_from_fields([year, month, day, hour, minute, second])
 }
 
 /// Parses date's default output format, such as `Sat Dec  6 05:46:40 UTC 2025`.
@@ -226,11 +226,11 @@ fn parse_default_format(text: &str) -> Option<Epoch> {
         return None;
     };
     let month = MONTHS.iter().position(|name| name.starts_with(month))? + 1;
-    parse(&format!("{year}-{month}-{day} {time}"), Epoch::ZERO)
+    parse_date(&format!("{year}-{month}-{day} {time}"), Epoch::ZERO)
 }
 
 /// Parses the argument of `touch -t`. Only the full `CCYYMMDDhhmm[.ss]` form is supported.
-pub(super) fn stamp(text: &str) -> Option<Epoch> {
+pub(super) fn parse_touch_timestamp(text: &str) -> Option<Epoch> {
     let (main, second) = match text.split_once('.') {
         Some((main, second)) => (main, second.parse().ok()?),
         None => (text, 0),
@@ -239,7 +239,7 @@ pub(super) fn stamp(text: &str) -> Option<Epoch> {
         return None;
     }
     let part = |from: usize, to: usize| main[from..to].parse::<u64>().ok();
-    instant([
+    epoch_from_fields([
         part(0, 4)?,
         part(4, 6)?,
         part(6, 8)?,
@@ -249,7 +249,7 @@ pub(super) fn stamp(text: &str) -> Option<Epoch> {
     ])
 }
 
-fn instant([year, month, day, hour, minute, second]: [u64; 6]) -> Option<Epoch> {
+fn epoch_from_fields([year, month, day, hour, minute, second]: [u64; 6]) -> Option<Epoch> {
     let valid = (1970..2107).contains(&year)
         && (1..=12).contains(&month)
         && (1..=31).contains(&day)
@@ -271,11 +271,11 @@ mod tests {
     fn formats_and_parses_dates() {
         let time = Epoch::from_u32(1_709_210_096);
         assert_eq!(
-            write(time, "%F %T %a %j %u").unwrap(),
+            format_time(time, "%F %T %a %j %u").unwrap(),
             "2024-02-29 12:34:56 Thu 060 4"
         );
         assert_eq!(
-            write(Epoch::ZERO, "%c").unwrap(),
+            format_time(Epoch::ZERO, "%c").unwrap(),
             "Thu Jan  1 00:00:00 1970"
         );
         for text in [
@@ -285,11 +285,11 @@ mod tests {
             "@5",
             "Sat Dec  6 05:46:40 UTC 2025",
         ] {
-            let time = parse(text, Epoch::ZERO).unwrap();
-            let again = write(time, "%Y-%m-%d %H:%M:%S").unwrap();
-            assert_eq!(parse(&again, Epoch::ZERO), Some(time), "{text}");
+            let time = parse_date(text, Epoch::ZERO).unwrap();
+            let again = format_time(time, "%Y-%m-%d %H:%M:%S").unwrap();
+            assert_eq!(parse_date(&again, Epoch::ZERO), Some(time), "{text}");
         }
-        assert_eq!(parse("next week", Epoch::ZERO), None);
-        assert_eq!(stamp("202402291234.56"), Some(time));
+        assert_eq!(parse_date("next week", Epoch::ZERO), None);
+        assert_eq!(parse_touch_timestamp("202402291234.56"), Some(time));
     }
 }

@@ -12,7 +12,7 @@ pub(super) fn dd(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
     let mut truncate = true;
     for argument in call.arguments {
         let (name, value) = argument.split_once('=').unwrap_or((argument, ""));
-        let number = || size(value).ok_or_else(|| call.unknown_argument(argument));
+        let number = || parse_size(value).ok_or_else(|| call.unknown_argument(argument));
         match name {
             "if" => value.clone_into(&mut input),
             "of" => output = Some(value.to_owned()),
@@ -76,7 +76,7 @@ pub(super) fn dd(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
 }
 
 /// Parses a number with an optional dd unit suffix.
-fn size(text: &str) -> Option<usize> {
+fn parse_size(text: &str) -> Option<usize> {
     let digits = text.trim_end_matches(|char: char| !char.is_ascii_digit());
     let unit = match &text[digits.len()..] {
         "" | "c" => 1,

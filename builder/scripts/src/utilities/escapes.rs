@@ -4,7 +4,7 @@ use crate::text::stand_in;
 
 /// The escape syntax to use, which differs for octal escapes and `\c`.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Escape {
+pub(super) enum EscapeSyntax {
     /// Octal escapes are `\0` plus up to three digits, and `\c` stops all output.
     Echo,
     /// printf format strings. Octal escapes are a backslash plus up to three digits, and `\c` is
@@ -13,7 +13,7 @@ pub(super) enum Escape {
 }
 
 /// Appends `text` with its escapes expanded. Returns `false` if `\c` stopped the output.
-pub(super) fn expand(text: &str, rules: Escape, to: &mut String) -> bool {
+pub(super) fn expand_escapes(text: &str, rules: EscapeSyntax, to: &mut String) -> bool {
     let mut chars = text.chars().peekable();
     while let Some(char) = chars.next() {
         if char != '\\' {
@@ -29,11 +29,11 @@ pub(super) fn expand(text: &str, rules: Escape, to: &mut String) -> bool {
             Some('t') => to.push('\t'),
             Some('v') => to.push('\u{b}'),
             Some('\\') => to.push('\\'),
-            Some('"') if rules == Escape::Format => to.push('"'),
-            Some('c') if rules == Escape::Echo => return false,
+            Some('"') if rules == EscapeSyntax::Format => to.push('"'),
+            Some('c') if rules == EscapeSyntax::Echo => return false,
             Some('e') => to.push('\u{1b}'),
             Some(digit) if digit.is_digit(8) => {
-                if rules == Escape::Echo && digit == '0' {
+                if rules == EscapeSyntax::Echo && digit == '0' {
                     chars.next();
                 }
                 let mut value = 0_u32;

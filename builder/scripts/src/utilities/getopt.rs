@@ -22,7 +22,7 @@ struct GetoptSettings {
 }
 
 impl GetoptSettings {
-    fn read(arguments: &[String]) -> Result<Self, String> {
+    fn parse(arguments: &[String]) -> Result<Self, String> {
         let mut own = Self::default();
         let mut words = arguments.iter().cloned();
         while let Some(word) = words.next() {
@@ -75,7 +75,7 @@ impl GetoptSettings {
         let letters = letters.trim_start_matches(['+', '-']);
         let at = letters.find(letter).filter(|_| letter != ':')?;
         let rest = &letters[at + letter.len_utf8()..];
-        Some(value(rest))
+        Some(parse_value_rule(rest))
     }
 
     /// Looks up a long option by its name or an unambiguous prefix.
@@ -85,7 +85,7 @@ impl GetoptSettings {
             .iter()
             .map(|entry| {
                 let name = entry.trim_end_matches(':');
-                (name, value(&entry[name.len()..]))
+                (name, parse_value_rule(&entry[name.len()..]))
             })
             .filter(|(name, _)| name.starts_with(given))
             .collect();
@@ -97,7 +97,7 @@ impl GetoptSettings {
 }
 
 /// Interprets the colons after an option name.
-fn value(colons: &str) -> ValueRule {
+fn parse_value_rule(colons: &str) -> ValueRule {
     match colons.as_bytes() {
         [b':', b':', ..] => ValueRule::Optional,
         [b':', ..] => ValueRule::Needed,
@@ -106,7 +106,7 @@ fn value(colons: &str) -> ValueRule {
 }
 
 /// Returns the line for `eval set --` and any error messages.
-fn parse(own: &GetoptSettings) -> (String, Vec<String>) {
+fn normalize_arguments(own: &GetoptSettings) -> (String, Vec<String>) {
     let (mut line, mut operands, mut wrong) = (String::new(), Vec::new(), Vec::new());
     let quoted = |text: &str| {
         if own.unquoted {
@@ -200,11 +200,11 @@ pub(super) fn getopt(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpr
     if matches!(call.arguments, [only] if only == "-T" || only == "--test") {
         return Ok(CommandStatus(4));
     }
-    let own = match GetoptSettings::read(call.arguments) {
+    let own = match GetoptSettings::parse(call.arguments) {
         Ok(own) => own,
         Err(unknown) => return Err(call.unknown_argument(&unknown)),
     };
-    let (line, wrong) = parse(&own);
+    let (line, wrong) = normalize_arguments(&own);
     if !own.quiet {
         for why in &wrong {
             call.complain(why)?;
@@ -267,7 +267,7 @@ mod tests {
                 .output()
                 .unwrap();
             let arguments: Vec<String> = arguments.iter().map(|&word| word.to_owned()).collect();
-            let (line, wrong) = parse(&GetoptSettings::read(&arguments).unwrap());
+            let (line, wrong) = normalize_arguments(&GetoptSettings::parse(&arguments).unwrap());
             assert_eq!(format!("{line}\n").as_bytes(), real.stdout, "{arguments:?}");
             assert_eq!(wrong.is_empty(), real.status.success(), "{arguments:?}");
         }

@@ -1,8 +1,8 @@
 //! grep(1), egrep, fgrep.
 
-use super::lines::{chomp, lines};
+use super::lines::{split_lines, strip_newline};
 use super::options::{OptionGrammar, ParsedOptions, Takes};
-use super::regexes::{Syntax, compile};
+use super::regexes::{RegexSyntax, compile_regex};
 use crate::{CommandStatus, Follow, InterpretError, Invocation, decode};
 use fancy_regex::Regex;
 use imgbuild_base::Kind;
@@ -56,7 +56,9 @@ pub(super) fn grep(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     for file in options.values('f').map(str::to_owned).collect::<Vec<_>>() {
         match call.read(&file)? {
             Ok(content) => {
-                patterns.extend(lines(&content).map(|line| decode(chomp(line)).into_owned()));
+                patterns.extend(
+                    split_lines(&content).map(|line| decode(strip_newline(line)).into_owned()),
+                );
             }
             Err(error) => {
                 call.complain(format!("{file}: {error}"))?;
@@ -79,7 +81,7 @@ pub(super) fn grep(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
             return Ok(CommandStatus::USAGE);
         }
     };
-    search(call, &options, &regexes)
+    search_operands(call, &options, &regexes)
 }
 
 fn compile_all(
@@ -93,9 +95,9 @@ fn compile_all(
         _ => 'G',
     });
     let syntax = if kind == 'E' {
-        Syntax::Extended
+        RegexSyntax::Extended
     } else {
-        Syntax::Basic
+        RegexSyntax::Basic
     };
     let compile_one = |pattern: &String| {
         let mut text = pattern.clone();
@@ -109,23 +111,23 @@ fn compile_all(
             });
         }
         let group = |before: &str, text: &str, after: &str| match syntax {
-            Syntax::Basic => format!("{before}\\({text}\\){after}"),
-            Syntax::Extended => format!("{before}({text}){after}"),
+            RegexSyntax::Basic => format!("{before}\\({text}\\){after}"),
+            RegexSyntax::Extended => format!("{before}({text}){after}"),
         };
         if options.has("x") {
             text = match syntax {
-                Syntax::Basic => format!("^\\({text}\\)$"),
-                Syntax::Extended => format!("^({text})$"),
+                RegexSyntax::Basic => format!("^\\({text}\\)$"),
+                RegexSyntax::Extended => format!("^({text})$"),
             };
         } else if options.has("w") {
             text = group("\\b", &text, "\\b");
         }
-        compile(&text, syntax, options.has("iy"))
+        compile_regex(&text, syntax, options.has("iy"))
     };
     patterns.iter().map(compile_one).collect()
 }
 
-fn search(
+fn search_operands(
     call: &mut Invocation<'_>,
     options: &ParsedOptions,
     regexes: &[Regex],
@@ -224,7 +226,7 @@ fn search_file(
     };
     let is_binary = content.contains(&0) && !options.has("a");
     let silent = options.has("qlLc") || is_binary;
-    let all: Vec<&[u8]> = lines(content).map(chomp).collect();
+    let all: Vec<&[u8]> = split_lines(content).map(strip_newline).collect();
     call.step(all.len() / 8)?;
     let mut count = 0;
     let mut text = String::new();
@@ -250,7 +252,7 @@ fn search_file(
             }
             for (earlier, line) in all.iter().enumerate().take(number).skip(from) {
                 let content = decode(line);
-                show(
+                push_output_line(
                     &mut text,
                     options,
                     named.then_some(shown_name),
@@ -261,8 +263,8 @@ fn search_file(
             }
             if options.has("o") {
                 if !options.has("v") {
-                    for piece in pieces(regexes, &line) {
-                        show(
+                    for piece in find_matches(regexes, &line) {
+                        push_output_line(
                             &mut text,
                             options,
                             named.then_some(shown_name),
@@ -273,7 +275,7 @@ fn search_file(
                     }
                 }
             } else {
-                show(
+                push_output_line(
                     &mut text,
                     options,
                     named.then_some(shown_name),
@@ -285,7 +287,7 @@ fn search_file(
             shown_to = number + 1;
             trailing = after;
         } else if trailing > 0 && !silent {
-            show(
+            push_output_line(
                 &mut text,
                 options,
                 named.then_some(shown_name),
@@ -320,7 +322,7 @@ fn search_file(
 }
 
 /// Returns all matches in a line, from left to right.
-fn pieces<'l>(regexes: &[Regex], line: &'l str) -> Vec<&'l str> {
+fn find_matches<'l>(regexes: &[Regex], line: &'l str) -> Vec<&'l str> {
     let mut pieces = Vec::new();
     let mut at = 0;
     while at <= line.len() {
@@ -344,7 +346,7 @@ fn pieces<'l>(regexes: &[Regex], line: &'l str) -> Vec<&'l str> {
     pieces
 }
 
-fn show(
+fn push_output_line(
     to: &mut String,
     options: &ParsedOptions,
     name: Option<&str>,

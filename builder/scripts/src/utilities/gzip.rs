@@ -46,7 +46,7 @@ pub(super) fn gzip(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
                 continue;
             }
         };
-        let Some(changed) = convert(call, &content, unpacks)? else {
+        let Some(changed) = compress_or_decompress(call, &content, unpacks)? else {
             call.complain(format!("{file}: not in gzip format"))?;
             status = CommandStatus::FAILURE;
             continue;
@@ -86,7 +86,7 @@ pub(super) fn gzip(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
 }
 
 /// Compresses or decompresses `content`. Returns `None` for invalid gzip data.
-fn convert(
+fn compress_or_decompress(
     call: &mut Invocation<'_>,
     content: &Bytes,
     unpacks: bool,

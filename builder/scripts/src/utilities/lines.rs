@@ -32,12 +32,11 @@ pub(super) fn each_file(
 }
 
 /// Splits `content` into lines, keeping the newlines.
-pub(super) fn lines(content: &[u8]) -> impl DoubleEndedIterator<Item = &[u8]> {
+pub(super) fn split_lines(content: &[u8]) -> impl DoubleEndedIterator<Item = &[u8]> {
     content.split_inclusive(|byte| *byte == b'\n')
 }
 
-/// Strips a trailing newline.
-pub(super) fn chomp(line: &[u8]) -> &[u8] {
+pub(super) fn strip_newline(line: &[u8]) -> &[u8] {
     line.strip_suffix(b"\n").unwrap_or(line)
 }
 
@@ -59,7 +58,7 @@ pub(super) fn cat(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
             return call.write(&content);
         }
         let mut text = Vec::new();
-        for line in lines(&content) {
+        for line in split_lines(&content) {
             let was_blank = std::mem::replace(&mut blank, line == b"\n");
             if options.has("s") && blank && was_blank {
                 continue;
@@ -78,7 +77,7 @@ pub(super) fn cat(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
 pub(super) fn tac(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let operands = call.arguments.to_vec();
     each_file(call, &operands, |call, _, content| {
-        let reversed: Vec<u8> = lines(&content).rev().flatten().copied().collect();
+        let reversed: Vec<u8> = split_lines(&content).rev().flatten().copied().collect();
         call.write(&reversed)
     })
 }
@@ -119,7 +118,7 @@ struct Portion {
     bytes: bool,
 }
 
-fn part(
+fn parse_portion(
     call: &Invocation<'_>,
     options: &ParsedOptions,
     sign: char,
@@ -171,54 +170,54 @@ fn rewrite_obsolete_count(arguments: &[String]) -> Vec<String> {
 
 /// Prints the beginning of each file.
 pub(super) fn head(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
-    ends(call, '-', |content, part| {
-        let pieces = pieces(content, part.bytes);
+    print_portions(call, '-', |content, part| {
+        let pieces = count_units(content, part.bytes);
         let count = if part.other_end {
             pieces.saturating_sub(part.count)
         } else {
             part.count
         };
-        (0, offset(content, count, part.bytes))
+        (0, offset_after(content, count, part.bytes))
     })
 }
 
 /// Prints the end of each file.
 pub(super) fn tail(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
-    ends(call, '+', |content, part| {
-        let pieces = pieces(content, part.bytes);
+    print_portions(call, '+', |content, part| {
+        let pieces = count_units(content, part.bytes);
         let skipped = if part.other_end {
             part.count.saturating_sub(1)
         } else {
             pieces.saturating_sub(part.count)
         };
-        (offset(content, skipped, part.bytes), content.len())
+        (offset_after(content, skipped, part.bytes), content.len())
     })
 }
 
-fn pieces(content: &[u8], bytes: bool) -> usize {
+fn count_units(content: &[u8], bytes: bool) -> usize {
     if bytes {
         content.len()
     } else {
-        lines(content).count()
+        split_lines(content).count()
     }
 }
 
-fn offset(content: &[u8], count: usize, bytes: bool) -> usize {
+fn offset_after(content: &[u8], count: usize, bytes: bool) -> usize {
     if bytes {
         count.min(content.len())
     } else {
-        lines(content).take(count).map(<[u8]>::len).sum()
+        split_lines(content).take(count).map(<[u8]>::len).sum()
     }
 }
 
-fn ends(
+fn print_portions(
     call: &mut Invocation<'_>,
     sign: char,
     range: impl Fn(&[u8], &Portion) -> (usize, usize),
 ) -> Result<CommandStatus, InterpretError> {
     let arguments = rewrite_obsolete_count(call.arguments);
     let options = ParsedOptions::read_from(call, &arguments, &ENDS)?;
-    let part = part(call, &options, sign)?;
+    let part = parse_portion(call, &options, sign)?;
     let titled = (options.operands.len() > 1 && !options.has("q")) || options.has("v");
     let mut first = true;
     each_file(call, &options.operands, |call, name, content| {
@@ -250,7 +249,7 @@ pub(super) fn wc(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
     let mut size = 0;
     let status = each_file(call, &options.operands, |_, name, content| {
         size += content.len();
-        rows.push((counts(&content, &options), name.to_owned()));
+        rows.push((count_content(&content, &options), name.to_owned()));
         Ok(())
     })?;
     if rows.len() > 1 {
@@ -281,7 +280,7 @@ pub(super) fn wc(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
     Ok(status)
 }
 
-fn counts(content: &[u8], options: &ParsedOptions) -> Vec<usize> {
+fn count_content(content: &[u8], options: &ParsedOptions) -> Vec<usize> {
     let text = decode(content);
     let all = !options.has("clLmw");
     let mut row = Vec::new();
@@ -327,7 +326,7 @@ pub(super) fn cut(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
     let list = ['b', 'c', 'f']
         .into_iter()
         .find_map(|letter| options.value(letter));
-    let Some(ranges) = list.and_then(ranges) else {
+    let Some(ranges) = list.and_then(parse_ranges) else {
         call.complain("you must specify a list of bytes, characters, or fields")?;
         return Ok(CommandStatus::FAILURE);
     };
@@ -346,8 +345,8 @@ pub(super) fn cut(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
     };
     each_file(call, &options.operands, |call, _, content| {
         let mut output = String::new();
-        for line in lines(&content) {
-            let line = decode(chomp(line)).into_owned();
+        for line in split_lines(&content) {
+            let line = decode(strip_newline(line)).into_owned();
             if by_field && !line.contains(&delimiter) {
                 if !options.has("s") {
                     output.push_str(&line);
@@ -376,7 +375,7 @@ pub(super) fn cut(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
     })
 }
 
-fn ranges(list: &str) -> Option<Vec<(usize, usize)>> {
+fn parse_ranges(list: &str) -> Option<Vec<(usize, usize)>> {
     let range = |text: &str| match text.split_once('-') {
         None => text.parse().ok().map(|number: usize| (number, number)),
         Some((from, to)) => {
@@ -416,8 +415,8 @@ pub(super) fn uniq(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     }
     each_file(call, &options.operands, |call, _, content| {
         let mut groups: Vec<(&[u8], usize)> = Vec::new();
-        for line in lines(&content) {
-            let line = chomp(line);
+        for line in split_lines(&content) {
+            let line = strip_newline(line);
             let same = |old: &[u8]| {
                 if options.has("i") {
                     old.eq_ignore_ascii_case(line)
@@ -458,13 +457,13 @@ pub(super) fn paste(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
     let options = ParsedOptions::read(call, &GRAMMAR)?;
     let mut delimiters = String::new();
     let text = options.value('d').unwrap_or("\t");
-    super::escapes::expand(text, super::escapes::Escape::Format, &mut delimiters);
+    super::escapes::expand_escapes(text, super::escapes::EscapeSyntax::Format, &mut delimiters);
     let delimiters: Vec<char> = delimiters.chars().collect();
     let mut columns: Vec<Vec<String>> = Vec::new();
     let status = each_file(call, &options.operands, |_, _, content| {
         columns.push(
-            lines(&content)
-                .map(|line| decode(chomp(line)).into_owned())
+            split_lines(&content)
+                .map(|line| decode(strip_newline(line)).into_owned())
                 .collect(),
         );
         Ok(())

@@ -97,7 +97,7 @@ fn link_one(
                 .rsplit_once('/')
                 .map_or("", |(dir, _)| dir);
             let parent = call.world.files.canonical(&format!("{parent}/"))?;
-            relative(&from, &parent)
+            relative_path(&from, &parent)
         } else {
             source.to_owned()
         };
@@ -117,7 +117,7 @@ pub(super) fn link(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
 }
 
 /// Returns `path` relative to the directory `from`. Both must be absolute and free of symlinks.
-fn relative(path: &str, from: &str) -> String {
+fn relative_path(path: &str, from: &str) -> String {
     let parts = |text: &str| -> Vec<String> {
         text.split('/')
             .filter(|part| !part.is_empty())
@@ -163,7 +163,7 @@ pub(super) fn readlink(call: &mut Invocation<'_>) -> Result<CommandStatus, Inter
     for operand in &options.operands {
         let path = call.process.absolute(operand);
         let answer = match options.last_of("efm") {
-            Some(letter) => canonical(call, &path, letter),
+            Some(letter) => canonicalize_path(call, &path, letter),
             None => match call
                 .world
                 .files
@@ -190,7 +190,11 @@ pub(super) fn readlink(call: &mut Invocation<'_>) -> Result<CommandStatus, Inter
 
 /// Canonicalizes a path. Mode `e` requires all components to exist, `f` all but the last, and `m`
 /// none.
-fn canonical(call: &mut Invocation<'_>, path: &str, letter: char) -> Result<String, FileError> {
+fn canonicalize_path(
+    call: &mut Invocation<'_>,
+    path: &str,
+    letter: char,
+) -> Result<String, FileError> {
     let files = &mut call.world.files;
     match letter {
         'e' if !files.exists(path) => Err(FileError::NotFound),
@@ -249,17 +253,17 @@ pub(super) fn realpath(call: &mut Invocation<'_>) -> Result<CommandStatus, Inter
     }
     let letter = options.last_of("em").unwrap_or('f');
     let base = match options.value('r') {
-        Some(base) => canonical(call, &call.process.absolute(base), 'm').ok(),
+        Some(base) => canonicalize_path(call, &call.process.absolute(base), 'm').ok(),
         None => None,
     };
     let mut status = CommandStatus::SUCCESS;
     for operand in &options.operands {
         let path = call.process.absolute(operand);
-        match canonical(call, &path, letter) {
+        match canonicalize_path(call, &path, letter) {
             Ok(path) => {
                 let path = base
                     .as_ref()
-                    .map_or_else(|| path.clone(), |base| relative(&path, base));
+                    .map_or_else(|| path.clone(), |base| relative_path(&path, base));
                 let end = if options.has("z") { "\0" } else { "\n" };
                 call.print(&format!("{path}{end}"))?;
             }

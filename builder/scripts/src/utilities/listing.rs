@@ -49,7 +49,7 @@ pub(super) fn ls(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
     }
     let titled = options.operands.len() > 1;
     let mut first = files.is_empty();
-    show(call, &options, files)?;
+    print_names(call, &options, files)?;
     for directory in directories {
         if titled {
             let blank = if first { "" } else { "\n" };
@@ -64,12 +64,12 @@ pub(super) fn ls(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
             names.retain(|name| !name.starts_with('.'));
         }
         names.sort_unstable();
-        show(call, &options, names)?;
+        print_names(call, &options, names)?;
     }
     Ok(status)
 }
 
-fn show(
+fn print_names(
     call: &mut Invocation<'_>,
     options: &ParsedOptions,
     mut names: Vec<String>,
@@ -86,8 +86,8 @@ fn show(
         if options.has("ln")
             && let Ok(entry) = call.world.files.stat(&path, Follow::No)
         {
-            text.push_str(&describe(call, &format, &name, &entry)?);
-            let time = super::date::write(entry.meta.mtime, "%b %e %H:%M ");
+            text.push_str(&expand_stat_format(call, &format, &name, &entry)?);
+            let time = super::date::format_time(entry.meta.mtime, "%b %e %H:%M ");
             text.push_str(&time.unwrap_or_default());
         }
         text.push_str(&name);
@@ -112,7 +112,7 @@ pub(super) fn stat(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     match (options.value('c'), options.value('p')) {
         (Some(text), _) => format = format!("{text}\n"),
         (None, Some(text)) => {
-            super::escapes::expand(text, super::escapes::Escape::Format, &mut format);
+            super::escapes::expand_escapes(text, super::escapes::EscapeSyntax::Format, &mut format);
         }
         (None, None) => return Err(call.unknown_argument("without -c")),
     }
@@ -126,7 +126,7 @@ pub(super) fn stat(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
         let path = call.process.absolute(operand);
         match call.world.files.stat(&path, follow) {
             Ok(entry) => {
-                let text = describe(call, &format, operand, &entry)?;
+                let text = expand_stat_format(call, &format, operand, &entry)?;
                 call.print(&text)?;
             }
             Err(error) => {
@@ -138,7 +138,7 @@ pub(super) fn stat(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     Ok(status)
 }
 
-fn describe(
+fn expand_stat_format(
     call: &mut Invocation<'_>,
     format: &str,
     name: &str,
@@ -153,43 +153,44 @@ fn describe(
         }
         let meta = entry.meta;
         let letter = chars.next().unwrap_or('%');
-        let piece = match letter {
-            '%' => "%".to_owned(),
-            'a' => format!("{:o}", meta.mode),
-            'f' => format!("{:x}", kind_bits(entry) | u32::from(meta.mode)),
-            'A' => permissions(entry),
-            'u' => meta.uid.to_string(),
-            'g' => meta.gid.to_string(),
-            'U' => {
-                accounts::user_name(call.world, meta.uid).unwrap_or_else(|| "UNKNOWN".to_owned())
-            }
-            'G' => {
-                accounts::group_name(call.world, meta.gid).unwrap_or_else(|| "UNKNOWN".to_owned())
-            }
-            's' => match &entry.kind {
-                Kind::File(body) => body.bytes().len().to_string(),
-                Kind::Symlink(target) => target.len().to_string(),
-                Kind::Directory => "4096".to_owned(),
-                Kind::CharDevice { .. } => "0".to_owned(),
-            },
-            'n' => name.to_owned(),
-            'N' => match &entry.kind {
-                Kind::Symlink(target) => format!("'{name}' -> '{target}'"),
-                _ => format!("'{name}'"),
-            },
-            'F' => match &entry.kind {
-                Kind::Directory => "directory",
-                Kind::File(body) if body.bytes().is_empty() => "regular empty file",
-                Kind::File(_) => "regular file",
-                Kind::Symlink(_) => "symbolic link",
-                Kind::CharDevice { .. } => "character special file",
-            }
-            .to_owned(),
-            'h' => "1".to_owned(),
-            'X' | 'Y' | 'Z' => meta.mtime.seconds().to_string(),
-            'x' | 'y' | 'z' => super::date::write(meta.mtime, "%F %T.%N %z").unwrap_or_default(),
-            other => return Err(call.unknown_argument(&format!("%{other}"))),
-        };
+        let piece =
+            match letter {
+                '%' => "%".to_owned(),
+                'a' => format!("{:o}", meta.mode),
+                'f' => format!("{:x}", kind_bits(entry) | u32::from(meta.mode)),
+                'A' => format_permissions(entry),
+                'u' => meta.uid.to_string(),
+                'g' => meta.gid.to_string(),
+                'U' => accounts::user_name(call.world, meta.uid)
+                    .unwrap_or_else(|| "UNKNOWN".to_owned()),
+                'G' => accounts::group_name(call.world, meta.gid)
+                    .unwrap_or_else(|| "UNKNOWN".to_owned()),
+                's' => match &entry.kind {
+                    Kind::File(body) => body.bytes().len().to_string(),
+                    Kind::Symlink(target) => target.len().to_string(),
+                    Kind::Directory => "4096".to_owned(),
+                    Kind::CharDevice { .. } => "0".to_owned(),
+                },
+                'n' => name.to_owned(),
+                'N' => match &entry.kind {
+                    Kind::Symlink(target) => format!("'{name}' -> '{target}'"),
+                    _ => format!("'{name}'"),
+                },
+                'F' => match &entry.kind {
+                    Kind::Directory => "directory",
+                    Kind::File(body) if body.bytes().is_empty() => "regular empty file",
+                    Kind::File(_) => "regular file",
+                    Kind::Symlink(_) => "symbolic link",
+                    Kind::CharDevice { .. } => "character special file",
+                }
+                .to_owned(),
+                'h' => "1".to_owned(),
+                'X' | 'Y' | 'Z' => meta.mtime.seconds().to_string(),
+                'x' | 'y' | 'z' => {
+                    super::date::format_time(meta.mtime, "%F %T.%N %z").unwrap_or_default()
+                }
+                other => return Err(call.unknown_argument(&format!("%{other}"))),
+            };
         text.push_str(&piece);
     }
     Ok(text)
@@ -205,7 +206,7 @@ const fn kind_bits(entry: &Entry) -> u32 {
     }
 }
 
-fn permissions(entry: &Entry) -> String {
+fn format_permissions(entry: &Entry) -> String {
     let mode = entry.meta.mode;
     let mut text = String::from(match entry.kind {
         Kind::Directory => "d",

@@ -36,7 +36,7 @@ impl ModeChange {
             return Some(Self::Octal { bits, digits });
         }
         text.split(',')
-            .map(clause)
+            .map(parse_clause)
             .collect::<Option<Vec<_>>>()
             .map(Self::Symbolic)
     }
@@ -69,9 +69,9 @@ impl Clause {
                     'X' if is_directory || bits & 0o111 != 0 => 0o111,
                     's' => 0o6000,
                     't' => 0o1000,
-                    'u' => spread(bits >> 6),
-                    'g' => spread(bits >> 3),
-                    'o' => spread(bits),
+                    'u' => replicate_bits(bits >> 6),
+                    'g' => replicate_bits(bits >> 3),
+                    'o' => replicate_bits(bits),
                     _ => 0,
                 };
             }
@@ -93,12 +93,12 @@ impl Clause {
 }
 
 /// Replicates the low three bits for user, group and others.
-const fn spread(bits: u16) -> u16 {
+const fn replicate_bits(bits: u16) -> u16 {
     let bits = bits & 7;
     bits << 6 | bits << 3 | bits
 }
 
-fn clause(text: &str) -> Option<Clause> {
+fn parse_clause(text: &str) -> Option<Clause> {
     let start = text.find(['+', '-', '='])?;
     let mut who = None;
     for letter in text[..start].chars() {

@@ -1,6 +1,6 @@
 //! seq(1), expr(1).
 
-use super::regexes::{Syntax, compile};
+use super::regexes::{RegexSyntax, compile_regex};
 use crate::{CommandStatus, InterpretError, Invocation};
 
 pub(super) fn seq(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
@@ -68,7 +68,7 @@ pub(super) fn expr(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
         depth: 0,
     };
     let value = expression
-        .level(0)
+        .parse_level(0)
         .and_then(|value| match words.get(expression.at) {
             None => Ok(value),
             Some(word) => Err(format!("syntax error: unexpected argument '{word}'")),
@@ -107,24 +107,24 @@ const LEVELS: [&[&str]; 6] = [
 ];
 
 impl ExprParser<'_> {
-    fn level(&mut self, level: usize) -> Result<String, String> {
+    fn parse_level(&mut self, level: usize) -> Result<String, String> {
         let Some(operators) = LEVELS.get(level) else {
-            return self.primary();
+            return self.parse_primary();
         };
-        let mut left = self.level(level + 1)?;
+        let mut left = self.parse_level(level + 1)?;
         while let Some(operator) = self
             .words
             .get(self.at)
             .filter(|it| operators.contains(&it.as_str()))
         {
             self.at += 1;
-            let right = self.level(level + 1)?;
-            left = apply(&left, operator, &right)?;
+            let right = self.parse_level(level + 1)?;
+            left = apply_operator(&left, operator, &right)?;
         }
         Ok(left)
     }
 
-    fn primary(&mut self) -> Result<String, String> {
+    fn parse_primary(&mut self) -> Result<String, String> {
         self.depth += 1;
         if self.depth > 200 {
             return Err("syntax error: nested too deeply".to_owned());
@@ -136,26 +136,28 @@ impl ExprParser<'_> {
         self.at += 1;
         let value = match word.as_str() {
             "(" => {
-                let value = self.level(0)?;
+                let value = self.parse_level(0)?;
                 match self.words.get(self.at) {
                     Some(close) if close == ")" => self.at += 1,
                     _ => return Err("syntax error: expecting ')'".to_owned()),
                 }
                 value
             }
-            "length" if self.at < self.words.len() => self.primary()?.chars().count().to_string(),
+            "length" if self.at < self.words.len() => {
+                self.parse_primary()?.chars().count().to_string()
+            }
             "match" if self.at + 1 < self.words.len() => {
-                let (text, pattern) = (self.primary()?, self.primary()?);
-                matched(&text, &pattern)?
+                let (text, pattern) = (self.parse_primary()?, self.parse_primary()?);
+                match_anchored(&text, &pattern)?
             }
             "index" if self.at + 1 < self.words.len() => {
-                let (text, chars) = (self.primary()?, self.primary()?);
+                let (text, chars) = (self.parse_primary()?, self.parse_primary()?);
                 let at = text.chars().position(|char| chars.contains(char));
                 at.map_or(0, |at| at + 1).to_string()
             }
             "substr" if self.at + 2 < self.words.len() => {
-                let text = self.primary()?;
-                let (from, length) = (self.primary()?, self.primary()?);
+                let text = self.parse_primary()?;
+                let (from, length) = (self.parse_primary()?, self.parse_primary()?);
                 match (from.parse::<usize>(), length.parse::<usize>()) {
                     (Ok(from), Ok(length)) if from > 0 => {
                         text.chars().skip(from - 1).take(length).collect()
@@ -174,7 +176,7 @@ impl ExprParser<'_> {
     }
 }
 
-fn apply(left: &str, operator: &str, right: &str) -> Result<String, String> {
+fn apply_operator(left: &str, operator: &str, right: &str) -> Result<String, String> {
     let numbers = (left.parse::<i64>(), right.parse::<i64>());
     Ok(match operator {
         "|" if is_true(left) => left.to_owned(),
@@ -182,7 +184,7 @@ fn apply(left: &str, operator: &str, right: &str) -> Result<String, String> {
         "|" => "0".to_owned(),
         "&" if is_true(left) && is_true(right) => left.to_owned(),
         "&" => "0".to_owned(),
-        ":" => matched(left, right)?,
+        ":" => match_anchored(left, right)?,
         "+" | "-" | "*" | "/" | "%" => {
             let (Ok(left), Ok(right)) = numbers else {
                 return Err("non-integer argument".to_owned());
@@ -217,10 +219,10 @@ fn apply(left: &str, operator: &str, right: &str) -> Result<String, String> {
 
 /// Performs an anchored match. Returns the first capture group, or the match length if the pattern
 /// has no group.
-fn matched(text: &str, pattern: &str) -> Result<String, String> {
-    let regex = compile(
+fn match_anchored(text: &str, pattern: &str) -> Result<String, String> {
+    let regex = compile_regex(
         &format!("^{}", pattern.trim_start_matches('^')),
-        Syntax::Basic,
+        RegexSyntax::Basic,
         false,
     )?;
     let captures = regex.captures(text).ok().flatten();

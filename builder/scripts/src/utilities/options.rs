@@ -61,7 +61,7 @@ impl ParsedOptions {
                     Some((name, value)) => (name, Some(value.to_owned())),
                     None => (long, None),
                 };
-                let Some((letter, takes)) = grammar.long(name) else {
+                let Some((letter, takes)) = grammar.find_long(name) else {
                     return Err(call.unknown_argument(word));
                 };
                 let value = match (takes, value) {
@@ -75,7 +75,7 @@ impl ParsedOptions {
             } else if word.len() > 1 && word.starts_with('-') {
                 let mut letters = word[1..].chars();
                 while let Some(letter) = letters.next() {
-                    let Some(values) = grammar.short(letter) else {
+                    let Some(values) = grammar.find_short(letter) else {
                         return Err(call.unknown_argument(word));
                     };
                     if values == 0 {
@@ -137,7 +137,7 @@ impl ParsedOptions {
 
 impl OptionGrammar {
     /// Returns the number of colons after `letter`, or `None` if it is not an option.
-    fn short(&self, letter: char) -> Option<usize> {
+    fn find_short(&self, letter: char) -> Option<usize> {
         if letter == ':' {
             return None;
         }
@@ -147,7 +147,7 @@ impl OptionGrammar {
     }
 
     /// Looks up a long option by its name or an unambiguous prefix.
-    fn long(&self, name: &str) -> Option<(char, Takes)> {
+    fn find_long(&self, name: &str) -> Option<(char, Takes)> {
         let exact = self.long.iter().find(|(own, _, _)| *own == name);
         let mut abbreviated = self.long.iter().filter(|(own, _, _)| own.starts_with(name));
         exact

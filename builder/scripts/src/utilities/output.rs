@@ -1,6 +1,6 @@
 //! true(1), false(1), echo(1), printf(1), yes(1).
 
-use super::escapes::{Escape, expand};
+use super::escapes::{EscapeSyntax, expand_escapes};
 use crate::{CommandStatus, InterpretError, Invocation};
 
 pub(super) fn succeed(_: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
@@ -19,7 +19,7 @@ pub(super) fn echo(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
         _ => (true, call.arguments),
     };
     let mut text = String::new();
-    if expand(&words.join(" "), Escape::Echo, &mut text) && newline {
+    if expand_escapes(&words.join(" "), EscapeSyntax::Echo, &mut text) && newline {
         text.push('\n');
     }
     Ok(CommandStatus::of(call.try_print(&text)?.is_ok()))

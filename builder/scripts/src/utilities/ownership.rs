@@ -77,7 +77,7 @@ pub(super) fn chown(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
         return Err(call.unknown_argument("--from"));
     }
     let (user, group) = match options.value('r').map(str::to_owned) {
-        Some(file) => match reference(call, &file)? {
+        Some(file) => match read_reference_owner(call, &file)? {
             Some(ids) => ids,
             None => return Ok(CommandStatus::FAILURE),
         },
@@ -102,7 +102,7 @@ pub(super) fn chown(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
 pub(super) fn chgrp(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let mut options = ParsedOptions::read(call, &GRAMMAR)?;
     let group = match options.value('r').map(str::to_owned) {
-        Some(file) => match reference(call, &file)? {
+        Some(file) => match read_reference_owner(call, &file)? {
             Some((_, group)) => group,
             None => return Ok(CommandStatus::FAILURE),
         },
@@ -124,9 +124,12 @@ pub(super) fn chgrp(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
     set_owner(call, &options, None, group)
 }
 
-type Ids = (Option<u32>, Option<u32>);
+type OwnerIds = (Option<u32>, Option<u32>);
 
-fn reference(call: &mut Invocation<'_>, file: &str) -> Result<Option<Ids>, InterpretError> {
+fn read_reference_owner(
+    call: &mut Invocation<'_>,
+    file: &str,
+) -> Result<Option<OwnerIds>, InterpretError> {
     let path = call.process.absolute(file);
     match call.world.files.stat(&path, Follow::Yes) {
         Ok(entry) => Ok(Some((Some(entry.meta.uid), Some(entry.meta.gid)))),
@@ -139,7 +142,7 @@ fn reference(call: &mut Invocation<'_>, file: &str) -> Result<Option<Ids>, Inter
 
 /// Parses `user`, `user:group`, `user:` (the user's login group) or `:group`. A dot is accepted as
 /// the legacy separator.
-pub(super) fn owner_of(call: &mut Invocation<'_>, owner: &str) -> Option<Ids> {
+pub(super) fn owner_of(call: &mut Invocation<'_>, owner: &str) -> Option<OwnerIds> {
     let separator = match owner.find(':') {
         Some(at) => Some(at),
         None if accounts::user_id(call.world, owner).is_none() => owner.find('.'),

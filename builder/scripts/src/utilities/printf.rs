@@ -1,6 +1,6 @@
 //! printf(1) formatting, following dash's builtin.
 
-use super::escapes::{Escape, expand};
+use super::escapes::{EscapeSyntax, expand_escapes};
 use crate::{decode, encode};
 
 /// Applies a format string repeatedly until the arguments are exhausted.
@@ -13,7 +13,7 @@ pub(super) struct FormatPrinter<'a> {
 
 /// The flags, width and precision of a conversion specifier.
 #[derive(Default)]
-struct Flags {
+struct ConversionFlags {
     left: bool,
     zero: bool,
     plus: bool,
@@ -45,7 +45,7 @@ impl<'a> FormatPrinter<'a> {
         &self.complaints
     }
 
-    fn argument(&mut self) -> Option<&'a str> {
+    fn next_argument(&mut self) -> Option<&'a str> {
         let argument = self.arguments.get(self.used)?;
         self.used += 1;
         Some(argument)
@@ -57,21 +57,21 @@ impl<'a> FormatPrinter<'a> {
         let before = self.used;
         let mut rest = format;
         while let Some(at) = rest.find('%') {
-            expand(&rest[..at], Escape::Format, &mut self.text);
+            expand_escapes(&rest[..at], EscapeSyntax::Format, &mut self.text);
             rest = &rest[at + 1..];
-            match self.directive(rest) {
+            match self.apply_directive(rest) {
                 Some(after) => rest = after,
                 None => return false,
             }
         }
-        expand(rest, Escape::Format, &mut self.text);
+        expand_escapes(rest, EscapeSyntax::Format, &mut self.text);
         self.used > before && self.used < self.arguments.len()
     }
 
     /// Applies the conversion that follows a `%`. Returns the rest of the format, or `None` if
     /// output must stop.
-    fn directive<'f>(&mut self, format: &'f str) -> Option<&'f str> {
-        let mut flags = Flags::default();
+    fn apply_directive<'f>(&mut self, format: &'f str) -> Option<&'f str> {
+        let mut flags = ConversionFlags::default();
         let mut rest = format;
         while let Some(char) = rest.chars().next() {
             match char {
@@ -84,7 +84,7 @@ impl<'a> FormatPrinter<'a> {
             }
             rest = &rest[1..];
         }
-        let (width, after) = self.count(rest);
+        let (width, after) = self.parse_count(rest);
         rest = after;
         if let Some(width) = width {
             flags.left |= width < 0;
@@ -92,7 +92,7 @@ impl<'a> FormatPrinter<'a> {
                 usize::try_from(width.unsigned_abs()).map_or(MAX_WIDTH, |it| it.min(MAX_WIDTH));
         }
         if let Some(after) = rest.strip_prefix('.') {
-            let (precision, after) = self.count(after);
+            let (precision, after) = self.parse_count(after);
             rest = after;
             flags.precision = usize::try_from(precision.unwrap_or(0))
                 .ok()
@@ -103,30 +103,30 @@ impl<'a> FormatPrinter<'a> {
         match letter {
             Some('%') => self.text.push('%'),
             Some('s') => {
-                let text = self.argument().unwrap_or_default();
-                self.padded(text, &flags);
+                let text = self.next_argument().unwrap_or_default();
+                self.push_string(text, &flags);
             }
             Some('b') => {
-                let argument = self.argument().unwrap_or_default();
+                let argument = self.next_argument().unwrap_or_default();
                 let mut text = String::new();
-                let goes_on = expand(argument, Escape::Echo, &mut text);
-                self.padded(&text, &flags);
+                let goes_on = expand_escapes(argument, EscapeSyntax::Echo, &mut text);
+                self.push_string(&text, &flags);
                 if !goes_on {
                     return None;
                 }
             }
             Some('c') => {
-                let text = self.argument().unwrap_or_default();
+                let text = self.next_argument().unwrap_or_default();
                 let end = text.chars().next().map_or(0, char::len_utf8);
-                self.padded(&text[..end], &flags);
+                self.push_string(&text[..end], &flags);
             }
             Some('q') => {
-                let text = self.argument().unwrap_or_default();
+                let text = self.next_argument().unwrap_or_default();
                 let quoted = format!("'{}'", text.replace('\'', "'\\''"));
-                self.padded(&quoted, &flags);
+                self.push_string(&quoted, &flags);
             }
-            Some(letter @ ('d' | 'i' | 'u' | 'o' | 'x' | 'X')) => self.integer(letter, &flags),
-            Some('f' | 'F' | 'e' | 'E' | 'g' | 'G') => self.float(&flags),
+            Some(letter @ ('d' | 'i' | 'u' | 'o' | 'x' | 'X')) => self.push_integer(letter, &flags),
+            Some('f' | 'F' | 'e' | 'E' | 'g' | 'G') => self.push_float(&flags),
             _ => {
                 self.complaints
                     .push(format!("%{format}: invalid directive"));
@@ -137,10 +137,10 @@ impl<'a> FormatPrinter<'a> {
     }
 
     /// Parses a width or precision. `*` takes it from the next argument.
-    fn count<'f>(&mut self, format: &'f str) -> (Option<i64>, &'f str) {
+    fn parse_count<'f>(&mut self, format: &'f str) -> (Option<i64>, &'f str) {
         if let Some(rest) = format.strip_prefix('*') {
-            let argument = self.argument().unwrap_or_default();
-            return (Some(self.number(argument)), rest);
+            let argument = self.next_argument().unwrap_or_default();
+            return (Some(self.parse_integer(argument)), rest);
         }
         let end = format
             .find(|char: char| !char.is_ascii_digit())
@@ -148,16 +148,16 @@ impl<'a> FormatPrinter<'a> {
         (format[..end].parse().ok(), &format[end..])
     }
 
-    fn padded(&mut self, text: &str, flags: &Flags) {
+    fn push_string(&mut self, text: &str, flags: &ConversionFlags) {
         let bytes = encode(text);
         let cut = flags
             .precision
             .map_or(bytes.len(), |most| most.min(bytes.len()));
         let text = decode(&bytes[..cut]);
-        self.pad(&text, flags);
+        self.push_padded(&text, flags);
     }
 
-    fn pad(&mut self, text: &str, flags: &Flags) {
+    fn push_padded(&mut self, text: &str, flags: &ConversionFlags) {
         let blanks = flags.width.saturating_sub(encode(text).len());
         if !flags.left {
             self.text.extend(std::iter::repeat_n(' ', blanks));
@@ -168,9 +168,9 @@ impl<'a> FormatPrinter<'a> {
         }
     }
 
-    fn integer(&mut self, letter: char, flags: &Flags) {
-        let argument = self.argument().unwrap_or_default();
-        let value = self.number(argument);
+    fn push_integer(&mut self, letter: char, flags: &ConversionFlags) {
+        let argument = self.next_argument().unwrap_or_default();
+        let value = self.parse_integer(argument);
         let signed = matches!(letter, 'd' | 'i');
         let mut digits = match letter {
             'o' => format!("{value:o}"),
@@ -198,11 +198,11 @@ impl<'a> FormatPrinter<'a> {
             let zeros = flags.width.saturating_sub(digits.len() + sign.len());
             digits.insert_str(0, &"0".repeat(zeros));
         }
-        self.pad(&format!("{sign}{digits}"), flags);
+        self.push_padded(&format!("{sign}{digits}"), flags);
     }
 
-    fn float(&mut self, flags: &Flags) {
-        let argument = self.argument().unwrap_or_default();
+    fn push_float(&mut self, flags: &ConversionFlags) {
+        let argument = self.next_argument().unwrap_or_default();
         let value: f64 = match argument.trim().parse() {
             Ok(value) => value,
             Err(_) if argument.is_empty() => 0.0,
@@ -213,11 +213,11 @@ impl<'a> FormatPrinter<'a> {
             }
         };
         let precision = flags.precision.unwrap_or(6);
-        self.pad(&format!("{value:.precision$}"), flags);
+        self.push_padded(&format!("{value:.precision$}"), flags);
     }
 
     /// Parses a C integer literal, or `'x` as the character code of `x`.
-    fn number(&mut self, text: &str) -> i64 {
+    fn parse_integer(&mut self, text: &str) -> i64 {
         if let Some(char) = text.strip_prefix(['\'', '"']) {
             return encode(char).first().map_or(0, |byte| i64::from(*byte));
         }

@@ -9,28 +9,32 @@ use std::collections::HashMap;
 
 /// Basic or extended syntax.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Syntax {
+pub(crate) enum RegexSyntax {
     Basic,
     Extended,
 }
 
 thread_local! {
     /// Per-thread cache of compiled regexes, since loops reuse the same patterns.
-    static COMPILED: RefCell<HashMap<(String, Syntax, bool), Regex>> = RefCell::default();
+    static COMPILED: RefCell<HashMap<(String, RegexSyntax, bool), Regex>> = RefCell::default();
 }
 
 /// The cache is cleared when it reaches this size.
 const CACHE_CAPACITY: usize = 512;
 
 /// Compiles a regex. Returns an error message if it is invalid.
-pub(crate) fn compile(text: &str, syntax: Syntax, ignore_case: bool) -> Result<Regex, String> {
+pub(crate) fn compile_regex(
+    text: &str,
+    syntax: RegexSyntax,
+    ignore_case: bool,
+) -> Result<Regex, String> {
     let key = (text.to_owned(), syntax, ignore_case);
     COMPILED.with_borrow_mut(|compiled| {
         if let Some(regex) = compiled.get(&key) {
             return Ok(regex.clone());
         }
         let flags = if ignore_case { "(?si)" } else { "(?s)" };
-        let translated = format!("{flags}{}", translate(text, syntax)?);
+        let translated = format!("{flags}{}", translate_regex(text, syntax)?);
         let regex =
             Regex::new(&translated).map_err(|_| format!("Invalid regular expression: {text}"))?;
         if compiled.len() >= CACHE_CAPACITY {
@@ -42,9 +46,9 @@ pub(crate) fn compile(text: &str, syntax: Syntax, ignore_case: bool) -> Result<R
 }
 
 /// Translates a regex to the syntax of the regex crate.
-fn translate(text: &str, syntax: Syntax) -> Result<String, String> {
+fn translate_regex(text: &str, syntax: RegexSyntax) -> Result<String, String> {
     let chars: Vec<char> = text.chars().collect();
-    let extended = syntax == Syntax::Extended;
+    let extended = syntax == RegexSyntax::Extended;
     let mut result = String::with_capacity(text.len() + 16);
     let mut at = 0;
     let mut open = 0_u32;
@@ -80,7 +84,7 @@ fn translate(text: &str, syntax: Syntax) -> Result<String, String> {
                 result.push('|');
             }
             '+' | '?' if operator && !was_begin => result.push(token),
-            '{' if operator && !was_begin => match interval(&chars[at..], extended) {
+            '{' if operator && !was_begin => match parse_interval(&chars[at..], extended) {
                 Some((text, length)) => {
                     result.push_str(&text);
                     at += length;
@@ -92,7 +96,7 @@ fn translate(text: &str, syntax: Syntax) -> Result<String, String> {
             '.' if !escaped => result.push('.'),
             '[' if !escaped => {
                 let (set, length) =
-                    bracket(&chars[at..]).ok_or("Unmatched [, [^, [:, [., or [=")?;
+                    translate_bracket(&chars[at..]).ok_or("Unmatched [, [^, [:, [., or [=")?;
                 result.push_str(&set);
                 at += length;
             }
@@ -100,7 +104,7 @@ fn translate(text: &str, syntax: Syntax) -> Result<String, String> {
                 result.push('^');
                 begins = true;
             }
-            '$' if !escaped && (extended || ends(&chars[at..])) => result.push('$'),
+            '$' if !escaped && (extended || is_at_end(&chars[at..])) => result.push('$'),
             '<' if escaped => result.push_str("\\b(?=\\w)"),
             '>' if escaped => result.push_str("\\b(?<=\\w)"),
             '`' if escaped => result.push_str("\\A"),
@@ -116,7 +120,7 @@ fn translate(text: &str, syntax: Syntax) -> Result<String, String> {
                 result.push(token);
                 result.push(')');
             }
-            token => literal(token, &mut result),
+            token => push_literal(token, &mut result),
         }
     }
     match open {
@@ -125,7 +129,7 @@ fn translate(text: &str, syntax: Syntax) -> Result<String, String> {
     }
 }
 
-fn literal(char: char, to: &mut String) {
+fn push_literal(char: char, to: &mut String) {
     if char.is_ascii_punctuation() && char != '_' {
         to.push('\\');
     }
@@ -133,12 +137,12 @@ fn literal(char: char, to: &mut String) {
 }
 
 /// Whether a basic regex ends here, which makes `$` an anchor.
-fn ends(rest: &[char]) -> bool {
+fn is_at_end(rest: &[char]) -> bool {
     matches!(rest, [] | ['\\', ')' | '|', ..])
 }
 
 /// Parses the `m,n}` of an interval. Also returns the number of characters consumed.
-fn interval(rest: &[char], extended: bool) -> Option<(String, usize)> {
+fn parse_interval(rest: &[char], extended: bool) -> Option<(String, usize)> {
     let close: &[char] = if extended { &['}'] } else { &['\\', '}'] };
     let length = rest
         .windows(close.len())
@@ -165,7 +169,7 @@ fn interval(rest: &[char], extended: bool) -> Option<(String, usize)> {
 /// Translates a bracket expression, starting after the `[`, and also returns the number of
 /// characters consumed. A backslash is literal, except that `\n`, `\t`, `\]` and `\\` behave as in
 /// GNU sed scripts.
-fn bracket(rest: &[char]) -> Option<(String, usize)> {
+fn translate_bracket(rest: &[char]) -> Option<(String, usize)> {
     let mut result = String::from("[");
     let mut at = 0;
     if rest.first() == Some(&'^') {
@@ -188,7 +192,9 @@ fn bracket(rest: &[char]) -> Option<(String, usize)> {
                 let name: String = rest[at + 2..at + 2 + length].iter().collect();
                 match kind {
                     ':' => result.push_str(&format!("[:{name}:]")),
-                    _ => name.chars().for_each(|char| literal(char, &mut result)),
+                    _ => name
+                        .chars()
+                        .for_each(|char| push_literal(char, &mut result)),
                 }
                 at += length + 4;
             }
@@ -205,7 +211,7 @@ fn bracket(rest: &[char]) -> Option<(String, usize)> {
                 at += 1;
             }
             char => {
-                literal(char, &mut result);
+                push_literal(char, &mut result);
                 at += 1;
             }
         }
@@ -216,8 +222,8 @@ fn bracket(rest: &[char]) -> Option<(String, usize)> {
 mod tests {
     use super::*;
 
-    fn found(text: &str, syntax: Syntax, subject: &str) -> Option<String> {
-        let regex = compile(text, syntax, false).unwrap();
+    fn found(text: &str, syntax: RegexSyntax, subject: &str) -> Option<String> {
+        let regex = compile_regex(text, syntax, false).unwrap();
         regex
             .find(subject)
             .unwrap()
@@ -226,7 +232,7 @@ mod tests {
 
     #[test]
     fn basic_and_extended_syntax_follow_posix() {
-        use Syntax::{Basic, Extended};
+        use RegexSyntax::{Basic, Extended};
         for (expression, syntax, subject, expected) in [
             ("a\\(b*\\)c\\1", Basic, "xabbcbb", Some("abbcbb")),
             ("a+", Basic, "aa+", Some("a+")),
@@ -255,7 +261,7 @@ mod tests {
     #[test]
     fn rejects_invalid_regexes() {
         for text in ["a\\(", "[a", "a\\", "a\\{x\\}"] {
-            compile(text, Syntax::Basic, false).unwrap_err();
+            compile_regex(text, RegexSyntax::Basic, false).unwrap_err();
         }
     }
 }

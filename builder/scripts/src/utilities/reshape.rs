@@ -1,6 +1,6 @@
 //! fold(1) and base64(1).
 
-use super::lines::{chomp, each_file, lines};
+use super::lines::{each_file, split_lines, strip_newline};
 use super::options::{OptionGrammar, ParsedOptions, Takes};
 use crate::{CommandStatus, InterpretError, Invocation, decode, encode};
 use base64::Engine as _;
@@ -26,8 +26,8 @@ pub(super) fn fold(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     let at_blanks = options.has("s");
     each_file(call, &options.operands, |call, _, content| {
         let mut folded = String::new();
-        for line in lines(&content) {
-            let text = decode(chomp(line));
+        for line in split_lines(&content) {
+            let text = decode(strip_newline(line));
             folded.push_str(&folded_line(&text, width, at_blanks));
             if line.ends_with(b"\n") {
                 folded.push('\n');

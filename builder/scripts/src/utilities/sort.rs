@@ -1,6 +1,6 @@
 //! sort(1), comm(1), tsort(1).
 
-use super::lines::{chomp, each_file, lines};
+use super::lines::{each_file, split_lines, strip_newline};
 use super::options::{OptionGrammar, ParsedOptions, Takes};
 use crate::{CommandStatus, InterpretError, Invocation, decode, encode};
 use std::cmp::Ordering;
@@ -52,7 +52,7 @@ pub(super) fn sort(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     };
     let mut keys = Vec::new();
     for text in options.values('k') {
-        match key(text) {
+        match parse_key(text) {
             Some(key) => keys.push(key),
             None => return Err(call.unknown_argument(text)),
         }
@@ -73,12 +73,16 @@ pub(super) fn sort(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     }
     let by_key = |one: &String, two: &String| {
         if keys.is_empty() {
-            return compare(one, two, global);
+            return compare_keys(one, two, global);
         }
         keys.iter()
             .map(|key| {
                 let order = key.order.unwrap_or(global);
-                compare(key.part(one, separator), key.part(two, separator), order)
+                compare_keys(
+                    key.select(one, separator),
+                    key.select(two, separator),
+                    order,
+                )
             })
             .fold(Ordering::Equal, Ordering::then)
     };
@@ -128,7 +132,7 @@ pub(super) fn sort(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     Ok(CommandStatus::SUCCESS)
 }
 
-fn key(text: &str) -> Option<SortKey> {
+fn parse_key(text: &str) -> Option<SortKey> {
     let mut order = SortOrder::default();
     let mut ordered = false;
     let mut position = |text: &str| -> Option<(usize, usize)> {
@@ -165,8 +169,8 @@ fn key(text: &str) -> Option<SortKey> {
 
 impl SortKey {
     /// Returns the part of `line` that this key selects.
-    fn part<'l>(&self, line: &'l str, separator: Option<char>) -> &'l str {
-        let fields = fields(line, separator);
+    fn select<'l>(&self, line: &'l str, separator: Option<char>) -> &'l str {
+        let fields = field_ranges(line, separator);
         let place = |field: usize, char: usize| -> usize {
             match fields.get(field.saturating_sub(1)) {
                 None => line.len(),
@@ -190,7 +194,7 @@ impl SortKey {
 }
 
 /// Returns the byte range of each field. Without a separator, a field includes its leading blanks.
-fn fields(line: &str, separator: Option<char>) -> Vec<(usize, usize)> {
+fn field_ranges(line: &str, separator: Option<char>) -> Vec<(usize, usize)> {
     let mut fields = Vec::new();
     let mut start = 0;
     let mut in_text = false;
@@ -215,7 +219,7 @@ fn fields(line: &str, separator: Option<char>) -> Vec<(usize, usize)> {
     fields
 }
 
-fn compare(one: &str, two: &str, order: SortOrder) -> Ordering {
+fn compare_keys(one: &str, two: &str, order: SortOrder) -> Ordering {
     let (one, two) = if order.blanks {
         (
             one.trim_start_matches([' ', '\t']),
@@ -225,9 +229,9 @@ fn compare(one: &str, two: &str, order: SortOrder) -> Ordering {
         (one, two)
     };
     let result = if order.numeric {
-        numeric(one).total_cmp(&numeric(two))
+        parse_leading_number(one).total_cmp(&parse_leading_number(two))
     } else if order.version {
-        version(one, two)
+        compare_versions(one, two)
     } else if order.fold {
         encode(&one.to_uppercase()).cmp(&encode(&two.to_uppercase()))
     } else {
@@ -240,7 +244,7 @@ fn compare(one: &str, two: &str, order: SortOrder) -> Ordering {
     }
 }
 
-fn numeric(text: &str) -> f64 {
+fn parse_leading_number(text: &str) -> f64 {
     let text = text.trim_start();
     let end = text
         .char_indices()
@@ -250,7 +254,7 @@ fn numeric(text: &str) -> f64 {
 }
 
 /// Compares runs of digits numerically and everything else bytewise.
-fn version(one: &str, two: &str) -> Ordering {
+fn compare_versions(one: &str, two: &str) -> Ordering {
     let (mut one, mut two) = (one, two);
     while !one.is_empty() && !two.is_empty() {
         let digits = |text: &str| {
@@ -291,8 +295,8 @@ pub(super) fn comm(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     let mut files = Vec::new();
     let status = each_file(call, &options.operands, |_, _, content| {
         files.push(
-            lines(&content)
-                .map(|line| chomp(line).to_vec())
+            split_lines(&content)
+                .map(|line| strip_newline(line).to_vec())
                 .collect::<Vec<_>>(),
         );
         Ok(())

@@ -115,7 +115,7 @@ pub(super) fn uname(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
         anywhere: true,
     };
     let options = ParsedOptions::read(call, &GRAMMAR)?;
-    let machine = machine(call.world.arch);
+    let machine = machine_name(call.world.arch);
     let host = host_name(call);
     let all = [
         ('s', "Linux"),
@@ -145,7 +145,7 @@ pub(super) fn uname(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
     Ok(CommandStatus::SUCCESS)
 }
 
-const fn machine(arch: Arch) -> &'static str {
+const fn machine_name(arch: Arch) -> &'static str {
     match arch {
         Arch::Amd64 => "x86_64",
         Arch::Arm64 => "aarch64",
@@ -154,7 +154,7 @@ const fn machine(arch: Arch) -> &'static str {
 }
 
 pub(super) fn arch(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
-    let machine = machine(call.world.arch);
+    let machine = machine_name(call.world.arch);
     call.print(&format!("{machine}\n"))?;
     Ok(CommandStatus::SUCCESS)
 }

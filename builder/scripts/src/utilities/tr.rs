@@ -16,7 +16,7 @@ pub(super) fn tr(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
         anywhere: false,
     };
     let options = ParsedOptions::read(call, &GRAMMAR)?;
-    let mut sets = options.operands.iter().map(|text| set(text));
+    let mut sets = options.operands.iter().map(|text| expand_set(text));
     let (first, second) = (sets.next().flatten(), sets.next().flatten());
     let Some(first) = first else {
         call.complain("missing or unknown operand")?;
@@ -70,7 +70,7 @@ pub(super) fn tr(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
 }
 
 /// Expands a set into its characters, handling escapes, ranges, classes and `[x*n]`.
-fn set(text: &str) -> Option<Vec<char>> {
+fn expand_set(text: &str) -> Option<Vec<char>> {
     let mut plain = String::new();
     // An escaped minus or bracket must not be read as an operator.
     let mut chars = text.chars().peekable();
@@ -88,7 +88,11 @@ fn set(text: &str) -> Option<Vec<char>> {
             {
                 source.push(digit);
             }
-            super::escapes::expand(&source, super::escapes::Escape::Format, &mut piece);
+            super::escapes::expand_escapes(
+                &source,
+                super::escapes::EscapeSyntax::Format,
+                &mut piece,
+            );
             if piece.starts_with('\\') && piece.len() > 1 {
                 piece.remove(0);
             }
@@ -108,7 +112,7 @@ fn set(text: &str) -> Option<Vec<char>> {
         if is(at, '[') && is(at + 1, ':') {
             let end = (at + 2..chars.len()).find(|end| is(*end, ':') && is(end + 1, ']'))?;
             let name: String = chars[at + 2..end].iter().collect();
-            result.extend(class(&name)?);
+            result.extend(expand_class(&name)?);
             at = end + 2;
         } else if is(at, '[') && is(at + 2, '*') && chars[at..].contains(&']') {
             let end = (at + 3..chars.len()).find(|end| is(*end, ']'))?;
@@ -135,7 +139,7 @@ fn set(text: &str) -> Option<Vec<char>> {
     Some(result)
 }
 
-fn class(name: &str) -> Option<Vec<char>> {
+fn expand_class(name: &str) -> Option<Vec<char>> {
     let has: fn(&char) -> bool = match name {
         "alnum" => char::is_ascii_alphanumeric,
         "alpha" => char::is_ascii_alphabetic,

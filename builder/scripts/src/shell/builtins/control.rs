@@ -1,23 +1,23 @@
 //! Control flow builtins: break, continue, return, exit, exec, eval, `.` and trap.
 
-use super::super::run::stop;
+use super::super::run::uninterpretable_error;
 use super::super::state::{Flow, Shell, Unwind};
 use crate::syntax::Dialect;
 use crate::{CommandStatus, RefusalReason};
 
 /// Parses a count or status argument. A non-numeric argument is a fatal error.
-fn number(shell: &mut Shell<'_>, text: &str) -> Result<u32, Unwind> {
+fn parse_number(shell: &mut Shell<'_>, text: &str) -> Result<u32, Unwind> {
     match text.parse() {
         Ok(number) => Ok(number),
         Err(_) => shell.fail(&format!("Illegal number: {text}")),
     }
 }
 
-fn status(shell: &mut Shell<'_>, arguments: &[String]) -> Flow {
+fn parse_status(shell: &mut Shell<'_>, arguments: &[String]) -> Flow {
     match arguments.first() {
         None => Ok(shell.status),
         Some(text) => {
-            let number = number(shell, text)?;
+            let number = parse_number(shell, text)?;
             Ok(CommandStatus(
                 u8::try_from(number & 0xff).unwrap_or(u8::MAX),
             ))
@@ -25,10 +25,10 @@ fn status(shell: &mut Shell<'_>, arguments: &[String]) -> Flow {
     }
 }
 
-fn loops(shell: &mut Shell<'_>, arguments: &[String]) -> Result<u32, Unwind> {
+fn parse_loop_count(shell: &mut Shell<'_>, arguments: &[String]) -> Result<u32, Unwind> {
     let wanted = match arguments.first() {
         None => 1,
-        Some(text) => number(shell, text)?,
+        Some(text) => parse_number(shell, text)?,
     };
     if wanted == 0 {
         return shell.fail("Illegal number: 0");
@@ -37,25 +37,25 @@ fn loops(shell: &mut Shell<'_>, arguments: &[String]) -> Result<u32, Unwind> {
 }
 
 pub(super) fn break_loop(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow {
-    match loops(shell, arguments)? {
+    match parse_loop_count(shell, arguments)? {
         0 => Ok(CommandStatus::SUCCESS),
         count => Err(Unwind::Break(count)),
     }
 }
 
 pub(super) fn continue_loop(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow {
-    match loops(shell, arguments)? {
+    match parse_loop_count(shell, arguments)? {
         0 => Ok(CommandStatus::SUCCESS),
         count => Err(Unwind::Continue(count)),
     }
 }
 
 pub(super) fn return_from(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow {
-    Err(Unwind::Return(status(shell, arguments)?))
+    Err(Unwind::Return(parse_status(shell, arguments)?))
 }
 
 pub(super) fn exit(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow {
-    Err(Unwind::Exit(status(shell, arguments)?))
+    Err(Unwind::Exit(parse_status(shell, arguments)?))
 }
 
 pub(super) fn exec(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow {
@@ -63,7 +63,7 @@ pub(super) fn exec(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow
         return Ok(CommandStatus::SUCCESS);
     }
     // `exec` replaces the shell, so the exit trap never runs.
-    let status = shell.program(arguments)?;
+    let status = shell.run_program(arguments)?;
     shell.exit_trap = None;
     Err(Unwind::Exit(status))
 }
@@ -71,7 +71,7 @@ pub(super) fn exec(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow
 pub(super) fn eval(shell: &mut Shell<'_>, arguments: &[String], tested: bool) -> Flow {
     let text = arguments.join(" ");
     let line = shell.process.at.line;
-    match shell.deeper(|shell| shell.evaluate(&text, line, tested))? {
+    match shell.run_nested(|shell| shell.try_run_source(&text, line, tested))? {
         Ok(status) => Ok(status),
         Err(error) => shell.fail(&error.to_string()),
     }
@@ -111,7 +111,7 @@ pub(super) fn source(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Fl
         .then(|| std::mem::replace(&mut shell.positional, rest.to_vec()));
     shell.process.at.script.name = real;
     let loops = std::mem::take(&mut shell.loops);
-    let flow = shell.deeper(|shell| shell.source(&text, 1, false));
+    let flow = shell.run_nested(|shell| shell.run_source(&text, 1, false));
     shell.loops = loops;
     shell.process.at = outer;
     if let Some(positional) = positional {
@@ -142,7 +142,7 @@ pub(super) fn trap(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow
         Some("-l" | "-p") => {
             let command = format!("trap {}", arguments.join(" "));
             let reason = RefusalReason::Impossible("signals are not supported".to_owned());
-            return Err(stop(&shell.process.at, command, reason).into());
+            return Err(uninterpretable_error(&shell.process.at, command, reason).into());
         }
         _ => arguments,
     };

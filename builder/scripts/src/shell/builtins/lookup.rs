@@ -11,16 +11,16 @@ const KEYWORDS: [&str; 15] = [
 
 /// The implementation of a builtin. The flag is `tested`, which is true if the caller checks the
 /// exit status.
-pub(in crate::shell) type Run = fn(&mut Shell<'_>, &[String], bool) -> Flow;
+pub(in crate::shell) type BuiltinFn = fn(&mut Shell<'_>, &[String], bool) -> Flow;
 
 #[derive(Clone, Copy)]
 pub(in crate::shell) enum Builtin {
     /// A special builtin. Its errors are fatal, and assignments that precede it persist.
-    Special(Run),
-    Regular(Run),
+    Special(BuiltinFn),
+    Regular(BuiltinFn),
 }
 
-pub(in crate::shell) fn find(name: &str) -> Option<Builtin> {
+pub(in crate::shell) fn find_builtin(name: &str) -> Option<Builtin> {
     use Builtin::{Regular, Special};
     Some(match name {
         "." | "source" => Special(control::source),
@@ -38,11 +38,11 @@ pub(in crate::shell) fn find(name: &str) -> Option<Builtin> {
         "times" => Special(options::times),
         "trap" => Special(control::trap),
         "unset" => Special(variables::unset),
-        "[" => Regular(|shell, arguments, _| shell.registered("[", arguments)),
-        "echo" => Regular(|shell, arguments, _| shell.registered("echo", arguments)),
+        "[" => Regular(|shell, arguments, _| shell.run_registered("[", arguments)),
+        "echo" => Regular(|shell, arguments, _| shell.run_registered("echo", arguments)),
         "false" => Regular(|_, _, _| Ok(CommandStatus::FAILURE)),
-        "printf" => Regular(|shell, arguments, _| shell.registered("printf", arguments)),
-        "test" => Regular(|shell, arguments, _| shell.registered("test", arguments)),
+        "printf" => Regular(|shell, arguments, _| shell.run_registered("printf", arguments)),
+        "test" => Regular(|shell, arguments, _| shell.run_registered("test", arguments)),
         "true" => Regular(|_, _, _| Ok(CommandStatus::SUCCESS)),
         "cd" | "chdir" => Regular(options::change_directory),
         "command" => Regular(command),
@@ -56,7 +56,7 @@ pub(in crate::shell) fn find(name: &str) -> Option<Builtin> {
         "kill" => Regular(options::kill),
         "pwd" => Regular(options::print_directory),
         "read" => Regular(read::read),
-        "type" => Regular(describe),
+        "type" => Regular(describe_commands),
         "umask" => Regular(options::umask),
         _ => return None,
     })
@@ -86,9 +86,9 @@ fn command(shell: &mut Shell<'_>, arguments: &[String], tested: bool) -> Flow {
     let Some((name, rest)) = words.split_first() else {
         return Ok(CommandStatus::SUCCESS);
     };
-    let flow = match find(name) {
+    let flow = match find_builtin(name) {
         Some(Builtin::Special(run) | Builtin::Regular(run)) => run(shell, rest, tested),
-        None => shell.program(words),
+        None => shell.run_program(words),
     };
     match flow {
         Err(Unwind::Error(status)) => Ok(status),
@@ -96,7 +96,7 @@ fn command(shell: &mut Shell<'_>, arguments: &[String], tested: bool) -> Flow {
     }
 }
 
-fn describe(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow {
+fn describe_commands(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow {
     if arguments
         .first()
         .is_some_and(|first| first.starts_with('-'))
@@ -119,7 +119,7 @@ fn describe_all(
 ) -> Flow {
     let mut status = CommandStatus::SUCCESS;
     for name in names {
-        let text = match origin(shell, name) {
+        let text = match look_up_command(shell, name) {
             Some(LookupResult::Keyword) if verbose => format!("{name} is a shell keyword"),
             Some(LookupResult::Function) if verbose => format!("{name} is a shell function"),
             Some(LookupResult::Special) if verbose => format!("{name} is a special shell builtin"),
@@ -148,19 +148,21 @@ enum LookupResult {
     Program(String),
 }
 
-fn origin(shell: &mut Shell<'_>, name: &str) -> Option<LookupResult> {
+fn look_up_command(shell: &mut Shell<'_>, name: &str) -> Option<LookupResult> {
     if KEYWORDS.contains(&name) {
         return Some(LookupResult::Keyword);
     }
     if shell.functions.contains_key(name) {
         return Some(LookupResult::Function);
     }
-    match find(name) {
+    match find_builtin(name) {
         Some(Builtin::Special(_)) => return Some(LookupResult::Special),
         Some(Builtin::Regular(_)) => return Some(LookupResult::Builtin),
         None => {}
     }
-    let found = shell.interpreter.find(shell.world, &shell.process, name)?;
+    let found = shell
+        .interpreter
+        .find_command(shell.world, &shell.process, name)?;
     Some(LookupResult::Program(found.path(name)))
 }
 
@@ -173,7 +175,7 @@ fn alias(shell: &mut Shell<'_>, arguments: &[String], tested: bool) -> Flow {
         let defined = match argument.split_once('=') {
             Some((name, text)) => {
                 let function = format!("{name}() {{ {text} \"$@\"\n}}\n");
-                shell.evaluate(&function, line, tested)?.is_ok()
+                shell.try_run_source(&function, line, tested)?.is_ok()
             }
             None => shell.functions.contains_key(argument),
         };

@@ -6,4 +6,4 @@ mod options;
 mod read;
 mod variables;
 
-pub(super) use lookup::{Builtin, Run, find};
+pub(super) use lookup::{Builtin, BuiltinFn, find_builtin};

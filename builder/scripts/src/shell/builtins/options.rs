@@ -110,7 +110,10 @@ fn print_variables(shell: &mut Shell<'_>) -> Flow {
     let mut text = String::new();
     for (name, variable) in shell.process.variables.iter() {
         if let Some(value) = &variable.value {
-            text.push_str(&format!("{name}={}\n", super::variables::quoted(value)));
+            text.push_str(&format!(
+                "{name}={}\n",
+                super::variables::quote_value(value)
+            ));
         }
     }
     shell.write(1, &text)?;
@@ -145,7 +148,7 @@ pub(super) fn change_directory(shell: &mut Shell<'_>, arguments: &[String], _: b
         }
         Some(path) => path.to_owned(),
     };
-    let path = logical(&shell.process.absolute(&to));
+    let path = normalize_path(&shell.process.absolute(&to));
     if to.is_empty() && arguments.is_empty() {
         return Ok(CommandStatus::SUCCESS);
     }
@@ -169,7 +172,7 @@ pub(super) fn change_directory(shell: &mut Shell<'_>, arguments: &[String], _: b
 }
 
 /// Lexically removes `.`, `..` and repeated slashes from a path (POSIX cd, step 8).
-fn logical(path: &str) -> String {
+fn normalize_path(path: &str) -> String {
     let mut parts: Vec<&str> = Vec::new();
     for part in path.split('/') {
         match part {

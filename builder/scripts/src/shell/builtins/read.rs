@@ -31,10 +31,10 @@ pub(super) fn read(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow
     if names.is_empty() && shell.dialect == crate::syntax::Dialect::Posix {
         return shell.fail("read: arg count");
     }
-    let (line, complete) = line(shell, raw)?;
+    let (line, complete) = read_input_line(shell, raw)?;
     let reply = ["REPLY".to_owned()];
     let names = if names.is_empty() { &reply } else { names };
-    let values = split(&line, &shell.separators(), names.len());
+    let values = split_fields(&line, &shell.field_separators(), names.len());
     for (position, name) in names.iter().enumerate() {
         let value = values.get(position).cloned().unwrap_or_default();
         shell.assign(name, value)?;
@@ -43,12 +43,12 @@ pub(super) fn read(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow
 }
 
 /// A character and whether it was backslash-escaped.
-type Escaped = (char, bool);
+type InputChar = (char, bool);
 
-fn line(
+fn read_input_line(
     shell: &mut Shell<'_>,
     raw: bool,
-) -> Result<(Vec<Escaped>, bool), super::super::state::Unwind> {
+) -> Result<(Vec<InputChar>, bool), super::super::state::Unwind> {
     let mut chars = Vec::new();
     let Some(stream) = shell.process.streams.get(0).cloned() else {
         return Ok((chars, false));
@@ -81,10 +81,10 @@ fn line(
 }
 
 /// Splits a line into at most `count` fields. The last field takes the rest of the line.
-fn split(line: &[Escaped], separators: &str, count: usize) -> Vec<String> {
-    let is_separator = |(char, escaped): &Escaped| !escaped && separators.contains(*char);
-    let is_blank = |it: &Escaped| is_separator(it) && matches!(it.0, ' ' | '\t' | '\n');
-    let text = |chars: &[Escaped]| chars.iter().map(|(char, _)| *char).collect::<String>();
+fn split_fields(line: &[InputChar], separators: &str, count: usize) -> Vec<String> {
+    let is_separator = |(char, escaped): &InputChar| !escaped && separators.contains(*char);
+    let is_blank = |it: &InputChar| is_separator(it) && matches!(it.0, ' ' | '\t' | '\n');
+    let text = |chars: &[InputChar]| chars.iter().map(|(char, _)| *char).collect::<String>();
     let skip_blanks = |mut at: usize| {
         while line.get(at).is_some_and(is_blank) {
             at += 1;
@@ -117,11 +117,11 @@ fn split(line: &[Escaped], separators: &str, count: usize) -> Vec<String> {
 /// Trims trailing whitespace from the rest of a line. If only one field remains, its trailing
 /// separator is removed too.
 fn last_field<'l>(
-    rest: &'l [Escaped],
-    is_separator: &impl Fn(&Escaped) -> bool,
-    is_blank: &impl Fn(&Escaped) -> bool,
-) -> &'l [Escaped] {
-    let trim = |mut part: &'l [Escaped]| {
+    rest: &'l [InputChar],
+    is_separator: &impl Fn(&InputChar) -> bool,
+    is_blank: &impl Fn(&InputChar) -> bool,
+) -> &'l [InputChar] {
+    let trim = |mut part: &'l [InputChar]| {
         while let Some((last, before)) = part.split_last() {
             if !is_blank(last) {
                 break;

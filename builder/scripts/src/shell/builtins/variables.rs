@@ -5,25 +5,30 @@ use crate::CommandStatus;
 use crate::syntax::ast::is_name;
 
 /// Quotes a value so that the shell reads it back unchanged.
-pub(super) fn quoted(value: &str) -> String {
+pub(super) fn quote_value(value: &str) -> String {
     format!("'{}'", value.replace('\'', "'\"'\"'"))
 }
 
 #[derive(Clone, Copy)]
-enum Mark {
+enum VariableAttribute {
     Exported,
     ReadOnly,
 }
 
 pub(super) fn export(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow {
-    mark(shell, arguments, Mark::Exported, "export")
+    mark_variables(shell, arguments, VariableAttribute::Exported, "export")
 }
 
 pub(super) fn readonly(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flow {
-    mark(shell, arguments, Mark::ReadOnly, "readonly")
+    mark_variables(shell, arguments, VariableAttribute::ReadOnly, "readonly")
 }
 
-fn mark(shell: &mut Shell<'_>, arguments: &[String], mark: Mark, command: &str) -> Flow {
+fn mark_variables(
+    shell: &mut Shell<'_>,
+    arguments: &[String],
+    mark: VariableAttribute,
+    command: &str,
+) -> Flow {
     let operands: Vec<&String> = arguments
         .iter()
         .filter(|word| !word.starts_with('-'))
@@ -32,12 +37,12 @@ fn mark(shell: &mut Shell<'_>, arguments: &[String], mark: Mark, command: &str) 
         let mut text = String::new();
         for (name, variable) in shell.process.variables.iter() {
             let marked = match mark {
-                Mark::Exported => variable.exported,
-                Mark::ReadOnly => variable.readonly,
+                VariableAttribute::Exported => variable.exported,
+                VariableAttribute::ReadOnly => variable.readonly,
             };
             match &variable.value {
                 Some(value) if marked => {
-                    text.push_str(&format!("{command} {name}={}\n", quoted(value)));
+                    text.push_str(&format!("{command} {name}={}\n", quote_value(value)));
                 }
                 None if marked => text.push_str(&format!("{command} {name}\n")),
                 _ => {}
@@ -47,17 +52,17 @@ fn mark(shell: &mut Shell<'_>, arguments: &[String], mark: Mark, command: &str) 
         return Ok(CommandStatus::SUCCESS);
     }
     for operand in operands {
-        let name = declare(shell, operand, command)?;
+        let name = declare_variable(shell, operand, command)?;
         match mark {
-            Mark::Exported => shell.process.variables.export(&name),
-            Mark::ReadOnly => shell.process.variables.protect(&name),
+            VariableAttribute::Exported => shell.process.variables.export(&name),
+            VariableAttribute::ReadOnly => shell.process.variables.make_readonly(&name),
         }
     }
     Ok(CommandStatus::SUCCESS)
 }
 
 /// Handles a `NAME=value` or `NAME` operand, assigning the value if there is one. Returns the name.
-fn declare(shell: &mut Shell<'_>, operand: &str, command: &str) -> Result<String, Unwind> {
+fn declare_variable(shell: &mut Shell<'_>, operand: &str, command: &str) -> Result<String, Unwind> {
     let (name, value) = match operand.split_once('=') {
         Some((name, value)) => (name, Some(value)),
         None => (operand, None),
@@ -85,7 +90,7 @@ pub(super) fn local(shell: &mut Shell<'_>, arguments: &[String], _: bool) -> Flo
             frame.push((name, old));
         }
         if operand != "-" {
-            declare(shell, operand, "local")?;
+            declare_variable(shell, operand, "local")?;
         }
     }
     Ok(CommandStatus::SUCCESS)

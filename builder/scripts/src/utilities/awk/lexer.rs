@@ -27,8 +27,7 @@ const OPERATORS: [&str; 39] = [
     ">", "<", "|", "?", ":", "~",
 ];
 
-/// Splits a program into tokens.
-pub(super) fn tokens(program: &str) -> Result<Vec<AwkToken>, String> {
+pub(super) fn tokenize_program(program: &str) -> Result<Vec<AwkToken>, String> {
     let chars: Vec<char> = program.chars().collect();
     let mut tokens: Vec<AwkToken> = Vec::new();
     let mut at = 0;
@@ -46,12 +45,12 @@ pub(super) fn tokens(program: &str) -> Result<Vec<AwkToken>, String> {
                 }
             }
             '"' => {
-                let (text, end) = quoted(&chars, at + 1)?;
+                let (text, end) = read_string(&chars, at + 1)?;
                 tokens.push(AwkToken::Text(text));
                 at = end;
             }
             '/' if regex_may_stand_after(tokens.last()) => {
-                let (text, end) = regex(&chars, at + 1)?;
+                let (text, end) = read_regex(&chars, at + 1)?;
                 tokens.push(AwkToken::Regex(text));
                 at = end;
             }
@@ -139,7 +138,7 @@ fn regex_may_stand_after(token: Option<&AwkToken>) -> bool {
     )
 }
 
-fn quoted(chars: &[char], mut at: usize) -> Result<(String, usize), String> {
+fn read_string(chars: &[char], mut at: usize) -> Result<(String, usize), String> {
     let mut text = String::new();
     loop {
         let char = *chars.get(at).ok_or("unterminated string")?;
@@ -179,7 +178,7 @@ fn quoted(chars: &[char], mut at: usize) -> Result<(String, usize), String> {
     }
 }
 
-fn regex(chars: &[char], mut at: usize) -> Result<(String, usize), String> {
+fn read_regex(chars: &[char], mut at: usize) -> Result<(String, usize), String> {
     let mut text = String::new();
     loop {
         let char = *chars.get(at).ok_or("unterminated regexp")?;

@@ -64,7 +64,7 @@ pub(super) fn awk(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
         }
         None => operands.remove(0),
     };
-    let program = match parse::parse(&program) {
+    let program = match parse::parse_program(&program) {
         Ok(program) => program,
         Err(message) => return Err(call.unknown_argument(&message)),
     };

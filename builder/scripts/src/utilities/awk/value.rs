@@ -13,7 +13,7 @@ pub(super) enum AwkValue {
 }
 
 impl AwkValue {
-    pub(super) fn number(&self) -> f64 {
+    pub(super) fn to_number(&self) -> f64 {
         match self {
             Self::Unset => 0.0,
             Self::Number(number) => *number,
@@ -21,8 +21,7 @@ impl AwkValue {
         }
     }
 
-    /// Converts the value to a string.
-    pub(super) fn text(&self) -> String {
+    pub(super) fn to_text(&self) -> String {
         match self {
             Self::Unset => String::new(),
             Self::Text(text) | Self::Input(text) => text.clone(),
@@ -37,7 +36,7 @@ impl AwkValue {
             Self::Text(text) => !text.is_empty(),
             Self::Input(text) => {
                 if is_numeric(text) {
-                    self.number() != 0.0
+                    self.to_number() != 0.0
                 } else {
                     !text.is_empty()
                 }
@@ -56,15 +55,15 @@ impl AwkValue {
     /// Compares numerically if both values are numbers, and as strings otherwise.
     pub(super) fn compare(&self, other: &Self) -> Ordering {
         if self.is_number() && other.is_number() {
-            self.number()
-                .partial_cmp(&other.number())
+            self.to_number()
+                .partial_cmp(&other.to_number())
                 .unwrap_or(Ordering::Equal)
         } else {
-            self.text().cmp(&other.text())
+            self.to_text().cmp(&other.to_text())
         }
     }
 
-    pub(super) fn of(holds: bool) -> Self {
+    pub(super) fn from_bool(holds: bool) -> Self {
         Self::Number(f64::from(u8::from(holds)))
     }
 }
@@ -122,11 +121,11 @@ fn number_text(number: f64) -> String {
     if number.fract() == 0.0 && number.abs() < EXACT {
         return format!("{number:.0}").replace("-0", if number == 0.0 { "0" } else { "-0" });
     }
-    general(number, 6)
+    format_general(number, 6)
 }
 
 /// Formats a number like C's `%.Ng`.
-pub(super) fn general(number: f64, precision: usize) -> String {
+pub(super) fn format_general(number: f64, precision: usize) -> String {
     if number == 0.0 || !number.is_finite() {
         return if number == 0.0 {
             "0".to_owned()

@@ -25,7 +25,7 @@ pub(super) fn find(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     if starts.is_empty() {
         starts.push(".".to_owned());
     }
-    let mut walk = parse::walk(call, words, follow)?;
+    let mut walk = parse::parse_walk(call, words, follow)?;
     for start in &starts {
         walk.visit(call, start, start, 0)?;
     }

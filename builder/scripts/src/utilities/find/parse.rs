@@ -5,11 +5,10 @@ use super::walk::FindWalk;
 use crate::pattern::Pattern;
 use crate::utilities::accounts;
 use crate::utilities::mode::ModeChange;
-use crate::utilities::regexes::{self, Syntax};
+use crate::utilities::regexes::{self, RegexSyntax};
 use crate::{Follow, InterpretError, Invocation};
 
-/// Parses an expression into a [`FindWalk`].
-pub(super) fn walk(
+pub(super) fn parse_walk(
     call: &mut Invocation<'_>,
     words: Vec<String>,
     follow: Follow,
@@ -30,7 +29,7 @@ pub(super) fn walk(
             ended: false,
         },
     };
-    let mut test = parser.or(call)?;
+    let mut test = parser.parse_or(call)?;
     if let Some(word) = parser.words.get(parser.at) {
         return Err(call.unknown_argument(word));
     }
@@ -71,39 +70,42 @@ impl FindParser {
         there
     }
 
-    fn or(&mut self, call: &mut Invocation<'_>) -> Result<FindExpression, InterpretError> {
-        let mut tests = vec![self.and(call)?];
+    fn parse_or(&mut self, call: &mut Invocation<'_>) -> Result<FindExpression, InterpretError> {
+        let mut tests = vec![self.parse_and(call)?];
         while self.eat(&["-o", "-or"]) {
-            tests.push(self.and(call)?);
+            tests.push(self.parse_and(call)?);
         }
         Ok(FindExpression::Or(tests))
     }
 
-    fn and(&mut self, call: &mut Invocation<'_>) -> Result<FindExpression, InterpretError> {
+    fn parse_and(&mut self, call: &mut Invocation<'_>) -> Result<FindExpression, InterpretError> {
         let mut tests = Vec::new();
         while let Some(word) = self.words.get(self.at) {
             if matches!(word.as_str(), "-o" | "-or" | ")") {
                 break;
             }
             if !self.eat(&["-a", "-and"]) {
-                tests.push(self.primary(call)?);
+                tests.push(self.parse_primary(call)?);
             }
         }
         Ok(FindExpression::And(tests))
     }
 
-    fn primary(&mut self, call: &mut Invocation<'_>) -> Result<FindExpression, InterpretError> {
+    fn parse_primary(
+        &mut self,
+        call: &mut Invocation<'_>,
+    ) -> Result<FindExpression, InterpretError> {
         call.step(1)?;
         let word = self.next(call)?;
         Ok(match word.as_str() {
             "(" => {
-                let test = self.or(call)?;
+                let test = self.parse_or(call)?;
                 if !self.eat(&[")"]) {
                     return Err(call.unknown_argument("("));
                 }
                 test
             }
-            "!" | "-not" => FindExpression::Not(Box::new(self.primary(call)?)),
+            "!" | "-not" => FindExpression::Not(Box::new(self.parse_primary(call)?)),
             "-true" => FindExpression::Always(true),
             "-false" => FindExpression::Always(false),
             "-name" => FindExpression::Name(Pattern::new(&self.next(call)?), false),
@@ -118,11 +120,11 @@ impl FindParser {
             "-regex" => {
                 let text = self.next(call)?;
                 let (text, syntax) = if self.extended {
-                    (format!("^({text})$"), Syntax::Extended)
+                    (format!("^({text})$"), RegexSyntax::Extended)
                 } else {
-                    (format!("^\\({text}\\)$"), Syntax::Basic)
+                    (format!("^\\({text}\\)$"), RegexSyntax::Basic)
                 };
-                let regex = regexes::compile(&text, syntax, false);
+                let regex = regexes::compile_regex(&text, syntax, false);
                 FindExpression::Expression(regex.map_err(|why| call.unknown_argument(&why))?)
             }
             "-lname" => FindExpression::Link(Pattern::new(&self.next(call)?)),
@@ -166,11 +168,11 @@ impl FindParser {
                     Err(_) => return Err(call.unknown_argument(&file)),
                 }
             }
-            "-mtime" | "-atime" | "-ctime" => self.age(call, 86_400)?,
-            "-mmin" | "-amin" | "-cmin" => self.age(call, 60)?,
+            "-mtime" | "-atime" | "-ctime" => self.parse_age(call, 86_400)?,
+            "-mmin" | "-amin" | "-cmin" => self.parse_age(call, 60)?,
             "-size" => {
                 let text = self.next(call)?;
-                let (sign, rest) = signed(&text);
+                let (sign, rest) = split_sign(&text);
                 let digits = rest.trim_end_matches(|char: char| char.is_ascii_alphabetic());
                 let unit = match &rest[digits.len()..] {
                     "c" => 1,
@@ -186,11 +188,11 @@ impl FindParser {
                 }
             }
             "-maxdepth" => {
-                self.walk.deepest = self.number(call)?;
+                self.walk.deepest = self.parse_number(call)?;
                 FindExpression::Always(true)
             }
             "-mindepth" => {
-                self.walk.shallowest = self.number(call)?;
+                self.walk.shallowest = self.parse_number(call)?;
                 FindExpression::Always(true)
             }
             "-depth" | "-d" => {
@@ -202,43 +204,43 @@ impl FindParser {
                 FindExpression::Always(true)
             }
             "-xdev" | "-mount" | "-noleaf" | "-ignore_readdir_race" => FindExpression::Always(true),
-            "-print" => self.act(FindExpression::Print('\n')),
-            "-print0" => self.act(FindExpression::Print('\0')),
+            "-print" => self.mark_as_action(FindExpression::Print('\n')),
+            "-print0" => self.mark_as_action(FindExpression::Print('\0')),
             "-printf" => {
                 let format = self.next(call)?;
-                self.act(FindExpression::Printf(format))
+                self.mark_as_action(FindExpression::Printf(format))
             }
             "-delete" => {
                 self.walk.depth_first = true;
-                self.act(FindExpression::Delete)
+                self.mark_as_action(FindExpression::Delete)
             }
             "-prune" => FindExpression::Prune,
-            "-quit" => self.act(FindExpression::Quit),
+            "-quit" => self.mark_as_action(FindExpression::Quit),
             "-exec" => {
-                let test = self.execution(call)?;
-                self.act(test)
+                let test = self.parse_exec(call)?;
+                self.mark_as_action(test)
             }
             _ => return Err(call.unknown_argument(&word)),
         })
     }
 
-    fn act(&mut self, test: FindExpression) -> FindExpression {
+    fn mark_as_action(&mut self, test: FindExpression) -> FindExpression {
         self.acts = true;
         test
     }
 
-    fn number(&mut self, call: &Invocation<'_>) -> Result<usize, InterpretError> {
+    fn parse_number(&mut self, call: &Invocation<'_>) -> Result<usize, InterpretError> {
         let text = self.next(call)?;
         text.parse().map_err(|_| call.unknown_argument(&text))
     }
 
-    fn age(
+    fn parse_age(
         &mut self,
         call: &Invocation<'_>,
         seconds: u64,
     ) -> Result<FindExpression, InterpretError> {
         let text = self.next(call)?;
-        let (sign, digits) = signed(&text);
+        let (sign, digits) = split_sign(&text);
         match digits.parse() {
             Ok(count) => Ok(FindExpression::Age {
                 seconds,
@@ -249,7 +251,7 @@ impl FindParser {
         }
     }
 
-    fn execution(&mut self, call: &Invocation<'_>) -> Result<FindExpression, InterpretError> {
+    fn parse_exec(&mut self, call: &Invocation<'_>) -> Result<FindExpression, InterpretError> {
         let mut words = Vec::new();
         loop {
             let word = self.next(call)?;
@@ -271,7 +273,7 @@ impl FindParser {
     }
 }
 
-fn signed(text: &str) -> (char, &str) {
+fn split_sign(text: &str) -> (char, &str) {
     match text.chars().next() {
         Some(sign @ ('+' | '-')) => (sign, &text[1..]),
         _ => (' ', text),

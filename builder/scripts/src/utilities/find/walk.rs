@@ -17,15 +17,14 @@ pub(super) struct FindWalk {
     pub(super) ended: bool,
 }
 
-/// The file being visited.
-struct Visit<'v> {
+struct VisitedFile<'v> {
     path: &'v str,
     /// The starting point of the walk, for `%P`.
     start: &'v str,
     entry: &'v Entry,
 }
 
-fn compare(value: u64, count: u64, sign: char) -> bool {
+fn matches_count(value: u64, count: u64, sign: char) -> bool {
     match sign {
         '+' => value > count,
         '-' => value < count,
@@ -59,7 +58,7 @@ impl FindWalk {
                 }
             },
         };
-        let visit = Visit {
+        let visit = VisitedFile {
             path,
             start,
             entry: &entry,
@@ -67,7 +66,7 @@ impl FindWalk {
         let mut pruned = false;
         let test = std::mem::replace(&mut self.test, FindExpression::Always(true));
         if !self.depth_first && depth >= self.shallowest {
-            self.holds(call, &test, &visit, &mut pruned)?;
+            self.evaluate(call, &test, &visit, &mut pruned)?;
         }
         self.test = test;
         if matches!(entry.kind, Kind::Directory) && !pruned && depth < self.deepest {
@@ -78,20 +77,20 @@ impl FindWalk {
         }
         if self.depth_first && depth >= self.shallowest && !self.ended {
             let test = std::mem::replace(&mut self.test, FindExpression::Always(true));
-            self.holds(call, &test, &visit, &mut pruned)?;
+            self.evaluate(call, &test, &visit, &mut pruned)?;
             self.test = test;
         }
         Ok(())
     }
 
-    fn holds(
+    fn evaluate(
         &mut self,
         call: &mut Invocation<'_>,
         test: &FindExpression,
-        visit: &Visit<'_>,
+        visit: &VisitedFile<'_>,
         pruned: &mut bool,
     ) -> Result<bool, InterpretError> {
-        let Visit { path, entry, .. } = *visit;
+        let VisitedFile { path, entry, .. } = *visit;
         let name = || match path.trim_end_matches('/').rsplit('/').next() {
             Some("") | None => "/",
             Some(name) => name,
@@ -99,7 +98,7 @@ impl FindWalk {
         Ok(match test {
             FindExpression::And(tests) => {
                 for test in tests {
-                    if !self.holds(call, test, visit, pruned)? {
+                    if !self.evaluate(call, test, visit, pruned)? {
                         return Ok(false);
                     }
                 }
@@ -107,13 +106,13 @@ impl FindWalk {
             }
             FindExpression::Or(tests) => {
                 for test in tests {
-                    if self.holds(call, test, visit, pruned)? {
+                    if self.evaluate(call, test, visit, pruned)? {
                         return Ok(true);
                     }
                 }
                 false
             }
-            FindExpression::Not(test) => !self.holds(call, test, visit, pruned)?,
+            FindExpression::Not(test) => !self.evaluate(call, test, visit, pruned)?,
             FindExpression::Always(value) => *value,
             FindExpression::Name(pattern, true) => pattern.matches(&name().to_lowercase()),
             FindExpression::Name(pattern, false) => pattern.matches(name()),
@@ -160,17 +159,17 @@ impl FindWalk {
                     .now
                     .seconds()
                     .saturating_sub(entry.meta.mtime.seconds());
-                compare(age / seconds, *count, *sign)
+                matches_count(age / seconds, *count, *sign)
             }
             FindExpression::Size { unit, count, sign } => {
-                compare(size(entry).div_ceil(*unit), *count, *sign)
+                matches_count(entry_size(entry).div_ceil(*unit), *count, *sign)
             }
             FindExpression::Print(end) => {
                 call.print(&format!("{path}{end}"))?;
                 true
             }
             FindExpression::Printf(format) => {
-                let text = formatted(call, format, visit)?;
+                let text = expand_format(call, format, visit)?;
                 call.print(&text)?;
                 true
             }
@@ -214,7 +213,7 @@ impl FindWalk {
     }
 }
 
-fn size(entry: &Entry) -> u64 {
+fn entry_size(entry: &Entry) -> u64 {
     match &entry.kind {
         Kind::File(body) => body.bytes().len() as u64,
         Kind::Symlink(target) => target.len() as u64,
@@ -223,14 +222,14 @@ fn size(entry: &Entry) -> u64 {
     }
 }
 
-fn formatted(
+fn expand_format(
     call: &mut Invocation<'_>,
     format: &str,
-    visit: &Visit<'_>,
+    visit: &VisitedFile<'_>,
 ) -> Result<String, InterpretError> {
     let mut plain = String::new();
-    escapes::expand(format, escapes::Escape::Format, &mut plain);
-    let Visit { path, start, entry } = *visit;
+    escapes::expand_escapes(format, escapes::EscapeSyntax::Format, &mut plain);
+    let VisitedFile { path, start, entry } = *visit;
     let mut text = String::new();
     let mut chars = plain.chars();
     while let Some(char) = chars.next() {
@@ -256,7 +255,7 @@ fn formatted(
                 Kind::Symlink(target) => target.clone(),
                 _ => String::new(),
             },
-            's' => size(entry).to_string(),
+            's' => entry_size(entry).to_string(),
             'm' => format!("{:o}", entry.meta.mode),
             'U' => entry.meta.uid.to_string(),
             'G' => entry.meta.gid.to_string(),

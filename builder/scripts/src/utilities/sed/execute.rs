@@ -30,12 +30,12 @@ pub(super) struct SedInterpreter<'p> {
     appended: Option<String>,
     substituted: bool,
     /// The range state of each two-address command.
-    ranges: Vec<Range>,
+    ranges: Vec<RangeState>,
     last_regex: Option<Regex>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Range {
+enum RangeState {
     Outside,
     /// Active until a line matches the second address.
     Inside,
@@ -43,8 +43,7 @@ enum Range {
     UpTo(usize),
 }
 
-/// The outcome of a cycle.
-enum End {
+enum CycleOutcome {
     /// Print the pattern space, unless `-n` was given.
     Normal,
     Deleted,
@@ -74,7 +73,7 @@ impl<'p> SedInterpreter<'p> {
             output: String::new(),
             appended: None,
             substituted: false,
-            ranges: vec![Range::Outside; program.commands.len()],
+            ranges: vec![RangeState::Outside; program.commands.len()],
             last_regex: None,
         }
     }
@@ -91,32 +90,32 @@ impl<'p> SedInterpreter<'p> {
         let mut restart = false;
         loop {
             if !restart {
-                let Some(line) = self.read() else {
+                let Some(line) = self.next_line() else {
                     return Ok(None);
                 };
                 line.clone_into(&mut self.pattern);
             }
             self.substituted = false;
-            let end = self.cycle(call)?;
-            restart = matches!(end, End::Restart);
+            let end = self.run_cycle(call)?;
+            restart = matches!(end, CycleOutcome::Restart);
             let print = match end {
-                End::Normal | End::Quit(_, true) => !self.settings.quiet,
+                CycleOutcome::Normal | CycleOutcome::Quit(_, true) => !self.settings.quiet,
                 _ => false,
             };
             if print {
                 let pattern = std::mem::take(&mut self.pattern);
-                self.put(&pattern);
+                self.write_line(&pattern);
                 self.pattern = pattern;
             }
             self.flush_appended();
-            if let End::Quit(code, _) = end {
+            if let CycleOutcome::Quit(code, _) = end {
                 return Ok(Some(CommandStatus(code)));
             }
             call.charge(self.pattern.len())?;
         }
     }
 
-    fn read(&mut self) -> Option<&'p str> {
+    fn next_line(&mut self) -> Option<&'p str> {
         let line = self.lines.get(self.number)?;
         self.number += 1;
         Some(line)
@@ -127,14 +126,14 @@ impl<'p> SedInterpreter<'p> {
     }
 
     /// Writes a line. If the input lacks a final newline, so does the output.
-    fn put(&mut self, text: &str) {
+    fn write_line(&mut self, text: &str) {
         self.output.push_str(text);
         if !self.is_last() || self.ends_complete {
             self.output.push(self.settings.end);
         }
     }
 
-    fn append(&mut self, text: &str) {
+    fn queue_text(&mut self, text: &str) {
         self.appended.get_or_insert_default().push_str(text);
     }
 
@@ -148,12 +147,12 @@ impl<'p> SedInterpreter<'p> {
         self.output.push_str(&text);
     }
 
-    fn cycle(&mut self, call: &mut Invocation<'_>) -> Result<End, InterpretError> {
+    fn run_cycle(&mut self, call: &mut Invocation<'_>) -> Result<CycleOutcome, InterpretError> {
         let program = self.program;
         let mut at = 0;
         while let Some(command) = program.commands.get(at) {
             call.step(1)?;
-            let applies = self.applies(at, command) != command.negated;
+            let applies = self.is_selected(at, command) != command.negated;
             if !applies {
                 at = match command.action {
                     SedAction::Block(end) => end + 1,
@@ -164,45 +163,45 @@ impl<'p> SedInterpreter<'p> {
             at += 1;
             match &command.action {
                 SedAction::Block(_) | SedAction::BlockEnd | SedAction::Nothing => {}
-                SedAction::Append(text) => self.append(text),
+                SedAction::Append(text) => self.queue_text(text),
                 SedAction::Insert(text) => self.output.push_str(text),
                 SedAction::Change(text) => {
                     // A range is replaced once, at its end.
                     if command.second.is_none()
                         || command.negated
-                        || self.ranges[at - 1] == Range::Outside
+                        || self.ranges[at - 1] == RangeState::Outside
                     {
                         self.output.push_str(text);
                     }
-                    return Ok(End::Deleted);
+                    return Ok(CycleOutcome::Deleted);
                 }
-                SedAction::Branch(label) => match self.target(call, label.as_deref())? {
+                SedAction::Branch(label) => match self.find_jump_target(call, label.as_deref())? {
                     Some(target) => at = target,
-                    None => return Ok(End::Normal),
+                    None => return Ok(CycleOutcome::Normal),
                 },
                 SedAction::BranchIf(label) => {
                     if std::mem::take(&mut self.substituted) {
-                        match self.target(call, label.as_deref())? {
+                        match self.find_jump_target(call, label.as_deref())? {
                             Some(target) => at = target,
-                            None => return Ok(End::Normal),
+                            None => return Ok(CycleOutcome::Normal),
                         }
                     }
                 }
                 SedAction::BranchUnless(label) => {
                     if !std::mem::take(&mut self.substituted) {
-                        match self.target(call, label.as_deref())? {
+                        match self.find_jump_target(call, label.as_deref())? {
                             Some(target) => at = target,
-                            None => return Ok(End::Normal),
+                            None => return Ok(CycleOutcome::Normal),
                         }
                     }
                 }
-                SedAction::Delete => return Ok(End::Deleted),
+                SedAction::Delete => return Ok(CycleOutcome::Deleted),
                 SedAction::DeleteFirst => match self.pattern.find('\n') {
                     Some(newline) => {
                         self.pattern.drain(..=newline);
-                        return Ok(End::Restart);
+                        return Ok(CycleOutcome::Restart);
                     }
-                    None => return Ok(End::Deleted),
+                    None => return Ok(CycleOutcome::Deleted),
                 },
                 SedAction::GetHold => self.hold.clone_into(&mut self.pattern),
                 SedAction::AddHold => {
@@ -217,22 +216,22 @@ impl<'p> SedInterpreter<'p> {
                 SedAction::Exchange => std::mem::swap(&mut self.hold, &mut self.pattern),
                 SedAction::Next => {
                     if self.is_last() {
-                        return Ok(End::Quit(0, true));
+                        return Ok(CycleOutcome::Quit(0, true));
                     }
                     if !self.settings.quiet {
                         let pattern = std::mem::take(&mut self.pattern);
-                        self.put(&pattern);
+                        self.write_line(&pattern);
                     }
                     self.flush_appended();
-                    let line = self.read().unwrap_or_default();
+                    let line = self.next_line().unwrap_or_default();
                     line.clone_into(&mut self.pattern);
                 }
                 SedAction::NextMore => {
                     if self.is_last() {
-                        return Ok(End::Quit(0, true));
+                        return Ok(CycleOutcome::Quit(0, true));
                     }
                     self.flush_appended();
-                    let line = self.read().unwrap_or_default();
+                    let line = self.next_line().unwrap_or_default();
                     self.pattern.push('\n');
                     self.pattern.push_str(line);
                 }
@@ -251,16 +250,16 @@ impl<'p> SedInterpreter<'p> {
                     let number = self.number;
                     self.output.push_str(&format!("{number}\n"));
                 }
-                SedAction::Quit(code) => return Ok(End::Quit(*code, true)),
-                SedAction::QuitSilently(code) => return Ok(End::Quit(*code, false)),
+                SedAction::Quit(code) => return Ok(CycleOutcome::Quit(*code, true)),
+                SedAction::QuitSilently(code) => return Ok(CycleOutcome::Quit(*code, false)),
                 SedAction::Read(file) => {
                     if let Ok(content) = call.read(file)? {
-                        self.append(&decode(&content));
+                        self.queue_text(&decode(&content));
                     }
                 }
                 SedAction::Write(file) => {
                     let line = format!("{}\n", self.pattern);
-                    append(call, file, &line)?;
+                    append_to_file(call, file, &line)?;
                 }
                 SedAction::Substitute(substitution) => self.substitute(call, substitution)?,
                 SedAction::Transliterate(pairs) => {
@@ -274,10 +273,10 @@ impl<'p> SedInterpreter<'p> {
                 }
             }
         }
-        Ok(End::Normal)
+        Ok(CycleOutcome::Normal)
     }
 
-    fn target(
+    fn find_jump_target(
         &self,
         call: &Invocation<'_>,
         label: Option<&str>,
@@ -291,54 +290,58 @@ impl<'p> SedInterpreter<'p> {
         }
     }
 
-    fn applies(&mut self, index: usize, command: &SedCommand) -> bool {
+    fn is_selected(&mut self, index: usize, command: &SedCommand) -> bool {
         let Some(first) = &command.first else {
             return true;
         };
         let Some(second) = &command.second else {
-            return self.matches(first);
+            return self.matches_address(first);
         };
         match self.ranges[index] {
-            Range::Outside => {
+            RangeState::Outside => {
                 // `0,/re/` starts before the first line.
                 let zero = matches!(first, LineAddress::Line(0)) && self.number == 1;
-                if !zero && !self.matches(first) {
+                if !zero && !self.matches_address(first) {
                     return false;
                 }
                 let next = match second {
-                    LineAddress::Line(number) if *number <= self.number => Range::Outside,
-                    LineAddress::Line(number) => Range::UpTo(*number),
-                    LineAddress::Plus(0) => Range::Outside,
-                    LineAddress::Plus(count) => Range::UpTo(self.number + count),
-                    LineAddress::Multiple(0) => Range::Outside,
+                    LineAddress::Line(number) if *number <= self.number => RangeState::Outside,
+                    LineAddress::Line(number) => RangeState::UpTo(*number),
+                    LineAddress::Plus(0) => RangeState::Outside,
+                    LineAddress::Plus(count) => RangeState::UpTo(self.number + count),
+                    LineAddress::Multiple(0) => RangeState::Outside,
                     LineAddress::Multiple(step) if self.number.is_multiple_of(*step) => {
-                        Range::Outside
+                        RangeState::Outside
                     }
-                    LineAddress::Multiple(step) => Range::UpTo(self.number.next_multiple_of(*step)),
-                    LineAddress::Regex(_) if zero && self.matches(second) => Range::Outside,
-                    LineAddress::Last if self.is_last() => Range::Outside,
-                    _ => Range::Inside,
+                    LineAddress::Multiple(step) => {
+                        RangeState::UpTo(self.number.next_multiple_of(*step))
+                    }
+                    LineAddress::Regex(_) if zero && self.matches_address(second) => {
+                        RangeState::Outside
+                    }
+                    LineAddress::Last if self.is_last() => RangeState::Outside,
+                    _ => RangeState::Inside,
                 };
                 self.ranges[index] = next;
                 true
             }
-            Range::UpTo(number) => {
+            RangeState::UpTo(number) => {
                 if self.number >= number {
-                    self.ranges[index] = Range::Outside;
+                    self.ranges[index] = RangeState::Outside;
                 }
                 // If lines were skipped, the end of the range may already have passed.
                 self.number <= number
             }
-            Range::Inside => {
-                if self.matches(second) {
-                    self.ranges[index] = Range::Outside;
+            RangeState::Inside => {
+                if self.matches_address(second) {
+                    self.ranges[index] = RangeState::Outside;
                 }
                 true
             }
         }
     }
 
-    fn matches(&mut self, address: &LineAddress) -> bool {
+    fn matches_address(&mut self, address: &LineAddress) -> bool {
         match address {
             LineAddress::Line(number) => self.number == *number,
             LineAddress::Last => self.is_last(),
@@ -387,7 +390,7 @@ impl<'p> SedInterpreter<'p> {
                 if count >= substitution.number {
                     result.push_str(&self.pattern[copied..whole.start()]);
                     let groups = |group: usize| captures.get(group).map_or("", |it| it.as_str());
-                    replace(&substitution.replacement, groups, &mut result);
+                    expand_replacement(&substitution.replacement, groups, &mut result);
                     copied = whole.end();
                     replaced = true;
                     if !substitution.global {
@@ -421,13 +424,17 @@ impl<'p> SedInterpreter<'p> {
         }
         if let Some(file) = &substitution.write {
             let line = format!("{}\n", self.pattern);
-            append(call, file, &line)?;
+            append_to_file(call, file, &line)?;
         }
         Ok(())
     }
 }
 
-fn replace<'g>(pieces: &[ReplacementPiece], group: impl Fn(usize) -> &'g str, to: &mut String) {
+fn expand_replacement<'g>(
+    pieces: &[ReplacementPiece],
+    group: impl Fn(usize) -> &'g str,
+    to: &mut String,
+) {
     // The persistent case conversion, and the one for the next character only.
     let (mut lasting, mut once) = (None, None);
     for piece in pieces {
@@ -462,7 +469,7 @@ fn replace<'g>(pieces: &[ReplacementPiece], group: impl Fn(usize) -> &'g str, to
 }
 
 /// Appends to the target file of a `w` command.
-fn append(call: &mut Invocation<'_>, file: &str, text: &str) -> Result<(), InterpretError> {
+fn append_to_file(call: &mut Invocation<'_>, file: &str, text: &str) -> Result<(), InterpretError> {
     if file == "/dev/stdout" {
         return call.print(text);
     }

@@ -27,10 +27,10 @@ pub(super) fn sed(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
         anywhere: true,
     };
     let mut options = ParsedOptions::read(call, &GRAMMAR)?;
-    let Some(script) = script(call, &mut options)? else {
+    let Some(script) = read_script(call, &mut options)? else {
         return Ok(CommandStatus::FAILURE);
     };
-    let parsed = match parse::parse(&script, options.has("Er")) {
+    let parsed = match parse::parse_script(&script, options.has("Er")) {
         Ok(parsed) => parsed,
         Err(message) => {
             call.complain(format!("-e expression #1: {message}"))?;
@@ -42,7 +42,7 @@ pub(super) fn sed(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
         end: if options.has("z") { '\0' } else { '\n' },
     };
     if options.has("i") {
-        return in_place(call, &options, &parsed, settings);
+        return edit_in_place(call, &options, &parsed, settings);
     }
     let mut status = CommandStatus::SUCCESS;
     let mut inputs = Vec::new();
@@ -78,7 +78,7 @@ pub(super) fn sed(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
 }
 
 /// Returns the script from `-e`, `-f` or the first operand.
-fn script(
+fn read_script(
     call: &mut Invocation<'_>,
     options: &mut ParsedOptions,
 ) -> Result<Option<String>, InterpretError> {
@@ -103,7 +103,7 @@ fn script(
 }
 
 /// Edits each file in place. If a suffix is given, the original is kept as a backup.
-fn in_place(
+fn edit_in_place(
     call: &mut Invocation<'_>,
     options: &ParsedOptions,
     parsed: &program::SedScript,

@@ -1,6 +1,6 @@
 //! The parser for sed scripts.
 
-use super::super::regexes::{Syntax, compile};
+use super::super::regexes::{RegexSyntax, compile_regex};
 use super::program::{
     LineAddress, ReplacementPiece, SedAction, SedCommand, SedScript, Substitution,
 };
@@ -13,7 +13,7 @@ struct SedParser {
     extended: bool,
 }
 
-pub(super) fn parse(script: &str, extended: bool) -> Result<SedScript, String> {
+pub(super) fn parse_script(script: &str, extended: bool) -> Result<SedScript, String> {
     let mut parser = SedParser {
         chars: script.chars().collect(),
         at: 0,
@@ -23,25 +23,25 @@ pub(super) fn parse(script: &str, extended: bool) -> Result<SedScript, String> {
     let mut labels = BTreeMap::new();
     let mut blocks = Vec::new();
     loop {
-        parser.skip(|char| char.is_whitespace() || char == ';');
+        parser.skip_while(|char| char.is_whitespace() || char == ';');
         if parser.peek().is_none() {
             break;
         }
-        let first = parser.address()?;
+        let first = parser.parse_address()?;
         let mut second = None;
-        parser.skip(|char| matches!(char, ' ' | '\t'));
+        parser.skip_while(|char| matches!(char, ' ' | '\t'));
         if first.is_some() && parser.eat(',') {
-            parser.skip(|char| matches!(char, ' ' | '\t'));
-            second = parser.address()?;
+            parser.skip_while(|char| matches!(char, ' ' | '\t'));
+            second = parser.parse_address()?;
             if second.is_none() {
                 return Err("unexpected `,'".to_owned());
             }
         }
-        parser.skip(|char| matches!(char, ' ' | '\t'));
+        parser.skip_while(|char| matches!(char, ' ' | '\t'));
         let mut negated = false;
         while parser.eat('!') {
             negated = true;
-            parser.skip(|char| matches!(char, ' ' | '\t'));
+            parser.skip_while(|char| matches!(char, ' ' | '\t'));
         }
         let letter = parser.next().ok_or("missing command")?;
         let action = match letter {
@@ -56,11 +56,11 @@ pub(super) fn parse(script: &str, extended: bool) -> Result<SedScript, String> {
                 SedAction::BlockEnd
             }
             ':' => {
-                parser.skip(|char| matches!(char, ' ' | '\t'));
-                labels.insert(parser.label(), commands.len());
+                parser.skip_while(|char| matches!(char, ' ' | '\t'));
+                labels.insert(parser.parse_label(), commands.len());
                 SedAction::Nothing
             }
-            letter => parser.action(letter)?,
+            letter => parser.parse_action(letter)?,
         };
         if !matches!(
             action,
@@ -102,15 +102,15 @@ impl SedParser {
         there
     }
 
-    fn skip(&mut self, what: impl Fn(char) -> bool) {
+    fn skip_while(&mut self, what: impl Fn(char) -> bool) {
         while self.peek().is_some_and(&what) {
             self.at += 1;
         }
     }
 
-    fn number(&mut self) -> Option<usize> {
+    fn parse_number(&mut self) -> Option<usize> {
         let start = self.at;
-        self.skip(|char| char.is_ascii_digit());
+        self.skip_while(|char| char.is_ascii_digit());
         self.chars[start..self.at]
             .iter()
             .collect::<String>()
@@ -120,26 +120,26 @@ impl SedParser {
 
     fn rest_of_line(&mut self) -> String {
         let start = self.at;
-        self.skip(|char| char != '\n');
+        self.skip_while(|char| char != '\n');
         self.chars[start..self.at].iter().collect()
     }
 
-    fn label(&mut self) -> String {
+    fn parse_label(&mut self) -> String {
         let start = self.at;
-        self.skip(|char| !matches!(char, '\n' | ';'));
+        self.skip_while(|char| !matches!(char, '\n' | ';'));
         let text: String = self.chars[start..self.at].iter().collect();
         text.trim_end().to_owned()
     }
 
     fn end_of_command(&mut self) -> Result<(), String> {
-        self.skip(|char| matches!(char, ' ' | '\t'));
+        self.skip_while(|char| matches!(char, ' ' | '\t'));
         match self.peek() {
             None | Some('\n' | ';' | '}' | '#') => Ok(()),
             Some(_) => Err("extra characters after command".to_owned()),
         }
     }
 
-    fn address(&mut self) -> Result<Option<LineAddress>, String> {
+    fn parse_address(&mut self) -> Result<Option<LineAddress>, String> {
         match self.peek() {
             Some('$') => {
                 self.at += 1;
@@ -147,29 +147,29 @@ impl SedParser {
             }
             Some('/') => {
                 self.at += 1;
-                self.regex_address('/').map(Some)
+                self.parse_regex_address('/').map(Some)
             }
             Some('\\') => {
                 self.at += 1;
                 let delimiter = self.next().ok_or("unexpected end")?;
-                self.regex_address(delimiter).map(Some)
+                self.parse_regex_address(delimiter).map(Some)
             }
             Some('+') => {
                 self.at += 1;
                 Ok(Some(LineAddress::Plus(
-                    self.number().ok_or("expected a number")?,
+                    self.parse_number().ok_or("expected a number")?,
                 )))
             }
             Some('~') => {
                 self.at += 1;
                 Ok(Some(LineAddress::Multiple(
-                    self.number().ok_or("expected a number")?,
+                    self.parse_number().ok_or("expected a number")?,
                 )))
             }
             Some(char) if char.is_ascii_digit() => {
-                let number = self.number().ok_or("expected a number")?;
+                let number = self.parse_number().ok_or("expected a number")?;
                 Ok(Some(if self.eat('~') {
-                    LineAddress::Step(number, self.number().unwrap_or(0))
+                    LineAddress::Step(number, self.parse_number().unwrap_or(0))
                 } else {
                     LineAddress::Line(number)
                 }))
@@ -178,8 +178,8 @@ impl SedParser {
         }
     }
 
-    fn regex_address(&mut self, delimiter: char) -> Result<LineAddress, String> {
-        let text = self.delimited(delimiter, true)?;
+    fn parse_regex_address(&mut self, delimiter: char) -> Result<LineAddress, String> {
+        let text = self.read_delimited(delimiter, true)?;
         let mut ignore_case = false;
         let mut many_lines = false;
         while let Some(flag @ ('I' | 'M')) = self.peek() {
@@ -187,14 +187,14 @@ impl SedParser {
             many_lines |= flag == 'M';
             self.at += 1;
         }
-        Ok(LineAddress::Regex(self.regex(
+        Ok(LineAddress::Regex(self.build_regex(
             &text,
             ignore_case,
             many_lines,
         )?))
     }
 
-    fn regex(
+    fn build_regex(
         &self,
         text: &str,
         ignore_case: bool,
@@ -207,15 +207,15 @@ impl SedParser {
             return Err("unknown option: M".to_owned());
         }
         let syntax = if self.extended {
-            Syntax::Extended
+            RegexSyntax::Extended
         } else {
-            Syntax::Basic
+            RegexSyntax::Basic
         };
-        compile(text, syntax, ignore_case).map(Some)
+        compile_regex(text, syntax, ignore_case).map(Some)
     }
 
     /// Reads text up to `delimiter`. A backslash-escaped delimiter is literal.
-    fn delimited(&mut self, delimiter: char, is_regex: bool) -> Result<String, String> {
+    fn read_delimited(&mut self, delimiter: char, is_regex: bool) -> Result<String, String> {
         let mut text = String::new();
         let mut in_bracket = false;
         loop {
@@ -280,20 +280,20 @@ impl SedParser {
         }
     }
 
-    fn action(&mut self, letter: char) -> Result<SedAction, String> {
+    fn parse_action(&mut self, letter: char) -> Result<SedAction, String> {
         let blanks = |char: char| matches!(char, ' ' | '\t');
         Ok(match letter {
             '#' => {
                 self.rest_of_line();
                 SedAction::Nothing
             }
-            'a' => SedAction::Append(self.text()?),
-            'i' => SedAction::Insert(self.text()?),
-            'c' => SedAction::Change(self.text()?),
+            'a' => SedAction::Append(self.parse_text()?),
+            'i' => SedAction::Insert(self.parse_text()?),
+            'c' => SedAction::Change(self.parse_text()?),
             'b' | 't' | 'T' => {
-                self.skip(blanks);
+                self.skip_while(blanks);
                 let start = self.at;
-                self.skip(|char| !matches!(char, '\n' | ';' | '}'));
+                self.skip_while(|char| !matches!(char, '\n' | ';' | '}'));
                 let label: String = self.chars[start..self.at].iter().collect();
                 let label = Some(label.trim().to_owned()).filter(|label| !label.is_empty());
                 match letter {
@@ -315,8 +315,8 @@ impl SedParser {
             'P' => SedAction::PrintFirst,
             '=' => SedAction::LineNumber,
             'q' | 'Q' => {
-                self.skip(blanks);
-                let code = self.number().unwrap_or(0);
+                self.skip_while(blanks);
+                let code = self.parse_number().unwrap_or(0);
                 let code = u8::try_from(code & 0xff).unwrap_or(0);
                 if letter == 'q' {
                     SedAction::Quit(code)
@@ -325,7 +325,7 @@ impl SedParser {
                 }
             }
             'r' | 'w' => {
-                self.skip(blanks);
+                self.skip_while(blanks);
                 let file = self.rest_of_line();
                 if letter == 'r' {
                     SedAction::Read(file)
@@ -333,11 +333,11 @@ impl SedParser {
                     SedAction::Write(file)
                 }
             }
-            's' => self.substitution()?,
+            's' => self.parse_substitution()?,
             'y' => {
                 let delimiter = self.next().ok_or("unterminated `y' command")?;
-                let from = plain(&self.delimited(delimiter, false)?);
-                let to = plain(&self.delimited(delimiter, false)?);
+                let from = unescape_operand(&self.read_delimited(delimiter, false)?);
+                let to = unescape_operand(&self.read_delimited(delimiter, false)?);
                 if from.len() != to.len() {
                     return Err("strings for `y' command are different lengths".to_owned());
                 }
@@ -349,8 +349,8 @@ impl SedParser {
 
     /// Parses the text of `a`, `i` or `c`, which is either on the same line or after a
     /// backslash-newline.
-    fn text(&mut self) -> Result<String, String> {
-        self.skip(|char| matches!(char, ' ' | '\t'));
+    fn parse_text(&mut self) -> Result<String, String> {
+        self.skip_while(|char| matches!(char, ' ' | '\t'));
         // `a\text` on one line keeps its leading blanks.
         let continued = self.eat('\\');
         if continued {
@@ -380,12 +380,12 @@ impl SedParser {
         Ok(text)
     }
 
-    fn substitution(&mut self) -> Result<SedAction, String> {
+    fn parse_substitution(&mut self) -> Result<SedAction, String> {
         let delimiter = self.next().ok_or("unterminated `s' command")?;
         let text = self
-            .delimited(delimiter, true)
+            .read_delimited(delimiter, true)
             .map_err(|_| "unterminated `s' command")?;
-        let replacement = self.replacement(delimiter)?;
+        let replacement = self.parse_replacement(delimiter)?;
         let mut substitution = Substitution {
             regex: None,
             replacement,
@@ -403,12 +403,12 @@ impl SedParser {
                 Some('m' | 'M') => many_lines = true,
                 Some('w') => {
                     self.at += 1;
-                    self.skip(|char| matches!(char, ' ' | '\t'));
+                    self.skip_while(|char| matches!(char, ' ' | '\t'));
                     substitution.write = Some(self.rest_of_line());
                     break;
                 }
                 Some(char) if char.is_ascii_digit() => {
-                    substitution.number = self.number().unwrap_or(1).max(1);
+                    substitution.number = self.parse_number().unwrap_or(1).max(1);
                     continue;
                 }
                 Some('e') => return Err("unknown option to `s'".to_owned()),
@@ -416,11 +416,11 @@ impl SedParser {
             }
             self.at += 1;
         }
-        substitution.regex = self.regex(&text, ignore_case, many_lines)?;
+        substitution.regex = self.build_regex(&text, ignore_case, many_lines)?;
         Ok(SedAction::Substitute(Box::new(substitution)))
     }
 
-    fn replacement(&mut self, delimiter: char) -> Result<Vec<ReplacementPiece>, String> {
+    fn parse_replacement(&mut self, delimiter: char) -> Result<Vec<ReplacementPiece>, String> {
         let mut pieces = Vec::new();
         let mut text = String::new();
         loop {
@@ -469,7 +469,7 @@ impl SedParser {
 }
 
 /// Unescapes one operand of the `y` command.
-fn plain(text: &str) -> Vec<char> {
+fn unescape_operand(text: &str) -> Vec<char> {
     let mut result = Vec::new();
     let mut chars = text.chars();
     while let Some(char) = chars.next() {

@@ -1,9 +1,9 @@
 //! Calls to built-in and user-defined awk functions.
 
-use super::records::split;
+use super::records::split_fields;
 use super::{AwkInterpreter, Frame, StatementExit};
 use crate::Invocation;
-use crate::utilities::awk::format::{count, format_values};
+use crate::utilities::awk::format::{count_to_number, format_values};
 use crate::utilities::awk::program::Expression;
 use crate::utilities::awk::value::AwkValue;
 
@@ -11,14 +11,14 @@ use crate::utilities::awk::value::AwkValue;
 const MAX_CALL_DEPTH: u32 = 100;
 
 impl AwkInterpreter<'_> {
-    pub(super) fn function(
+    pub(super) fn call_function(
         &mut self,
         call: &mut Invocation<'_>,
         name: &str,
         arguments: &[Expression],
     ) -> Result<AwkValue, StatementExit> {
         if self.program.functions.contains_key(name) {
-            return self.own_function(call, name, arguments);
+            return self.call_user_function(call, name, arguments);
         }
         match name {
             "sub" | "gsub" => return self.substitute(call, name == "gsub", arguments),
@@ -27,17 +27,20 @@ impl AwkInterpreter<'_> {
                 if let [Expression::Variable(array)] = arguments
                     && let Some(array) = self.arrays.get(&self.array_name(array))
                 {
-                    return Ok(AwkValue::Number(count(array.len())));
+                    return Ok(AwkValue::Number(count_to_number(array.len())));
                 }
             }
             "match" => {
                 if let [text, pattern] = arguments {
-                    let text = self.value(call, text)?.text();
-                    let regex = self.regex(call, pattern)?;
+                    let text = self.evaluate(call, text)?.to_text();
+                    let regex = self.evaluate_regex(call, pattern)?;
                     let found = regex.find(&text).ok().flatten();
                     let (start, length) = found.map_or((0.0, -1.0), |found| {
                         let start = text[..found.start()].chars().count() + 1;
-                        (count(start), count(found.as_str().chars().count()))
+                        (
+                            count_to_number(start),
+                            count_to_number(found.as_str().chars().count()),
+                        )
                     });
                     self.variables
                         .insert("RSTART".to_owned(), AwkValue::Number(start));
@@ -50,13 +53,15 @@ impl AwkInterpreter<'_> {
         }
         let mut values = Vec::with_capacity(arguments.len());
         for argument in arguments {
-            values.push(self.value(call, argument)?);
+            values.push(self.evaluate(call, argument)?);
         }
-        let text = |at: usize| values.get(at).map(AwkValue::text).unwrap_or_default();
-        let number = |at: usize| values.get(at).map_or(0.0, AwkValue::number);
+        let text = |at: usize| values.get(at).map(AwkValue::to_text).unwrap_or_default();
+        let number = |at: usize| values.get(at).map_or(0.0, AwkValue::to_number);
         Ok(match name {
-            "length" if values.is_empty() => AwkValue::Number(count(self.record.chars().count())),
-            "length" => AwkValue::Number(count(text(0).chars().count())),
+            "length" if values.is_empty() => {
+                AwkValue::Number(count_to_number(self.record.chars().count()))
+            }
+            "length" => AwkValue::Number(count_to_number(text(0).chars().count())),
             "tolower" => AwkValue::Text(text(0).to_lowercase()),
             "toupper" => AwkValue::Text(text(0).to_uppercase()),
             "index" => {
@@ -64,7 +69,7 @@ impl AwkInterpreter<'_> {
                 let at = whole
                     .find(&part)
                     .map_or(0, |at| whole[..at].chars().count() + 1);
-                AwkValue::Number(count(at))
+                AwkValue::Number(count_to_number(at))
             }
             "substr" => {
                 let whole: Vec<char> = text(0).chars().collect();
@@ -75,7 +80,7 @@ impl AwkInterpreter<'_> {
                     f64::INFINITY
                 };
                 let places = whole.iter().enumerate().filter(|(at, _)| {
-                    let place = count(*at) + 1.0;
+                    let place = count_to_number(*at) + 1.0;
                     place >= start && place < end
                 });
                 AwkValue::Text(places.map(|(_, char)| *char).collect())
@@ -102,7 +107,7 @@ impl AwkInterpreter<'_> {
         })
     }
 
-    fn own_function(
+    fn call_user_function(
         &mut self,
         call: &mut Invocation<'_>,
         name: &str,
@@ -131,13 +136,13 @@ impl AwkInterpreter<'_> {
             }
             frame.arrays.insert(parameter.clone(), array);
             let value = match arguments.get(position) {
-                Some(argument) => self.value(call, argument)?,
+                Some(argument) => self.evaluate(call, argument)?,
                 None => AwkValue::Unset,
             };
             frame.variables.insert(parameter.clone(), value);
         }
         self.frames.push(frame);
-        let result = self.statements(call, &function.body);
+        let result = self.run_statements(call, &function.body);
         self.frames.pop();
         self.depth -= 1;
         match result {
@@ -159,9 +164,9 @@ impl AwkInterpreter<'_> {
         };
         let whole = Expression::Field(Box::new(Expression::Number(0.0)));
         let place = arguments.get(2).unwrap_or(&whole);
-        let regex = self.regex(call, pattern)?;
-        let replacement = self.value(call, replacement)?.text();
-        let text = self.value(call, place)?.text();
+        let regex = self.evaluate_regex(call, pattern)?;
+        let replacement = self.evaluate(call, replacement)?.to_text();
+        let text = self.evaluate(call, place)?.to_text();
         let mut result = String::new();
         let (mut copied, mut search, mut made) = (0, 0, 0_usize);
         while search <= text.len() {
@@ -172,7 +177,7 @@ impl AwkInterpreter<'_> {
             let is_new = !(found.as_str().is_empty() && found.start() == copied && made > 0);
             if is_new {
                 result.push_str(&text[copied..found.start()]);
-                replace(&replacement, found.as_str(), &mut result);
+                expand_replacement(&replacement, found.as_str(), &mut result);
                 copied = found.end();
                 made += 1;
                 if !all {
@@ -191,9 +196,9 @@ impl AwkInterpreter<'_> {
         if made > 0 {
             result.push_str(&text[copied..]);
             call.charge(result.len())?;
-            self.store(call, place, AwkValue::Text(result))?;
+            self.assign_to(call, place, AwkValue::Text(result))?;
         }
-        Ok(AwkValue::Number(count(made)))
+        Ok(AwkValue::Number(count_to_number(made)))
     }
 
     fn split_into(
@@ -205,38 +210,38 @@ impl AwkInterpreter<'_> {
             [text, Expression::Variable(array), ..] => (text, self.array_name(array)),
             _ => return Err(call.unknown_argument("split() without an array").into()),
         };
-        let text = self.value(call, text)?.text();
+        let text = self.evaluate(call, text)?.to_text();
         let separator = match arguments.get(2) {
             Some(Expression::Regex(text)) => text.clone(),
-            Some(other) => self.value(call, other)?.text(),
+            Some(other) => self.evaluate(call, other)?.to_text(),
             None => self.text_of("FS"),
         };
-        let pieces = split(&text, &separator);
+        let pieces = split_fields(&text, &separator);
         let made = pieces.len();
         let pairs = pieces
             .into_iter()
             .enumerate()
             .map(|(at, piece)| ((at + 1).to_string(), AwkValue::Input(piece)));
         self.arrays.insert(array, pairs.collect());
-        Ok(AwkValue::Number(count(made)))
+        Ok(AwkValue::Number(count_to_number(made)))
     }
 
-    pub(super) fn formatted(
+    pub(super) fn evaluate_format(
         &mut self,
         call: &mut Invocation<'_>,
         values: &[Expression],
     ) -> Result<String, StatementExit> {
         let mut results = Vec::with_capacity(values.len());
         for value in values {
-            results.push(self.value(call, value)?);
+            results.push(self.evaluate(call, value)?);
         }
-        let format = results.first().map(AwkValue::text).unwrap_or_default();
+        let format = results.first().map(AwkValue::to_text).unwrap_or_default();
         Ok(format_values(&format, results.get(1..).unwrap_or_default()))
     }
 }
 
 /// Expands a replacement string, in which `&` is the matched text and `\&` is a literal ampersand.
-fn replace(replacement: &str, found: &str, to: &mut String) {
+fn expand_replacement(replacement: &str, found: &str, to: &mut String) {
     let mut chars = replacement.chars().peekable();
     while let Some(char) = chars.next() {
         match char {

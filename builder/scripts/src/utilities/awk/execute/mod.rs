@@ -5,10 +5,10 @@ mod places;
 mod records;
 mod values;
 
-use super::format::integer;
+use super::format::truncate_to_integer;
 use super::program::{AwkProgram, AwkStatement, PrintTarget, RulePattern};
 use super::value::AwkValue;
-use crate::utilities::escapes::{self, Escape};
+use crate::utilities::escapes::{self, EscapeSyntax};
 use crate::{CommandStatus, InterpretError, Invocation, decode, encode};
 use std::collections::{BTreeMap, VecDeque};
 
@@ -93,7 +93,7 @@ impl<'p> AwkInterpreter<'p> {
             return false;
         }
         let mut plain = String::new();
-        escapes::expand(value, Escape::Format, &mut plain);
+        escapes::expand_escapes(value, EscapeSyntax::Format, &mut plain);
         self.variables
             .insert(name.to_owned(), AwkValue::Input(plain));
         true
@@ -133,7 +133,7 @@ impl<'p> AwkInterpreter<'p> {
             .iter()
             .filter(|rule| matches!(rule.pattern, RulePattern::Begin))
         {
-            match self.statements(call, &rule.action) {
+            match self.run_statements(call, &rule.action) {
                 Err(StatementExit::Exit(status)) => {
                     code = status.unwrap_or(0);
                     ended = true;
@@ -149,8 +149,8 @@ impl<'p> AwkInterpreter<'p> {
             .any(|rule| !matches!(rule.pattern, RulePattern::Begin));
         'records: while !ended && reads && self.read_record(call)? {
             for (index, rule) in program.rules.iter().enumerate() {
-                let result = match self.applies(call, index, &rule.pattern) {
-                    Ok(true) => self.statements(call, &rule.action),
+                let result = match self.matches_rule(call, index, &rule.pattern) {
+                    Ok(true) => self.run_statements(call, &rule.action),
                     Ok(false) => Ok(()),
                     Err(leave) => Err(leave),
                 };
@@ -170,7 +170,7 @@ impl<'p> AwkInterpreter<'p> {
             .iter()
             .filter(|rule| matches!(rule.pattern, RulePattern::End))
         {
-            match self.statements(call, &rule.action) {
+            match self.run_statements(call, &rule.action) {
                 Err(StatementExit::Exit(status)) => {
                     code = status.unwrap_or(code);
                     break;
@@ -182,7 +182,7 @@ impl<'p> AwkInterpreter<'p> {
         Ok(CommandStatus(code))
     }
 
-    fn applies(
+    fn matches_rule(
         &mut self,
         call: &mut Invocation<'_>,
         index: usize,
@@ -191,39 +191,39 @@ impl<'p> AwkInterpreter<'p> {
         match pattern {
             RulePattern::Begin | RulePattern::End => Ok(false),
             RulePattern::Always => Ok(true),
-            RulePattern::When(expression) => Ok(self.value(call, expression)?.is_true()),
+            RulePattern::When(expression) => Ok(self.evaluate(call, expression)?.is_true()),
             RulePattern::Range(first, last) => {
-                if !self.in_range[index] && !self.value(call, first)?.is_true() {
+                if !self.in_range[index] && !self.evaluate(call, first)?.is_true() {
                     return Ok(false);
                 }
-                self.in_range[index] = !self.value(call, last)?.is_true();
+                self.in_range[index] = !self.evaluate(call, last)?.is_true();
                 Ok(true)
             }
         }
     }
 
-    fn statements(
+    fn run_statements(
         &mut self,
         call: &mut Invocation<'_>,
         list: &[AwkStatement],
     ) -> Result<(), StatementExit> {
         list.iter()
-            .try_for_each(|statement| self.statement(call, statement))
+            .try_for_each(|statement| self.run_statement(call, statement))
     }
 
-    fn looped(
+    fn run_loop_body(
         &mut self,
         call: &mut Invocation<'_>,
         body: &[AwkStatement],
     ) -> Result<bool, StatementExit> {
-        match self.statements(call, body) {
+        match self.run_statements(call, body) {
             Err(StatementExit::Break) => Ok(false),
             Err(StatementExit::Continue) | Ok(()) => Ok(true),
             Err(leave) => Err(leave),
         }
     }
 
-    fn statement(
+    fn run_statement(
         &mut self,
         call: &mut Invocation<'_>,
         statement: &AwkStatement,
@@ -231,57 +231,57 @@ impl<'p> AwkInterpreter<'p> {
         call.step(1)?;
         match statement {
             AwkStatement::Expression(expression) => {
-                self.value(call, expression)?;
+                self.evaluate(call, expression)?;
             }
-            AwkStatement::Block(list) => self.statements(call, list)?,
+            AwkStatement::Block(list) => self.run_statements(call, list)?,
             AwkStatement::Print(values, target) => {
                 let mut text = if values.is_empty() {
                     self.record.clone()
                 } else {
                     let mut texts = Vec::with_capacity(values.len());
                     for value in values {
-                        texts.push(self.value(call, value)?.text());
+                        texts.push(self.evaluate(call, value)?.to_text());
                     }
                     texts.join(&self.text_of("OFS"))
                 };
                 text.push_str(&self.text_of("ORS"));
-                self.put(call, &text, target.as_ref())?;
+                self.write_output(call, &text, target.as_ref())?;
             }
             AwkStatement::Printf(values, target) => {
-                let text = self.formatted(call, values)?;
-                self.put(call, &text, target.as_ref())?;
+                let text = self.evaluate_format(call, values)?;
+                self.write_output(call, &text, target.as_ref())?;
             }
             AwkStatement::If(condition, yes, no) => {
-                let branch = if self.value(call, condition)?.is_true() {
+                let branch = if self.evaluate(call, condition)?.is_true() {
                     yes
                 } else {
                     no
                 };
-                self.statements(call, branch)?;
+                self.run_statements(call, branch)?;
             }
             AwkStatement::While(condition, body) => {
-                while self.value(call, condition)?.is_true() && self.looped(call, body)? {
+                while self.evaluate(call, condition)?.is_true() && self.run_loop_body(call, body)? {
                     call.step(1)?;
                 }
             }
             AwkStatement::Do(body, condition) => {
-                while self.looped(call, body)? && self.value(call, condition)?.is_true() {
+                while self.run_loop_body(call, body)? && self.evaluate(call, condition)?.is_true() {
                     call.step(1)?;
                 }
             }
             AwkStatement::For(first, condition, step, body) => {
-                self.statements(call, first)?;
+                self.run_statements(call, first)?;
                 loop {
                     call.step(1)?;
                     if let Some(condition) = condition
-                        && !self.value(call, condition)?.is_true()
+                        && !self.evaluate(call, condition)?.is_true()
                     {
                         break;
                     }
-                    if !self.looped(call, body)? {
+                    if !self.run_loop_body(call, body)? {
                         break;
                     }
-                    self.statements(call, step)?;
+                    self.run_statements(call, step)?;
                 }
             }
             AwkStatement::ForIn(key, array, body) => {
@@ -293,7 +293,7 @@ impl<'p> AwkInterpreter<'p> {
                     .unwrap_or_default();
                 for own in keys {
                     self.set_variable(key, AwkValue::Input(own));
-                    if !self.looped(call, body)? {
+                    if !self.run_loop_body(call, body)? {
                         break;
                     }
                 }
@@ -305,7 +305,7 @@ impl<'p> AwkInterpreter<'p> {
                         self.arrays.remove(&array);
                     }
                     Some(index) => {
-                        let key = self.key(call, index)?;
+                        let key = self.evaluate_subscript(call, index)?;
                         self.arrays.entry(array).or_default().remove(&key);
                     }
                 }
@@ -317,12 +317,13 @@ impl<'p> AwkInterpreter<'p> {
                 let Some(value) = value else {
                     return Err(StatementExit::Exit(None));
                 };
-                let code = integer(self.value(call, value)?.number()).rem_euclid(256);
+                let code =
+                    truncate_to_integer(self.evaluate(call, value)?.to_number()).rem_euclid(256);
                 return Err(StatementExit::Exit(Some(u8::try_from(code).unwrap_or(0))));
             }
             AwkStatement::Return(value) => {
                 let value = match value {
-                    Some(value) => self.value(call, value)?,
+                    Some(value) => self.evaluate(call, value)?,
                     None => AwkValue::Unset,
                 };
                 return Err(StatementExit::Return(value));
@@ -331,7 +332,7 @@ impl<'p> AwkInterpreter<'p> {
         Ok(())
     }
 
-    fn put(
+    fn write_output(
         &mut self,
         call: &mut Invocation<'_>,
         text: &str,
@@ -342,7 +343,7 @@ impl<'p> AwkInterpreter<'p> {
             self.output.push_str(text);
             return Ok(());
         };
-        let file = self.value(call, &target.file)?.text();
+        let file = self.evaluate(call, &target.file)?.to_text();
         if !self.files.contains_key(&file) {
             let before = if target.append {
                 call.world

@@ -2,7 +2,7 @@
 
 use super::{AwkInterpreter, StatementExit};
 use crate::Invocation;
-use crate::utilities::awk::format::integer;
+use crate::utilities::awk::format::truncate_to_integer;
 use crate::utilities::awk::program::Expression;
 use crate::utilities::awk::value::AwkValue;
 
@@ -15,7 +15,7 @@ impl AwkInterpreter<'_> {
             .unwrap_or_else(|| name.to_owned())
     }
 
-    pub(super) fn variable(&self, name: &str) -> AwkValue {
+    pub(super) fn get_variable(&self, name: &str) -> AwkValue {
         if name == "NF" {
             return AwkValue::Number(f64::from(
                 u32::try_from(self.fields.len()).unwrap_or(u32::MAX),
@@ -31,7 +31,7 @@ impl AwkInterpreter<'_> {
 
     pub(super) fn set_variable(&mut self, name: &str, value: AwkValue) {
         if name == "NF" {
-            let count = usize::try_from(integer(value.number()))
+            let count = usize::try_from(truncate_to_integer(value.to_number()))
                 .unwrap_or(0)
                 .min(1 << 16);
             self.fields.resize(count, String::new());
@@ -49,19 +49,19 @@ impl AwkInterpreter<'_> {
         self.variables.insert(name.to_owned(), value);
     }
 
-    pub(super) fn key(
+    pub(super) fn evaluate_subscript(
         &mut self,
         call: &mut Invocation<'_>,
         index: &[Expression],
     ) -> Result<String, StatementExit> {
         let mut texts = Vec::with_capacity(index.len());
         for expression in index {
-            texts.push(self.value(call, expression)?.text());
+            texts.push(self.evaluate(call, expression)?.to_text());
         }
         Ok(texts.join(&self.text_of("SUBSEP")))
     }
 
-    pub(super) fn store(
+    pub(super) fn assign_to(
         &mut self,
         call: &mut Invocation<'_>,
         place: &Expression,
@@ -70,15 +70,18 @@ impl AwkInterpreter<'_> {
         match place {
             Expression::Variable(name) => self.set_variable(name, value),
             Expression::Field(index) => {
-                let index = self.value(call, index)?.number();
-                self.set_field(usize::try_from(integer(index)).unwrap_or(0), value.text());
+                let index = self.evaluate(call, index)?.to_number();
+                self.set_field(
+                    usize::try_from(truncate_to_integer(index)).unwrap_or(0),
+                    value.to_text(),
+                );
             }
             Expression::Element(array, index) => {
-                let key = self.key(call, index)?;
+                let key = self.evaluate_subscript(call, index)?;
                 let array = self.array_name(array);
                 self.arrays.entry(array).or_default().insert(key, value);
             }
-            Expression::Unary("(", inner) => self.store(call, inner, value)?,
+            Expression::Unary("(", inner) => self.assign_to(call, inner, value)?,
             _ => return Err(call.unknown_argument("an assignment to a value").into()),
         }
         Ok(())
@@ -87,7 +90,7 @@ impl AwkInterpreter<'_> {
     pub(super) fn text_of(&self, name: &str) -> String {
         self.variables
             .get(name)
-            .map(AwkValue::text)
+            .map(AwkValue::to_text)
             .unwrap_or_default()
     }
 }

@@ -2,7 +2,7 @@
 
 use super::AwkInterpreter;
 use crate::utilities::awk::value::AwkValue;
-use crate::utilities::regexes::{Syntax, compile};
+use crate::utilities::regexes::{RegexSyntax, compile_regex};
 use crate::{InterpretError, Invocation, decode};
 
 impl AwkInterpreter<'_> {
@@ -16,7 +16,7 @@ impl AwkInterpreter<'_> {
             if let Some(record) = self.pending.pop_front() {
                 self.set_record(record);
                 for name in ["NR", "FNR"] {
-                    let count = self.variables.get(name).map_or(0.0, AwkValue::number);
+                    let count = self.variables.get(name).map_or(0.0, AwkValue::to_number);
                     self.variables
                         .insert(name.to_owned(), AwkValue::Number(count + 1.0));
                 }
@@ -65,11 +65,11 @@ impl AwkInterpreter<'_> {
 
     pub(super) fn set_record(&mut self, record: String) {
         let separator = self.text_of("FS");
-        self.fields = split(&record, &separator);
+        self.fields = split_fields(&record, &separator);
         self.record = record;
     }
 
-    pub(super) fn field(&self, index: usize) -> AwkValue {
+    pub(super) fn get_field(&self, index: usize) -> AwkValue {
         match index.checked_sub(1) {
             None => AwkValue::Input(self.record.clone()),
             Some(at) => self
@@ -95,8 +95,7 @@ impl AwkInterpreter<'_> {
     }
 }
 
-/// Splits a record into fields.
-pub(super) fn split(text: &str, separator: &str) -> Vec<String> {
+pub(super) fn split_fields(text: &str, separator: &str) -> Vec<String> {
     if text.is_empty() {
         return Vec::new();
     }
@@ -106,7 +105,7 @@ pub(super) fn split(text: &str, separator: &str) -> Vec<String> {
         one if one.chars().count() == 1 && one != "\\" => {
             text.split(one).map(str::to_owned).collect()
         }
-        expression => match compile(expression, Syntax::Extended, false) {
+        expression => match compile_regex(expression, RegexSyntax::Extended, false) {
             Ok(regex) => regex
                 .split(text)
                 .filter_map(Result::ok)

@@ -2,27 +2,27 @@
 
 use super::{AwkInterpreter, StatementExit};
 use crate::Invocation;
-use crate::utilities::awk::format::integer;
+use crate::utilities::awk::format::truncate_to_integer;
 use crate::utilities::awk::program::Expression;
 use crate::utilities::awk::value::AwkValue;
-use crate::utilities::regexes::{Syntax, compile};
+use crate::utilities::regexes::{RegexSyntax, compile_regex};
 use fancy_regex::Regex;
 
 impl AwkInterpreter<'_> {
-    pub(super) fn regex(
+    pub(super) fn evaluate_regex(
         &mut self,
         call: &mut Invocation<'_>,
         expression: &Expression,
     ) -> Result<Regex, StatementExit> {
         let text = match expression {
             Expression::Regex(text) => text.clone(),
-            other => self.value(call, other)?.text(),
+            other => self.evaluate(call, other)?.to_text(),
         };
-        compile(&text, Syntax::Extended, false)
+        compile_regex(&text, RegexSyntax::Extended, false)
             .map_err(|error| call.unknown_argument(&error).into())
     }
 
-    pub(super) fn value(
+    pub(super) fn evaluate(
         &mut self,
         call: &mut Invocation<'_>,
         expression: &Expression,
@@ -31,16 +31,16 @@ impl AwkInterpreter<'_> {
             Expression::Number(number) => AwkValue::Number(*number),
             Expression::Text(text) => AwkValue::Text(text.clone()),
             Expression::Regex(_) => {
-                let regex = self.regex(call, expression)?;
-                AwkValue::of(regex.is_match(&self.record).unwrap_or(false))
+                let regex = self.evaluate_regex(call, expression)?;
+                AwkValue::from_bool(regex.is_match(&self.record).unwrap_or(false))
             }
-            Expression::Variable(name) => self.variable(name),
+            Expression::Variable(name) => self.get_variable(name),
             Expression::Field(index) => {
-                let index = self.value(call, index)?.number();
-                self.field(usize::try_from(integer(index)).unwrap_or(0))
+                let index = self.evaluate(call, index)?.to_number();
+                self.get_field(usize::try_from(truncate_to_integer(index)).unwrap_or(0))
             }
             Expression::Element(array, index) => {
-                let key = self.key(call, index)?;
+                let key = self.evaluate_subscript(call, index)?;
                 let array = self.array_name(array);
                 self.arrays
                     .entry(array)
@@ -50,51 +50,51 @@ impl AwkInterpreter<'_> {
                     .clone()
             }
             Expression::In(index, array) => {
-                let key = self.key(call, index)?;
+                let key = self.evaluate_subscript(call, index)?;
                 let array = self.array_name(array);
-                AwkValue::of(
+                AwkValue::from_bool(
                     self.arrays
                         .get(&array)
                         .is_some_and(|array| array.contains_key(&key)),
                 )
             }
             Expression::Assign(place, operator, right) => {
-                let right = self.value(call, right)?;
+                let right = self.evaluate(call, right)?;
                 let value = match *operator {
                     "=" => right,
                     operator => {
-                        let left = self.value(call, place)?.number();
+                        let left = self.evaluate(call, place)?.to_number();
                         let operator = operator.trim_end_matches('=');
-                        AwkValue::Number(arithmetic(operator, left, right.number()))
+                        AwkValue::Number(apply_arithmetic(operator, left, right.to_number()))
                     }
                 };
-                self.store(call, place, value.clone())?;
+                self.assign_to(call, place, value.clone())?;
                 value
             }
             Expression::Step(place, step, after) => {
-                let old = self.value(call, place)?.number();
-                self.store(call, place, AwkValue::Number(old + step))?;
+                let old = self.evaluate(call, place)?.to_number();
+                self.assign_to(call, place, AwkValue::Number(old + step))?;
                 AwkValue::Number(if *after { old } else { old + step })
             }
             Expression::Ternary(condition, yes, no) => {
-                let branch = if self.value(call, condition)?.is_true() {
+                let branch = if self.evaluate(call, condition)?.is_true() {
                     yes
                 } else {
                     no
                 };
-                self.value(call, branch)?
+                self.evaluate(call, branch)?
             }
             Expression::Unary(operator, inner) => {
-                let value = self.value(call, inner)?;
+                let value = self.evaluate(call, inner)?;
                 match *operator {
-                    "!" => AwkValue::of(!value.is_true()),
-                    "-" => AwkValue::Number(-value.number()),
-                    "+" => AwkValue::Number(value.number()),
+                    "!" => AwkValue::from_bool(!value.is_true()),
+                    "-" => AwkValue::Number(-value.to_number()),
+                    "+" => AwkValue::Number(value.to_number()),
                     _ => value,
                 }
             }
             Expression::Binary(operator, left, right) => {
-                self.binary(call, operator, left, right)?
+                self.evaluate_binary(call, operator, left, right)?
             }
             Expression::Getline(place) => {
                 let before = self.record.clone();
@@ -104,53 +104,57 @@ impl AwkInterpreter<'_> {
                 if let Some(place) = place {
                     let line = std::mem::take(&mut self.record);
                     self.set_record(before);
-                    self.store(call, place, AwkValue::Input(line))?;
+                    self.assign_to(call, place, AwkValue::Input(line))?;
                 }
                 AwkValue::Number(1.0)
             }
-            Expression::Call(name, arguments) => self.function(call, name, arguments)?,
+            Expression::Call(name, arguments) => self.call_function(call, name, arguments)?,
         })
     }
 
-    fn binary(
+    fn evaluate_binary(
         &mut self,
         call: &mut Invocation<'_>,
         operator: &str,
         left: &Expression,
         right: &Expression,
     ) -> Result<AwkValue, StatementExit> {
-        let left = self.value(call, left)?;
+        let left = self.evaluate(call, left)?;
         match operator {
-            "&&" if !left.is_true() => return Ok(AwkValue::of(false)),
-            "||" if left.is_true() => return Ok(AwkValue::of(true)),
+            "&&" if !left.is_true() => return Ok(AwkValue::from_bool(false)),
+            "||" if left.is_true() => return Ok(AwkValue::from_bool(true)),
             "~" | "!~" => {
-                let regex = self.regex(call, right)?;
-                let hit = regex.is_match(&left.text()).unwrap_or(false);
-                return Ok(AwkValue::of(hit == (operator == "~")));
+                let regex = self.evaluate_regex(call, right)?;
+                let hit = regex.is_match(&left.to_text()).unwrap_or(false);
+                return Ok(AwkValue::from_bool(hit == (operator == "~")));
             }
             _ => {}
         }
-        let right = self.value(call, right)?;
+        let right = self.evaluate(call, right)?;
         Ok(match operator {
-            "&&" | "||" => AwkValue::of(right.is_true()),
+            "&&" | "||" => AwkValue::from_bool(right.is_true()),
             " " => {
-                let mut text = left.text();
-                text.push_str(&right.text());
+                let mut text = left.to_text();
+                text.push_str(&right.to_text());
                 call.charge(text.len())?;
                 AwkValue::Text(text)
             }
-            "<" => AwkValue::of(left.compare(&right).is_lt()),
-            "<=" => AwkValue::of(left.compare(&right).is_le()),
-            "==" => AwkValue::of(left.compare(&right).is_eq()),
-            "!=" => AwkValue::of(left.compare(&right).is_ne()),
-            ">" => AwkValue::of(left.compare(&right).is_gt()),
-            ">=" => AwkValue::of(left.compare(&right).is_ge()),
-            operator => AwkValue::Number(arithmetic(operator, left.number(), right.number())),
+            "<" => AwkValue::from_bool(left.compare(&right).is_lt()),
+            "<=" => AwkValue::from_bool(left.compare(&right).is_le()),
+            "==" => AwkValue::from_bool(left.compare(&right).is_eq()),
+            "!=" => AwkValue::from_bool(left.compare(&right).is_ne()),
+            ">" => AwkValue::from_bool(left.compare(&right).is_gt()),
+            ">=" => AwkValue::from_bool(left.compare(&right).is_ge()),
+            operator => AwkValue::Number(apply_arithmetic(
+                operator,
+                left.to_number(),
+                right.to_number(),
+            )),
         })
     }
 }
 
-fn arithmetic(operator: &str, left: f64, right: f64) -> f64 {
+fn apply_arithmetic(operator: &str, left: f64, right: f64) -> f64 {
     match operator {
         "+" => left + right,
         "-" => left - right,

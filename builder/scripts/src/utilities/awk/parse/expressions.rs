@@ -6,13 +6,13 @@ use crate::utilities::awk::program::Expression;
 
 impl AwkParser {
     /// Parses comma-separated expressions up to `close`.
-    pub(super) fn list(&mut self, close: &str) -> Result<Vec<Expression>, String> {
+    pub(super) fn parse_list(&mut self, close: &str) -> Result<Vec<Expression>, String> {
         let outer = std::mem::replace(&mut self.in_print, false);
         let mut values = Vec::new();
         while !self.eat(close) {
             self.skip_newlines();
-            values.push(self.expression()?);
-            if !self.is(close) {
+            values.push(self.parse_expression()?);
+            if !self.at_operator(close) {
                 self.expect(",")?;
             }
         }
@@ -20,9 +20,9 @@ impl AwkParser {
         Ok(values)
     }
 
-    pub(super) fn expression(&mut self) -> Result<Expression, String> {
-        self.deeper()?;
-        let left = self.ternary()?;
+    pub(super) fn parse_expression(&mut self) -> Result<Expression, String> {
+        self.increase_depth()?;
+        let left = self.parse_ternary()?;
         let operator = match *self.peek() {
             AwkToken::Operator(own @ ("=" | "+=" | "-=" | "*=" | "/=" | "%=" | "^=")) => Some(own),
             _ => None,
@@ -35,7 +35,7 @@ impl AwkParser {
             Some(operator) if is_place => {
                 self.at += 1;
                 self.skip_newlines();
-                let right = self.expression()?;
+                let right = self.parse_expression()?;
                 Expression::Assign(Box::new(left), operator, Box::new(right))
             }
             _ => left,
@@ -44,17 +44,17 @@ impl AwkParser {
         Ok(result)
     }
 
-    fn ternary(&mut self) -> Result<Expression, String> {
-        let condition = self.binary(0)?;
+    fn parse_ternary(&mut self) -> Result<Expression, String> {
+        let condition = self.parse_binary(0)?;
         if !self.eat("?") {
             return Ok(condition);
         }
         self.skip_newlines();
-        let yes = self.expression()?;
+        let yes = self.parse_expression()?;
         self.skip_newlines();
         self.expect(":")?;
         self.skip_newlines();
-        let no = self.expression()?;
+        let no = self.parse_expression()?;
         Ok(Expression::Ternary(
             Box::new(condition),
             Box::new(yes),
@@ -63,7 +63,7 @@ impl AwkParser {
     }
 
     /// Parses binary operators at precedence `level` and above.
-    fn binary(&mut self, level: usize) -> Result<Expression, String> {
+    fn parse_binary(&mut self, level: usize) -> Result<Expression, String> {
         const LEVELS: [&[&str]; 7] = [
             &["||"],
             &["&&"],
@@ -74,22 +74,22 @@ impl AwkParser {
             &["+", "-"],
         ];
         let Some(operators) = LEVELS.get(level) else {
-            return self.product();
+            return self.parse_product();
         };
-        let mut left = self.binary(level + 1)?;
+        let mut left = self.parse_binary(level + 1)?;
         loop {
             if *operators == ["in"] {
                 if !self.eat_keyword("in") {
                     return Ok(left);
                 }
-                left = Expression::In(vec![left], self.name()?);
+                left = Expression::In(vec![left], self.parse_name()?);
                 continue;
             }
             if *operators == [" "] {
                 if !self.value_begins() {
                     return Ok(left);
                 }
-                let right = self.binary(level + 1)?;
+                let right = self.parse_binary(level + 1)?;
                 left = Expression::Binary(" ", Box::new(left), Box::new(right));
                 continue;
             }
@@ -101,7 +101,7 @@ impl AwkParser {
             }
             self.at += 1;
             self.skip_newlines();
-            let right = self.binary(level + 1)?;
+            let right = self.parse_binary(level + 1)?;
             left = Expression::Binary(operator, Box::new(left), Box::new(right));
         }
     }
@@ -121,27 +121,27 @@ impl AwkParser {
         }
     }
 
-    fn product(&mut self) -> Result<Expression, String> {
-        let mut left = self.unary()?;
+    fn parse_product(&mut self) -> Result<Expression, String> {
+        let mut left = self.parse_unary()?;
         while let AwkToken::Operator(operator @ ("*" | "/" | "%")) = *self.peek() {
             self.at += 1;
-            let right = self.unary()?;
+            let right = self.parse_unary()?;
             left = Expression::Binary(operator, Box::new(left), Box::new(right));
         }
         Ok(left)
     }
 
-    fn unary(&mut self) -> Result<Expression, String> {
-        self.deeper()?;
+    fn parse_unary(&mut self) -> Result<Expression, String> {
+        self.increase_depth()?;
         let result = match *self.peek() {
             AwkToken::Operator(operator @ ("!" | "-" | "+")) => {
                 self.at += 1;
-                Expression::Unary(operator, Box::new(self.unary()?))
+                Expression::Unary(operator, Box::new(self.parse_unary()?))
             }
             _ => {
-                let base = self.postfix()?;
+                let base = self.parse_postfix()?;
                 if self.eat("^") {
-                    let power = self.unary()?;
+                    let power = self.parse_unary()?;
                     Expression::Binary("^", Box::new(base), Box::new(power))
                 } else {
                     base
@@ -152,14 +152,14 @@ impl AwkParser {
         Ok(result)
     }
 
-    fn postfix(&mut self) -> Result<Expression, String> {
+    fn parse_postfix(&mut self) -> Result<Expression, String> {
         for (operator, step) in [("++", 1.0), ("--", -1.0)] {
             if self.eat(operator) {
-                let place = self.primary()?;
+                let place = self.parse_primary()?;
                 return Ok(Expression::Step(Box::new(place), step, false));
             }
         }
-        let place = self.primary()?;
+        let place = self.parse_primary()?;
         let is_place = matches!(
             place,
             Expression::Variable(_) | Expression::Field(_) | Expression::Element(..)
@@ -174,17 +174,17 @@ impl AwkParser {
 
     /// Parses a primary expression without operators, as used for a redirection target.
     pub(super) fn concatenation_free(&mut self) -> Result<Expression, String> {
-        self.primary()
+        self.parse_primary()
     }
 
-    fn primary(&mut self) -> Result<Expression, String> {
+    fn parse_primary(&mut self) -> Result<Expression, String> {
         match self.next() {
             AwkToken::Number(number) => Ok(Expression::Number(number)),
             AwkToken::Text(text) => Ok(Expression::Text(text)),
             AwkToken::Regex(text) => Ok(Expression::Regex(text)),
             AwkToken::Name(name) => {
                 if self.eat("[") {
-                    Ok(Expression::Element(name, self.list("]")?))
+                    Ok(Expression::Element(name, self.parse_list("]")?))
                 } else if name == "length" {
                     Ok(Expression::Call(name, Vec::new()))
                 } else {
@@ -193,20 +193,20 @@ impl AwkParser {
             }
             AwkToken::Call(name) => {
                 self.expect("(")?;
-                Ok(Expression::Call(name, self.list(")")?))
+                Ok(Expression::Call(name, self.parse_list(")")?))
             }
             AwkToken::Operator("$") => {
-                self.deeper()?;
+                self.increase_depth()?;
                 let index = match *self.peek() {
-                    AwkToken::Operator("++" | "--") => self.postfix()?,
-                    AwkToken::Operator("-") => self.unary()?,
-                    _ => self.primary()?,
+                    AwkToken::Operator("++" | "--") => self.parse_postfix()?,
+                    AwkToken::Operator("-") => self.parse_unary()?,
+                    _ => self.parse_primary()?,
                 };
                 self.depth -= 1;
                 Ok(Expression::Field(Box::new(index)))
             }
             AwkToken::Operator("(") => {
-                let mut values = self.list(")")?;
+                let mut values = self.parse_list(")")?;
                 if values.len() == 1 {
                     // Keep the grouping so that a comparison is not mistaken for a redirection.
                     return Ok(match values.pop() {
@@ -215,17 +215,19 @@ impl AwkParser {
                     });
                 }
                 if self.eat_keyword("in") {
-                    Ok(Expression::In(values, self.name()?))
+                    Ok(Expression::In(values, self.parse_name()?))
                 } else {
                     self.error()
                 }
             }
             AwkToken::Keyword("getline") => {
-                if self.is("<") {
+                if self.at_operator("<") {
                     return Err("getline from a file".to_owned());
                 }
                 let place = match self.peek() {
-                    AwkToken::Name(_) | AwkToken::Operator("$") => Some(Box::new(self.primary()?)),
+                    AwkToken::Name(_) | AwkToken::Operator("$") => {
+                        Some(Box::new(self.parse_primary()?))
+                    }
                     _ => None,
                 };
                 Ok(Expression::Getline(place))

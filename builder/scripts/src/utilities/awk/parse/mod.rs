@@ -2,7 +2,7 @@
 
 mod expressions;
 
-use super::lexer::{AwkToken, tokens};
+use super::lexer::{AwkToken, tokenize_program};
 use super::program::{
     AwkProgram, AwkRule, AwkStatement, Expression, Function, PrintTarget, RulePattern,
 };
@@ -18,9 +18,9 @@ struct AwkParser {
     in_print: bool,
 }
 
-pub(super) fn parse(text: &str) -> Result<AwkProgram, String> {
+pub(super) fn parse_program(text: &str) -> Result<AwkProgram, String> {
     let mut parser = AwkParser {
-        tokens: tokens(text)?,
+        tokens: tokenize_program(text)?,
         at: 0,
         depth: 0,
         in_print: false,
@@ -32,20 +32,20 @@ pub(super) fn parse(text: &str) -> Result<AwkProgram, String> {
             AwkToken::End => return Ok(program),
             AwkToken::Keyword("function") => {
                 parser.at += 1;
-                let name = parser.name()?;
+                let name = parser.parse_name()?;
                 parser.expect("(")?;
                 let mut parameters = Vec::new();
                 while !parser.eat(")") {
-                    parameters.push(parser.name()?);
+                    parameters.push(parser.parse_name()?);
                     parser.eat(",");
                 }
                 parser.skip_newlines();
-                let body = parser.block()?;
+                let body = parser.parse_block()?;
                 program
                     .functions
                     .insert(name, Function { parameters, body });
             }
-            _ => program.rules.push(parser.rule()?),
+            _ => program.rules.push(parser.parse_rule()?),
         }
     }
 }
@@ -65,12 +65,12 @@ impl AwkParser {
         Err(format!("syntax error at or near {:?}", self.peek()))
     }
 
-    fn is(&self, operator: &str) -> bool {
+    fn at_operator(&self, operator: &str) -> bool {
         matches!(self.peek(), AwkToken::Operator(own) if *own == operator)
     }
 
     fn eat(&mut self, operator: &str) -> bool {
-        let there = self.is(operator);
+        let there = self.at_operator(operator);
         self.at += usize::from(there);
         there
     }
@@ -89,7 +89,7 @@ impl AwkParser {
         }
     }
 
-    fn name(&mut self) -> Result<String, String> {
+    fn parse_name(&mut self) -> Result<String, String> {
         match self.next() {
             AwkToken::Name(name) | AwkToken::Call(name) => Ok(name),
             _ => {
@@ -106,36 +106,36 @@ impl AwkParser {
     }
 
     fn skip_ends(&mut self) {
-        while *self.peek() == AwkToken::Newline || self.is(";") {
+        while *self.peek() == AwkToken::Newline || self.at_operator(";") {
             self.at += 1;
         }
     }
 
-    fn rule(&mut self) -> Result<AwkRule, String> {
+    fn parse_rule(&mut self) -> Result<AwkRule, String> {
         let pattern = if self.eat_keyword("BEGIN") {
             RulePattern::Begin
         } else if self.eat_keyword("END") {
             RulePattern::End
-        } else if self.is("{") {
+        } else if self.at_operator("{") {
             RulePattern::Always
         } else {
-            let first = self.expression()?;
+            let first = self.parse_expression()?;
             if self.eat(",") {
                 self.skip_newlines();
-                RulePattern::Range(first, self.expression()?)
+                RulePattern::Range(first, self.parse_expression()?)
             } else {
                 RulePattern::When(first)
             }
         };
-        let action = if self.is("{") {
-            self.block()?
+        let action = if self.at_operator("{") {
+            self.parse_block()?
         } else {
             vec![AwkStatement::Print(Vec::new(), None)]
         };
         Ok(AwkRule { pattern, action })
     }
 
-    fn block(&mut self) -> Result<Vec<AwkStatement>, String> {
+    fn parse_block(&mut self) -> Result<Vec<AwkStatement>, String> {
         self.expect("{")?;
         let mut statements = Vec::new();
         loop {
@@ -143,11 +143,11 @@ impl AwkParser {
             if self.eat("}") {
                 return Ok(statements);
             }
-            statements.push(self.statement()?);
+            statements.push(self.parse_statement()?);
         }
     }
 
-    fn deeper(&mut self) -> Result<(), String> {
+    fn increase_depth(&mut self) -> Result<(), String> {
         self.depth += 1;
         if self.depth > MAX_DEPTH {
             Err("nested too deeply".to_owned())
@@ -157,69 +157,69 @@ impl AwkParser {
     }
 
     /// Parses a statement body, which may start on the next line.
-    fn body(&mut self) -> Result<Vec<AwkStatement>, String> {
+    fn parse_body(&mut self) -> Result<Vec<AwkStatement>, String> {
         self.skip_newlines();
         if self.eat(";") {
             return Ok(Vec::new());
         }
-        Ok(vec![self.statement()?])
+        Ok(vec![self.parse_statement()?])
     }
 
-    fn statement(&mut self) -> Result<AwkStatement, String> {
-        self.deeper()?;
-        let statement = self.one_statement()?;
+    fn parse_statement(&mut self) -> Result<AwkStatement, String> {
+        self.increase_depth()?;
+        let statement = self.dispatch_statement()?;
         self.depth -= 1;
         Ok(statement)
     }
 
-    fn one_statement(&mut self) -> Result<AwkStatement, String> {
-        if self.is("{") {
-            return self.block().map(AwkStatement::Block);
+    fn dispatch_statement(&mut self) -> Result<AwkStatement, String> {
+        if self.at_operator("{") {
+            return self.parse_block().map(AwkStatement::Block);
         }
         if self.eat_keyword("if") {
-            let condition = self.in_parentheses()?;
-            let yes = self.body()?;
+            let condition = self.parse_parenthesized()?;
+            let yes = self.parse_body()?;
             let before = self.at;
             self.skip_ends();
             if self.eat_keyword("else") {
-                return Ok(AwkStatement::If(condition, yes, self.body()?));
+                return Ok(AwkStatement::If(condition, yes, self.parse_body()?));
             }
             self.at = before;
             return Ok(AwkStatement::If(condition, yes, Vec::new()));
         }
         if self.eat_keyword("while") {
-            let condition = self.in_parentheses()?;
-            return Ok(AwkStatement::While(condition, self.body()?));
+            let condition = self.parse_parenthesized()?;
+            return Ok(AwkStatement::While(condition, self.parse_body()?));
         }
         if self.eat_keyword("do") {
-            let body = self.body()?;
+            let body = self.parse_body()?;
             self.skip_ends();
             if !self.eat_keyword("while") {
                 return self.error();
             }
-            return Ok(AwkStatement::Do(body, self.in_parentheses()?));
+            return Ok(AwkStatement::Do(body, self.parse_parenthesized()?));
         }
         if self.eat_keyword("for") {
-            return self.for_statement();
+            return self.parse_for();
         }
-        let statement = self.simple()?;
+        let statement = self.parse_simple_statement()?;
         if !(self.eat(";")
             || matches!(self.peek(), AwkToken::Newline | AwkToken::End)
-            || self.is("}"))
+            || self.at_operator("}"))
         {
             return self.error();
         }
         Ok(statement)
     }
 
-    fn in_parentheses(&mut self) -> Result<Expression, String> {
+    fn parse_parenthesized(&mut self) -> Result<Expression, String> {
         self.expect("(")?;
-        let expression = self.expression()?;
+        let expression = self.parse_expression()?;
         self.expect(")")?;
         Ok(expression)
     }
 
-    fn for_statement(&mut self) -> Result<AwkStatement, String> {
+    fn parse_for(&mut self) -> Result<AwkStatement, String> {
         self.expect("(")?;
         if let [
             AwkToken::Name(key),
@@ -230,43 +230,48 @@ impl AwkParser {
         {
             let (key, array) = (key.clone(), array.clone());
             self.at += 4;
-            return Ok(AwkStatement::ForIn(key, array, self.body()?));
+            return Ok(AwkStatement::ForIn(key, array, self.parse_body()?));
         }
-        let first = if self.is(";") {
+        let first = if self.at_operator(";") {
             Vec::new()
         } else {
-            vec![self.simple()?]
+            vec![self.parse_simple_statement()?]
         };
         self.expect(";")?;
-        let condition = if self.is(";") {
+        let condition = if self.at_operator(";") {
             None
         } else {
-            Some(self.expression()?)
+            Some(self.parse_expression()?)
         };
         self.expect(";")?;
-        let step = if self.is(")") {
+        let step = if self.at_operator(")") {
             Vec::new()
         } else {
-            vec![self.simple()?]
+            vec![self.parse_simple_statement()?]
         };
         self.expect(")")?;
-        Ok(AwkStatement::For(first, condition, step, self.body()?))
+        Ok(AwkStatement::For(
+            first,
+            condition,
+            step,
+            self.parse_body()?,
+        ))
     }
 
-    fn simple(&mut self) -> Result<AwkStatement, String> {
+    fn parse_simple_statement(&mut self) -> Result<AwkStatement, String> {
         let AwkToken::Keyword(keyword) = *self.peek() else {
-            return self.expression().map(AwkStatement::Expression);
+            return self.parse_expression().map(AwkStatement::Expression);
         };
         if keyword == "getline" {
-            return self.expression().map(AwkStatement::Expression);
+            return self.parse_expression().map(AwkStatement::Expression);
         }
         self.at += 1;
         Ok(match keyword {
             "print" | "printf" => {
-                let values = self.printed()?;
+                let values = self.parse_print_arguments()?;
                 let target = match self.peek() {
                     AwkToken::Operator(">" | ">>") => {
-                        let append = self.is(">>");
+                        let append = self.at_operator(">>");
                         self.at += 1;
                         Some(PrintTarget {
                             append,
@@ -282,9 +287,9 @@ impl AwkParser {
                 }
             }
             "delete" => {
-                let array = self.name()?;
+                let array = self.parse_name()?;
                 let index = if self.eat("[") {
-                    Some(self.list("]")?)
+                    Some(self.parse_list("]")?)
                 } else {
                     None
                 };
@@ -295,9 +300,13 @@ impl AwkParser {
             "next" => AwkStatement::Next,
             "exit" | "return" => {
                 let ends = matches!(self.peek(), AwkToken::Newline | AwkToken::End)
-                    || self.is(";")
-                    || self.is("}");
-                let value = if ends { None } else { Some(self.expression()?) };
+                    || self.at_operator(";")
+                    || self.at_operator("}");
+                let value = if ends {
+                    None
+                } else {
+                    Some(self.parse_expression()?)
+                };
                 if keyword == "exit" {
                     AwkStatement::Exit(value)
                 } else {
@@ -311,13 +320,13 @@ impl AwkParser {
         })
     }
 
-    fn printed(&mut self) -> Result<Vec<Expression>, String> {
+    fn parse_print_arguments(&mut self) -> Result<Vec<Expression>, String> {
         let mut values = Vec::new();
         let ends = |parser: &Self| {
             matches!(parser.peek(), AwkToken::Newline | AwkToken::End)
                 || [";", "}", ">", ">>", "|"]
                     .iter()
-                    .any(|operator| parser.is(operator))
+                    .any(|operator| parser.at_operator(operator))
         };
         if ends(self) {
             return Ok(values);
@@ -325,7 +334,7 @@ impl AwkParser {
         // `print (a, b)` takes a list, whereas `print (a) b` takes an expression.
         let start = self.at;
         if self.eat("(")
-            && let Ok(list) = self.list(")")
+            && let Ok(list) = self.parse_list(")")
             && ends(self)
         {
             return Ok(list);
@@ -333,7 +342,7 @@ impl AwkParser {
         self.at = start;
         let outer = std::mem::replace(&mut self.in_print, true);
         loop {
-            values.push(self.expression()?);
+            values.push(self.parse_expression()?);
             if !self.eat(",") {
                 break;
             }
