@@ -99,7 +99,7 @@ impl Cache {
     }
 
     /// Iterates over the caches that have not been disabled.
-    pub(crate) fn open_places(&self) -> impl Iterator<Item = &Storage> {
+    pub(crate) fn usable_storages(&self) -> impl Iterator<Item = &Storage> {
         self.places.iter().filter(|place| place.is_open())
     }
 
@@ -115,14 +115,14 @@ impl Cache {
         if self.trusted.is_empty() {
             return Ok(offers);
         }
-        for place in self.open_places() {
+        for place in self.usable_storages() {
             let wanted: Vec<(&StepKey, &PublicKey)> = steps
                 .iter()
                 .filter(|step| !offers.contains_key(**step))
                 .flat_map(|step| self.trusted.iter().map(move |key| (*step, key)))
                 .collect();
             let started = Instant::now();
-            let answers = self.records(place, &wanted);
+            let answers = self.fetch_records(place, &wanted);
             *self.waited.lock().unwrap_or_else(PoisonError::into_inner) += started.elapsed();
             let Some(answers) = answers else {
                 let seconds = LOOKUP_BUDGET.as_secs();
@@ -138,11 +138,10 @@ impl Cache {
                         continue;
                     }
                 };
-                match record::read(&text, step, key) {
+                match record::verify_and_decode(&text, step, key) {
                     Ok(result) => drop(offers.entry(step.clone()).or_insert(SignedResult(result))),
-                    Err(error) => {
-                        self.complain(place, &format!("the record of {step}: {error}"))?
-                    }
+                    Err(error) => self
+                        .report_invalid_content(place, &format!("the record of {step}: {error}"))?,
                 }
             }
         }
@@ -150,7 +149,7 @@ impl Cache {
     }
 
     /// Fetches the raw records. Returns `None` if the lookup time budget runs out.
-    fn records(
+    fn fetch_records(
         &self,
         place: &Storage,
         wanted: &[(&StepKey, &PublicKey)],
@@ -158,7 +157,7 @@ impl Cache {
         let waited = *self.waited.lock().unwrap_or_else(PoisonError::into_inner);
         let names = wanted
             .iter()
-            .map(|(step, key)| record::name(step, &key.id().to_string()));
+            .map(|(step, key)| record::path_in_cache(step, &key.id().to_string()));
         let answers = stream::iter(names)
             .map(|name| async move { place.read(&name, record::LARGEST).await })
             .buffered(MAX_CONCURRENT_REQUESTS)
@@ -211,9 +210,9 @@ impl Cache {
     ) -> Result<Vec<VerifiedObject>, CacheError> {
         let mut found = Vec::new();
         let mut wanted: Vec<&ExpectedObject<'_>> = wanted.iter().collect();
-        for place in self.open_places() {
+        for place in self.usable_storages() {
             let objects = stream::iter(wanted)
-                .map(|one| async move { (one, self.object(store, place, one).await) })
+                .map(|one| async move { (one, self.fetch_object(store, place, one).await) })
                 .buffered(MAX_CONCURRENT_REQUESTS)
                 .collect::<Vec<_>>();
             wanted = Vec::new();
@@ -227,7 +226,7 @@ impl Cache {
         Ok(found)
     }
 
-    async fn object(
+    async fn fetch_object(
         &self,
         store: &Store,
         place: &Storage,
@@ -244,16 +243,18 @@ impl Cache {
         match got {
             Ok(false) => Ok(None),
             Ok(true) if writer.digest() == wanted.digest => Ok(Some(writer.commit()?)),
-            Ok(true) => self.complain(place, &other()).map(|()| None),
-            Err(StorageFault::TooLarge(_)) => self.complain(place, &other()).map(|()| None),
+            Ok(true) => self.report_invalid_content(place, &other()).map(|()| None),
+            Err(StorageFault::TooLarge(_)) => {
+                self.report_invalid_content(place, &other()).map(|()| None)
+            }
             Err(StorageFault::Own(error)) => Err(CacheError::Write(error)),
             Err(fault) => self.disable(place, &with_causes(&fault)).map(|()| None),
         }
     }
 
     /// Reports invalid cache content as a warning, or as an error in strict mode.
-    fn complain(&self, place: &Storage, problem: &str) -> Result<(), CacheError> {
-        self.fault(place, problem)?;
+    fn report_invalid_content(&self, place: &Storage, problem: &str) -> Result<(), CacheError> {
+        self.fail_if_strict(place, problem)?;
         let address = &place.address;
         self.events.warn(format!(
             "the cache {address}: {problem}; ignoring this result"
@@ -263,7 +264,7 @@ impl Cache {
 
     /// Disables a faulty cache for the rest of the run, or fails in strict mode.
     pub(crate) fn disable(&self, place: &Storage, problem: &str) -> Result<(), CacheError> {
-        self.fault(place, problem)?;
+        self.fail_if_strict(place, problem)?;
         if place.close() {
             self.events.warn(format!(
                 "not using the cache {} for the rest of this run: {problem}",
@@ -273,7 +274,7 @@ impl Cache {
         Ok(())
     }
 
-    fn fault(&self, place: &Storage, problem: &str) -> Result<(), CacheError> {
+    fn fail_if_strict(&self, place: &Storage, problem: &str) -> Result<(), CacheError> {
         if self.strict {
             Err(CacheError::Faulty {
                 address: Box::new(place.address.clone()),

@@ -48,8 +48,11 @@ impl Cache {
     /// Returns the usage statistics of the first cache.
     pub fn usage(&self) -> Result<CacheContents, CacheError> {
         self.with_first(async |place| {
-            let (records, objects) = (list(place, "ac").await?, list(place, "cas").await?);
-            Ok(usage(&records, &objects))
+            let (records, objects) = (
+                list_files(place, "ac").await?,
+                list_files(place, "cas").await?,
+            );
+            Ok(summarize_usage(&records, &objects))
         })
     }
 
@@ -57,15 +60,18 @@ impl Cache {
     /// records from trusted keys.
     pub fn check(&self) -> Result<CacheVerifyReport, CacheError> {
         self.with_first(async |place| {
-            let (records, objects) = (list(place, "ac").await?, list(place, "cas").await?);
+            let (records, objects) = (
+                list_files(place, "ac").await?,
+                list_files(place, "cas").await?,
+            );
             let mut wrong = Vec::new();
             for file in &records {
-                if let Err(problem) = self.record(place, &file.name).await? {
+                if let Err(problem) = self.verify_record(place, &file.name).await? {
                     wrong.push(format!("ac/{}: {problem}", file.name));
                 }
             }
             let mut digests = stream::iter(&objects)
-                .map(|file| async move { (file, digest(place, file).await) })
+                .map(|file| async move { (file, hash_file(place, file).await) })
                 .buffered(MAX_CONCURRENT_REQUESTS);
             while let Some((file, digest)) = digests.next().await {
                 if digest?.to_string() != file.name {
@@ -76,7 +82,7 @@ impl Cache {
                 }
             }
             Ok(CacheVerifyReport {
-                usage: usage(&records, &objects),
+                usage: summarize_usage(&records, &objects),
                 wrong,
             })
         })
@@ -94,10 +100,10 @@ impl Cache {
         };
         self.with_first(async |place| {
             let is_ours = place.has(VERSION_FILE).await?;
-            let records = list(place, "ac").await?;
-            let (old, records): (Vec<_>, Vec<_>) = records
-                .into_iter()
-                .partition(|file| is_ours && parts(&file.name).is_some() && is_older(file, age));
+            let records = list_files(place, "ac").await?;
+            let (old, records): (Vec<_>, Vec<_>) = records.into_iter().partition(|file| {
+                is_ours && parse_record_name(&file.name).is_some() && is_older(file, age)
+            });
             if !dry_run {
                 for file in &old {
                     place.remove(&format!("ac/{}", file.name)).await?;
@@ -108,12 +114,17 @@ impl Cache {
                 let text = place
                     .read(&format!("ac/{}", file.name), record::LARGEST)
                     .await?;
-                named.extend(text.iter().flat_map(|text| record::names(text)));
+                named.extend(
+                    text.iter()
+                        .flat_map(|text| record::referenced_objects(text)),
+                );
             }
             // List objects after reading the records, since an object is uploaded before the record
             // that references it.
-            let (unnamed, objects): (Vec<_>, Vec<_>) =
-                list(place, "cas").await?.into_iter().partition(|file| {
+            let (unnamed, objects): (Vec<_>, Vec<_>) = list_files(place, "cas")
+                .await?
+                .into_iter()
+                .partition(|file| {
                     is_ours
                         && file.name.parse::<Digest>().is_ok()
                         && !named.contains(&file.name)
@@ -125,8 +136,8 @@ impl Cache {
                 }
             }
             Ok(CacheGcReport {
-                removed: usage(&old, &unnamed),
-                kept: usage(&records, &objects),
+                removed: summarize_usage(&old, &unnamed),
+                kept: summarize_usage(&records, &objects),
             })
         })
     }
@@ -149,12 +160,12 @@ impl Cache {
     }
 
     /// Verifies a record if it is from a trusted key. The inner error describes the problem.
-    async fn record(
+    async fn verify_record(
         &self,
         place: &Storage,
         name: &str,
     ) -> Result<Result<(), String>, StorageFault> {
-        let Some((step, signer)) = parts(name) else {
+        let Some((step, signer)) = parse_record_name(name) else {
             return Ok(Err("not the name of a record".to_owned()));
         };
         let key = self
@@ -163,7 +174,7 @@ impl Cache {
             .find(|key| key.id().to_string() == signer);
         let text = place.read(&format!("ac/{name}"), record::LARGEST).await?;
         Ok(match (key, text) {
-            (Some(key), Some(text)) => record::read(&text, &step, key)
+            (Some(key), Some(text)) => record::verify_and_decode(&text, &step, key)
                 .map(|_: StepResult| ())
                 .map_err(|error| error.to_string()),
             // The signer is not trusted, or the record was deleted in the meantime.
@@ -173,14 +184,14 @@ impl Cache {
 }
 
 /// Parses a record's file name into its step key and signer.
-fn parts(name: &str) -> Option<(StepKey, &str)> {
+fn parse_record_name(name: &str) -> Option<(StepKey, &str)> {
     let (step, signer) = name.split_once('.')?;
     let (kind, digest) = step.rsplit_once('-')?;
     let kind = StepKind::new(kind).ok()?;
     Some((StepKey::new(kind, digest.parse().ok()?), signer))
 }
 
-fn usage(records: &[CacheFile], objects: &[CacheFile]) -> CacheContents {
+fn summarize_usage(records: &[CacheFile], objects: &[CacheFile]) -> CacheContents {
     CacheContents {
         records: records.len(),
         objects: objects.len(),
@@ -188,7 +199,7 @@ fn usage(records: &[CacheFile], objects: &[CacheFile]) -> CacheContents {
     }
 }
 
-async fn list(place: &Storage, directory: &str) -> Result<Vec<CacheFile>, StorageFault> {
+async fn list_files(place: &Storage, directory: &str) -> Result<Vec<CacheFile>, StorageFault> {
     Ok(place
         .list(directory)
         .await?
@@ -201,7 +212,7 @@ async fn list(place: &Storage, directory: &str) -> Result<Vec<CacheFile>, Storag
         .collect())
 }
 
-async fn digest(place: &Storage, file: &CacheFile) -> Result<Digest, StorageFault> {
+async fn hash_file(place: &Storage, file: &CacheFile) -> Result<Digest, StorageFault> {
     let mut hasher = Hasher::new();
     let name = format!("cas/{}", file.name);
     let take = |part: &[u8]| {

@@ -46,16 +46,16 @@ impl Cache {
         let what = format!("publishing to {}", place.address);
         let task = self.events().start(what, total, Unit::Items);
         let all = async {
-            mark(place).await?;
+            ensure_layout_version(place).await?;
             for (step, result) in own {
-                publish(store, place, key, step, result).await?;
+                publish_result(store, place, key, step, result).await?;
                 task.advance(1);
             }
             let inputs = stream::iter(inputs).map(|input| async {
                 let Some(object) = store.read(input).map_err(PublishFault::Store)? else {
                     return Ok(());
                 };
-                add(place, &object).await?;
+                upload_if_missing(place, &object).await?;
                 task.advance(1);
                 Ok::<_, PublishFault>(())
             });
@@ -95,7 +95,7 @@ impl From<StorageFault> for PublishFault {
 }
 
 /// Checks the cache's layout version, writing it if it is missing.
-async fn mark(place: &Storage) -> Result<(), PublishFault> {
+async fn ensure_layout_version(place: &Storage) -> Result<(), PublishFault> {
     let own = record::FORMAT.to_string();
     match place.read(VERSION_FILE, record::LARGEST).await? {
         None => Ok(place.put(VERSION_FILE, own.into()).await?),
@@ -104,14 +104,14 @@ async fn mark(place: &Storage) -> Result<(), PublishFault> {
     }
 }
 
-async fn publish(
+async fn publish_result(
     store: &Store,
     place: &Storage,
     key: &SigningKey,
     step: &StepKey,
     result: &StepResult,
 ) -> Result<(), PublishFault> {
-    let name = record::name(step, &key.id().to_string());
+    let name = record::path_in_cache(step, &key.id().to_string());
     if place.read(&name, record::LARGEST).await?.is_some() {
         return Ok(());
     }
@@ -120,13 +120,13 @@ async fn publish(
         let Some(object) = store.output(result, output).map_err(PublishFault::Store)? else {
             return Ok(());
         };
-        add(place, &object).await?;
+        upload_if_missing(place, &object).await?;
     }
-    let text = record::write(step, result, key).map_err(PublishFault::Record)?;
+    let text = record::encode_and_sign(step, result, key).map_err(PublishFault::Record)?;
     Ok(place.put(&name, text.into()).await?)
 }
 
-async fn add(place: &Storage, object: &VerifiedObject) -> Result<(), StorageFault> {
+async fn upload_if_missing(place: &Storage, object: &VerifiedObject) -> Result<(), StorageFault> {
     let name = format!("cas/{}", object.digest());
     if place.has(&name).await? {
         Ok(())

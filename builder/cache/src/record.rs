@@ -34,12 +34,11 @@ pub(crate) enum RecordError {
 }
 
 /// Returns a record's path in the cache.
-pub(crate) fn name(step: &StepKey, signer: &str) -> String {
+pub(crate) fn path_in_cache(step: &StepKey, signer: &str) -> String {
     format!("ac/{}-{}.{signer}", step.kind(), step.digest())
 }
 
-/// Serialises and signs a record.
-pub(crate) fn write(
+pub(crate) fn encode_and_sign(
     step: &StepKey,
     result: &StepResult,
     key: &SigningKey,
@@ -58,7 +57,7 @@ pub(crate) fn write(
 }
 
 /// Verifies that a record is for `step` and signed by `key`, and returns its result.
-pub(crate) fn read(
+pub(crate) fn verify_and_decode(
     text: &[u8],
     step: &StepKey,
     key: &PublicKey,
@@ -80,7 +79,7 @@ pub(crate) fn read(
 }
 
 /// Returns the objects that a record references, regardless of its signer.
-pub(crate) fn names(text: &[u8]) -> Vec<String> {
+pub(crate) fn referenced_objects(text: &[u8]) -> Vec<String> {
     let line = text.split(|byte| *byte == b'\n').next().unwrap_or_default();
     let record = serde_json::from_slice::<CacheRecord>(line);
     let outputs = record
@@ -123,10 +122,11 @@ mod tests {
     #[test]
     fn accepts_only_records_signed_by_a_trusted_key_for_this_step() {
         let (key, other) = (key(), key());
-        let text = write(&step("a"), &result(), &key).unwrap();
-        assert_eq!(text, write(&step("a"), &result(), &key).unwrap());
+        let text = encode_and_sign(&step("a"), &result(), &key).unwrap();
+        assert_eq!(text, encode_and_sign(&step("a"), &result(), &key).unwrap());
         let read = |text: &str, step: &StepKey, key: &SigningKey| {
-            super::read(text.as_bytes(), step, &key.public()).map_err(|error| error.to_string())
+            super::verify_and_decode(text.as_bytes(), step, &key.public())
+                .map_err(|error| error.to_string())
         };
         let message = read(&text, &step("a"), &key).unwrap();
         assert_eq!(message.outputs, result().outputs);
@@ -143,7 +143,7 @@ mod tests {
     proptest! {
         #[test]
         fn rejects_arbitrary_text_without_panicking(text in "\\PC{0,80}\n\\PC{0,80}") {
-            prop_assert!(read(text.as_bytes(), &step("a"), &key().public()).is_err());
+            prop_assert!(verify_and_decode(text.as_bytes(), &step("a"), &key().public()).is_err());
         }
     }
 }

@@ -57,8 +57,8 @@ impl Storage {
     pub(crate) fn open(address: &CacheAddress) -> Result<Self, object_store::Error> {
         Ok(Self {
             address: address.clone(),
-            reader: storage(address, STALL)?,
-            writer: storage(address, UPLOAD_TIMEOUT)?,
+            reader: create_backend(address, STALL)?,
+            writer: create_backend(address, UPLOAD_TIMEOUT)?,
             closed: AtomicBool::new(false),
         })
     }
@@ -171,7 +171,7 @@ impl Storage {
 
 /// Creates the backend for an address. Credentials come from each provider's standard environment
 /// variables: `AWS_…`, `GOOGLE_…`, `AZURE_…`.
-fn storage(
+fn create_backend(
     address: &CacheAddress,
     silence: Duration,
 ) -> Result<Box<dyn ObjectStore>, object_store::Error> {
