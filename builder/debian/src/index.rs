@@ -1,11 +1,12 @@
 //! Package indexes: the `Packages` file of one component and architecture, usually compressed.
 
+use crate::compression::Compression;
 use crate::control::{self, ControlError, StanzaRef};
 use crate::lock::{Component, SuiteName};
-use crate::release::{Compression, IndexRef};
+use crate::release::IndexRef;
 use crate::version::Version;
 use imgbuild_base::{ByteSize, Digest};
-use std::io::{self, Read};
+use std::io::{self, Read as _};
 
 #[derive(Debug, thiserror::Error)]
 pub enum PackageIndexError {
@@ -89,17 +90,7 @@ impl IndexRef {
 }
 
 fn decompress(compressed: &[u8], compression: Compression) -> io::Result<Vec<u8>> {
-    let mut reader: Box<dyn Read> = match compression {
-        Compression::Xz => Box::new(liblzma::bufread::XzDecoder::new(compressed)),
-        Compression::Gzip => Box::new(flate2::bufread::MultiGzDecoder::new(compressed)),
-        Compression::Zstd => Box::new(zstd::stream::read::Decoder::with_buffer(compressed)?),
-        Compression::Bzip2 => Box::new(bzip2::bufread::MultiBzDecoder::new(compressed)),
-        Compression::Lzma => {
-            let stream = liblzma::stream::Stream::new_lzma_decoder(u64::MAX)?;
-            Box::new(liblzma::bufread::XzDecoder::new_stream(compressed, stream))
-        }
-        Compression::Plain => return Ok(compressed.to_vec()),
-    };
+    let mut reader = compression.open_decoder(compressed)?;
     let mut bytes = Vec::new();
     reader.read_to_end(&mut bytes)?;
     Ok(bytes)

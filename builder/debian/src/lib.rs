@@ -16,6 +16,7 @@
 //! Supporting types: [`version::Version`] (ordered like dpkg), [`relation`] (the grammar of
 //! `Depends`) and [`control`] (stanzas of fields).
 
+mod compression;
 pub mod control;
 pub mod copyright;
 pub mod deb;

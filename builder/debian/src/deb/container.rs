@@ -1,16 +1,11 @@
 //! The container format of a `.deb`: an `ar` archive (deb(5)) of compressed members.
 
 use super::DebError;
-use liblzma::bufread::XzDecoder;
-use liblzma::stream::{IGNORE_CHECK, MtStreamBuilder, Stream};
+use crate::compression::Compression;
 use std::io::{self, BufReader, Read};
 
 const MAGIC: &[u8] = b"!<arch>\n";
 const HEADER: usize = 60;
-
-/// Caps the memory that a crafted member can make the decoder allocate. No real dictionary is
-/// larger.
-const MEMORY_LIMIT: u64 = 256 << 20;
 
 /// A compressed tar archive inside a `.deb`.
 #[derive(Clone, Copy, Debug)]
@@ -18,17 +13,7 @@ pub(super) struct DebMember<'a> {
     /// Full member name, such as `data.tar.xz`.
     pub(super) name: &'a str,
     bytes: &'a [u8],
-    codec: MemberCodec,
-}
-
-#[derive(Clone, Copy, Debug)]
-enum MemberCodec {
-    None,
-    Gzip,
-    Xz,
-    Zstd,
-    Bzip2,
-    Lzma,
+    compression: Compression,
 }
 
 /// The control and data members, in the order required by deb(5).
@@ -65,16 +50,14 @@ impl<'a> DebArchive<'a> {
                 found: name.to_owned(),
                 expected: prefix,
             })?;
-            let codec = match suffix {
-                "" => MemberCodec::None,
-                ".gz" => MemberCodec::Gzip,
-                ".xz" => MemberCodec::Xz,
-                ".zst" => MemberCodec::Zstd,
-                ".bz2" => MemberCodec::Bzip2,
-                ".lzma" => MemberCodec::Lzma,
-                _ => return Err(DebError::Compression(name.to_owned())),
+            let Some(compression) = Compression::from_extension(suffix) else {
+                return Err(DebError::Compression(name.to_owned()));
             };
-            return Ok(DebMember { name, bytes, codec });
+            return Ok(DebMember {
+                name,
+                bytes,
+                compression,
+            });
         };
         Ok(Self {
             control: tar("control.tar")?,
@@ -112,92 +95,8 @@ fn next_member<'a>(rest: &mut &'a [u8], total: usize) -> Result<(&'a str, &'a [u
 impl<'a> DebMember<'a> {
     /// Returns a reader for the decompressed contents.
     pub(super) fn reader(&self) -> io::Result<Box<dyn Read + 'a>> {
-        let bytes = self.bytes;
-        let raw: Box<dyn Read + 'a> = match self.codec {
-            MemberCodec::None => return Ok(Box::new(bytes)),
-            MemberCodec::Gzip => Box::new(flate2::bufread::MultiGzDecoder::new(bytes)),
-            MemberCodec::Zstd => Box::new(zstd::stream::read::Decoder::with_buffer(bytes)?),
-            MemberCodec::Bzip2 => Box::new(bzip2::bufread::MultiBzDecoder::new(bytes)),
-            MemberCodec::Lzma => Box::new(XzDecoder::new_stream(
-                bytes,
-                Stream::new_lzma_decoder(MEMORY_LIMIT)?,
-            )),
-            MemberCodec::Xz => {
-                let threads = std::thread::available_parallelism().map_or(1, |n| n.get().min(8));
-                Box::new(XzDecoder::new_stream(bytes, xz_stream(bytes, threads)?))
-            }
-        };
+        let raw = self.compression.open_decoder(self.bytes)?;
         // Headers are read 512 bytes at a time; file contents bypass the buffer.
         Ok(Box::new(BufReader::new(raw)))
-    }
-}
-
-/// Creates a decoder that uses all CPUs if the stream has several blocks, as kernel packages do.
-/// The output is the same either way.
-fn xz_stream(bytes: &[u8], threads: usize) -> io::Result<Stream> {
-    // Threading costs a copy and a checksum of all data, and other steps already keep a second CPU
-    // busy.
-    if threads > 2 && xz_blocks(bytes).is_some_and(|blocks| blocks > 1) {
-        let threads = u32::try_from(threads).unwrap_or(1);
-        return Ok(MtStreamBuilder::new()
-            .threads(threads)
-            .memlimit_threading(MEMORY_LIMIT)
-            .memlimit_stop(MEMORY_LIMIT)
-            .decoder()?);
-    }
-    // The package's SHA-256 is already verified, which makes the weaker internal checksums
-    // redundant.
-    Ok(Stream::new_stream_decoder(MEMORY_LIMIT, IGNORE_CHECK)?)
-}
-
-/// Returns the declared block count of an .xz file. The footer (xz format 1.2, section 2.1.2)
-/// locates the index, which starts with the count. Returns `None` if there is no valid footer,
-/// leaving the decoder to report the error.
-fn xz_blocks(bytes: &[u8]) -> Option<u64> {
-    let footer = bytes.get(bytes.len().checked_sub(12)?..)?;
-    if &footer[10..] != b"YZ" {
-        return None;
-    }
-    let stored = u32::from_le_bytes(footer[4..8].try_into().ok()?);
-    let size = usize::try_from((u64::from(stored) + 1) * 4).ok()?;
-    let index = bytes.get(bytes.len().checked_sub(12)?.checked_sub(size)?..)?;
-    let (&0, number) = index.split_first()? else {
-        return None;
-    };
-    let mut value = 0_u64;
-    for (place, &byte) in number.iter().take(9).enumerate() {
-        value |= u64::from(byte & 0x7f) << (7 * place);
-        if byte & 0x80 == 0 {
-            return Some(value);
-        }
-    }
-    None
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use liblzma::bufread::XzEncoder;
-
-    #[test]
-    fn output_does_not_depend_on_thread_count() {
-        let plain: Vec<u8> = (0..50_000_u32).flat_map(u32::to_le_bytes).collect();
-        let encoder = MtStreamBuilder::new()
-            .threads(1)
-            .preset(0)
-            .block_size(1 << 16)
-            .encoder();
-        let mut packed = Vec::new();
-        XzEncoder::new_stream(&plain[..], encoder.unwrap())
-            .read_to_end(&mut packed)
-            .unwrap();
-        assert_eq!(xz_blocks(&packed), Some(4));
-        for threads in [1, 4] {
-            let mut decoder =
-                XzDecoder::new_stream(&packed[..], xz_stream(&packed, threads).unwrap());
-            let mut read = Vec::new();
-            decoder.read_to_end(&mut read).unwrap();
-            assert!(read == plain, "{threads} threads");
-        }
     }
 }

@@ -11,6 +11,7 @@ mod signatures;
 
 pub use keyring::{Keyring, KeyringError, PgpFingerprint, SignatureFault};
 
+pub use crate::compression::Compression;
 use crate::control::{ControlError, Stanza};
 use crate::lock::{Component, SuiteName};
 use imgbuild_base::{Arch, ByteSize, Digest, Epoch, counted};
@@ -116,40 +117,6 @@ pub struct IndexRef {
     /// Whether packages from this index are only selected on request (`NotAutomatic`, as in
     /// backports).
     pub not_automatic: bool,
-}
-
-/// Compression format of an index.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Compression {
-    Xz,
-    Gzip,
-    Zstd,
-    Bzip2,
-    Lzma,
-    Plain,
-}
-
-impl Compression {
-    /// All formats, in order of preference.
-    const ALL: [Self; 6] = [
-        Self::Xz,
-        Self::Gzip,
-        Self::Zstd,
-        Self::Bzip2,
-        Self::Lzma,
-        Self::Plain,
-    ];
-
-    const fn extension(self) -> &'static str {
-        match self {
-            Self::Xz => ".xz",
-            Self::Gzip => ".gz",
-            Self::Zstd => ".zst",
-            Self::Bzip2 => ".bz2",
-            Self::Lzma => ".lzma",
-            Self::Plain => "",
-        }
-    }
 }
 
 impl IndexRef {
