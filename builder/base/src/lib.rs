@@ -6,7 +6,7 @@
 //! - [`HostName`], [`NodeName`], [`ClusterName`], [`PackageName`]: validated names.
 //! - [`EtcdVersion`], [`KeyKind`]: values that recipes pass on to other crates.
 //! - [`TreePath`]: a normalised path inside an image; [`Tree`]: files with owners, modes and
-//!   [`FileCapabilities`].
+//!   [`FileCapabilities`]; [`follow_links`] resolves a path in them.
 //! - [`ByteSize`], [`Epoch`]: sizes and the timestamps used in outputs.
 //! - [`Bounded`], [`Untrusted`]: safe reading and display of untrusted input.
 //! - [`credentials`]: keeps passwords and tokens in URLs out of locks, releases and messages.
@@ -32,6 +32,7 @@ mod failure;
 mod hashed;
 mod ids;
 mod key_kind;
+mod links;
 mod name;
 mod package;
 mod path;
@@ -56,6 +57,7 @@ pub use failure::{AnyError, Classified, ErrorClass, Failure, is_full, with_cause
 pub use hashed::Hashed;
 pub use ids::{AccountIds, IdTable};
 pub use key_kind::KeyKind;
+pub use links::{MAX_SYMLINKS, follow_links};
 pub use name::{ClusterName, HostName, NameError, NodeName};
 pub use package::{PackageName, PackageNameError, PackageOrigin, Pocket};
 pub use path::{PathError, TreePath};

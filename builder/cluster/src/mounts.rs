@@ -5,7 +5,7 @@ use crate::layer::LayerTree;
 use crate::lower_layers::LowerLayers;
 use crate::template::{Template, overlay};
 use crate::{ComposeNodeError, quote};
-use imgbuild_base::{Kind, Tree, TreePath};
+use imgbuild_base::{Kind, Tree, TreePath, follow_links};
 use imgbuild_recipe::resolved::{Node, System};
 use imgbuild_systemd::{ADMIN_DIR, Mount, UnitFile, escaped};
 use minijinja::context;
@@ -22,9 +22,6 @@ const ALWAYS_PRESENT: [&str; 4] = ["tmpfs", "ramfs", "hugetlbfs", "overlay"];
 const KERNEL_DIRS: [&str; 3] = ["dev", "proc", "sys"];
 /// Devices that are in memory, or that the recipe may have encrypted.
 const NOT_PLAIN: [&str; 3] = ["/dev/mapper/", "/dev/zram", "/dev/ram"];
-
-/// As in Linux (path_resolution(7)).
-const MAX_SYMLINKS: usize = 40;
 
 pub(crate) struct NodeMount {
     mount: Mount,
@@ -76,7 +73,9 @@ pub(crate) fn list_mounts(layer: &Tree, below: &LowerLayers) -> Vec<NodeMount> {
         // A unit's specifiers are known only on the node.
         let has_path =
             !mount.is_swap() && mount.target.starts_with('/') && !mount.target.contains('%');
-        let path = has_path.then(|| follow_links(&mount.target, &find_kind));
+        // As in systemd-fstab-generator(8), missing parts count as directories.
+        let find_or_assume = |path: &TreePath| find_kind(path).or(Some(&Kind::Directory));
+        let path = has_path.then(|| follow_links(&mount.target, find_or_assume));
         let path = path.flatten();
         let has_automount = |path: &TreePath| {
             read_text(&format!("{ADMIN_DIR}/{}.automount", escaped(path.as_str()))).is_some()
@@ -89,38 +88,6 @@ pub(crate) fn list_mounts(layer: &Tree, below: &LowerLayers) -> Vec<NodeMount> {
         }
     };
     mounts.into_iter().map(resolve_mount).collect()
-}
-
-/// Resolves a mount point as systemd-fstab-generator(8) does. Missing parts count as directories.
-fn follow_links<'a>(
-    path: &str,
-    find_kind: &impl Fn(&TreePath) -> Option<&'a Kind>,
-) -> Option<TreePath> {
-    let mut rest: Vec<&str> = path.split('/').rev().collect();
-    let (mut done, mut links) = (Vec::new(), 0);
-    while let Some(part) = rest.pop() {
-        match part {
-            "" | "." => continue,
-            ".." => {
-                done.pop();
-                continue;
-            }
-            _ => done.push(part),
-        }
-        if let Some(Kind::Symlink(target)) = find_kind(&TreePath::new(&done.join("/")).ok()?) {
-            links += 1;
-            if links > MAX_SYMLINKS {
-                return None;
-            }
-            done.truncate(if target.starts_with('/') {
-                0
-            } else {
-                done.len() - 1
-            });
-            rest.extend(target.split('/').rev());
-        }
-    }
-    TreePath::new(&done.join("/")).ok()
 }
 
 /// Returns the directory above `path`, as a word of a unit file.

@@ -1,9 +1,6 @@
 //! Stacks layers and resolves symlinks as the running system would.
 
-use imgbuild_base::{Kind, Tree, TreePath};
-
-/// Maximum number of symlinks that Linux follows (path_resolution(7)).
-const MAX_SYMLINKS: usize = 40;
+use imgbuild_base::{Kind, Tree, TreePath, follow_links};
 
 /// Applies an upper layer to `tree`. As in overlayfs, the device 0:0 removes a file.
 pub(crate) fn stack(tree: &mut Tree, layer: &Tree) {
@@ -18,41 +15,14 @@ pub(crate) fn stack(tree: &mut Tree, layer: &Tree) {
 /// Resolves `path` (absolute or relative to the root), following all symlinks. Returns `None` if a
 /// component is missing, the links form a loop, or the result is the root.
 pub fn resolve(tree: &Tree, path: &str) -> Option<TreePath> {
-    walk(tree, path, None)
+    follow_links(path, |path| tree.get(path).map(|it| &it.kind))
 }
 
 /// Like [`resolve`], but treats missing components as directories.
 pub(crate) fn destination(tree: &Tree, path: &str) -> Option<TreePath> {
-    walk(tree, path, Some(&Kind::Directory))
-}
-
-fn walk(tree: &Tree, path: &str, if_missing: Option<&Kind>) -> Option<TreePath> {
-    let mut rest: Vec<String> = path.split('/').rev().map(str::to_owned).collect();
-    let mut done: Vec<String> = Vec::new();
-    let mut links = 0;
-    while let Some(part) = rest.pop() {
-        match part.as_str() {
-            "" | "." => continue,
-            ".." => {
-                done.pop();
-                continue;
-            }
-            _ => done.push(part),
-        }
-        let here = TreePath::new(&done.join("/")).ok()?;
-        if let Kind::Symlink(target) = tree.get(&here).map(|it| &it.kind).or(if_missing)? {
-            links += 1;
-            if links > MAX_SYMLINKS {
-                return None;
-            }
-            done.pop();
-            if target.starts_with('/') {
-                done.clear();
-            }
-            rest.extend(target.split('/').rev().map(str::to_owned));
-        }
-    }
-    TreePath::new(&done.join("/")).ok()
+    follow_links(path, |path| {
+        Some(tree.get(path).map_or(&Kind::Directory, |it| &it.kind))
+    })
 }
 
 #[cfg(test)]

@@ -1,10 +1,8 @@
 //! Reads files and their drop-ins from a root file system.
 
 use crate::name::NameParts;
+use imgbuild_base::MAX_SYMLINKS;
 use std::collections::{BTreeMap, BTreeSet};
-
-/// Maximum number of symlinks that Linux follows (path_resolution(7)).
-const MAX_SYMLINKS: usize = 40;
 
 /// A file or symlink in a unit directory.
 #[derive(Clone, Debug, PartialEq, Eq)]

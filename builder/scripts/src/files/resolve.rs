@@ -2,10 +2,7 @@
 
 use super::error::FileError;
 use bytes::Bytes;
-use imgbuild_base::{Entry, Epoch, Kind, Meta, Tree, TreePath};
-
-/// The maximum number of symlinks that Linux follows in one path.
-const MAX_SYMLINKS: usize = 40;
+use imgbuild_base::{Entry, Epoch, Kind, MAX_SYMLINKS, Meta, Tree, TreePath};
 
 /// PATH_MAX in bytes, including the terminating NUL.
 const LONGEST_PATH: usize = 4096;
