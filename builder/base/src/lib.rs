@@ -14,6 +14,7 @@
 //!   error.
 //! - [`date()`], [`counted()`], [`quoted()`]: formatting of dates, counts (`1 node`, `3 nodes`) and
 //!   shell arguments.
+//! - [`find_closest`]: the suggestion for a misspelt word.
 //! - [`event`]: progress reporting for long-running work. Only the CLI prints.
 //!
 //! This crate does no I/O and never reads the clock or the environment.
@@ -38,6 +39,7 @@ mod package;
 mod path;
 mod shell;
 mod size;
+mod spelling;
 pub mod tree;
 mod untrusted;
 mod version_pattern;
@@ -63,6 +65,7 @@ pub use package::{PackageName, PackageNameError, PackageOrigin, Pocket};
 pub use path::{PathError, TreePath};
 pub use shell::quoted;
 pub use size::{ByteSize, SizeError};
+pub use spelling::{edit_distance, find_closest};
 pub use tree::{Body, Entry, Kind, Meta, Tree};
 pub use untrusted::{Untrusted, visible_in_place, visible_json};
 pub use version_pattern::{VersionPattern, VersionPatternError};

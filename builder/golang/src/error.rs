@@ -1,6 +1,6 @@
 //! Errors that the author of a recipe can fix.
 
-use imgbuild_base::{AnyError, Classified, ErrorClass, Failure};
+use imgbuild_base::{AnyError, Classified, ErrorClass, Failure, find_closest};
 
 /// The setting of a program that an error is about.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,10 +47,5 @@ pub(crate) fn nearest<'a>(
     word: &str,
     candidates: impl IntoIterator<Item = &'a str>,
 ) -> Option<&'a str> {
-    let word = word.to_lowercase();
-    let distance = |candidate: &str| strsim::osa_distance(&word, &candidate.to_lowercase());
-    candidates
-        .into_iter()
-        .min_by_key(|candidate| distance(candidate))
-        .filter(|candidate| distance(candidate) <= (1 + word.len() / 4).min(3))
+    find_closest(word, candidates, (1 + word.len() / 4).min(3))
 }

@@ -1,7 +1,9 @@
 //! Recipe errors, each with its source location.
 
 use crate::source_files::{ChainFile, ExtendsChain};
-use imgbuild_base::{Classified, ErrorClass, Failure, Untrusted, credentials, visible_in_place};
+use imgbuild_base::{
+    Classified, ErrorClass, Failure, Untrusted, credentials, find_closest, visible_in_place,
+};
 use miette::{Diagnostic, LabeledSpan, NamedSource, Severity, SourceCode};
 use std::fmt;
 use std::ops::Range;
@@ -234,19 +236,22 @@ fn localize_spans(mistake: &mut Mistake, sources: &[(usize, Arc<NamedSource<Stri
     mistake.file = (own > 0).then(|| Arc::clone(source));
 }
 
-/// Returns the candidate closest to `word`, if any is close enough.
+/// Returns the candidate closest to `word` if any is close enough, or else the shortest that starts with it.
 pub fn nearest<'a>(word: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
-    let word = word.to_ascii_lowercase();
-    let most = 1 + word.chars().count() / 4;
-    candidates
-        .into_iter()
-        .filter_map(|candidate| {
-            let distance = strsim::osa_distance(&word, candidate);
-            let begins = word.len() >= 3 && candidate.starts_with(&word);
-            (distance <= most || begins).then_some((distance, candidate))
-        })
-        .min_by_key(|(distance, _)| *distance)
-        .map(|(_, candidate)| candidate)
+    let candidates: Vec<&str> = candidates.into_iter().collect();
+    find_closest(
+        word,
+        candidates.iter().copied(),
+        1 + word.chars().count() / 4,
+    )
+    .or_else(|| {
+        let start = word.to_ascii_lowercase();
+        let completes = |candidate: &&str| start.len() >= 3 && candidate.starts_with(&start);
+        candidates
+            .into_iter()
+            .filter(completes)
+            .min_by_key(|candidate| candidate.len())
+    })
 }
 
 /// Formats names as "`a`, `b` or `c`".

@@ -1,5 +1,6 @@
 //! The settings that systemd accepts in each section.
 
+use imgbuild_base::find_closest;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
@@ -76,12 +77,7 @@ pub(crate) fn nearest<'a>(
     word: &str,
     candidates: impl IntoIterator<Item = &'a str>,
 ) -> Option<&'a str> {
-    let lower = word.to_ascii_lowercase();
-    let distance = |one: &str| strsim::osa_distance(&lower, &one.to_ascii_lowercase());
-    let most = 1 + word.len() / 6;
-    let all = candidates.into_iter().map(|one| (distance(one), one));
-    let (_, near) = all.filter(|(distance, _)| *distance <= most).min()?;
-    Some(near)
+    find_closest(word, candidates, 1 + word.len() / 6)
 }
 
 #[cfg(test)]

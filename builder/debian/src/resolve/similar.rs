@@ -1,6 +1,7 @@
 //! Suggestions for unknown package names.
 
 use crate::index::Index;
+use imgbuild_base::edit_distance;
 use std::collections::BTreeSet;
 
 /// Maximum number of suggestions.
@@ -29,7 +30,7 @@ pub(super) fn find_similar_names(indexes: &[Index<'_>], wanted: &str) -> Vec<Str
 fn name_distance(name: &str, wanted: &str) -> Option<usize> {
     let typos = 1 + wanted.len() / 8;
     if name.len().abs_diff(wanted.len()) <= typos {
-        let distance = strsim::osa_distance(name, wanted);
+        let distance = edit_distance(name, wanted);
         if distance <= typos {
             return Some(distance);
         }

@@ -7,7 +7,7 @@ use crate::realise::fetching::fetch_one;
 use crate::realise::realisation::{FixedOutput, Realisation};
 use crate::steps::fetch::FETCH;
 use bytes::Bytes;
-use imgbuild_base::{Body, Digest, Entry, Kind as EntryKind, Meta, Tree, TreePath};
+use imgbuild_base::{Body, Digest, Entry, Kind as EntryKind, Meta, Tree, TreePath, edit_distance};
 use imgbuild_fetch::{FetchItem, Length};
 use imgbuild_formats::archive::{self, ArchiveError, Limits};
 use imgbuild_recipe::ArtifactMistake;
@@ -340,7 +340,7 @@ fn suggestion(members: &Tree, wanted: &TreePath) -> String {
     all.sort_by_key(|path| path.components().count());
     let is_near = |one: &str, other: &str| {
         let most = 1 + one.len() / 4;
-        one.len().abs_diff(other.len()) <= most && strsim::osa_distance(one, other) <= most
+        one.len().abs_diff(other.len()) <= most && edit_distance(one, other) <= most
     };
     let mut similar = all.clone();
     similar.retain(|path| {

@@ -2,6 +2,7 @@
 
 use crate::error::{nearest, one_of};
 use crate::language::{DefaultSpec, KeySpec, Nodes, Section, Shape};
+use imgbuild_base::edit_distance;
 use regex::Regex;
 use toml::de::{DeTable, DeValue};
 
@@ -62,7 +63,7 @@ impl UnknownKey<'_> {
             return meant(name);
         }
         // With a value of the wrong type as well, only a synonym or a slip of one letter is likely.
-        let is_slip = |spec: &&KeySpec| strsim::osa_distance(&lower, spec.name) <= 1;
+        let is_slip = |spec: &&KeySpec| edit_distance(&lower, spec.name) <= 1;
         if let Some(spec) = free().find(is_synonym).or_else(|| free().find(is_slip)) {
             let hint = match spec.form.shape() {
                 Shape::Tables(inner) => format!("did you mean a section [[{}]]?", inner.name),

@@ -1,6 +1,7 @@
 //! Time zone names from tzdata.
 
 use super::{ValueError, serialize_as_text, wrong};
+use imgbuild_base::find_closest;
 use std::fmt;
 use std::str::FromStr;
 
@@ -45,13 +46,7 @@ impl TimeZone {
 
     /// Returns the entry of `places` that was probably intended.
     pub fn nearest<'a>(&self, places: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
-        let distance = |place: &str| strsim::osa_distance(&self.place, place);
-        places
-            .into_iter()
-            .map(|place| (distance(place), place))
-            .filter(|(distance, _)| *distance <= 1 + self.place.len() / 4)
-            .min()
-            .map(|(_, place)| place)
+        find_closest(&self.place, places, 1 + self.place.len() / 4)
     }
 }
 

@@ -2,6 +2,7 @@
 //! that the result is accepted.
 
 use crate::every_key::{Place, places, right, with};
+use imgbuild_base::edit_distance;
 use imgbuild_recipe::language::{Section, Shape};
 use imgbuild_recipe::{Mistake, RECIPE, load};
 use std::collections::BTreeSet;
@@ -176,7 +177,7 @@ fn follow_unknown(
     let mut recipe = with_word(path, word, value.clone());
     // A misspelt key replaces the right one.
     let section = section_mut(&mut recipe, path);
-    section.retain(|name, _| name == word || strsim::osa_distance(name, word) > 1);
+    section.retain(|name, _| name == word || edit_distance(name, word) > 1);
     let unknown = format!("has no key `{word}`");
     let mut all = mistakes(&recipe).into_iter();
     let hint = all.find(|one| one.message.ends_with(&unknown))?.help?;

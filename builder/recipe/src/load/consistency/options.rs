@@ -7,6 +7,7 @@ use crate::error::nearest;
 use crate::etcd_options::{OptionValue, Series};
 use crate::resolved::{KeyKind, Warning};
 use crate::values::web::parse_origin;
+use imgbuild_base::find_closest;
 
 const SUITES: &str = "cipher-suites";
 const MIN: &str = "tls-min-version";
@@ -165,13 +166,7 @@ fn check_suites(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
                 suite: suite.clone(),
             });
         } else if !SUITES_12.contains(&name) {
-            let upper = suite.to_ascii_uppercase().replace('-', "_");
-            let near = SUITES_12
-                .into_iter()
-                .map(|known| (strsim::osa_distance(&upper, known), known))
-                .filter(|(distance, _)| *distance <= 3)
-                .min()
-                .map(|(_, known)| known);
+            let near = find_closest(&suite.replace('-', "_"), SUITES_12, 3);
             let help = match near {
                 Some(known) => format!("did you mean \"{known}\"?"),
                 None => format!("expected one of Go's names, such as \"{}\"", SUITES_12[2]),

@@ -3,6 +3,7 @@
 use super::one_node::OneNode;
 use crate::resolved::Warning;
 use crate::values::SysctlName;
+use imgbuild_base::find_closest;
 
 /// Commonly set parameters and related ones (the kernel's Documentation/admin-guide/sysctl and
 /// networking/ip-sysctl). The list is not exhaustive, so only near misses get a warning.
@@ -156,10 +157,8 @@ fn near(name: &SysctlName) -> Option<String> {
     if KNOWN.contains(&&*general) {
         return None;
     }
-    let distances = KNOWN.map(|known| (strsim::osa_distance(&general, known), known));
-    let (distance, known) = distances.into_iter().min()?;
-    let named = || known.replace('*', interface.unwrap_or("*"));
-    (distance <= MAX_DISTANCE).then(named)
+    let known = find_closest(&general, KNOWN, MAX_DISTANCE)?;
+    Some(known.replace('*', interface.unwrap_or("*")))
 }
 
 #[cfg(test)]
