@@ -1,6 +1,6 @@
 //! The numbers of users and groups.
 
-use crate::Tree;
+use crate::{AccountLine, Tree};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -21,13 +21,8 @@ pub struct AccountIds {
 impl IdTable {
     /// Parses passwd(5) or group(5).
     pub fn parse(file: &[u8]) -> Self {
-        let entry = |line: &str| {
-            let mut fields = line.split(':');
-            Some((fields.next()?.to_owned(), fields.nth(1)?.parse().ok()?))
-        };
-        String::from_utf8_lossy(file)
-            .lines()
-            .filter_map(entry)
+        AccountLine::parse_all(&String::from_utf8_lossy(file))
+            .filter_map(|line| Some((line.name().to_owned(), line.id()?)))
             .collect()
     }
 

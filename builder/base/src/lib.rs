@@ -7,6 +7,7 @@
 //! - [`EtcdVersion`], [`KeyKind`]: values that recipes pass on to other crates.
 //! - [`TreePath`]: a normalised path inside an image; [`Tree`]: files with owners, modes and
 //!   [`FileCapabilities`]; [`follow_links`] resolves a path in them.
+//! - [`AccountLine`], [`AccountIds`]: users and groups.
 //! - [`ByteSize`], [`Epoch`]: sizes and the timestamps used in outputs.
 //! - [`Bounded`], [`Untrusted`]: safe reading and display of untrusted input.
 //! - [`credentials`]: keeps passwords and tokens in URLs out of locks, releases and messages.
@@ -19,6 +20,7 @@
 //!
 //! This crate does no I/O and never reads the clock or the environment.
 
+mod account_line;
 mod arch;
 mod bounded;
 mod capabilities;
@@ -44,6 +46,7 @@ pub mod tree;
 mod untrusted;
 mod version_pattern;
 
+pub use account_line::AccountLine;
 pub use arch::{Arch, ArchError};
 pub use bounded::{Bounded, TooLarge};
 pub use capabilities::FileCapabilities;

@@ -1,6 +1,6 @@
 use crate::ComposeNodeError;
 use crate::layer::{Owner, SystemIds, names};
-use imgbuild_base::{Entry, Kind, Meta, Tree, TreePath};
+use imgbuild_base::{AccountLine, Entry, IdTable, Kind, Meta, Tree, TreePath};
 use std::collections::BTreeMap;
 
 /// The parts of the lower layers that a node's layer depends on: every path, plus the contents of
@@ -151,26 +151,18 @@ pub fn users(tree: &Tree) -> BTreeMap<String, u32> {
 fn logins(tree: &Tree) -> BTreeMap<String, Owner> {
     let text = tree.file("etc/passwd").cloned().unwrap_or_default();
     let text = String::from_utf8_lossy(&text).into_owned();
-    let login = |line: &str| {
-        let fields: Vec<&str> = line.split(':').collect();
-        let [name, _, uid, gid, ..] = fields[..] else {
-            return None;
-        };
-        let (uid, gid) = (uid.parse().ok()?, gid.parse().ok()?);
-        Some((name.to_owned(), Owner { uid, gid }))
+    let login = |line: AccountLine<'_>| {
+        let (uid, gid) = (line.id()?, line.primary_gid()?);
+        Some((line.name().to_owned(), Owner { uid, gid }))
     };
-    text.lines().filter_map(login).collect()
+    AccountLine::parse_all(&text).filter_map(login).collect()
 }
 
 /// Parses the names and IDs from passwd(5) or group(5).
 fn ids(tree: &Tree, file: &str) -> BTreeMap<String, u32> {
-    let text = tree.file(file).cloned().unwrap_or_default();
-    let text = String::from_utf8_lossy(&text).into_owned();
-    text.lines()
-        .filter_map(|line| {
-            let mut fields = line.split(':');
-            let name = fields.next()?.to_owned();
-            Some((name, fields.nth(1)?.parse().ok()?))
-        })
+    let table = IdTable::parse(tree.file(file).map_or(&[], |text| text));
+    table
+        .iter()
+        .map(|(name, id)| (name.to_owned(), id))
         .collect()
 }

@@ -1,7 +1,7 @@
 //! Creates the accounts declared in a recipe's files. Nodes do not create them at boot, because
 //! /etc is finalised at build time.
 
-use imgbuild_base::{AccountIds, Digest, Epoch, Tree, TreePath};
+use imgbuild_base::{AccountIds, AccountLine, Digest, Epoch, Tree, TreePath};
 use imgbuild_scripts::install::add_accounts;
 use std::fmt::Write as _;
 
@@ -39,9 +39,8 @@ pub fn with_accounts(tree: &Tree, lines: &str, pinned: &AccountIds) -> Result<Tr
         String::from_utf8_lossy(&bytes).into_owned()
     };
     let all = text("etc/passwd") + &text("etc/group");
-    let mut taken: Vec<u32> = all
-        .lines()
-        .filter_map(|line| line.split(':').nth(2)?.parse().ok())
+    let mut taken: Vec<u32> = AccountLine::parse_all(&all)
+        .filter_map(AccountLine::id)
         .collect();
     let pinned = usable(pinned, &AccountIds::of(&files), lines);
     taken.extend(

@@ -4,6 +4,7 @@ use super::fields::{ExpandedField, FieldCollector};
 use super::parameters::Expansion;
 use super::state::{Shell, Unwind};
 use crate::syntax::ast::{ParameterOperation, ShellWord, WordPart};
+use imgbuild_base::AccountLine;
 
 /// Controls how the parts of a word are split into fields.
 #[derive(Clone, Copy)]
@@ -205,10 +206,8 @@ impl Shell<'_> {
         }
         let passwd = self.world.files.read("/etc/passwd").unwrap_or_default();
         let passwd = crate::decode(&passwd);
-        let line = passwd
-            .lines()
-            .find(|line| line.split(':').next() == Some(user));
-        line.and_then(|line| line.split(':').nth(5))
+        let line = AccountLine::parse_all(&passwd).find(|line| line.name() == user);
+        line.and_then(AccountLine::home)
             .map_or_else(|| format!("~{user}"), str::to_owned)
     }
 }

@@ -4,18 +4,15 @@
 use super::accounts;
 use super::options::{OptionGrammar, ParsedOptions, Takes};
 use crate::{CommandStatus, InterpretError, Invocation, decode};
-use imgbuild_base::Arch;
+use imgbuild_base::{AccountLine, Arch};
 
 fn groups_of(call: &mut Invocation<'_>, name: &str, first: u32) -> Vec<u32> {
     let content = call.world.files.read("/etc/group").unwrap_or_default();
     let content = decode(&content);
     let mut groups = vec![first];
-    for line in content.lines() {
-        let mut fields = line.split(':');
-        let id = fields.nth(2).and_then(|id| id.parse().ok());
-        let members = fields.next().unwrap_or_default();
-        if let Some(id) = id
-            && members.split(',').any(|member| member == name)
+    for line in AccountLine::parse_all(&content) {
+        if let Some(id) = line.id()
+            && line.has_member(name)
             && !groups.contains(&id)
         {
             groups.push(id);

@@ -2,7 +2,7 @@
 
 use super::own::{NodeFiles, ServiceReview};
 use crate::units::{self, UnitsOf};
-use imgbuild_base::{Kind, Meta, Tree, TreePath};
+use imgbuild_base::{AccountLine, Kind, Meta, Tree, TreePath};
 use imgbuild_recipe::resolved::System;
 use imgbuild_systemd::{UNIT_DIRS, UnitFile, UnitFiles as _};
 use std::collections::BTreeSet;
@@ -27,21 +27,20 @@ impl ProcessIds {
             uid: user.parse().ok(),
             ..Self::default()
         };
-        for [name, _, uid, gid] in records(tree, "etc/passwd") {
-            if name == user || uid == user {
-                ids.uid = uid.parse().ok();
+        let number = ids.uid;
+        for line in read_lines(tree, "etc/passwd") {
+            if line.name() == user || (number.is_some() && line.id() == number) {
+                ids.uid = line.id();
                 if service.value("Service", "Group").is_none() {
-                    groups.push(gid.to_owned());
+                    groups.extend(line.primary_gid().map(|gid| gid.to_string()));
                 }
             }
         }
         ids.groups
             .extend(groups.iter().filter_map(|it| it.parse::<u32>().ok()));
-        for [name, _, gid, members] in records(tree, "etc/group") {
-            if groups.iter().any(|it| it == name)
-                || members.split_terminator(',').any(|it| it == user)
-            {
-                ids.groups.extend(gid.parse::<u32>());
+        for line in read_lines(tree, "etc/group") {
+            if groups.iter().any(|it| it == line.name()) || line.has_member(user) {
+                ids.groups.extend(line.id());
             }
         }
         let capabilities = service.values("Service", "AmbientCapabilities").concat();
@@ -70,14 +69,9 @@ impl ProcessIds {
     }
 }
 
-/// Returns the first four fields of each line in passwd(5) or group(5).
-fn records<'a>(tree: &'a Tree, file: &str) -> Vec<[&'a str; 4]> {
+fn read_lines<'a>(tree: &'a Tree, file: &str) -> impl Iterator<Item = AccountLine<'a>> + use<'a> {
     let text = tree.file(file).and_then(|it| std::str::from_utf8(it).ok());
-    let fields = |line: &'a str| line.split(':').collect::<Vec<_>>().first_chunk().copied();
-    text.unwrap_or_default()
-        .lines()
-        .filter_map(fields)
-        .collect()
+    AccountLine::parse_all(text.unwrap_or_default())
 }
 
 pub(super) fn check(own: &NodeFiles<'_>, system: &System, review: &mut ServiceReview) {

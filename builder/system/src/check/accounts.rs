@@ -2,7 +2,7 @@
 //! and group.
 
 use super::finding::Finding;
-use imgbuild_base::{Kind, Tree};
+use imgbuild_base::{AccountLine, Kind, Tree};
 use imgbuild_systemd::{UNIT_DIRS, UnitFile};
 use std::collections::BTreeSet;
 
@@ -10,9 +10,8 @@ use std::collections::BTreeSet;
 pub(super) fn names(tree: &Tree, file: &str) -> BTreeSet<String> {
     let text = tree.file(file).cloned().unwrap_or_default();
     let text = String::from_utf8_lossy(&text).into_owned();
-    text.lines()
-        .filter_map(|line| line.split(':').next())
-        .map(str::to_owned)
+    AccountLine::parse_all(&text)
+        .map(|line| line.name().to_owned())
         .collect()
 }
 
