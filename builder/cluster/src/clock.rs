@@ -1,6 +1,6 @@
 use crate::{ComposeNodeError, LowerLayers};
-use imgbuild_base::{Epoch, Kind, Tree, TreePath};
-use imgbuild_pki::{Certificate, CertificateError, day};
+use imgbuild_base::{Epoch, Kind, Tree, TreePath, date};
+use imgbuild_pki::{Certificate, CertificateError};
 use imgbuild_recipe::resolved::Node;
 
 /// systemd never starts the clock earlier than this file's mtime (systemd(1), "clock-epoch").
@@ -17,7 +17,7 @@ pub enum ClockError {
     #[error(
         "/{path} is valid from {}, but a machine without a real-time clock starts on {}: every TLS \
          handshake would fail",
-        day(*not_before), day(*floor)
+        date(*not_before), date(*floor)
     )]
     NotYetValid {
         path: TreePath,
@@ -28,7 +28,7 @@ pub enum ClockError {
     },
     #[error(
         "/{path} expires on {}, before the machine's clock starts on {}",
-        day(*not_after), day(*floor)
+        date(*not_after), date(*floor)
     )]
     Expired {
         path: TreePath,

@@ -88,5 +88,5 @@ pub use spec::{AltName, AuthoritySpec, CertificateUsage, LeafSpec};
 pub use ssh::HostKey;
 pub use ssh_agent::SshAgent;
 pub use state_key::state_key;
-pub use validity::{BACKDATED_SECONDS, Validity, ValidityError, day};
+pub use validity::{BACKDATED_SECONDS, Validity, ValidityError};
 pub use value::SecretValue;

@@ -74,11 +74,6 @@ impl Validity {
     }
 }
 
-/// Formats a timestamp as an ISO 8601 date in UTC.
-pub fn day(epoch: Epoch) -> String {
-    to_date_time(epoch).date().to_string()
-}
-
 /// Converts a timestamp to the type that rcgen expects.
 pub(crate) fn to_date_time(epoch: Epoch) -> OffsetDateTime {
     OffsetDateTime::from_unix_timestamp(i64::from(epoch.seconds_u32()))
@@ -98,11 +93,6 @@ mod tests {
             validity.not_after(),
             Epoch::from_u32(1_000_000 + 365 * 86_400)
         );
-    }
-
-    #[test]
-    fn formats_timestamps_as_dates() {
-        assert_eq!(day(Epoch::from_u32(1_790_000_000)), "2026-09-21");
     }
 
     #[test]

@@ -24,8 +24,6 @@ impl Guid {
     /// The BIOS boot partition type, which holds a boot loader's core image (GRUB manual, "BIOS
     /// installation").
     pub const BIOS_BOOT: Self = Self::from_u128(0x21686148_6449_6e6f_744e_656564454649);
-    /// The partition type for /var (Discoverable Partitions Specification).
-    pub const LINUX_VAR: Self = Self::from_u128(0x4d21b016_b534_45c2_a9fb_5c16e091fd2d);
     /// The generic type for Linux file systems, which sfdisk calls `linux`.
     pub const LINUX_DATA: Self = Self::from_u128(0x0fc63daf_8483_4772_8e79_3d69d8477de4);
 

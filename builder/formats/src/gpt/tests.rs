@@ -21,7 +21,7 @@ fn table() -> GptTable {
         disk: guid("disk"),
         partitions: vec![
             part(Guid::EFI_SYSTEM, "boot", 2048, 6143),
-            part(Guid::LINUX_VAR, "état", 6144, 16384 - 34),
+            part(Guid::LINUX_DATA, "état", 6144, 16384 - 34),
         ],
     }
 }

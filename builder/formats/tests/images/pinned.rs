@@ -11,6 +11,9 @@ use imgbuild_formats::disk::{DiskImage, Extent};
 use imgbuild_formats::{cpio, fat, gpt, mbr, squashfs};
 use std::io::{Cursor, Read as _};
 
+/// The partition type for /var (Discoverable Partitions Specification).
+const LINUX_VAR: gpt::Guid = gpt::Guid::from_u128(0x4d21b016_b534_45c2_a9fb_5c16e091fd2d);
+
 const EPOCH: Epoch = Epoch::from_u32(1_780_000_000);
 
 fn path(text: &str) -> TreePath {
@@ -153,7 +156,7 @@ fn gpt() -> gpt::GptTable {
         disk: gpt::Guid::derived("disk", Digest::of(b"pinned")),
         partitions: vec![
             partition("boot", gpt::Guid::EFI_SYSTEM, 2048, 6143),
-            partition("state", gpt::Guid::LINUX_VAR, 6144, 14_335),
+            partition("state", LINUX_VAR, 6144, 14_335),
         ],
     }
 }

@@ -4,9 +4,8 @@ use super::Authority;
 use super::limits::{LimitError, SigningLimits};
 use crate::certificate::parse_der;
 use crate::key::KeyPair;
-use crate::validity::day;
 use crate::{Certificate, CertificateError, PrivateKeyError};
-use imgbuild_base::Epoch;
+use imgbuild_base::{Epoch, date};
 use rcgen::{
     CertificateParams, DistinguishedName, DnType, DnValue, Issuer, KeyIdMethod, SerialNumber,
 };
@@ -35,7 +34,7 @@ pub enum ExternalCaError {
     #[error(
         "{name:?} expired on {}, but the certificates would be valid from {}: renew it, or lock \
          again if the lock's epoch is wrong",
-        day(*until), day(*now)
+        date(*until), date(*now)
     )]
     Expired {
         name: String,

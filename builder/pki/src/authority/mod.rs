@@ -7,9 +7,9 @@ pub use limits::LimitError;
 use crate::key::KeyPair;
 use crate::serial::{CertificateContent, Subject, derive_serial};
 use crate::spec::{AltName, AuthoritySpec, CertificateUsage, LeafSpec};
-use crate::validity::{day, to_date_time};
+use crate::validity::to_date_time;
 use crate::{Certificate, CertificateError, ClusterSecret, KeyLabel, PrivateKeyError, PrivateText};
-use imgbuild_base::{Classified, Epoch, ErrorClass, Failure};
+use imgbuild_base::{Classified, Epoch, ErrorClass, Failure, date};
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
     Issuer, KeyIdMethod, KeyUsagePurpose, SanType, SerialNumber,
@@ -50,7 +50,7 @@ pub enum IssueError {
     #[error(
         "the certificate for {name:?} would be valid from {} to {}, but the CA's own is valid only \
          from {} to {}",
-        day(*leaf_from), day(*leaf_until), day(*from), day(*until)
+        date(*leaf_from), date(*leaf_until), date(*from), date(*until)
     )]
     OutsideAuthority {
         name: String,
