@@ -3,8 +3,9 @@
 
 use crate::support::nodes::sandbox::Sandbox;
 use crate::support::run;
+use crate::support::servers::wire::{Request, write_head};
 use std::collections::BTreeSet;
-use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
+use std::io::BufReader;
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::sync::{Arc, Mutex};
 
@@ -21,20 +22,11 @@ struct Bucket {
     objects: BTreeSet<String>,
 }
 
-fn serve(stream: &UnixStream, bucket: &Mutex<Bucket>) {
-    let mut reader = BufReader::new(stream);
-    let lines = reader.by_ref().lines().map(Result::unwrap);
-    let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
-    let length = head
-        .iter()
-        .find_map(|line| line.strip_prefix("Content-Length: "))
-        .map_or(0, |length| length.parse().unwrap());
-    io::copy(&mut reader.take(length), &mut io::sink()).unwrap();
-
-    let words: Vec<&str> = head[0].split(' ').collect();
-    let name = words[1].trim_start_matches('/');
+fn serve(mut stream: &UnixStream, bucket: &Mutex<Bucket>) {
+    let request = Request::read(&mut BufReader::new(stream)).unwrap();
+    let name = request.target.trim_start_matches('/');
     let mut bucket = bucket.lock().unwrap();
-    let status = match (words[0], bucket.upload_status) {
+    let status = match (request.method.as_str(), bucket.upload_status) {
         ("DELETE", _) => {
             bucket.objects.remove(name);
             204
@@ -45,8 +37,7 @@ fn serve(stream: &UnixStream, bucket: &Mutex<Bucket>) {
         }
         (_, status) => status,
     };
-    let mut stream = stream;
-    write!(stream, "HTTP/1.1 {status} X\r\nContent-Length: 0\r\n\r\n").unwrap();
+    write_head(&mut stream, status, &[], 0).unwrap();
 }
 
 struct Member {

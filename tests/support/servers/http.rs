@@ -1,7 +1,8 @@
 //! A local web server that serves a directory and can be configured to misbehave.
 
+use super::wire::{Request, write_head, write_response};
 use std::collections::{BTreeMap, VecDeque};
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::{BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
@@ -174,27 +175,14 @@ impl Server {
 }
 
 fn answer(
-    stream: TcpStream,
+    mut stream: TcpStream,
     router: &dyn Fn(&str) -> Route,
     manners: &Mutex<Manners>,
 ) -> std::io::Result<()> {
     let mut reader = BufReader::new(stream.try_clone()?);
-    let mut line = String::new();
-    reader.read_line(&mut line)?;
-    let url = line.split_whitespace().nth(1).unwrap_or("/");
-    let url = url.trim_start_matches('/');
+    let request = Request::read(&mut reader)?;
+    let url = request.target.trim_start_matches('/');
     let path = decode(url);
-    let mut from = 0;
-    loop {
-        let mut header = String::new();
-        if reader.read_line(&mut header)? == 0 || header.trim().is_empty() {
-            break;
-        }
-        let header = header.to_ascii_lowercase();
-        if let Some(range) = header.strip_prefix("range: bytes=") {
-            from = range.split('-').next().unwrap().parse().unwrap_or(0);
-        }
-    }
     let manner = {
         let mut told = manners.lock().unwrap();
         told.asked.push(path.clone());
@@ -207,20 +195,12 @@ fn answer(
                 told.asked.len().is_multiple_of(period).then_some(manner)
             })
     };
-    let mut stream = stream;
     match &manner {
         Some(Manner::Redirect(to)) => {
-            return write!(
-                stream,
-                "HTTP/1.1 302 Found\r\nLocation: {to}\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
-            );
+            return write_head(&mut stream, 302, &[("Location".to_owned(), to.clone())], 0);
         }
         Some(Manner::Endless | Manner::Trickle) => {
-            let length = u64::MAX / 2;
-            write!(
-                stream,
-                "HTTP/1.1 200 OK\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n"
-            )?;
+            write_head(&mut stream, 200, &[], usize::MAX / 2)?;
             let slow = matches!(manner, Some(Manner::Trickle));
             // Keep sending until the client disconnects.
             loop {
@@ -243,41 +223,28 @@ fn answer(
                 status,
                 headers,
                 body,
-            } => {
-                write!(stream, "HTTP/1.1 {status} \r\n")?;
-                for (name, value) in headers {
-                    write!(stream, "{name}: {value}\r\n")?;
-                }
-                write!(
-                    stream,
-                    "Content-Length: {}\r\nConnection: close\r\n\r\n",
-                    body.len()
-                )?;
-                return stream.write_all(&body);
-            }
+            } => return write_response(&mut stream, status, &headers, &body),
         },
     };
     let Some(file) = file else {
-        return stream.write_all(
-            b"HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\nConnection: close\r\n\r\n",
-        );
+        return write_head(&mut stream, 404, &[], 0);
     };
-    if matches!(manner, Some(Manner::Whole)) || from >= file.len() {
-        from = 0;
-    }
+    let from = (request.range_start())
+        .filter(|from| *from < file.len() && !matches!(manner, Some(Manner::Whole)))
+        .unwrap_or(0);
     let body = &file[from..];
     let (len, total) = (body.len(), file.len());
-    let head = match from {
-        0 => "HTTP/1.1 200 OK\r\n".to_owned(),
-        _ => format!(
-            "HTTP/1.1 206 Partial Content\r\nContent-Range: bytes {from}-{}/{total}\r\n",
-            total - 1
-        ),
-    };
-    write!(
-        stream,
-        "{head}Content-Length: {len}\r\nConnection: close\r\n\r\n"
-    )?;
+    if from == 0 {
+        write_head(&mut stream, 200, &[], len)?;
+    } else {
+        let range = format!("bytes {from}-{}/{total}", total - 1);
+        write_head(
+            &mut stream,
+            206,
+            &[("Content-Range".to_owned(), range)],
+            len,
+        )?;
+    }
     let sent = match manner {
         Some(Manner::Cut(most) | Manner::Stall(most)) => most.min(len),
         Some(Manner::CutInHalf) => len / 2,

@@ -1,13 +1,14 @@
 //! A network namespace in which loopback HTTPS servers stand in for real hosts, so that default
 //! URLs can be tested and nothing else is reachable.
 
+use super::wire::{Request, write_response};
 use crate::support::{must, tool};
 use nix::sched::{CloneFlags, unshare};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
 use std::collections::BTreeMap;
-use std::io::{self, BufRead as _, BufReader, Write as _};
+use std::io::{self, BufReader, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -120,27 +121,17 @@ fn tls_config(dir: &Path, names: &[&str]) -> ServerConfig {
 
 fn respond(stream: TcpStream, tls: Arc<ServerConfig>, sites: &Sites) -> io::Result<()> {
     let mut stream = StreamOwned::new(ServerConnection::new(tls).unwrap(), stream);
-    let head: Vec<String> = BufReader::new(&mut stream)
-        .lines()
-        .map_while(Result::ok)
-        .take_while(|line| !line.is_empty())
-        .collect();
-    let path = head.first().and_then(|line| line.split(' ').nth(1));
-    let (Some(host), Some(path)) = (stream.conn.server_name(), path) else {
+    let path = Request::read(&mut BufReader::new(&mut stream))?.target;
+    let Some(host) = stream.conn.server_name() else {
         return Ok(());
     };
     sites.requests.lock().unwrap().push(format!("{host}{path}"));
-    let (status, body) = match sites.by_name[host](&path[1..]) {
-        Response::Ok(body) => ("200 OK".to_owned(), body),
-        Response::Redirect(to) => (format!("302 Found\r\nLocation: {to}"), Vec::new()),
-        Response::NotFound => ("404 Not Found".to_owned(), Vec::new()),
+    let (status, headers, body) = match sites.by_name[host](&path[1..]) {
+        Response::Ok(body) => (200, Vec::new(), body),
+        Response::Redirect(to) => (302, vec![("Location".to_owned(), to)], Vec::new()),
+        Response::NotFound => (404, Vec::new(), Vec::new()),
     };
-    let length = body.len();
-    write!(
-        stream,
-        "HTTP/1.1 {status}\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n"
-    )?;
-    stream.write_all(&body)?;
+    write_response(&mut stream, status, &headers, &body)?;
     stream.conn.send_close_notify();
     stream.flush()
 }

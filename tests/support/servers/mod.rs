@@ -9,3 +9,4 @@ pub mod http;
 pub mod internet;
 pub mod object_storage;
 pub mod snapshot;
+pub mod wire;

@@ -3,6 +3,8 @@
 #![allow(clippy::unwrap_used)]
 
 mod server;
+#[path = "../../../../tests/support/servers/wire.rs"]
+mod wire;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

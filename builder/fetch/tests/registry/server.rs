@@ -1,9 +1,9 @@
 //! A registry with one image, `team/web:1`, behind a function that decides about each request.
 
+use crate::wire;
 use imgbuild_base::Digest;
 use serde_json::json;
-use std::collections::BTreeMap;
-use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
+use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::net::{TcpListener, TcpStream};
 
 pub(crate) const LAYER: &[u8] = &[b'x'; 100_000];
@@ -14,12 +14,12 @@ pub(crate) struct Request {
     pub(crate) path: String,
     /// The query, or the form of a POST.
     parameters: Vec<(String, String)>,
-    headers: BTreeMap<String, String>,
+    raw: wire::Request,
 }
 
 impl Request {
     pub(crate) fn header(&self, name: &str) -> &str {
-        self.headers.get(name).map_or("", String::as_str)
+        self.raw.header(name)
     }
 
     pub(crate) fn has(&self, name: &str, value: &str) -> bool {
@@ -34,7 +34,7 @@ impl Request {
 
 pub(crate) struct Reply {
     pub(crate) status: u16,
-    headers: Vec<(&'static str, String)>,
+    headers: Vec<(String, String)>,
     body: Vec<u8>,
     /// The number of bytes after which the connection is closed.
     pub(crate) cut: usize,
@@ -50,8 +50,8 @@ impl Reply {
         }
     }
 
-    pub(crate) fn with(mut self, name: &'static str, value: impl Into<String>) -> Self {
-        self.headers.push((name, value.into()));
+    pub(crate) fn with(mut self, name: &str, value: impl Into<String>) -> Self {
+        self.headers.push((name.to_owned(), value.into()));
         self
     }
 }
@@ -85,8 +85,7 @@ pub(crate) fn content(request: &Request) -> Reply {
     } else if !request.is_for_layer() {
         let error = json!({ "code": "MANIFEST_UNKNOWN", "message": "manifest unknown" });
         Reply::new(404, json!({ "errors": [error] }).to_string())
-    } else if let Some(range) = request.header("range").strip_prefix("bytes=") {
-        let start: usize = range.trim_end_matches('-').parse().unwrap();
+    } else if let Some(start) = request.raw.range_start() {
         let range = format!("bytes {start}-{}/{}", LAYER.len() - 1, LAYER.len());
         Reply::new(206, &LAYER[start..]).with("Content-Range", range)
     } else {
@@ -116,37 +115,18 @@ fn answer(mut stream: TcpStream, decide: &mut impl FnMut(&Request) -> Reply) -> 
     {
         return stream.write_all(b"HTTP/1.1 400 Bad Request\r\n\r\n");
     }
-    let lines = reader.by_ref().lines().map_while(Result::ok);
-    let lines: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
-    let mut headers = BTreeMap::<String, String>::new();
-    for (name, value) in lines.iter().filter_map(|line| line.split_once(": ")) {
-        *headers.entry(name.to_ascii_lowercase()).or_default() += value;
-    }
-    let target = lines[0].split(' ').nth(1).unwrap();
-    let mut url: reqwest::Url = format!("http://registry{target}").parse().unwrap();
-    if headers.contains_key("transfer-encoding") {
-        // skopeo sends its form as a single chunk.
-        let chunked = reader.lines().map_while(Result::ok);
-        let chunked: Vec<String> = chunked.take_while(|line| !line.is_empty()).collect();
-        url.set_query(Some(&chunked[1]));
-    } else if let Some(length) = headers.get("content-length") {
-        let mut form = String::new();
-        reader
-            .take(length.parse().unwrap())
-            .read_to_string(&mut form)?;
-        url.set_query(Some(&form));
+    let raw = wire::Request::read(&mut reader)?;
+    let mut url: reqwest::Url = format!("http://registry{}", raw.target).parse().unwrap();
+    if !raw.body.is_empty() {
+        url.set_query(Some(str::from_utf8(&raw.body).unwrap()));
     }
     let reply = decide(&Request {
-        is_post: lines[0].starts_with("POST"),
+        is_post: raw.method == "POST",
         path: url.path().to_owned(),
         parameters: url.query_pairs().into_owned().collect(),
-        headers,
+        raw,
     });
-    let mut head = format!("HTTP/1.1 {} X\r\nConnection: close\r\n", reply.status);
-    for (name, value) in &reply.headers {
-        head += &format!("{name}: {value}\r\n");
-    }
-    head += &format!("Content-Length: {}\r\n\r\n", reply.body.len());
-    let all = [head.as_bytes(), &reply.body].concat();
+    let mut all = Vec::new();
+    wire::write_response(&mut all, reply.status, &reply.headers, &reply.body)?;
     stream.write_all(&all[..reply.cut.min(all.len())])
 }
