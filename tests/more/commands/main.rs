@@ -39,6 +39,7 @@ mod operate;
 mod page;
 mod physical;
 mod pictures;
+mod pinned_layer;
 mod pipelines;
 mod pki;
 mod platforms;

@@ -32,7 +32,7 @@ mod tests {
     use crate::graph::{Kind, Step as _};
 
     /// The name and version are part of every key, so changing either invalidates all stored
-    /// results of that kind.
+    /// results of that kind. `base_layer.pin` tells when a version must rise.
     #[test]
     fn kind_names_and_versions_are_stable() {
         let all: &[(Kind, &str, u32)] = &[
