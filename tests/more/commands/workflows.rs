@@ -70,7 +70,7 @@ fn find_programs() -> &'static Path {
 }
 
 /// Returns the name and the script of each step that has one.
-fn list_steps(file: &str) -> Vec<(String, String)> {
+pub(crate) fn list_steps(file: &str) -> Vec<(String, String)> {
     let text = fs_err::read_to_string(repository().join(file)).unwrap();
     let read_step = |step: &str| {
         let (before, script) = step.split_once("run: ")?;
