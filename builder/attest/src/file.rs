@@ -25,14 +25,6 @@ impl ReleasePath {
     pub fn as_str(&self) -> &str {
         &self.0
     }
-
-    /// Returns the path with `suffix` appended.
-    ///
-    /// # Errors
-    /// Returns [`ReleasePathError`] if the result is not a valid path.
-    pub fn with_suffix(&self, suffix: &str) -> Result<Self, ReleasePathError> {
-        format!("{}{suffix}", self.0).parse()
-    }
 }
 
 fn is_part(text: &str) -> bool {

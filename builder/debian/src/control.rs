@@ -26,12 +26,6 @@ pub enum ControlError {
     },
     #[error("the control file has {}: expected exactly one", counted(*.0, "stanza"))]
     Stanzas(usize),
-    #[error("the stanza beginning at line {line} has no field {field}")]
-    Missing {
-        field: &'static str,
-        /// 1-based line number of the start of the stanza.
-        line: usize,
-    },
 }
 
 /// Decodes a control file, which must be UTF-8.
@@ -73,14 +67,6 @@ impl<'a> StanzaRef<'a> {
         self.fields()
             .find(|(field, _)| field.eq_ignore_ascii_case(name))
             .map(|(_, value)| value)
-    }
-
-    /// Returns the value of a required field.
-    pub fn require(&self, field: &'static str) -> Result<&'a str, ControlError> {
-        self.get(field).ok_or(ControlError::Missing {
-            field,
-            line: self.line,
-        })
     }
 }
 
@@ -262,13 +248,7 @@ mod tests {
         assert_eq!((all[0].line(), all[1].line()), (3, 10));
         assert_eq!(all[0].get("description"), Some("short\n long\n .\n more"));
         assert_eq!(all[1].get("Package"), Some("b"));
-        assert_eq!(
-            all[1].require("Version"),
-            Err(ControlError::Missing {
-                field: "Version",
-                line: 10
-            })
-        );
+        assert_eq!(all[1].get("Version"), None);
     }
 
     #[test]

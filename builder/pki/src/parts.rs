@@ -104,11 +104,6 @@ impl SecretPart {
             self.place, self.of, self.needed, *encoded
         )))
     }
-
-    /// Returns the fingerprint of the secret that this part belongs to.
-    pub const fn fingerprint(&self) -> SecretFingerprint {
-        self.of
-    }
 }
 
 impl ClusterSecret {

@@ -232,8 +232,4 @@ impl Registry {
     pub fn sourced(&self, path: &str) -> Option<CommandFn> {
         self.sourced.get(path).copied()
     }
-
-    pub fn names(&self) -> impl Iterator<Item = &'static str> {
-        self.commands.keys().copied()
-    }
 }

@@ -307,11 +307,6 @@ impl DebianRelease {
         Ok(())
     }
 
-    /// Returns the suite name as requested.
-    pub const fn suite(&self) -> &SuiteName {
-        &self.suite
-    }
-
     /// Returns the release date. Only [`verify_foreign`] accepts a release without one.
     pub const fn date(&self) -> Option<Epoch> {
         self.date

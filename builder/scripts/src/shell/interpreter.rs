@@ -10,8 +10,4 @@ impl Interpreter {
     pub const fn new(registry: Registry) -> Self {
         Self { registry }
     }
-
-    pub const fn registry(&self) -> &Registry {
-        &self.registry
-    }
 }
