@@ -128,26 +128,28 @@ fn update_refuses_a_copy_from_a_newer_imgbuild() {
 
 #[test]
 fn update_recognises_released_copies_by_their_content() {
-    for version in ["5ac7da5f", "v0.2.0"] {
+    let postgres = ["db/postgres-node.j2", "db/postgres-archive.py"];
+    let kubernetes = ["db/api-server.toml", "db/files/kubernetes-node.j2"];
+    for (version, service, repaired) in [
+        ("5ac7da5f", "postgres", postgres),
+        ("v0.2.0", "postgres", postgres),
+        ("v0.2.0", "kubernetes", kubernetes),
+    ] {
         let site = Site(scratch());
-        let archive = repository().join(format!("tests/released/{version}/postgres-copy.tar.gz"));
+        let archive = repository().join(format!("tests/released/{version}/{service}-copy.tar.gz"));
         must(
             Command::new("tar")
                 .arg("-xzf")
                 .arg(archive)
                 .current_dir(&site.0),
         );
-        assert_says(&site.list_warnings(), &["a copy of postgres-3node"]);
+        let recipe = format!("{service}-3node");
+        assert_says(&site.list_warnings(), &[&format!("a copy of {recipe}")]);
         let printed = must(&mut site.imgbuild("init --update db"));
         assert!(!printed.contains("edited"), "{printed}");
         assert_eq!(site.list_warnings(), "");
-        let new = Site::copy_from("postgres-3node");
-        for name in [
-            "db.toml",
-            "db.origin",
-            "db/postgres-node.j2",
-            "db/postgres-archive.py",
-        ] {
+        let new = Site::copy_from(&recipe);
+        for name in ["db.toml", "db.origin"].into_iter().chain(repaired) {
             assert_eq!(site.read_file(name), new.read_file(name), "{version}");
         }
     }
