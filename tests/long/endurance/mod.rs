@@ -1,5 +1,8 @@
-//! Members under more writes than their disks hold, and with full disks.
+//! Members and services under more writes than their disks hold, and with full disks.
 
 mod booted;
 mod cluster;
 mod formats;
+mod kubernetes;
+mod postgres;
+mod usage;

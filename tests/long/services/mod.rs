@@ -1,4 +1,4 @@
 //! Recipes that run services on the cluster.
 
-mod kubernetes;
-mod postgres;
+pub(crate) mod kubernetes;
+pub(crate) mod postgres;

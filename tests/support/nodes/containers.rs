@@ -13,6 +13,16 @@ use std::time::{Duration, Instant};
 /// The limit of each wait: a first boot on a busy host.
 const TIMEOUT: Duration = Duration::from_secs(600);
 
+/// The disk and memory that nodes see.
+#[derive(Clone, Copy)]
+pub enum Size {
+    Host,
+    /// A disk of the image's size. Nothing enforces the memory.
+    Image {
+        memory_kb: u32,
+    },
+}
+
 /// Running nodes, stopped on drop.
 pub struct Containers {
     dir: tempfile::TempDir,
@@ -27,25 +37,30 @@ impl Containers {
     /// Starts nodes from their raw images in `out`. `gateway` is the bridge's address, such as `10.40.0.1/24`.
     #[track_caller]
     pub fn start(recipe: &Path, out: &Path, gateway: &str, nodes: &[&str]) -> Self {
-        Self::start_by(Command::new("sh"), recipe, out, gateway, nodes)
+        Self::start_with_size(Size::Host, recipe, out, gateway, nodes)
     }
 
-    /// Like `start`, but each node has a disk of its image's size, and reports the memory of a machine with 256 MB.
+    /// Like `start`, for machines with 256 MB.
     #[track_caller]
     pub fn start_small(recipe: &Path, out: &Path, gateway: &str, nodes: &[&str]) -> Self {
-        let mut shell = Command::new("unshare");
-        shell.args(["--mount", "sh"]).env("MEMORY_KB", "215000");
-        Self::start_by(shell, recipe, out, gateway, nodes)
+        let size = Size::Image { memory_kb: 215_000 };
+        Self::start_with_size(size, recipe, out, gateway, nodes)
     }
 
     #[track_caller]
-    fn start_by(
-        mut supervisor: Command,
+    pub fn start_with_size(
+        size: Size,
         recipe: &Path,
         out: &Path,
         gateway: &str,
         nodes: &[&str],
     ) -> Self {
+        let mut supervisor = Command::new("env");
+        if let Size::Image { memory_kb } = size {
+            supervisor.arg(format!("MEMORY_KB={memory_kb}"));
+            supervisor.args(["unshare", "--mount"]);
+        }
+        supervisor.arg("sh");
         let dir = scratch();
         supervisor.arg(repository().join("tests/support/nodes/containers/run.sh"));
         supervisor.arg(dir.path()).arg(out).arg(gateway).args(nodes);

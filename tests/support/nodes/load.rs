@@ -143,20 +143,20 @@ fn batch_bytes(size: usize) -> usize {
 }
 
 /// Limits a rate, without making up for a pause.
-struct Pace {
+pub struct Pace {
     bytes_per_second: u32,
     due: Instant,
 }
 
 impl Pace {
-    fn new(rate: usize) -> Self {
+    pub fn new(rate: usize) -> Self {
         Self {
             bytes_per_second: rate.try_into().unwrap(),
             due: Instant::now(),
         }
     }
 
-    fn wait(&mut self, bytes: usize) {
+    pub fn wait(&mut self, bytes: usize) {
         let now = Instant::now();
         std::thread::sleep(self.due.saturating_duration_since(now));
         self.due = self.due.max(now) + Duration::from_secs(bytes as u64) / self.bytes_per_second;

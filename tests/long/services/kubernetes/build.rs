@@ -7,7 +7,7 @@ use std::process::Command;
 use std::time::Duration;
 
 const RECIPE: &str = "kubernetes-3node";
-pub(super) const NODES: [&str; 3] = ["kube-0", "kube-1", "kube-2"];
+pub(crate) const NODES: [&str; 3] = ["kube-0", "kube-1", "kube-2"];
 /// The limit for a build. Compiling the programs takes about 30 CPU minutes.
 pub(super) const BUILD_TIMEOUT: Duration = Duration::from_secs(3 * 3600);
 

@@ -2,7 +2,7 @@
 
 use super::build::{NO_FLAGS, NODES, WORKER, add_worker, build, program, recipe_with};
 use crate::support::fixtures::inputs::replace_in;
-use crate::support::nodes::containers::{Containers, eventually, output};
+use crate::support::nodes::containers::{Containers, Size, eventually, output};
 use crate::support::{must, scratch};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -20,32 +20,36 @@ flags.proxy = ["--conntrack-max-per-core=0"]
 flags.drain = []
 "#;
 
-pub(super) struct Cluster {
-    pub(super) nodes: Containers,
-    pub(super) recipe: PathBuf,
-    pub(super) kubectl: PathBuf,
+pub(crate) struct Cluster {
+    pub(crate) nodes: Containers,
+    pub(crate) recipe: PathBuf,
+    pub(crate) kubectl: PathBuf,
     dir: tempfile::TempDir,
 }
 
 impl Cluster {
     /// Starts the three nodes, and waits until they pass their checks.
-    pub(super) fn start() -> Self {
+    pub(crate) fn start() -> Self {
         Self::start_with(|_| ())
     }
 
     /// Calls `prepare` with the recipe's path before it is built.
-    pub(super) fn start_with(prepare: impl FnOnce(&Path)) -> Self {
+    pub(crate) fn start_with(prepare: impl FnOnce(&Path)) -> Self {
+        Self::start_with_size(Size::Host, prepare)
+    }
+
+    pub(crate) fn start_with_size(size: Size, prepare: impl FnOnce(&Path)) -> Self {
         let dir = scratch();
         let recipe = container_recipe(dir.path());
         prepare(&recipe);
         let out = build(&recipe, &[]);
-        let cluster = Self::boot(dir, recipe, &out, &NODES);
+        let cluster = Self::boot(size, dir, recipe, &out, &NODES);
         cluster.wait_healthy(&NODES);
         cluster
     }
 
     /// Also starts a worker, which the other nodes' images do not know.
-    pub(super) fn start_with_new_worker() -> Self {
+    pub(crate) fn start_with_new_worker() -> Self {
         let dir = scratch();
         let recipe = container_recipe(dir.path());
         let before = dir.path().join("before");
@@ -56,15 +60,21 @@ impl Cluster {
             fs_err::rename(before.join(&image), out.join(&image)).unwrap();
         }
         let all = [&NODES[..], &[WORKER]].concat();
-        let cluster = Self::boot(dir, recipe, &out, &all);
+        let cluster = Self::boot(Size::Host, dir, recipe, &out, &all);
         cluster.wait_healthy(&all);
         cluster
     }
 
-    fn boot(dir: tempfile::TempDir, recipe: PathBuf, out: &Path, nodes: &[&str]) -> Self {
+    fn boot(
+        size: Size,
+        dir: tempfile::TempDir,
+        recipe: PathBuf,
+        out: &Path,
+        nodes: &[&str],
+    ) -> Self {
         Self {
             kubectl: program(out, "kubectl", dir.path()),
-            nodes: Containers::start(&recipe, out, "10.40.0.1/24", nodes),
+            nodes: Containers::start_with_size(size, &recipe, out, "10.40.0.1/24", nodes),
             recipe,
             dir,
         }
@@ -79,12 +89,12 @@ impl Cluster {
         self.until("get serviceaccount default");
     }
 
-    pub(super) fn edit(&self, old: &str, new: &str) {
+    pub(crate) fn edit(&self, old: &str, new: &str) {
         replace_in(&self.recipe, old, new);
     }
 
     /// Returns kubectl with the administrator's kubeconfig, which uses `vars.api_address`.
-    pub(super) fn command(&self, line: &str) -> Command {
+    pub(crate) fn command(&self, line: &str) -> Command {
         let mut kubectl = self.nodes.command(&self.kubectl);
         kubectl.env("KUBECONFIG", self.nodes.admin().join("kubeconfig"));
         kubectl.env("HOME", self.dir.path()).args(line.split(' '));
@@ -93,28 +103,28 @@ impl Cluster {
 
     /// Repeats a kubectl command until it succeeds.
     #[track_caller]
-    pub(super) fn until(&self, line: &str) -> String {
+    pub(crate) fn until(&self, line: &str) -> String {
         eventually(line, || output(&mut self.command(line)))
     }
 
     #[track_caller]
-    pub(super) fn apply(&self, manifest: &str) {
+    pub(crate) fn apply(&self, manifest: &str) {
         let file = self.dir.path().join("manifest.yaml");
         fs_err::write(&file, manifest).unwrap();
         self.until(&format!("apply --filename {}", file.display()));
     }
 
     #[track_caller]
-    pub(super) fn imgbuild(&self, line: &str) {
+    pub(crate) fn imgbuild(&self, line: &str) {
         must(&mut self.nodes.imgbuild(line));
         eprintln!("done: imgbuild {line}");
     }
 
-    pub(super) fn boot_ids(&self) -> [String; 3] {
+    pub(crate) fn boot_ids(&self) -> [String; 3] {
         NODES.map(|node| self.nodes.boot_id(node))
     }
 
-    pub(super) fn cordoned(&self) -> String {
+    pub(crate) fn cordoned(&self) -> String {
         self.until("get nodes --field-selector=spec.unschedulable=true --output=name")
     }
 }

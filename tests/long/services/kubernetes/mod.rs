@@ -1,7 +1,7 @@
 //! The recipe kubernetes-3node.
 
-mod build;
-mod cluster;
+pub(crate) mod build;
+pub(crate) mod cluster;
 mod conformance;
 mod emulated;
 mod operations;

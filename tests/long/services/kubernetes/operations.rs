@@ -124,6 +124,41 @@ fn blocked_drain_leaves_the_node_as_it_was() {
 }
 
 #[test]
+fn node_with_a_dead_kubelet_is_rebooted_and_repaired() {
+    let cluster = Cluster::start();
+    cluster.apply(include_str!("web.yaml"));
+    // Once the node counts as lost, the budget would protect its pods for five minutes.
+    cluster.until("delete pdb/web");
+    let break_kubelet = |script: &str| {
+        cluster.until("scale deployment/web --replicas=0");
+        cluster.until("delete pods --all --timeout=1m");
+        cluster.until("cordon kube-0 kube-2");
+        cluster.until("scale deployment/web --replicas=1");
+        cluster.until("wait deployment/web --for=jsonpath={.status.readyReplicas}=1");
+        cluster.until("uncordon kube-0 kube-2");
+        must(&mut cluster.nodes.shell("kube-1", script));
+    };
+    let assert_recovered = || {
+        cluster.nodes.wait_healthy();
+        assert_eq!(cluster.cordoned(), "");
+        cluster.until("exec deployment/web -- curl -fsS http://web");
+    };
+
+    let boots = cluster.boot_ids();
+    break_kubelet("systemctl stop kubelet");
+    cluster.imgbuild("reboot kube-1 --yes");
+    assert_eq!(count_reboots(&cluster, &boots), 1);
+    assert_recovered();
+
+    break_kubelet(
+        "echo broken >/etc/kubernetes/kubelet.yaml; systemctl restart --no-block kubelet",
+    );
+    cluster.edit("[vars]\n", "[vars]\nreserved = { cpu = \"400m\" }\n");
+    cluster.imgbuild("deploy --yes --node kube-1");
+    assert_recovered();
+}
+
+#[test]
 fn two_api_servers_answer_throughout_renew() {
     let cluster = Cluster::start();
     assert_eq!(fewest_answering(&cluster, API, "renew"), 2);

@@ -11,6 +11,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 const MINIO: &str = "minio-server=2025.01.20.14.49.07";
+const MINIO_CLIENT: &str = "minio-client=2025.08.13.08.35.41";
 pub(super) const ROWS: &str = "SELECT string_agg(name, ' ' ORDER BY name) FROM orders";
 
 /// Adds the manual's settings, for a server at the gateway's address with a private CA.
@@ -53,6 +54,26 @@ pub(super) fn serve_s3(db: &Database, dir: &Path) -> Service {
     let service = Service::new(minio.stdout(Stdio::null()).spawn().unwrap());
     eventually("MinIO", || output(&mut download(db, "")));
     service
+}
+
+/// Creates an access key with production's secret, or changes the actions that it may perform.
+pub(super) fn grant_s3_key(db: &Database, key: &str, actions: &[&str]) {
+    let policy = serde_json::json!({
+        "Version": "2012-10-17",
+        "Statement": [{ "Effect": "Allow", "Action": actions, "Resource": ["arn:aws:s3:::*"] }],
+    });
+    fs_err::write(db.path("policy.json"), policy.to_string()).unwrap();
+    let mc = conda::program(MINIO_CLIENT, "mc");
+    let script = format!(
+        "export MC_HOST_s3=https://{}@10.40.0.1 MC_CONFIG_DIR=mc SSL_CERT_FILE=tls/public.crt NO_PROXY='*'
+        admin() {{ {} admin \"$@\"; }}
+        admin policy create s3 {key} policy.json
+        admin user info s3 {key} || {{ admin user add s3 {key} {}; admin policy attach s3 {key} --user {key}; }}",
+        KEY.join(":"),
+        mc.display(),
+        KEY[1],
+    );
+    db.run(&script);
 }
 
 fn download(db: &Database, key: &str) -> Command {

@@ -1,16 +1,16 @@
 //! A copy of the recipe called `db`, with its default timeouts, running in containers.
 
 use crate::support::fixtures::inputs::{new_ssh_key, recipe_copy, replace_in};
-use crate::support::nodes::containers::{Containers, eventually, output};
+use crate::support::nodes::containers::{Containers, Size, eventually, output};
 use crate::support::servers::cache_storage::Service;
 use crate::support::{build, imgbuild, must, repository, scratch};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-pub(super) const NODES: [&str; 3] = ["db-0", "db-1", "db-2"];
+pub(crate) const NODES: [&str; 3] = ["db-0", "db-1", "db-2"];
 
 /// Copies the recipe with its lock and parts to `dir`, and selects fast compression.
-pub(super) fn copy_recipe(dir: &Path) -> PathBuf {
+pub(crate) fn copy_recipe(dir: &Path) -> PathBuf {
     let parts = repository().join("recipes/postgres-3node");
     must(Command::new("cp").arg("-r").arg(parts).arg(dir.join("db")));
     let (original, recipe) = (recipe_copy(dir, "postgres-3node"), dir.join("db.toml"));
@@ -23,7 +23,7 @@ pub(super) fn copy_recipe(dir: &Path) -> PathBuf {
     recipe
 }
 
-pub(super) struct Database {
+pub(crate) struct Database {
     pub nodes: Containers,
     _ssh_agent: Service,
     dir: tempfile::TempDir,
@@ -31,11 +31,15 @@ pub(super) struct Database {
 
 impl Database {
     /// Builds and starts the nodes, without waiting for them. `prepare` can change the recipe first.
-    pub(super) fn boot(prepare: impl FnOnce(&Path)) -> Self {
+    pub(crate) fn boot(prepare: impl FnOnce(&Path)) -> Self {
         Self::boot_nodes(&NODES, prepare)
     }
 
-    pub(super) fn boot_nodes(nodes: &[&str], prepare: impl FnOnce(&Path)) -> Self {
+    pub(crate) fn boot_nodes(nodes: &[&str], prepare: impl FnOnce(&Path)) -> Self {
+        Self::boot_with_size(Size::Host, nodes, prepare)
+    }
+
+    pub(crate) fn boot_with_size(size: Size, nodes: &[&str], prepare: impl FnOnce(&Path)) -> Self {
         let dir = scratch();
         let recipe = copy_recipe(dir.path());
         let key = new_ssh_key(dir.path(), "key");
@@ -47,7 +51,7 @@ impl Database {
         let mut agent = Command::new("ssh-agent");
         agent.args(["-D", "-a"]).arg(dir.path().join("agent"));
         let db = Self {
-            nodes: Containers::start(&recipe, &out, "10.40.0.1/24", nodes),
+            nodes: Containers::start_with_size(size, &recipe, &out, "10.40.0.1/24", nodes),
             _ssh_agent: Service::new(agent.stdout(Stdio::null()).spawn().unwrap()),
             dir,
         };
@@ -55,12 +59,12 @@ impl Database {
         db
     }
 
-    pub(super) fn path(&self, name: &str) -> PathBuf {
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.dir.path().join(name)
     }
 
     /// Returns a command that runs a script as the operator would, next to the recipe.
-    pub(super) fn terminal(&self, script: &str) -> Command {
+    pub(crate) fn terminal(&self, script: &str) -> Command {
         eprintln!("$ {}", script.trim());
         let program = PathBuf::from(imgbuild().get_program());
         let (programs, path) = (program.parent().unwrap(), std::env::var("PATH").unwrap());
@@ -73,23 +77,23 @@ impl Database {
 
     /// Runs a script that must succeed, and returns all that it printed.
     #[track_caller]
-    pub(super) fn run(&self, script: &str) -> String {
+    pub(crate) fn run(&self, script: &str) -> String {
         must(&mut self.terminal(script))
     }
 
     /// Like `run`, for a script that must fail.
     #[track_caller]
-    pub(super) fn fail(&self, script: &str) -> String {
+    pub(crate) fn fail(&self, script: &str) -> String {
         output(&mut self.terminal(script)).unwrap_err()
     }
 
     #[track_caller]
-    pub(super) fn on(&self, node: &str, script: &str) -> String {
+    pub(crate) fn on(&self, node: &str, script: &str) -> String {
         must(&mut self.nodes.shell(node, script)).trim().to_owned()
     }
 
     /// Returns the host's psql, which connects through haproxy with the admin bundle's files.
-    pub(super) fn client(&self, service: &str) -> Command {
+    pub(crate) fn client(&self, service: &str) -> Command {
         let mut psql = self.nodes.command("psql");
         psql.args([
             "-XAtq",
@@ -103,7 +107,7 @@ impl Database {
 
     /// Runs a statement on the primary, once that is reachable.
     #[track_caller]
-    pub(super) fn query(&self, sql: &str) -> String {
+    pub(crate) fn query(&self, sql: &str) -> String {
         eventually("the primary", || {
             output(self.client("primary").args(["-c", "SELECT 1"]))
         });
@@ -113,13 +117,13 @@ impl Database {
     }
 
     #[track_caller]
-    pub(super) fn query_each_node(&self, sql: &str) -> [String; 3] {
+    pub(crate) fn query_each_node(&self, sql: &str) -> [String; 3] {
         NODES.map(|node| self.on(node, &format!("postgres-node psql -Atc \"{sql}\"")))
     }
 
     /// Waits until one of `nodes` is the primary, with all others as replicas, and returns it.
     #[track_caller]
-    pub(super) fn primary_of(&self, nodes: &[&'static str]) -> &'static str {
+    pub(crate) fn primary_of(&self, nodes: &[&'static str]) -> &'static str {
         // pg_basebackup also streams. And until Patroni has named a standby, none can take over.
         let ask = "postgres-node psql -Atc \"SELECT bool_or(sync_state = 'sync'), count(*) \
                    FROM pg_stat_replication WHERE state = 'streaming' AND application_name ~ 'db-' \
@@ -139,17 +143,17 @@ impl Database {
 
     /// Waits until all nodes are healthy, and returns the primary.
     #[track_caller]
-    pub(super) fn settle(&self) -> &'static str {
+    pub(crate) fn settle(&self) -> &'static str {
         let primary = self.primary_of(&NODES);
         self.nodes.wait_healthy();
         primary
     }
 
-    pub(super) fn boot_ids(&self) -> [String; 3] {
+    pub(crate) fn boot_ids(&self) -> [String; 3] {
         NODES.map(|node| self.nodes.boot_id(node))
     }
 }
 
-pub(super) fn all_but(node: &str) -> Vec<&'static str> {
+pub(crate) fn all_but(node: &str) -> Vec<&'static str> {
     NODES.into_iter().filter(|other| *other != node).collect()
 }

@@ -2,7 +2,7 @@
 
 mod backups;
 mod build;
-mod database;
+pub(crate) mod database;
 mod emulated;
 mod failures;
 mod layouts;
@@ -10,4 +10,4 @@ mod manual;
 mod practice;
 mod settings;
 mod troubles;
-mod writer;
+pub(crate) mod writer;

@@ -1,14 +1,16 @@
 //! A second cluster that recovers from production's backups. Each has its own network, and S3 is on one at a time.
 
 use super::backups::{
-    ROWS, await_refusal, await_success, enable_backups, order, serve_s3, start_s3,
+    ROWS, await_refusal, await_success, enable_backups, grant_s3_key, order, serve_s3, start_s3,
 };
 use super::database::{Database, NODES};
 use super::manual;
-use crate::support::fixtures::inputs::{assert_says, files_below};
+use crate::support::fixtures::inputs::{assert_says, files_below, replace_in};
+use crate::support::servers::cache_storage::KEY;
 use std::path::PathBuf;
 
 const PRACTISE: &str = "never in production's";
+const PRACTICE_KEY: &str = "practice";
 const TAKE_OVER: &str = "postgres-backup take-over";
 
 #[test]
@@ -23,12 +25,15 @@ fn practice_does_not_change_what_production_recovers() {
 
     let practice = Database::boot(|recipe| {
         enable_backups(recipe);
+        let keys = [KEY[0], PRACTICE_KEY].map(|key| format!("repo1-s3-key = \"{key}\""));
+        replace_in(recipe, &keys[0], &keys[1]);
         fs_err::copy(
             production.path("db.secret"),
             recipe.with_extension("secret"),
         )
         .unwrap();
     });
+    practice_needs_no_key_that_writes(&practice, &production);
     practice_writes_nothing(&practice, &production);
 
     let s3 = start_s3(&production);
@@ -56,10 +61,19 @@ fn practice_does_not_change_what_production_recovers() {
     recovery_asks_after_a_wrong_take_over(&practice, &production);
 }
 
+fn practice_needs_no_key_that_writes(practice: &Database, production: &Database) {
+    let _s3 = serve_s3(practice, &production.path("s3"));
+    grant_s3_key(practice, PRACTICE_KEY, &["s3:ListBucket", "s3:GetObject"]);
+    await_refusal(practice, "because backups exist");
+    assert_says(&practice.run(&manual::block(PRACTISE)), &["practice copy"]);
+    practice.settle();
+    assert_eq!(practice.query(ROWS), "a");
+}
+
 fn practice_writes_nothing(practice: &Database, production: &Database) {
     let _s3 = serve_s3(practice, &production.path("s3"));
+    grant_s3_key(practice, PRACTICE_KEY, &["s3:*"]);
     let before = read_bucket(production);
-    await_refusal(practice, "because backups exist");
     assert_says(&practice.run(&manual::block(PRACTISE)), &["practice copy"]);
     let first = practice.settle();
     assert_eq!(practice.query(ROWS), "a");

@@ -8,13 +8,13 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 /// Stops on drop.
-pub(super) struct Writer<'a> {
+pub(crate) struct Writer<'a> {
     db: &'a Database,
     acknowledged: Arc<Mutex<Vec<String>>>,
 }
 
 impl<'a> Writer<'a> {
-    pub(super) fn start(db: &'a Database) -> Self {
+    pub(crate) fn start(db: &'a Database) -> Self {
         db.query("CREATE TABLE written (id uuid PRIMARY KEY DEFAULT gen_random_uuid())");
         let mut client = db.client("primary");
         for _ in 0..50 {
@@ -43,7 +43,7 @@ impl<'a> Writer<'a> {
 
     /// Waits until writes succeed again, and looks for every row that was ever acknowledged.
     #[track_caller]
-    pub(super) fn assert_nothing_lost(&self, event: &str) {
+    pub(crate) fn assert_nothing_lost(&self, event: &str) {
         let before = self.acknowledged.lock().unwrap().len();
         let rows = eventually(&format!("writes after {event}"), || {
             let rows = self.acknowledged.lock().unwrap().clone();

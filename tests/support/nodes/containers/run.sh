@@ -72,7 +72,8 @@ spawn() {
 copy_tools
 for node; do extract_boot "$node"; done
 if [ -n "${MEMORY_KB-}" ]; then
-    printf '%s: %s kB\n' MemTotal "$MEMORY_KB" MemAvailable $((MEMORY_KB / 2)) >"$dir/shared/meminfo"
+    printf '%s: %s kB\n' MemTotal "$MEMORY_KB" MemAvailable $((MEMORY_KB / 2)) SwapTotal 0 SwapFree 0 \
+        >"$dir/shared/meminfo"
     for node; do make_var "$node"; done
 fi
 
