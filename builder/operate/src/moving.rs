@@ -275,3 +275,50 @@ fn update_members(
         )
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns a recipe with a at 10.0.0.10 and b at 10.0.0.11, and their history, oldest first.
+    fn load_cluster(image: &str, former: &[(usize, &str)]) -> (Recipe, NodeHistory) {
+        let text = format!(
+            "[cluster]\nname = \"home\"\n[image]\nboard = \"vm\"\n{image}\n[network]\n\
+             subnet = \"10.0.0.0/24\"\ngateway = \"10.0.0.1\"\n[[node]]\nname = \"a\"\n\
+             address = \"10.0.0.10\"\n[[node]]\nname = \"b\"\naddress = \"10.0.0.11\"\n"
+        );
+        let recipe = imgbuild_recipe::load(&text, "home.toml").unwrap();
+        let mut history = NodeHistory::read(&recipe, tempfile::tempdir().unwrap().path());
+        for (index, former) in former {
+            history.add_former(&recipe.nodes[*index].name, former.parse().unwrap());
+        }
+        (recipe, history)
+    }
+
+    #[test]
+    fn forwards_only_addresses_that_are_free() {
+        let collect = |former: &[(usize, &str)]| {
+            let (recipe, history) = load_cluster("", former);
+            let found = collect_former_addresses(&recipe, &history).ok()?;
+            Some(Vec::from_iter(found.iter().map(|(at, name)| format!("{at} {name}"))).join(", "))
+        };
+        assert_eq!(collect(&[(0, "10.0.0.11")]), None);
+        assert_eq!(collect(&[(0, "10.0.0.1")]), None);
+        let after_typo = collect(&[(0, "10.9.0.10"), (0, "10.0.0.11")]);
+        assert_eq!(after_typo.unwrap(), "10.9.0.10 a");
+        let shared = collect(&[(1, "10.9.0.10"), (1, "10.9.0.11"), (0, "10.9.0.10")]);
+        assert_eq!(shared.unwrap(), "10.9.0.10 a, 10.9.0.11 b");
+    }
+
+    #[test]
+    fn encrypted_node_may_move_but_not_be_renamed() {
+        let check = |image, former| {
+            let (recipe, history) = load_cluster(image, &[(0, former)]);
+            check_names(&[&recipe.nodes[0]], &history).map_err(|error| error.to_string())
+        };
+        assert_eq!(check("", "old"), Ok(()));
+        assert_eq!(check("encrypt = \"key\"", "10.9.0.10"), Ok(()));
+        let error = check("encrypt = \"key\"", "old").unwrap_err();
+        assert!(error.starts_with("cannot rename old to a"), "{error}");
+    }
+}

@@ -239,3 +239,63 @@ fn parse_inventory(text: &str) -> Vec<RecordedNode> {
     });
     nodes.collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Loads a recipe with nodes such as `a:10`, which is at 10.0.0.10.
+    fn load_recipe(nodes: &str) -> Recipe {
+        let mut text = "[cluster]\nname = \"home\"\n[image]\nboard = \"vm\"\n[network]\n\
+                        subnet = \"10.0.0.0/24\"\n"
+            .to_owned();
+        for (name, host) in nodes.split(' ').filter_map(|it| it.split_once(':')) {
+            text += &format!("[[node]]\nname = \"{name}\"\naddress = \"10.0.0.{host}\"\n");
+        }
+        imgbuild_recipe::load(&text, "home.toml").unwrap()
+    }
+
+    /// Builds each recipe in turn, and returns the record.
+    fn record_builds(recipes: &[&str]) -> String {
+        let out = tempfile::tempdir().unwrap();
+        for nodes in recipes {
+            let history = NodeHistory::read(&load_recipe(nodes), out.path());
+            history.write(out.path()).unwrap();
+        }
+        let text = fs_err::read_to_string(out.path().join(FILE)).unwrap();
+        text.replace("10.0.0.", "").trim().replace('\n', ", ")
+    }
+
+    #[test]
+    fn pairs_nodes_by_name_address_or_position() {
+        for (recipes, expected) in [
+            (["a:10 b:11", "b:11 a:20"], "b 11, a 20 10"),
+            (["a:10 b:11", "c:11 a:10"], "c 11 b, a 10"),
+            (["a:10 b:11", "a:10 c:21"], "a 10, c 21 11 b"),
+            (["a:10 b:11", "c:12 d:10"], "c 12, d 10 a"),
+            (["a:10 b:11", "a:10 c:12 b:11"], "a 10, c 12, b 11"),
+            (["a:10 b:11", "c:12"], "c 12"),
+        ] {
+            assert_eq!(record_builds(&recipes), expected, "{recipes:?}");
+        }
+    }
+
+    #[test]
+    fn keeps_the_running_address_after_a_typo() {
+        assert_eq!(record_builds(&["a:10", "a:99", "a:20"]), "a 20 99 10");
+        assert_eq!(record_builds(&["a:10", "a:99", "a:10"]), "a 10 99");
+    }
+
+    #[test]
+    fn warns_once_also_after_a_build_of_a_released_version() {
+        let out = tempfile::tempdir().unwrap();
+        fs_err::create_dir(out.path().join("admin")).unwrap();
+        let inventory = "etcd:\n  hosts:\n    a:\n      ansible_host: \"10.0.0.10\"\n  vars:\n";
+        fs_err::write(out.path().join(INVENTORY), inventory).unwrap();
+        let read_history = || NodeHistory::read(&load_recipe("a:20"), out.path());
+        let warning = read_history().describe_changes("home").unwrap();
+        assert!(warning.starts_with("a was at 10.0.0.10. "), "{warning}");
+        read_history().write(out.path()).unwrap();
+        assert_eq!(read_history().describe_changes("home"), None);
+    }
+}
