@@ -49,8 +49,9 @@ pub fn reboot_and_wait(
     };
     wait_for(&format!("waiting for {name} to boot"), timeout, events, answer).map_err(|error| {
         AnyError::from(error).while_doing(format!("{name} is installed, but has not come up")).hint(
-            "check that the machine boots from its disk, not into the rescue system again, and look at its screen. \
-             Without one, boot the rescue system, mount the disk's first partition, and read boot-error.txt. If that \
+            "check that the machine boots from its disk, not into the rescue system again. If your provider asks \
+             for a boot loader's path, set \\EFI\\BOOT\\BOOTX64.EFI. Look at the machine's screen. Without one, \
+             boot the rescue system, mount the disk's first partition, and read boot-error.txt. If that \
              file does not exist, check the recipe's network settings",
         )
     })?;

@@ -63,7 +63,7 @@ pub use find::{FindRecipeError, ambiguity_warning, builtin, find, foreign, list,
 pub use keys::RECIPE;
 pub use load::{LoadedRecipe, can_persist, load, managed_path};
 pub use lock::defaults::LockedDefaults;
-pub use lock::former_defaults::SRV_KEY;
+pub use lock::former_defaults::{CONSOLE_KEY, SRV_KEY};
 pub use lock::inputs::{InputDifference, LockInputs};
 pub use mask::masked_text;
 pub use node_mistake::NodeMistake;

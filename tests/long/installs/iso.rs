@@ -1,6 +1,7 @@
 //! The installer ISO, in all four ways to boot it.
 
 use super::pc::{Pc, Running};
+use crate::support::fixtures::inputs::recipe_copy;
 use crate::support::{must, run};
 
 const BIOS: &str = "-m 640";
@@ -92,4 +93,22 @@ fn installs_from_a_stick_with_secure_boot_and_erases_nothing_if_left_in_place() 
     running.expect("nvme0n1 already has an imgbuild boot partition");
     running.expect(PROMPT);
     assert_eq!(pc.last_writes(&disks), before);
+}
+
+#[test]
+fn takes_an_answer_from_a_usb_keyboard_with_the_default_hardware() {
+    let pc = Pc::new("");
+    let recipe = recipe_copy(&pc.path(""), "vm-1node");
+    fs_err::rename(recipe.with_extension("lock"), pc.path("physical.lock")).unwrap();
+    fs_err::rename(recipe, pc.path("physical.toml")).unwrap();
+    pc.build(&["--format", "iso"]);
+    pc.sh("ln -s out/etcd-0.iso cd; truncate -s 4G target");
+    let machine = format!("{BIOS} -machine i8042=off,vmport=off -device usb-kbd");
+    let mut running = pc.start(&[CD, ("target", "virtio-blk-pci")], &machine);
+    running.expect("type the name of the disk");
+    for key in ["v", "d", "a", "ret"] {
+        // A key that is held for longer repeats.
+        pc.tell_monitor(&format!("sendkey {key} 20"));
+    }
+    running.expect("installed etcd-0 on vda");
 }

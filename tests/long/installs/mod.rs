@@ -4,3 +4,5 @@ mod cluster;
 mod iso;
 mod over_ssh;
 mod pc;
+mod rented_server;
+mod rescue;

@@ -1,11 +1,9 @@
 //! `imgbuild install` into a Debian that runs from RAM, with systemd, udev and mdadm.
 
-use super::pc::{ADDRESS, MAC, Pc};
-use crate::support::fixtures::inputs::{assert_says, object, own_recipe, packages, replace_in};
-use crate::support::{build, must, must_fail, repository, run, shared_store};
-use imgbuild_base::Digest;
-use std::path::{Path, PathBuf};
-use std::process::Command;
+use super::pc::{MAC, Pc};
+use super::rescue::{install, prepare_rescue_system, ssh};
+use crate::support::fixtures::inputs::{assert_says, own_recipe, replace_in};
+use crate::support::{build, must, must_fail, run};
 
 const DISKS: [(&str, &str); 5] = [
     ("target", "nvme,serial=TARGET,bootindex=1"),
@@ -18,50 +16,8 @@ const DISKS: [(&str, &str); 5] = [
 const RESCUE: &str = "-m 1024 -kernel rescue/vmlinuz -initrd initrd -append 'console=ttyS0 no_timer_check quiet' \
                       -device virtio-net-pci,romfile=";
 
-/// Creates the disks, and adds new keys to the rescue system.
-const PREPARE: &str = "mkdir -p keys/etc/ssh
-    xorriso -as mkisofs -quiet -o medium keys
-    truncate -s 4G target raid medium usb; truncate -s 16M small
-    ssh-keygen -q -N '' -t ed25519 -f key; cp key.pub keys/etc/ssh/authorized_keys
-    ssh-keygen -q -N '' -t ed25519 -f keys/etc/ssh/ssh_host_ed25519_key
-    ssh-keygen -lf keys/etc/ssh/*.pub | cut -d ' ' -f 2 >fingerprint
-    echo \"* $(cat keys/etc/ssh/*.pub)\" >known_hosts
-    (cat rescue/initrd; cd keys; find etc -type f | cpio --quiet -o -H newc) >initrd";
-
-/// Builds the rescue system once for all test runs.
-fn rescue_system(lock: &Path) -> PathBuf {
-    let script = repository().join("tests/long/installs/rescue.sh");
-    let name = format!("rescue-{}", Digest::of(&fs_err::read(&script).unwrap()));
-    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
-    if !dir.join("initrd").exists() {
-        let _ = fs_err::remove_dir_all(&dir);
-        fs_err::create_dir(&dir).unwrap();
-        let mut packages = packages(lock).into_iter();
-        let kernel = packages.find(|package| package.name.starts_with("linux-image-6"));
-        let kernel = object(&shared_store(), &kernel.unwrap().sha256);
-        must(Command::new("sh").args([&script, &dir, &kernel]));
-    }
-    dir
-}
-
-fn ssh(pc: &Pc, script: &str) -> Command {
-    let mut ssh = pc.command("ssh");
-    ssh.args([
-        "-Fnone",
-        "-ikey",
-        "-oUserKnownHostsFile=known_hosts",
-        "-oBatchMode=yes",
-    ]);
-    ssh.args(["-lroot", ADDRESS, script]);
-    ssh
-}
-
-fn install(pc: &Pc, user: &str, arguments: &str) -> Command {
-    let fingerprint = pc.sh("cat fingerprint");
-    pc.imgbuild(&format!(
-        "install {arguments} {user}@{ADDRESS} --host-key {fingerprint} --ssh-option IdentityFile=key"
-    ))
-}
+const CREATE_DISKS: &str = "mkdir empty; xorriso -as mkisofs -quiet -o medium empty
+    truncate -s 4G target raid medium usb; truncate -s 16M small";
 
 fn refusals_change_nothing(pc: &Pc) {
     let usb = must(&mut ssh(pc, "readlink -f /dev/disk/by-id/usb-*"));
@@ -136,11 +92,9 @@ fn installs_from_a_rescue_system_and_ends_healthy() {
     let pc = Pc::new(&format!("# network.mac = \"{MAC}\""));
     let built = pc.build(&[]);
     assert_says(&built, &["install physical.toml a root@203.0.113.5"]);
-    fs_err::os::unix::fs::symlink(rescue_system(&pc.path("physical.lock")), pc.path("rescue"))
-        .unwrap();
-    pc.sh(PREPARE);
+    prepare_rescue_system(&pc);
+    pc.sh(CREATE_DISKS);
     let mut rescue = pc.start(&DISKS, RESCUE);
-    rescue.expect("login:");
     rescue.wait_until("ssh", |_| {
         run(&mut ssh(&pc, "udevadm settle")).status.success()
     });

@@ -96,6 +96,14 @@ impl Pc {
         ));
     }
 
+    /// Runs a command in the monitor of the running QEMU.
+    #[track_caller]
+    pub(super) fn tell_monitor(&self, command: &str) {
+        self.sh(&format!(
+            "(echo '{command}'; sleep 1) | socat - UNIX-CONNECT:monitor"
+        ));
+    }
+
     /// Switches the PC on. Each disk is a file and its device. `arguments` are shell words.
     pub(super) fn start(&self, disks: &[(&str, &str)], arguments: &str) -> Running {
         let cpu = Accelerator::Tcg.cpu(Arch::Amd64);
@@ -103,7 +111,7 @@ impl Pc {
             [22, 2379].map(|port| format!("hostfwd=tcp:{ADDRESS}:{port}-{ADDRESS}:{port}"));
         let mut line = format!(
             "exec qemu-system-x86_64 -machine q35 -accel tcg -cpu {cpu} -nodefaults -no-reboot -display none \
-             -serial stdio -device qemu-xhci -device e1000,netdev=net,mac={MAC},romfile= \
+             -monitor unix:monitor,server=on,wait=off -serial stdio -device qemu-xhci -device e1000,netdev=net,mac={MAC},romfile= \
              -netdev user,id=net,net=203.0.113.0/26,host=203.0.113.1,dhcpstart={ADDRESS},{ssh},{etcd} {arguments}"
         );
         for (file, device) in disks {
@@ -141,7 +149,7 @@ pub(super) struct Running {
 }
 
 impl Running {
-    fn console(&self) -> String {
+    pub(super) fn console(&self) -> String {
         String::from_utf8_lossy(&fs_err::read(&self.log).unwrap()).into_owned()
     }
 

@@ -335,6 +335,7 @@ impl<'a> Composer<'a> {
             below,
             layer,
         )?);
+        found.extend(network::mentions::warn_about_absent_interfaces(node, layer));
         found.extend(crate::mounts::warn_about_plain_disks(node, below, layer));
         Ok(found)
     }

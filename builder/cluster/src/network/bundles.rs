@@ -55,7 +55,13 @@ pub(super) fn add_card_addresses(
         .bundles
         .iter()
         .filter(|bundle| needs_card_address(network, bundle))
-        .map(|bundle| format!("{} {}", bundle.name, cards(network, bundle).join(" ")))
+        .map(|bundle| {
+            let names = std::iter::once(&bundle.name).chain(network.cards_of(&bundle.name));
+            names
+                .map(InterfaceName::as_str)
+                .collect::<Vec<_>>()
+                .join(" ")
+        })
         .collect();
     if devices.is_empty() {
         return Ok(());
@@ -79,16 +85,6 @@ fn needs_card_address(network: &Network, bundle: &InterfaceBundle) -> bool {
         .iter()
         .any(|outer| outer.interfaces.contains(&bundle.name) && needs_card_address(network, outer));
     !bundle.interfaces.is_empty() && (own || extra || outer)
-}
-
-/// Returns the network cards of a bundle and of the bonds in it, in the recipe's order.
-fn cards<'a>(network: &'a Network, bundle: &'a InterfaceBundle) -> Vec<&'a str> {
-    let of =
-        |name: &'a InterfaceName| match network.bundles.iter().find(|inner| inner.name == *name) {
-            Some(inner) => cards(network, inner),
-            None => vec![name.as_str()],
-        };
-    bundle.interfaces.iter().flat_map(of).collect()
 }
 
 fn has_address(network: &Network, name: &InterfaceName) -> bool {

@@ -3,8 +3,10 @@
 
 mod address;
 mod bundles;
+mod cards;
 pub(crate) mod firewall;
 mod links;
+pub(crate) mod mentions;
 pub(crate) mod precedence;
 mod wifi;
 
@@ -54,6 +56,7 @@ pub(crate) fn add(
     if let Some(own) = &network.wifi {
         wifi::add(layer, node, own, passphrases)?;
     }
+    cards::add(layer, network)?;
     bundles::add_card_addresses(layer, network)?;
     address::add(layer, node)
 }

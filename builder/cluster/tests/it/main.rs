@@ -4,6 +4,7 @@
     reason = "a test ends where something is not as it must be"
 )]
 
+mod cards;
 mod clients;
 mod combinations;
 mod common;

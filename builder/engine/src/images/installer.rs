@@ -114,10 +114,31 @@ fn archive(disk: &NodeDisk<'_>, epoch: Epoch) -> Result<Tree, AnyError> {
         tree.put_file(path(name)?, meta, bytes);
     }
     tree.put_file(path("install/SHA256SUMS")?, meta, checksums.concat());
+    add_keyboard_drivers(&mut tree, disk, meta)?;
     for command in COMMANDS {
         tree.put_link(path(&format!("bin/{command}"))?, "busybox", epoch);
     }
     Ok(tree)
+}
+
+fn add_keyboard_drivers(tree: &mut Tree, disk: &NodeDisk<'_>, meta: Meta) -> Result<(), AnyError> {
+    let (base, mut order) = (disk.base()?, Vec::new());
+    for module in imgbuild_system::read_keyboard_drivers(&base).map_err(fault)? {
+        // Otherwise the generic driver leaves many keyboards to drivers that no image has.
+        let options = if module.name == "hid" {
+            " ignore_special_drivers=1"
+        } else {
+            ""
+        };
+        order.push(format!("{}.ko{options}\n", module.name));
+        tree.put_file(
+            path(&format!("modules/{}.ko", module.name))?,
+            meta,
+            module.elf,
+        );
+    }
+    tree.put_file(path("install/keyboards")?, meta, order.concat());
+    Ok(())
 }
 
 fn bios_loader(grub_files: &Tree, options: &str) -> Result<BiosLoader, AnyError> {

@@ -288,6 +288,7 @@ impl<'a> Planner<'a> {
                 .map(|arg| arg.as_str().to_owned())
                 .chain(encrypt)
                 .collect(),
+            serial_console: self.input.recipe.has_serial_console(node),
             config: node.system.config_txt.clone(),
             device_trees: self.device_trees(node),
         };

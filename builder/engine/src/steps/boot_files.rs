@@ -36,6 +36,8 @@ pub struct MakeBootFiles {
     pub base: StepHandle<ComposeBase>,
     /// Additional kernel command line arguments.
     pub args: Vec<String>,
+    /// Whether the first serial port is a kernel console.
+    pub serial_console: bool,
     /// Additional lines for a Raspberry Pi's config.txt.
     pub config: Vec<ConfigLine>,
     /// User-supplied device tree overlays that `config` loads, by name.
@@ -47,8 +49,8 @@ impl Step for MakeBootFiles {
         name: "boot",
         // Version 2 adds the digest of the file tree. Version 3 stores the kernel and initramfs as
         // separate files. Version 4 compresses the initramfs and GRUB less. Version 5 selects a
-        // Raspberry Pi's firmware files based on config.txt.
-        version: 5,
+        // Raspberry Pi's firmware files based on config.txt. Version 6 hides the kernel from rEFInd.
+        version: 6,
         doing: ("building the boot files", "building the boot files for {}"),
         kept: ResultStorage::Store,
         is_shared: true,
@@ -59,6 +61,9 @@ impl Step for MakeBootFiles {
             .inputs("base", [self.base.input()])
             .list("args", &self.args)
             .list("compressors", compressors::boot_files());
+        if !self.serial_console {
+            facts.text("serial-console", false);
+        }
         if !self.config.is_empty() {
             let trees = self
                 .device_trees
@@ -95,6 +100,7 @@ impl StoredStep for MakeBootFiles {
                 config: &self.config,
                 device_trees: &self.device_trees,
                 bios: system.features.contains(&Feature::Bios),
+                serial_console: self.serial_console,
             },
         )?;
         let packed = run.put(&[&packed_tree::encode(&boot.files)?])?;

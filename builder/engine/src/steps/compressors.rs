@@ -64,6 +64,7 @@ mod tests {
         });
         assert!(layer.contains(&Library::Zstd.version()), "{layer}");
         let boot = described(&MakeBootFiles {
+            serial_console: true,
             base,
             args: Vec::new(),
             config: Vec::new(),

@@ -203,8 +203,9 @@ impl Installation<'_> {
     ) -> Result<()> {
         let (spec, drivers) = (&self.request.project.recipe.image, image.drivers()?);
         machine.check_disk(&disk.name, spec, &drivers)?;
-        machine.check_network(image.node, spec, &drivers)?;
-        for warning in machine.warnings(spec, image.node) {
+        let mut warnings = machine.check_network(image.node, spec, &drivers)?;
+        warnings.extend(machine.warnings(spec, image.node));
+        for warning in warnings {
             self.request.events.warn(warning);
         }
         Ok(())

@@ -44,6 +44,13 @@ pub(crate) fn lock(
             );
             continue;
         }
+        if key == imgbuild_recipe::CONSOLE_KEY {
+            events.note(
+                "physical PCs no longer use the serial port as a console; to keep it, add \
+                 \"console=ttyS0,115200\" to `args` in [kernel]",
+            );
+            continue;
+        }
         let (section, name) = key.split_once('.').unwrap_or(("", key));
         events.note(format!(
             "the default of {key} has changed since this recipe was locked; to keep the old one, set \

@@ -3,6 +3,7 @@
 use super::ssh::RescueSystem;
 use imgbuild_base::{AnyError, ByteSize, Failure, Untrusted, quoted};
 use imgbuild_formats::install_plan::InstallPlan;
+use std::collections::BTreeSet;
 
 /// The script's exit status after a refusal.
 pub(super) const REFUSED: i32 = 3;
@@ -195,6 +196,16 @@ fn drop_shared_ids(disks: &mut [RemoteDisk]) {
     }
 }
 
+/// Returns the commands that stop these devices, from the top of the stack.
+fn release_commands(holders: &BTreeSet<&str>) -> Vec<String> {
+    let has_volumes = holders.iter().any(|holder| holder.starts_with("dm-"));
+    let volumes = has_volumes.then(|| "`vgchange -an` (for LUKS, `cryptsetup close`)".to_owned());
+    let arrays = holders.iter().filter(|holder| holder.starts_with("md"));
+    let arrays: Vec<String> = arrays.map(|name| quoted(format!("/dev/{name}"))).collect();
+    let arrays = (!arrays.is_empty()).then(|| format!("`mdadm --stop {}`", arrays.join(" ")));
+    volumes.into_iter().chain(arrays).collect()
+}
+
 /// Returns the remedy for a refusal that concerns the disk `name`, or all disks if that is empty.
 fn hint(reason: &str, name: &str, disks: &[RemoteDisk]) -> String {
     let others = disks
@@ -211,22 +222,17 @@ fn hint(reason: &str, name: &str, disks: &[RemoteDisk]) -> String {
             .iter()
             .filter(|disk| name.is_empty() || disk.name == name)
     };
-    let mut arrays: Vec<String> = concerned()
-        .flat_map(|disk| &disk.holders)
-        .filter(|holder| holder.starts_with("md"))
-        .map(|holder| quoted(format!("/dev/{holder}")))
-        .collect();
-    arrays.sort();
-    arrays.dedup();
+    let holders = concerned().flat_map(|disk| &disk.holders);
+    let release = release_commands(&holders.map(String::as_str).collect());
     let device = quoted(format!("/dev/{}", Untrusted(name)));
     match reason {
-        "in-use" | "none" if !arrays.is_empty() => format!(
-            "if the RAID is no longer needed, run `mdadm --stop {}` in the rescue system",
-            arrays.join(" ")
+        "in-use" | "none" if !release.is_empty() => format!(
+            "if the RAID or volumes are no longer needed, run {} in the rescue system",
+            release.join(", then ")
         ),
         "in-use" => format!(
-            "boot a rescue system that runs from memory, and release the disk there with `umount`, `swapoff` or \
-             `vgchange -an`; `lsblk {device}` shows its users"
+            "boot a rescue system that runs from memory, and release the disk there with `umount` or `swapoff`; \
+             `lsblk {device}` shows its users"
         ),
         "too-small" => format!("lower `image.size` in the recipe, or {choose}"),
         "medium" => format!(

@@ -1,5 +1,6 @@
 //! Checks that a node could boot on a machine and reach its network, before the disk is written.
 
+use super::cards::{Cards, NetworkCard};
 use super::ssh::RescueSystem;
 use imgbuild_base::{AnyError, Arch, Failure, Untrusted};
 use imgbuild_recipe::resolved::{Addressing, CpuVendor, Firmware, ImageSpec, Node};
@@ -33,12 +34,6 @@ struct Device {
     /// The rescue system's driver.
     module: String,
     modalias: String,
-}
-
-#[derive(Debug)]
-struct NetworkCard {
-    name: String,
-    mac: String,
 }
 
 fn refusal(text: String, hint: impl Into<String>) -> Result<(), AnyError> {
@@ -134,69 +129,35 @@ impl Machine {
         require_modules(&format!("the disk {disk}"), &missing, image)
     }
 
-    /// Checks that the node would have a network card, and use the right one.
+    /// Checks that the node would have its network cards, and use the right ones. Returns warnings.
     pub fn check_network(
         &self,
         node: &Node,
         image: &ImageSpec,
         drivers: &Drivers,
-    ) -> Result<(), AnyError> {
-        let network = &node.network;
-        if network.wifi.is_some() {
-            return Ok(());
+    ) -> Result<Vec<String>, AnyError> {
+        if node.network.wifi.is_some() {
+            return Ok(Vec::new());
         }
         let Some(connected) = self.connected_card(node) else {
-            return refusal(
-                "the machine has no wired network card".to_owned(),
-                "attach one, and run the same command again",
-            );
-        };
-        let cards = self
-            .cards
-            .iter()
-            .map(|card| format!("{} ({})", card.name, card.mac));
-        let cards = cards.collect::<Vec<_>>().join(", ");
-        let set_mac = format!(
-            "to use {}, set `network.mac = \"{}\"` in the [[node]] table of {}",
-            connected.name, connected.mac, node.name
-        );
-        let card = match network.mac.as_ref().map(ToString::to_string) {
-            None => connected,
-            Some(mac) => match self
-                .cards
-                .iter()
-                .find(|card| card.mac.eq_ignore_ascii_case(&mac))
-            {
-                Some(card) => card,
-                None => {
-                    return refusal(
-                        format!("no network card has the address {mac}: the machine has {cards}"),
-                        format!("check that this is the right machine; {set_mac}"),
-                    );
-                }
-            },
+            let error = Failure::Device.error("the machine has no wired network card");
+            return Err(error.hint("attach one, and run the same command again"));
         };
         let missing = |card: &NetworkCard| {
             self.missing_modules(&card.name, drivers, |alias| {
                 drivers.in_system(alias).is_some()
             })
         };
-        require_modules(
-            &format!("the network card {}", card.name),
-            &missing(card),
-            image,
-        )?;
-        let working = self.cards.iter().filter(|card| missing(card).is_empty());
-        // A bond or bridge has no card that `mac` could select.
-        if network.mac.is_none() && network.bundles.is_empty() && working.count() > 1 {
-            return refusal(
-                format!(
-                    "the machine has several network cards, and their order can change at each boot: {cards}"
-                ),
-                set_mac,
-            );
+        let cards = Cards {
+            node,
+            all: &self.cards,
+            connected,
+        };
+        for card in cards.find_required()? {
+            let device = format!("the network card {}", card.name);
+            require_modules(&device, &missing(card), image)?;
         }
-        Ok(())
+        cards.check_kernel_names(|card| missing(card).is_empty())
     }
 
     /// Returns the card that is most likely connected to the node's network.

@@ -5,6 +5,7 @@
 //! the other makes the [`Selection`] of a disk and writes it. The installer ISO runs the same
 //! script, so all rules about disks are in it.
 
+mod cards;
 mod disks;
 mod machine;
 mod ssh;

@@ -1,7 +1,7 @@
 //! The connection to a rescue system. It uses the user's ssh and its settings, except for host keys.
 
 use imgbuild_base::{AnyError, Failure, Untrusted, quoted};
-use std::io;
+use std::io::{self, Write as _};
 use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
 
@@ -37,8 +37,11 @@ const DEFAULT_OPTIONS: [&str; 3] = [
 ];
 
 const AS_ROOT: &str = r#"[ "$(id -u)" = 0 ] || set -- sudo -n "$@"; exec "$@""#;
-/// Not every rescue system has an init that `reboot` could ask.
-const REBOOT: &str = "PATH=$PATH:/usr/sbin:/sbin; sync; echo rebooting; reboot || reboot -f";
+/// Runs the first `$1` bytes of standard input, and leaves the rest to them. Dropbear accepts only
+/// commands of up to 9000 bytes.
+const RUN_INPUT: &str =
+    r#"script=$(dd bs="$1" count=1 iflag=fullblock status=none) && eval "$script""#;
+const REBOOT: &str = include_str!("../../../../overlays/install/reboot");
 
 /// A machine with an unconfirmed identity.
 #[derive(Debug)]
@@ -201,12 +204,21 @@ impl RescueSystem {
             "-oControlMaster=auto",
             "-oControlPersist=120",
         ]);
-        ssh.args(["sh", "-c", AS_ROOT, "sh", "sh", "-c", script, "imgbuild"].map(quoted));
-        ssh.args(arguments.iter().map(quoted));
+        let arguments: Vec<String> = arguments.iter().map(quoted).collect();
+        // The braces keep a truncated script from running. `echo` ends the line of a login shell's
+        // greeting.
+        let text = format!("{{\necho\nset -- {}\n{script}\n}}", arguments.join(" "));
+        ssh.args(["sh", "-c", AS_ROOT, "sh", "sh", "-c", RUN_INPUT, "imgbuild"].map(quoted));
+        ssh.arg(text.len().to_string());
         ssh.stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());
-        ssh.spawn().map_err(no_ssh)
+        let mut child = ssh.spawn().map_err(no_ssh)?;
+        if let Some(input) = &mut child.stdin {
+            // If ssh stops reading, it reports why.
+            let _ = input.write_all(text.as_bytes());
+        }
+        Ok(child)
     }
 
     pub(super) fn run(&self, script: &str, arguments: &[String]) -> Result<Output, AnyError> {

@@ -65,7 +65,18 @@ pub(crate) enum Relock {
 pub const SRV_KEY: &str = "directory.srv";
 pub(crate) const SRV_PERSISTS: &str = "persistent";
 
-pub(crate) static SETTINGS: [Setting; 5] = [
+/// The consoles of physical PCs in a lock. Recipes have no such key: they add a console to
+/// `kernel.args`.
+pub const CONSOLE_KEY: &str = "kernel.console";
+pub(crate) const SCREEN_ONLY: &str = "screen";
+
+pub(crate) static SETTINGS: [Setting; 6] = [
+    Setting {
+        key: CONSOLE_KEY,
+        former: |_| "serial",
+        current: |_| SCREEN_ONLY,
+        on_relock: Relock::Update,
+    },
     Setting {
         key: SRV_KEY,
         former: |_| "image",

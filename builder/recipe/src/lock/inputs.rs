@@ -1,6 +1,8 @@
 //! The part of a recipe that its lock depends on.
 
-use crate::lock::former_defaults::{FORMER, Relock, SETTINGS, SRV_KEY, Setting, recorded};
+use crate::lock::former_defaults::{
+    CONSOLE_KEY, FORMER, Relock, SETTINGS, SRV_KEY, Setting, recorded,
+};
 use crate::lock::machines;
 use crate::resolved::{
     BaseSpec, Board, Edition, EtcdSource, Firmware, Machine, Recipe, RunMode, Suite,
@@ -104,6 +106,13 @@ impl LockInputs {
         }
         if recipe.nodes.iter().all(|node| node.system.is_minimal()) {
             inputs.remove(SRV_KEY);
+        }
+        if recipe
+            .nodes
+            .iter()
+            .all(|node| recipe.has_serial_console(node))
+        {
+            inputs.remove(CONSOLE_KEY);
         }
         // Rarely used settings are recorded only when enabled.
         if all.any_login() {

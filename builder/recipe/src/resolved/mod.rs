@@ -84,6 +84,7 @@ pub use traffic::TrafficMatch;
 pub use updates::{RestartHook, UpdateSettings};
 pub use warning::{Warning, majority};
 
+use crate::lock::former_defaults::{CONSOLE_KEY, SCREEN_ONLY};
 use crate::values::{ClusterToken, KeyGlob, Vars};
 use imgbuild_base::{Arch, ClusterName};
 use ipnet::IpNet;
@@ -150,6 +151,14 @@ impl Recipe {
     /// Returns the default of `pki.leaf_days`, which depends on the lock.
     pub fn default_leaf_days(&self) -> Option<u32> {
         self.defaults.get("pki.leaf_days")?.parse().ok()
+    }
+
+    /// Whether imgbuild makes the first serial port a console of the node's kernel. On some PCs
+    /// without a working port, that hangs the boot.
+    pub fn has_serial_console(&self, node: &Node) -> bool {
+        let is_pc = self.image.hardware.is_physical() && node.machine() == Machine::PC;
+        let default = self.defaults.get(CONSOLE_KEY);
+        !is_pc || default.is_some_and(|it| it != SCREEN_ONLY)
     }
 
     /// Looks up a secret by its name in the recipe or in templates.

@@ -7,6 +7,7 @@ use crate::values::{
 };
 use ipnet::IpNet;
 use serde::Serialize;
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 /// A node's network configuration.
@@ -44,6 +45,9 @@ pub struct Network {
     /// Static routes to other networks.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub routes: Vec<Route>,
+    /// The MAC addresses in `[[node.network.card]]`, by name.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub cards: BTreeMap<InterfaceName, MacAddress>,
     /// Bonds and bridges, with unique names.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub bundles: Vec<InterfaceBundle>,
@@ -67,6 +71,31 @@ impl Network {
             IpAddr::V6(net) => IpAddr::from(std::net::Ipv6Addr::from_bits(net.to_bits() | 1)),
         };
         hosts.then(|| gateway.unwrap_or_else(first))
+    }
+
+    /// Returns all cards that the recipe selects by MAC address, by the name that they get.
+    pub fn named_cards(&self) -> BTreeMap<&InterfaceName, MacAddress> {
+        let extras = self.extra.iter().map(|extra| (&extra.interface, extra.mac));
+        let links = extras.chain([(&self.interface, self.mac)]);
+        (links.filter_map(|(name, mac)| Some((name, mac?))))
+            .chain(self.cards.iter().map(|(name, mac)| (name, *mac)))
+            .collect()
+    }
+
+    /// Returns the cards in a bond or bridge, in the recipe's order, or else the interface itself.
+    pub fn cards_of<'a>(&'a self, interface: &'a InterfaceName) -> Vec<&'a InterfaceName> {
+        match self.bundles.iter().find(|it| it.name == *interface) {
+            Some(bundle) => (bundle.interfaces.iter())
+                .flat_map(|it| self.cards_of(it))
+                .collect(),
+            None => vec![interface],
+        }
+    }
+
+    /// Returns the MAC address for a virtual machine's only card, if the recipe expects one.
+    pub fn first_mac(&self) -> Option<MacAddress> {
+        let first = *self.cards_of(&self.interface).first()?;
+        self.named_cards().get(first).copied()
     }
 
     /// Returns the node's own interface, followed by the additional ones.

@@ -17,6 +17,12 @@ impl InterfaceName {
     pub fn as_str(&self) -> &str {
         &self.0
     }
+
+    /// Whether the kernel could give this name to a wired card: eth0, eth1 and so on.
+    pub fn is_kernel_ethernet(&self) -> bool {
+        let number = self.0.strip_prefix("eth");
+        number.is_some_and(|number| number.parse::<u32>().is_ok())
+    }
 }
 
 impl FromStr for InterfaceName {

@@ -288,3 +288,18 @@ fn physical_hardware_overrides_a_locked_cloud_kernel() {
         assert!(changes.contains(key), "{changes}");
     }
 }
+
+#[test]
+fn physical_pcs_lose_the_serial_console_only_with_the_next_lock() {
+    let has_serial = |recipe: &Recipe| recipe.has_serial_console(&recipe.nodes[0]);
+    for (hardware, recorded) in [("virtual", None), ("physical", Some("screen"))] {
+        let own = format!("hardware = '{hardware}'");
+        let older = Locked::new(&own, &NODES, &[]);
+        assert!(has_serial(&older.recipe()));
+        let next = older.source().settle_with_current_defaults().unwrap();
+        assert_eq!(LockInputs::of(&next.recipe).get("kernel.console"), recorded);
+        let inputs = Vec::from_iter(recorded.map(|value| ("kernel.console", value)));
+        let newer = Locked::new(&own, &NODES, &inputs);
+        assert_eq!(has_serial(&newer.recipe()), recorded.is_none());
+    }
+}

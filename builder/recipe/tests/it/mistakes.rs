@@ -280,6 +280,7 @@ mistakes! {
     hosts_of_localhost: [("address = \"10.0.0.10\"", "address = \"10.0.0.10\"\n[node.network]\nhosts = [\"10.0.0.5 localhost\"]")];
     mac_form: [("address = \"10.0.0.10\"", "address = \"10.0.0.10\"\n[node.network]\nmac = \"B8-27-EB-12-34-56\"")];
     mac_of_the_cluster: [("[network]", "[network]\nmac = \"b8:27:eb:12:34:56\"")];
+    card_named_twice: [("address = \"10.0.0.10\"", "address = \"10.0.0.10\"\nnetwork.mac = \"b8:27:eb:12:34:56\"\n[[node.network.card]]\nname = \"lan\"\nmac = \"b8:27:eb:12:34:56\"\n[[node.network.card]]\nname = \"eth0\"\nmac = \"b8:27:eb:12:34:57\"")];
     mac_twice: [("address = \"10.0.0.10\"", "address = \"10.0.0.10\"\nnetwork.mac = \"b8:27:eb:12:34:56\"\n[[node]]\nname = \"b\"\naddress = \"10.0.0.11\"\nnetwork.mac = \"B8:27:EB:12:34:56\"")];
     extra_without_interface: [("[[node]]", "[[network.extra]]\nvlan = 7\n[[node]]")];
     extra_same_interface: [("[[node]]", "[[network.extra]]\ninterface = \"eth0\"\n[[node]]")];

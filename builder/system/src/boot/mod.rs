@@ -49,13 +49,14 @@ pub fn make(base: &BaseSystem, options: &BootOptions<'_>) -> Result<Boot, BootEr
 }
 
 fn vm(base: &BaseSystem, options: &BootOptions<'_>, initramfs: Vec<u8>) -> Result<Boot, BootError> {
-    let console = match options.arch {
-        Arch::Arm64 => "ttyAMA0",
-        _ => "ttyS0",
+    let serial = match options.arch {
+        _ if !options.serial_console => "",
+        Arch::Arm64 => " console=ttyAMA0,115200",
+        _ => " console=ttyS0,115200",
     };
     // The command line includes `no_timer_check` because a busy host delivers an emulated guest's
     // timer interrupts late, which the kernel logs as a hardware error.
-    let command_line = command_line(options, "vm/cmdline.txt")?.replace("{console}", console);
+    let command_line = command_line(options, "vm/cmdline.txt")?.replace(" {serial}", serial);
     let mut files = BootPartition {
         tree: Tree::new(),
         epoch: options.epoch,
@@ -79,6 +80,7 @@ fn vm(base: &BaseSystem, options: &BootOptions<'_>, initramfs: Vec<u8>) -> Resul
     uefi::put_first_entry(&mut files, kernel, &command_line);
     files.put(VM_COMMAND_LINE, format!("{command_line}\n"));
     files.put(KERNEL, base.kernel.image.clone());
+    uefi::hide_kernel_from_refind(&mut files);
     files.put(INITRAMFS, initramfs);
     Ok(Boot {
         files: files.tree,
@@ -112,6 +114,7 @@ mod tests {
             config: &[],
             device_trees: &NO_TREES,
             bios: false,
+            serial_console: true,
         }
     }
 

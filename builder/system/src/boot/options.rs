@@ -22,6 +22,8 @@ pub struct BootOptions<'a> {
     pub device_trees: &'a BTreeMap<String, Bytes>,
     /// Whether to also support BIOS boot.
     pub bios: bool,
+    /// Whether a VM's or PC's first serial port is a kernel console, in addition to the screen.
+    pub serial_console: bool,
 }
 
 /// Returns the board's kernel command line plus the additional arguments, as a single line.

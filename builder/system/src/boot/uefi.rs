@@ -9,8 +9,8 @@ use super::error::BootError;
 use super::partition::{BootPartition, STUB};
 use crate::BaseSystem;
 use imgbuild_base::Arch;
-use imgbuild_formats::boot_partition::BootAttempts;
 use imgbuild_formats::boot_partition::systemd_boot::{KernelFiles, entry, entry_path};
+use imgbuild_formats::boot_partition::{BootAttempts, KERNEL};
 
 /// Adds the boot entry for generation 0.
 pub(super) fn put_first_entry(
@@ -20,6 +20,14 @@ pub(super) fn put_first_entry(
 ) {
     let path = entry_path(0, BootAttempts::Unlimited);
     files.put(&path, entry(0, kernel, command_line));
+}
+
+/// Makes rEFInd start systemd-boot. Some providers boot servers through it, and it would otherwise
+/// start the kernel directly, without options. It skips a program that has a signed copy under this
+/// name, and also that copy if it is not a program (`HasSignedCounterpart` in its scan.c).
+pub(super) fn hide_kernel_from_refind(files: &mut BootPartition) {
+    let text = "This file makes rEFInd start the boot loader instead of the kernel.\r\n";
+    files.put(&format!("{KERNEL}.efi.signed"), text);
 }
 
 /// Installs the boot loader at the firmware's default path (UEFI 3.5.1.1).

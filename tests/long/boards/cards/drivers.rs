@@ -14,11 +14,7 @@ use std::process::Command;
 
 /// Drivers that a node does not need, each with a justification from its source code. A listed
 /// driver is still required if its device is a supplier.
-const OPTIONAL: [(&str, &str); 3] = [
-    (
-        "gpio_keys",
-        "drivers/input/keyboard/gpio_keys.c only reports the power button as an input event, and no logind reads it",
-    ),
+const OPTIONAL: [(&str, &str); 2] = [
     (
         "pwm_bcm2835",
         "drivers/pwm/pwm-bcm2835.c only registers a PWM chip, which stays off until a consumer requests it",

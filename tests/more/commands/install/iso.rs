@@ -11,12 +11,14 @@ fn is_reproducible_and_valid_as_cd_and_as_disk() {
     let path = |name: &str| dir.path().join(name).display().to_string();
     let recipe = own_recipe(dir.path(), "hybrid");
     let build = |out: &str| {
-        must(
-            imgbuild()
-                .arg("build")
-                .arg(&recipe)
-                .args(["--format", "iso", "--out", &path(out)]),
-        );
+        let mut build = imgbuild();
+        build.arg("build").arg(&recipe);
+        let messages = must_fail(build.args(["--format", "iso", "--out", &path(out)]), 0);
+        // The recipe has the cloud kernel.
+        let asks = !fs_err::read_to_string(&recipe)
+            .unwrap()
+            .contains("install_disk");
+        assert_eq!(messages.contains("no driver for USB keyboards"), asks);
         path(&format!("{out}/etcd-0.iso"))
     };
     let (iso, second) = (build("one"), build("two"));

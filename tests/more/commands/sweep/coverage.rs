@@ -11,6 +11,7 @@ const EXEMPT: &[(&str, &str)] = &[
     ("base/usr/bin/kill", "starts no program"),
     ("base/usr/lib/imgbuild/agent", "each action counts instead"),
     ("base/usr/lib/imgbuild/emergency", "writes through `note`"),
+    ("base/usr/lib/imgbuild/power-button", "only reads"),
     ("base/usr/lib/imgbuild/report", "only writes to consoles"),
     ("base/usr/lib/imgbuild/screen", "only writes to consoles"),
     ("etcd/etcdctl", "only starts the real etcdctl"),
@@ -20,6 +21,8 @@ const EXEMPT: &[(&str, &str)] = &[
         "node/forward-peers",
         "changes nothing that outlasts a reboot",
     ),
+    ("install/reboot", "changes no disk"),
+    ("node/card-names", "changes nothing that outlasts a boot"),
     ("node/has-address", "only reads"),
 ];
 

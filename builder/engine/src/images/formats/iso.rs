@@ -16,21 +16,24 @@ use crate::images::node_disk::{NodeDisk, fitting};
 use crate::output::OutDir;
 use bytes::Bytes;
 use imgbuild_base::event::Unit;
-use imgbuild_base::{AnyError, ByteSize, Digest, Epoch};
+use imgbuild_base::{AnyError, ByteSize, Digest, Epoch, Events};
 use imgbuild_formats::boot_partition::INITRAMFS;
 use imgbuild_formats::disk::{DiskImage, Extent, SECTOR};
 use imgbuild_formats::gpt::{GptPartition, GptTable, Guid};
 use imgbuild_formats::iso9660::{BIOS_IMAGE, BLOCK, IsoVolume};
 use imgbuild_formats::{fat, mbr};
-use imgbuild_recipe::resolved::Format;
-use imgbuild_recipe::values::DiskId;
+use imgbuild_recipe::resolved::{Firmware, Format, Node};
+use imgbuild_recipe::values::{DiskId, KernelPackage};
 use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// Increase it when the same node's ISO would be laid out differently.
-const VERSION: &str = "1";
+const VERSION: &str = "2";
 const MIB: u64 = 1 << 20;
 const FAT_START: u64 = MIB;
+/// From a BIOS, GRUB loads the kernel and the initramfs below 896 MiB (GRUB_LINUX_INITRD_MAX_ADDRESS),
+/// and the kernel needs the rest to unpack itself.
+const MAX_BIOS_SIZE: u64 = 800 * MIB;
 
 /// Writes the ISOs, unless they are up to date.
 pub(super) fn write(
@@ -58,10 +61,28 @@ pub(super) fn write(
         let written = target
             .is_missing()
             .then(|| target.timed(&request.events, write));
-        images.push(target.done(out, written.transpose()?)?);
+        let image = target.done(out, written.transpose()?)?;
+        warn_about_limits(disk.node, &image, &request.events);
+        images.push(image);
     }
     task.done();
     Ok(images)
+}
+
+fn warn_about_limits(node: &Node, image: &BuiltImage, events: &Events) {
+    if image.size > MAX_BIOS_SIZE && node.image.firmware == Firmware::Hybrid {
+        events.warn(format!(
+            "{} is larger than {} MiB, so a BIOS may fail to load it: boot it with UEFI, or use `imgbuild install`",
+            image.name,
+            MAX_BIOS_SIZE / MIB
+        ));
+    }
+    if node.system.base.kernel_package == KernelPackage::Cloud && node.install_disk.is_none() {
+        events.warn_once(
+            "the installer asks for a disk, but the cloud kernel has no driver for USB keyboards: set \
+             `kernel = \"generic\"` in [image], or `install_disk` for each node".to_owned(),
+        );
+    }
 }
 
 fn target<'a>(assembly: &Assembly<'_>, disk: &NodeDisk<'a>, out: &OutDir) -> OutputFile<'a> {

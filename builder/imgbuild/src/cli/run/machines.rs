@@ -257,7 +257,7 @@ fn lab_node(
         name: node.name.clone(),
         is_member: node.member().is_some(),
         address: node.address,
-        mac: network.mac.map(MacAddress::octets),
+        mac: network.first_mac().map(MacAddress::octets),
         vlan: network.vlan.map(VlanId::get),
         router,
         client,

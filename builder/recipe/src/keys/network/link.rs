@@ -34,7 +34,7 @@ pub(crate) static MAC: Key<MacAddress, Optional> = Key::optional(
     "mac",
     &MAC_FORM,
     "matched by name",
-    "The network card's MAC address. It then identifies the card, whatever name the kernel gives it, \
-     and `interface` is only a label.",
+    "The network card's MAC address. That card then gets the name in `interface`, in whatever order the \
+     kernel finds the cards.",
 )
 .aka(&["mac_address", "hwaddr", "hardware_address"]);

@@ -1,6 +1,7 @@
 //! Keys of `[network]` and `[node.network]`.
 
 pub(crate) mod bundle;
+pub(crate) mod card;
 pub(crate) mod extra;
 pub(crate) mod link;
 pub(crate) mod route;
@@ -53,6 +54,7 @@ pub(crate) static NODE_NETWORK: Section = Section {
         &link::MAC.spec,
         &link::ADDRESSES.spec,
         &NODE_ROUTE.spec,
+        &NODE_CARD.spec,
         &NODE_BOND.spec,
         &NODE_BRIDGE.spec,
         &NODE_EXTRA.spec,
@@ -216,6 +218,14 @@ pub(crate) static NODE_BRIDGE: TablesKey = TablesKey::new(
     "Bridges on this node.",
 )
 .aka(BRIDGE_AKA);
+
+pub(crate) static NODE_CARD: TablesKey = TablesKey::new(
+    "card",
+    &Many(&card::CARD),
+    DefaultSpec::Depends("none"),
+    "Names for this node's network cards.",
+)
+.aka(&["cards", "nic", "nics"]);
 
 pub(crate) static EXTRA: TablesKey = TablesKey::new(
     "extra",

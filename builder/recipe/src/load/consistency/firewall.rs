@@ -40,16 +40,4 @@ fn check_rule(at: &OneNode<'_>, rule: &FirewallRule, key: &'static TablesKey) {
         let why = "one of `from` and `to` is IPv4, the other IPv6".to_owned();
         refuse(why, "use networks of the same family");
     }
-    let network = &at.node.network;
-    let extras = network.extra.iter().map(|one| (&one.interface, one.mac));
-    for (label, mac) in extras.chain([(&network.interface, network.mac)]) {
-        let mut names = from.interfaces.iter().chain(&to.interfaces);
-        if mac.is_some() && names.any(|name| name == label.as_str()) {
-            let why = format!(
-                "{} matches {label} by its MAC address, so the kernel may name it differently",
-                at.node.name
-            );
-            refuse(why, "specify the interface's network instead");
-        }
-    }
 }

@@ -1,5 +1,5 @@
-//! Checks interface names. Nodes use the kernel's names, because their command line disables
-//! predictable naming (`net.ifnames=0`).
+//! Checks interface names. Unless the recipe names a card, nodes use the kernel's name, because
+//! their command line disables predictable naming (`net.ifnames=0`).
 
 use super::one_node::OneNode;
 use crate::checker::mistake;
@@ -122,7 +122,7 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
                     }
                 },
             ),
-            // With a MAC address the name is only a label.
+            // With a MAC address the card gets this name.
             (_, Some(_)) | (Naming::Kernel, None) => {}
             (Naming::Other, None) if may_create_interface(at, name) => {}
             (Naming::Predictable, None) => refuse(
@@ -141,17 +141,15 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
         }
     };
     let is_bundle = |name: &InterfaceName| own.bundles.iter().any(|bundle| bundle.name == *name);
-    let extras = own
-        .extra
-        .iter()
-        .map(|extra| (&extra.interface, extra.mac, true));
+    let extras = own.extra.iter().map(|extra| (&extra.interface, true));
     let parts = own
         .bundles
         .iter()
         .flat_map(|bundle| &bundle.interfaces)
-        .map(|name| (name, None, true));
-    let all = std::iter::once((&own.interface, own.mac, false)).chain(extras);
-    for (name, mac, extra) in all.chain(parts).filter(|(name, ..)| !is_bundle(name)) {
-        check(name, mac, extra);
+        .map(|name| (name, true));
+    let all = std::iter::once((&own.interface, false)).chain(extras);
+    let named = own.named_cards();
+    for (name, extra) in all.chain(parts).filter(|(name, ..)| !is_bundle(name)) {
+        check(name, named.get(name).copied(), extra);
     }
 }

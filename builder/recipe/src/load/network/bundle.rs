@@ -167,7 +167,7 @@ pub(super) fn check(table: &Table<'_>, network: &Network) -> Result<(), Reported
                     table.path(&keys::link::MAC)
                 ),
                 "only network cards are matched by MAC address",
-                "remove it: a bond or bridge is matched by name".to_owned(),
+                "remove it, and select each of its cards with a [[node.network.card]]".to_owned(),
             );
         }
         let mut extras = network.extra.iter();
@@ -176,7 +176,8 @@ pub(super) fn check(table: &Table<'_>, network: &Network) -> Result<(), Reported
                 &keys::EXTRA,
                 format!("{name} is not a network card, so it cannot have `mac`"),
                 "only network cards are matched by MAC address",
-                "remove `mac`: a bond or bridge is matched by name".to_owned(),
+                "remove `mac`, and select each of its cards with a [[node.network.card]]"
+                    .to_owned(),
             );
         }
         if vlans.contains(&name.to_string()) {

@@ -241,7 +241,7 @@ pub(super) fn check_interfaces(table: &Table<'_>, network: &Network) -> Result<(
             return Err(table.checker().report(
                 mistake(place(), message)
                     .label(format!("expected at most {MAX_NAME_LEN} bytes"))
-                    .help("with `mac` the interface is only a label: choose a shorter one"),
+                    .help("with `mac`, you choose the name in `interface`: use a shorter one"),
             ));
         }
         let earlier = links.get(..at).unwrap_or_default();

@@ -1,6 +1,7 @@
 //! Reads `[network]` and `[node.network]`.
 
 mod bundle;
+mod card;
 mod extra;
 mod mtu;
 mod reach;
@@ -21,6 +22,7 @@ use crate::values::{InterfaceName, MacAddress};
 use imgbuild_base::HostName;
 use ipnet::IpNet;
 use reach::is_on_link;
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::ops::Range;
 
@@ -118,6 +120,7 @@ pub(super) fn read(
         domain: domain?.map(|found| found.value),
         hosts: values(hosts?),
         routes: routes?,
+        cards: BTreeMap::new(),
         bundles: bundles?.over(&[]),
         extra: extra?,
         wifi,
@@ -157,6 +160,7 @@ pub(super) fn read_node(
     let extra = table
         .sections(&keys::NODE_EXTRA)
         .and_then(|all| extra::read_node(&all, context.subnet));
+    let cards = table.sections(&keys::NODE_CARD);
     let wifi_table = table.section(&keys::NODE_WIFI);
 
     // Errors in the cluster's section are already reported.
@@ -205,6 +209,7 @@ pub(super) fn read_node(
             own if routes_given => own,
             _ => shared.routes.clone(),
         },
+        cards: BTreeMap::new(),
         bundles: bundles?.over(&shared.bundles),
         extra: match extra? {
             own if extra_given => own,
@@ -214,6 +219,7 @@ pub(super) fn read_node(
     };
     extra::check_interfaces(table, &network)?;
     bundle::check(table, &network)?;
+    card::read_into(&mut network, &cards?)?;
     match table.written_at(&keys::NODE_WIFI) {
         Some(_) => wifi::check_used(table, &network)?,
         // A node that does not use the cluster's Wi-Fi interface is wired.

@@ -36,7 +36,7 @@ pub(super) struct LibvirtCluster<'a> {
 pub(in crate::images::formats) fn mac(node: &Node) -> String {
     let octets = node
         .network
-        .mac
+        .first_mac()
         .map(|mac| mac.octets())
         .unwrap_or_else(|| node.name.mac());
     octets.map(|octet| format!("{octet:02x}")).join(":")
