@@ -39,7 +39,10 @@ impl Site {
     }
 
     fn list_warnings(&self) -> String {
-        let shown = run(&mut self.imgbuild("show db --node db-0 --file /etc/haproxy/haproxy.cfg"));
+        let is_kubernetes = self.read_file("db.toml").contains("kube-0");
+        let node = if is_kubernetes { "kube-0" } else { "db-0" };
+        let line = format!("show db --node {node} --file /etc/haproxy/haproxy.cfg");
+        let shown = run(&mut self.imgbuild(&line));
         let printed = String::from_utf8(shown.stderr).unwrap();
         assert!(shown.status.success(), "{printed}");
         printed

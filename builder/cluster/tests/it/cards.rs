@@ -32,7 +32,7 @@ fn warns_about_interfaces_that_the_node_lacks() {
         ("", link, "[Match]\nDriver=igb\n[Link]\nName=eno1\n", ""),
         (
             "",
-            "/usr/local/bin/tune",
+            "/usr/local/lib/tune",
             "#!/bin/sh\nethtool -K enp0s31f6 tso off\n",
             "refers to enp0s31f6",
         ),
