@@ -3,9 +3,9 @@
 
 use super::pc::{MAC, Pc, Running};
 use super::rescue::{install, prepare_rescue_system, ssh};
-use crate::support::fixtures::inputs::assert_says;
+use crate::support::fixtures::inputs::{assert_says, replace_in};
 use crate::support::vm::screen::boot_error;
-use crate::support::{imgbuild, must, run};
+use crate::support::{must, run};
 
 /// The firmware looks only at disks that are in its boot order.
 const TARGET: (&str, &str) = ("target", "nvme,serial=TARGET,bootindex=2");
@@ -61,7 +61,7 @@ const LIST_CARDS: &str = r#"cd /sys/class/net; for card in *; do [ ! -e $card/de
     echo $card $(cat $card/bonding_slave/perm_hwaddr 2>/dev/null || cat $card/address) $(readlink $card/master | tail -c 6); done"#;
 
 fn run_on_node(pc: &Pc, script: &str) -> String {
-    must(pc.imgbuild("ssh physical.toml a --").arg(script))
+    must(pc.imgbuild("ssh physical.toml a -- -i key").arg(script))
 }
 
 fn boot_through_refind(pc: &Pc) -> Running {
@@ -108,12 +108,7 @@ fn deploy_more_names(pc: &Pc, mut node: Running) {
     let recipe = pc.path("physical.toml");
     let text = fs_err::read_to_string(&recipe).unwrap();
     fs_err::write(&recipe, text + MORE_NAMES).unwrap();
-    must(
-        imgbuild()
-            .args(["build", "--out", "out"])
-            .arg(&recipe)
-            .current_dir(pc.path("")),
-    );
+    pc.build(&[]);
     let mut node = std::thread::scope(|scope| {
         let deploy = scope.spawn(|| must(&mut pc.imgbuild("deploy physical.toml --yes --out out")));
         node.wait_until("a reboot", |node| node.is_off() || deploy.is_finished());
@@ -167,6 +162,9 @@ fn is_installed_takes_a_deploy_and_obeys_its_power_button() {
     let pc = Pc::new(&format!("{FIRST_NAMES}\nnetwork.mac = \"{MAC}\""));
     pc.build(&[]);
     prepare_rescue_system(&pc);
+    let keys = format!("[access]\nssh_keys = [{:?}]", pc.sh("cat key.pub").trim());
+    replace_in(&pc.path("physical.toml"), "[access]", &keys);
+    pc.build(&[]);
     pc.sh(CREATE_DISKS);
     install_from_the_live_system(&pc);
     boot_without_options(&pc);
