@@ -55,7 +55,7 @@ pub(crate) fn check_zone(node: &Node, below: &LowerLayers) -> Result<(), Compose
         return Ok(());
     }
     let places = below.names(&TreePath::new(&format!("{ZONES}/{}", zone.area()))?);
-    let near = zone.nearest(places.iter().map(String::as_str));
+    let near = zone.closest_location(places.iter().map(String::as_str));
     Err(ComposeNodeError::NoTimeZone {
         zone: zone.clone(),
         near: near.map(str::to_owned),

@@ -264,7 +264,7 @@ fn urls<'a>(
     node: &Node,
     port: u16,
 ) -> impl Iterator<Item = String> + use<'a> {
-    let own = told.is_empty().then(|| node.https(port));
+    let own = told.is_empty().then(|| node.https_url(port));
     told.iter().map(ToString::to_string).chain(own)
 }
 

@@ -200,7 +200,7 @@ impl<'a> Contents<'a> {
             FileContent::Removed => special(WHITEOUT),
             FileContent::Data(content) => {
                 let data = self.data_at(content, Some(&file.path))?;
-                let is_for_group = file.is_for_group() && !self.edition().is_first();
+                let is_for_group = file.is_group_owned() && !self.edition().is_first();
                 let mode = match file.mode {
                     Some(mode) => mode,
                     None if file.mode() != FileMode::DEFAULT => file.mode(),

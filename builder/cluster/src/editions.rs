@@ -15,7 +15,7 @@ pub fn edition_warnings(
     recipe: &Recipe,
     read: &dyn Fn(&SourcePath) -> Option<Vec<u8>>,
 ) -> Vec<Warning> {
-    if !recipe.cluster.edition.warns() {
+    if !recipe.cluster.edition.warns_about_changes() {
         return Vec::new();
     }
     let mut changes = BTreeMap::new();

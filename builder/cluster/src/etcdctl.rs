@@ -36,7 +36,7 @@ pub fn wrapper(
         return Err(ComposeNodeError::BinDirectory(bin_dir.clone()));
     }
     let endpoint = match node.member() {
-        Some(_) => node.https(CLIENT_PORT),
+        Some(_) => node.https_url(CLIENT_PORT),
         None => recipe
             .members()
             .flat_map(client_urls)

@@ -124,10 +124,13 @@ pub(crate) fn check_named(
         paths.push(dir.join(&name.to_string())?);
     }
     for pair in recipe.pki.pairs_of(&node.name) {
-        paths.extend([TreePath::new(&pair.cert())?, TreePath::new(&pair.key())?]);
+        paths.extend([
+            TreePath::new(&pair.cert_path())?,
+            TreePath::new(&pair.key_path())?,
+        ]);
     }
     for authority in &recipe.pki.authorities {
-        paths.push(TreePath::new(&authority.bundle())?);
+        paths.push(TreePath::new(&authority.bundle_path())?);
     }
     for path in paths {
         check_ancestors(&path, below)?;
@@ -182,7 +185,7 @@ fn check_place(
         return check_removable(layer, path, below);
     }
     let is_dir = entry.kind == Kind::Directory;
-    let bin = node.programs().map(|(_, bin_dir)| bin_dir);
+    let bin = node.etcd_binaries().map(|(_, bin_dir)| bin_dir);
     let program = bin.is_some_and(|bin| path.parent().as_ref() == Some(bin))
         && matches!(path.name(), "etcd" | "etcdctl" | "etcdutl");
     let is_taken = (layer.kind(path)).is_some_and(|kind| !is_dir || *kind != Kind::Directory);

@@ -25,7 +25,7 @@ use imgbuild_pki::{
 };
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{
-    API_SERVER, ClientPlace, ClusterRole, FilePair, HEALTHCHECK, LeafPki, Node, NodePki,
+    API_SERVER, CertificatePlacement, ClusterRole, FilePair, HEALTHCHECK, LeafPki, Node, NodePki,
     PkiAuthority, PkiClient, PkiLayout, PkiServer, ROOT,
 };
 use imgbuild_recipe::values::{PkiFileName, San, SubjectName};
@@ -70,7 +70,7 @@ pub fn files(pki: &NodePki) -> Result<CertificatePaths, ComposeNodeError> {
 pub fn withheld_files(node: &Node) -> Option<[String; 2]> {
     let pki = &node.pki;
     let files = pki.files.apiserver.as_ref()?;
-    let is_withheld = !pki.apiserver_client && node.programs().is_some();
+    let is_withheld = !pki.apiserver_client && node.etcd_binaries().is_some();
     is_withheld
         .then(|| [&files.cert, &files.key].map(|name| format!("{}/{name}", pki.layout.dir())))
 }
@@ -318,15 +318,16 @@ fn add_for_services(
 ) -> Result<(), ComposeNodeError> {
     for authority in &recipe.pki.authorities {
         let trusted = issuing.under(Some(&authority.name))?.trusted;
-        layer.certificates(&authority.bundle(), trusted)?;
+        layer.certificates(&authority.bundle_path(), trusted)?;
     }
-    let mut add = |name: &HostName, place: &ClientPlace, pem: String, key: &PrivateText| {
-        let owner = owners.of(place.owner.as_str())?;
-        let at = format!("{}/{name}", place.dir);
-        layer.text(&format!("{at}.crt"), pem)?;
-        let (path, mode) = (format!("{at}.key"), place.mode.bits());
-        layer.file(&path, mode, owner, key.expose().to_owned())
-    };
+    let mut add =
+        |name: &HostName, place: &CertificatePlacement, pem: String, key: &PrivateText| {
+            let owner = owners.of(place.owner.as_str())?;
+            let at = format!("{}/{name}", place.dir);
+            layer.text(&format!("{at}.crt"), pem)?;
+            let (path, mode) = (format!("{at}.key"), place.mode.bits());
+            layer.file(&path, mode, owner, key.expose().to_owned())
+        };
     for (client, place) in recipe.pki.clients_of(&node.name) {
         let issued = issuing.client(client)?;
         add(&client.name, place, issued.pem(), &issued.key)?;

@@ -8,7 +8,7 @@ use crate::template::{Template, overlay};
 use crate::{ComposeNodeError, data_dir};
 use imgbuild_base::{Arch, ByteSize};
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::etcd_options::Series;
+use imgbuild_recipe::etcd_options::EtcdSeries;
 use imgbuild_recipe::resolved::MemberNode;
 use minijinja::context;
 
@@ -52,7 +52,7 @@ pub(crate) fn add(
     };
     let has_option = |flag| tuning.options.contains_key(flag);
     let catch_up = match node.etcd.series() {
-        Some(Series::V3_5) => OLD_CATCH_UP,
+        Some(EtcdSeries::V3_5) => OLD_CATCH_UP,
         _ => CATCH_UP,
     };
     let has_heap = tuning.environment.keys().any(|name| name.as_str() == HEAP);

@@ -57,7 +57,7 @@ impl Permissions {
             if let Some(Meta { mode, .. }) = replaced {
                 result.mode = inherited_mode(mode, entry, result.owner);
             }
-            if entry.uses_secrets && file.is_for_group() {
+            if entry.uses_secrets && file.is_group_owned() {
                 result.mode |= 0o040;
             }
         }
@@ -100,7 +100,7 @@ pub(crate) fn warnings(
     contents: &Contents<'_>,
 ) -> Result<Vec<String>, ComposeNodeError> {
     let may_differ = |file: &&UserFile| {
-        file.replace || file.is_for_group() || matches!(file.content, FileContent::Tree(_))
+        file.replace || file.is_group_owned() || matches!(file.content, FileContent::Tree(_))
     };
     let mut found = Vec::new();
     for file in node.system.files.iter().filter(may_differ) {
@@ -115,7 +115,7 @@ pub(crate) fn warnings(
             }
             let old = Permissions::as_written(file, entry, below)?;
             let new = Permissions::with_defaults(node, file, entry, below)?;
-            if contents.edition().warns() && old != new {
+            if contents.edition().warns_about_changes() && old != new {
                 let (old, new) = (old.describe(below), new.describe(below));
                 let advice = Edition::ADVICE;
                 found.push(format!(

@@ -7,7 +7,7 @@ use crate::{ComposeNodeError, LowerLayers, RecipeFiles, files, units};
 use imgbuild_base::{Digest, Epoch, Hasher, Kind, Tree};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::content::has_key;
-use imgbuild_recipe::resolved::{Node, Start, UnitAction};
+use imgbuild_recipe::resolved::{Node, StartMode, UnitAction};
 use std::fmt;
 use std::sync::Arc;
 
@@ -86,10 +86,10 @@ fn digest(node: &Node, contents: &Contents<'_>) -> Result<Digest, ComposeNodeErr
                 .field(content);
         }
     }
-    let by = |start: &Start| match start {
-        Start::Never => "never".to_owned(),
-        Start::Install => "install".to_owned(),
-        Start::WantedBy(units) => units.iter().map(|unit| format!(" {unit}")).collect(),
+    let by = |start: &StartMode| match start {
+        StartMode::Never => "never".to_owned(),
+        StartMode::Install => "install".to_owned(),
+        StartMode::WantedBy(units) => units.iter().map(|unit| format!(" {unit}")).collect(),
     };
     for unit in &node.system.units {
         let action = match &unit.action {

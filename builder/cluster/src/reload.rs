@@ -34,12 +34,12 @@ pub(crate) fn add(
     let mut watched: BTreeMap<&str, (Vec<String>, Vec<&str>)> = BTreeMap::new();
     for pair in reloading(recipe, node) {
         let (paths, units) = watched.entry(pair.name.as_str()).or_default();
-        paths.extend([pair.cert(), pair.key()]);
+        paths.extend([pair.cert_path(), pair.key_path()]);
         // The last step of replacing a CA changes only its file.
         let cluster_ca = || format!("/{}/{}", node.pki.layout.dir(), node.pki.files.ca);
         let ca = pair
             .authority
-            .map_or_else(cluster_ca, ServiceAuthority::bundle);
+            .map_or_else(cluster_ca, ServiceAuthority::bundle_path);
         if !paths.contains(&ca) {
             paths.push(ca);
         }

@@ -7,7 +7,7 @@ use crate::quote;
 use crate::sources::RecipeFiles;
 use crate::template::{Template, overlay};
 use imgbuild_base::credentials::without_login;
-use imgbuild_recipe::resolved::{Node, Snapshots, Upload};
+use imgbuild_recipe::resolved::{Node, SnapshotUpload, Snapshots};
 use minijinja::context;
 
 const SCRIPT: &str = include_str!("../../../overlays/etcd/snapshot");
@@ -65,7 +65,7 @@ pub(crate) fn add(
 }
 
 /// Renders the curl configuration for signing requests (AWS Signature Version 4).
-fn credentials(upload: &Upload, sources: &RecipeFiles) -> Result<String, ComposeNodeError> {
+fn credentials(upload: &SnapshotUpload, sources: &RecipeFiles) -> Result<String, ComposeNodeError> {
     let path = &upload.credentials;
     let read = sources
         .get(path)

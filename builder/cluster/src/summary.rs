@@ -30,7 +30,7 @@ impl ClusterSummary {
             quorum: Quorum::of(recipe.members().count()),
             certificates_until: earliest_expiry(leaves, issuing)?,
             authority_until: issuing.authority.certificate().validity().not_after(),
-            warnings: recipe.warned(),
+            warnings: recipe.warning_messages(),
         })
     }
 }

@@ -6,7 +6,7 @@ use crate::contents::Contents;
 use crate::layer::{LayerTree, Owner};
 use crate::lower_layers::LowerLayers;
 use imgbuild_base::{Kind, TreePath};
-use imgbuild_recipe::resolved::{ContentSource, Start, UnitAction, UnitChange};
+use imgbuild_recipe::resolved::{ContentSource, StartMode, UnitAction, UnitChange};
 use imgbuild_recipe::values::UnitName;
 use imgbuild_systemd::{
     ADMIN_DIR, AliasLoopError, Definition, EnableError, EnableLink, GENERATOR_DIR, Install,
@@ -262,11 +262,11 @@ impl NodeUnits<'_> {
         }
     }
 
-    fn start(&mut self, name: &UnitName, start: &Start) -> Result<(), ComposeNodeError> {
+    fn start(&mut self, name: &UnitName, start: &StartMode) -> Result<(), ComposeNodeError> {
         let made: Vec<EnableLink> = match start {
-            Start::Never => return Ok(()),
-            Start::WantedBy(by) => links(self, name.as_str(), &Install::wanted_by(by))?,
-            Start::Install => enable(self, name.as_str())?,
+            StartMode::Never => return Ok(()),
+            StartMode::WantedBy(by) => links(self, name.as_str(), &Install::wanted_by(by))?,
+            StartMode::Install => enable(self, name.as_str())?,
         };
         for link in made {
             self.layer.link(&link.path, &link.target)?;

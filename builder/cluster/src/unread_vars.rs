@@ -6,7 +6,7 @@
 use crate::editions::contents;
 use imgbuild_recipe::resolved::{ContentSource, Warning};
 use imgbuild_recipe::values::{SourcePath, Vars};
-use imgbuild_recipe::{Recipe, nearest};
+use imgbuild_recipe::{Recipe, closest_match};
 use std::collections::BTreeSet;
 
 /// Methods of a table that can reach any of its entries.
@@ -47,7 +47,7 @@ pub fn find_unread_vars(
     unread
         .map(|name| Warning::UnreadVariable {
             name: name.to_owned(),
-            nearest: nearest(name, used.iter().map(String::as_str)).map(str::to_owned),
+            nearest: closest_match(name, used.iter().map(String::as_str)).map(str::to_owned),
         })
         .collect()
 }

@@ -73,7 +73,7 @@ pub(crate) fn add(
     let spread = window / SPREAD;
     let values = context! {
         program => format!("/{PROGRAM}"),
-        calendar => updates.window.calendar(),
+        calendar => updates.window.calendar_expression(),
         // The last node's slot ends with the window.
         minutes => window - spread,
         spread,

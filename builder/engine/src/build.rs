@@ -19,7 +19,7 @@ use imgbuild_base::{AnyError, Failure, Kind};
 use imgbuild_cluster::config::JoinMode;
 use imgbuild_cluster::{Composer, Passphrases};
 use imgbuild_pki::ClusterSecret;
-use imgbuild_recipe::resolved::Format;
+use imgbuild_recipe::resolved::ImageFormat;
 use imgbuild_system::boot::signed;
 use std::collections::BTreeSet;
 use std::time::Instant;
@@ -172,7 +172,7 @@ fn write_enrolment(assembly: &Assembly<'_>, out: &OutDir) -> Result<(), AnyError
 fn check_overlay(request: &Request) -> Result<(), AnyError> {
     let nodes = request.nodes();
     let has_member = nodes.iter().any(|node| node.member().is_some());
-    if has_member || !request.formats.contains(&Format::Overlay) {
+    if has_member || !request.formats.contains(&ImageFormat::Overlay) {
         return Ok(());
     }
     let names: Vec<&str> = nodes.iter().map(|node| node.name.as_str()).collect();

@@ -6,7 +6,7 @@ use crate::project::expiry::Expiry;
 use imgbuild_base::{Digest, Epoch, NodeName};
 use imgbuild_cluster::ClusterSummary;
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::Format;
+use imgbuild_recipe::resolved::ImageFormat;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -17,7 +17,7 @@ use std::time::Duration;
 pub struct BuiltImage {
     /// `None` if the file is shared by several nodes.
     pub owner: Option<OwningNode>,
-    pub format: Format,
+    pub format: ImageFormat,
     /// File name in the output directory.
     pub name: String,
     pub path: PathBuf,

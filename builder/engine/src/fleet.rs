@@ -88,7 +88,8 @@ impl Fleet {
                 .map(fs_err::read_to_string)
                 .collect::<io::Result<_>>()?;
             let texts = texts.iter().map(String::as_str);
-            let bases = imgbuild_recipe::bases(files.iter().map(PathBuf::as_path).zip(texts));
+            let bases =
+                imgbuild_recipe::find_base_files(files.iter().map(PathBuf::as_path).zip(texts));
             files.retain(|file| !bases.contains(file));
         }
         let projects: Vec<Project> = files

@@ -1,7 +1,7 @@
 //! Errors that are found only when an artifact is fetched or unpacked, mapped back to their location
 //! in the recipe.
 
-use crate::checker::{Checker, Table, mistake};
+use crate::checker::{Checker, Table, error_at};
 use crate::error::RecipeErrors;
 use crate::extend;
 use crate::find::source::RecipeSource;
@@ -15,7 +15,7 @@ use imgbuild_base::Arch;
 /// A problem with a download, a program or a container image.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{artifact}: {problem}")]
-pub struct ArtifactMistake {
+pub struct ArtifactProblem {
     pub artifact: ArtifactName,
     pub place: ArtifactPlace,
     pub problem: String,
@@ -27,11 +27,12 @@ impl RecipeSource {
     pub fn underline_artifacts(
         &self,
         arch: Arch,
-        found: &[ArtifactMistake],
+        found: &[ArtifactProblem],
     ) -> Option<RecipeErrors> {
         let (checker, chain) = (Checker::default(), ExtendsChain::default());
         let file_name = self.file_name();
-        let document = extend::document(&checker, &chain, self.written(&file_name)).ok()?;
+        let document =
+            extend::load_document(&checker, &chain, self.source_text(&file_name)).ok()?;
         let root = Table::root(&checker, &keys::RECIPE, &document);
         let sections = artifacts::read(&root, arch).ok()?;
         for one in found {
@@ -51,7 +52,7 @@ impl RecipeSource {
                 ArtifactPlace::Member(_) => "cannot be extracted",
                 ArtifactPlace::Path(_) => "would not work on the node",
             };
-            let wrong = mistake(place.span.clone(), message).label(label);
+            let wrong = error_at(place.span.clone(), message).label(label);
             checker.report(wrong.help(one.instead.clone()));
         }
         let mistakes = checker.into_mistakes();

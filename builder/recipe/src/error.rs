@@ -10,7 +10,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Mistake {
+pub struct RecipeError {
     /// The problem and what was expected instead.
     pub message: String,
     /// Byte range in the file.
@@ -58,15 +58,15 @@ impl Diagnostic for RelatedLocation {
     }
 }
 
-impl fmt::Display for Mistake {
+impl fmt::Display for RecipeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.message)
     }
 }
 
-impl std::error::Error for Mistake {}
+impl std::error::Error for RecipeError {}
 
-impl Diagnostic for Mistake {
+impl Diagnostic for RecipeError {
     fn help<'a>(&'a self) -> Option<Box<dyn fmt::Display + 'a>> {
         self.help
             .as_ref()
@@ -92,21 +92,22 @@ impl Diagnostic for Mistake {
     }
 }
 
-/// All errors in a recipe: at least one [`Mistake`], in source order, with those in extended files
-/// last. Any of miette's report handlers can render it; the errors are its related diagnostics.
+/// All errors in a recipe: at least one [`RecipeError`], in source order, with those in extended
+/// files last. Any of miette's report handlers can render it; the errors are its related
+/// diagnostics.
 #[derive(Debug)]
 pub struct RecipeErrors {
     /// The kind of file: "recipe" or "template".
     noun: &'static str,
     source: Arc<NamedSource<String>>,
-    mistakes: Vec<Mistake>,
+    mistakes: Vec<RecipeError>,
 }
 
 impl RecipeErrors {
     /// Escapes terminal control characters, because the text may come from an untrusted release.
-    pub(crate) fn new(chain: &ExtendsChain, mut mistakes: Vec<Mistake>) -> Self {
+    pub(crate) fn new(chain: &ExtendsChain, mut mistakes: Vec<RecipeError>) -> Self {
         for mistake in &mut mistakes {
-            let Mistake {
+            let RecipeError {
                 message,
                 label,
                 help,
@@ -122,7 +123,7 @@ impl RecipeErrors {
         mistakes.dedup();
         let sources: Vec<_> = chain
             .files()
-            .map(|file| (file.start(), source(file)))
+            .map(|file| (file.start(), named_source(file)))
             .collect();
         for mistake in &mut mistakes {
             localize_spans(mistake, &sources);
@@ -147,7 +148,7 @@ impl RecipeErrors {
         Self {
             noun: "template",
             source: Arc::new(NamedSource::new(name, visible_in_place(text))),
-            mistakes: vec![Mistake {
+            mistakes: vec![RecipeError {
                 message: escaped(message),
                 span,
                 label: escaped(label),
@@ -160,7 +161,7 @@ impl RecipeErrors {
     }
 
     /// Returns the errors in source order.
-    pub fn mistakes(&self) -> &[Mistake] {
+    pub fn mistakes(&self) -> &[RecipeError] {
         &self.mistakes
     }
 
@@ -201,7 +202,7 @@ impl Diagnostic for RecipeErrors {
     }
 }
 
-fn source(file: &ChainFile) -> Arc<NamedSource<String>> {
+fn named_source(file: &ChainFile) -> Arc<NamedSource<String>> {
     let name = Untrusted(&file.name).to_string();
     let text = visible_in_place(&credentials::hide_in_place(file.text()));
     Arc::new(NamedSource::new(name, text).with_language("toml"))
@@ -209,7 +210,7 @@ fn source(file: &ChainFile) -> Arc<NamedSource<String>> {
 
 /// Makes an error's spans relative to the file that contains them. `sources` lists the files with
 /// their start offsets.
-fn localize_spans(mistake: &mut Mistake, sources: &[(usize, Arc<NamedSource<String>>)]) {
+fn localize_spans(mistake: &mut RecipeError, sources: &[(usize, Arc<NamedSource<String>>)]) {
     let file_of = |span: &Range<usize>| {
         let place = sources.iter().rposition(|(start, _)| *start <= span.start);
         place.and_then(|place| Some((place, sources.get(place)?)))
@@ -237,7 +238,10 @@ fn localize_spans(mistake: &mut Mistake, sources: &[(usize, Arc<NamedSource<Stri
 }
 
 /// Returns the candidate closest to `word` if any is close enough, or else the shortest that starts with it.
-pub fn nearest<'a>(word: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+pub fn closest_match<'a>(
+    word: &str,
+    candidates: impl IntoIterator<Item = &'a str>,
+) -> Option<&'a str> {
     let candidates: Vec<&str> = candidates.into_iter().collect();
     find_closest(
         word,
@@ -255,7 +259,7 @@ pub fn nearest<'a>(word: &str, candidates: impl IntoIterator<Item = &'a str>) ->
 }
 
 /// Formats names as "`a`, `b` or `c`".
-pub(crate) fn one_of<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
+pub(crate) fn format_alternatives<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
     let names: Vec<String> = names.into_iter().map(|name| format!("`{name}`")).collect();
     match names.split_last() {
         None => String::new(),

@@ -55,18 +55,20 @@ mod source_files;
 pub mod values;
 mod write;
 
-pub use artifact_mistake::ArtifactMistake;
-pub use error::{Mistake, RecipeErrors, RelatedLocation, nearest};
-pub use find::relations::bases;
+pub use artifact_mistake::ArtifactProblem;
+pub use error::{RecipeError, RecipeErrors, RelatedLocation, closest_match};
+pub use find::relations::find_base_files;
 pub use find::source::{RecipeOrigin, RecipeSource};
-pub use find::{FindRecipeError, ambiguity_warning, builtin, find, foreign, list, same_cluster};
+pub use find::{
+    FindRecipeError, ambiguity_warning, builtin, duplicate_cluster_warnings, find, foreign, list,
+};
 pub use keys::RECIPE;
 pub use load::{LoadedRecipe, can_persist, load, managed_path};
 pub use lock::defaults::LockedDefaults;
 pub use lock::former_defaults::{CONSOLE_KEY, SRV_KEY};
 pub use lock::inputs::{InputDifference, LockInputs};
 pub use mask::masked_text;
-pub use node_mistake::NodeMistake;
+pub use node_mistake::NodeFileError;
 pub use print::KeyLocations;
 pub use resolved::Recipe;
 pub use schema::{reference, schema};

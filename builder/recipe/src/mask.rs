@@ -47,7 +47,7 @@ fn mask_section(table: &mut Table, section: &str) {
                     _ => key.ends_with("password_hash"),
                 };
                 if is_secret {
-                    hide(value);
+                    hide_value(value);
                 }
             }
             Item::None => {}
@@ -55,7 +55,7 @@ fn mask_section(table: &mut Table, section: &str) {
     }
 }
 
-fn hide(value: &mut Value) {
+fn hide_value(value: &mut Value) {
     let decor = value.decor().clone();
     *value = Value::from(HIDDEN);
     *value.decor_mut() = decor;
@@ -75,7 +75,7 @@ fn mask_vars(table: &mut dyn TableLike, is_secret: bool) {
 
 fn mask_var(value: &mut Value, is_secret: bool) {
     match value {
-        Value::String(_) if is_secret => hide(value),
+        Value::String(_) if is_secret => hide_value(value),
         Value::Array(all) => all.iter_mut().for_each(|one| mask_var(one, is_secret)),
         Value::InlineTable(inner) => mask_vars(inner, is_secret),
         _ => {}

@@ -1,7 +1,7 @@
 //! Errors that are found only when a node is assembled, mapped back to their location in the
 //! recipe.
 
-use crate::checker::{Checker, KeyDeclaration, Reported, Table, TablesKey, mistake};
+use crate::checker::{Checker, KeyDeclaration, Reported, Table, TablesKey, error_at};
 use crate::error::RecipeErrors;
 use crate::extend;
 use crate::find::source::RecipeSource;
@@ -12,7 +12,7 @@ use std::ops::Range;
 
 /// A problem with a file that a `[[file]]` or `[[unit]]` adds to a node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct NodeMistake {
+pub struct NodeFileError {
     pub path: TreePath,
     pub problem: String,
     pub instead: String,
@@ -21,10 +21,11 @@ pub struct NodeMistake {
 impl RecipeSource {
     /// Maps errors to the recipe sections that define their files. Returns `None` if no section
     /// defines any of them.
-    pub fn underline(&self, name: &NodeName, found: &[NodeMistake]) -> Option<RecipeErrors> {
+    pub fn underline(&self, name: &NodeName, found: &[NodeFileError]) -> Option<RecipeErrors> {
         let (checker, chain) = (Checker::default(), ExtendsChain::default());
         let file_name = self.file_name();
-        let document = extend::document(&checker, &chain, self.written(&file_name)).ok()?;
+        let document =
+            extend::load_document(&checker, &chain, self.source_text(&file_name)).ok()?;
         let root = Table::root(&checker, &keys::RECIPE, &document);
         let nodes = root.sections(&keys::NODE).ok()?;
         let is_it = |table: &&Table<'_>| table.get(&node::NAME).is_ok_and(|own| own.value == *name);
@@ -44,12 +45,12 @@ impl RecipeSource {
         for one in found {
             let place = files
                 .iter()
-                .find_map(|table| file_at(table, &one.path))
-                .or_else(|| units.iter().find_map(|table| unit_at(table, &one.path)))
-                .or_else(|| files.iter().find_map(|table| tree_at(table, &one.path)));
+                .find_map(|table| locate_file(table, &one.path))
+                .or_else(|| units.iter().find_map(|table| locate_unit(table, &one.path)))
+                .or_else(|| files.iter().find_map(|table| locate_tree(table, &one.path)));
             let Some((span, key)) = place else { continue };
             let message = format!("`{key}`: {}", one.problem);
-            let wrong = mistake(span, message).label("would not work on the node");
+            let wrong = error_at(span, message).label("would not work on the node");
             checker.report(wrong.help(one.instead.clone()));
         }
         let mistakes = checker.into_mistakes();
@@ -60,42 +61,45 @@ impl RecipeSource {
 type LabelledSpan = (Range<usize>, String);
 
 /// Returns the span and dotted name of the first of `keys` that is set.
-fn written(table: &Table<'_>, keys: &[&'static dyn KeyDeclaration]) -> Option<LabelledSpan> {
+fn locate_first_key(
+    table: &Table<'_>,
+    keys: &[&'static dyn KeyDeclaration],
+) -> Option<LabelledSpan> {
     keys.iter()
-        .find_map(|key| Some((table.written_at(*key)?, table.path(*key))))
+        .find_map(|key| Some((table.span_of(*key)?, table.key_path(*key))))
 }
 
 /// Returns the ways to write `path` in a recipe, since /home is a link to /var/home.
-fn spellings(path: &TreePath) -> impl Iterator<Item = TreePath> {
+fn path_aliases(path: &TreePath) -> impl Iterator<Item = TreePath> {
     let short = (path.as_str().strip_prefix("var/")).and_then(|rest| TreePath::new(rest).ok());
     std::iter::once(path.clone()).chain(short.filter(|short| short.is_within("home")))
 }
 
-fn file_at(table: &Table<'_>, path: &TreePath) -> Option<LabelledSpan> {
+fn locate_file(table: &Table<'_>, path: &TreePath) -> Option<LabelledSpan> {
     let own = table.get(&file::PATH).ok()?;
-    let is_it = spellings(path).any(|path| own.value.0 == path);
+    let is_it = path_aliases(path).any(|path| own.value.0 == path);
     is_it.then(|| {
-        written(
+        locate_first_key(
             table,
             &[&file::CONTENT, &file::SOURCE, &file::TEMPLATE, &file::PATH],
         )
     })?
 }
 
-fn tree_at(table: &Table<'_>, path: &TreePath) -> Option<LabelledSpan> {
+fn locate_tree(table: &Table<'_>, path: &TreePath) -> Option<LabelledSpan> {
     let own = table.get(&file::PATH).ok()?;
-    let is_inside = spellings(path).any(|path| path.is_within(own.value.0.as_str()));
-    is_inside.then(|| written(table, &[&file::SOURCE]))?
+    let is_inside = path_aliases(path).any(|path| path.is_within(own.value.0.as_str()));
+    is_inside.then(|| locate_first_key(table, &[&file::SOURCE]))?
 }
 
 fn applies_to(table: &Table<'_>, node: &NodeName) -> bool {
-    let nodes = table.given(&file::NODES).ok().flatten();
+    let nodes = table.get_optional(&file::NODES).ok().flatten();
     nodes.is_none_or(|nodes| nodes.value.iter().any(|name| name.value == *node))
 }
 
-fn unit_at(table: &Table<'_>, path: &TreePath) -> Option<LabelledSpan> {
+fn locate_unit(table: &Table<'_>, path: &TreePath) -> Option<LabelledSpan> {
     let name = table.get(&unit::NAME).ok()?.value;
-    let drop_in = table.given(&unit::DROP_IN).ok()?;
+    let drop_in = table.get_optional(&unit::DROP_IN).ok()?;
     let own = match drop_in {
         Some(drop_in) => format!("{name}.d/{}.conf", drop_in.value),
         None => name.to_string(),
@@ -106,7 +110,7 @@ fn unit_at(table: &Table<'_>, path: &TreePath) -> Option<LabelledSpan> {
         .strip_prefix('/')?
         == own;
     is_it.then(|| {
-        written(
+        locate_first_key(
             table,
             &[&unit::CONTENT, &unit::SOURCE, &file::TEMPLATE, &unit::NAME],
         )
@@ -131,7 +135,7 @@ mod tests {
             text: text.to_owned(),
         };
         let underlined = |path: &str| {
-            let found = NodeMistake {
+            let found = NodeFileError {
                 path: TreePath::new(path).unwrap(),
                 problem: "x".to_owned(),
                 instead: "y".to_owned(),

@@ -2,18 +2,20 @@
 
 use crate::etcd_options::{self, OptionKind, OptionOwner};
 use crate::keys::{EXTENDS, INCLUDE, RECIPE};
-use crate::language::{DefaultSpec, EtcdOptions, MapSection, Nodes, Section, SectionKey, Shape};
+use crate::language::{
+    DefaultSpec, EtcdOptions, MapSection, NodeOverride, Section, SectionKey, ValueShape,
+};
 use serde_json::{Value, json};
 use std::fmt::Write as _;
 
 /// Returns the JSON Schema (draft 2020-12) for recipes, for use in TOML-aware editors. It covers
 /// every key, type, keyword and pattern, but not constraints between keys.
 pub fn schema() -> Value {
-    let mut schema = section_schema(&RECIPE, Needs::Elsewhere);
+    let mut schema = section_schema(&RECIPE, RequiredKeysScope::Elsewhere);
     // Required keys may be in the other files.
     let others = [EXTENDS.spec.name, INCLUDE.spec.name].map(|key| json!({ "required": [key] }));
     schema["if"] = json!({ "anyOf": others });
-    schema["else"] = needs(&RECIPE);
+    schema["else"] = required_keys_schema(&RECIPE);
     schema["$schema"] = "https://json-schema.org/draft/2020-12/schema".into();
     schema["title"] = "imgbuild recipe".into();
     schema
@@ -21,26 +23,28 @@ pub fn schema() -> Value {
 
 /// The place where a section's required keys are listed in the schema.
 #[derive(Clone, Copy)]
-enum Needs {
+enum RequiredKeysScope {
     Here,
-    /// In [`needs`], because one file may contain only part of the section.
+    /// In [`required_keys_schema`], because one file may contain only part of the section.
     Elsewhere,
 }
 
 /// Returns the schema of required keys for a complete recipe, whose sections may span several
 /// files.
-fn needs(section: &'static Section) -> Value {
+fn required_keys_schema(section: &'static Section) -> Value {
     let inner: serde_json::Map<String, Value> = section
         .keys()
         .filter_map(|key| match key.shape() {
-            Shape::Table(inner) => Some((key.spec.name.to_owned(), needs(inner))),
+            ValueShape::Table(inner) => {
+                Some((key.spec.name.to_owned(), required_keys_schema(inner)))
+            }
             _ => None,
         })
         .collect();
-    json!({ "required": required(section), "properties": inner })
+    json!({ "required": required_keys(section), "properties": inner })
 }
 
-fn required(section: &'static Section) -> Vec<&'static str> {
+fn required_keys(section: &'static Section) -> Vec<&'static str> {
     section
         .keys()
         .filter(|key| matches!(key.absent, DefaultSpec::Mistake))
@@ -48,14 +52,14 @@ fn required(section: &'static Section) -> Vec<&'static str> {
         .collect()
 }
 
-fn section_schema(section: &'static Section, needs: Needs) -> Value {
+fn section_schema(section: &'static Section, needs: RequiredKeysScope) -> Value {
     let mut properties = serde_json::Map::new();
     for key in section.keys() {
         let shape = key.shape();
         let mut value = shape_schema(&shape, needs);
         if matches!(
             (&shape, key.absent),
-            (Shape::Tables(_), DefaultSpec::Mistake)
+            (ValueShape::Tables(_), DefaultSpec::Mistake)
         ) {
             value["minItems"] = 1.into();
         }
@@ -74,8 +78,8 @@ fn section_schema(section: &'static Section, needs: Needs) -> Value {
         properties.insert(key.spec.name.to_owned(), value);
     }
     let required = match needs {
-        Needs::Here => required(section),
-        Needs::Elsewhere => Vec::new(),
+        RequiredKeysScope::Here => required_keys(section),
+        RequiredKeysScope::Elsewhere => Vec::new(),
     };
     json!({
         "type": "object",
@@ -86,29 +90,29 @@ fn section_schema(section: &'static Section, needs: Needs) -> Value {
     })
 }
 
-fn shape_schema(shape: &Shape, needs: Needs) -> Value {
+fn shape_schema(shape: &ValueShape, needs: RequiredKeysScope) -> Value {
     match shape {
-        Shape::Text(text) => json!({
+        ValueShape::Text(text) => json!({
             "type": "string",
             "pattern": text.pattern,
             "examples": [text.example],
         }),
-        Shape::Integer { min, max } => json!({
+        ValueShape::Integer { min, max } => json!({
             "type": "integer",
             "minimum": min,
             "maximum": max,
         }),
-        Shape::Flag => json!({ "type": "boolean" }),
-        Shape::Choice(choices) => json!({
+        ValueShape::Flag => json!({ "type": "boolean" }),
+        ValueShape::Choice(choices) => json!({
             "enum": choices.iter().map(|choice| choice.name).collect::<Vec<_>>(),
         }),
-        Shape::List(item) => json!({ "type": "array", "items": shape_schema(item, needs) }),
-        Shape::Table(section) => section_schema(section, needs),
-        Shape::Tables(section) => json!({
+        ValueShape::List(item) => json!({ "type": "array", "items": shape_schema(item, needs) }),
+        ValueShape::Table(section) => section_schema(section, needs),
+        ValueShape::Tables(section) => json!({
             "type": "array",
-            "items": section_schema(section, Needs::Here),
+            "items": section_schema(section, RequiredKeysScope::Here),
         }),
-        Shape::Map(map) => json!({
+        ValueShape::Map(map) => json!({
             "type": "object",
             "description": map.doc,
             "patternProperties": { (map.names.pattern): {
@@ -118,13 +122,13 @@ fn shape_schema(shape: &Shape, needs: Needs) -> Value {
             } },
             "additionalProperties": false,
         }),
-        Shape::EtcdOptions(options) => options_schema(options),
-        Shape::Vars => json!({
+        ValueShape::EtcdOptions(options) => options_schema(options),
+        ValueShape::Vars => json!({
             "type": "object",
             "propertyNames": { "pattern": "^[A-Za-z_][A-Za-z0-9_]*$" },
         }),
         // Allow tables too, because an unquoted dotted name parses as one.
-        Shape::Pairs(pairs) => json!({
+        ValueShape::Pairs(pairs) => json!({
             "type": "object",
             "propertyNames": { "pattern": pairs.pattern },
             "additionalProperties": { "type": ["string", "integer", "object"] },
@@ -135,7 +139,7 @@ fn shape_schema(shape: &Shape, needs: Needs) -> Value {
 /// Returns the schema of the etcd options that a recipe may set. Only the parser checks which
 /// release supports each.
 fn options_schema(options: &EtcdOptions) -> Value {
-    let properties: serde_json::Map<String, Value> = etcd_options::free(None)
+    let properties: serde_json::Map<String, Value> = etcd_options::user_settable(None)
         .map(|option| {
             let mut value = match option.kind {
                 OptionKind::Flag => json!({ "type": "boolean" }),
@@ -197,9 +201,9 @@ fn cluster_only_reference(text: &mut String) {
     for section in std::iter::once(&RECIPE).chain(RECIPE.sections()) {
         for spec in section.own {
             let words = match spec.nodes {
-                Nodes::Override | Nodes::OverrideOr(_) => continue,
-                Nodes::Add(key) => format!("`{key}` is added to it"),
-                Nodes::Never(why) => format!("the same for all: {why}"),
+                NodeOverride::Override | NodeOverride::OverrideOr(_) => continue,
+                NodeOverride::Add(key) => format!("`{key}` is added to it"),
+                NodeOverride::Never(why) => format!("the same for all: {why}"),
             };
             let path = format!("{}.{}", section.name, spec.name);
             let _ = writeln!(text, "| `{}` | {words} |", path.trim_start_matches('.'));
@@ -215,10 +219,10 @@ fn section_reference(text: &mut String, section: &'static Section) {
     );
     for key in section.keys() {
         let shape = key.shape();
-        let mut words = shape_words(&shape);
+        let mut words = describe_shape(&shape);
         if matches!(
             (&shape, key.absent),
-            (Shape::Tables(_), DefaultSpec::Mistake)
+            (ValueShape::Tables(_), DefaultSpec::Mistake)
         ) {
             words.push_str(", at least one");
         }
@@ -226,20 +230,20 @@ fn section_reference(text: &mut String, section: &'static Section) {
             text,
             "| `{}` | {words} | {} | {}{} |",
             key.spec.name,
-            key.absent.words(),
+            key.absent.describe(),
             key.spec.doc,
-            choice_words(&shape),
+            describe_choices(&shape),
         );
     }
     for key in section.keys() {
         let (header, inner) = match key.shape() {
-            Shape::Table(inner) => (format!("[{}]", inner.name), inner),
-            Shape::Tables(inner) => (format!("[[{}]]", inner.name), inner),
-            Shape::Map(map) => {
+            ValueShape::Table(inner) => (format!("[{}]", inner.name), inner),
+            ValueShape::Tables(inner) => (format!("[[{}]]", inner.name), inner),
+            ValueShape::Map(map) => {
                 map_reference(text, section, &key, map);
                 continue;
             }
-            Shape::EtcdOptions(options) => {
+            ValueShape::EtcdOptions(options) => {
                 options_reference(text, section, &key, options);
                 continue;
             }
@@ -251,7 +255,7 @@ fn section_reference(text: &mut String, section: &'static Section) {
 }
 
 /// Writes the heading for a section of user-defined keys or etcd options.
-fn inner_header(text: &mut String, section: &Section, key: &SectionKey, doc: &str) {
+fn write_inner_header(text: &mut String, section: &Section, key: &SectionKey, doc: &str) {
     let name = key.spec.name;
     let doc = match key.absent {
         DefaultSpec::Inherited(shared) => {
@@ -263,7 +267,7 @@ fn inner_header(text: &mut String, section: &Section, key: &SectionKey, doc: &st
 }
 
 fn map_reference(text: &mut String, section: &Section, key: &SectionKey, map: &MapSection) {
-    inner_header(text, section, key, map.doc);
+    write_inner_header(text, section, key, map.doc);
     let _ = writeln!(
         text,
         "\nEvery key is {} (such as `{}`), every value {} (such as `\"{}\"`).",
@@ -281,13 +285,13 @@ fn options_reference(
     key: &SectionKey,
     options: &EtcdOptions,
 ) {
-    inner_header(text, section, key, options.doc);
+    write_inner_header(text, section, key, options.doc);
     // The table appears only once, under the cluster section.
     if matches!(key.absent, DefaultSpec::Inherited(_)) {
         return;
     }
     let _ = writeln!(text, "\n| option | value | etcd |\n|---|---|---|");
-    for option in etcd_options::free(None) {
+    for option in etcd_options::user_settable(None) {
         let _ = writeln!(
             text,
             "| `{}` | {} | {} |",
@@ -319,32 +323,33 @@ fn with_article(words: &str) -> String {
     format!("{article} {words}")
 }
 
-fn shape_words(shape: &Shape) -> String {
+fn describe_shape(shape: &ValueShape) -> String {
     match shape {
-        Shape::Text(form) => form.what.to_owned(),
-        Shape::Integer { min, max } => format!("{min} to {max}"),
-        Shape::Flag => "true or false".to_owned(),
-        Shape::Choice(choices) => choices
+        ValueShape::Text(form) => form.what.to_owned(),
+        ValueShape::Integer { min, max } => format!("{min} to {max}"),
+        ValueShape::Flag => "true or false".to_owned(),
+        ValueShape::Choice(choices) => choices
             .iter()
             .map(|choice| format!("`\"{}\"`", choice.name))
             .collect::<Vec<_>>()
             .join(", "),
-        Shape::List(item) => format!("array of {}", shape_words(item)),
-        Shape::Table(_) | Shape::Map(_) | Shape::EtcdOptions(_) | Shape::Vars => {
-            "section".to_owned()
-        }
-        Shape::Tables(_) => "sections".to_owned(),
-        Shape::Pairs(pairs) => format!("section, a {} each", pairs.what),
+        ValueShape::List(item) => format!("array of {}", describe_shape(item)),
+        ValueShape::Table(_)
+        | ValueShape::Map(_)
+        | ValueShape::EtcdOptions(_)
+        | ValueShape::Vars => "section".to_owned(),
+        ValueShape::Tables(_) => "sections".to_owned(),
+        ValueShape::Pairs(pairs) => format!("section, a {} each", pairs.what),
     }
 }
 
-fn choice_words(shape: &Shape) -> String {
+fn describe_choices(shape: &ValueShape) -> String {
     match shape {
-        Shape::Choice(choices) => choices
+        ValueShape::Choice(choices) => choices
             .iter()
             .map(|choice| format!(" `{}`: {}.", choice.name, choice.doc))
             .collect(),
-        Shape::List(item) => choice_words(item),
+        ValueShape::List(item) => describe_choices(item),
         _ => String::new(),
     }
 }

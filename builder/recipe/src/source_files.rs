@@ -51,7 +51,7 @@ impl ChainFile {
 
 impl ExtendsChain {
     /// Appends a file, unless it is already there. Returns `None` if there are too many files.
-    pub(crate) fn add(&self, name: &str, text: &str) -> Option<&ChainFile> {
+    pub(crate) fn add_file(&self, name: &str, text: &str) -> Option<&ChainFile> {
         let mut start = 0;
         for place in &self.0 {
             match place.get() {
@@ -86,7 +86,7 @@ impl ExtendsChain {
     }
 
     /// Converts an offset to a file name and line number.
-    pub(crate) fn place(&self, at: usize) -> Option<SourceLocation> {
+    pub(crate) fn locate_offset(&self, at: usize) -> Option<SourceLocation> {
         let file = self.file_at(at)?;
         let before = file.padded.as_bytes().get(file.start..at)?;
         Some(SourceLocation {

@@ -7,7 +7,7 @@ use imgbuild_base::{Epoch, Kind, Tree};
 use imgbuild_cluster::{Composer, Issuance, LowerLayers, RecipeFiles};
 use imgbuild_pki::ClusterSecret;
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::etcd_options::{self, Series};
+use imgbuild_recipe::etcd_options::{self, EtcdSeries};
 use std::fs::Permissions;
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt as _;
@@ -329,7 +329,7 @@ fn option_table_matches_etcd_help() {
     assert!(named.len() > 100, "{help}");
     let known: Vec<&str> = etcd_options::ALL
         .iter()
-        .filter(|option| option.is_in(Series::V3_6))
+        .filter(|option| option.is_in(EtcdSeries::V3_6))
         .map(|option| option.name)
         .collect();
     let unknown: Vec<_> = named.iter().filter(|name| !known.contains(name)).collect();

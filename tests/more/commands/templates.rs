@@ -318,7 +318,7 @@ fn built_in_recipes_render_the_same_in_both_editions() {
         project.recipe.cluster.edition = Edition::FirstByLock;
         project.sources().unwrap();
         let warnings = imgbuild_cluster::edition_warnings(&project.recipe, &|path| {
-            Some(fs_err::read(path.below(project.source_dir().unwrap())).unwrap())
+            Some(fs_err::read(path.resolve_in(project.source_dir().unwrap())).unwrap())
         });
         assert_eq!(warnings, []);
     }

@@ -85,7 +85,7 @@ impl Composer<'_> {
         node: &Node,
         files: &layout::CertificatePaths,
     ) -> Result<(), ComposeNodeError> {
-        let Some((_, bin_dir)) = node.programs() else {
+        let Some((_, bin_dir)) = node.etcd_binaries() else {
             return Ok(());
         };
         let wrapper = etcdctl::wrapper(self.recipe, node, bin_dir, files)?;

@@ -301,7 +301,7 @@ impl<'a> Composer<'a> {
             sshd.add(&mut layer, below, key.as_deref())?;
         }
         // The etcd layer has the parents of its programs, too, but does not know the base layer.
-        if let Some((_, bin_dir)) = node.programs() {
+        if let Some((_, bin_dir)) = node.etcd_binaries() {
             for dir in bin_dir.ancestors().chain([bin_dir.clone()]) {
                 let is_special = |meta: &Meta| (meta.mode, meta.uid, meta.gid) != (0o755, 0, 0);
                 if let Some(meta) = below.directory(&dir).filter(is_special) {

@@ -156,8 +156,8 @@ fn translate(recipe: &Recipe, section: &str, rule: &FirewallRule) -> RuleGroup {
         "accept".to_owned()
     };
     let mut lines = Vec::new();
-    for (one, from) in side(&recipe.traffic(&rule.from), "iifname", "saddr") {
-        for (other, to) in side(&recipe.traffic(&rule.to), "oifname", "daddr") {
+    for (one, from) in side(&recipe.resolve_traffic(&rule.from), "iifname", "saddr") {
+        for (other, to) in side(&recipe.resolve_traffic(&rule.to), "oifname", "daddr") {
             if one.zip(other).is_none_or(|(one, other)| one == other) {
                 lines.extend(
                     ports
@@ -214,7 +214,9 @@ fn own_interfaces(network: &Network) -> String {
 fn forwarding(recipe: &Recipe, firewall: &Firewall) -> String {
     let is_used = |family: fn(&TrafficMatch) -> bool| {
         let mut rules = firewall.forward.iter();
-        rules.any(|rule| family(&recipe.traffic(&rule.from)) && family(&recipe.traffic(&rule.to)))
+        rules.any(|rule| {
+            family(&recipe.resolve_traffic(&rule.from)) && family(&recipe.resolve_traffic(&rule.to))
+        })
     };
     let mut text = String::new();
     if is_used(TrafficMatch::has_ipv4) {

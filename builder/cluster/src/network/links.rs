@@ -9,7 +9,7 @@ use crate::ComposeNodeError;
 use crate::template::{Template, overlay};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{
-    Addressing, Board, Extra, ExtraAddressing, Interface, Neighbours, Network, Node,
+    Addressing, Board, ExtraAddressing, ExtraInterface, Interface, Neighbours, Network, Node,
 };
 use imgbuild_recipe::values::{InterfaceName, MacAddress, Mtu, VlanId, link_name};
 use ipnet::IpNet;
@@ -58,7 +58,7 @@ struct Link<'a> {
 enum LinkKind<'a> {
     /// The link with the node's main address.
     Cluster(Addressing),
-    Extra(&'a Extra),
+    Extra(&'a ExtraInterface),
 }
 
 impl Link<'_> {

@@ -116,15 +116,15 @@ fn on_node(recipe: &Recipe, node: &Node) -> BTreeMap<String, Item> {
     for pair in recipe.pki.pairs_of(&node.name) {
         let ca = pair
             .authority
-            .map_or(cluster_ca.clone(), ServiceAuthority::bundle);
+            .map_or(cluster_ca.clone(), ServiceAuthority::bundle_path);
         let hint = "a [[pki.client]] and a [[pki.server]] have this name: rename one of them";
         items
             .entry(pair.name.to_string())
             .and_modify(|item| *item = Item::Refused(hint.to_owned()))
-            .or_insert_with(|| paths(Some(pair.cert()), Some(pair.key()), &ca));
+            .or_insert_with(|| paths(Some(pair.cert_path()), Some(pair.key_path()), &ca));
     }
     for authority in &recipe.pki.authorities {
-        let without_key = || paths(None, None, &authority.bundle());
+        let without_key = || paths(None, None, &authority.bundle_path());
         items
             .entry(authority.name.to_string())
             .or_insert_with(without_key);

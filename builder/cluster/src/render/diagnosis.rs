@@ -4,7 +4,7 @@ use super::filters;
 use super::limits;
 use super::session::{Miss, MissReason, Session};
 use super::source::Prepared;
-use imgbuild_recipe::{RecipeErrors, nearest};
+use imgbuild_recipe::{RecipeErrors, closest_match};
 use minijinja::{Error, ErrorKind};
 use std::ops::Range;
 use std::sync::Arc;
@@ -141,7 +141,7 @@ fn describe_miss(
         ],
         MissReason::Unknown(known) => {
             let is_var = parent.split('.').any(|part| part == "vars");
-            let help = match nearest(name, known.iter().map(String::as_str)) {
+            let help = match closest_match(name, known.iter().map(String::as_str)) {
                 Some(near) => format!("did you mean `{}`?", path(&near.replace('-', "_"))),
                 None if is_var => {
                     "set it in [vars] or [node.vars], or add `| default(...)`".to_owned()
@@ -189,7 +189,7 @@ fn describe_error(error: &Error, code: &str, session: &Arc<Session>) -> [String;
         ErrorKind::UnknownFilter => {
             let name = code.split(['(', ' ']).next().unwrap_or(code);
             let names = filters::names(session);
-            let help = match nearest(name, names.iter().copied()) {
+            let help = match closest_match(name, names.iter().copied()) {
                 Some(near) => format!("did you mean `{near}`?"),
                 None => format!("the filters are {}", names.join(", ")),
             };

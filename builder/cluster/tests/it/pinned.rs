@@ -29,7 +29,7 @@ fn load_with_older_lock(text: &str) -> Recipe {
     let path = dir.path().join("old.toml");
     fs_err::write(&path, text).unwrap();
     let source = imgbuild_recipe::find(path.to_str().unwrap(), dir.path()).unwrap();
-    source.settle().unwrap().recipe
+    source.load().unwrap().recipe
 }
 
 #[test]

@@ -39,7 +39,7 @@ fn link_local_gateway_belongs_to_the_interface_with_ipv6() {
             is_ipv4_only,
             "{settings}"
         );
-        let warnings = recipe.warned().concat();
+        let warnings = recipe.warning_messages().concat();
         assert_eq!(
             warnings.contains("eth0 and eth1 have IPv6"),
             warns,

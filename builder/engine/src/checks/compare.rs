@@ -7,7 +7,7 @@ use bytes::Bytes;
 use imgbuild_base::{AnyError, Entry, Failure, Kind, Tree, TreePath};
 use imgbuild_formats::disk::SECTOR;
 use imgbuild_formats::{fat, gpt, mbr, squashfs};
-use imgbuild_recipe::resolved::Format;
+use imgbuild_recipe::resolved::ImageFormat;
 use std::io::{self, BufRead as _, BufReader};
 use std::path::Path;
 
@@ -146,8 +146,8 @@ fn differences(one: &BuiltImage, two: &BuiltImage, found: &mut Differences) -> i
     }
     let (a, b) = (read(&one.path)?, read(&two.path)?);
     let inside = match one.format {
-        Format::Img => boot_files,
-        Format::Overlay => archived,
+        ImageFormat::Img => boot_files,
+        ImageFormat::Overlay => archived,
         // Other formats are not unpacked.
         _ => {
             found.files(&one.name, &a, &b);
@@ -268,7 +268,7 @@ mod tests {
         fs_err::write(&path, &bytes).unwrap();
         BuiltImage {
             owner: None,
-            format: Format::Overlay,
+            format: ImageFormat::Overlay,
             name: "etcd-0.overlay.tar.gz".to_owned(),
             block_map: None,
             path,

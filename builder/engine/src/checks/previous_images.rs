@@ -9,7 +9,7 @@ use crate::plan::Plan;
 use crate::project::request::Request;
 use crate::steps::node;
 use imgbuild_base::AnyError;
-use imgbuild_recipe::resolved::{Format, Node};
+use imgbuild_recipe::resolved::{ImageFormat, Node};
 use std::path::PathBuf;
 
 /// Returns the existing images of the selected nodes if a build would have to rerun a step, and all
@@ -57,6 +57,9 @@ fn image(request: &Request, plan: &Plan, last: &Description, node: &Node) -> Opt
     let step = StepName::new(node::DISK, node.name.as_str()).to_string();
     let now = summary::record(plan.graph.find(&step)?);
     let same = last.steps.get(&step)? == &now;
-    let path = output::unchanged_image(&request.out, &request.names.file(&node.name, Format::Img))?;
+    let path = output::unchanged_image(
+        &request.out,
+        &request.names.file(&node.name, ImageFormat::Img),
+    )?;
     same.then_some(path)
 }

@@ -16,7 +16,7 @@ use imgbuild_formats::boot_partition::NODE_LAYER_PREFIX;
 use imgbuild_formats::disk::{self, DiskImage, PrefixDigest};
 use imgbuild_formats::install_plan::{InstallPlan, OldData};
 use imgbuild_pki::{BootKeys, ClusterSecret, KeyLabel};
-use imgbuild_recipe::resolved::{Encryption, Format, Node};
+use imgbuild_recipe::resolved::{Encryption, ImageFormat, Node};
 use imgbuild_system::{BaseSystem, Drivers};
 use rayon::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
@@ -182,7 +182,7 @@ impl<'a> NodeDisk<'a> {
 
     /// Returns the key of this disk's file in `format`. `version` distinguishes revisions of the
     /// writer.
-    pub(super) fn key_of(&self, format: Format, version: &str) -> Digest {
+    pub(super) fn key_of(&self, format: ImageFormat, version: &str) -> Digest {
         let mut hasher = Hasher::new();
         hasher
             .field(format.as_str())
@@ -193,7 +193,10 @@ impl<'a> NodeDisk<'a> {
 }
 
 /// Returns the disks whose machines support `format`.
-pub(super) fn fitting<'d, 'a>(disks: &'d [NodeDisk<'a>], format: Format) -> Vec<&'d NodeDisk<'a>> {
+pub(super) fn fitting<'d, 'a>(
+    disks: &'d [NodeDisk<'a>],
+    format: ImageFormat,
+) -> Vec<&'d NodeDisk<'a>> {
     disks
         .iter()
         .filter(|disk| format.is_for(disk.node.machine()))

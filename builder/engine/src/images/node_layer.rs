@@ -11,7 +11,7 @@ use imgbuild_etcd::PROGRAMS;
 use imgbuild_formats::squashfs;
 use imgbuild_pki::BootKeys;
 use imgbuild_recipe::resolved::Node;
-use imgbuild_recipe::{NodeMistake, RecipeErrors};
+use imgbuild_recipe::{NodeFileError, RecipeErrors};
 use imgbuild_system::boot::signed;
 use imgbuild_system::check::{self, CheckError};
 use imgbuild_system::{TriggerError, run_triggers, with_accounts};
@@ -92,7 +92,7 @@ pub(crate) fn underline_compose_error(
     error: ComposeNodeError,
 ) -> NodeLayerError {
     let found = match &error {
-        ComposeNodeError::FileContent { path, problem, .. } => Some(NodeMistake {
+        ComposeNodeError::FileContent { path, problem, .. } => Some(NodeFileError {
             path: path.clone(),
             problem: error.to_string(),
             instead: problem.instead.clone(),
@@ -102,7 +102,7 @@ pub(crate) fn underline_compose_error(
             line,
             problem,
             instead,
-        } => TreePath::new(file).ok().map(|path| NodeMistake {
+        } => TreePath::new(file).ok().map(|path| NodeFileError {
             path,
             problem: format!("/{file}, line {line}: {problem}"),
             instead: instead.clone(),
@@ -149,7 +149,7 @@ fn compose_with(
         (warnings, tree)
     };
     run_triggers(outline, &mut tree, node.machine().arch)?;
-    let bin_dir = node.programs().map(|(_, bin_dir)| bin_dir);
+    let bin_dir = node.etcd_binaries().map(|(_, bin_dir)| bin_dir);
     let programs: Vec<TreePath> = bin_dir
         .into_iter()
         .flat_map(|bin_dir| PROGRAMS.map(|name| bin_dir.join(name)))

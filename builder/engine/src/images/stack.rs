@@ -9,7 +9,7 @@ use imgbuild_cluster::{ComposeNodeError, Composer, LowerLayers};
 use imgbuild_etcd::PROGRAMS;
 use imgbuild_recipe::resolved::{ArtifactPlace, FileContent, Node};
 use imgbuild_recipe::values::ArtifactName;
-use imgbuild_recipe::{ArtifactMistake, NodeMistake};
+use imgbuild_recipe::{ArtifactProblem, NodeFileError};
 use imgbuild_system::check::{Binaries, BinaryProblem, Finding};
 
 /// The most problems that are reported for one artifact.
@@ -101,13 +101,13 @@ impl Stack {
         node: &Node,
         part: &PartOutline,
         earlier: &[PartOutline],
-    ) -> Vec<NodeMistake> {
+    ) -> Vec<NodeFileError> {
         let is_public = match part.origin {
             PartOrigin::Artifact(_) => false,
             PartOrigin::PublicFiles => true,
             PartOrigin::Release => return Vec::new(),
         };
-        let bin_dir = node.programs().map(|(_, bin_dir)| bin_dir);
+        let bin_dir = node.etcd_binaries().map(|(_, bin_dir)| bin_dir);
         let collision = |(path, entry): (&TreePath, &Entry)| {
             let other = |tree: &Tree| {
                 let other = &tree.get(path)?.kind;
@@ -124,7 +124,7 @@ impl Stack {
                 let mut earlier = earlier.iter();
                 earlier.find_map(|part| Some((other(&part.tree)?, label(&part.origin))))?
             };
-            Some(NodeMistake {
+            Some(NodeFileError {
                 path: path.clone(),
                 problem: format!("{} is already {kind} in {owner}", path.absolute()),
                 instead: "choose a different path, such as one below /usr/local or /opt".to_owned(),
@@ -138,10 +138,10 @@ impl Stack {
         &self,
         problems: Vec<BinaryProblem>,
         find_package: PackageFinder<'_>,
-    ) -> Vec<NodeMistake> {
+    ) -> Vec<NodeFileError> {
         let (warnings, errors): (Vec<_>, Vec<_>) =
             problems.into_iter().partition(|it| it.is_warning);
-        let mistake = |problem: BinaryProblem| NodeMistake {
+        let mistake = |problem: BinaryProblem| NodeFileError {
             instead: match problem.missing.as_ref().and_then(find_package) {
                 Some(package) => format!("add \"{package}\" to `image.packages`"),
                 None => problem.instead,
@@ -175,7 +175,7 @@ impl Stack {
         if let Err(NodeLayerError::Compose(ComposeNodeError::Exists(path))) = &composed
             && let Some(name) = self.artifact_at(path)
         {
-            let found = NodeMistake {
+            let found = NodeFileError {
                 path: path.clone(),
                 problem: format!("{} is already provided by {name}", path.absolute()),
                 instead: "choose a different path, or set `replace = true`".to_owned(),
@@ -220,7 +220,7 @@ impl Stack {
                 .artifact_at(path)
                 .filter(|_| !can_merge && !is_replaced(node, path))
             {
-                let found = NodeMistake {
+                let found = NodeFileError {
                     path: path.clone(),
                     problem: format!(
                         "{} is also in the node layer of {}",
@@ -263,8 +263,8 @@ fn label(origin: &PartOrigin) -> String {
     }
 }
 
-fn of_artifact(name: &ArtifactName, found: NodeMistake) -> ArtifactMistake {
-    ArtifactMistake {
+fn of_artifact(name: &ArtifactName, found: NodeFileError) -> ArtifactProblem {
+    ArtifactProblem {
         artifact: name.clone(),
         place: ArtifactPlace::Path(found.path),
         problem: found.problem,
@@ -273,7 +273,7 @@ fn of_artifact(name: &ArtifactName, found: NodeMistake) -> ArtifactMistake {
 }
 
 /// Underlines problems in the `[[file]]` sections that cause them.
-fn in_files(project: &Project, node: &Node, found: Vec<NodeMistake>) -> StepError {
+fn in_files(project: &Project, node: &Node, found: Vec<NodeFileError>) -> StepError {
     match project.underline(&node.name, &found) {
         Some(mistakes) => StepError::Recipe(mistakes),
         None => StepError::Files(found),

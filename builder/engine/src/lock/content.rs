@@ -69,7 +69,7 @@ pub struct LockedDownload {
 #[serde(deny_unknown_fields)]
 pub struct LockedProgram {
     pub name: String,
-    /// See [`GoProgram::locked`].
+    /// See [`GoProgram::lock_input`].
     pub settings: String,
     /// The path of the module that contains the program.
     pub module: String,
@@ -106,7 +106,7 @@ impl ContentLock {
     }
 
     pub fn program(&self, name: &ArtifactName, program: &GoProgram) -> Option<&LockedProgram> {
-        let settings = program.locked();
+        let settings = program.lock_input();
         let mut all = self.programs.iter();
         all.find(|one| one.name == name.as_str() && one.settings == settings)
     }

@@ -33,7 +33,7 @@ impl PackageSet {
     fn new(base: &BaseSpec, board: Board, packages: BTreeSet<PackageName>) -> Self {
         Self {
             wished: base.packages.iter().map(ToString::to_string).collect(),
-            inputs: LockInputs::of_base(base, board),
+            inputs: LockInputs::base_inputs(base, board),
             packages,
             versions: BTreeMap::new(),
         }

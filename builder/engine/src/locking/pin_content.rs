@@ -10,7 +10,7 @@ use crate::resources::Resources;
 use imgbuild_base::{AnyError, Arch, ByteSize, Digest, Events, Failure, credentials, with_causes};
 use imgbuild_fetch::Location;
 use imgbuild_formats::archive::Limits;
-use imgbuild_recipe::ArtifactMistake;
+use imgbuild_recipe::ArtifactProblem;
 use imgbuild_recipe::resolved::{
     ArtifactPlace, ArtifactSource, ContainerImage, Download, GoProgram, ImageOrigin,
 };
@@ -153,7 +153,7 @@ impl ContentPinner<'_> {
     /// Returns the file, after comparing it with the recipe's checksum if there is one.
     fn fetch(&self, name: &ArtifactName, download: &Download) -> Result<VerifiedObject, AnyError> {
         let mistake = |failure: Failure, place, problem, instead: &str| {
-            let found = ArtifactMistake {
+            let found = ArtifactProblem {
                 artifact: name.clone(),
                 place,
                 problem,

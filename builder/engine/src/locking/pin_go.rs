@@ -181,7 +181,7 @@ impl ProgramPinner<'_> {
         let old = old.map(|old| &old.go);
         let lock = self.project.lock()?;
         let known = |version| known_toolchain(&self.resources.store, lock.as_ref(), version);
-        let subject = format!("{} {requirements:?}", program.locked());
+        let subject = format!("{} {requirements:?}", program.lock_input());
         let pinned = pin(
             self.resources,
             self.events,
@@ -197,7 +197,7 @@ impl ProgramPinner<'_> {
             pinned.map_err(|error| self.project.underline_program(name, error))?;
         Ok(LockedProgram {
             name: name.to_string(),
-            settings: program.locked(),
+            settings: program.lock_input(),
             module,
             version,
             requirements,

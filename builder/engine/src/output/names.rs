@@ -4,7 +4,7 @@ use crate::lock::Lock;
 use imgbuild_base::{AnyError, Failure, NodeName};
 use imgbuild_formats::{FileName, FileNameError};
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{Format, Node};
+use imgbuild_recipe::resolved::{ImageFormat, Node};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
@@ -139,7 +139,7 @@ impl NameTemplate {
 
 /// Returns a node's etcd version, sanitised for use in a file name.
 fn etcd(lock: &Lock, node: &Node) -> String {
-    let version = match node.programs().map(|(source, _)| source.version()) {
+    let version = match node.etcd_binaries().map(|(source, _)| source.version()) {
         None => "none".to_owned(),
         Some(Some(version)) => version.to_string(),
         Some(None) => {
@@ -221,12 +221,12 @@ impl OutputNames {
         self.of.get(node).map_or(node.as_str(), String::as_str)
     }
 
-    pub fn file(&self, node: &NodeName, format: Format) -> String {
+    pub fn file(&self, node: &NodeName, format: ImageFormat) -> String {
         format!("{}{}", self.stem(node), format.suffix().unwrap_or_default())
     }
 
     /// Returns a sample file name for messages, with `NODE` as the node name.
-    pub fn example(&self, format: Format) -> String {
+    pub fn example(&self, format: ImageFormat) -> String {
         format!("{}{}", self.example, format.suffix().unwrap_or_default())
     }
 }

@@ -5,7 +5,7 @@ use crate::lock::Lock;
 use imgbuild_base::Epoch;
 use imgbuild_cluster::RecipeFiles;
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{Format, Node};
+use imgbuild_recipe::resolved::{ImageFormat, Node};
 use imgbuild_store::RootOwner;
 use std::collections::BTreeSet;
 
@@ -19,7 +19,7 @@ pub struct PlanInput<'a> {
     pub shared: Option<Epoch>,
     pub nodes: &'a [&'a Node],
     /// Output formats to write for each node.
-    pub formats: &'a BTreeSet<Format>,
+    pub formats: &'a BTreeSet<ImageFormat>,
     /// Local files referenced by the recipe.
     pub sources: &'a RecipeFiles,
     pub local: &'a LocalContent,

@@ -42,7 +42,7 @@ use crate::steps::layer::PlannedLayer;
 use crate::steps::node::{add_disk, add_overlay};
 use crate::steps::unpack::UnpackPackage;
 use imgbuild_base::{Digest, Epoch, NodeName};
-use imgbuild_recipe::resolved::{Format, Machine, Node};
+use imgbuild_recipe::resolved::{ImageFormat, Machine, Node};
 use imgbuild_store::{Coverage, StepKey};
 use planner::Planner;
 use std::collections::{BTreeMap, BTreeSet};
@@ -109,7 +109,7 @@ impl Plan {
                     }
                     platform_of.insert(node.name.clone(), place);
                 }
-                if input.formats.contains(&Format::Overlay) && node.member().is_some() {
+                if input.formats.contains(&ImageFormat::Overlay) && node.member().is_some() {
                     add_overlay(planner.graph, &node.name, etcd_layer.as_ref(), &node_layer);
                 }
                 etcd_layer_of.extend(etcd_layer.map(|layer| (node.name.clone(), layer)));
@@ -180,7 +180,7 @@ impl Plan {
 fn root(input: &PlanInput<'_>) -> Result<StoreRoot, PlanError> {
     let recipe = input.recipe;
     let has = |node: &Node| input.nodes.iter().any(|wanted| wanted.name == node.name);
-    let formats: BTreeSet<Format> = recipe.image.formats.iter().copied().collect();
+    let formats: BTreeSet<ImageFormat> = recipe.image.formats.iter().copied().collect();
     let is_whole = recipe.nodes.iter().all(has) && formats.is_subset(input.formats);
     Ok(StoreRoot {
         owner: input.owner.clone(),

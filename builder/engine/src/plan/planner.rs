@@ -316,7 +316,7 @@ impl<'a> Planner<'a> {
 
     /// Adds the step for a node's etcd layer, if it has one.
     pub(super) fn etcd_layer(&mut self, node: &Node) -> Result<Option<PlannedLayer>, PlanError> {
-        let Some((source, bin_dir)) = node.programs() else {
+        let Some((source, bin_dir)) = node.etcd_binaries() else {
             return Ok(None);
         };
         let layer = WriteEtcdLayer {
@@ -331,7 +331,7 @@ impl<'a> Planner<'a> {
         };
         let subject = self.subject(self.machine.arch.debian(), |other| {
             let run = |node: &Node| node.member().map(|member| member.etcd.run);
-            (other.programs(), run(other)) == (node.programs(), run(node))
+            (other.etcd_binaries(), run(other)) == (node.etcd_binaries(), run(node))
         });
         let step = self.graph.add(subject, BASE_COST, layer);
         Ok(Some(PlannedLayer::new(LayerName::ETCD, step)))
@@ -378,7 +378,7 @@ impl<'a> Planner<'a> {
         };
         let subject = format!("{}-{}", source.as_str(), arch.debian());
         let subject = self.subject(&subject, |other| {
-            other.programs().is_some_and(|(own, _)| own == source)
+            other.etcd_binaries().is_some_and(|(own, _)| own == source)
         });
         Ok(self.graph.add(subject, MAX_COST, programs))
     }

@@ -7,7 +7,7 @@ use imgbuild_base::{AnyError, Epoch, Failure};
 use imgbuild_cluster::{Composer, Issuance, RecipeFiles};
 use imgbuild_pki::{Authority, Certificate, ClusterSecret};
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::foreign::{PemInside, with_pem_inside};
+use imgbuild_recipe::foreign::{PemExtractionHint, pem_extraction_hint};
 use imgbuild_recipe::resolved::{KeyKind, PkiAuthority, SecretKind, SecretSource};
 use std::path::{Path, PathBuf};
 use zeroize::Zeroizing;
@@ -133,7 +133,7 @@ type Extraction = ((&'static str, &'static str), &'static str);
 /// that is not derived.
 pub(super) fn read_pem(
     file: &Path,
-    part: impl FnOnce(PemInside) -> Extraction,
+    part: impl FnOnce(PemExtractionHint) -> Extraction,
 ) -> Result<Zeroizing<String>, AnyError> {
     let bytes = Zeroizing::new(fs_err::read(file).map_err(|error| Failure::Recipe.error(error))?);
     // PKCS #12 is recognised by its version field, 3 (RFC 7292 4). Keys have 0 or 1 there.
@@ -143,7 +143,7 @@ pub(super) fn read_pem(
         [0x30, ..] => ("DER", "pkey -inform der"),
         _ => {
             let text = Zeroizing::new(String::from_utf8_lossy(&bytes).into_owned());
-            let Some(inside) = with_pem_inside(&text) else {
+            let Some(inside) = pem_extraction_hint(&text) else {
                 return Ok(text);
             };
             let ((before, behind), ending) = part(inside);

@@ -3,54 +3,57 @@
 use crate::project::base_url::BaseUrl;
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{Format, Machine, Node};
+use imgbuild_recipe::resolved::{ImageFormat, Machine, Node};
 use std::collections::BTreeSet;
 
 /// Returns the requested formats plus those that they depend on, without those that fit none of
 /// the selected `nodes`.
 pub(crate) fn all(
-    asked: &[Format],
+    asked: &[ImageFormat],
     recipe: &Recipe,
     nodes: &[&Node],
     base_url: Option<&BaseUrl>,
-) -> Result<BTreeSet<Format>, AnyError> {
+) -> Result<BTreeSet<ImageFormat>, AnyError> {
     let image = &recipe.image;
-    let is_for =
-        |format: &Format, nodes: &[&Node]| nodes.iter().any(|node| format.is_for(node.machine()));
+    let is_for = |format: &ImageFormat, nodes: &[&Node]| {
+        nodes.iter().any(|node| format.is_for(node.machine()))
+    };
     let all = recipe.all_nodes().nodes;
     if let Some(format) = asked.iter().find(|format| !is_for(format, &all)) {
         return Err(unsupported_format(image.machine, *format));
     }
-    let mut formats: BTreeSet<Format> = asked.iter().copied().collect();
+    let mut formats: BTreeSet<ImageFormat> = asked.iter().copied().collect();
     formats.retain(|format| is_for(format, nodes));
     let has_none = |node: &&&Node| !formats.iter().any(|format| format.is_for(node.machine()));
     if let (Some(node), Some(format)) = (nodes.iter().find(has_none), asked.first()) {
         return Err(unsupported_format(node.machine(), *format)
             .while_doing(format!("choosing a format for {}", node.name)));
     }
-    if formats.contains(&Format::Iso) && !image.secure_boot.is_debian() {
+    if formats.contains(&ImageFormat::Iso) && !image.secure_boot.is_debian() {
         let error =
             Failure::Recipe.error("the format iso does not support `secure_boot = \"own\"`");
         return Err(
             error.hint("install from a live system with `imgbuild install NAME NODE USER@HOST`")
         );
     }
-    if formats.contains(&Format::OsList) {
+    if formats.contains(&ImageFormat::OsList) {
         base_url.ok_or_else(no_base_url)?;
         if for_os_list(&formats).is_none() {
-            formats.insert(Format::ImgXz);
+            formats.insert(ImageFormat::ImgXz);
         }
     }
-    if formats.contains(&Format::Libvirt) && for_libvirt(&formats).is_none() {
-        formats.insert(Format::Qcow2);
+    if formats.contains(&ImageFormat::Libvirt) && for_libvirt(&formats).is_none() {
+        formats.insert(ImageFormat::Qcow2);
     }
     Ok(formats)
 }
 
-fn unsupported_format(machine: Machine, format: Format) -> AnyError {
+fn unsupported_format(machine: Machine, format: ImageFormat) -> AnyError {
     let Machine { board, arch } = machine;
-    let fitting = Format::ALL.into_iter().filter(|one| one.is_for(machine));
-    let fitting: Vec<&str> = fitting.map(Format::as_str).collect();
+    let fitting = ImageFormat::ALL
+        .into_iter()
+        .filter(|one| one.is_for(machine));
+    let fitting: Vec<&str> = fitting.map(ImageFormat::as_str).collect();
     Failure::Recipe
         .error(format!(
             "board {board} ({arch}) does not support the {format} format"
@@ -59,9 +62,13 @@ fn unsupported_format(machine: Machine, format: Format) -> AnyError {
 }
 
 /// Rejects formats that define one virtual network, if the nodes do not share one.
-pub(crate) fn check_subnet(formats: &BTreeSet<Format>, recipe: &Recipe) -> Result<(), AnyError> {
-    let needs_subnet =
-        |format: &&Format| matches!(format, Format::Libvirt | Format::VagrantLibvirt);
+pub(crate) fn check_subnet(
+    formats: &BTreeSet<ImageFormat>,
+    recipe: &Recipe,
+) -> Result<(), AnyError> {
+    let needs_subnet = |format: &&ImageFormat| {
+        matches!(format, ImageFormat::Libvirt | ImageFormat::VagrantLibvirt)
+    };
     match formats.iter().find(needs_subnet) {
         Some(format) if recipe.subnet.is_none() => Err(Failure::Recipe
             .error(format!("the format {format} needs all nodes in one subnet"))
@@ -83,15 +90,15 @@ pub(crate) fn no_base_url() -> AnyError {
 }
 
 /// Picks the format that Imager will download.
-pub(crate) fn for_os_list(formats: &BTreeSet<Format>) -> Option<Format> {
-    [Format::ImgXz, Format::ImgZst, Format::Img]
+pub(crate) fn for_os_list(formats: &BTreeSet<ImageFormat>) -> Option<ImageFormat> {
+    [ImageFormat::ImgXz, ImageFormat::ImgZst, ImageFormat::Img]
         .into_iter()
         .find(|format| formats.contains(format))
 }
 
 /// Picks the disk format for libvirt VMs.
-pub(crate) fn for_libvirt(formats: &BTreeSet<Format>) -> Option<Format> {
-    [Format::Qcow2, Format::Qcow2Thin, Format::Img]
+pub(crate) fn for_libvirt(formats: &BTreeSet<ImageFormat>) -> Option<ImageFormat> {
+    [ImageFormat::Qcow2, ImageFormat::Qcow2Thin, ImageFormat::Img]
         .into_iter()
         .find(|format| formats.contains(format))
 }

@@ -8,7 +8,7 @@ use crate::steps::container_image::image_mistake;
 use imgbuild_base::{AnyError, Body, Bounded};
 use imgbuild_formats::oci::MAX_IMAGE;
 use imgbuild_golang::LocalModule;
-use imgbuild_recipe::ArtifactMistake;
+use imgbuild_recipe::ArtifactProblem;
 use imgbuild_recipe::resolved::{ArtifactPlace, ArtifactSource, GoProgram, ImageOrigin};
 use imgbuild_recipe::values::{ArtifactName, GoSource, ModuleDirectory, SourcePath};
 use std::io::Read as _;
@@ -44,7 +44,7 @@ pub(crate) fn read_image(
     name: &ArtifactName,
     source: &SourcePath,
 ) -> Result<Body, AnyError> {
-    let path = source.below(project.source_dir().unwrap_or(Path::new("")));
+    let path = source.resolve_in(project.source_dir().unwrap_or(Path::new("")));
     let mut bytes = Vec::new();
     let read = fs_err::File::open(path)
         .and_then(|file| Bounded::new(file, MAX_IMAGE, source.to_string()).read_to_end(&mut bytes));
@@ -70,10 +70,10 @@ pub(crate) fn go_module(
 ) -> Result<LocalModule, AnyError> {
     let base = project.source_dir().unwrap_or(Path::new(""));
     let commands: Vec<&str> = program.commands.values().map(String::as_str).collect();
-    let module = LocalModule::read(&dir.below(base), &commands);
+    let module = LocalModule::read(&dir.resolve_in(base), &commands);
     let module = module.map_err(|error| project.underline_program(name, error))?;
     if let Some(found) = PrivateInputs::of(project).find_in_module(&module) {
-        let mistake = ArtifactMistake {
+        let mistake = ArtifactProblem {
             artifact: name.clone(),
             place: ArtifactPlace::Source,
             problem: format!("the program's binary is public, but would embed {found}"),

@@ -28,7 +28,7 @@ use imgbuild_cluster::ComposeNodeError;
 use imgbuild_recipe::values::{EtcdVersion, SourcePath};
 use imgbuild_recipe::{
     EditError, FindRecipeError, KeyLocations, LoadedRecipe, LockInputs, LockedDefaults,
-    NodeMistake, Recipe, RecipeErrors, RecipeOrigin, RecipeSource, resolved,
+    NodeFileError, Recipe, RecipeErrors, RecipeOrigin, RecipeSource, resolved,
 };
 use imgbuild_store::RootOwner;
 use std::collections::BTreeMap;
@@ -124,16 +124,17 @@ impl Project {
     /// Finds and loads a recipe, reporting all of its problems in a single error.
     pub fn find(given: &str) -> Result<Self, ProjectError> {
         let source = imgbuild_recipe::find(given, Path::new(""))?;
-        let settled = source.settle();
+        let settled = source.load();
         let mut project = Self::new(source, settled)?;
         let name = &project.recipe.cluster.name;
-        let same = imgbuild_recipe::same_cluster(&project.source, name);
+        let same = imgbuild_recipe::duplicate_cluster_warnings(&project.source, name);
         project.recipe.warnings.extend(same);
         let ambiguity_warning =
             imgbuild_recipe::ambiguity_warning(given, Path::new(""), &project.source);
         project.recipe.warnings.extend(ambiguity_warning);
-        let read =
-            |path: &SourcePath| source_tree::read_file(&path.below(project.source_dir()?)).ok();
+        let read = |path: &SourcePath| {
+            source_tree::read_file(&path.resolve_in(project.source_dir()?)).ok()
+        };
         let mut of_templates = imgbuild_cluster::edition_warnings(&project.recipe, &read);
         // A release's recipe lacks the private templates.
         if !imgbuild_recipe::is_public_recipe(&project.source.text) {
@@ -177,7 +178,7 @@ impl Project {
     pub fn with_new_defaults(&self) -> Result<Self, ProjectError> {
         Self::new(
             self.source.clone(),
-            self.source.settle_with_current_defaults(),
+            self.source.load_with_current_defaults(),
         )
     }
 
@@ -198,10 +199,10 @@ impl Project {
     pub fn with_etcd(&self, version: EtcdVersion) -> Result<Self, ProjectError> {
         let mut source = self.source.clone();
         source.text = imgbuild_recipe::with_etcd_version(&source.text, version)?;
-        let settled = source.settle();
+        let settled = source.load();
         let project = Self::new(source, settled)?;
         let is_other = |node: &&resolved::Node| {
-            let programs = node.programs();
+            let programs = node.etcd_binaries();
             programs.is_some_and(|(source, _)| source.version() != Some(version))
         };
         match project.recipe.nodes.iter().find(is_other) {
@@ -214,7 +215,11 @@ impl Project {
 
     /// Maps errors found in a node's content to their locations in the recipe. Returns `None` if
     /// none of them come from the recipe.
-    pub(crate) fn underline(&self, node: &NodeName, found: &[NodeMistake]) -> Option<RecipeErrors> {
+    pub(crate) fn underline(
+        &self,
+        node: &NodeName,
+        found: &[NodeFileError],
+    ) -> Option<RecipeErrors> {
         if found.is_empty() {
             None
         } else {

@@ -5,7 +5,7 @@ use imgbuild_base::{AnyError, Failure, NodeName, TreePath};
 use imgbuild_cluster::RecipeFiles;
 use imgbuild_recipe::resolved::{ContentSource, FileContent, Node};
 use imgbuild_recipe::values::SourcePath;
-use imgbuild_recipe::{NodeMistake, RecipeOrigin};
+use imgbuild_recipe::{NodeFileError, RecipeOrigin};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
@@ -48,7 +48,7 @@ impl Project {
             .iter()
             .flat_map(|node| node.system.overlay_files());
         let overlays: Vec<SourcePath> = overlays
-            .filter(|path| dir.is_some_and(|dir| path.below(dir).exists()))
+            .filter(|path| dir.is_some_and(|dir| path.resolve_in(dir).exists()))
             .collect();
         let others = uploads.map(|upload| &upload.credentials).chain(of_admin);
         let read = self.read_sources(&recipe.nodes, others.chain(&overlays).collect());
@@ -95,7 +95,7 @@ impl Project {
                 failed.push(ProjectError::NoDirectory { name, path });
                 continue;
             };
-            match read(&path.below(dir), dir) {
+            match read(&path.resolve_in(dir), dir) {
                 Ok(content) => drop(found.insert(path, content)),
                 Err(source) => failed.push(ProjectError::Source { path, source }),
             }
@@ -106,13 +106,13 @@ impl Project {
     /// Underlines the missing sources in the recipe, and passes on all other errors.
     fn locate_errors(&self, nodes: &[Node], failed: Vec<ProjectError>) -> Vec<ProjectError> {
         let dir = self.source_dir().unwrap_or(Path::new(""));
-        let mut missing: BTreeMap<&NodeName, (Vec<NodeMistake>, Vec<ProjectError>)> =
+        let mut missing: BTreeMap<&NodeName, (Vec<NodeFileError>, Vec<ProjectError>)> =
             BTreeMap::new();
         let mut errors = Vec::new();
         for error in failed {
             let path = match error {
                 ProjectError::Source { path, .. }
-                    if path.below(dir).try_exists().is_ok_and(|it| !it) =>
+                    if path.resolve_in(dir).try_exists().is_ok_and(|it| !it) =>
                 {
                     path
                 }
@@ -121,7 +121,7 @@ impl Project {
                     continue;
                 }
             };
-            let problem = format!("{} does not exist", path.below(dir).display());
+            let problem = format!("{} does not exist", path.resolve_in(dir).display());
             let user = nodes
                 .iter()
                 .find_map(|node| Some((&node.name, find_destination(node, &path)?)));
@@ -133,7 +133,7 @@ impl Project {
             };
             let (mistakes, fallback) = missing.entry(node).or_default();
             let instead = MISSING_HINT.to_owned();
-            mistakes.push(NodeMistake {
+            mistakes.push(NodeFileError {
                 path,
                 problem,
                 instead,

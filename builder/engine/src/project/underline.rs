@@ -6,11 +6,11 @@ use crate::steps::program;
 use imgbuild_base::AnyError;
 use imgbuild_cluster::ComposeNodeError;
 use imgbuild_recipe::values::ArtifactName;
-use imgbuild_recipe::{ArtifactMistake, NodeMistake};
+use imgbuild_recipe::{ArtifactProblem, NodeFileError};
 
 impl Project {
     /// Returns an error that underlines each problem in its artifact's section.
-    pub(crate) fn underline_artifacts(&self, mut found: Vec<ArtifactMistake>) -> StepError {
+    pub(crate) fn underline_artifacts(&self, mut found: Vec<ArtifactProblem>) -> StepError {
         match self
             .source
             .underline_artifacts(self.recipe.image.machine.arch, &found)
@@ -52,7 +52,7 @@ impl Project {
             }
             _ => return None,
         };
-        let found = [NodeMistake {
+        let found = [NodeFileError {
             path: path.clone(),
             problem: error.to_string(),
             instead: instead.to_owned(),

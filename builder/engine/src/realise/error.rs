@@ -13,7 +13,7 @@ use imgbuild_formats::oci::ImageReference;
 use imgbuild_formats::squashfs::{SquashReadError, SquashWriteError};
 use imgbuild_golang::HostPlatform;
 use imgbuild_recipe::values::ArtifactName;
-use imgbuild_recipe::{ArtifactMistake, NodeMistake, RecipeErrors};
+use imgbuild_recipe::{ArtifactProblem, NodeFileError, RecipeErrors};
 use imgbuild_store::StoreError;
 use imgbuild_system::ComposeError;
 use imgbuild_system::boot::BootError;
@@ -56,12 +56,12 @@ pub enum StepError {
     },
     /// A problem that has not been located in the recipe yet.
     #[error(transparent)]
-    Artifact(Box<ArtifactMistake>),
+    Artifact(Box<ArtifactProblem>),
     #[error("{0}")]
     Recipe(#[source] RecipeErrors),
     /// Problems with files that cannot be traced to a section of the recipe.
     #[error("{}", .0.iter().map(|one| &*one.problem).collect::<Vec<_>>().join("\n"))]
-    Files(Vec<NodeMistake>),
+    Files(Vec<NodeFileError>),
     #[error("a layer of the release cannot be read")]
     ReleasedLayer(#[from] SquashReadError),
     #[error(transparent)]
@@ -148,7 +148,7 @@ boxed!(
     Boot(BootError),
     Release(EtcdReleaseError),
     Package(DebError),
-    Artifact(ArtifactMistake),
+    Artifact(ArtifactProblem),
 );
 
 impl StepError {

@@ -11,7 +11,7 @@ use imgbuild_base::{Arch, Body, Digest, Kind as EntryKind, Meta, Tree, TreePath}
 use imgbuild_fetch::{FetchItem, Length, Location};
 use imgbuild_formats::archive::{self, Limits};
 use imgbuild_formats::oci::{Blob, ContainerImage, ImageError, ImageReference, OciError, OciImage};
-use imgbuild_recipe::ArtifactMistake;
+use imgbuild_recipe::ArtifactProblem;
 use imgbuild_recipe::resolved::ArtifactPlace;
 use imgbuild_recipe::values::{ArtifactName, ImageName};
 use imgbuild_store::VerifiedObject;
@@ -190,7 +190,7 @@ impl ImageFiles {
 
 const SAVE_HINT: &str = "write the archive with `podman save` or `docker save`, for a single image";
 
-pub(crate) fn unusable(name: &ArtifactName, error: &ImageError) -> ArtifactMistake {
+pub(crate) fn unusable(name: &ArtifactName, error: &ImageError) -> ArtifactProblem {
     let instead = match error {
         ImageError::Platform { .. } => "use an image that was built for the nodes' architecture",
         ImageError::Mislabelled { .. } => {
@@ -209,8 +209,8 @@ pub(crate) fn image_mistake(
     name: &ArtifactName,
     problem: String,
     instead: &str,
-) -> ArtifactMistake {
-    ArtifactMistake {
+) -> ArtifactProblem {
+    ArtifactProblem {
         artifact: name.clone(),
         place: ArtifactPlace::Source,
         problem,

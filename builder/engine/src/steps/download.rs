@@ -10,7 +10,7 @@ use bytes::Bytes;
 use imgbuild_base::{Body, Digest, Entry, Kind as EntryKind, Meta, Tree, TreePath, edit_distance};
 use imgbuild_fetch::{FetchItem, Length};
 use imgbuild_formats::archive::{self, ArchiveError, Limits};
-use imgbuild_recipe::ArtifactMistake;
+use imgbuild_recipe::ArtifactProblem;
 use imgbuild_recipe::resolved::{ArtifactPlace, Download, Extraction, Placement};
 use imgbuild_recipe::values::{ArtifactName, DownloadUrl};
 use imgbuild_store::VerifiedObject;
@@ -171,7 +171,7 @@ const WEB_PAGE_HINT: &str = "use the direct URL of the file, not of its download
 
 impl DownloadedFiles {
     fn mistake(&self, place: ArtifactPlace, problem: String, instead: &str) -> StepError {
-        StepError::from(ArtifactMistake {
+        StepError::from(ArtifactProblem {
             artifact: self.file.work().name.clone(),
             place,
             problem,

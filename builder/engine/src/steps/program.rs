@@ -8,7 +8,7 @@ use crate::realise::realisation::{Products, Realisation, StoredStep};
 use imgbuild_base::{AnyError, Arch, Body, Digest, Entry, Kind as EntryKind, Meta, Tree, TreePath};
 use imgbuild_golang::sandbox::Namespaces;
 use imgbuild_golang::{CompileRequest, GoLock, LocalModule, ProgramError, Reuse, Setting, compile};
-use imgbuild_recipe::ArtifactMistake;
+use imgbuild_recipe::ArtifactProblem;
 use imgbuild_recipe::resolved::ArtifactPlace;
 use imgbuild_recipe::values::ArtifactName;
 use imgbuild_store::{StepKey, StepKind, VerifiedObject};
@@ -118,9 +118,9 @@ impl StoredStep for CompileProgram {
 }
 
 /// Returns the recipe's part in an error of the program `name`, if it has one.
-pub(crate) fn mistake(name: &ArtifactName, error: &AnyError) -> Option<ArtifactMistake> {
+pub(crate) fn mistake(name: &ArtifactName, error: &AnyError) -> Option<ArtifactProblem> {
     let error = error.downcast_ref::<ProgramError>()?.clone();
-    Some(ArtifactMistake {
+    Some(ArtifactProblem {
         artifact: name.clone(),
         place: match error.setting {
             Setting::Source => ArtifactPlace::Source,

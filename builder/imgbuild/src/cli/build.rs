@@ -16,7 +16,7 @@ use imgbuild_engine::project::epoch;
 use imgbuild_engine::project::expiry::OnExpiry;
 use imgbuild_engine::project::request::Request;
 use imgbuild_engine::project::upkeep::describe_old_lock;
-use imgbuild_recipe::resolved::{Board, Format};
+use imgbuild_recipe::resolved::{Board, ImageFormat};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
@@ -205,7 +205,7 @@ fn text(built: &Built, checked: bool, invocation: &CliInvocation) -> String {
         return text.trim_end().to_owned();
     }
     let mut next: Vec<String> = Vec::new();
-    for format in Format::ALL {
+    for format in ImageFormat::ALL {
         let line = next_step(built, format, invocation);
         let is_there = built.images.iter().any(|image| image.format == format);
         if is_there && !next.contains(&line) {
@@ -229,10 +229,10 @@ fn text(built: &Built, checked: bool, invocation: &CliInvocation) -> String {
 }
 
 /// Returns a hint about what to do next with files of this format.
-fn next_step(built: &Built, format: Format, invocation: &CliInvocation) -> String {
+fn next_step(built: &Built, format: ImageFormat, invocation: &CliInvocation) -> String {
     let file = |name: &str| quoted(built.out.join(name));
     match format {
-        Format::Img => {
+        ImageFormat::Img => {
             let run = invocation.command("run NAME");
             let machine = built.recipe.image.machine;
             match (machine.board, built.recipe.nodes_on(machine).nodes.first()) {
@@ -256,43 +256,45 @@ fn next_step(built: &Built, format: Format, invocation: &CliInvocation) -> Strin
                 ),
             }
         }
-        Format::ImgZst | Format::ImgXz => format!(
+        ImageFormat::ImgZst | ImageFormat::ImgXz => format!(
             "next: write each image to its card: bmaptool copy {} /dev/sdX\n",
             file(&built.names.example(format))
         ),
-        Format::Ova => "next: import each machine, and put them on one network\n".to_owned(),
-        Format::Qcow2 | Format::Qcow2Thin | Format::Vmdk | Format::Vhd | Format::Vhdx => {
-            "next: give each machine a copy of its disk\n".to_owned()
-        }
-        Format::Gcp => {
+        ImageFormat::Ova => "next: import each machine, and put them on one network\n".to_owned(),
+        ImageFormat::Qcow2
+        | ImageFormat::Qcow2Thin
+        | ImageFormat::Vmdk
+        | ImageFormat::Vhd
+        | ImageFormat::Vhdx => "next: give each machine a copy of its disk\n".to_owned(),
+        ImageFormat::Gcp => {
             format!(
                 "next: upload each file to a bucket, and create an image from it: gcloud compute images \
                  create IMAGE --source-uri gs://BUCKET/{} --guest-os-features UEFI_COMPATIBLE\n",
                 built.names.example(format)
             )
         }
-        Format::VagrantLibvirt => format!(
+        ImageFormat::VagrantLibvirt => format!(
             "next: add each box to Vagrant: vagrant box add --name NODE {}\n",
             file(&built.names.example(format))
         ),
-        Format::Iso => format!(
+        ImageFormat::Iso => format!(
             "next: boot each machine from its ISO, as a virtual CD or on a stick: sudo imgbuild flash --image {}\n",
             file(&built.names.example(format))
         ),
-        Format::Libvirt => format!(
+        ImageFormat::Libvirt => format!(
             "next: on the machine with libvirt: sh {}\n",
             file("libvirt/virt-install.sh")
         ),
-        Format::Layers => {
+        ImageFormat::Layers => {
             "next: complete each card: copy the node's layer into layers/ on its boot \
                            partition, next to the shared ones\n"
                 .to_owned()
         }
-        Format::OsList => format!(
+        ImageFormat::OsList => format!(
             "next: copy the compressed images to the URL in the list, and run rpi-imager --repo {}\n",
             file("os-list.json")
         ),
-        Format::Overlay => format!(
+        ImageFormat::Overlay => format!(
             "next: on each machine, as root: tar -C / -xpzf {}; systemctl daemon-reload; systemctl \
              restart --no-block etcd\n",
             built.names.example(format)

@@ -13,7 +13,7 @@ use imgbuild_engine::output::{put_new_file, put_text};
 use imgbuild_engine::project::origin::Origin;
 use imgbuild_engine::project::secret_record::SecretRecord;
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::builtin::{Builtin, rename_cluster};
+use imgbuild_recipe::builtin::{BuiltinRecipe, rename_cluster};
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -42,7 +42,7 @@ pub(crate) fn init(terminal: &Terminal, args: &InitArgs) -> Result<()> {
         .out
         .clone()
         .unwrap_or_else(|| usual_file(draft.name.as_str()));
-    let text = draft.text();
+    let text = draft.render();
     let recipe = imgbuild_recipe::load(&text, &path.display().to_string())?;
     write(&path, &text, args.force)?;
     let passphrase = draft.wifi.as_ref().map(|wifi| {
@@ -59,10 +59,10 @@ pub(crate) fn init(terminal: &Terminal, args: &InitArgs) -> Result<()> {
 }
 
 /// Writes a built-in recipe under a new name, with its files in a directory of that name.
-fn copy(terminal: &Terminal, args: &InitArgs, builtin: &Builtin) -> Result<()> {
-    let mut source = builtin.source();
+fn copy(terminal: &Terminal, args: &InitArgs, builtin: &BuiltinRecipe) -> Result<()> {
+    let mut source = builtin.to_source();
     source.text = read_adaptation(args)?.apply_to(builtin.text)?;
-    let mut recipe = source.settle()?.recipe;
+    let mut recipe = source.load()?.recipe;
     if let Some(name) = &args.name {
         recipe.cluster.name = name.clone();
     }
@@ -122,7 +122,7 @@ fn copy(terminal: &Terminal, args: &InitArgs, builtin: &Builtin) -> Result<()> {
 
 /// Gives the copy at `path` the lock and the secret of a built-in recipe that was built in this
 /// directory, so that it describes the same cluster. Returns whether there is such a cluster.
-fn continue_cluster(terminal: &Terminal, builtin: &Builtin, path: &Path) -> Result<bool> {
+fn continue_cluster(terminal: &Terminal, builtin: &BuiltinRecipe, path: &Path) -> Result<bool> {
     let secret = PathBuf::from(format!("{}.secret", builtin.name));
     let is_built = SecretRecord::of_output(&Path::new("images").join(builtin.name)).is_some();
     let (lock, copy) = (path.with_extension("lock"), path.with_extension("secret"));
@@ -159,7 +159,7 @@ enum Start {
 /// Reports the new recipe and the next steps.
 fn finish(terminal: &Terminal, recipe: &Recipe, path: PathBuf, start: Start) {
     keep_private(&path, &terminal.events());
-    for warning in recipe.warned() {
+    for warning in recipe.warning_messages() {
         terminal.events().warn(warning);
     }
     let name = recipe.cluster.name.to_string();

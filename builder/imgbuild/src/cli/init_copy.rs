@@ -9,7 +9,7 @@ use crate::terminal::Terminal;
 use imgbuild_base::Failure;
 use imgbuild_engine::project::origin::{CopyUpdate, FileAction};
 use imgbuild_recipe::RecipeOrigin;
-use imgbuild_recipe::adapt::{Adaptation, Gateway, Nodes};
+use imgbuild_recipe::adapt::{Adaptation, AdaptedGateway, AdaptedNodes};
 use std::path::Path;
 
 /// Collects the options that change a copy.
@@ -18,14 +18,16 @@ pub(super) fn read_adaptation(args: &InitArgs) -> Result<Adaptation> {
     let servers = args.dns.iter().filter_map(|server| server.address());
     Ok(Adaptation {
         subnet: args.subnet,
-        gateway: args.gateway.map_or(Gateway::Kept, |given| {
-            given.address().map_or(Gateway::Removed, Gateway::At)
+        gateway: args.gateway.map_or(AdaptedGateway::Kept, |given| {
+            given
+                .address()
+                .map_or(AdaptedGateway::Removed, AdaptedGateway::At)
         }),
         dns: (!args.dns.is_empty()).then(|| servers.collect()),
         nodes: match args.nodes {
-            Some(count) => Nodes::Count(count),
-            None if args.node.is_empty() => Nodes::Kept,
-            None => Nodes::Listed(args.node.clone()),
+            Some(count) => AdaptedNodes::Count(count),
+            None if args.node.is_empty() => AdaptedNodes::Kept,
+            None => AdaptedNodes::Listed(args.node.clone()),
         },
         ssh_keys: ssh_keys.collect::<Result<Vec<_>>>()?.concat(),
     })

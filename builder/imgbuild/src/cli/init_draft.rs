@@ -3,7 +3,7 @@
 use super::args::{AddressOrNone, InitArgs};
 use crate::failure::Result;
 use imgbuild_base::{Arch, Failure, NameError, with_causes};
-use imgbuild_recipe::draft::{Draft, DraftWifi, Source, number_nodes};
+use imgbuild_recipe::draft::{DraftWifi, RecipeDraft, Source, number_nodes};
 use imgbuild_recipe::resolved::{Board, Hardware};
 use imgbuild_recipe::values::{HostPath, ValueError};
 use ipnet::IpNet;
@@ -14,7 +14,7 @@ const PLACEHOLDER: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
 
 /// Builds a draft from the flags, with compatible placeholders for the rest, so that it can be
 /// validated before it is complete.
-pub(super) fn placeholder(args: &InitArgs) -> Result<Draft> {
+pub(super) fn placeholder(args: &InitArgs) -> Result<RecipeDraft> {
     let goes = |board: &Board| {
         let arch = args.arch.is_none_or(|arch| board.archs().contains(&arch));
         arch && (args.wifi.is_none() || *board == Board::RaspberryPi)
@@ -39,7 +39,7 @@ pub(super) fn placeholder(args: &InitArgs) -> Result<Draft> {
             .parse()
             .map_err(|error: NameError| Failure::Other.error(with_causes(&error)))?,
     };
-    Ok(Draft {
+    Ok(RecipeDraft {
         name,
         board,
         arch,
@@ -65,7 +65,7 @@ pub(super) fn machine_kind(answer: &str) -> Result<(Board, Hardware), String> {
         return Ok((Board::Vm, Hardware::Physical));
     }
     let board = answer.parse().map_err(|_| {
-        Board::instead_of(answer)
+        Board::hint_for_unsupported(answer)
             .unwrap_or_else(|| "expected vm, physical or raspberry-pi".to_owned())
     })?;
     Ok((board, Hardware::Virtual))
@@ -73,12 +73,12 @@ pub(super) fn machine_kind(answer: &str) -> Result<(Board, Hardware), String> {
 
 /// Returns the etcd source, or `None` with `--no-etcd`.
 pub(super) fn source(args: &InitArgs, arch: Arch) -> Option<Source> {
-    let source = || args.source.unwrap_or_else(|| Source::usual(arch));
+    let source = || args.source.unwrap_or_else(|| Source::default_for(arch));
     (!args.no_etcd).then(source)
 }
 
 /// Returns the Wi-Fi settings given by flags.
-pub(super) fn flagged_wifi(args: &InitArgs, draft: &Draft) -> Result<Option<DraftWifi>> {
+pub(super) fn flagged_wifi(args: &InitArgs, draft: &RecipeDraft) -> Result<Option<DraftWifi>> {
     let Some((ssid, country)) = args.wifi.clone().zip(args.wifi_country) else {
         return Ok(None);
     };
@@ -90,7 +90,10 @@ pub(super) fn flagged_wifi(args: &InitArgs, draft: &Draft) -> Result<Option<Draf
     }))
 }
 
-pub(super) fn passphrase_file(args: &InitArgs, draft: &Draft) -> Result<HostPath, ValueError> {
+pub(super) fn passphrase_file(
+    args: &InitArgs,
+    draft: &RecipeDraft,
+) -> Result<HostPath, ValueError> {
     match &args.wifi_passphrase_file {
         Some(file) => Ok(file.clone()),
         None => format!("{}.passphrase", draft.name).parse(),
@@ -103,7 +106,7 @@ pub(super) fn usual_arch(board: Board) -> Arch {
 }
 
 /// Replaces the draft's nodes with `count` nodes that have default names and addresses.
-pub(super) fn renumber(draft: &mut Draft, count: u16) -> Result<(), String> {
+pub(super) fn renumber(draft: &mut RecipeDraft, count: u16) -> Result<(), String> {
     let name = match draft.source {
         Some(_) => "etcd",
         None => "node",

@@ -50,7 +50,7 @@ use args::{Cli, CliCommand, Topic};
 use imgbuild_engine::locking::create::LockOptions;
 use imgbuild_engine::project::expiry::OnExpiry;
 use imgbuild_engine::resources;
-use imgbuild_recipe::resolved::Format;
+use imgbuild_recipe::resolved::ImageFormat;
 use request::request;
 use std::path::Path;
 use std::process::ExitCode;
@@ -163,7 +163,7 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
             let build = args.build.with_expiry(args.expiry.policy());
             let mut request = request(terminal, &global, &args.name, &build)?;
             // `run` boots raw images, whatever other formats are requested.
-            request.formats.insert(Format::Img);
+            request.formats.insert(ImageFormat::Img);
             run::check(&args, &request)?;
             run::check_program(&args.test)?;
             let built = imgbuild_engine::build::build(&request)?;

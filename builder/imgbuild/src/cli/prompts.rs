@@ -9,7 +9,7 @@ use super::ssh_keys;
 use crate::failure::{PrintError, Result};
 use crate::terminal::Terminal;
 use imgbuild_base::{AnyError, Failure, NodeName};
-use imgbuild_recipe::draft::{Draft, DraftNode, DraftWifi, address, subnet};
+use imgbuild_recipe::draft::{DraftNode, DraftWifi, RecipeDraft, parse_address, parse_subnet};
 use imgbuild_recipe::resolved::Board;
 use imgbuild_recipe::values::Ssid;
 use std::path::{Path, PathBuf};
@@ -40,11 +40,11 @@ pub(super) struct Interview<'a> {
     prompting: Prompting,
     /// Required flags that were not passed.
     missing: Vec<&'static str>,
-    draft: Draft,
+    draft: RecipeDraft,
 }
 
 /// Applies an answer to the draft. On error, the message is shown and the prompt repeats.
-type ApplyAnswer<'a> = &'a dyn Fn(&mut Draft, &str) -> Result<(), String>;
+type ApplyAnswer<'a> = &'a dyn Fn(&mut RecipeDraft, &str) -> Result<(), String>;
 
 impl<'a> Interview<'a> {
     /// Starts from the values given by flags.
@@ -71,13 +71,13 @@ impl<'a> Interview<'a> {
     }
 
     /// Prompts for the remaining values and returns the draft.
-    pub(super) fn draft(mut self) -> Result<Draft> {
+    pub(super) fn draft(mut self) -> Result<RecipeDraft> {
         let args = self.args;
         self.number(args.nodes.unwrap_or(1))?;
         self.draft.wifi = flagged_wifi(args, &self.draft)?;
         if self.prompting == Prompting::Ask {
             // Report conflicting flags now, so that they are not blamed on an answer.
-            imgbuild_recipe::load(&self.draft.text(), "the new recipe")?;
+            imgbuild_recipe::load(&self.draft.render(), "the new recipe")?;
         }
         self.name()?;
         self.machine()?;
@@ -154,7 +154,7 @@ impl<'a> Interview<'a> {
 
     fn network(&mut self) -> Result<()> {
         let args = self.args;
-        let move_nodes = |draft: &mut Draft| match args.node[..] {
+        let move_nodes = |draft: &mut RecipeDraft| match args.node[..] {
             [] => renumber(draft, args.nodes.unwrap_or(1)),
             _ => Ok(()),
         };
@@ -162,7 +162,7 @@ impl<'a> Interview<'a> {
             let question = "Subnet, such as 192.168.1.0/24, or none if each node has its own";
             self.settle("--subnet", question, None, &|draft, answer| {
                 draft.subnet = (answer != NONE)
-                    .then(|| subnet(answer))
+                    .then(|| parse_subnet(answer))
                     .transpose()
                     .map_err(text)?;
                 move_nodes(draft)
@@ -192,7 +192,7 @@ impl<'a> Interview<'a> {
             Some(&default),
             &|draft, answer| {
                 draft.gateway = (answer != NONE)
-                    .then(|| address(answer))
+                    .then(|| parse_address(answer))
                     .transpose()
                     .map_err(text)?;
                 move_nodes(draft)
@@ -216,7 +216,7 @@ impl<'a> Interview<'a> {
             draft.dns = match answer {
                 NONE => Vec::new(),
                 _ => all
-                    .map(|one| address(one).map_err(text))
+                    .map(|one| parse_address(one).map_err(text))
                     .collect::<Result<_, _>>()?,
             };
             Ok(())
@@ -263,7 +263,7 @@ impl<'a> Interview<'a> {
         self.settle("--node", question, addresses, &|draft, answer| {
             let addresses = words(answer, draft.nodes.len(), "address")?;
             for (node, given) in draft.nodes.iter_mut().zip(addresses) {
-                *node = DraftNode::at(node.name.clone(), given).map_err(text)?;
+                *node = DraftNode::with_address(node.name.clone(), given).map_err(text)?;
             }
             Ok(())
         })
@@ -403,8 +403,8 @@ pub(super) fn usual_file(name: &str) -> PathBuf {
 }
 
 /// Validates a draft with the recipe loader.
-fn fits(draft: &Draft) -> Result<(), String> {
-    let errors = match imgbuild_recipe::load(&draft.text(), "the new recipe") {
+fn fits(draft: &RecipeDraft) -> Result<(), String> {
+    let errors = match imgbuild_recipe::load(&draft.render(), "the new recipe") {
         Ok(_) => return Ok(()),
         Err(errors) => errors,
     };

@@ -12,7 +12,7 @@ use imgbuild_engine::project::request::{self, BuildOptions};
 use imgbuild_engine::project::{Project, boot_keys};
 use imgbuild_publish::release::{self, Released};
 use imgbuild_publish::verify::{self, Verified};
-use imgbuild_recipe::resolved::Format;
+use imgbuild_recipe::resolved::ImageFormat;
 
 /// Runs `imgbuild release`.
 pub(crate) fn release(terminal: &Terminal, global: &GlobalArgs, args: &ReleaseArgs) -> Result<()> {
@@ -24,7 +24,7 @@ pub(crate) fn release(terminal: &Terminal, global: &GlobalArgs, args: &ReleaseAr
         .map(|file| signing_key(file, args.sign_passphrase.as_deref(), terminal))
         .transpose()?;
     let project = Project::find(&args.name)?;
-    for warning in project.recipe.warned() {
+    for warning in project.recipe.warning_messages() {
         events.warn(warning);
     }
     let out = args.out.clone().unwrap_or_else(|| project.release_path());
@@ -42,7 +42,7 @@ pub(crate) fn release(terminal: &Terminal, global: &GlobalArgs, args: &ReleaseAr
             ..BuildOptions::default()
         };
         let mut build = request::Request::new(project, &resources, &own, events)?;
-        build.formats = [Format::Img].into();
+        build.formats = [ImageFormat::Img].into();
         build
     } else {
         request::Request::without_secrets(project, &resources, events)?

@@ -12,7 +12,7 @@ use imgbuild_engine::resources::ResourceOptions;
 /// Finds a recipe and prints its warnings.
 pub(super) fn project(terminal: &Terminal, name: &str) -> Result<Project> {
     let project = Project::find(name)?;
-    for warning in project.recipe.warned() {
+    for warning in project.recipe.warning_messages() {
         terminal.events().warn(warning);
     }
     Ok(project)

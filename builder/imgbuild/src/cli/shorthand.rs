@@ -270,7 +270,7 @@ fn fits_second_argument(command: &Command, recipe: &RecipeSource, word: &str) ->
     if second.get_id() == EXTRA_WORDS || find_node_argument(command) == Some(1) {
         let name = word.rsplit('@').next().unwrap_or(word);
         // The command reports the errors of a recipe that does not load.
-        let nodes = recipe.settle().map(|loaded| loaded.recipe.nodes);
+        let nodes = recipe.load().map(|loaded| loaded.recipe.nodes);
         return nodes.map_or(true, |nodes| {
             nodes.iter().any(|node| node.name.as_str() == name)
         });
@@ -279,7 +279,7 @@ fn fits_second_argument(command: &Command, recipe: &RecipeSource, word: &str) ->
     if !values.is_empty() {
         return values.iter().any(|value| value.matches(word, false));
     }
-    imgbuild_recipe::nearest(word, [recipe.name.as_str()]).is_none()
+    imgbuild_recipe::closest_match(word, [recipe.name.as_str()]).is_none()
 }
 
 /// Returns the option in `word`, and the number of following words that may be its values.

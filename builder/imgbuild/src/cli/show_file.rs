@@ -9,7 +9,7 @@ use imgbuild_base::{AnyError, Failure, Kind, TreePath};
 use imgbuild_cluster::{Contents, FileEntry, RecipeFiles, Scope};
 use imgbuild_recipe::resolved::{ContentSource, Node, UnitChange};
 use imgbuild_recipe::values::FileMode;
-use imgbuild_recipe::{Recipe, nearest};
+use imgbuild_recipe::{Recipe, closest_match};
 
 const UNITS: &str = "/etc/systemd/system";
 
@@ -44,7 +44,7 @@ fn node_names(recipe: &Recipe) -> String {
 }
 
 fn not_found(owner: &str, path: &str, known: &[String]) -> AnyError {
-    let hint = match nearest(path, known.iter().map(String::as_str)) {
+    let hint = match closest_match(path, known.iter().map(String::as_str)) {
         Some(near) => format!("did you mean {near}?"),
         None if known.is_empty() => {
             "--file prints only the recipe's own files and units".to_owned()

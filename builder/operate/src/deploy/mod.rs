@@ -149,7 +149,9 @@ pub fn check_versions(
     for node in nodes {
         let is_it = |seen: &&SurveyedMember| seen.name == node.name.as_str();
         let seen = survey.members.iter().find(is_it);
-        let to = node.programs().and_then(|(source, _)| source.version());
+        let to = node
+            .etcd_binaries()
+            .and_then(|(source, _)| source.version());
         if let (Some(Ok(answer)), Some(to)) = (seen.map(|seen| &seen.answer), to) {
             versions::check(&answer.status, to)?;
         }

@@ -180,7 +180,7 @@ mod tests {
     #[test]
     fn hetzner_is_installed_as_in_the_manual() {
         let recipe = imgbuild_recipe::find("vm-3node", std::path::Path::new("")).unwrap();
-        let node = &recipe.settle().unwrap().recipe.nodes[1];
+        let node = &recipe.load().unwrap().recipe.nodes[1];
         let hetzner = platforms(Arch::Amd64).find(|it| it.name == "Hetzner Cloud");
         let text = hetzner
             .unwrap()
@@ -196,7 +196,7 @@ mod tests {
     #[test]
     fn replaces_all_example_names() {
         let recipe = imgbuild_recipe::find("pi-2node", std::path::Path::new("")).unwrap();
-        let recipe = recipe.settle().unwrap().recipe;
+        let recipe = recipe.load().unwrap().recipe;
         let node = &recipe.nodes[1];
         for platform in platforms(Arch::Arm64) {
             let commands = platform.commands("mine", Arch::Arm64, node);

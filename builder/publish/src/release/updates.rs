@@ -82,7 +82,10 @@ pub(super) fn write(
                 node.machine().board,
                 node.machine().arch
             );
-            if let Some(version) = node.programs().and_then(|(source, _)| source.version()) {
+            if let Some(version) = node
+                .etcd_binaries()
+                .and_then(|(source, _)| source.version())
+            {
                 // Writing to a string cannot fail.
                 let _ = writeln!(list, "etcd {version}");
             }

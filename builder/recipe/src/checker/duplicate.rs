@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-pub(super) struct Duplicate {
+pub(super) struct DuplicateKey {
     pub(super) message: String,
     pub(super) help: String,
     /// `None` if it is not at the start of a line.
@@ -10,14 +10,14 @@ pub(super) struct Duplicate {
 }
 
 /// A line without its indentation and comment.
-struct Line<'t> {
+struct TrimmedLine<'t> {
     text: &'t str,
     span: Range<usize>,
 }
 
-impl<'t> Line<'t> {
+impl<'t> TrimmedLine<'t> {
     /// Returns the name in `[name]` or `[[name]]`.
-    fn section(&self) -> Option<&'t str> {
+    fn section_name(&self) -> Option<&'t str> {
         let name = self.text.strip_prefix('[')?.strip_suffix(']')?;
         Some(name.trim_matches(['[', ']', ' ']))
     }
@@ -27,32 +27,36 @@ impl<'t> Line<'t> {
     }
 
     /// Whether the line sets `key`, or a key below it.
-    fn sets(&self, key: &str) -> bool {
+    fn sets_key(&self, key: &str) -> bool {
         let rest = self.text.strip_prefix(key);
         rest.is_some_and(|rest| rest.trim_start().starts_with(['=', '.']))
     }
 }
 
-impl Duplicate {
+impl DuplicateKey {
     /// `second` is the span of the repeated key in `text`.
     pub(super) fn find(text: &str, second: &Range<usize>) -> Option<Self> {
         let key = text.get(second.clone())?;
         let mut lines = split_lines(text);
         lines.retain(|line| line.span.start <= second.start);
         let own = lines.pop()?;
-        let Some(name) = own.section() else {
-            let mut in_section = lines.iter().rev().take_while(|it| it.section().is_none());
-            let first = in_section.find(|line| line.sets(key) && own.sets(key));
+        let Some(name) = own.section_name() else {
+            let mut in_section = lines
+                .iter()
+                .rev()
+                .take_while(|it| it.section_name().is_none());
+            let first = in_section.find(|line| line.sets_key(key) && own.sets_key(key));
             return Some(Self {
                 message: format!("`{key}` is set twice"),
                 help: "remove one of them".to_owned(),
                 first: first.map(|line| line.span.clone()),
             });
         };
-        let is_first = |line: &&Line<'_>| line.section() == Some(name) || line.sets(name);
+        let is_first =
+            |line: &&TrimmedLine<'_>| line.section_name() == Some(name) || line.sets_key(name);
         let first = lines.iter().rfind(is_first);
-        let is_mixed = |first: &Line<'_>| {
-            first.section().is_some() && first.is_repeatable() != own.is_repeatable()
+        let is_mixed = |first: &TrimmedLine<'_>| {
+            first.section_name().is_some() && first.is_repeatable() != own.is_repeatable()
         };
         Some(Self {
             message: format!("the section `{name}` is defined twice"),
@@ -66,13 +70,13 @@ impl Duplicate {
     }
 }
 
-fn split_lines(text: &str) -> Vec<Line<'_>> {
+fn split_lines(text: &str) -> Vec<TrimmedLine<'_>> {
     let mut offset = 0;
     let lines = text.split_inclusive('\n').map(|whole| {
         let start = offset + whole.len() - whole.trim_start().len();
         offset += whole.len();
         let text = whole.split('#').next().unwrap_or_default().trim();
-        Line {
+        TrimmedLine {
             text,
             span: start..start + text.len(),
         }

@@ -13,7 +13,7 @@ pub(crate) struct Located<T> {
 
 impl<T> Located<T> {
     /// Creates a value that is set explicitly in the file.
-    pub(crate) const fn written(value: T, span: Range<usize>) -> Self {
+    pub(crate) const fn explicit(value: T, span: Range<usize>) -> Self {
         Self {
             value,
             span,
@@ -31,7 +31,7 @@ impl<T> Located<T> {
     }
 
     /// Returns `value` with the same location as `self`.
-    pub(crate) fn with<U>(&self, value: U) -> Located<U> {
+    pub(crate) fn with_value<U>(&self, value: U) -> Located<U> {
         Located {
             value,
             span: self.span.clone(),
@@ -44,7 +44,7 @@ impl<T> Located<T> {
 pub(crate) type OptionalValue<T> = Result<Option<Located<T>>, Reported>;
 
 /// Returns `own` if it is set, otherwise `inherited`.
-pub(crate) fn own_or<T: Clone>(
+pub(crate) fn or_inherited<T: Clone>(
     own: OptionalValue<T>,
     inherited: &OptionalValue<T>,
 ) -> OptionalValue<T> {

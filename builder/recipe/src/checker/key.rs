@@ -1,18 +1,22 @@
 //! Typed key declarations, used by [`Table`](super::Table) to read values.
 
-use super::unknown::example;
-use super::{Checker, Reported, mistake};
+use super::unknown::example_value;
+use super::{Checker, Reported, error_at};
 use crate::language::{
-    DefaultPerWord, DefaultSpec, EtcdOptions, HasShape, KeySpec, Nodes, OFF,
-    OptionalDefaultPerWord, RecipeWord, Section, Shape,
+    DefaultPerWord, DefaultSpec, EtcdOptions, HasShape, KeySpec, NodeOverride, OFF,
+    OptionalDefaultPerWord, RecipeWord, Section, ValueShape,
 };
 use toml::Spanned;
 use toml::de::DeValue;
 
 /// A value form that can be parsed into a `T`.
-pub(crate) trait Form<T>: HasShape {
+pub(crate) trait ValueForm<T>: HasShape {
     /// Parses an explicit or default value.
-    fn read(&'static self, at: &At<'_>, value: &Spanned<DeValue<'_>>) -> Result<T, Reported>;
+    fn read(
+        &'static self,
+        at: &ValueContext<'_>,
+        value: &Spanned<DeValue<'_>>,
+    ) -> Result<T, Reported>;
 
     /// Returns the valid value that was probably meant by `text`, as TOML.
     fn mend(&'static self, _text: &str) -> Option<String> {
@@ -21,16 +25,20 @@ pub(crate) trait Form<T>: HasShape {
 }
 
 /// The location of a value, for error messages.
-pub(crate) struct At<'a> {
+pub(crate) struct ValueContext<'a> {
     pub(crate) checker: &'a Checker,
     /// The dotted key shown in errors, such as `network.dns`.
     pub(crate) path: &'a str,
     pub(crate) key: &'static KeySpec,
 }
 
-impl At<'_> {
+impl ValueContext<'_> {
     /// Reports a value of the wrong type.
-    pub(crate) fn wrong_type(&self, expected: &str, value: &Spanned<DeValue<'_>>) -> Reported {
+    pub(crate) fn report_wrong_type(
+        &self,
+        expected: &str,
+        value: &Spanned<DeValue<'_>>,
+    ) -> Reported {
         let help = match (expected, self.key.off) {
             ("a section", Some(instead)) if is_off(value.get_ref()) => instead.to_owned(),
             ("a section", _) => format!("write it as a section: [{}]", self.path),
@@ -41,17 +49,19 @@ impl At<'_> {
     }
 
     /// Reports a value of the wrong type, and proposes one that `form` accepts.
-    pub(crate) fn wrong_type_for<T, F: Form<T> + ?Sized>(
+    pub(crate) fn report_wrong_type_for<T, F: ValueForm<T> + ?Sized>(
         &self,
         form: &'static F,
         expected: &str,
         value: &Spanned<DeValue<'_>>,
     ) -> Reported {
         let (name, shape) = (self.key.name, form.shape());
-        let text = scalar(value.get_ref());
+        let text = scalar_text(value.get_ref());
         let mended = text.as_deref().and_then(|text| form.mend(text));
         let help = match (mended, &shape, value.get_ref()) {
-            (Some(list), Shape::List(_), _) => format!("write it in brackets: {name} = {list}"),
+            (Some(list), ValueShape::List(_), _) => {
+                format!("write it in brackets: {name} = {list}")
+            }
             (Some(item), _, DeValue::Array(_)) => format!("write it without brackets: {item}"),
             (Some(quoted), ..)
                 if text.as_deref()
@@ -63,8 +73,8 @@ impl At<'_> {
                 format!("write it without quotes: {bare}")
             }
             (Some(other), ..) => format!("did you mean {other}?"),
-            (None, Shape::Text(_) | Shape::List(_) | Shape::Choice(_), _) => {
-                format!("for example {}", example(&shape).unwrap_or_default())
+            (None, ValueShape::Text(_) | ValueShape::List(_) | ValueShape::Choice(_), _) => {
+                format!("for example {}", example_value(&shape).unwrap_or_default())
             }
             (None, ..) => self.key.doc.to_owned(),
         };
@@ -82,19 +92,19 @@ impl At<'_> {
                 "a"
             },
         );
-        let found = mistake(value.span(), message).label(format!("expected {expected}"));
+        let found = error_at(value.span(), message).label(format!("expected {expected}"));
         self.checker.report(found.help(help))
     }
 }
 
 /// Returns a single value as text, also if it is the only item of an array.
-fn scalar(value: &DeValue<'_>) -> Option<String> {
+fn scalar_text(value: &DeValue<'_>) -> Option<String> {
     match value {
         DeValue::String(text) => Some(text.to_string()),
         DeValue::Integer(number) => Some(number.as_str().to_owned()),
         DeValue::Float(number) => Some(number.as_str().to_owned()),
         DeValue::Boolean(flag) => Some(flag.to_string()),
-        DeValue::Array(items) if items.len() == 1 => scalar(items.first()?.get_ref()),
+        DeValue::Array(items) if items.len() == 1 => scalar_text(items.first()?.get_ref()),
         DeValue::Array(_) | DeValue::Datetime(_) | DeValue::Table(_) => None,
     }
 }
@@ -121,7 +131,7 @@ pub(crate) struct Optional;
 /// one other key.
 pub(crate) struct Key<T: 'static, A: 'static = Optional> {
     pub(crate) spec: KeySpec,
-    pub(crate) form: &'static dyn Form<T>,
+    pub(crate) form: &'static dyn ValueForm<T>,
     pub(crate) default: A,
 }
 
@@ -138,13 +148,13 @@ impl<T, A> KeyDeclaration for Key<T, A> {
 impl<T, A> Key<T, A> {
     const fn new(
         name: &'static str,
-        form: &'static dyn Form<T>,
+        form: &'static dyn ValueForm<T>,
         absent: DefaultSpec,
         default: A,
         doc: &'static str,
     ) -> Self {
         Self {
-            spec: spec(name, form, absent, doc),
+            spec: new_spec(name, form, absent, doc),
             form,
             default,
         }
@@ -153,7 +163,7 @@ impl<T, A> Key<T, A> {
 
 impl<T, A: Copy> Key<T, A> {
     /// Sets other names that users may try for this key.
-    pub(crate) const fn aka(mut self, words: &'static [&'static str]) -> Self {
+    pub(crate) const fn aliases(mut self, words: &'static [&'static str]) -> Self {
         self.spec.aka = words;
         self
     }
@@ -165,20 +175,20 @@ impl<T, A: Copy> Key<T, A> {
     }
 
     /// Forbids the key in node sections, for the given reason.
-    pub(crate) const fn never_of_nodes(mut self, why: &'static str) -> Self {
-        self.spec.nodes = Nodes::Never(why);
+    pub(crate) const fn cluster_only(mut self, why: &'static str) -> Self {
+        self.spec.nodes = NodeOverride::Never(why);
         self
     }
 
     /// Names the node key that adds to this one.
-    pub(crate) const fn added_to_by(mut self, key: &'static str) -> Self {
-        self.spec.nodes = Nodes::Add(key);
+    pub(crate) const fn extended_by(mut self, key: &'static str) -> Self {
+        self.spec.nodes = NodeOverride::Add(key);
         self
     }
 
     /// Describes the default for nodes, if it is not simply the cluster's value.
-    pub(crate) const fn in_nodes(mut self, words: &'static str) -> Self {
-        self.spec.nodes = Nodes::OverrideOr(words);
+    pub(crate) const fn node_default(mut self, words: &'static str) -> Self {
+        self.spec.nodes = NodeOverride::OverrideOr(words);
         self
     }
 }
@@ -187,7 +197,7 @@ impl<T> Key<T, Required> {
     /// Declares a required key.
     pub(crate) const fn required(
         name: &'static str,
-        form: &'static dyn Form<T>,
+        form: &'static dyn ValueForm<T>,
         doc: &'static str,
     ) -> Self {
         Self::new(name, form, DefaultSpec::Mistake, Required, doc)
@@ -196,7 +206,7 @@ impl<T> Key<T, Required> {
     /// Declares a key with a default, given as TOML.
     pub(crate) const fn default(
         name: &'static str,
-        form: &'static dyn Form<T>,
+        form: &'static dyn ValueForm<T>,
         value: &'static str,
         doc: &'static str,
     ) -> Self {
@@ -208,7 +218,7 @@ impl<T> Key<T, Optional> {
     /// Declares an optional key. `holds` describes the behavior if it is omitted.
     pub(crate) const fn optional(
         name: &'static str,
-        form: &'static dyn Form<T>,
+        form: &'static dyn ValueForm<T>,
         holds: &'static str,
         doc: &'static str,
     ) -> Self {
@@ -218,9 +228,9 @@ impl<T> Key<T, Optional> {
 
 impl<T, W: RecipeWord> Key<T, DefaultPerWord<W>> {
     /// Declares a key whose default depends on another key.
-    pub(crate) const fn by(
+    pub(crate) const fn dependent_default(
         name: &'static str,
-        form: &'static dyn Form<T>,
+        form: &'static dyn ValueForm<T>,
         cases: &'static DefaultPerWord<W>,
         doc: &'static str,
     ) -> Self {
@@ -230,9 +240,9 @@ impl<T, W: RecipeWord> Key<T, DefaultPerWord<W>> {
 
 impl<T, W: RecipeWord> Key<T, OptionalDefaultPerWord<W>> {
     /// Declares a key that has a default only for some values of another key.
-    pub(crate) const fn by_if(
+    pub(crate) const fn optional_dependent_default(
         name: &'static str,
-        form: &'static dyn Form<T>,
+        form: &'static dyn ValueForm<T>,
         cases: &'static OptionalDefaultPerWord<W>,
         doc: &'static str,
     ) -> Self {
@@ -275,30 +285,30 @@ impl KeyDeclaration for OptionsKey {
     }
 }
 
-pub(crate) struct One(pub(crate) &'static Section);
+pub(crate) struct SingleSection(pub(crate) &'static Section);
 
 /// An array of sections.
-pub(crate) struct Many(pub(crate) &'static Section);
+pub(crate) struct RepeatedSection(pub(crate) &'static Section);
 
-impl HasShape for One {
-    fn shape(&'static self) -> Shape {
-        Shape::Table(self.0)
+impl HasShape for SingleSection {
+    fn shape(&'static self) -> ValueShape {
+        ValueShape::Table(self.0)
     }
 }
 
-impl HasShape for Many {
-    fn shape(&'static self) -> Shape {
-        Shape::Tables(self.0)
+impl HasShape for RepeatedSection {
+    fn shape(&'static self) -> ValueShape {
+        ValueShape::Tables(self.0)
     }
 }
 
 impl HasShape for EtcdOptions {
-    fn shape(&'static self) -> Shape {
-        Shape::EtcdOptions(self)
+    fn shape(&'static self) -> ValueShape {
+        ValueShape::EtcdOptions(self)
     }
 }
 
-const fn spec(
+const fn new_spec(
     name: &'static str,
     form: &'static dyn HasShape,
     absent: DefaultSpec,
@@ -310,7 +320,7 @@ const fn spec(
         absent,
         formerly: None,
         aka: &[],
-        nodes: Nodes::Override,
+        nodes: NodeOverride::Override,
         off: None,
         form,
     }
@@ -320,24 +330,24 @@ impl TableKey {
     /// Declares a section. `absent` applies if it is omitted.
     pub(crate) const fn new(
         name: &'static str,
-        one: &'static One,
+        one: &'static SingleSection,
         absent: DefaultSpec,
         doc: &'static str,
     ) -> Self {
         Self {
-            spec: spec(name, one, absent, doc),
+            spec: new_spec(name, one, absent, doc),
             section: one.0,
         }
     }
 
     /// Sets other names that users may try for this key.
-    pub(crate) const fn aka(mut self, words: &'static [&'static str]) -> Self {
+    pub(crate) const fn aliases(mut self, words: &'static [&'static str]) -> Self {
         self.spec.aka = words;
         self
     }
 
     /// Explains how to disable the section, if that is done outside it.
-    pub(crate) const fn off(mut self, instead: &'static str) -> Self {
+    pub(crate) const fn disable_hint(mut self, instead: &'static str) -> Self {
         self.spec.off = Some(instead);
         self
     }
@@ -347,25 +357,25 @@ impl TablesKey {
     /// Declares an array of sections. `absent` applies if there are none.
     pub(crate) const fn new(
         name: &'static str,
-        many: &'static Many,
+        many: &'static RepeatedSection,
         absent: DefaultSpec,
         doc: &'static str,
     ) -> Self {
         Self {
-            spec: spec(name, many, absent, doc),
+            spec: new_spec(name, many, absent, doc),
             section: many.0,
         }
     }
 
     /// Sets other names that users may try for this key.
-    pub(crate) const fn aka(mut self, words: &'static [&'static str]) -> Self {
+    pub(crate) const fn aliases(mut self, words: &'static [&'static str]) -> Self {
         self.spec.aka = words;
         self
     }
 
     /// Forbids the key in node sections, for the given reason.
-    pub(crate) const fn never_of_nodes(mut self, why: &'static str) -> Self {
-        self.spec.nodes = Nodes::Never(why);
+    pub(crate) const fn cluster_only(mut self, why: &'static str) -> Self {
+        self.spec.nodes = NodeOverride::Never(why);
         self
     }
 }
@@ -379,12 +389,12 @@ impl OptionsKey {
         doc: &'static str,
     ) -> Self {
         Self {
-            spec: spec(name, form, absent, doc),
+            spec: new_spec(name, form, absent, doc),
         }
     }
 
     /// Sets other names that users may try for this key.
-    pub(crate) const fn aka(mut self, words: &'static [&'static str]) -> Self {
+    pub(crate) const fn aliases(mut self, words: &'static [&'static str]) -> Self {
         self.spec.aka = words;
         self
     }

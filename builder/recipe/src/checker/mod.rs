@@ -10,19 +10,20 @@ mod key;
 mod table;
 mod unknown;
 
-pub(crate) use forms::{AnyValues, Between, Flag, ListOf, OneOf, Pair};
-pub(crate) use found::{Located, OptionalValue, own_or};
+pub(crate) use forms::{BooleanForm, IntegerRange, ListOf, LocatedPair, OneOf, VarsForm};
+pub(crate) use found::{Located, OptionalValue, or_inherited};
 pub(crate) use key::{
-    At, Key, KeyDeclaration, Many, One, Optional, OptionsKey, Required, TableKey, TablesKey,
+    Key, KeyDeclaration, Optional, OptionsKey, RepeatedSection, Required, SingleSection, TableKey,
+    TablesKey, ValueContext,
 };
-pub(crate) use table::{Table, same};
+pub(crate) use table::{Table, values_equal};
 
-use crate::error::Mistake;
+use crate::error::RecipeError;
 use crate::language::Section;
 use crate::language::old_names;
 use crate::lock::defaults::LockedDefaults;
 use crate::resolved::{Edition, Warning};
-use duplicate::Duplicate;
+use duplicate::DuplicateKey;
 use std::borrow::Cow;
 use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeSet;
@@ -36,9 +37,9 @@ pub(crate) struct Reported(());
 
 #[derive(Default)]
 pub(crate) struct Checker {
-    mistakes: RefCell<Vec<Mistake>>,
+    mistakes: RefCell<Vec<RecipeError>>,
     warnings: RefCell<Vec<Warning>>,
-    extends: OnceCell<Extends>,
+    extends: OnceCell<ExtendsClause>,
     defaults: LockedDefaults,
     pub(crate) edition: Edition,
     /// The offsets of the recipe's files. Each comes after its base and before its parts.
@@ -46,7 +47,7 @@ pub(crate) struct Checker {
 }
 
 /// Records that the recipe extends another file.
-pub(crate) struct Extends {
+pub(crate) struct ExtendsClause {
     pub(crate) at: Range<usize>,
     pub(crate) base: usize,
 }
@@ -64,7 +65,7 @@ impl Checker {
     }
 
     /// Returns a key that sorts offsets in the order of the merged recipe.
-    pub(crate) fn position(&self, at: usize) -> (Option<usize>, usize) {
+    pub(crate) fn sort_key(&self, at: usize) -> (Option<usize>, usize) {
         let files = self.files.borrow();
         (files.iter().position(|file| file.contains(&at)), at)
     }
@@ -79,13 +80,13 @@ impl Checker {
     }
 
     /// Returns the locked default for the dotted `key`, or `today` if the lock has none.
-    pub(crate) fn default_of<'d>(&'d self, key: &str, today: &'d str) -> &'d str {
+    pub(crate) fn locked_default<'d>(&'d self, key: &str, today: &'d str) -> &'d str {
         // Node sections use the same keys as cluster sections.
         let key = key.strip_prefix("node.").unwrap_or(key);
         self.defaults.get(key).unwrap_or(today)
     }
 
-    pub(crate) fn report(&self, mistake: Mistake) -> Reported {
+    pub(crate) fn report(&self, mistake: RecipeError) -> Reported {
         self.mistakes.borrow_mut().push(mistake);
         Reported(())
     }
@@ -101,26 +102,25 @@ impl Checker {
         self.warnings.take()
     }
 
-    /// Records that the recipe extends another file.
-    pub(crate) fn extends(&self, extends: Extends) {
+    pub(crate) fn record_extends(&self, extends: ExtendsClause) {
         let _ = self.extends.set(extends);
     }
 
     /// Returns the span of the recipe's `extends` if offset `place` is in an extended file.
-    pub(crate) fn extended_at(&self, place: usize) -> Option<Range<usize>> {
+    pub(crate) fn extends_span_for(&self, place: usize) -> Option<Range<usize>> {
         let extends = self.extends.get()?;
         (extends.base <= place).then(|| extends.at.clone())
     }
 
     /// Returns all reported errors.
-    pub(crate) fn into_mistakes(self) -> Vec<Mistake> {
+    pub(crate) fn into_mistakes(self) -> Vec<RecipeError> {
         self.mistakes.into_inner()
     }
 }
 
-/// Creates an error at `span`. Add details with [`Mistake::label`] and similar methods.
-pub(crate) fn mistake(span: Range<usize>, message: impl Into<String>) -> Mistake {
-    Mistake {
+/// Creates an error at `span`. Add details with [`RecipeError::label`] and similar methods.
+pub(crate) fn error_at(span: Range<usize>, message: impl Into<String>) -> RecipeError {
+    RecipeError {
         message: message.into(),
         span,
         label: "here".to_owned(),
@@ -131,7 +131,7 @@ pub(crate) fn mistake(span: Range<usize>, message: impl Into<String>) -> Mistake
     }
 }
 
-impl Mistake {
+impl RecipeError {
     pub(crate) fn label(mut self, label: impl Into<String>) -> Self {
         self.label = label.into();
         self
@@ -150,7 +150,7 @@ impl Mistake {
 
 /// Parses as much of the document as possible and reports every syntax error. The second value is
 /// `Ok` if there were none.
-pub(crate) fn parse<'a>(
+pub(crate) fn parse_document<'a>(
     checker: &Checker,
     language: &'static Section,
     text: &'a str,
@@ -162,7 +162,7 @@ pub(crate) fn parse<'a>(
     for error in errors {
         let at = error.span().unwrap_or(0..0);
         if error.message() == "duplicate key"
-            && let Some(duplicate) = Duplicate::find(text, &at)
+            && let Some(duplicate) = DuplicateKey::find(text, &at)
         {
             // Every `[[node]]` after a `[node]` is an error, but they have one cause.
             if duplicate
@@ -170,7 +170,7 @@ pub(crate) fn parse<'a>(
                 .as_ref()
                 .is_none_or(|first| repeated.insert(first.start))
             {
-                let error = mistake(at, duplicate.message).label("again");
+                let error = error_at(at, duplicate.message).label("again");
                 let error = error.help(duplicate.help);
                 whole = Err(checker.report(match duplicate.first {
                     Some(first) => error.also(first, "first here"),
@@ -184,7 +184,7 @@ pub(crate) fn parse<'a>(
             message => message.into(),
         };
         whole = Err(checker.report(
-            mistake(at.start.min(text.len())..at.end.min(text.len()), message)
+            error_at(at.start.min(text.len())..at.end.min(text.len()), message)
                 .label("syntax error here")
                 .help("a line must be `key = value`, `[section]` or `[[section]]`; strings need \"quotes\""),
         ));

@@ -1,12 +1,12 @@
 //! Validates one TOML table against its section of the language.
 
 use super::found::{Located, OptionalValue};
-use super::key::{At, Key, KeyDeclaration, OptionsKey, Required, TableKey, TablesKey};
+use super::key::{Key, KeyDeclaration, OptionsKey, Required, TableKey, TablesKey, ValueContext};
 use super::unknown::UnknownKey;
-use super::{Checker, Reported, mistake};
-use crate::error::one_of;
+use super::{Checker, Reported, error_at};
+use crate::error::format_alternatives;
 use crate::language::{
-    DefaultPerWord, DefaultSpec, KeySpec, OptionalDefaultPerWord, RecipeWord, Section, Shape,
+    DefaultPerWord, DefaultSpec, KeySpec, OptionalDefaultPerWord, RecipeWord, Section, ValueShape,
 };
 use std::ops::Range;
 use toml::Spanned;
@@ -51,21 +51,21 @@ impl<'a> Table<'a> {
             meant: Vec::new(),
             off: None,
         }
-        .checked()
+        .report_unknown_keys()
     }
 
     /// Reports unknown keys and returns the table.
-    fn checked(mut self) -> Self {
+    fn report_unknown_keys(mut self) -> Self {
         for key in self.entries.into_iter().flat_map(|entries| entries.keys()) {
             if self.section.key(key.get_ref()).is_none() {
-                let meant = self.unknown(key.get_ref(), key.span());
+                let meant = self.report_unknown_key(key.get_ref(), key.span());
                 self.meant.extend(meant);
             }
         }
         self
     }
 
-    fn inner(
+    fn child_table(
         &self,
         section: &'static Section,
         entries: Option<&'a DeTable<'a>>,
@@ -82,11 +82,11 @@ impl<'a> Table<'a> {
             meant: Vec::new(),
             off,
         }
-        .checked()
+        .report_unknown_keys()
     }
 
-    /// Like `inner`, for one element of a repeated section.
-    fn one_of_many(
+    /// Like `child_table`, for one element of a repeated section.
+    fn array_element(
         &self,
         section: &'static Section,
         entries: &'a DeTable<'a>,
@@ -94,19 +94,19 @@ impl<'a> Table<'a> {
     ) -> Self {
         Self {
             repeated: true,
-            ..self.inner(section, Some(entries), span, None)
+            ..self.child_table(section, Some(entries), span, None)
         }
     }
 
     /// Reports an unknown key and returns the key that was probably intended.
-    fn unknown(&self, word: &str, span: Range<usize>) -> Option<&'static str> {
+    fn report_unknown_key(&self, word: &str, span: Range<usize>) -> Option<&'static str> {
         let place = match self.section.name {
             "" => "a recipe".to_owned(),
             name => format!("[{name}]"),
         };
         let lower = word.to_ascii_lowercase();
         if let Some(instead) = self.off.filter(|_| SWITCHES.contains(&lower.as_str())) {
-            let unknown = mistake(span, format!("{place} has no key `{word}`"));
+            let unknown = error_at(span, format!("{place} has no key `{word}`"));
             let unknown = unknown.label("unknown key").help(instead);
             self.checker.report(unknown);
             return None;
@@ -121,7 +121,7 @@ impl<'a> Table<'a> {
         }
         .hint();
         self.checker.report(
-            mistake(span, format!("{place} has no key `{word}`"))
+            error_at(span, format!("{place} has no key `{word}`"))
                 .label("unknown key")
                 .help(help),
         );
@@ -137,29 +137,29 @@ impl<'a> Table<'a> {
     }
 
     /// Reports an error about the table as a whole.
-    pub(crate) fn refuse(&self, message: &str) -> Reported {
-        self.checker.report(mistake(self.span(), message))
+    pub(crate) fn report_error(&self, message: &str) -> Reported {
+        self.checker.report(error_at(self.span(), message))
     }
 
     /// Reports the item at `span` as a duplicate of the one at `first`.
-    pub(crate) fn repeated(
+    pub(crate) fn report_duplicate(
         &self,
         message: String,
         span: Range<usize>,
         first: Range<usize>,
         help: &str,
     ) -> Reported {
-        let wrong = mistake(span, message).label("again");
+        let wrong = error_at(span, message).label("again");
         self.checker
             .report(wrong.also(first, "first here").help(help))
     }
 
     /// Returns the dotted key shown in errors, such as `network.dns`.
-    pub(crate) fn path(&self, key: &'static dyn KeyDeclaration) -> String {
+    pub(crate) fn key_path(&self, key: &'static dyn KeyDeclaration) -> String {
         self.path_of(key.spec())
     }
 
-    /// Like `path`, but takes a key spec.
+    /// Like `key_path`, but takes a key spec.
     pub(crate) fn path_of(&self, key: &KeySpec) -> String {
         match self.section.name {
             "" => key.name.to_owned(),
@@ -167,43 +167,43 @@ impl<'a> Table<'a> {
         }
     }
 
-    fn written(&self, key: &KeySpec) -> Option<&'a Spanned<DeValue<'a>>> {
+    fn raw_value(&self, key: &KeySpec) -> Option<&'a Spanned<DeValue<'a>>> {
         let entries = self.entries?;
         entries.get(key.name)
     }
 
     /// Returns the span of a key's value, if the key is set.
-    pub(crate) fn written_at(&self, key: &'static dyn KeyDeclaration) -> Option<Range<usize>> {
-        self.written(key.spec()).map(Spanned::span)
+    pub(crate) fn span_of(&self, key: &'static dyn KeyDeclaration) -> Option<Range<usize>> {
+        self.raw_value(key.spec()).map(Spanned::span)
     }
 
     /// Whether the section is present in the file.
-    pub(crate) fn is_written(&self) -> bool {
+    pub(crate) fn is_present(&self) -> bool {
         self.entries.is_some()
     }
 
     /// Returns the keys that are set, each with the span of its value.
-    pub(crate) fn written_keys(&self) -> impl Iterator<Item = (&'static KeySpec, Range<usize>)> {
+    pub(crate) fn present_keys(&self) -> impl Iterator<Item = (&'static KeySpec, Range<usize>)> {
         self.section
             .keys()
-            .filter_map(|key| Some((key.spec, self.written(key.spec)?.span())))
+            .filter_map(|key| Some((key.spec, self.raw_value(key.spec)?.span())))
     }
 
     /// Whether the key is explicitly set to its default.
     pub(crate) fn is_set_to_default(&self, key: &KeySpec) -> bool {
-        let (Some(written), DefaultSpec::Default(text)) = (self.written(key), key.absent) else {
+        let (Some(written), DefaultSpec::Default(text)) = (self.raw_value(key), key.absent) else {
             return false;
         };
-        DeValue::parse(text).is_ok_and(|default| same(written.get_ref(), default.get_ref()))
+        DeValue::parse(text).is_ok_and(|default| values_equal(written.get_ref(), default.get_ref()))
     }
 
-    fn read<T, A>(
+    fn read_value<T, A>(
         &self,
         key: &'static Key<T, A>,
         value: &Spanned<DeValue<'_>>,
     ) -> Result<T, Reported> {
         let path = self.path_of(&key.spec);
-        let at = At {
+        let at = ValueContext {
             checker: self.checker,
             path: &path,
             key: &key.spec,
@@ -212,51 +212,57 @@ impl<'a> Table<'a> {
     }
 
     /// Reports a value that is not a section.
-    fn wrong_type(
+    fn report_not_a_section(
         &self,
         key: &'static KeySpec,
         expected: &str,
         value: &Spanned<DeValue<'_>>,
     ) -> Reported {
         let path = self.path_of(key);
-        let at = At {
+        let at = ValueContext {
             checker: self.checker,
             path: &path,
             key,
         };
-        at.wrong_type(expected, value)
+        at.report_wrong_type(expected, value)
     }
 
     /// Returns a key's value, if the key is set.
-    pub(crate) fn given<T, A>(&self, key: &'static Key<T, A>) -> OptionalValue<T> {
-        match self.written(&key.spec) {
+    pub(crate) fn get_optional<T, A>(&self, key: &'static Key<T, A>) -> OptionalValue<T> {
+        match self.raw_value(&key.spec) {
             None => Ok(None),
-            Some(value) => Ok(Some(Located::written(self.read(key, value)?, value.span()))),
+            Some(value) => Ok(Some(Located::explicit(
+                self.read_value(key, value)?,
+                value.span(),
+            ))),
         }
     }
 
     /// Returns the value of a key that is required or has a default.
     pub(crate) fn get<T>(&self, key: &'static Key<T, Required>) -> Result<Located<T>, Reported> {
-        if let Some(found) = self.given(key)? {
+        if let Some(found) = self.get_optional(key)? {
             return Ok(found);
         }
         match key.spec.absent {
-            DefaultSpec::Default(text) => self.default(key, text),
-            _ => Err(self.missing(&key.spec)),
+            DefaultSpec::Default(text) => self.read_default(key, text),
+            _ => Err(self.report_missing_key(&key.spec)),
         }
     }
 
     /// Returns a key's value. A cluster section falls back to the default; a node section does not,
     /// because it inherits from the cluster.
-    pub(crate) fn stated<T>(&self, key: &'static Key<T, Required>) -> OptionalValue<T> {
+    pub(crate) fn get_unless_inherited<T>(
+        &self,
+        key: &'static Key<T, Required>,
+    ) -> OptionalValue<T> {
         match self.section.overrides {
-            Some(_) => self.given(key),
+            Some(_) => self.get_optional(key),
             None => self.get(key).map(Some),
         }
     }
 
     /// Returns the elements of an array-valued key.
-    pub(crate) fn list<T>(
+    pub(crate) fn get_list<T>(
         &self,
         key: &'static Key<Vec<Located<T>>, Required>,
     ) -> Result<Vec<Located<T>>, Reported> {
@@ -269,7 +275,7 @@ impl<'a> Table<'a> {
         key: &'static Key<T, DefaultPerWord<W>>,
         word: W,
     ) -> Result<Located<T>, Reported> {
-        self.default(key, (key.default.0)(word))
+        self.read_default(key, (key.default.0)(word))
     }
 
     /// Like `default_by`, but ignores the lock.
@@ -278,8 +284,12 @@ impl<'a> Table<'a> {
         key: &'static Key<T, DefaultPerWord<W>>,
         word: W,
     ) -> Result<Located<T>, Reported> {
-        let value = DeValue::parse((key.default.0)(word)).map_err(|_| self.missing(&key.spec))?;
-        Ok(Located::by_default(self.read(key, &value)?, self.span()))
+        let value = DeValue::parse((key.default.0)(word))
+            .map_err(|_| self.report_missing_key(&key.spec))?;
+        Ok(Located::by_default(
+            self.read_value(key, &value)?,
+            self.span(),
+        ))
     }
 
     /// Like `default_by`, for a key that has a default only for some values.
@@ -289,18 +299,18 @@ impl<'a> Table<'a> {
         word: W,
     ) -> OptionalValue<T> {
         let default = (key.default.0)(word);
-        default.map(|text| self.default(key, text)).transpose()
+        default.map(|text| self.read_default(key, text)).transpose()
     }
 
-    fn default<T, A>(
+    fn read_default<T, A>(
         &self,
         key: &'static Key<T, A>,
         text: &'static str,
     ) -> Result<Located<T>, Reported> {
         let path = self.path_of(&key.spec);
-        let locked = self.checker.default_of(&path, text);
-        let value = DeValue::parse(locked).map_err(|_| self.missing(&key.spec))?;
-        if let (Shape::Choice(choices), Some(word)) =
+        let locked = self.checker.locked_default(&path, text);
+        let value = DeValue::parse(locked).map_err(|_| self.report_missing_key(&key.spec))?;
+        if let (ValueShape::Choice(choices), Some(word)) =
             (key.spec.form.shape(), value.get_ref().as_str())
             && locked != text
             && choices.iter().all(|choice| choice.name != word)
@@ -310,9 +320,12 @@ impl<'a> Table<'a> {
             let help = "use the imgbuild that wrote the lock, or set the key in the recipe";
             return Err(self
                 .checker
-                .report(mistake(self.span(), message).help(help)));
+                .report(error_at(self.span(), message).help(help)));
         }
-        Ok(Located::by_default(self.read(key, &value)?, self.span()))
+        Ok(Located::by_default(
+            self.read_value(key, &value)?,
+            self.span(),
+        ))
     }
 
     /// Whether a misspelling of this key has already been reported.
@@ -320,36 +333,38 @@ impl<'a> Table<'a> {
         self.meant.contains(&key.spec().name)
     }
 
-    fn missing(&self, key: &'static KeySpec) -> Reported {
+    fn report_missing_key(&self, key: &'static KeySpec) -> Reported {
         if self.meant.contains(&key.name) {
             return Reported(());
         }
         let example = match key.form.shape() {
-            Shape::Text(text) => format!("add `{} = \"{}\"`", key.name, text.example),
-            Shape::Choice(choices) => format!(
+            ValueShape::Text(text) => format!("add `{} = \"{}\"`", key.name, text.example),
+            ValueShape::Choice(choices) => format!(
                 "add `{} = ...` with one of {}",
                 key.name,
-                one_of(choices.iter().map(|choice| choice.name))
+                format_alternatives(choices.iter().map(|choice| choice.name))
             ),
-            Shape::Table(section) => format!("add a section [{}]: {}", section.name, section.doc),
-            Shape::Tables(section) => {
+            ValueShape::Table(section) => {
+                format!("add a section [{}]: {}", section.name, section.doc)
+            }
+            ValueShape::Tables(section) => {
                 format!("add a section [[{}]]: {}", section.name, section.doc)
             }
-            Shape::Pairs(pairs) => format!("for example `{}`", pairs.example),
-            Shape::Integer { .. }
-            | Shape::Flag
-            | Shape::List(_)
-            | Shape::Map(_)
-            | Shape::Vars
-            | Shape::EtcdOptions(_) => key.doc.to_owned(),
+            ValueShape::Pairs(pairs) => format!("for example `{}`", pairs.example),
+            ValueShape::Integer { .. }
+            | ValueShape::Flag
+            | ValueShape::List(_)
+            | ValueShape::Map(_)
+            | ValueShape::Vars
+            | ValueShape::EtcdOptions(_) => key.doc.to_owned(),
         };
         let message = format!("`{}` is missing", self.path_of(key));
         let section = self.section.name;
         // A key omitted by a base file must be set by the recipe that extends it.
-        let extended = self.checker.extended_at(self.span.start);
+        let extended = self.checker.extends_span_for(self.span.start);
         if let (false, Some(extends)) = (self.repeated, extended) {
             return self.checker.report(
-                mistake(extends, message)
+                error_at(extends, message)
                     .label("missing here and in this recipe")
                     .help(format!(
                         "in a section [{section}] of this recipe, {example}"
@@ -360,22 +375,24 @@ impl<'a> Table<'a> {
             "" => "in this recipe".to_owned(),
             section => format!("in this [{section}]"),
         };
-        let missing = mistake(self.span(), message).label(label);
+        let missing = error_at(self.span(), message).label(label);
         self.checker.report(missing.help(example))
     }
 
     /// Returns a subsection, which is empty if it is optional and omitted.
     pub(crate) fn section(&self, key: &'static TableKey) -> Result<Table<'a>, Reported> {
-        match self.written(&key.spec) {
+        match self.raw_value(&key.spec) {
             Some(value) => match value.get_ref() {
                 DeValue::Table(entries) => {
                     let (section, off) = (key.section, key.spec.off);
-                    Ok(self.inner(section, Some(entries), value.span(), off))
+                    Ok(self.child_table(section, Some(entries), value.span(), off))
                 }
-                _ => Err(self.wrong_type(&key.spec, "a section", value)),
+                _ => Err(self.report_not_a_section(&key.spec, "a section", value)),
             },
-            None if matches!(key.spec.absent, DefaultSpec::Mistake) => Err(self.missing(&key.spec)),
-            None => Ok(self.inner(key.section, None, self.span(), None)),
+            None if matches!(key.spec.absent, DefaultSpec::Mistake) => {
+                Err(self.report_missing_key(&key.spec))
+            }
+            None => Ok(self.child_table(key.section, None, self.span(), None)),
         }
     }
 
@@ -383,21 +400,21 @@ impl<'a> Table<'a> {
     /// optional.
     pub(crate) fn sections(&self, key: &'static TablesKey) -> Result<Vec<Table<'a>>, Reported> {
         let needed = matches!(key.spec.absent, DefaultSpec::Mistake);
-        let Some(value) = self.written(&key.spec) else {
+        let Some(value) = self.raw_value(&key.spec) else {
             return if needed {
-                Err(self.missing(&key.spec))
+                Err(self.report_missing_key(&key.spec))
             } else {
                 Ok(Vec::new())
             };
         };
         let expected = "one or more sections";
         let Some(array) = value.get_ref().as_array() else {
-            return Err(self.wrong_type(&key.spec, expected, value));
+            return Err(self.report_not_a_section(&key.spec, expected, value));
         };
         if array.is_empty() && needed {
             let path = self.path_of(&key.spec);
             return Err(self.checker.report(
-                mistake(value.span(), format!("`{path}` is empty"))
+                error_at(value.span(), format!("`{path}` is empty"))
                     .label("expected at least one")
                     .help(format!("write each as [[{path}]]")),
             ));
@@ -405,8 +422,10 @@ impl<'a> Table<'a> {
         let opened: Vec<Result<Table<'a>, Reported>> = array
             .iter()
             .map(|item| match item.get_ref() {
-                DeValue::Table(entries) => Ok(self.one_of_many(key.section, entries, item.span())),
-                _ => Err(self.wrong_type(&key.spec, expected, item)),
+                DeValue::Table(entries) => {
+                    Ok(self.array_element(key.section, entries, item.span()))
+                }
+                _ => Err(self.report_not_a_section(&key.spec, expected, item)),
             })
             .collect();
         opened.into_iter().collect()
@@ -415,11 +434,11 @@ impl<'a> Table<'a> {
     /// Returns the entries of an etcd options section in source order, or an empty list if it is
     /// omitted.
     pub(crate) fn options(&self, key: &'static OptionsKey) -> Result<TableEntries<'a>, Reported> {
-        let Some(value) = self.written(&key.spec) else {
+        let Some(value) = self.raw_value(&key.spec) else {
             return Ok(Vec::new());
         };
         let DeValue::Table(entries) = value.get_ref() else {
-            return Err(self.wrong_type(&key.spec, "a section", value));
+            return Err(self.report_not_a_section(&key.spec, "a section", value));
         };
         let mut found: Vec<_> = entries
             .iter()
@@ -434,20 +453,20 @@ impl<'a> Table<'a> {
 }
 
 /// Whether two values are equal, ignoring spans.
-pub(crate) fn same(one: &DeValue<'_>, other: &DeValue<'_>) -> bool {
+pub(crate) fn values_equal(one: &DeValue<'_>, other: &DeValue<'_>) -> bool {
     match (one, other) {
         (DeValue::Array(one), DeValue::Array(other)) => {
             one.len() == other.len()
                 && one
                     .iter()
                     .zip(other.iter())
-                    .all(|(one, other)| same(one.get_ref(), other.get_ref()))
+                    .all(|(one, other)| values_equal(one.get_ref(), other.get_ref()))
         }
         (DeValue::Table(one), DeValue::Table(other)) => {
             one.len() == other.len()
                 && one.iter().all(|(name, one)| {
                     let other = other.get(&**name.get_ref());
-                    other.is_some_and(|other| same(one.get_ref(), other.get_ref()))
+                    other.is_some_and(|other| values_equal(one.get_ref(), other.get_ref()))
                 })
         }
         (DeValue::Float(one), DeValue::Float(other)) => one.as_str() == other.as_str(),

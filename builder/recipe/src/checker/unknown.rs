@@ -1,7 +1,7 @@
 //! Hints for unknown keys. A key is only suggested if it can take the value that was written.
 
-use crate::error::{nearest, one_of};
-use crate::language::{DefaultSpec, KeySpec, Nodes, Section, Shape};
+use crate::error::{closest_match, format_alternatives};
+use crate::language::{DefaultSpec, KeySpec, NodeOverride, Section, ValueShape};
 use imgbuild_base::edit_distance;
 use regex::Regex;
 use toml::de::{DeTable, DeValue};
@@ -19,12 +19,12 @@ pub(super) struct UnknownKey<'a> {
 
 /// A section and whether it is repeated.
 #[derive(Clone, Copy)]
-struct Place {
+struct SectionInfo {
     section: &'static Section,
     is_repeated: bool,
 }
 
-impl Place {
+impl SectionInfo {
     fn header(self) -> String {
         if self.is_repeated {
             format!("[[{}]]", self.section.name)
@@ -33,7 +33,7 @@ impl Place {
         }
     }
 
-    fn is_of_node(self) -> bool {
+    fn is_node_section(self) -> bool {
         self.section.name.split('.').next() == Some("node")
     }
 }
@@ -41,7 +41,7 @@ impl Place {
 impl UnknownKey<'_> {
     /// Returns the hint, and the key of this section that was probably intended.
     pub(super) fn hint(&self) -> (String, Option<&'static str>) {
-        if let Some(hint) = self.for_all_nodes() {
+        if let Some(hint) = self.cluster_only_hint() {
             return (hint, None);
         }
         let lower = self.word.to_ascii_lowercase();
@@ -49,37 +49,37 @@ impl UnknownKey<'_> {
             let specs = self.section.keys().map(|key| key.spec);
             specs.filter(|spec| !self.entries.contains_key(spec.name))
         };
-        let is_fit = |spec: &&KeySpec| fits(&spec.form.shape(), self.value);
+        let is_fit = |spec: &&KeySpec| matches_shape(&spec.form.shape(), self.value);
         let is_synonym = |spec: &&KeySpec| spec.aka.contains(&lower.as_str());
         let meant = |name| (format!("did you mean `{name}`?"), Some(name));
         if let Some(spec) = free().filter(is_synonym).find(is_fit) {
             return meant(spec.name);
         }
-        if let Some(hint) = self.elsewhere() {
+        if let Some(hint) = self.other_section_hint() {
             return (hint, None);
         }
-        let near = free().filter(|spec| nearest(self.word, [spec.name]).is_some());
-        if let Some(name) = nearest(self.word, near.filter(is_fit).map(|spec| spec.name)) {
+        let near = free().filter(|spec| closest_match(self.word, [spec.name]).is_some());
+        if let Some(name) = closest_match(self.word, near.filter(is_fit).map(|spec| spec.name)) {
             return meant(name);
         }
         // With a value of the wrong type as well, only a synonym or a slip of one letter is likely.
         let is_slip = |spec: &&KeySpec| edit_distance(&lower, spec.name) <= 1;
         if let Some(spec) = free().find(is_synonym).or_else(|| free().find(is_slip)) {
             let hint = match spec.form.shape() {
-                Shape::Tables(inner) => format!("did you mean a section [[{}]]?", inner.name),
-                Shape::Table(inner) => format!("did you mean a section [{}]?", inner.name),
-                Shape::Flag => format!("did you mean `{}`? It is true or false", spec.name),
-                shape => match example(&shape) {
+                ValueShape::Tables(inner) => format!("did you mean a section [[{}]]?", inner.name),
+                ValueShape::Table(inner) => format!("did you mean a section [{}]?", inner.name),
+                ValueShape::Flag => format!("did you mean `{}`? It is true or false", spec.name),
+                shape => match example_value(&shape) {
                     Some(value) => format!("did you mean `{0}`, as in `{0} = {value}`?", spec.name),
-                    None => format!("did you mean a section [{}]?", self.path(spec.name)),
+                    None => format!("did you mean a section [{}]?", self.key_path(spec.name)),
                 },
             };
             return (hint, Some(spec.name));
         }
         // The key of a subsection, with a value that is wrong there too.
         let inner = self.section.keys().find_map(|key| match key.shape() {
-            Shape::Table(inner) if !self.section.name.is_empty() => {
-                Some((inner.name, example(&inner.key(self.word)?.shape())?))
+            ValueShape::Table(inner) if !self.section.name.is_empty() => {
+                Some((inner.name, example_value(&inner.key(self.word)?.shape())?))
             }
             _ => None,
         });
@@ -95,10 +95,13 @@ impl UnknownKey<'_> {
             "" => "a recipe".to_owned(),
             name => format!("[{name}]"),
         };
-        (format!("valid keys in {place} are {}", one_of(names)), None)
+        (
+            format!("valid keys in {place} are {}", format_alternatives(names)),
+            None,
+        )
     }
 
-    fn path(&self, key: &str) -> String {
+    fn key_path(&self, key: &str) -> String {
         match self.section.name {
             "" => key.to_owned(),
             section => format!("{section}.{key}"),
@@ -106,46 +109,48 @@ impl UnknownKey<'_> {
     }
 
     /// Returns the hint for a cluster key that nodes cannot override.
-    fn for_all_nodes(&self) -> Option<String> {
+    fn cluster_only_hint(&self) -> Option<String> {
         let shared = match self.section.name {
             "node" => self.language,
             _ => self.section.overrides?,
         };
         let key = shared.key(self.word)?;
-        let Nodes::Never(why) = key.spec.nodes else {
+        let NodeOverride::Never(why) = key.spec.nodes else {
             return None;
         };
-        if matches!(key.shape(), Shape::Tables(_)) && self.value.is_str() {
+        if matches!(key.shape(), ValueShape::Tables(_)) && self.value.is_str() {
             return None;
         }
         let place = match (shared.name, key.shape()) {
-            ("", Shape::Table(_)) => format!("write [{}]", self.word),
+            ("", ValueShape::Table(_)) => format!("write [{}]", self.word),
             ("", _) => format!("write [[{}]]", self.word),
-            (name, shape) => match example(&shape).filter(|_| !fits(&shape, self.value)) {
-                Some(value) => format!("set it in [{name}], as in `{} = {value}`", self.word),
-                None => format!("set it in [{name}]"),
-            },
+            (name, shape) => {
+                match example_value(&shape).filter(|_| !matches_shape(&shape, self.value)) {
+                    Some(value) => format!("set it in [{name}], as in `{} = {value}`", self.word),
+                    None => format!("set it in [{name}]"),
+                }
+            }
         };
         Some(format!("it applies to all nodes, so {place}: {why}"))
     }
 
     /// Returns the hint for a key of a different section, if it is clear which one is meant.
-    fn elsewhere(&self) -> Option<String> {
+    fn other_section_hint(&self) -> Option<String> {
         let word = self.word;
-        let all = places(self.language);
+        let all = list_sections(self.language);
         let here = *all.iter().find(|it| it.section.name == self.section.name)?;
-        let takes = |place: &Place, name: &str, value| {
+        let takes = |place: &SectionInfo, name: &str, value| {
             let key = place.section.key(name);
-            key.is_some_and(|key| fits(&key.shape(), value))
+            key.is_some_and(|key| matches_shape(&key.shape(), value))
         };
         let mut found = all;
         found.retain(|place| takes(place, word, self.value));
 
         // All keys of this section may be those of another kind of section.
-        let takes_all = |place: &&Place| {
+        let takes_all = |place: &&SectionInfo| {
             let mut entries = self.entries.iter();
             place.is_repeated
-                && place.is_of_node() == here.is_of_node()
+                && place.is_node_section() == here.is_node_section()
                 && entries.all(|(name, value)| takes(place, name.get_ref(), value.get_ref()))
         };
         let has_more = self.entries.keys().any(|name| {
@@ -163,13 +168,18 @@ impl UnknownKey<'_> {
         }
 
         // Prefer the same scope, since a node's section and the cluster's often have the same keys.
-        if found.iter().any(|it| it.is_of_node() == here.is_of_node()) {
-            found.retain(|it| it.is_of_node() == here.is_of_node());
+        if found
+            .iter()
+            .any(|it| it.is_node_section() == here.is_node_section())
+        {
+            found.retain(|it| it.is_node_section() == here.is_node_section());
         }
         let name = self.section.name;
-        let is_related = |place: &Place| {
+        let is_related = |place: &SectionInfo| {
             let other = place.section.name;
-            parent(other) == name || parent(name) == other || other == format!("node.{name}")
+            parent_section(other) == name
+                || parent_section(name) == other
+                || other == format!("node.{name}")
         };
         if !name.is_empty() && found.iter().any(is_related) {
             found.retain(is_related);
@@ -204,13 +214,13 @@ impl UnknownKey<'_> {
     }
 }
 
-fn parent(section: &str) -> &str {
+fn parent_section(section: &str) -> &str {
     section.rsplit_once('.').map_or("", |(parent, _)| parent)
 }
 
 /// Returns all sections, outer ones first.
-fn places(language: &'static Section) -> Vec<Place> {
-    let mut all = vec![Place {
+fn list_sections(language: &'static Section) -> Vec<SectionInfo> {
+    let mut all = vec![SectionInfo {
         section: language,
         is_repeated: false,
     }];
@@ -218,11 +228,11 @@ fn places(language: &'static Section) -> Vec<Place> {
     while let Some(place) = all.get(next).copied() {
         all.extend(place.section.keys().filter_map(|key| {
             let (section, is_repeated) = match key.shape() {
-                Shape::Table(section) => (section, false),
-                Shape::Tables(section) => (section, true),
+                ValueShape::Table(section) => (section, false),
+                ValueShape::Tables(section) => (section, true),
                 _ => return None,
             };
-            Some(Place {
+            Some(SectionInfo {
                 section,
                 is_repeated,
             })
@@ -233,40 +243,46 @@ fn places(language: &'static Section) -> Vec<Place> {
 }
 
 /// Whether `value` has the type of `shape`, and matches its pattern, words or range.
-fn fits(shape: &Shape, value: &DeValue<'_>) -> bool {
+fn matches_shape(shape: &ValueShape, value: &DeValue<'_>) -> bool {
     match (shape, value) {
-        (Shape::Flag, DeValue::Boolean(_)) => true,
+        (ValueShape::Flag, DeValue::Boolean(_)) => true,
         // A pattern with look-ahead does not compile, and then any text may fit.
-        (Shape::Text(form), DeValue::String(text)) => Regex::new(form.pattern)
+        (ValueShape::Text(form), DeValue::String(text)) => Regex::new(form.pattern)
             .ok()
             .is_none_or(|pattern| pattern.is_match(text)),
-        (Shape::Choice(choices), DeValue::String(text)) => {
+        (ValueShape::Choice(choices), DeValue::String(text)) => {
             choices.iter().any(|choice| choice.name == text)
         }
-        (Shape::Integer { min, max }, DeValue::Integer(number)) => {
+        (ValueShape::Integer { min, max }, DeValue::Integer(number)) => {
             let number = u64::from_str_radix(number.as_str(), number.radix());
             number.is_ok_and(|number| (*min..=*max).contains(&number))
         }
-        (Shape::List(item), DeValue::Array(items)) => {
-            items.iter().all(|one| fits(item, one.get_ref()))
+        (ValueShape::List(item), DeValue::Array(items)) => {
+            items.iter().all(|one| matches_shape(item, one.get_ref()))
         }
-        (Shape::Tables(_), DeValue::Array(items)) => {
+        (ValueShape::Tables(_), DeValue::Array(items)) => {
             items.iter().all(|one| one.get_ref().is_table())
         }
-        (Shape::Text(_) | Shape::Flag | Shape::Choice(_) | Shape::Integer { .. }, _)
-        | (Shape::List(_) | Shape::Tables(_), _) => false,
+        (
+            ValueShape::Text(_)
+            | ValueShape::Flag
+            | ValueShape::Choice(_)
+            | ValueShape::Integer { .. },
+            _,
+        )
+        | (ValueShape::List(_) | ValueShape::Tables(_), _) => false,
         (_, value) => value.is_table(),
     }
 }
 
 /// Returns a valid value of `shape` as TOML, unless it is a section.
-pub(super) fn example(shape: &Shape) -> Option<String> {
+pub(super) fn example_value(shape: &ValueShape) -> Option<String> {
     match shape {
-        Shape::Text(form) => Some(format!("{:?}", form.example)),
-        Shape::Integer { min, .. } => Some(min.to_string()),
-        Shape::Flag => Some("true".to_owned()),
-        Shape::Choice(choices) => Some(format!("{:?}", choices.first()?.name)),
-        Shape::List(item) => Some(format!("[{}]", example(item)?)),
+        ValueShape::Text(form) => Some(format!("{:?}", form.example)),
+        ValueShape::Integer { min, .. } => Some(min.to_string()),
+        ValueShape::Flag => Some("true".to_owned()),
+        ValueShape::Choice(choices) => Some(format!("{:?}", choices.first()?.name)),
+        ValueShape::List(item) => Some(format!("[{}]", example_value(item)?)),
         _ => None,
     }
 }

@@ -24,19 +24,19 @@ const EXAMPLE: &str = "for example `30 3 * * * root /usr/local/bin/backup`";
 
 pub(super) fn check(mode: FileMode, text: &str) -> Result<(), ContentProblem> {
     if mode.bits() & 0o022 != 0 {
-        return Err(ContentProblem::whole(
+        return Err(ContentProblem::in_file(
             format!("cron ignores a crontab with mode {mode}, which is group- or world-writable"),
-            format!("add `mode = \"{}\"`", mode.protected()),
+            format!("add `mode = \"{}\"`", mode.without_shared_write()),
         ));
     }
     if text.starts_with('\u{feff}') {
-        return Err(ContentProblem::whole(
+        return Err(ContentProblem::in_file(
             "it begins with a byte order mark, which cron does not support",
             "save it as UTF-8 without a byte order mark",
         ));
     }
     if !text.is_empty() && !text.ends_with('\n') {
-        return Err(ContentProblem::line(
+        return Err(ContentProblem::on_line(
             text.lines().count(),
             "cron ignores a crontab that does not end with a newline",
             "add a newline at the end of the file",
@@ -44,14 +44,14 @@ pub(super) fn check(mode: FileMode, text: &str) -> Result<(), ContentProblem> {
     }
     for (line, number) in text.split_terminator('\n').zip(1..) {
         if line.ends_with('\r') {
-            return Err(ContentProblem::line(
+            return Err(ContentProblem::on_line(
                 number,
                 "it ends with a carriage return, which becomes part of the command",
                 "convert it to Unix line endings (LF)",
             ));
         }
         check_line(line.trim())
-            .map_err(|(problem, instead)| ContentProblem::line(number, problem, instead))?;
+            .map_err(|(problem, instead)| ContentProblem::on_line(number, problem, instead))?;
     }
     Ok(())
 }
@@ -134,13 +134,13 @@ fn is_field(word: &str, first: u32, last: u32, names: &[&str]) -> bool {
 /// Checks a program in /etc/cron.daily or a similar directory.
 pub(super) fn check_script(mode: FileMode, text: &str) -> Result<(), ContentProblem> {
     if !mode.is_executable() {
-        return Err(ContentProblem::whole(
+        return Err(ContentProblem::in_file(
             format!("cron does not run a file with mode {mode}"),
             format!("add `mode = \"{}\"`", mode.executable()),
         ));
     }
     if !text.starts_with("#!") {
-        return Err(ContentProblem::line(
+        return Err(ContentProblem::on_line(
             1,
             "a script that does not begin with #! cannot be executed",
             "start it with #!/bin/sh",

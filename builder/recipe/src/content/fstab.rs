@@ -20,7 +20,7 @@ pub(super) fn check(text: &str) -> Result<(), ContentProblem> {
             continue;
         }
         let fields: Vec<&str> = line.split_whitespace().collect();
-        let refuse = |problem: String| Err(ContentProblem::line(number, problem, EXAMPLE));
+        let refuse = |problem: String| Err(ContentProblem::on_line(number, problem, EXAMPLE));
         let [source, place, kind, rest @ ..] = &fields[..] else {
             return refuse("expected a device, a directory and a type".to_owned());
         };
@@ -28,21 +28,21 @@ pub(super) fn check(text: &str) -> Result<(), ContentProblem> {
             return refuse(format!("{place:?} is not an absolute path"));
         }
         if INITRAMFS_MOUNTS.contains(place) {
-            return Err(ContentProblem::line(
+            return Err(ContentProblem::on_line(
                 number,
                 format!("{place} is mounted by the initramfs"),
                 "remove this line, and mount your own disks elsewhere, such as at /srv/data",
             ));
         }
         if is_below(place, "/boot") {
-            return Err(ContentProblem::line(
+            return Err(ContentProblem::on_line(
                 number,
                 format!("{place} is on the boot partition, which the initramfs mounts"),
                 "remove this line",
             ));
         }
         if *kind == "swap" && is_in_memory(source, text) {
-            return Err(ContentProblem::line(
+            return Err(ContentProblem::on_line(
                 number,
                 format!("the swap file {source} cannot exist: / is in memory"),
                 "remove this line, and create a swap file in /var with a [[unit]]",

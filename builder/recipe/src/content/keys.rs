@@ -28,19 +28,19 @@ pub(super) fn check(path: &TreePath, mode: FileMode, content: &[u8]) -> Result<(
         return Ok(());
     }
     if mode.bits() & 0o077 != 0 {
-        return Err(ContentProblem::whole(
+        return Err(ContentProblem::in_file(
             format!("a private key with mode {mode} can be read by others, and OpenSSH refuses it"),
             "add `mode = \"0600\"`, and `user` if the program that reads it does not run as root",
         ));
     }
     if content.contains(&b'\r') {
-        return Err(ContentProblem::whole(
+        return Err(ContentProblem::in_file(
             "OpenSSH cannot read a private key with carriage returns",
             "convert it to Unix line endings (LF)",
         ));
     }
     if !content.ends_with(b"\n") {
-        return Err(ContentProblem::whole(
+        return Err(ContentProblem::in_file(
             "the private key does not end with a newline, so OpenSSH cannot read it",
             "add a newline after -----END ... PRIVATE KEY-----",
         ));

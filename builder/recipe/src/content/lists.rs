@@ -5,7 +5,7 @@ use super::ContentProblem;
 use crate::values::{AccountName, ModuleName, SysctlName};
 
 /// Returns the lines that are not blank or comments, with their line numbers.
-fn lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
+fn significant_lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     text.lines()
         .zip(1..)
@@ -15,7 +15,7 @@ fn lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
 
 /// Checks sysctl.d(5) syntax.
 pub(super) fn check_sysctl(text: &str) -> Result<(), ContentProblem> {
-    for (number, line) in lines(text) {
+    for (number, line) in significant_lines(text) {
         let example = "for example `vm.swappiness = 10`";
         let (name, is_set) = match line.split_once('=') {
             Some((name, _)) => (name.trim(), true),
@@ -23,7 +23,7 @@ pub(super) fn check_sysctl(text: &str) -> Result<(), ContentProblem> {
         };
         let bare = name.strip_prefix('-').unwrap_or(name);
         if !is_set && !line.starts_with('-') {
-            return Err(ContentProblem::line(
+            return Err(ContentProblem::on_line(
                 number,
                 format!("{line:?} is not an assignment"),
                 example,
@@ -32,7 +32,7 @@ pub(super) fn check_sysctl(text: &str) -> Result<(), ContentProblem> {
         let known = SysctlName::ROOTS.iter();
         let begins = known.clone().any(|root| bare.starts_with(root));
         if !bare.contains('*') && (!begins || bare.parse::<SysctlName>().is_err()) {
-            return Err(ContentProblem::line(
+            return Err(ContentProblem::on_line(
                 number,
                 format!("the kernel has no setting {bare:?}"),
                 example,
@@ -44,9 +44,9 @@ pub(super) fn check_sysctl(text: &str) -> Result<(), ContentProblem> {
 
 /// Checks modules-load.d(5) syntax.
 pub(super) fn check_modules(text: &str) -> Result<(), ContentProblem> {
-    for (number, line) in lines(text) {
+    for (number, line) in significant_lines(text) {
         if let Some((name, options)) = line.split_once([' ', '\t']) {
-            return Err(ContentProblem::line(
+            return Err(ContentProblem::on_line(
                 number,
                 format!("{line:?} is not a single module name"),
                 format!(
@@ -58,7 +58,7 @@ pub(super) fn check_modules(text: &str) -> Result<(), ContentProblem> {
         if line.parse::<ModuleName>().is_err() {
             let instead = "use the module name without a directory or .ko, such as br_netfilter";
             let problem = format!("{line:?} is not a module name");
-            return Err(ContentProblem::line(number, problem, instead));
+            return Err(ContentProblem::on_line(number, problem, instead));
         }
     }
     Ok(())
@@ -76,10 +76,10 @@ pub(super) fn check_modprobe(text: &str) -> Result<(), ContentProblem> {
         "weakdep",
     ];
     let mut continued = false;
-    for (number, line) in lines(text) {
+    for (number, line) in significant_lines(text) {
         let word = line.split_whitespace().next().unwrap_or_default();
         if !continued && !COMMANDS.contains(&word) {
-            return Err(ContentProblem::line(
+            return Err(ContentProblem::on_line(
                 number,
                 format!("unknown modprobe command {word:?}"),
                 format!("a line must begin with {}", COMMANDS.join(", ")),
@@ -91,7 +91,7 @@ pub(super) fn check_modprobe(text: &str) -> Result<(), ContentProblem> {
 }
 
 /// Splits a line on whitespace, keeping quoted fields together.
-fn fields(line: &str) -> Vec<String> {
+fn split_fields(line: &str) -> Vec<String> {
     let mut fields = Vec::new();
     let mut rest = line.trim_start();
     while !rest.is_empty() {
@@ -115,9 +115,9 @@ fn fields(line: &str) -> Vec<String> {
 pub(super) fn check_tmpfiles(text: &str) -> Result<(), ContentProblem> {
     const TYPES: &str = "fwdDevqQpLcbCxXrRzZtThHaA";
     let example = "for example `d /run/app 0755 app app -`";
-    for (number, line) in lines(text) {
-        let refuse = |problem: String| Err(ContentProblem::line(number, problem, example));
-        let fields = fields(line);
+    for (number, line) in significant_lines(text) {
+        let refuse = |problem: String| Err(ContentProblem::on_line(number, problem, example));
+        let fields = split_fields(line);
         let field = |at: usize| fields.get(at).map_or("-", String::as_str);
         let (kind, path) = (field(0), field(1));
         let mut letters = kind.chars();
@@ -143,9 +143,9 @@ pub(super) fn check_tmpfiles(text: &str) -> Result<(), ContentProblem> {
 /// Checks sysusers.d(5) syntax.
 pub(super) fn check_sysusers(text: &str) -> Result<(), ContentProblem> {
     let example = "for example `u app - \"My application\" /var/lib/app`";
-    for (number, line) in lines(text) {
-        let refuse = |problem: String| Err(ContentProblem::line(number, problem, example));
-        let fields = fields(line);
+    for (number, line) in significant_lines(text) {
+        let refuse = |problem: String| Err(ContentProblem::on_line(number, problem, example));
+        let fields = split_fields(line);
         let field = |at: usize| fields.get(at).map_or("-", String::as_str);
         let (kind, name, id) = (field(0), field(1), field(2));
         if !matches!(kind, "u" | "u!" | "g" | "m" | "r") {

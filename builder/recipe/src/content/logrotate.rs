@@ -24,13 +24,13 @@ const SIZES: [&str; 3] = ["size", "minsize", "maxsize"];
 
 pub(super) fn check(mode: FileMode, text: &str) -> Result<(), ContentProblem> {
     if mode.bits() & 0o022 != 0 {
-        return Err(ContentProblem::whole(
+        return Err(ContentProblem::in_file(
             format!("logrotate ignores a file with mode {mode}, which is group- or world-writable"),
-            format!("add `mode = \"{}\"`", mode.protected()),
+            format!("add `mode = \"{}\"`", mode.without_shared_write()),
         ));
     }
     if text.starts_with('\u{feff}') {
-        return Err(ContentProblem::whole(
+        return Err(ContentProblem::in_file(
             "it begins with a byte order mark, which logrotate does not support",
             "save it as UTF-8 without a byte order mark",
         ));
@@ -38,7 +38,7 @@ pub(super) fn check(mode: FileMode, text: &str) -> Result<(), ContentProblem> {
     let mut script: Option<(usize, &str)> = None;
     for (line, number) in text.split('\n').zip(1..) {
         let refuse =
-            |problem: String, instead: &str| Err(ContentProblem::line(number, problem, instead));
+            |problem: String, instead: &str| Err(ContentProblem::on_line(number, problem, instead));
         if line.ends_with('\r') {
             return refuse(
                 "logrotate cannot parse lines that end with a carriage return".to_owned(),
@@ -66,7 +66,7 @@ pub(super) fn check(mode: FileMode, text: &str) -> Result<(), ContentProblem> {
             }
         }
         if !WORDS.split_whitespace().any(|known| known == word) {
-            let near = crate::error::nearest(word, WORDS.split_whitespace());
+            let near = crate::error::closest_match(word, WORDS.split_whitespace());
             return refuse(
                 format!("unknown logrotate setting {word:?}"),
                 &near.map_or("see logrotate(8)".to_owned(), |near| {
@@ -94,7 +94,7 @@ pub(super) fn check(mode: FileMode, text: &str) -> Result<(), ContentProblem> {
     }
     match script {
         None => Ok(()),
-        Some((number, word)) => Err(ContentProblem::line(
+        Some((number, word)) => Err(ContentProblem::on_line(
             number,
             format!("{word} has no endscript"),
             "add endscript on its own line after the commands",

@@ -39,7 +39,7 @@ enum FileSyntax {
     Settings(SettingsFile),
 }
 
-fn reader(path: &TreePath) -> Option<FileSyntax> {
+fn detect_syntax(path: &TreePath) -> Option<FileSyntax> {
     let within = |dir: &str| path.is_within(dir) && path.as_str() != dir;
     let one = |dirs: &[&str]| dirs.iter().any(|dir| path.is_within(dir));
     let settings = [
@@ -107,11 +107,11 @@ pub fn check(path: &TreePath, mode: FileMode, content: &[u8]) -> Result<(), Cont
     script::check(path, mode, content)?;
     keys::check(path, mode, content)?;
     quadlet::check(path, content)?;
-    let Some(reader) = reader(path).filter(|_| !place::is_skipped(path)) else {
+    let Some(reader) = detect_syntax(path).filter(|_| !place::is_skipped(path)) else {
         return Ok(());
     };
     let Ok(text) = std::str::from_utf8(content) else {
-        return Err(ContentProblem::whole(
+        return Err(ContentProblem::in_file(
             "it is not UTF-8 text",
             "save it as UTF-8 text",
         ));

@@ -72,7 +72,7 @@ pub(super) fn check(path: &TreePath) -> Result<(), ContentProblem> {
         return Ok(());
     }
     if let Some(ends) = missing_suffixes(dir, name) {
-        return Err(ContentProblem::whole(
+        return Err(ContentProblem::in_file(
             format!("a file named {name:?} is ignored in this directory"),
             format!(
                 "its name must end with {}, as in {name}{}",
@@ -86,13 +86,13 @@ pub(super) fn check(path: &TreePath) -> Result<(), ContentProblem> {
             .chars()
             .map(|c| if c.is_ascii_alphanumeric() { c } else { '-' })
             .collect();
-        return Err(ContentProblem::whole(
+        return Err(ContentProblem::in_file(
             format!("cron skips a file named {name:?}"),
             format!("use only letters, digits, - and _, as in {right}"),
         ));
     }
     if dir == "etc/sudoers.d" && (name.contains('.') || name.ends_with('~')) {
-        return Err(ContentProblem::whole(
+        return Err(ContentProblem::in_file(
             format!("sudo skips a file named {name:?}"),
             format!(
                 "use a name without dots, as in {}",

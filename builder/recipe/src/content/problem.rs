@@ -26,11 +26,11 @@ impl ContentProblem {
             self.instead
         };
         let problem = "it is invalid; the details are not shown, because the file is private";
-        Self::line(number, problem, instead)
+        Self::on_line(number, problem, instead)
     }
 
     /// Creates a problem that affects the whole file.
-    pub(super) fn whole(problem: impl Into<String>, instead: impl Into<String>) -> Self {
+    pub(super) fn in_file(problem: impl Into<String>, instead: impl Into<String>) -> Self {
         Self {
             line: None,
             problem: problem.into(),
@@ -39,14 +39,14 @@ impl ContentProblem {
     }
 
     /// Creates a problem on a 1-based line.
-    pub(super) fn line(
+    pub(super) fn on_line(
         line: usize,
         problem: impl Into<String>,
         instead: impl Into<String>,
     ) -> Self {
         Self {
             line: Some(line),
-            ..Self::whole(problem, instead)
+            ..Self::in_file(problem, instead)
         }
     }
 }
@@ -56,7 +56,7 @@ impl From<UnitTextError> for ContentProblem {
         let instead = error.instead.unwrap_or_else(|| {
             "write [Section] on its own line, and Key=value below it".to_owned()
         });
-        Self::line(error.line, error.problem, instead)
+        Self::on_line(error.line, error.problem, instead)
     }
 }
 

@@ -14,7 +14,7 @@ pub(super) fn check(path: &TreePath, mode: FileMode, content: &[u8]) -> Result<(
         .strip_prefix(BOM)
         .is_some_and(|rest| rest.starts_with(b"#!"))
     {
-        return Err(ContentProblem::whole(
+        return Err(ContentProblem::in_file(
             "there is a byte order mark before #!, so the kernel cannot run it",
             "save it as UTF-8 without a byte order mark",
         ));
@@ -24,7 +24,7 @@ pub(super) fn check(path: &TreePath, mode: FileMode, content: &[u8]) -> Result<(
         .next()
         .unwrap_or_default();
     if first.starts_with(b"#!") && first.ends_with(b"\r") {
-        return Err(ContentProblem::line(
+        return Err(ContentProblem::on_line(
             1,
             "it ends with a carriage return, which the kernel treats as part of the interpreter's name",
             "convert it to Unix line endings (LF)",
@@ -35,7 +35,7 @@ pub(super) fn check(path: &TreePath, mode: FileMode, content: &[u8]) -> Result<(
         .parent()
         .is_some_and(|dir| PROGRAMS.contains(&dir.as_str()));
     if is_program && is_called && !mode.is_executable() {
-        return Err(ContentProblem::whole(
+        return Err(ContentProblem::in_file(
             format!("a program with mode {mode} cannot be run"),
             format!("add `mode = \"{}\"`", mode.executable()),
         ));

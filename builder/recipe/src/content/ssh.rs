@@ -1,7 +1,7 @@
 //! sshd configuration. sshd does not start if a setting is unknown.
 
 use super::ContentProblem;
-use crate::error::nearest;
+use crate::error::closest_match;
 
 /// The settings printed by `sshd -T` in OpenSSH 10.0, plus those that it omits when unset.
 const SETTINGS: &str = "AcceptEnv AddressFamily AllowAgentForwarding AllowGroups AllowStreamLocalForwarding \
@@ -27,7 +27,7 @@ RSAAuthentication RhostsRSAAuthentication UseLogin DSAAuthentication HostbasedAc
 
 pub(super) fn check(text: &str) -> Result<(), ContentProblem> {
     let text = text.strip_prefix('\u{feff}').map_or(Ok(text), |_| {
-        Err(ContentProblem::whole(
+        Err(ContentProblem::in_file(
             "it begins with a byte order mark, which prevents sshd from starting",
             "save it as UTF-8 without a byte order mark",
         ))
@@ -41,13 +41,13 @@ pub(super) fn check(text: &str) -> Result<(), ContentProblem> {
         let mut known = SETTINGS.split_whitespace();
         if !known.any(|known| known.eq_ignore_ascii_case(name)) {
             let lower = SETTINGS.to_ascii_lowercase();
-            let near = nearest(name, lower.split_whitespace());
+            let near = closest_match(name, lower.split_whitespace());
             let near = near.and_then(|near| {
                 SETTINGS
                     .split_whitespace()
                     .find(|known| known.eq_ignore_ascii_case(near))
             });
-            return Err(ContentProblem::line(
+            return Err(ContentProblem::on_line(
                 number,
                 format!("sshd has no setting {name:?}, and would fail to start"),
                 near.map_or("see sshd_config(5)".to_owned(), |near| {
@@ -56,7 +56,7 @@ pub(super) fn check(text: &str) -> Result<(), ContentProblem> {
             ));
         }
         if value.trim().is_empty() {
-            return Err(ContentProblem::line(
+            return Err(ContentProblem::on_line(
                 number,
                 format!("{name} has no value, so sshd would fail to start"),
                 format!("add the value after the name, as in `{name} yes`"),

@@ -23,7 +23,7 @@ const EXAMPLE: &str =
 
 pub(super) fn check(mode: FileMode, text: &str) -> Result<(), ContentProblem> {
     if mode.bits() & 0o022 != 0 {
-        return Err(ContentProblem::whole(
+        return Err(ContentProblem::in_file(
             format!("sudo refuses rules with mode {mode}, which is group- or world-writable"),
             "add `mode = \"0440\"`",
         ));
@@ -31,7 +31,7 @@ pub(super) fn check(mode: FileMode, text: &str) -> Result<(), ContentProblem> {
     let mut whole = String::new();
     for (line, number) in text.split('\n').zip(1..) {
         if line.ends_with('\r') {
-            return Err(ContentProblem::line(
+            return Err(ContentProblem::on_line(
                 number,
                 "sudo cannot parse lines that end with a carriage return",
                 "convert it to Unix line endings (LF)",
@@ -42,16 +42,16 @@ pub(super) fn check(mode: FileMode, text: &str) -> Result<(), ContentProblem> {
             continue;
         }
         whole.push_str(line);
-        let problem = problem(whole.trim());
+        let problem = find_line_problem(whole.trim());
         whole.clear();
         if let Some(problem) = problem {
-            return Err(ContentProblem::line(number, problem, EXAMPLE));
+            return Err(ContentProblem::on_line(number, problem, EXAMPLE));
         }
     }
     Ok(())
 }
 
-fn problem(line: &str) -> Option<String> {
+fn find_line_problem(line: &str) -> Option<String> {
     let is_user_id = line
         .strip_prefix('#')
         .is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()));

@@ -9,10 +9,10 @@ mod option;
 mod table;
 mod value;
 
-pub use option::{ConfigFileKey, EtcdOption, OptionKind, OptionOwner, Series};
+pub use option::{ConfigFileKey, EtcdOption, EtcdSeries, OptionKind, OptionOwner};
 pub use table::ALL;
-pub(crate) use value::nanoseconds;
-pub use value::{OptionValue, ValueMistake};
+pub(crate) use value::parse_go_duration;
+pub use value::{OptionValue, OptionValueError};
 
 /// The newest known release of each series.
 pub const LATEST_RELEASES: [&str; 3] = ["3.5.35", "3.6.16", "3.7.3"];
@@ -23,7 +23,7 @@ pub fn find(name: &str) -> Option<&'static EtcdOption> {
 }
 
 /// Returns the options of `series` that a recipe may set in `[etcd.options]`.
-pub fn free(series: Option<Series>) -> impl Iterator<Item = &'static EtcdOption> {
+pub fn user_settable(series: Option<EtcdSeries>) -> impl Iterator<Item = &'static EtcdOption> {
     ALL.iter().filter(move |option| {
         option.keeper == OptionOwner::Recipe && series.is_none_or(|series| option.is_in(series))
     })
@@ -44,11 +44,11 @@ mod tests {
 
     #[test]
     fn maps_versions_to_series() {
-        let of = |text: &str| Series::of(text.parse().unwrap());
-        assert_eq!(of("3.5.16"), Some(Series::V3_5));
-        assert_eq!(of("3.7.0"), Some(Series::V3_7));
+        let of = |text: &str| EtcdSeries::of(text.parse().unwrap());
+        assert_eq!(of("3.5.16"), Some(EtcdSeries::V3_5));
+        assert_eq!(of("3.7.0"), Some(EtcdSeries::V3_7));
         assert_eq!(of("3.4.30"), None);
-        assert!(!find("feature-gates").unwrap().is_in(Series::V3_5));
+        assert!(!find("feature-gates").unwrap().is_in(EtcdSeries::V3_5));
         assert!(find("listen-gossip-urls").is_none());
     }
 }

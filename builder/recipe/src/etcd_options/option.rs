@@ -5,14 +5,14 @@ use std::fmt;
 
 /// A series of etcd releases with the same options.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Series {
+pub enum EtcdSeries {
     /// 3.5, which Debian trixie also ships.
     V3_5,
     V3_6,
     V3_7,
 }
 
-impl Series {
+impl EtcdSeries {
     /// Every series that etcd's maintainers still support, oldest first.
     pub const ALL: [Self; 3] = [Self::V3_5, Self::V3_6, Self::V3_7];
 
@@ -20,11 +20,11 @@ impl Series {
     pub fn of(version: EtcdVersion) -> Option<Self> {
         Self::ALL
             .into_iter()
-            .find(|series| series.numbers() == (version.major, version.minor))
+            .find(|series| series.major_minor() == (version.major, version.minor))
     }
 
     /// Returns the major and minor version.
-    pub const fn numbers(self) -> (u16, u16) {
+    pub const fn major_minor(self) -> (u16, u16) {
         match self {
             Self::V3_5 => (3, 5),
             Self::V3_6 => (3, 6),
@@ -33,9 +33,9 @@ impl Series {
     }
 }
 
-impl fmt::Display for Series {
+impl fmt::Display for EtcdSeries {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (major, minor) = self.numbers();
+        let (major, minor) = self.major_minor();
         write!(f, "{major}.{minor}")
     }
 }
@@ -45,7 +45,7 @@ pub struct EtcdOption {
     /// The flag's name, without dashes.
     pub name: &'static str,
     pub kind: OptionKind,
-    pub series: &'static [Series],
+    pub series: &'static [EtcdSeries],
     /// The option's key in the configuration file.
     pub place: ConfigFileKey,
     pub keeper: OptionOwner,
@@ -96,7 +96,7 @@ pub enum OptionOwner {
 
 impl EtcdOption {
     /// Whether `series` supports this option.
-    pub fn is_in(&self, series: Series) -> bool {
+    pub fn is_in(&self, series: EtcdSeries) -> bool {
         self.series.contains(&series)
     }
 

@@ -1,13 +1,13 @@
 //! The option table. Each line has a name, kind and series, followed by the configuration file key
 //! and the owner if they are not the default.
 
-use super::option::{ConfigFileKey, EtcdOption, OptionKind, OptionOwner, Series};
+use super::option::{ConfigFileKey, EtcdOption, EtcdSeries, OptionKind, OptionOwner};
 
-const ALL_SERIES: &[Series] = &Series::ALL;
-const TO_5: &[Series] = &[Series::V3_5];
-const TO_6: &[Series] = &[Series::V3_5, Series::V3_6];
-const ONLY_6: &[Series] = &[Series::V3_6];
-const FROM_6: &[Series] = &[Series::V3_6, Series::V3_7];
+const ALL_SERIES: &[EtcdSeries] = &EtcdSeries::ALL;
+const TO_5: &[EtcdSeries] = &[EtcdSeries::V3_5];
+const TO_6: &[EtcdSeries] = &[EtcdSeries::V3_5, EtcdSeries::V3_6];
+const ONLY_6: &[EtcdSeries] = &[EtcdSeries::V3_6];
+const FROM_6: &[EtcdSeries] = &[EtcdSeries::V3_6, EtcdSeries::V3_7];
 
 const FLAG: OptionKind = OptionKind::Flag;
 const DURATION: OptionKind = OptionKind::Duration;
@@ -37,22 +37,22 @@ const ONCE: OptionOwner = OptionOwner::Builder(
 );
 const MEMBERS: OptionOwner = OptionOwner::Builder("the members are the recipe's nodes");
 
-const fn client(name: &'static str) -> ConfigFileKey {
+const fn in_client_section(name: &'static str) -> ConfigFileKey {
     ConfigFileKey::In("client-transport-security", name)
 }
 
-const fn peer(name: &'static str) -> ConfigFileKey {
+const fn in_peer_section(name: &'static str) -> ConfigFileKey {
     ConfigFileKey::In("peer-transport-security", name)
 }
 
-const fn place(given: Option<ConfigFileKey>) -> ConfigFileKey {
+const fn key_or_top_level(given: Option<ConfigFileKey>) -> ConfigFileKey {
     match given {
         Some(place) => place,
         None => ConfigFileKey::Top,
     }
 }
 
-const fn keeper(given: Option<OptionOwner>) -> OptionOwner {
+const fn owner_or_recipe(given: Option<OptionOwner>) -> OptionOwner {
     match given {
         Some(keeper) => keeper,
         None => OptionOwner::Recipe,
@@ -75,8 +75,8 @@ macro_rules! options {
             name: $name,
             kind: $kind,
             series: $series,
-            place: place(given!($($place)?)),
-            keeper: keeper(given!($($keeper)?)),
+            place: key_or_top_level(given!($($place)?)),
+            keeper: owner_or_recipe(given!($($keeper)?)),
         }),*];
     };
 }
@@ -93,10 +93,10 @@ options! {
     "backend-bbolt-freelist-type" OptionKind::Choice(&["array", "map"]), ALL_SERIES;
     "bcrypt-cost" UINT, ALL_SERIES;
     "bootstrap-defrag-threshold-megabytes" UINT, FROM_6;
-    "cert-file" TEXT, ALL_SERIES, client("cert-file") => CERTIFICATES;
+    "cert-file" TEXT, ALL_SERIES, in_client_section("cert-file") => CERTIFICATES;
     "cipher-suites" LIST, ALL_SERIES;
-    "client-cert-allowed-hostname" LIST, ALL_SERIES, client("allowed-hostname");
-    "client-cert-auth" FLAG, ALL_SERIES, client("client-cert-auth") => CERTIFICATES;
+    "client-cert-allowed-hostname" LIST, ALL_SERIES, in_client_section("allowed-hostname");
+    "client-cert-auth" FLAG, ALL_SERIES, in_client_section("client-cert-auth") => CERTIFICATES;
     "client-cert-file" TEXT, ALL_SERIES => CERTIFICATES;
     "client-crl-file" PATH, ALL_SERIES, NOWHERE;
     "client-key-file" TEXT, ALL_SERIES => CERTIFICATES;
@@ -172,7 +172,7 @@ options! {
     "initial-cluster-state" TEXT, ALL_SERIES => MEMBERS;
     "initial-cluster-token" TEXT, ALL_SERIES => OptionOwner::Key("cluster.token");
     "initial-election-tick-advance" FLAG, ALL_SERIES;
-    "key-file" TEXT, ALL_SERIES, client("key-file") => CERTIFICATES;
+    "key-file" TEXT, ALL_SERIES, in_client_section("key-file") => CERTIFICATES;
     "listen-client-http-urls" JOINED, ALL_SERIES;
     "listen-client-urls" JOINED, ALL_SERIES => OptionOwner::Key("etcd.client_listeners");
     "listen-metrics-urls" JOINED, ALL_SERIES => OptionOwner::Key("etcd.metrics");
@@ -192,16 +192,16 @@ options! {
     "metrics" OptionKind::Choice(&["basic", "extensive"]), ALL_SERIES;
     "name" TEXT, ALL_SERIES => OptionOwner::Key("node.name");
     "peer-auto-tls" FLAG, ALL_SERIES => CERTIFICATES;
-    "peer-cert-allowed-cn" LIST, ALL_SERIES, peer("allowed-cn");
-    "peer-cert-allowed-hostname" LIST, ALL_SERIES, peer("allowed-hostname");
-    "peer-cert-file" TEXT, ALL_SERIES, peer("cert-file") => CERTIFICATES;
-    "peer-client-cert-auth" FLAG, ALL_SERIES, peer("client-cert-auth") => CERTIFICATES;
+    "peer-cert-allowed-cn" LIST, ALL_SERIES, in_peer_section("allowed-cn");
+    "peer-cert-allowed-hostname" LIST, ALL_SERIES, in_peer_section("allowed-hostname");
+    "peer-cert-file" TEXT, ALL_SERIES, in_peer_section("cert-file") => CERTIFICATES;
+    "peer-client-cert-auth" FLAG, ALL_SERIES, in_peer_section("client-cert-auth") => CERTIFICATES;
     "peer-client-cert-file" TEXT, ALL_SERIES => CERTIFICATES;
     "peer-client-key-file" TEXT, ALL_SERIES => CERTIFICATES;
     "peer-crl-file" PATH, ALL_SERIES, NOWHERE;
-    "peer-key-file" TEXT, ALL_SERIES, peer("key-file") => CERTIFICATES;
-    "peer-skip-client-san-verification" FLAG, FROM_6, peer("skip-client-san-verification");
-    "peer-trusted-ca-file" TEXT, ALL_SERIES, peer("trusted-ca-file") => CERTIFICATES;
+    "peer-key-file" TEXT, ALL_SERIES, in_peer_section("key-file") => CERTIFICATES;
+    "peer-skip-client-san-verification" FLAG, FROM_6, in_peer_section("skip-client-san-verification");
+    "peer-trusted-ca-file" TEXT, ALL_SERIES, in_peer_section("trusted-ca-file") => CERTIFICATES;
     "pre-vote" FLAG, ALL_SERIES;
     "proxy" TEXT, TO_5 => OptionOwner::Builder("a node is a member, not a proxy");
     "proxy-dial-timeout" UINT, TO_5 => OptionOwner::Builder("a node is a member, not a proxy");
@@ -220,7 +220,7 @@ options! {
     "strict-reconfig-check" FLAG, ALL_SERIES;
     "tls-max-version" OptionKind::Choice(&["TLS1.2", "TLS1.3"]), ALL_SERIES;
     "tls-min-version" OptionKind::Choice(&["TLS1.2", "TLS1.3"]), ALL_SERIES;
-    "trusted-ca-file" TEXT, ALL_SERIES, client("trusted-ca-file") => CERTIFICATES;
+    "trusted-ca-file" TEXT, ALL_SERIES, in_client_section("trusted-ca-file") => CERTIFICATES;
     "unsafe-no-fsync" FLAG, ALL_SERIES;
     "v2-deprecation" V2, ALL_SERIES;
     "version" FLAG, ALL_SERIES => OptionOwner::Builder("it only prints the version");

@@ -21,14 +21,14 @@ pub enum OptionValue {
 
 /// The reason that a value is invalid for its option.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ValueMistake {
+pub struct OptionValueError {
     /// The expected value, used as the span label.
     pub expected: String,
     pub help: String,
 }
 
-fn expected(what: impl Into<String>, help: impl Into<String>) -> ValueMistake {
-    ValueMistake {
+fn expected_error(what: impl Into<String>, help: impl Into<String>) -> OptionValueError {
+    OptionValueError {
         expected: what.into(),
         help: help.into(),
     }
@@ -66,107 +66,109 @@ impl OptionKind {
         }
     }
 
-    fn mistake(self) -> ValueMistake {
-        expected(self.describe(), format!("for example {}", self.example()))
+    fn type_error(self) -> OptionValueError {
+        expected_error(self.describe(), format!("for example {}", self.example()))
     }
 
     /// Validates a boolean value.
     ///
     /// # Errors
-    /// Returns [`ValueMistake`] if the option has a different type.
-    pub fn flag(self, value: bool) -> Result<OptionValue, ValueMistake> {
+    /// Returns [`OptionValueError`] if the option has a different type.
+    pub fn check_flag(self, value: bool) -> Result<OptionValue, OptionValueError> {
         match self {
             Self::Flag => Ok(OptionValue::Flag(value)),
-            _ => Err(self.mistake()),
+            _ => Err(self.type_error()),
         }
     }
 
     /// Validates an integer value.
     ///
     /// # Errors
-    /// Returns [`ValueMistake`] if the value is too large or the option has a different type.
-    pub fn number(self, value: Option<u64>) -> Result<OptionValue, ValueMistake> {
+    /// Returns [`OptionValueError`] if the value is too large or the option has a different type.
+    pub fn check_number(self, value: Option<u64>) -> Result<OptionValue, OptionValueError> {
         match (self, value) {
             (Self::Number(most), Some(value)) if value <= most => Ok(OptionValue::Number(value)),
-            _ => Err(self.mistake()),
+            _ => Err(self.type_error()),
         }
     }
 
     /// Validates a string value.
     ///
     /// # Errors
-    /// Returns [`ValueMistake`] if the value is malformed or the option has a different type.
-    pub fn text(self, value: &str) -> Result<OptionValue, ValueMistake> {
+    /// Returns [`OptionValueError`] if the value is malformed or the option has a different type.
+    pub fn check_text(self, value: &str) -> Result<OptionValue, OptionValueError> {
         match self {
-            Self::Text if printable(value) => Ok(OptionValue::Text(value.to_owned())),
-            Self::Text => Err(expected(
+            Self::Text if is_printable(value) => Ok(OptionValue::Text(value.to_owned())),
+            Self::Text => Err(expected_error(
                 "printable ASCII characters",
                 "use one line of ASCII text without tabs",
             )),
-            Self::Path if printable(value) && value.starts_with('/') => {
+            Self::Path if is_printable(value) && value.starts_with('/') => {
                 Ok(OptionValue::Text(value.to_owned()))
             }
             Self::Choice(words) if words.contains(&value) => {
                 Ok(OptionValue::Text(value.to_owned()))
             }
             Self::Choice(words) => {
-                let help = match crate::error::nearest(value, words.iter().copied()) {
+                let help = match crate::error::closest_match(value, words.iter().copied()) {
                     Some(word) => format!("did you mean \"{word}\"?"),
                     None => "one of these strings".to_owned(),
                 };
-                Err(expected(self.describe(), help))
+                Err(expected_error(self.describe(), help))
             }
-            Self::Duration => match nanoseconds(value) {
+            Self::Duration => match parse_go_duration(value) {
                 Some(nanoseconds) => Ok(OptionValue::Duration {
                     text: value.to_owned(),
                     nanoseconds,
                 }),
-                None => Err(expected(
+                None => Err(expected_error(
                     "a number with a unit",
                     "units are ns, us, ms, s, m and h: \"300ms\", \"1h30m\"",
                 )),
             },
-            Self::List | Self::Joined | Self::Gates => Err(expected(
+            Self::List | Self::Joined | Self::Gates => Err(expected_error(
                 self.describe(),
                 format!("write it in brackets: [{value:?}]"),
             )),
-            Self::Number(_) if value.parse::<u64>().is_ok() => Err(expected(
+            Self::Number(_) if value.parse::<u64>().is_ok() => Err(expected_error(
                 self.describe(),
                 format!("write it without quotes: {value}"),
             )),
-            Self::Flag if matches!(value, "true" | "false") => Err(expected(
+            Self::Flag if matches!(value, "true" | "false") => Err(expected_error(
                 self.describe(),
                 format!("write it without quotes: {value}"),
             )),
-            _ => Err(self.mistake()),
+            _ => Err(self.type_error()),
         }
     }
 
     /// Validates an array of strings.
     ///
     /// # Errors
-    /// Returns [`ValueMistake`] if an element is malformed or the option has a different type.
-    pub fn list(self, values: &[&str]) -> Result<OptionValue, ValueMistake> {
-        let whole = |text: &&str| !text.is_empty() && printable(text) && !text.contains(',');
+    /// Returns [`OptionValueError`] if an element is malformed or the option has a different type.
+    pub fn check_list(self, values: &[&str]) -> Result<OptionValue, OptionValueError> {
+        let whole = |text: &&str| !text.is_empty() && is_printable(text) && !text.contains(',');
         match self {
-            Self::List | Self::Joined | Self::Gates if !values.iter().all(whole) => Err(expected(
-                "strings without commas",
-                "quote each item separately: [\"one\", \"two\"]",
-            )),
-            Self::Gates if !values.iter().all(|text| is_gate(text)) => Err(self.mistake()),
-            Self::List | Self::Joined | Self::Gates if values.is_empty() => Err(expected(
+            Self::List | Self::Joined | Self::Gates if !values.iter().all(whole) => {
+                Err(expected_error(
+                    "strings without commas",
+                    "quote each item separately: [\"one\", \"two\"]",
+                ))
+            }
+            Self::Gates if !values.iter().all(|text| is_gate(text)) => Err(self.type_error()),
+            Self::List | Self::Joined | Self::Gates if values.is_empty() => Err(expected_error(
                 "at least one string",
                 "omit the option to use etcd's default",
             )),
             Self::List | Self::Joined | Self::Gates => Ok(OptionValue::List(
                 values.iter().map(|&text| text.to_owned()).collect(),
             )),
-            _ => Err(self.mistake()),
+            _ => Err(self.type_error()),
         }
     }
 }
 
-fn printable(text: &str) -> bool {
+fn is_printable(text: &str) -> bool {
     text.bytes().all(|byte| (b' '..=b'~').contains(&byte))
 }
 
@@ -181,7 +183,7 @@ fn is_gate(text: &str) -> bool {
 /// Parses a duration into nanoseconds like Go's `time.ParseDuration`. Returns `None` if it is
 /// malformed, negative, or too large for Go (292 years). At most nine fractional digits are
 /// accepted.
-pub(crate) fn nanoseconds(text: &str) -> Option<u64> {
+pub(crate) fn parse_go_duration(text: &str) -> Option<u64> {
     const UNITS: [(&str, u64); 6] = [
         ("ns", 1),
         ("us", 1_000),
@@ -249,15 +251,18 @@ mod tests {
             ("5 s", None),
             ("9999999h", None),
         ] {
-            assert_eq!(nanoseconds(text), expected, "{text}");
+            assert_eq!(parse_go_duration(text), expected, "{text}");
         }
     }
 
     #[test]
     fn each_kind_accepts_only_its_own_type() {
-        assert_eq!(OptionKind::Flag.flag(true), Ok(OptionValue::Flag(true)));
-        assert!(OptionKind::Flag.number(Some(1)).is_err());
-        let help = |kind: OptionKind, text: &str| kind.text(text).unwrap_err().help;
+        assert_eq!(
+            OptionKind::Flag.check_flag(true),
+            Ok(OptionValue::Flag(true))
+        );
+        assert!(OptionKind::Flag.check_number(Some(1)).is_err());
+        let help = |kind: OptionKind, text: &str| kind.check_text(text).unwrap_err().help;
         assert_eq!(
             help(OptionKind::Flag, "true"),
             "write it without quotes: true"
@@ -270,23 +275,23 @@ mod tests {
         let words = OptionKind::Choice(&["json", "console"]);
         assert_eq!(help(words, "jsn"), "did you mean \"json\"?");
         assert_eq!(
-            words.text("xml").unwrap_err().expected,
+            words.check_text("xml").unwrap_err().expected,
             "\"json\" or \"console\""
         );
-        assert!(OptionKind::Number(9).number(Some(10)).is_err());
-        assert!(OptionKind::Number(9).number(None).is_err());
-        assert!(OptionKind::Path.text("etc/x").is_err());
-        assert!(OptionKind::Text.text("a\nb").is_err());
-        assert!(OptionKind::List.list(&["a,b"]).is_err());
-        assert!(OptionKind::List.list(&[]).is_err());
-        assert!(OptionKind::Gates.list(&["A=true", "B=false"]).is_ok());
-        assert!(OptionKind::Gates.list(&["A=yes"]).is_err());
+        assert!(OptionKind::Number(9).check_number(Some(10)).is_err());
+        assert!(OptionKind::Number(9).check_number(None).is_err());
+        assert!(OptionKind::Path.check_text("etc/x").is_err());
+        assert!(OptionKind::Text.check_text("a\nb").is_err());
+        assert!(OptionKind::List.check_list(&["a,b"]).is_err());
+        assert!(OptionKind::List.check_list(&[]).is_err());
+        assert!(OptionKind::Gates.check_list(&["A=true", "B=false"]).is_ok());
+        assert!(OptionKind::Gates.check_list(&["A=yes"]).is_err());
     }
 
     proptest! {
         #[test]
         fn duration_parsing_never_panics(text in "[0-9.hmsnu -]{0,30}") {
-            let _ = nanoseconds(&text);
+            let _ = parse_go_duration(&text);
         }
     }
 }

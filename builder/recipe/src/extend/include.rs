@@ -1,7 +1,7 @@
 //! Adds an included part to a document.
 
-use crate::checker::{Checker, Reported, mistake, same};
-use crate::print::dotted;
+use crate::checker::{Checker, Reported, error_at, values_equal};
+use crate::print::join_key;
 use crate::resolved::Warning;
 use crate::source_files::ExtendsChain;
 use std::ops::Range;
@@ -21,7 +21,7 @@ pub(super) struct Includer<'i> {
 
 impl Includer<'_> {
     /// Adds `part` to `table`, whose dotted key is `path`.
-    pub(super) fn add<'t>(
+    pub(super) fn merge_table<'t>(
         &self,
         table: &mut DeTable<'t>,
         part: DeTable<'t>,
@@ -31,8 +31,8 @@ impl Includer<'_> {
         for (name, value) in part {
             match table.get_mut(&**name.get_ref()) {
                 Some(present) => {
-                    let path = dotted(path, name.get_ref());
-                    result = result.and(self.combine(present, value, &path));
+                    let path = join_key(path, name.get_ref());
+                    result = result.and(self.merge_value(present, value, &path));
                 }
                 None => {
                     table.insert(name, value);
@@ -42,7 +42,7 @@ impl Includer<'_> {
         result
     }
 
-    fn combine<'t>(
+    fn merge_value<'t>(
         &self,
         present: &mut Spanned<DeValue<'t>>,
         added: Spanned<DeValue<'t>>,
@@ -50,7 +50,9 @@ impl Includer<'_> {
     ) -> Result<(), Reported> {
         let (first, second) = (present.span(), added.span());
         match (present.get_mut(), added.into_inner()) {
-            (DeValue::Table(present), DeValue::Table(added)) => self.add(present, added, path),
+            (DeValue::Table(present), DeValue::Table(added)) => {
+                self.merge_table(present, added, path)
+            }
             (DeValue::Array(present), DeValue::Array(added)) => {
                 let is_new = |item: &&Spanned<DeValue<'t>>| self.is_new(item, present, path);
                 let new: Vec<_> = added.iter().filter(is_new).cloned().collect();
@@ -59,11 +61,13 @@ impl Includer<'_> {
                 }
                 Ok(())
             }
-            (present, added) if self.range.contains(&first.start) || same(present, &added) => {
+            (present, added)
+                if self.range.contains(&first.start) || values_equal(present, &added) =>
+            {
                 Ok(())
             }
             _ => Err(self.checker.report(
-                mistake(second, format!("`{path}` has two different values"))
+                error_at(second, format!("`{path}` has two different values"))
                     .label("one value")
                     .also(first, "the other value")
                     .help(format!(
@@ -86,7 +90,7 @@ impl Includer<'_> {
         let is_included_twice = present.iter().any(|old| old.span() == item.span());
         let is_repeated = present
             .iter()
-            .any(|old| same(old.get_ref(), item.get_ref()));
+            .any(|old| values_equal(old.get_ref(), item.get_ref()));
         if is_redefined || !is_repeated {
             return !is_redefined;
         }
@@ -94,8 +98,8 @@ impl Includer<'_> {
         if is_included_twice || !is_variable(path) {
             return false;
         }
-        if self.checker.edition.warns()
-            && let Some(place) = self.chain.place(item.span().start)
+        if self.checker.edition.warns_about_changes()
+            && let Some(place) = self.chain.locate_offset(item.span().start)
         {
             self.checker.warn(Warning::DroppedEntry {
                 key: path.to_owned(),
@@ -118,7 +122,7 @@ pub(super) fn same_subject(one: &DeValue<'_>, other: &DeValue<'_>) -> bool {
         && IDENTITY
             .iter()
             .all(|key| match (one.get(*key), other.get(*key)) {
-                (Some(one), Some(other)) => same(one.get_ref(), other.get_ref()),
+                (Some(one), Some(other)) => values_equal(one.get_ref(), other.get_ref()),
                 (one, other) => one.is_none() && other.is_none(),
             })
 }

@@ -9,53 +9,53 @@ mod include;
 mod node_part;
 mod reader;
 
-pub(crate) use reader::{Siblings, SourceText, tidy};
+pub(crate) use reader::{SiblingFiles, SourceText, normalize_path};
 
-use crate::checker::{At, Checker, Extends, Key, Located, Reported, same};
+use crate::checker::{Checker, ExtendsClause, Key, Located, Reported, ValueContext, values_equal};
 use crate::keys;
-use crate::print::dotted;
+use crate::print::join_key;
 use crate::resolved::Warning;
 use crate::source_files::{ChainFile, ExtendsChain, SourceLocation};
 use include::{Includer, is_variable, same_subject};
-use node_part::NodePart;
-use reader::{Parsed, Reader, Relation};
+use node_part::NodeInclude;
+use reader::{ChainReader, FileRelation, ParsedFile};
 use std::collections::BTreeMap;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 /// Reads a recipe and the files that it refers to into `chain`, and merges them into one document.
-pub(crate) fn document<'c>(
+pub(crate) fn load_document<'c>(
     checker: &Checker,
     chain: &'c ExtendsChain,
     recipe: SourceText<'_>,
 ) -> Result<Spanned<DeTable<'c>>, Reported> {
-    let (mut reader, recipe) = Reader::new(checker, chain, recipe);
-    let mut document = complete(&mut reader, recipe)?;
-    add_parts_of_nodes(&mut reader, document.get_mut())?;
+    let (mut reader, recipe) = ChainReader::new(checker, chain, recipe);
+    let mut document = resolve_references(&mut reader, recipe)?;
+    include_in_nodes(&mut reader, document.get_mut())?;
     reader.syntax.map(|()| document)
 }
 
 /// Merges a file with its base and its parts.
-fn complete<'c>(
-    reader: &mut Reader<'_, 'c>,
-    file: Parsed<'c>,
+fn resolve_references<'c>(
+    reader: &mut ChainReader<'_, 'c>,
+    file: ParsedFile<'c>,
 ) -> Result<Spanned<DeTable<'c>>, Reported> {
-    let Parsed { mut table, range } = file;
+    let ParsedFile { mut table, range } = file;
     let checker = reader.checker;
-    if let Some(named) = take(checker, table.get_mut(), &keys::EXTENDS)? {
+    if let Some(named) = take_key(checker, table.get_mut(), &keys::EXTENDS)? {
         let is_recipe = reader.is_at_recipe();
-        let base = reader.read(Relation::Extends, &named, |reader, base| {
+        let base = reader.read_referenced(FileRelation::Extends, &named, |reader, base| {
             if is_recipe {
-                checker.extends(Extends {
+                checker.record_extends(ExtendsClause {
                     at: named.span.clone(),
                     base: base.range.start,
                 });
             }
-            complete(reader, base)
+            resolve_references(reader, base)
         })?;
-        merge(reader, table.get_mut(), base.into_inner(), "");
+        inherit_keys(reader, table.get_mut(), base.into_inner(), "");
     }
-    let parts = take(checker, table.get_mut(), &keys::INCLUDE)?;
+    let parts = take_key(checker, table.get_mut(), &keys::INCLUDE)?;
     checker.add_file(range.clone());
     let includer = Includer {
         checker,
@@ -64,15 +64,16 @@ fn complete<'c>(
     };
     let mut result = Ok(());
     for named in parts.iter().flat_map(|parts| &parts.value) {
-        let part = reader.read(Relation::Includes, named, complete);
-        let added = part.and_then(|part| includer.add(table.get_mut(), part.into_inner(), ""));
+        let part = reader.read_referenced(FileRelation::Includes, named, resolve_references);
+        let added =
+            part.and_then(|part| includer.merge_table(table.get_mut(), part.into_inner(), ""));
         result = result.and(added);
     }
     result.map(|()| table)
 }
 
-fn add_parts_of_nodes<'c>(
-    reader: &mut Reader<'_, 'c>,
+fn include_in_nodes<'c>(
+    reader: &mut ChainReader<'_, 'c>,
     cluster: &mut DeTable<'c>,
 ) -> Result<(), Reported> {
     let Some((key, mut nodes)) = cluster.remove_entry(keys::NODE.spec.name) else {
@@ -82,7 +83,7 @@ fn add_parts_of_nodes<'c>(
     if let DeValue::Array(nodes) = nodes.get_mut() {
         for node in nodes.iter_mut() {
             if let DeValue::Table(node) = node.get_mut() {
-                result = result.and(add_parts_of_node(reader, cluster, node));
+                result = result.and(include_in_node(reader, cluster, node));
             }
         }
     }
@@ -90,18 +91,18 @@ fn add_parts_of_nodes<'c>(
     result
 }
 
-fn add_parts_of_node<'c>(
-    reader: &mut Reader<'_, 'c>,
+fn include_in_node<'c>(
+    reader: &mut ChainReader<'_, 'c>,
     cluster: &mut DeTable<'c>,
     node: &mut DeTable<'c>,
 ) -> Result<(), Reported> {
     let checker = reader.checker;
-    let Some(parts) = take(checker, node, &keys::node::INCLUDE)? else {
+    let Some(parts) = take_key(checker, node, &keys::node::INCLUDE)? else {
         return Ok(());
     };
     let file = reader.chain.file_at(parts.span.start);
     let range = file.map_or(0..0, ChainFile::range);
-    let mut target = NodePart {
+    let mut target = NodeInclude {
         includer: Includer {
             checker,
             chain: reader.chain,
@@ -111,13 +112,13 @@ fn add_parts_of_node<'c>(
         node,
     };
     parts.value.iter().try_for_each(|named| {
-        let part = reader.read(Relation::Includes, named, complete)?;
-        target.add(part.into_inner())
+        let part = reader.read_referenced(FileRelation::Includes, named, resolve_references)?;
+        target.add_table(part.into_inner())
     })
 }
 
 /// Removes a key from `table` and parses its value.
-fn take<T>(
+fn take_key<T>(
     checker: &Checker,
     table: &mut DeTable<'_>,
     key: &'static Key<T>,
@@ -125,25 +126,30 @@ fn take<T>(
     let Some(value) = table.remove(key.spec.name) else {
         return Ok(None);
     };
-    let at = At {
+    let at = ValueContext {
         checker,
         path: key.spec.name,
         key: &key.spec,
     };
     let parsed = key.form.read(&at, &value)?;
-    Ok(Some(Located::written(parsed, value.span())))
+    Ok(Some(Located::explicit(parsed, value.span())))
 }
 
 /// Adds the keys that only `base` has to `table`, whose dotted key is `path`.
-fn merge<'t>(reader: &Reader<'_, '_>, table: &mut DeTable<'t>, base: DeTable<'t>, path: &str) {
+fn inherit_keys<'t>(
+    reader: &ChainReader<'_, '_>,
+    table: &mut DeTable<'t>,
+    base: DeTable<'t>,
+    path: &str,
+) {
     for (name, value) in base {
-        let path = dotted(path, name.get_ref());
+        let path = join_key(path, name.get_ref());
         let Some(own) = table.get_mut(&**name.get_ref()) else {
             table.insert(name, value);
             continue;
         };
         match (own.get_mut(), value.into_inner()) {
-            (DeValue::Table(own), DeValue::Table(base)) => merge(reader, own, base, &path),
+            (DeValue::Table(own), DeValue::Table(base)) => inherit_keys(reader, own, base, &path),
             (DeValue::Array(own), DeValue::Array(base)) => {
                 warn_if_dropped(reader, own, &base, path.clone());
             }
@@ -161,16 +167,16 @@ fn merge<'t>(reader: &Reader<'_, '_>, table: &mut DeTable<'t>, base: DeTable<'t>
 /// Warns if repeated sections replace different ones of the base. Replacing its nodes is the usual
 /// purpose of `extends`, and an empty list is explicit.
 fn warn_if_dropped(
-    reader: &Reader<'_, '_>,
+    reader: &ChainReader<'_, '_>,
     own: &[Spanned<DeValue<'_>>],
     base: &[Spanned<DeValue<'_>>],
     section: String,
 ) {
     let is_kept = |old: &DeValue<'_>| {
         let mut own = own.iter().map(Spanned::get_ref);
-        own.any(|new| same(new, old) || same_subject(new, old))
+        own.any(|new| values_equal(new, old) || same_subject(new, old))
     };
-    let place = |value: &Spanned<DeValue<'_>>| reader.chain.place(value.span().start);
+    let place = |value: &Spanned<DeValue<'_>>| reader.chain.locate_offset(value.span().start);
     let mut sections = base.iter().filter(|old| old.get_ref().is_table());
     let dropped = sections.find(|old| !is_kept(old.get_ref()));
     if section != keys::NODE.spec.name
@@ -186,33 +192,33 @@ fn warn_if_dropped(
 
 /// Maps each dotted key to its source location. Each element of a repeated section gets a single
 /// entry, such as `node[0]`.
-pub(crate) fn places(
+pub(crate) fn locate_keys(
     chain: &ExtendsChain,
     document: &DeTable<'_>,
 ) -> BTreeMap<String, SourceLocation> {
     let mut places = BTreeMap::new();
-    gather(chain, document, "", &mut places);
+    collect_locations(chain, document, "", &mut places);
     places
 }
 
-fn gather(
+fn collect_locations(
     chain: &ExtendsChain,
     table: &DeTable<'_>,
     path: &str,
     places: &mut BTreeMap<String, SourceLocation>,
 ) {
     for (name, value) in table {
-        let path = dotted(path, name.get_ref());
+        let path = join_key(path, name.get_ref());
         match value.get_ref() {
-            DeValue::Table(inner) => gather(chain, inner, &path, places),
+            DeValue::Table(inner) => collect_locations(chain, inner, &path, places),
             DeValue::Array(items) if items.iter().any(|item| item.get_ref().is_table()) => {
                 for (index, item) in items.iter().enumerate() {
-                    let place = chain.place(item.span().start);
+                    let place = chain.locate_offset(item.span().start);
                     places.extend(place.map(|place| (format!("{path}[{index}]"), place)));
                 }
             }
             _ => {
-                let place = chain.place(value.span().start);
+                let place = chain.locate_offset(value.span().start);
                 places.extend(place.map(|place| (path, place)));
             }
         }

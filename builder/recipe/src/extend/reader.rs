@@ -1,9 +1,9 @@
 //! Finds and parses the files that a recipe extends or includes.
 
-use crate::checker::{Checker, Located, Reported, mistake, parse};
-use crate::error::nearest;
+use crate::checker::{Checker, Located, Reported, error_at, parse_document};
+use crate::error::closest_match;
 use crate::keys::{self, is_host_path};
-use crate::language::{Section, Shape};
+use crate::language::{Section, ValueShape};
 use crate::source_files::{ChainFile, DEPTH, ExtendsChain, MAX_FILES};
 use crate::values::{GoSource, SourcePath};
 use std::ops::Range;
@@ -19,12 +19,12 @@ const MAX_READS: usize = 10_000;
 pub(crate) struct SourceText<'w> {
     pub(crate) text: &'w str,
     pub(crate) name: &'w str,
-    pub(crate) siblings: Siblings<'w>,
+    pub(crate) siblings: SiblingFiles<'w>,
 }
 
 /// The place of the files that a recipe refers to.
 #[derive(Clone, Copy)]
-pub(crate) enum Siblings<'w> {
+pub(crate) enum SiblingFiles<'w> {
     None,
     /// Next to this recipe file.
     Beside(&'w Path),
@@ -33,12 +33,12 @@ pub(crate) enum Siblings<'w> {
 }
 
 #[derive(Clone, Copy)]
-pub(super) enum Relation {
+pub(super) enum FileRelation {
     Extends,
     Includes,
 }
 
-impl Relation {
+impl FileRelation {
     const fn key(self) -> &'static str {
         match self {
             Self::Extends => "extends",
@@ -55,7 +55,7 @@ impl Relation {
 }
 
 /// One parsed file. Its host paths are relative to the recipe's directory.
-pub(super) struct Parsed<'c> {
+pub(super) struct ParsedFile<'c> {
     pub(super) table: Spanned<DeTable<'c>>,
     /// The file's offsets in the chain.
     pub(super) range: Range<usize>,
@@ -68,7 +68,7 @@ struct OpenFile {
     step: String,
 }
 
-pub(super) struct Reader<'r, 'c> {
+pub(super) struct ChainReader<'r, 'c> {
     pub(super) checker: &'r Checker,
     pub(super) chain: &'c ExtendsChain,
     recipe: SourceText<'r>,
@@ -79,13 +79,13 @@ pub(super) struct Reader<'r, 'c> {
 }
 
 /// The reason why a file cannot be used.
-struct Refusal {
+struct OpenError {
     message: String,
     label: &'static str,
     help: String,
 }
 
-impl Refusal {
+impl OpenError {
     fn new(message: impl Into<String>, label: &'static str, help: impl Into<String>) -> Self {
         Self {
             message: message.into(),
@@ -95,16 +95,16 @@ impl Refusal {
     }
 }
 
-impl<'r, 'c> Reader<'r, 'c> {
+impl<'r, 'c> ChainReader<'r, 'c> {
     /// Returns a reader and the parsed recipe.
     pub(super) fn new(
         checker: &'r Checker,
         chain: &'c ExtendsChain,
         recipe: SourceText<'r>,
-    ) -> (Self, Parsed<'c>) {
+    ) -> (Self, ParsedFile<'c>) {
         let identity = match recipe.siblings {
-            Siblings::Beside(path) => fs_err::canonicalize(path).unwrap_or_default(),
-            Siblings::None | Siblings::Embedded(_) => PathBuf::new(),
+            SiblingFiles::Beside(path) => fs_err::canonicalize(path).unwrap_or_default(),
+            SiblingFiles::None | SiblingFiles::Embedded(_) => PathBuf::new(),
         };
         let step = recipe.name.to_owned();
         let mut reader = Self {
@@ -115,8 +115,8 @@ impl<'r, 'c> Reader<'r, 'c> {
             reads: 0,
             syntax: Ok(()),
         };
-        let file = chain.add(recipe.name, recipe.text);
-        let parsed = reader.parse(file, Path::new(""));
+        let file = chain.add_file(recipe.name, recipe.text);
+        let parsed = reader.parse_file(file, Path::new(""));
         (reader, parsed)
     }
 
@@ -126,55 +126,55 @@ impl<'r, 'c> Reader<'r, 'c> {
     }
 
     /// Parses the file `named` and passes it to `then`, which may read further files.
-    pub(super) fn read<T>(
+    pub(super) fn read_referenced<T>(
         &mut self,
-        relation: Relation,
+        relation: FileRelation,
         named: &Located<SourcePath>,
-        then: impl FnOnce(&mut Self, Parsed<'c>) -> Result<T, Reported>,
+        then: impl FnOnce(&mut Self, ParsedFile<'c>) -> Result<T, Reported>,
     ) -> Result<T, Reported> {
-        let path = tidy(&named.value.below(Path::new("")));
-        let (open, file) = self.open(relation, &path).map_err(|refusal| {
+        let path = normalize_path(&named.value.resolve_in(Path::new("")));
+        let (open, file) = self.open_file(relation, &path).map_err(|refusal| {
             let message = format!("`{}`: {}", relation.key(), refusal.message);
-            let wrong = mistake(named.span.clone(), message);
+            let wrong = error_at(named.span.clone(), message);
             self.checker
                 .report(wrong.label(refusal.label).help(refusal.help))
         })?;
-        let parsed = self.parse(Some(file), path.parent().unwrap_or(Path::new("")));
+        let parsed = self.parse_file(Some(file), path.parent().unwrap_or(Path::new("")));
         self.open.push(open);
         let result = then(self, parsed);
         self.open.pop();
         result
     }
 
-    fn parse(&mut self, file: Option<&'c ChainFile>, dir: &Path) -> Parsed<'c> {
+    fn parse_file(&mut self, file: Option<&'c ChainFile>, dir: &Path) -> ParsedFile<'c> {
         let text = file.map_or("", ChainFile::padded);
-        let (mut table, syntax) = parse(self.checker, &keys::RECIPE, text);
+        let (mut table, syntax) = parse_document(self.checker, &keys::RECIPE, text);
         self.syntax = self.syntax.and(syntax);
         if dir != Path::new("") {
             rebase_paths(table.get_mut(), &keys::RECIPE, dir);
         }
-        Parsed {
+        ParsedFile {
             table,
             range: file.map_or(0..0, ChainFile::range),
         }
     }
 
-    fn open(
+    fn open_file(
         &mut self,
-        relation: Relation,
+        relation: FileRelation,
         path: &Path,
-    ) -> Result<(OpenFile, &'c ChainFile), Refusal> {
-        let (identity, name, text) = load(self.recipe.siblings, path)?;
+    ) -> Result<(OpenFile, &'c ChainFile), OpenError> {
+        let (identity, name, text) = load_file(self.recipe.siblings, path)?;
         let step = format!("{} {name}", relation.verb());
         if self.open.iter().any(|open| open.identity == identity) {
             let steps: Vec<&str> = self.open.iter().map(|open| open.step.as_str()).collect();
-            return Err(Refusal::new(
+            return Err(OpenError::new(
                 format!("a cycle: {} {step}", steps.join(" ")),
                 "closes the cycle",
                 format!("remove `{}` from one of them", relation.key()),
             ));
         }
-        let too_many = |message| Refusal::new(message, "exceeds the limit", "merge some of them");
+        let too_many = |message| OpenError::new(message, "exceeds the limit", "merge some of them");
         if self.open.len() > DEPTH {
             let key = relation.key();
             return Err(too_many(format!("more than {DEPTH} levels of `{key}`")));
@@ -184,7 +184,7 @@ impl<'r, 'c> Reader<'r, 'c> {
             let message = format!("files are included more than {MAX_READS} times");
             return Err(too_many(message));
         }
-        match self.chain.add(&name, &text) {
+        match self.chain.add_file(&name, &text) {
             Some(file) => Ok((OpenFile { identity, step }, file)),
             None => Err(too_many(format!(
                 "the recipe consists of more than {MAX_FILES} files"
@@ -194,36 +194,39 @@ impl<'r, 'c> Reader<'r, 'c> {
 }
 
 /// Returns the canonical path, display name and text of the file at `path`.
-fn load(siblings: Siblings<'_>, path: &Path) -> Result<(PathBuf, String, String), Refusal> {
+fn load_file(
+    siblings: SiblingFiles<'_>,
+    path: &Path,
+) -> Result<(PathBuf, String, String), OpenError> {
     let missing = |shown: &Path, help: String| {
         let message = format!("{} does not exist", shown.display());
-        Refusal::new(message, "not found", help)
+        OpenError::new(message, "not found", help)
     };
     let relative = || "paths are relative to the file that contains them".to_owned();
     match siblings {
-        Siblings::None => Err(Refusal::new(
+        SiblingFiles::None => Err(OpenError::new(
             "this recipe is not a file, so it cannot refer to another file",
             "relative to an unknown directory",
             "save it as a file, or copy the other file's settings here",
         )),
-        Siblings::Embedded(files) => {
+        SiblingFiles::Embedded(files) => {
             let found = files.iter().find(|(name, _)| Path::new(name) == path);
             let (name, text) = found.ok_or_else(|| missing(path, relative()))?;
             let shown = format!("{name} (built in)");
             Ok((path.to_owned(), shown, (*text).to_owned()))
         }
-        Siblings::Beside(recipe) => {
-            let shown = tidy(&recipe.with_file_name("").join(path));
+        SiblingFiles::Beside(recipe) => {
+            let shown = normalize_path(&recipe.with_file_name("").join(path));
             let found = fs_err::canonicalize(&shown).ok();
             let Some(identity) = found.filter(|found| found.is_file()) else {
-                let help = near(&shown).map_or_else(relative, |near| {
+                let help = find_similar_recipe(&shown).map_or_else(relative, |near| {
                     format!("did you mean {near}? It is in the same directory")
                 });
                 return Err(missing(&shown, help));
             };
             let text = fs_err::read_to_string(&shown).map_err(|error| {
                 let help = "a recipe must be a readable text file";
-                Refusal::new(error.to_string(), "cannot be read", help)
+                OpenError::new(error.to_string(), "cannot be read", help)
             })?;
             Ok((identity, shown.display().to_string(), text))
         }
@@ -231,7 +234,7 @@ fn load(siblings: Siblings<'_>, path: &Path) -> Result<(PathBuf, String, String)
 }
 
 /// Normalizes a path lexically, removing `.` and any `..` that follows a directory name.
-pub(crate) fn tidy(path: &Path) -> PathBuf {
+pub(crate) fn normalize_path(path: &Path) -> PathBuf {
     let mut tidy = PathBuf::new();
     for part in path.components() {
         match part {
@@ -246,7 +249,7 @@ pub(crate) fn tidy(path: &Path) -> PathBuf {
 }
 
 /// Finds a similarly named recipe in the directory of the missing file.
-fn near(missing: &Path) -> Option<String> {
+fn find_similar_recipe(missing: &Path) -> Option<String> {
     let dir = match missing.parent()? {
         dir if dir == Path::new("") => Path::new("."),
         dir => dir,
@@ -258,7 +261,7 @@ fn near(missing: &Path) -> Option<String> {
         .collect();
     names.sort();
     let wanted = missing.file_name()?.to_string_lossy();
-    let near = nearest(&wanted, names.iter().map(String::as_str));
+    let near = closest_match(&wanted, names.iter().map(String::as_str));
     near.map(str::to_owned)
 }
 
@@ -271,30 +274,31 @@ fn rebase_paths(table: &mut DeTable<'_>, section: &'static Section, dir: &Path) 
     }
 }
 
-fn rebase_value(value: &mut DeValue<'_>, shape: &Shape, dir: &Path) {
+fn rebase_value(value: &mut DeValue<'_>, shape: &ValueShape, dir: &Path) {
     match (shape, value) {
-        (Shape::Table(inner) | Shape::Tables(inner), DeValue::Table(entries)) => {
+        (ValueShape::Table(inner) | ValueShape::Tables(inner), DeValue::Table(entries)) => {
             rebase_paths(entries, inner, dir);
         }
-        (Shape::Tables(_), DeValue::Array(sections)) => {
+        (ValueShape::Tables(_), DeValue::Array(sections)) => {
             for section in sections.iter_mut() {
                 rebase_value(section.get_mut(), shape, dir);
             }
         }
-        (Shape::List(shape), DeValue::Array(items)) => {
+        (ValueShape::List(shape), DeValue::Array(items)) => {
             for item in items.iter_mut() {
                 rebase_value(item.get_mut(), shape, dir);
             }
         }
-        (Shape::Text(form), DeValue::String(source))
+        (ValueShape::Text(form), DeValue::String(source))
             if std::ptr::eq(*form, &keys::program::SOURCE_FORM) =>
         {
             if let Ok(GoSource::Local(directory)) = source.parse() {
-                *source = format!("./{}", tidy(&directory.below(dir)).display()).into();
+                *source =
+                    format!("./{}", normalize_path(&directory.resolve_in(dir)).display()).into();
             }
         }
-        (Shape::Text(form), DeValue::String(path)) if is_host_path(form) => {
-            let moved = tidy(&dir.join(&**path));
+        (ValueShape::Text(form), DeValue::String(path)) if is_host_path(form) => {
+            let moved = normalize_path(&dir.join(&**path));
             let slash = if path.ends_with('/') { "/" } else { "" };
             *path = format!("{}{slash}", moved.display()).into();
         }

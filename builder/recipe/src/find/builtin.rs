@@ -6,7 +6,7 @@ use imgbuild_base::ClusterName;
 
 /// A recipe embedded in the binary.
 #[derive(Debug)]
-pub struct Builtin {
+pub struct BuiltinRecipe {
     pub name: &'static str,
     pub text: &'static str,
     pub lock: &'static str,
@@ -14,9 +14,9 @@ pub struct Builtin {
     pub files: &'static [(&'static str, &'static str)],
 }
 
-impl Builtin {
+impl BuiltinRecipe {
     /// Converts this to a [`RecipeSource`].
-    pub fn source(&self) -> RecipeSource {
+    pub fn to_source(&self) -> RecipeSource {
         RecipeSource {
             name: self.name.to_owned(),
             origin: RecipeOrigin::Builtin { lock: self.lock },
@@ -25,7 +25,7 @@ impl Builtin {
     }
 
     /// Returns the text for a cluster called `name`, with its files in a directory of that name.
-    pub fn renamed(&self, name: &ClusterName) -> Result<String, EditError> {
+    pub fn renamed_text(&self, name: &ClusterName) -> Result<String, EditError> {
         rename_cluster(self.text, self.name, name.as_str())
     }
 
@@ -42,13 +42,13 @@ pub fn rename_cluster(text: &str, old: &str, new: &str) -> Result<String, EditEr
     with_value(&text, "cluster", "name", new)
 }
 
-pub fn find(name: &str) -> Option<&'static Builtin> {
+pub fn find(name: &str) -> Option<&'static BuiltinRecipe> {
     ALL.iter().find(|one| one.name == name)
 }
 
 macro_rules! builtin {
     ($name:literal $(, $file:literal)* $(,)?) => {
-        Builtin {
+        BuiltinRecipe {
             name: $name,
             text: include_str!(concat!("../../../../recipes/", $name, ".toml")),
             lock: include_str!(concat!("../../../../recipes/", $name, ".lock")),
@@ -61,7 +61,7 @@ macro_rules! builtin {
 }
 
 /// All built-in recipes, sorted by name.
-pub static ALL: [Builtin; 15] = [
+pub static ALL: [BuiltinRecipe; 15] = [
     builtin!("backup-4node"),
     builtin!("debian-3node"),
     builtin!("dns-2node"),

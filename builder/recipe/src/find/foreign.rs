@@ -6,7 +6,7 @@ use toml::Table;
 
 /// A file that another tool reads or writes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Foreign {
+pub struct ForeignFile {
     /// Description of the file, such as "an Ansible inventory".
     pub what: &'static str,
     /// Suggested alternative to passing the file as a recipe.
@@ -15,7 +15,7 @@ pub struct Foreign {
 
 /// Describes how to extract the certificate and key from a non-PEM file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct PemInside {
+pub struct PemExtractionHint {
     pub what: &'static str,
     /// Shell command that prints the certificate, as the parts before and after the file name.
     pub certificate: (&'static str, &'static str),
@@ -23,26 +23,26 @@ pub struct PemInside {
     pub key: (&'static str, &'static str),
 }
 
-const VAULT: PemInside = PemInside {
+const VAULT: PemExtractionHint = PemExtractionHint {
     what: "a Vault response",
     certificate: ("jq -r .data.certificate", ""),
     key: ("jq -r .data.private_key", ""),
 };
-const SECRET: PemInside = PemInside {
+const SECRET: PemExtractionHint = PemExtractionHint {
     what: "a Kubernetes Secret",
     certificate: ("sed -n 's/^ *tls.crt: *//p'", " | base64 -d"),
     key: ("sed -n 's/^ *tls.key: *//p'", " | base64 -d"),
 };
-const SECRET_AS_JSON: PemInside = PemInside {
+const SECRET_AS_JSON: PemExtractionHint = PemExtractionHint {
     certificate: ("jq -r '.data[\"tls.crt\"]'", " | base64 -d"),
     key: ("jq -r '.data[\"tls.key\"]'", " | base64 -d"),
     ..SECRET
 };
 
 /// Detects a non-PEM file that contains a certificate and its key.
-pub fn with_pem_inside(text: &str) -> Option<PemInside> {
+pub fn pem_extraction_hint(text: &str) -> Option<PemExtractionHint> {
     let is_json = text.trim_start().starts_with('{');
-    match value(text, "kind") {
+    match find_value(text, "kind") {
         Some("Secret") if is_json => Some(SECRET_AS_JSON),
         Some("Secret") => Some(SECRET),
         _ if is_json && text.contains("\"request_id\"") => Some(VAULT),
@@ -51,10 +51,10 @@ pub fn with_pem_inside(text: &str) -> Option<PemInside> {
 }
 
 /// Identifies a file that is not a recipe. `known` lists the top-level recipe keys.
-pub(crate) fn recognise(text: &str, known: &[&str]) -> Option<Foreign> {
+pub(crate) fn detect_foreign_file(text: &str, known: &[&str]) -> Option<ForeignFile> {
     let foreign = |what, advice: &str| {
         let advice = advice.to_owned();
-        Some(Foreign { what, advice })
+        Some(ForeignFile { what, advice })
     };
     let document = text.parse::<Table>().ok();
     let has = |key: &str| {
@@ -78,7 +78,7 @@ pub(crate) fn recognise(text: &str, known: &[&str]) -> Option<Foreign> {
     if text.lines().map(str::trim).any(is_header) {
         return None;
     }
-    if let Some(PemInside { what, .. }) = with_pem_inside(text) {
+    if let Some(PemExtractionHint { what, .. }) = pem_extraction_hint(text) {
         return foreign(
             what,
             "to sign with its CA, create a recipe with `imgbuild init`, and set `ca_cert` and `ca_key` \
@@ -91,7 +91,7 @@ pub(crate) fn recognise(text: &str, known: &[&str]) -> Option<Foreign> {
             "to use your own CA, set `ca_cert` and `ca_key` in the recipe's [pki]",
         );
     }
-    let version = value(text, "apiVersion").unwrap_or_default();
+    let version = find_value(text, "apiVersion").unwrap_or_default();
     if version.starts_with("kubeadm.k8s.io/") {
         return foreign(
             "a kubeadm configuration",
@@ -99,21 +99,21 @@ pub(crate) fn recognise(text: &str, known: &[&str]) -> Option<Foreign> {
              files that kubeadm needs to admin/kubeadm",
         );
     }
-    if !version.is_empty() && value(text, "kind").is_some() {
+    if !version.is_empty() && find_value(text, "kind").is_some() {
         return foreign(
             "a Kubernetes manifest",
             "write a recipe with `imgbuild init`; `run = \"static-pod\"` in [etcd] runs etcd from a \
              manifest",
         );
     }
-    let members = |name| value_in(text.lines(), name);
+    let members = |name| find_value_in(text.lines(), name);
     if let Some(members) = members("initial-cluster").or(members("ETCD_INITIAL_CLUSTER")) {
-        return Some(Foreign {
+        return Some(ForeignFile {
             what: "an etcd configuration",
             advice: format!(
                 "write a recipe for the whole cluster with `imgbuild init{}`, and set etcd's options \
                  in its [etcd.options]",
-                nodes(&members_of(members))
+                format_node_options(&parse_members(members))
             ),
         });
     }
@@ -124,7 +124,7 @@ pub(crate) fn recognise(text: &str, known: &[&str]) -> Option<Foreign> {
         "ETCD_DATA_DIR",
     ]
     .iter()
-    .any(|key| value(text, key).is_some())
+    .any(|key| find_value(text, key).is_some())
     {
         return foreign(
             "an etcd configuration",
@@ -133,12 +133,12 @@ pub(crate) fn recognise(text: &str, known: &[&str]) -> Option<Foreign> {
         );
     }
     if is_inventory(text) {
-        return Some(Foreign {
+        return Some(ForeignFile {
             what: "an Ansible inventory",
             advice: format!(
                 "write a recipe with `imgbuild init{}`; each build writes an inventory of its nodes to \
                  admin/inventory.yml",
-                nodes(&hosts_of(text))
+                format_node_options(&parse_hosts(text))
             ),
         });
     }
@@ -162,11 +162,11 @@ fn is_word(text: &str) -> bool {
 }
 
 /// Finds the single-line value of `name` at any depth in YAML, JSON or shell variable syntax.
-fn value<'t>(text: &'t str, name: &str) -> Option<&'t str> {
-    value_in(text.split(['\n', '{', ',']), name)
+fn find_value<'t>(text: &'t str, name: &str) -> Option<&'t str> {
+    find_value_in(text.split(['\n', '{', ',']), name)
 }
 
-fn value_in<'t>(parts: impl IntoIterator<Item = &'t str>, name: &str) -> Option<&'t str> {
+fn find_value_in<'t>(parts: impl IntoIterator<Item = &'t str>, name: &str) -> Option<&'t str> {
     let quotes = |c: char| matches!(c, '"' | '\'');
     parts.into_iter().find_map(|part| {
         let part = part
@@ -186,14 +186,14 @@ fn value_in<'t>(parts: impl IntoIterator<Item = &'t str>, name: &str) -> Option<
 }
 
 /// Formats these nodes as `imgbuild init` options.
-fn nodes(all: &[(&str, IpAddr)]) -> String {
+fn format_node_options(all: &[(&str, IpAddr)]) -> String {
     all.iter()
         .map(|(name, address)| format!(" --node {name}={address}"))
         .collect()
 }
 
 /// Parses `--initial-cluster` into member names and the IP addresses in their URLs.
-fn members_of(text: &str) -> Vec<(&str, IpAddr)> {
+fn parse_members(text: &str) -> Vec<(&str, IpAddr)> {
     text.split(',')
         .filter_map(|member| {
             let (name, url) = member.trim().split_once('=')?;
@@ -215,7 +215,7 @@ fn is_inventory(text: &str) -> bool {
 }
 
 /// Extracts hosts and their addresses. The address is on the host's line (INI) or below it (YAML).
-fn hosts_of(text: &str) -> Vec<(&str, IpAddr)> {
+fn parse_hosts(text: &str) -> Vec<(&str, IpAddr)> {
     const HOST: &str = "ansible_host";
     let mut hosts: Vec<(&str, IpAddr)> = Vec::new();
     let mut last = "";
@@ -248,7 +248,7 @@ mod tests {
     const KNOWN: [&str; 3] = ["cluster", "etcd", "node"];
 
     fn what(text: &str) -> Option<&'static str> {
-        recognise(text, &KNOWN).map(|foreign| foreign.what)
+        detect_foreign_file(text, &KNOWN).map(|foreign| foreign.what)
     }
 
     #[test]
@@ -309,7 +309,7 @@ mod tests {
 
     #[test]
     fn advice_lists_the_nodes_from_the_file() {
-        let advice = |text: &str| recognise(text, &KNOWN).unwrap().advice;
+        let advice = |text: &str| detect_foreign_file(text, &KNOWN).unwrap().advice;
         let nodes = "`imgbuild init --node a=10.0.0.10 --node b=10.0.0.11`";
         for text in [
             "name: a\ninitial-cluster: a=https://10.0.0.10:2380,b=https://10.0.0.11:2380\n",

@@ -6,16 +6,16 @@ pub mod foreign;
 pub(crate) mod relations;
 pub(crate) mod source;
 
-use crate::error::{RecipeErrors, nearest};
-use crate::extend::{Siblings, SourceText};
+use crate::error::{RecipeErrors, closest_match};
+use crate::extend::{SiblingFiles, SourceText};
 use crate::keys;
-use crate::load::{LoadedRecipe, resolve};
-use crate::lock::defaults::inputs;
+use crate::load::{LoadedRecipe, load_source};
+use crate::lock::defaults::parse_inputs;
 use crate::lock::inputs::LockInputs;
 use crate::resolved::Warning;
-use foreign::{Foreign, recognise};
+use foreign::{ForeignFile, detect_foreign_file};
 use imgbuild_base::{Bounded, ByteSize, Classified, ClusterName, ErrorClass, Failure};
-use relations::{bases, cluster_name};
+use relations::{cluster_name, find_base_files};
 use source::{RecipeOrigin, RecipeSource};
 use std::collections::BTreeMap;
 use std::io::{self, Read as _};
@@ -36,7 +36,7 @@ pub enum FindRecipeError {
     #[error("{} is not a recipe: expected UTF-8 text", .0.display())]
     NoText(PathBuf),
     #[error("{} is {}, not a recipe", path.display(), foreign.what)]
-    Foreign { path: PathBuf, foreign: Foreign },
+    Foreign { path: PathBuf, foreign: ForeignFile },
 }
 
 impl Classified for FindRecipeError {
@@ -80,32 +80,32 @@ impl RecipeSource {
     ///
     /// # Errors
     /// Returns [`RecipeErrors`] with every error found.
-    pub fn settle(&self) -> Result<LoadedRecipe, RecipeErrors> {
-        self.settle_with(self.locked_inputs().as_ref())
+    pub fn load(&self) -> Result<LoadedRecipe, RecipeErrors> {
+        self.load_with(self.locked_inputs().as_ref())
     }
 
-    /// Like `settle`, but uses the current defaults, for creating a new lock. The suite stays
+    /// Like `load`, but uses the current defaults, for creating a new lock. The suite stays
     /// that of the old lock: a routine update must not move nodes to the next Debian release. So does
     /// the validity of certificates.
     ///
     /// # Errors
     /// Returns [`RecipeErrors`] with every error found.
-    pub fn settle_with_current_defaults(&self) -> Result<LoadedRecipe, RecipeErrors> {
-        self.settle_with(self.locked_inputs().map(LockInputs::lasting).as_ref())
+    pub fn load_with_current_defaults(&self) -> Result<LoadedRecipe, RecipeErrors> {
+        self.load_with(self.locked_inputs().map(LockInputs::carried_over).as_ref())
     }
 
-    fn settle_with(&self, lock: Option<&LockInputs>) -> Result<LoadedRecipe, RecipeErrors> {
-        resolve(self.written(&self.file_name()), lock)
+    fn load_with(&self, lock: Option<&LockInputs>) -> Result<LoadedRecipe, RecipeErrors> {
+        load_source(self.source_text(&self.file_name()), lock)
     }
 
     /// Returns the parser input, with `name` as the file name in errors.
-    pub(crate) fn written<'w>(&'w self, name: &'w str) -> SourceText<'w> {
+    pub(crate) fn source_text<'w>(&'w self, name: &'w str) -> SourceText<'w> {
         SourceText {
             text: &self.text,
             name,
             siblings: match &self.origin {
-                RecipeOrigin::File(path) => Siblings::Beside(path),
-                RecipeOrigin::Builtin { .. } => Siblings::Embedded(self.embedded_files()),
+                RecipeOrigin::File(path) => SiblingFiles::Beside(path),
+                RecipeOrigin::Builtin { .. } => SiblingFiles::Embedded(self.embedded_files()),
             },
         }
     }
@@ -122,9 +122,9 @@ impl RecipeSource {
     fn locked_inputs(&self) -> Option<LockInputs> {
         match &self.origin {
             RecipeOrigin::File(path) => {
-                inputs(&fs_err::read_to_string(path.with_extension("lock")).ok()?)
+                parse_inputs(&fs_err::read_to_string(path.with_extension("lock")).ok()?)
             }
-            RecipeOrigin::Builtin { lock } => inputs(lock),
+            RecipeOrigin::Builtin { lock } => parse_inputs(lock),
         }
     }
 
@@ -161,7 +161,7 @@ pub fn find(name: &str, dir: &Path) -> Result<RecipeSource, FindRecipeError> {
         return read_recipe(dir, &own);
     }
     if let Some(found) = builtin::find(name) {
-        return Ok(found.source());
+        return Ok(found.to_source());
     }
     if dir.join(name).is_file() {
         return read_recipe(dir, Path::new(name));
@@ -171,7 +171,7 @@ pub fn find(name: &str, dir: &Path) -> Result<RecipeSource, FindRecipeError> {
     let known = format!("available: {}", names().collect::<Vec<_>>().join(", "));
     Err(FindRecipeError::Unknown {
         name: name.to_owned(),
-        help: match nearest(stem, names()) {
+        help: match closest_match(stem, names()) {
             Some(near) => format!("did you mean {near}? {known}"),
             None if is_path => format!("there is no such file; {known}"),
             None if name.is_empty() => known,
@@ -192,9 +192,9 @@ fn candidate_files(name: &str) -> [PathBuf; 2] {
 
 /// Reads the recipe at `path`, relative to `dir`.
 fn read_recipe(dir: &Path, path: &Path) -> Result<RecipeSource, FindRecipeError> {
-    let source = read(&dir.join(path), path)?;
+    let source = read_source(&dir.join(path), path)?;
     let known: Vec<&str> = keys::RECIPE.keys().map(|key| key.spec.name).collect();
-    match recognise(&source.text, &known) {
+    match detect_foreign_file(&source.text, &known) {
         None => Ok(source),
         Some(foreign) => Err(FindRecipeError::Foreign {
             path: path.to_owned(),
@@ -237,12 +237,12 @@ pub fn ambiguity_warning(name: &str, dir: &Path, found: &RecipeSource) -> Option
 pub fn list(dir: &Path) -> Result<Vec<RecipeSource>, FindRecipeError> {
     let mut all: BTreeMap<String, RecipeSource> = builtin::ALL
         .iter()
-        .map(|one| (one.name.to_owned(), one.source()))
+        .map(|one| (one.name.to_owned(), one.to_source()))
         .collect();
     for path in toml_files(dir) {
         // Other programs use `.toml` files too.
         if cluster_name(&dir.join(&path)).is_some()
-            && let Ok(source) = read(&dir.join(&path), &path)
+            && let Ok(source) = read_source(&dir.join(&path), &path)
         {
             all.insert(source.name.clone(), source);
         }
@@ -257,13 +257,13 @@ pub fn list(dir: &Path) -> Result<Vec<RecipeSource>, FindRecipeError> {
                 .is_some_and(|extension| extension == "toml")
             {
                 let shown = Path::new("recipes").join(&file);
-                files.push((shown.clone(), read(&recipes.join(&file), &shown)?));
+                files.push((shown.clone(), read_source(&recipes.join(&file), &shown)?));
             }
         }
         let texts = files
             .iter()
             .map(|(path, source)| (path.as_path(), source.text.as_str()));
-        let bases = bases(texts);
+        let bases = find_base_files(texts);
         let files = files.into_iter().filter(|(path, _)| !bases.contains(path));
         all.extend(files.map(|(_, source)| (source.name.clone(), source)));
     }
@@ -272,7 +272,7 @@ pub fn list(dir: &Path) -> Result<Vec<RecipeSource>, FindRecipeError> {
 
 /// Warns about sibling recipes with the same cluster name, which would share this cluster's keys.
 /// Skips files that are unreadable or are not recipes.
-pub fn same_cluster(source: &RecipeSource, name: &ClusterName) -> Vec<Warning> {
+pub fn duplicate_cluster_warnings(source: &RecipeSource, name: &ClusterName) -> Vec<Warning> {
     let RecipeOrigin::File(own) = &source.origin else {
         return Vec::new();
     };
@@ -312,7 +312,7 @@ fn toml_files(dir: &Path) -> Vec<PathBuf> {
 const MAX_RECIPE_SIZE: ByteSize = ByteSize::mib(64);
 
 /// Reads the file at `path`, using `shown` as its display name.
-fn read(path: &Path, shown: &Path) -> Result<RecipeSource, FindRecipeError> {
+fn read_source(path: &Path, shown: &Path) -> Result<RecipeSource, FindRecipeError> {
     let mut text = Vec::new();
     let file = fs_err::File::open(path)?;
     Bounded::new(file, MAX_RECIPE_SIZE, shown.display().to_string()).read_to_end(&mut text)?;

@@ -1,6 +1,6 @@
 //! Reads the references between recipe files, without validating the files.
 
-use crate::extend::tidy;
+use crate::extend::normalize_path;
 use crate::source_files::MAX_FILES;
 use std::collections::{BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
@@ -8,7 +8,9 @@ use toml::{Table, Value};
 
 /// Returns the base files among `files`: those that another extends or includes, and that have no
 /// nodes. They do not describe clusters.
-pub fn bases<'f>(files: impl IntoIterator<Item = (&'f Path, &'f str)>) -> BTreeSet<PathBuf> {
+pub fn find_base_files<'f>(
+    files: impl IntoIterator<Item = (&'f Path, &'f str)>,
+) -> BTreeSet<PathBuf> {
     let mut extended = BTreeSet::new();
     let mut without_nodes = Vec::new();
     for (path, text) in files {
@@ -16,14 +18,14 @@ pub fn bases<'f>(files: impl IntoIterator<Item = (&'f Path, &'f str)>) -> BTreeS
         let Ok(table) = text.parse::<Table>() else {
             continue;
         };
-        extended.extend(referenced(path, &table));
+        extended.extend(referenced_files(path, &table));
         if !table.contains_key("node") {
             without_nodes.push(path);
         }
     }
     without_nodes
         .into_iter()
-        .filter(|path| extended.contains(&tidy(path)))
+        .filter(|path| extended.contains(&normalize_path(path)))
         .map(Path::to_owned)
         .collect()
 }
@@ -42,20 +44,20 @@ pub(crate) fn cluster_name(path: &Path) -> Option<String> {
         if name.is_some() && has_nodes {
             break;
         }
-        next.extend(referenced(&path, &table));
+        next.extend(referenced_files(&path, &table));
     }
     name.filter(|_| has_nodes)
 }
 
 /// Returns the files that `path` extends or includes.
-fn referenced(path: &Path, table: &Table) -> Vec<PathBuf> {
+fn referenced_files(path: &Path, table: &Table) -> Vec<PathBuf> {
     let nodes = table.get("node").and_then(Value::as_array);
     let of_nodes = nodes.into_iter().flatten().map(|node| node.get("include"));
     let lists = of_nodes.chain([table.get("include")]);
     let parts = lists.filter_map(|list| list?.as_array()).flatten();
     let all = table.get("extends").into_iter().chain(parts);
     all.filter_map(Value::as_str)
-        .map(|other| tidy(&path.with_file_name("").join(other)))
+        .map(|other| normalize_path(&path.with_file_name("").join(other)))
         .collect()
 }
 
@@ -76,6 +78,9 @@ mod tests {
             ("f/broken.toml", "="),
         ]
         .map(|(path, text)| (Path::new(path), text));
-        assert_eq!(bases(files), [PathBuf::from("f/base.toml")].into());
+        assert_eq!(
+            find_base_files(files),
+            [PathBuf::from("f/base.toml")].into()
+        );
     }
 }

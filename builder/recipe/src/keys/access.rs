@@ -2,7 +2,7 @@
 
 use super::forms::{HASH, SSH_KEY};
 use super::words::ConsoleKind;
-use crate::checker::{Flag, Key, ListOf, Located, OneOf, Optional, Required};
+use crate::checker::{BooleanForm, Key, ListOf, Located, OneOf, Optional, Required};
 use crate::language::Section;
 use crate::values::{PasswordHash, SshKey};
 
@@ -32,17 +32,17 @@ pub(crate) static SSH_KEYS: Key<Vec<Located<SshKey>>, Required> = Key::default(
     "Public keys that can log in as root over ssh. The ssh server accepts only keys. Without any, \
      there is no ssh server, unless `deploy` needs one.",
 )
-.aka(&["ssh", "authorized_keys", "keys"]);
+.aliases(&["ssh", "authorized_keys", "keys"]);
 
 pub(crate) static DEPLOY: Key<bool, Required> = Key::default(
     "deploy",
-    &Flag,
+    &BooleanForm,
     "false",
     "Whether `imgbuild deploy` and `imgbuild renew` can change the running node. They use its ssh \
      server, with a key that is derived from the cluster's secret. That key gets no shell, but it can \
      install any system, so it is as powerful as root.",
 )
-.aka(&["update", "updates", "agent"]);
+.aliases(&["update", "updates", "agent"]);
 
 pub(crate) static CONSOLE: Key<ConsoleKind, Required> = Key::default(
     "console",
@@ -58,4 +58,4 @@ pub(crate) static ROOT_PASSWORD_HASH: Key<PasswordHash, Optional> = Key::optiona
     "The hash of root's password, for `console = \"login\"`: the output of `mkpasswd` or `openssl \
      passwd -6`. It is stored only in the node's layer.",
 )
-.aka(&["root_password", "password", "password_hash", "root_hash"]);
+.aliases(&["root_password", "password", "password_hash", "root_hash"]);

@@ -3,7 +3,7 @@
 use super::file::{CONTENT, TEMPLATE};
 use super::forms::SOURCE as SOURCE_FORM;
 use super::suggest;
-use crate::checker::{Key, Many, Optional, Required, TablesKey};
+use crate::checker::{Key, Optional, RepeatedSection, Required, TablesKey};
 use crate::keys::texts::BundlePath;
 use crate::language::{DefaultSpec, Section, TextForm};
 use crate::values::SourcePath;
@@ -17,12 +17,12 @@ pub(crate) static ADMIN: Section = Section {
 
 pub(crate) static FILE: TablesKey = TablesKey::new(
     "file",
-    &Many(&ADMIN_FILE),
+    &RepeatedSection(&ADMIN_FILE),
     DefaultSpec::Depends("none"),
     "Additional files in the bundle.",
 )
-.never_of_nodes("the bundle belongs to the cluster")
-.aka(&["files"]);
+.cluster_only("the bundle belongs to the cluster")
+.aliases(&["files"]);
 
 static ADMIN_FILE: Section = Section {
     name: "admin.file",
@@ -40,7 +40,7 @@ static PATH_FORM: TextForm = TextForm {
 };
 
 pub(crate) static PATH: Key<BundlePath, Required> =
-    Key::required("path", &PATH_FORM, "Its path, relative to the bundle.").aka(&[
+    Key::required("path", &PATH_FORM, "Its path, relative to the bundle.").aliases(&[
         "name",
         "dest",
         "destination",
@@ -54,4 +54,4 @@ static SOURCE: Key<SourcePath, Optional> = Key::optional(
     "none",
     "The file to copy, relative to the recipe's directory.",
 )
-.aka(&["src", "from", "file"]);
+.aliases(&["src", "from", "file"]);

@@ -10,7 +10,7 @@ pub(super) static NAME_FORM: TextForm = TextForm {
     what: "name",
     pattern: "^[a-z0-9_-]{1,32}$",
     example: "coredns",
-    mend: |text| Some(ArtifactName::derived(text).to_string()),
+    mend: |text| Some(ArtifactName::derive_from(text).to_string()),
 };
 
 pub(crate) static NAME: Key<ArtifactName, Optional> = Key::optional(

@@ -1,7 +1,7 @@
 //! Keys of `[cluster]`.
 
 use super::forms::{HOST, TOKEN as TOKEN_FORM};
-use crate::checker::{Between, Flag, Key, Optional, Required};
+use crate::checker::{BooleanForm, IntegerRange, Key, Optional, Required};
 use crate::language::Section;
 use crate::values::ClusterToken;
 use imgbuild_base::ClusterName;
@@ -18,7 +18,7 @@ pub(crate) static NAME: Key<ClusterName, Required> = Key::required(
     &HOST,
     "Names the cluster and its secret; keys, machine ids and volume ids derive from it.",
 )
-.never_of_nodes("all nodes are members of the same cluster");
+.cluster_only("all nodes are members of the same cluster");
 
 pub(crate) static TOKEN: Key<ClusterToken, Optional> = Key::optional(
     "token",
@@ -26,22 +26,22 @@ pub(crate) static TOKEN: Key<ClusterToken, Optional> = Key::optional(
     "the cluster's name",
     "etcd's `initial-cluster-token`, which must be unique to each cluster.",
 )
-.never_of_nodes("members with different tokens do not form a cluster");
+.cluster_only("members with different tokens do not form a cluster");
 
 pub(crate) static ETCD: Key<bool, Required> = Key::default(
     "etcd",
-    &Flag,
+    &BooleanForm,
     "true",
     "Whether the nodes form an etcd cluster. With `false`, they run only the services that the recipe \
      adds, and are built, deployed and renewed in the same way.",
 )
-.never_of_nodes("a node that only uses the cluster has `member = false`");
+.cluster_only("a node that only uses the cluster has `member = false`");
 
 pub(crate) static EDITION: Key<u8, Required> = Key::default(
     "edition",
-    &Between(1, 2),
+    &IntegerRange(1, 2),
     "2",
     "The version of the rules for templates, variables and files. A lock that records no edition \
      keeps the recipe at 1.",
 )
-.never_of_nodes("it applies to the whole recipe");
+.cluster_only("it applies to the whole recipe");

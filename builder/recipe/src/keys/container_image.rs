@@ -18,7 +18,7 @@ static IMAGE_FORM: TextForm = TextForm {
     what: "image name with registry and tag",
     pattern: "^[a-z0-9.:-]+/[a-z0-9/._-]+:[A-Za-z0-9_.-]+(@sha256:[0-9a-f]{64})?$",
     example: "registry.example.org/library/haproxy:3.2",
-    mend: ImageName::expand,
+    mend: ImageName::expand_short_name,
 };
 
 pub(crate) static NAME: Key<ImageName, Required> = Key::required(
@@ -27,7 +27,7 @@ pub(crate) static NAME: Key<ImageName, Required> = Key::required(
     "Its name on the nodes. Without `source` or `program`, `imgbuild lock` looks it up in its registry. \
      Append `@sha256:DIGEST` to require a particular digest.",
 )
-.aka(&["image", "reference", "tag", "url"]);
+.aliases(&["image", "reference", "tag", "url"]);
 
 pub(crate) static SOURCE: Key<SourcePath, Optional> = Key::optional(
     "source",
@@ -35,7 +35,7 @@ pub(crate) static SOURCE: Key<SourcePath, Optional> = Key::optional(
     "none",
     "An archive from `podman save` or `docker save`, relative to the recipe's directory.",
 )
-.aka(&["file", "archive", "src", "from"]);
+.aliases(&["file", "archive", "src", "from"]);
 
 pub(crate) static PROGRAM: Key<ArtifactName, Optional> = Key::optional(
     "program",

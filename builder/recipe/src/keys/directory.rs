@@ -2,7 +2,7 @@
 
 use super::file::NODES;
 use super::forms::{ACCOUNT_REF, MODE as MODE_FORM, PATH as PATH_FORM};
-use crate::checker::{Flag, Key, Optional, Required};
+use crate::checker::{BooleanForm, Key, Optional, Required};
 use crate::keys::texts::AbsolutePath;
 use crate::language::Section;
 use crate::values::{AccountRef, FileMode};
@@ -36,7 +36,7 @@ pub(crate) static NODE_DIRECTORY: Section = Section {
 };
 
 pub(crate) static PATH: Key<AbsolutePath, Required> =
-    Key::required("path", &PATH_FORM, "Its path on the node.").aka(&["name", "dir", "dest"]);
+    Key::required("path", &PATH_FORM, "Its path on the node.").aliases(&["name", "dir", "dest"]);
 
 pub(crate) static USER: Key<AccountRef, Optional> = Key::optional(
     "user",
@@ -44,10 +44,10 @@ pub(crate) static USER: Key<AccountRef, Optional> = Key::optional(
     "the owner of the package's directory or home directory, otherwise root",
     "Its owner: a user name, or a UID in quotes.",
 )
-.aka(&["owner", "uid"]);
+.aliases(&["owner", "uid"]);
 
 pub(crate) static GROUP: Key<AccountRef, Optional> =
-    Key::optional("group", &ACCOUNT_REF, "the owner's group", "Its group.").aka(&["gid"]);
+    Key::optional("group", &ACCOUNT_REF, "the owner's group", "Its group.").aliases(&["gid"]);
 
 pub(crate) static MODE: Key<FileMode, Optional> = Key::optional(
     "mode",
@@ -55,14 +55,14 @@ pub(crate) static MODE: Key<FileMode, Optional> = Key::optional(
     "the mode of the package's directory, otherwise \"0755\"",
     "Its permissions, in octal.",
 )
-.aka(&["permissions", "chmod"]);
+.aliases(&["permissions", "chmod"]);
 
 pub(crate) static PERSIST: Key<bool, Required> = Key::default(
     "persist",
-    &Flag,
+    &BooleanForm,
     "false",
     "Keep the directory's content across reboots. The directory is mounted from /var/persist, and \
      filled from the image. Files that the node has not changed are updated from later images. \
      For /srv itself, the default is `true`.",
 )
-.aka(&["persistent", "keep", "state", "writable"]);
+.aliases(&["persistent", "keep", "state", "writable"]);

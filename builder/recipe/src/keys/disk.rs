@@ -3,7 +3,7 @@
 use super::file::NODES;
 use super::forms::DISK_ID;
 use super::suggest;
-use crate::checker::{Key, Optional, Pair, Required};
+use crate::checker::{Key, LocatedPair, Optional, Required};
 use crate::keys::texts::AbsolutePath;
 use crate::language::{MapSection, Section, TextForm};
 use crate::values::DiskId;
@@ -30,7 +30,7 @@ pub(crate) static NAME: Key<HostName, Required> = Key::required(
     "Its name. The disk's UUID is derived from the names of the cluster, the node and the disk, so a \
      new name needs a new disk.",
 )
-.aka(&["label"]);
+.aliases(&["label"]);
 
 pub(crate) static PATH: Key<AbsolutePath, Required> = Key::required(
     "path",
@@ -42,9 +42,9 @@ pub(crate) static PATH: Key<AbsolutePath, Required> = Key::required(
     },
     "Its mount point.",
 )
-.aka(&["mount", "mountpoint", "mount_point", "where"]);
+.aliases(&["mount", "mountpoint", "mount_point", "where"]);
 
-pub(crate) static SELECTORS: Key<Vec<Pair<HostName, DiskId>>, Optional> = Key::optional(
+pub(crate) static SELECTORS: Key<Vec<LocatedPair<HostName, DiskId>>, Optional> = Key::optional(
     "disks",
     &MapSection {
         doc: "The serial number, WWID or device name of each `[[disk]]`, by its name.",

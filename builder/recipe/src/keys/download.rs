@@ -4,7 +4,7 @@ use super::artifact::{NAME, NODES};
 use super::forms::{FILE_PATH, MODE as MODE_FORM};
 use super::suggest;
 use super::texts::FilePath;
-use crate::checker::{Key, Optional, Pair, Required};
+use crate::checker::{Key, LocatedPair, Optional, Required};
 use crate::language::{MapSection, Section, TextForm};
 use crate::values::{ArchWord, Checksum, DownloadUrl, FileMode, MemberName, UrlWord, ValueError};
 use imgbuild_base::{Arch, TreePath};
@@ -41,7 +41,7 @@ pub(crate) static URL: Key<DownloadUrl, Required> = Key::required(
     "Its URL. Placeholders: `{version}`; `{arch}` (amd64, arm64, armhf); `{goarch}` (amd64, arm64, \
      arm); `{machine}` (x86_64, aarch64, armv7l). At most 2 GiB, packed or unpacked.",
 )
-.aka(&["source", "src", "uri", "from", "address"]);
+.aliases(&["source", "src", "uri", "from", "address"]);
 
 static VERSION_FORM: TextForm = TextForm {
     what: "version",
@@ -73,7 +73,7 @@ static ARCH_NAMES: MapSection = MapSection {
     },
 };
 
-pub(crate) static ARCH: Key<Vec<Pair<Arch, ArchWord>>, Optional> = Key::optional(
+pub(crate) static ARCH: Key<Vec<LocatedPair<Arch, ArchWord>>, Optional> = Key::optional(
     "arch",
     &ARCH_NAMES,
     "Debian's names",
@@ -94,7 +94,7 @@ pub(crate) static SHA256: Key<Checksum, Optional> = Key::optional(
     "the one that `imgbuild lock` finds",
     "The checksum that the vendor publishes. `imgbuild lock` refuses a different file.",
 )
-.aka(&["hash", "checksum", "sha256sum", "digest"]);
+.aliases(&["hash", "checksum", "sha256sum", "digest"]);
 
 pub(crate) static PATH: Key<FilePath, Optional> = Key::optional(
     "path",
@@ -103,7 +103,7 @@ pub(crate) static PATH: Key<FilePath, Optional> = Key::optional(
     "The path of a single file on the node. If the URL ends with .gz, .xz, .zst or .bz2 and the path \
      does not, the file is decompressed.",
 )
-.aka(&["dest", "destination", "target", "to"]);
+.aliases(&["dest", "destination", "target", "to"]);
 
 static MEMBERS: MapSection = MapSection {
     doc: "Members of an archive, and their paths on the node.",
@@ -121,7 +121,7 @@ static MEMBERS: MapSection = MapSection {
     },
 };
 
-pub(crate) static EXTRACT: Key<Vec<Pair<MemberName, Destination>>, Optional> = Key::optional(
+pub(crate) static EXTRACT: Key<Vec<LocatedPair<MemberName, Destination>>, Optional> = Key::optional(
     "extract",
     &MEMBERS,
     "none",
@@ -129,7 +129,7 @@ pub(crate) static EXTRACT: Key<Vec<Pair<MemberName, Destination>>, Optional> = K
      archive. Names may contain the placeholders of `url`. A path that ends with `/` is the directory \
      to put a file into.",
 )
-.aka(&["unpack", "files", "members", "unarchive"]);
+.aliases(&["unpack", "files", "members", "unarchive"]);
 
 pub(crate) static MODE: Key<FileMode, Optional> = Key::optional(
     "mode",
@@ -137,7 +137,7 @@ pub(crate) static MODE: Key<FileMode, Optional> = Key::optional(
     "0755 for programs and scripts, otherwise 0644",
     "The permissions of all its files, in octal.",
 )
-.aka(&["permissions", "chmod"]);
+.aliases(&["permissions", "chmod"]);
 
 /// An absolute path on the node, which may end with a slash.
 #[derive(Clone, Debug)]

@@ -4,7 +4,7 @@ use super::forms::{
     ACCOUNT_REF, CONTENT as CONTENT_FORM, FILE_PATH, HOST, LINK as LINK_FORM, MODE as MODE_FORM,
     SECRET as SECRET_FORM, SOURCE as SOURCE_FORM, UNIT,
 };
-use crate::checker::{Flag, Key, ListOf, Located, Optional, Required};
+use crate::checker::{BooleanForm, Key, ListOf, Located, Optional, Required};
 use crate::keys::texts::{FileOrTree, FilePath};
 use crate::language::Section;
 use crate::values::{AccountRef, FileMode, FileText, LinkTarget, SecretName, SourcePath, UnitName};
@@ -63,11 +63,11 @@ pub(crate) static PATH: Key<FilePath, Required> = Key::required(
     &FILE_PATH,
     "Its path on the node. Missing directories are created with owner root and mode 0755.",
 )
-.aka(&["name", "dest", "destination", "target", "to"]);
+.aliases(&["name", "dest", "destination", "target", "to"]);
 
 pub(crate) static CONTENT: Key<FileText, Optional> =
     Key::optional("content", &CONTENT_FORM, "none", "Its content.")
-        .aka(&["text", "contents", "data"]);
+        .aliases(&["text", "contents", "data"]);
 
 pub(crate) static SOURCE: Key<FileOrTree, Optional> = Key::optional(
     "source",
@@ -76,7 +76,7 @@ pub(crate) static SOURCE: Key<FileOrTree, Optional> = Key::optional(
     "The file to copy, relative to the recipe's directory, at most 64 MiB. With a trailing slash, \
      a directory with its links and executable bits. It is read in every build.",
 )
-.aka(&["src", "from", "file", "tree", "directory"]);
+.aliases(&["src", "from", "file", "tree", "directory"]);
 
 pub(crate) static TEMPLATE: Key<SourcePath, Optional> = Key::optional(
     "template",
@@ -84,7 +84,7 @@ pub(crate) static TEMPLATE: Key<SourcePath, Optional> = Key::optional(
     "none",
     "The Jinja template to render, relative to the recipe's directory.",
 )
-.aka(&["jinja", "j2", "tmpl"]);
+.aliases(&["jinja", "j2", "tmpl"]);
 
 pub(crate) static SECRET: Key<SecretName, Optional> = Key::optional(
     "secret",
@@ -99,7 +99,7 @@ pub(crate) static LINK: Key<LinkTarget, Optional> = Key::optional(
     "none",
     "Create a symbolic link to this path.",
 )
-.aka(&["symlink", "link_to"]);
+.aliases(&["symlink", "link_to"]);
 
 pub(crate) static NODES: Key<Vec<Located<NodeName>>, Optional> = Key::optional(
     "nodes",
@@ -107,8 +107,8 @@ pub(crate) static NODES: Key<Vec<Located<NodeName>>, Optional> = Key::optional(
     "all nodes",
     "The nodes to install it on.",
 )
-.never_of_nodes("a node's own section applies to that node")
-.aka(&["node", "hosts", "only"]);
+.cluster_only("a node's own section applies to that node")
+.aliases(&["node", "hosts", "only"]);
 
 pub(crate) static MODE: Key<FileMode, Required> = Key::default(
     "mode",
@@ -118,7 +118,7 @@ pub(crate) static MODE: Key<FileMode, Required> = Key::default(
      and files that use a secret get 0600, or 0640 if only `group` is set. In a tree, directories and \
      executable files can also be executed by the users who can read them.",
 )
-.aka(&["permissions", "chmod"]);
+.aliases(&["permissions", "chmod"]);
 
 pub(crate) static USER: Key<AccountRef, Required> = Key::default(
     "user",
@@ -126,36 +126,36 @@ pub(crate) static USER: Key<AccountRef, Required> = Key::default(
     "\"root\"",
     "Its owner: a user name, or a UID in quotes. In a home directory, the default is its user.",
 )
-.aka(&["owner", "uid"]);
+.aliases(&["owner", "uid"]);
 
 pub(crate) static GROUP: Key<AccountRef, Required> =
-    Key::default("group", &ACCOUNT_REF, "\"root\"", "Its group.").aka(&["gid"]);
+    Key::default("group", &ACCOUNT_REF, "\"root\"", "Its group.").aliases(&["gid"]);
 
 pub(crate) static REPLACE: Key<bool, Required> = Key::default(
     "replace",
-    &Flag,
+    &BooleanForm,
     "false",
     "Replace the file of a Debian package at this path. Without this, the build reports an error. \
      The package's file then provides the defaults of `user`, `group` and `mode`.",
 )
-.aka(&["overwrite", "force"]);
+.aliases(&["overwrite", "force"]);
 
 pub(crate) static REMOVE: Key<bool, Required> = Key::default(
     "remove",
-    &Flag,
+    &BooleanForm,
     "false",
     "Remove the file or link of a Debian package at this path, instead of writing one.",
 )
-.aka(&["delete", "absent"]);
+.aliases(&["delete", "absent"]);
 
 pub(crate) static PUBLIC: Key<bool, Required> = Key::default(
     "public",
-    &Flag,
+    &BooleanForm,
     "false",
     "Put it into a shared layer, which releases and caches publish and automatic updates deliver. It \
      then belongs to root, is readable by all users, and cannot contain a secret or a node's value.",
 )
-.aka(&["shared", "publish", "release"]);
+.aliases(&["shared", "publish", "release"]);
 
 pub(crate) static RESTART: Key<Vec<Located<UnitName>>, Optional> = Key::optional(
     "restart",
@@ -164,7 +164,7 @@ pub(crate) static RESTART: Key<Vec<Located<UnitName>>, Optional> = Key::optional
     "Units that `imgbuild deploy` restarts when the file changes, instead of rebooting the node. With \
      an empty list, it only replaces the file.",
 )
-.aka(&["notify", "restart_units", "units", "services"]);
+.aliases(&["notify", "restart_units", "units", "services"]);
 
 pub(crate) static RELOAD: Key<Vec<Located<UnitName>>, Optional> = Key::optional(
     "reload",
@@ -172,4 +172,4 @@ pub(crate) static RELOAD: Key<Vec<Located<UnitName>>, Optional> = Key::optional(
     "none",
     "Like `restart`, but the units reload. A unit that cannot reload restarts.",
 )
-.aka(&["reload_units"]);
+.aliases(&["reload_units"]);

@@ -1,7 +1,9 @@
 //! Keys of `[firewall]` and `[node.firewall]`.
 
 use super::forms::{NET, PORT, TRAFFIC_END};
-use crate::checker::{Flag, Key, ListOf, Located, Many, Optional, Required, TablesKey};
+use crate::checker::{
+    BooleanForm, Key, ListOf, Located, Optional, RepeatedSection, Required, TablesKey,
+};
 use crate::keys::texts::Subnet;
 use crate::language::{DefaultSpec, KeySpec, Section};
 use crate::values::{OpenPort, TrafficEnd};
@@ -31,12 +33,12 @@ pub(crate) static NODE_FIREWALL: Section = Section {
 
 pub(crate) static ENABLED: Key<bool, Required> = Key::default(
     "enabled",
-    &Flag,
+    &BooleanForm,
     "false",
     "Whether to enable the firewall (nftables). Traffic that no rule allows is dropped. Replies, ICMP \
      and DHCP are always allowed.",
 )
-.aka(&["enable", "on", "active"]);
+.aliases(&["enable", "on", "active"]);
 
 pub(crate) static CLIENTS: Key<Vec<Located<Subnet>>, Optional> = Key::optional(
     "clients",
@@ -45,7 +47,7 @@ pub(crate) static CLIENTS: Key<Vec<Located<Subnet>>, Optional> = Key::optional(
     "Networks that can reach etcd's client port, and its metrics unless they are on loopback. \
      Members always can.",
 )
-.aka(&["allow_clients", "allow", "allowed", "networks"]);
+.aliases(&["allow_clients", "allow", "allowed", "networks"]);
 
 pub(crate) static PEERS: Key<Vec<Located<Subnet>>, Required> = Key::default(
     "peers",
@@ -53,7 +55,7 @@ pub(crate) static PEERS: Key<Vec<Located<Subnet>>, Required> = Key::default(
     "[]",
     "Additional networks that can reach etcd's peer port, for future members.",
 )
-.aka(&["allow_peers", "members"]);
+.aliases(&["allow_peers", "members"]);
 
 pub(crate) static SSH: Key<Vec<Located<Subnet>>, Required> = Key::default(
     "ssh",
@@ -61,7 +63,7 @@ pub(crate) static SSH: Key<Vec<Located<Subnet>>, Required> = Key::default(
     "[\"0.0.0.0/0\", \"::/0\"]",
     "Networks that can reach the ssh server, if there is one.",
 )
-.aka(&["allow_ssh"]);
+.aliases(&["allow_ssh"]);
 
 pub(crate) static OPEN: Key<Vec<Located<OpenPort>>, Required> = Key::default(
     "open",
@@ -70,52 +72,52 @@ pub(crate) static OPEN: Key<Vec<Located<OpenPort>>, Required> = Key::default(
     "Additional ports that are open to everyone: `tcp/443`, a range such as `udp/60000-61000`, or \
      a whole protocol such as `vrrp`, `esp`, `gre` or `ip/112`.",
 )
-.aka(&["ports", "open_ports", "allow_ports"]);
+.aliases(&["ports", "open_ports", "allow_ports"]);
 
 pub(crate) static CONTAINERS: Key<bool, Required> = Key::default(
     "containers",
-    &Flag,
+    &BooleanForm,
     "true",
     "Whether containers and virtual machines on the node can reach the network and the node's name \
      server, and be reached at their published ports. They are recognized by the usual interface \
      names of podman, Docker, Kubernetes, libvirt and Incus.",
 )
-.aka(&["docker", "podman", "kubernetes", "cni"]);
+.aliases(&["docker", "podman", "kubernetes", "cni"]);
 
 const INPUT_AKA: &[&str] = &["rule", "rules", "inbound", "ingress", "trusted"];
 const FORWARD_AKA: &[&str] = &["forwarding", "nat", "route", "masquerade"];
 
 pub(crate) static INPUT: TablesKey = TablesKey::new(
     "input",
-    &Many(&INPUT_SECTION),
+    &RepeatedSection(&INPUT_SECTION),
     DefaultSpec::Depends("none"),
     "Traffic to the nodes that is allowed from some sources only.",
 )
-.aka(INPUT_AKA);
+.aliases(INPUT_AKA);
 
 pub(crate) static NODE_INPUT: TablesKey = TablesKey::new(
     "input",
-    &Many(&NODE_INPUT_SECTION),
+    &RepeatedSection(&NODE_INPUT_SECTION),
     DefaultSpec::Inherited("firewall"),
     "Traffic to this node that is allowed from some sources only.",
 )
-.aka(INPUT_AKA);
+.aliases(INPUT_AKA);
 
 pub(crate) static FORWARD: TablesKey = TablesKey::new(
     "forward",
-    &Many(&FORWARD_SECTION),
+    &RepeatedSection(&FORWARD_SECTION),
     DefaultSpec::Depends("none"),
     "Traffic that the nodes route.",
 )
-.aka(FORWARD_AKA);
+.aliases(FORWARD_AKA);
 
 pub(crate) static NODE_FORWARD: TablesKey = TablesKey::new(
     "forward",
-    &Many(&NODE_FORWARD_SECTION),
+    &RepeatedSection(&NODE_FORWARD_SECTION),
     DefaultSpec::Inherited("firewall"),
     "Traffic that this node routes.",
 )
-.aka(FORWARD_AKA);
+.aliases(FORWARD_AKA);
 
 static INPUT_SECTION: Section = Section {
     name: "firewall.input",
@@ -155,7 +157,7 @@ pub(crate) static FROM: Key<Vec<Located<TrafficEnd>>, Optional> = Key::optional(
     "The sources: networks, addresses, interfaces (`wg0`, `tap*`), node names, `nodes` for all of them, \
      or `subnet`.",
 )
-.aka(&["source", "sources", "src", "saddr", "interface", "in"]);
+.aliases(&["source", "sources", "src", "saddr", "interface", "in"]);
 
 pub(crate) static TO: Key<Vec<Located<TrafficEnd>>, Optional> = Key::optional(
     "to",
@@ -163,7 +165,7 @@ pub(crate) static TO: Key<Vec<Located<TrafficEnd>>, Optional> = Key::optional(
     "anywhere",
     "The destinations, in the same format as `from`.",
 )
-.aka(&["destination", "dest", "dst", "daddr", "out"]);
+.aliases(&["destination", "dest", "dst", "daddr", "out"]);
 
 pub(crate) static PORTS: Key<Vec<Located<OpenPort>>, Optional> = Key::optional(
     "ports",
@@ -171,12 +173,12 @@ pub(crate) static PORTS: Key<Vec<Located<OpenPort>>, Optional> = Key::optional(
     "all traffic",
     "The destination ports and protocols, in the same format as `firewall.open`.",
 )
-.aka(&["open", "allow", "protocol", "protocols", "dport"]);
+.aliases(&["open", "allow", "protocol", "protocols", "dport"]);
 
 pub(crate) static MASQUERADE: Key<bool, Required> = Key::default(
     "masquerade",
-    &Flag,
+    &BooleanForm,
     "false",
     "Whether the traffic leaves with the node's address as its source (NAT).",
 )
-.aka(&["nat", "snat"]);
+.aliases(&["nat", "snat"]);

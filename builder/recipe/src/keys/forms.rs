@@ -1,8 +1,8 @@
 //! Value forms shared by several keys.
 
-use crate::checker::Between;
+use crate::checker::IntegerRange;
 use crate::keys::suggest;
-use crate::language::{Pairs, TextForm};
+use crate::language::{PairsSection, TextForm};
 
 pub(super) static HOST: TextForm = TextForm {
     what: "host name",
@@ -228,7 +228,7 @@ pub(super) static SAN: TextForm = TextForm {
     what: "DNS name or IP address",
     pattern: "^[a-z0-9.:-]+$",
     example: "etcd.example.org",
-    mend: suggest::host_dots,
+    mend: suggest::dotted_host,
 };
 pub(super) static SUBNET: TextForm = TextForm {
     what: "subnet",
@@ -286,7 +286,7 @@ pub(super) static DOMAIN: TextForm = TextForm {
     what: "domain",
     pattern: "^[a-z0-9.-]+$",
     example: "example.org",
-    mend: suggest::host_dots,
+    mend: suggest::dotted_host,
 };
 pub(super) static HOSTS: TextForm = TextForm {
     what: "line of /etc/hosts",
@@ -456,7 +456,7 @@ pub(super) static MODULE: TextForm = TextForm {
     example: "wireguard",
     mend: suggest::module,
 };
-pub(super) static SYSCTL: Pairs = Pairs {
+pub(super) static SYSCTL: PairsSection = PairsSection {
     what: "kernel setting",
     pattern: "^(abi|crypto|debug|dev|fs|kernel|net|sunrpc|user|vm)([./].+)?$",
     example: "vm.swappiness = 10",
@@ -477,4 +477,4 @@ pub(crate) fn is_host_path(form: &TextForm) -> bool {
 }
 
 /// Certificate validity in days.
-pub(super) static DAYS: Between = Between(1, 18_250);
+pub(super) static DAYS: IntegerRange = IntegerRange(1, 18_250);

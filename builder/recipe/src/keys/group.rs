@@ -1,7 +1,7 @@
 //! Keys of `[[group]]`.
 
 use super::forms::ACCOUNT;
-use crate::checker::{Between, Key, Optional, Required};
+use crate::checker::{IntegerRange, Key, Optional, Required};
 use crate::language::Section;
 use crate::values::AccountName;
 
@@ -17,12 +17,12 @@ pub(crate) static NAME: Key<AccountName, Required> = Key::required(
     &ACCOUNT,
     "Its name. If a package has a group with this name, that one is used.",
 )
-.aka(&["groupname"]);
+.aliases(&["groupname"]);
 
 pub(crate) static GID: Key<u32, Optional> = Key::optional(
     "gid",
-    &Between(100, 59_999),
+    &IntegerRange(100, 59_999),
     "a free GID below 1000, derived from its name",
     "Its GID.",
 )
-.aka(&["id", "group_id"]);
+.aliases(&["id", "group_id"]);

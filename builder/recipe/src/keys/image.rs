@@ -4,16 +4,19 @@ use super::forms::{
     BESIDE, CONFIG_LINE, DEBCONF_ANSWER, DEBCONF_QUESTION, DISK, KERNEL_PACKAGE, MIRROR,
     PACKAGE_REQUEST, PATH_PATTERN, SIZE as SIZE_FORM, TIME_ZONE,
 };
-use crate::checker::{Between, Flag, Key, ListOf, Located, OneOf, Optional, Pair, Required};
+use crate::checker::{
+    BooleanForm, IntegerRange, Key, ListOf, Located, LocatedPair, OneOf, Optional, Required,
+};
 use crate::keys::texts::{DiskSizeText, PathPattern};
 use crate::keys::words::SecureBootKind;
 use crate::language::{DefaultPerWord, MapSection, Section};
 use crate::resolved::{
-    ArchiveComponent, Board, CpuVendor, Encryption, Firmware, Format, Hardware, ModuleSet, Suite,
+    ArchiveComponent, Board, CpuVendor, Encryption, Firmware, Hardware, ImageFormat, ModuleSet,
+    Suite,
 };
 use crate::values::{
-    BesidePath, ConfigLine, DebconfAnswer, DebconfQuestion, KernelPackage, MirrorUrl,
-    PackageRequest, TimeZone,
+    ConfigLine, DebconfAnswer, DebconfQuestion, KernelPackage, MirrorUrl, PackageRequest, TimeZone,
+    UserFilePath,
 };
 use imgbuild_base::{Arch, ByteSize};
 
@@ -59,9 +62,9 @@ pub(crate) static NODE_IMAGE: Section = Section {
 
 pub(crate) static BOARD: Key<Board, Required> =
     Key::required("board", &OneOf::NEW, "The machine type. Nodes may differ, but at least one must have the `board` and `arch` of `[image]`.")
-        .aka(&["machine", "platform", "target"]);
+        .aliases(&["machine", "platform", "target"]);
 
-pub(crate) static ARCH: Key<Arch, DefaultPerWord<Board>> = Key::by(
+pub(crate) static ARCH: Key<Arch, DefaultPerWord<Board>> = Key::dependent_default(
     "arch",
     &OneOf::NEW,
     &DefaultPerWord(|board| match board {
@@ -70,8 +73,8 @@ pub(crate) static ARCH: Key<Arch, DefaultPerWord<Board>> = Key::by(
     }),
     "The machine's architecture, as Debian names it.",
 )
-.in_nodes("the cluster's, or the board's default if the node sets `board`")
-.aka(&["architecture", "cpu"]);
+.node_default("the cluster's, or the board's default if the node sets `board`")
+.aliases(&["architecture", "cpu"]);
 
 pub(crate) static HARDWARE: Key<Hardware, Required> = Key::default(
     "hardware",
@@ -79,10 +82,10 @@ pub(crate) static HARDWARE: Key<Hardware, Required> = Key::default(
     "\"virtual\"",
     "The machines that the images of the board `vm` have drivers for.",
 )
-.never_of_nodes(
+.cluster_only(
     "all `vm` nodes share their drivers, and `physical` images also run in virtual machines",
 )
-.aka(&["bare_metal", "baremetal", "metal"]);
+.aliases(&["bare_metal", "baremetal", "metal"]);
 
 pub(crate) static MICROCODE: Key<Vec<Located<CpuVendor>>, Optional> = Key::optional(
     "microcode",
@@ -90,10 +93,10 @@ pub(crate) static MICROCODE: Key<Vec<Located<CpuVendor>>, Optional> = Key::optio
     "AMD's on physical amd64 machines, otherwise none",
     "The processor microcode updates to load at boot. Only for amd64 with `hardware = \"physical\"`.",
 )
-.never_of_nodes("all amd64 nodes share the initramfs, and each loads only the update for its processor")
-.aka(&["ucode"]);
+.cluster_only("all amd64 nodes share the initramfs, and each loads only the update for its processor")
+.aliases(&["ucode"]);
 
-pub(crate) static FIRMWARE: Key<Firmware, DefaultPerWord<Arch>> = Key::by(
+pub(crate) static FIRMWARE: Key<Firmware, DefaultPerWord<Arch>> = Key::dependent_default(
     "firmware",
     &OneOf::NEW,
     &DefaultPerWord(|arch| match arch {
@@ -104,7 +107,7 @@ pub(crate) static FIRMWARE: Key<Firmware, DefaultPerWord<Arch>> = Key::by(
      and BIOS. `uefi` omits GRUB, which saves about 130 KiB. A Raspberry Pi always uses its own \
      firmware. With `secure_boot = \"own\"` it is `uefi`.",
 )
-.aka(&["bios", "boot", "bootloader"]);
+.aliases(&["bios", "boot", "bootloader"]);
 
 const ONE_SIGNER: &str = "nodes share their kernel and layers, which are signed with one key";
 
@@ -114,10 +117,10 @@ pub(crate) static SECURE_BOOT: Key<SecureBootKind, Required> = Key::default(
     "\"debian\"",
     "The keys that sign the system for Secure Boot.",
 )
-.never_of_nodes(ONE_SIGNER)
-.aka(&["secureboot", "verified_boot", "verity"]);
+.cluster_only(ONE_SIGNER)
+.aliases(&["secureboot", "verified_boot", "verity"]);
 
-pub(crate) static BOOT_CERT: Key<BesidePath, Optional> = Key::optional(
+pub(crate) static BOOT_CERT: Key<UserFilePath, Optional> = Key::optional(
     "boot_cert",
     &BESIDE,
     "a key derived from the cluster's secret",
@@ -125,15 +128,15 @@ pub(crate) static BOOT_CERT: Key<BesidePath, Optional> = Key::optional(
      2048 bits. Never use one key for two clusters: the images of one would boot on the nodes of the \
      other.",
 )
-.never_of_nodes(ONE_SIGNER);
+.cluster_only(ONE_SIGNER);
 
-pub(crate) static BOOT_KEY: Key<BesidePath, Optional> = Key::optional(
+pub(crate) static BOOT_KEY: Key<UserFilePath, Optional> = Key::optional(
     "boot_key",
     &BESIDE,
     "required with `boot_cert`",
     "The PEM file with its private key, without a passphrase.",
 )
-.never_of_nodes(ONE_SIGNER);
+.cluster_only(ONE_SIGNER);
 
 pub(crate) static ENCRYPT: Key<Encryption, Required> = Key::default(
     "encrypt",
@@ -141,24 +144,25 @@ pub(crate) static ENCRYPT: Key<Encryption, Required> = Key::default(
     "\"no\"",
     "Whether /var and the node's own keys are encrypted, starting with the first boot.",
 )
-.aka(&["encryption", "encrypted", "luks", "tpm"]);
+.aliases(&["encryption", "encrypted", "luks", "tpm"]);
 
 pub(crate) static SUITE: Key<Suite, Required> =
     Key::default("suite", &OneOf::NEW, "\"trixie\"", "Debian's suite.")
-        .never_of_nodes("all packages are resolved together, from one Debian release")
-        .aka(&["release", "distribution", "codename"]);
+        .cluster_only("all packages are resolved together, from one Debian release")
+        .aliases(&["release", "distribution", "codename"]);
 
-pub(crate) static COMPONENTS: Key<Vec<Located<ArchiveComponent>>, DefaultPerWord<Board>> = Key::by(
-    "components",
-    &ListOf(&OneOf::NEW),
-    &DefaultPerWord(|board| match board {
-        Board::Vm => "[\"main\"]",
-        Board::RaspberryPi => "[\"main\", \"non-free-firmware\"]",
-    }),
-    "Components of Debian's archive to take packages from. A Raspberry Pi's firmware is in \
+pub(crate) static COMPONENTS: Key<Vec<Located<ArchiveComponent>>, DefaultPerWord<Board>> =
+    Key::dependent_default(
+        "components",
+        &ListOf(&OneOf::NEW),
+        &DefaultPerWord(|board| match board {
+            Board::Vm => "[\"main\"]",
+            Board::RaspberryPi => "[\"main\", \"non-free-firmware\"]",
+        }),
+        "Components of Debian's archive to take packages from. A Raspberry Pi's firmware is in \
      `non-free-firmware`, which `hardware = \"physical\"` also adds to the default.",
-)
-.never_of_nodes("all nodes' packages are resolved from the same archive");
+    )
+    .cluster_only("all nodes' packages are resolved from the same archive");
 
 pub(crate) static PACKAGES: Key<Vec<Located<PackageRequest>>, Required> = Key::default(
     "packages",
@@ -167,27 +171,27 @@ pub(crate) static PACKAGES: Key<Vec<Located<PackageRequest>>, Required> = Key::d
     "Additional Debian packages for all nodes, with their dependencies. `NAME=VERSION` chooses a \
      version, as with apt; it may end in `*`.",
 )
-.added_to_by("node.packages");
+.extended_by("node.packages");
 
 pub(crate) static ESSENTIAL: Key<bool, Required> = Key::default(
     "essential",
-    &Flag,
+    &BooleanForm,
     "true",
     "Whether to include all of Debian's Essential packages (bash, grep, sed, tar, perl-base, dpkg and \
      so on), the usual tools such as `ip` and `ps`, and the public CAs. Packages and scripts rely on \
      them without declaring it. Omit them for a smaller image that runs only etcd.",
 )
-.aka(&["minimal", "essentials"]);
+.aliases(&["minimal", "essentials"]);
 
 pub(crate) static DOCS: Key<bool, Required> = Key::default(
     "docs",
-    &Flag,
+    &BooleanForm,
     "false",
     "Whether to include manual pages and other documentation. Copyright files are always included.",
 )
-.aka(&["doc", "documentation", "man", "manpages"]);
+.aliases(&["doc", "documentation", "man", "manpages"]);
 
-pub(crate) static KERNEL: Key<KernelPackage, DefaultPerWord<Board>> = Key::by(
+pub(crate) static KERNEL: Key<KernelPackage, DefaultPerWord<Board>> = Key::dependent_default(
     "kernel",
     &KERNEL_PACKAGE,
     &DefaultPerWord(|board| match board {
@@ -198,7 +202,7 @@ pub(crate) static KERNEL: Key<KernelPackage, DefaultPerWord<Board>> = Key::by(
      package, such as \"linux-image-rt-amd64\". A kernel from trixie-backports also needs a [[package]] \
      section with its name and `suite`.",
 )
-.aka(&["linux", "kernel_package"]);
+.aliases(&["linux", "kernel_package"]);
 
 pub(crate) static KERNEL_MODULES: Key<ModuleSet, Required> = Key::default(
     "kernel_modules",
@@ -206,10 +210,10 @@ pub(crate) static KERNEL_MODULES: Key<ModuleSet, Required> = Key::default(
     "\"auto\"",
     "Which kernel modules to include in the images.",
 )
-.never_of_nodes("all nodes share them; `node.kernel.modules` selects which to load")
-.aka(&["drivers", "modules", "all_modules"]);
+.cluster_only("all nodes share them; `node.kernel.modules` selects which to load")
+.aliases(&["drivers", "modules", "all_modules"]);
 
-pub(crate) static DEBCONF: Key<Vec<Pair<DebconfQuestion, DebconfAnswer>>, Optional> =
+pub(crate) static DEBCONF: Key<Vec<LocatedPair<DebconfQuestion, DebconfAnswer>>, Optional> =
     Key::optional(
         "debconf",
         &MapSection {
@@ -221,8 +225,8 @@ pub(crate) static DEBCONF: Key<Vec<Pair<DebconfQuestion, DebconfAnswer>>, Option
         "each package's own defaults",
         "Answers to debconf questions.",
     )
-    .in_nodes("the cluster's, which the node's answers override")
-    .aka(&["preseed", "answers"]);
+    .node_default("the cluster's, which the node's answers override")
+    .aliases(&["preseed", "answers"]);
 
 pub(crate) static TIMEZONE: Key<TimeZone, Optional> = Key::optional(
     "timezone",
@@ -231,7 +235,7 @@ pub(crate) static TIMEZONE: Key<TimeZone, Optional> = Key::optional(
     "The time zone of logs, timers and programs, by its name in tzdata, which is then installed. \
      Certificates and etcd do not depend on it.",
 )
-.aka(&["time_zone", "tz", "localtime"]);
+.aliases(&["time_zone", "tz", "localtime"]);
 
 pub(crate) static DISPOSABLE: Key<Vec<Located<PathPattern>>, Required> = Key::default(
     "disposable",
@@ -240,8 +244,8 @@ pub(crate) static DISPOSABLE: Key<Vec<Located<PathPattern>>, Required> = Key::de
     "Files and directories that may be lost at a reboot, so that they are not reported as data in \
      RAM. `*` matches any text. A change needs no deploy.",
 )
-.never_of_nodes("a path has no effect on nodes that do not write to it")
-.aka(&["volatile", "ephemeral"]);
+.cluster_only("a path has no effect on nodes that do not write to it")
+.aliases(&["volatile", "ephemeral"]);
 
 pub(crate) static CONFIG_TXT: Key<Vec<Located<ConfigLine>>, Required> = Key::default(
     "config_txt",
@@ -251,7 +255,7 @@ pub(crate) static CONFIG_TXT: Key<Vec<Located<ConfigLine>>, Required> = Key::def
      from Debian's package raspi-firmware (`hifiberry-dac`, `pi4-spidev`), or the file NAME.dtbo next \
      to the recipe. `imgbuild deploy` cannot change these lines on a running node.",
 )
-.aka(&["config.txt", "configtxt", "configtxtappend", "firmware_config", "dtoverlay"]);
+.aliases(&["config.txt", "configtxt", "configtxtappend", "firmware_config", "dtoverlay"]);
 
 pub(crate) static MIRRORS: Key<Vec<Located<MirrorUrl>>, Required> = Key::default(
     "mirrors",
@@ -259,12 +263,12 @@ pub(crate) static MIRRORS: Key<Vec<Located<MirrorUrl>>, Required> = Key::default
     "[]",
     "Debian mirrors to try first. You can use any mirror, because only hashes are trusted.",
 )
-.never_of_nodes("packages are downloaded once for all nodes, and nodes do not use mirrors")
-.aka(&["mirror"]);
+.cluster_only("packages are downloaded once for all nodes, and nodes do not use mirrors")
+.aliases(&["mirror"]);
 
 const SAME_BOARD: &str = "the cluster's, unless the node has a different `board`";
 
-pub(crate) static SIZE: Key<DiskSizeText, DefaultPerWord<Board>> = Key::by(
+pub(crate) static SIZE: Key<DiskSizeText, DefaultPerWord<Board>> = Key::dependent_default(
     "size",
     &DISK,
     &DefaultPerWord(|board| match board {
@@ -277,8 +281,8 @@ pub(crate) static SIZE: Key<DiskSizeText, DefaultPerWord<Board>> = Key::by(
      leaves too little space for the state partition. An explicit size is an error if the node could not \
      start with it, and gets a warning if etcd could fill it.",
 )
-.in_nodes(SAME_BOARD)
-.aka(&["disk_size", "disk"]);
+.node_default(SAME_BOARD)
+.aliases(&["disk_size", "disk"]);
 
 pub(crate) static BOOT_RESERVE: Key<ByteSize> = Key::optional(
     "boot_reserve",
@@ -287,24 +291,24 @@ pub(crate) static BOOT_RESERVE: Key<ByteSize> = Key::optional(
     "Free space on the boot partition, in whole MiB. The default leaves space for a second system, \
      for updates, and lets a `vm` node grow the partition to an eighth of a large disk on first boot.",
 )
-.in_nodes(SAME_BOARD);
+.node_default(SAME_BOARD);
 
 pub(crate) static ZSTD_LEVEL: Key<u8, Required> = Key::default(
     "zstd_level",
-    &Between(1, 22),
+    &IntegerRange(1, 22),
     "9",
     "Compression level of the layers. Levels above 9 take much longer and save very little.",
 )
-.never_of_nodes("it applies to the layers that nodes share")
-.aka(&["compression", "compression_level"]);
+.cluster_only("it applies to the layers that nodes share")
+.aliases(&["compression", "compression_level"]);
 
-pub(crate) static FORMATS: Key<Vec<Located<Format>>, Required> = Key::default(
+pub(crate) static FORMATS: Key<Vec<Located<ImageFormat>>, Required> = Key::default(
     "formats",
     &ListOf(&OneOf::NEW),
     "[\"img\"]",
     "The output formats; `--format` overrides them.",
 )
-.never_of_nodes(
+.cluster_only(
     "a build writes the same formats for all nodes; for individual nodes, use `--node` with `--format`",
 )
-.aka(&["format", "output", "outputs"]);
+.aliases(&["format", "output", "outputs"]);

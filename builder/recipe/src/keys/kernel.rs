@@ -1,7 +1,7 @@
 //! Keys of `[kernel]` and `[node.kernel]`.
 
 use super::forms::{KERNEL_ARG, MODULE, SYSCTL as SYSCTL_FORM};
-use crate::checker::{Key, ListOf, Located, Pair, Required};
+use crate::checker::{Key, ListOf, Located, LocatedPair, Required};
 use crate::language::Section;
 use crate::values::{KernelArg, ModuleName, SysctlName, SysctlValue};
 
@@ -28,7 +28,7 @@ pub(crate) static ARGS: Key<Vec<Located<KernelArg>>, Required> = Key::default(
      file system (`root=`, `init=` and so on) are set by imgbuild. On \
      `raspberry-pi` they are in cmdline.txt, on `vm` in the boot loader's entry.",
 )
-.aka(&[
+.aliases(&[
     "kernel_args",
     "cmdline",
     "command_line",
@@ -43,7 +43,7 @@ pub(crate) static MODULES: Key<Vec<Located<ModuleName>>, Required> = Key::defaul
     "Modules to load at boot. Images contain only the modules that nodes need and these, with their \
      dependencies. They must be in the kernel's package.",
 )
-.aka(&["module", "load"]);
+.aliases(&["module", "load"]);
 
 pub(crate) static BLACKLIST: Key<Vec<Located<ModuleName>>, Required> = Key::default(
     "blacklist",
@@ -52,13 +52,13 @@ pub(crate) static BLACKLIST: Key<Vec<Located<ModuleName>>, Required> = Key::defa
     "Modules that are never loaded, neither for hardware nor by name. Modules that the node needs to \
      boot are not allowed here.",
 )
-.aka(&["denylist", "blocklist", "blacklisted"]);
+.aliases(&["denylist", "blocklist", "blacklisted"]);
 
-pub(crate) static SYSCTL: Key<Vec<Pair<SysctlName, SysctlValue>>, Required> = Key::default(
+pub(crate) static SYSCTL: Key<Vec<LocatedPair<SysctlName, SysctlValue>>, Required> = Key::default(
     "sysctl",
     &SYSCTL_FORM,
     "{}",
     "Settings below /proc/sys, such as `vm.swappiness = 10`, with or without quotes around \
      the name. They override imgbuild's and Debian's own.",
 )
-.aka(&["sysctls"]);
+.aliases(&["sysctls"]);

@@ -32,7 +32,9 @@ pub(crate) mod updates;
 pub(crate) mod user;
 pub(crate) mod words;
 
-use crate::checker::{AnyValues, Key, ListOf, Located, Many, One, Optional, TableKey, TablesKey};
+use crate::checker::{
+    Key, ListOf, Located, Optional, RepeatedSection, SingleSection, TableKey, TablesKey, VarsForm,
+};
 use crate::language::DefaultSpec::{self, Depends, Mistake};
 use crate::language::Section;
 use crate::values::{SourcePath, Vars};
@@ -85,7 +87,7 @@ pub(crate) static EXTENDS: Key<SourcePath, Optional> = Key::optional(
      differs. Sections are merged key by key; values, arrays and repeated sections replace those of \
      the other recipe.",
 )
-.aka(&["extend", "inherits", "base", "from"]);
+.aliases(&["extend", "inherits", "base", "from"]);
 
 pub(crate) static INCLUDE: Key<Vec<Located<SourcePath>>, Optional> = Key::optional(
     "include",
@@ -94,161 +96,161 @@ pub(crate) static INCLUDE: Key<Vec<Located<SourcePath>>, Optional> = Key::option
     "Files whose settings are added to this recipe, relative to this file's directory. Sections and \
      arrays are merged. Two different values for one key are an error, unless this file sets the key.",
 )
-.aka(&["includes", "import", "imports", "parts"]);
+.aliases(&["includes", "import", "imports", "parts"]);
 
 pub(crate) static CLUSTER: TableKey = TableKey::new(
     "cluster",
-    &One(&cluster::CLUSTER),
+    &SingleSection(&cluster::CLUSTER),
     Mistake,
     "The cluster's identity.",
 );
 
 pub(crate) static IMAGE: TableKey = TableKey::new(
     "image",
-    &One(&image::IMAGE),
+    &SingleSection(&image::IMAGE),
     Mistake,
     "The content of the images.",
 )
-.aka(&["debian", "os"]);
+.aliases(&["debian", "os"]);
 
 pub(crate) static ETCD: TableKey = TableKey::new(
     "etcd",
-    &One(&etcd::ETCD),
+    &SingleSection(&etcd::ETCD),
     EVERY_DEFAULT,
     "etcd's version and settings.",
 )
-.off(etcd::WITHOUT);
+.disable_hint(etcd::WITHOUT);
 
-pub(crate) static PKI: TableKey =
-    TableKey::new("pki", &One(&pki::PKI), EVERY_DEFAULT, "The certificates.").aka(&[
-        "tls",
-        "certificates",
-        "certs",
-        "ca",
-    ]);
+pub(crate) static PKI: TableKey = TableKey::new(
+    "pki",
+    &SingleSection(&pki::PKI),
+    EVERY_DEFAULT,
+    "The certificates.",
+)
+.aliases(&["tls", "certificates", "certs", "ca"]);
 
 pub(crate) static NETWORK: TableKey = TableKey::new(
     "network",
-    &One(&network::NETWORK),
+    &SingleSection(&network::NETWORK),
     Depends("each node needs its own `gateway`"),
     "The network between the nodes.",
 )
-.aka(&["net", "networking"]);
+.aliases(&["net", "networking"]);
 
 pub(crate) static FIREWALL: TableKey = TableKey::new(
     "firewall",
-    &One(&firewall::FIREWALL),
+    &SingleSection(&firewall::FIREWALL),
     Depends("off"),
     "The nodes' firewall.",
 )
-.aka(&["nftables", "iptables"]);
+.aliases(&["nftables", "iptables"]);
 
 pub(crate) static ACCESS: TableKey = TableKey::new(
     "access",
-    &One(&access::ACCESS),
+    &SingleSection(&access::ACCESS),
     EVERY_DEFAULT,
     "Access to the nodes.",
 )
-.aka(&["ssh", "login"]);
+.aliases(&["ssh", "login"]);
 
 pub(crate) static SNAPSHOTS: TableKey = TableKey::new(
     "snapshots",
-    &One(&snapshots::SNAPSHOTS),
+    &SingleSection(&snapshots::SNAPSHOTS),
     Depends("none"),
     "Automatic snapshots on the nodes.",
 )
-.aka(&["snapshot", "backup", "backups"]);
+.aliases(&["snapshot", "backup", "backups"]);
 
 pub(crate) static UPDATES: TableKey = TableKey::new(
     "updates",
-    &One(&updates::UPDATES),
+    &SingleSection(&updates::UPDATES),
     Depends("none"),
     "Automatic updates of the nodes.",
 )
-.aka(&["update", "upgrades", "pull"]);
+.aliases(&["update", "upgrades", "pull"]);
 
 pub(crate) static KERNEL: TableKey = TableKey::new(
     "kernel",
-    &One(&kernel::KERNEL),
+    &SingleSection(&kernel::KERNEL),
     EVERY_DEFAULT,
     "Kernel parameters, modules and sysctl settings.",
 )
-.aka(&["boot", "sysctl", "sysctls", "modules"]);
+.aliases(&["boot", "sysctl", "sysctls", "modules"]);
 
 pub(crate) static PACKAGE: TablesKey = TablesKey::new(
     "package",
-    &Many(&package::PACKAGE),
+    &RepeatedSection(&package::PACKAGE),
     Depends("none"),
     "Per-package settings.",
 )
-.aka(&["deb"]);
+.aliases(&["deb"]);
 
 pub(crate) static REPOSITORY: TablesKey = TablesKey::new(
     "repository",
-    &Many(&repository::REPOSITORY),
+    &RepeatedSection(&repository::REPOSITORY),
     Depends("none"),
     "Third-party apt repositories.",
 )
-.never_of_nodes("all nodes' packages are resolved together")
-.aka(&["repositories", "repo", "repos", "apt", "sources"]);
+.cluster_only("all nodes' packages are resolved together")
+.aliases(&["repositories", "repo", "repos", "apt", "sources"]);
 
 pub(crate) static PROGRAM: TablesKey = TablesKey::new(
     "program",
-    &Many(&program::PROGRAM),
+    &RepeatedSection(&program::PROGRAM),
     Depends("none"),
     "Go programs, compiled from source.",
 )
-.never_of_nodes("select nodes with `program.nodes`")
-.aka(&["programs", "go", "golang"]);
+.cluster_only("select nodes with `program.nodes`")
+.aliases(&["programs", "go", "golang"]);
 
 pub(crate) static USER: TablesKey = TablesKey::new(
     "user",
-    &Many(&user::USER),
+    &RepeatedSection(&user::USER),
     Depends("none"),
     "Users on all nodes.",
 )
-.never_of_nodes("a user has the same UID on all nodes")
-.aka(&["users", "account", "accounts", "passwd"]);
+.cluster_only("a user has the same UID on all nodes")
+.aliases(&["users", "account", "accounts", "passwd"]);
 
 pub(crate) static DOWNLOAD: TablesKey = TablesKey::new(
     "download",
-    &Many(&download::DOWNLOAD),
+    &RepeatedSection(&download::DOWNLOAD),
     Depends("none"),
     "Files and archives from the web.",
 )
-.never_of_nodes("select nodes with its `nodes` key")
-.aka(&["downloads", "fetch", "archive"]);
+.cluster_only("select nodes with its `nodes` key")
+.aliases(&["downloads", "fetch", "archive"]);
 pub(crate) static SECRET: TablesKey = TablesKey::new(
     "secret",
-    &Many(&secret::SECRET),
+    &RepeatedSection(&secret::SECRET),
     Depends("none"),
     "Passwords and keys for services.",
 )
-.never_of_nodes("only nodes that use a secret get it, and `per_node` gives each its own")
-.aka(&["secrets", "password", "credential", "credentials"]);
+.cluster_only("only nodes that use a secret get it, and `per_node` gives each its own")
+.aliases(&["secrets", "password", "credential", "credentials"]);
 
 pub(crate) static VARS: Key<Vars, Optional> = Key::optional(
     "vars",
-    &AnyValues,
+    &VarsForm,
     "none",
     "Variables of any type, which templates use as `vars.NAME`.",
 )
-.aka(&["var", "variables", "values"]);
+.aliases(&["var", "variables", "values"]);
 
 pub(crate) static ADMIN: TableKey = TableKey::new(
     "admin",
-    &One(&admin::ADMIN),
+    &SingleSection(&admin::ADMIN),
     Depends("none"),
     "Additions to the admin bundle.",
 );
 pub(crate) static CONTAINER_IMAGE: TablesKey = TablesKey::new(
     "container_image",
-    &Many(&container_image::CONTAINER_IMAGE),
+    &RepeatedSection(&container_image::CONTAINER_IMAGE),
     Depends("none"),
     "Container images that are available from the first boot.",
 )
-.never_of_nodes("select nodes with its `nodes` key")
-.aka(&[
+.cluster_only("select nodes with its `nodes` key")
+.aliases(&[
     "container",
     "containers",
     "container_images",
@@ -257,53 +259,53 @@ pub(crate) static CONTAINER_IMAGE: TablesKey = TablesKey::new(
 
 pub(crate) static GROUP: TablesKey = TablesKey::new(
     "group",
-    &Many(&group::GROUP),
+    &RepeatedSection(&group::GROUP),
     Depends("none"),
     "Groups on all nodes.",
 )
-.never_of_nodes("a group has the same GID on all nodes")
-.aka(&["groups"]);
+.cluster_only("a group has the same GID on all nodes")
+.aliases(&["groups"]);
 
 pub(crate) static DIRECTORY: TablesKey = TablesKey::new(
     "directory",
-    &Many(&directory::DIRECTORY),
+    &RepeatedSection(&directory::DIRECTORY),
     Depends("none"),
     "Directories on the nodes.",
 )
-.aka(&["directories", "dir", "dirs", "folder", "volume", "persist"]);
+.aliases(&["directories", "dir", "dirs", "folder", "volume", "persist"]);
 
 pub(crate) static DISK: TablesKey = TablesKey::new(
     "disk",
-    &Many(&disk::DISK),
+    &RepeatedSection(&disk::DISK),
     Depends("none"),
     "Data disks of the nodes.",
 )
-.never_of_nodes("select nodes with its `nodes` key")
-.aka(&["disks", "drive", "storage"]);
+.cluster_only("select nodes with its `nodes` key")
+.aliases(&["disks", "drive", "storage"]);
 
 pub(crate) static FILE: TablesKey = TablesKey::new(
     "file",
-    &Many(&file::FILE),
+    &RepeatedSection(&file::FILE),
     Depends("none"),
     "Files on all nodes.",
 )
-.aka(&["files"]);
+.aliases(&["files"]);
 
 pub(crate) static UNIT: TablesKey = TablesKey::new(
     "unit",
-    &Many(&unit::UNIT),
+    &RepeatedSection(&unit::UNIT),
     Depends("none"),
     "systemd units on all nodes.",
 )
-.aka(&["units", "service", "services"]);
+.aliases(&["units", "service", "services"]);
 
 pub(crate) static NODE: TablesKey = TablesKey::new(
     "node",
-    &Many(&node::NODE),
+    &RepeatedSection(&node::NODE),
     Mistake,
     "The nodes; each gets its own image.",
 )
-.aka(&["nodes", "member", "members"]);
+.aliases(&["nodes", "member", "members"]);
 
 #[cfg(test)]
 mod tests {

@@ -13,7 +13,8 @@ use super::package::NODE_PACKAGE;
 use super::pki::NODE_PKI;
 use super::unit::NODE_UNIT;
 use crate::checker::{
-    AnyValues, Flag, Key, ListOf, Located, Many, One, Optional, Required, TableKey, TablesKey,
+    BooleanForm, Key, ListOf, Located, Optional, RepeatedSection, Required, SingleSection,
+    TableKey, TablesKey, VarsForm,
 };
 use crate::keys::texts::{CertificateName, NodeAddress};
 use crate::language::{DefaultSpec, Section};
@@ -74,7 +75,7 @@ pub(crate) static HOSTNAME: Key<HostName, Optional> = Key::optional(
      addition to `name`, in every /etc/hosts, the node's certificates and the admin bundle's \
      `ssh_known_hosts`.",
 )
-.aka(&["host", "host_name"]);
+.aliases(&["host", "host_name"]);
 
 pub(crate) static ADDRESS: Key<NodeAddress, Required> = Key::required(
     "address",
@@ -82,16 +83,16 @@ pub(crate) static ADDRESS: Key<NodeAddress, Required> = Key::required(
     "Its address, in `network.subnet`. Without that key, it may have a prefix length, which \
      defaults to /32 or /128.",
 )
-.aka(&["ip", "addr"]);
+.aliases(&["ip", "addr"]);
 
 pub(crate) static MEMBER: Key<bool, Optional> = Key::optional(
     "member",
-    &Flag,
+    &BooleanForm,
     "true, unless `cluster.etcd` is false",
     "Whether the node is a member of the etcd cluster. With `false`, it only uses the cluster: it has \
      etcdctl, which queries all members, and a client certificate.",
 )
-.aka(&["is_member", "role", "type", "kind"]);
+.aliases(&["is_member", "role", "type", "kind"]);
 
 pub(crate) static INCLUDE: Key<Vec<Located<SourcePath>>, Optional> = Key::optional(
     "include",
@@ -100,7 +101,7 @@ pub(crate) static INCLUDE: Key<Vec<Located<SourcePath>>, Optional> = Key::option
     "Files whose settings are added for this node alone. They have the same format as those in the \
      recipe's `include`.",
 )
-.aka(&["includes", "import", "imports", "parts", "roles"]);
+.aliases(&["includes", "import", "imports", "parts", "roles"]);
 
 pub(crate) static EXTRA_SANS: Key<Vec<Located<CertificateName>>, Required> = Key::default(
     "extra_sans",
@@ -108,41 +109,41 @@ pub(crate) static EXTRA_SANS: Key<Vec<Located<CertificateName>>, Required> = Key
     "[]",
     "Additional names (SANs) in this node's certificates.",
 )
-.aka(&["sans", "san", "alt_names"]);
+.aliases(&["sans", "san", "alt_names"]);
 
 pub(crate) static IMAGE: TableKey = TableKey::new(
     "image",
-    &One(&NODE_IMAGE),
+    &SingleSection(&NODE_IMAGE),
     DefaultSpec::Inherited("image"),
     "Overrides the image settings for this node.",
 );
 
 pub(crate) static NETWORK: TableKey = TableKey::new(
     "network",
-    &One(&NODE_NETWORK),
+    &SingleSection(&NODE_NETWORK),
     DefaultSpec::Inherited("network"),
     "Overrides the network settings for this node.",
 );
 
 pub(crate) static FIREWALL: TableKey = TableKey::new(
     "firewall",
-    &One(&NODE_FIREWALL),
+    &SingleSection(&NODE_FIREWALL),
     DefaultSpec::Inherited("firewall"),
     "Overrides the firewall settings for this node.",
 );
 
 pub(crate) static ETCD: TableKey = TableKey::new(
     "etcd",
-    &One(&NODE_ETCD),
+    &SingleSection(&NODE_ETCD),
     DefaultSpec::Inherited("etcd"),
     "Overrides the etcd settings for this node. With `member = false`, only `source`, `version` and \
      `bin_dir`.",
 )
-.off(super::etcd::WITHOUT);
+.disable_hint(super::etcd::WITHOUT);
 
 pub(crate) static PKI: TableKey = TableKey::new(
     "pki",
-    &One(&NODE_PKI),
+    &SingleSection(&NODE_PKI),
     DefaultSpec::Inherited("pki"),
     "Overrides the certificate settings for this node.",
 );
@@ -162,7 +163,7 @@ pub(crate) static CHECKS: Key<Vec<Located<CheckCommand>>, Required> = Key::defau
     "Extra commands that must succeed on this node before it keeps an update or a deploy, in addition \
      to `updates.checks`.",
 )
-.aka(&["check", "healthcheck", "health_checks"]);
+.aliases(&["check", "healthcheck", "health_checks"]);
 
 pub(crate) static BEFORE_RESTART: Key<Vec<Located<CheckCommand>>, Required> = Key::default(
     "before_restart",
@@ -170,7 +171,7 @@ pub(crate) static BEFORE_RESTART: Key<Vec<Located<CheckCommand>>, Required> = Ke
     "[]",
     "Commands that run before this node restarts, after those of `updates.before_restart`.",
 )
-.aka(&["before_reboot", "pre_reboot", "pre_restart", "drain"]);
+.aliases(&["before_reboot", "pre_reboot", "pre_restart", "drain"]);
 
 pub(crate) static AFTER_RESTART: Key<Vec<Located<CheckCommand>>, Required> = Key::default(
     "after_restart",
@@ -178,58 +179,58 @@ pub(crate) static AFTER_RESTART: Key<Vec<Located<CheckCommand>>, Required> = Key
     "[]",
     "Commands that run once this node has restarted, after those of `updates.after_restart`.",
 )
-.aka(&["after_reboot", "post_reboot", "post_restart", "uncordon"]);
+.aliases(&["after_reboot", "post_reboot", "post_restart", "uncordon"]);
 
 pub(crate) static ACCESS: TableKey = TableKey::new(
     "access",
-    &One(&NODE_ACCESS),
+    &SingleSection(&NODE_ACCESS),
     DefaultSpec::Inherited("access"),
     "Overrides the access settings for this node.",
 );
 
 pub(crate) static KERNEL: TableKey = TableKey::new(
     "kernel",
-    &One(&NODE_KERNEL),
+    &SingleSection(&NODE_KERNEL),
     DefaultSpec::Inherited("kernel"),
     "Overrides the kernel settings for this node.",
 );
 
 pub(crate) static PACKAGE: TablesKey = TablesKey::new(
     "package",
-    &Many(&NODE_PACKAGE),
+    &RepeatedSection(&NODE_PACKAGE),
     DefaultSpec::Depends("as in `[[package]]`"),
     "Per-package settings for this node.",
 )
-.aka(&["deb"]);
+.aliases(&["deb"]);
 
 pub(crate) static VARS: Key<Vars, Optional> = Key::optional(
     "vars",
-    &AnyValues,
+    &VarsForm,
     "as in `[vars]`",
     "Overrides template variables for this node. Tables are merged key by key.",
 )
-.aka(&["var", "variables", "values"]);
+.aliases(&["var", "variables", "values"]);
 
 pub(crate) static DIRECTORY: TablesKey = TablesKey::new(
     "directory",
-    &Many(&NODE_DIRECTORY),
+    &RepeatedSection(&NODE_DIRECTORY),
     DefaultSpec::Depends("those of `[[directory]]`"),
     "Additional directories on this node.",
 )
-.aka(&["directories"]);
+.aliases(&["directories"]);
 
 pub(crate) static FILE: TablesKey = TablesKey::new(
     "file",
-    &Many(&NODE_FILE),
+    &RepeatedSection(&NODE_FILE),
     DefaultSpec::Depends("those of `[[file]]`"),
     "Additional files on this node.",
 )
-.aka(&["files"]);
+.aliases(&["files"]);
 
 pub(crate) static UNIT: TablesKey = TablesKey::new(
     "unit",
-    &Many(&NODE_UNIT),
+    &RepeatedSection(&NODE_UNIT),
     DefaultSpec::Depends("those of `[[unit]]`"),
     "Additional units on this node.",
 )
-.aka(&["units", "service", "services"]);
+.aliases(&["units", "service", "services"]);

@@ -31,7 +31,7 @@ const KEYS: &[&KeySpec] = &[
 ];
 
 pub(crate) static NAME: Key<PackageName, Required> =
-    Key::required("name", &PACKAGE_FORM, "The package.").aka(&["package", "id"]);
+    Key::required("name", &PACKAGE_FORM, "The package.").aliases(&["package", "id"]);
 
 pub(crate) static SOURCE: Key<DebPath, Optional> = Key::optional(
     "source",
@@ -40,7 +40,7 @@ pub(crate) static SOURCE: Key<DebPath, Optional> = Key::optional(
     "A local .deb file to install it from, relative to the recipe's directory. `lock` pins its hash and \
      takes its dependencies from Debian.",
 )
-.aka(&["src", "file", "deb", "path", "packagedirectories"]);
+.aliases(&["src", "file", "deb", "path", "packagedirectories"]);
 
 pub(crate) static REPOSITORY: Key<RepositoryName, Optional> = Key::optional(
     "repository",
@@ -48,7 +48,7 @@ pub(crate) static REPOSITORY: Key<RepositoryName, Optional> = Key::optional(
     "Debian, if it has the package",
     "The `[[repository]]` to install it from, even if Debian has it, too.",
 )
-.aka(&["repo", "origin", "pin"]);
+.aliases(&["repo", "origin", "pin"]);
 
 pub(crate) static SCRIPT: Key<Script, Optional> = Key::optional(
     "script",
@@ -57,7 +57,7 @@ pub(crate) static SCRIPT: Key<Script, Optional> = Key::optional(
     "What to do with the package's maintainer scripts. `lock` lists scripts that cannot be \
      interpreted; use [[file]] and [[unit]] to replace their effects.",
 )
-.aka(&["scripts", "postinst", "maintainer_script"]);
+.aliases(&["scripts", "postinst", "maintainer_script"]);
 
 pub(crate) static SUITE: Key<PackageSuite, Optional> = Key::optional(
     "suite",
@@ -66,4 +66,4 @@ pub(crate) static SUITE: Key<PackageSuite, Optional> = Key::optional(
     "The suite to install it from. Its dependencies come from there only if no other suite satisfies \
      them.",
 )
-.aka(&["release", "from"]);
+.aliases(&["release", "from"]);

@@ -4,7 +4,7 @@ use super::artifact::{NAME, NODES};
 use super::forms::PATH;
 use super::suggest;
 use super::texts::AbsolutePath;
-use crate::checker::{Key, ListOf, Located, Optional, Pair, Required};
+use crate::checker::{Key, ListOf, Located, LocatedPair, Optional, Required};
 use crate::language::{MapSection, Section, TextForm};
 use crate::values::{
     BuildTag, CommandPath, GoRelease, GoSource, LinkerValue, LinkerVariable, ModulePattern,
@@ -33,10 +33,10 @@ pub(crate) static SOURCE_FORM: TextForm = TextForm {
     what: "`PATH@VERSION` or directory",
     pattern: "^[^/\\u0000-\\u001f][^\\u0000-\\u001f]*$",
     example: "example.org/exporter@v1.2.0",
-    mend: mend_source,
+    mend: suggest_source,
 };
 
-fn mend_source(text: &str) -> Option<String> {
+fn suggest_source(text: &str) -> Option<String> {
     let text = text.split_once("://").map_or(text, |(_, rest)| rest);
     let (path, version) = text.split_once('@').unwrap_or((text, "latest"));
     let path = path.trim_end_matches('/').trim_end_matches(".git");
@@ -51,7 +51,7 @@ pub(crate) static GO: Key<GoSource, Required> = Key::required(
     "A module or package with a version, as for `go install`, or a directory with a go.mod, relative to \
      the recipe. `imgbuild lock` resolves a commit, a branch or `latest` to a version.",
 )
-.aka(&["source", "src", "module", "package", "url", "golang", "dir"]);
+.aliases(&["source", "src", "module", "package", "url", "golang", "dir"]);
 
 static COMMAND_FORM: TextForm = TextForm {
     what: "directory of a main package",
@@ -67,7 +67,7 @@ pub(crate) static COMMANDS: Key<Vec<Located<CommandPath>>, Required> = Key::defa
     "The main packages to compile, relative to `go`. Each binary is named after its directory; the \
      binary for `\".\"` uses `name`, if that is set.",
 )
-.aka(&[
+.aliases(&[
     "command",
     "cmd",
     "packages",
@@ -89,7 +89,7 @@ pub(crate) static TAGS: Key<Vec<Located<BuildTag>>, Required> = Key::default(
     "[]",
     "Build tags, as for `go build -tags`.",
 )
-.aka(&["tag", "build_tags"]);
+.aliases(&["tag", "build_tags"]);
 
 static VARIABLES: MapSection = MapSection {
     doc: "Variables and their values.",
@@ -107,14 +107,14 @@ static VARIABLES: MapSection = MapSection {
     },
 };
 
-pub(crate) static SET: Key<Vec<Pair<LinkerVariable, LinkerValue>>, Optional> = Key::optional(
+pub(crate) static SET: Key<Vec<LocatedPair<LinkerVariable, LinkerValue>>, Optional> = Key::optional(
     "set",
     &VARIABLES,
     "none",
     "String variables to set, as with `-ldflags -X`: `{ \"main.version\" = \"1.2.0\" }`. The values are \
      part of releases.",
 )
-.aka(&["ldflags", "variables", "vars", "define"]);
+.aliases(&["ldflags", "variables", "vars", "define"]);
 
 static REPLACEMENTS: MapSection = MapSection {
     doc: "Modules and their versions.",
@@ -132,14 +132,15 @@ static REPLACEMENTS: MapSection = MapSection {
     },
 };
 
-pub(crate) static REPLACE: Key<Vec<Pair<ModulePattern, ModuleVersion>>, Optional> = Key::optional(
-    "replace",
-    &REPLACEMENTS,
-    "none",
-    "Versions for the modules that a published go.mod replaces with directories: \
+pub(crate) static REPLACE: Key<Vec<LocatedPair<ModulePattern, ModuleVersion>>, Optional> =
+    Key::optional(
+        "replace",
+        &REPLACEMENTS,
+        "none",
+        "Versions for the modules that a published go.mod replaces with directories: \
      `{ \"k8s.io/*\" = \"v0.37.3\" }`. The most specific pattern applies.",
-)
-.aka(&["replaces", "replacements"]);
+    )
+    .aliases(&["replaces", "replacements"]);
 
 static RELEASE_FORM: TextForm = TextForm {
     what: "Go version",
@@ -154,7 +155,7 @@ pub(crate) static TOOLCHAIN: Key<GoRelease, Optional> = Key::optional(
     "imgbuild's default when the program is locked, or a newer one that go.mod requires",
     "The version of Go that compiles it.",
 )
-.aka(&["go_version", "compiler"]);
+.aliases(&["go_version", "compiler"]);
 
 pub(crate) static BIN_DIR: Key<AbsolutePath, Required> = Key::default(
     "bin_dir",
@@ -162,4 +163,4 @@ pub(crate) static BIN_DIR: Key<AbsolutePath, Required> = Key::default(
     "\"/usr/local/bin\"",
     "The directory of its binaries on the node.",
 )
-.aka(&["path", "dest", "destination", "prefix", "install"]);
+.aliases(&["path", "dest", "destination", "prefix", "install"]);

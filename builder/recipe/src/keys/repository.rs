@@ -26,14 +26,14 @@ pub(crate) static NAME: Key<RepositoryName, Required> = Key::required(
     &NAME_FORM,
     "A name of your choice, for `package.repository` and messages.",
 )
-.aka(&["id", "label", "origin", "filename"]);
+.aliases(&["id", "label", "origin", "filename"]);
 
 pub(crate) static URL: Key<MirrorUrl, Required> = Key::required(
     "url",
     &SITE,
     "Its URL: `URIs` in a .sources file, or the first word after `deb` and `[...]`.",
 )
-.aka(&["uri", "uris", "source", "address", "baseurl", "mirror"]);
+.aliases(&["uri", "uris", "source", "address", "baseurl", "mirror"]);
 
 pub(crate) static SUITE: Key<RepositorySuite, Required> = Key::required(
     "suite",
@@ -41,7 +41,7 @@ pub(crate) static SUITE: Key<RepositorySuite, Required> = Key::required(
     "Its suite: `Suites` in a .sources file, or the word after the URL. `/`, or a directory that ends \
      with `/`, for a repository without suites.",
 )
-.aka(&["suites", "distribution", "dist", "release", "codename"]);
+.aliases(&["suites", "distribution", "dist", "release", "codename"]);
 
 pub(crate) static COMPONENTS: Key<Vec<Located<RepositoryComponent>>, Required> = Key::default(
     "components",
@@ -49,14 +49,14 @@ pub(crate) static COMPONENTS: Key<Vec<Located<RepositoryComponent>>, Required> =
     "[\"main\"]",
     "Its components: `Components` in a .sources file, or the words after the suite.",
 )
-.aka(&["component", "comps", "sections"]);
+.aliases(&["component", "comps", "sections"]);
 
 pub(crate) static SIGNED_BY: Key<SigningKeyPath, Required> = Key::required(
     "signed_by",
     &SIGNING_KEY,
     "The OpenPGP key that signs it, as a file next to the recipe: `Signed-By` in a .sources file.",
 )
-.aka(&[
+.aliases(&[
     "signed-by",
     "signedby",
     "key",

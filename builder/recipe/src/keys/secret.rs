@@ -2,9 +2,9 @@
 
 use super::forms::{SECRET as SECRET_NAME, SECRET_FILE};
 use super::words::SecretWord;
-use crate::checker::{Between, Flag, Key, OneOf, Optional, Required};
+use crate::checker::{BooleanForm, IntegerRange, Key, OneOf, Optional, Required};
 use crate::language::Section;
-use crate::values::{BesidePath, SecretName};
+use crate::values::{SecretName, UserFilePath};
 
 pub(crate) static SECRET: Section = Section {
     name: "secret",
@@ -33,36 +33,36 @@ pub(crate) static KIND: Key<SecretWord, Required> = Key::default(
     "\"password\"",
     "The kind of value to derive.",
 )
-.aka(&["type", "format", "algorithm"]);
+.aliases(&["type", "format", "algorithm"]);
 
 pub(crate) static LENGTH: Key<usize, Required> = Key::default(
     "length",
-    &Between(8, 1024),
+    &IntegerRange(8, 1024),
     "32",
     "The length: in characters for a password, otherwise in bytes.",
 )
-.aka(&["size", "len", "bytes"]);
+.aliases(&["size", "len", "bytes"]);
 
 pub(crate) static PER_NODE: Key<bool, Required> = Key::default(
     "per_node",
-    &Flag,
+    &BooleanForm,
     "false",
     "Whether each node has its own value. A `source` then needs `{name}` in its path.",
 );
 
 pub(crate) static GENERATION: Key<u32, Required> = Key::default(
     "generation",
-    &Between(1, 65_535),
+    &IntegerRange(1, 65_535),
     "1",
     "Increase it to derive a new value. `imgbuild renew` never does.",
 )
-.aka(&["version", "revision"]);
+.aliases(&["version", "revision"]);
 
-pub(crate) static SOURCE: Key<BesidePath, Optional> = Key::optional(
+pub(crate) static SOURCE: Key<UserFilePath, Optional> = Key::optional(
     "source",
     &SECRET_FILE,
     "derived from the cluster's secret",
     "A file with the value, plain or encrypted with age. A single line is used without its line \
      ending.",
 )
-.aka(&["file", "path", "from"]);
+.aliases(&["file", "path", "from"]);

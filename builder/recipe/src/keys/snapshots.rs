@@ -1,7 +1,7 @@
 //! Keys of `[snapshots]`.
 
 use super::forms::{BUCKET, KEY_GLOB, PATH, REGION as REGION_FORM, SOURCE};
-use crate::checker::{Between, Key, ListOf, Located, OneOf, Required};
+use crate::checker::{IntegerRange, Key, ListOf, Located, OneOf, Required};
 use crate::keys::texts::AbsolutePath;
 use crate::language::Section;
 use crate::resolved::Period;
@@ -31,17 +31,17 @@ pub(crate) static EVERY: Key<Period, Required> = Key::default(
     "\"never\"",
     "How often each member takes a snapshot.",
 )
-.aka(&["interval", "schedule", "period"])
-.never_of_nodes(SAME_DATA);
+.aliases(&["interval", "schedule", "period"])
+.cluster_only(SAME_DATA);
 
 pub(crate) static KEEP: Key<u16, Required> = Key::default(
     "keep",
-    &Between(1, 10_000),
+    &IntegerRange(1, 10_000),
     "7",
     "Number of snapshots to keep on each member; older ones are deleted.",
 )
-.aka(&["retention", "count"])
-.never_of_nodes(SAME_DATA);
+.aliases(&["retention", "count"])
+.cluster_only(SAME_DATA);
 
 pub(crate) static DIR: Key<AbsolutePath, Required> = Key::default(
     "dir",
@@ -49,8 +49,8 @@ pub(crate) static DIR: Key<AbsolutePath, Required> = Key::default(
     "\"/var/lib/etcd-snapshots\"",
     "Their directory on a node, below /var. Only root can read them.",
 )
-.aka(&["directory", "path"])
-.never_of_nodes(SAME_DATA);
+.aliases(&["directory", "path"])
+.cluster_only(SAME_DATA);
 
 pub(crate) static URL: Key<DirectoryUrl> = Key::optional(
     "url",
@@ -59,8 +59,8 @@ pub(crate) static URL: Key<DirectoryUrl> = Key::optional(
     "S3-compatible object storage to which snapshots are also copied: a bucket or a directory in it. \
      Each member uses a subdirectory with its own name, and keeps the same number of snapshots there.",
 )
-.aka(&["s3", "upload", "bucket", "to"])
-.never_of_nodes(SAME_DATA);
+.aliases(&["s3", "upload", "bucket", "to"])
+.cluster_only(SAME_DATA);
 
 pub(crate) static REGION: Key<Region, Required> = Key::default(
     "region",
@@ -68,7 +68,7 @@ pub(crate) static REGION: Key<Region, Required> = Key::default(
     "\"us-east-1\"",
     "The bucket's region.",
 )
-.never_of_nodes(SAME_DATA);
+.cluster_only(SAME_DATA);
 
 pub(crate) static CREDENTIALS: Key<SourcePath> = Key::optional(
     "credentials",
@@ -77,8 +77,8 @@ pub(crate) static CREDENTIALS: Key<SourcePath> = Key::optional(
     "A file, relative to the recipe's directory, that contains the access key and its secret as \
      `KEY:SECRET`. Keep it out of version control.",
 )
-.aka(&["keys", "key_file"])
-.never_of_nodes(SAME_DATA);
+.aliases(&["keys", "key_file"])
+.cluster_only(SAME_DATA);
 
 pub(crate) static RESTORE_WITHOUT: Key<Vec<Located<KeyGlob>>> = Key::optional(
     "restore_without",
@@ -88,4 +88,4 @@ pub(crate) static RESTORE_WITHOUT: Key<Vec<Located<KeyGlob>>> = Key::optional(
      omits leases of up to five minutes with their keys, such as locks and leader keys. It does not \
      need `every`.",
 )
-.never_of_nodes("all members have the same data");
+.cluster_only("all members have the same data");

@@ -22,7 +22,7 @@ fn if_valid<T: std::str::FromStr>(guess: String) -> Option<String> {
 }
 
 /// Lowercases `text` and replaces underscores and spaces with hyphens.
-fn host_letters(text: &str) -> String {
+fn normalize_host_letters(text: &str) -> String {
     text.trim()
         .to_ascii_lowercase()
         .replace(['_', ' '], "-")
@@ -33,20 +33,20 @@ fn host_letters(text: &str) -> String {
 /// Suggests a host name: the first label in lowercase, with underscores replaced by hyphens.
 pub(crate) fn host(text: &str) -> Option<String> {
     let first = text.split('.').next().unwrap_or_default();
-    if_valid::<HostName>(host_letters(first))
+    if_valid::<HostName>(normalize_host_letters(first))
 }
 
 /// Like `host`, but keeps all labels.
-pub(crate) fn host_dots(text: &str) -> Option<String> {
+pub(crate) fn dotted_host(text: &str) -> Option<String> {
     let bare = text.strip_prefix("https://").unwrap_or(text);
     let bare = bare.strip_prefix("*.").unwrap_or(bare);
     let bare = bare.split(['/', ':']).next().unwrap_or_default();
-    if_valid::<San>(host_letters(bare))
+    if_valid::<San>(normalize_host_letters(bare))
 }
 
-/// Like `host_dots`, but keeps a wildcard if the result is valid.
+/// Like `dotted_host`, but keeps a wildcard if the result is valid.
 pub(crate) fn certificate_name(text: &str) -> Option<String> {
-    let name = host_dots(text)?;
+    let name = dotted_host(text)?;
     if text.contains('*') {
         if_valid::<CertificateName>(format!("*.{name}"))
     } else {
@@ -272,7 +272,7 @@ pub(crate) fn source(text: &str) -> Option<String> {
 
 /// Suggests a lowercase repository name, with spaces replaced by hyphens.
 pub(crate) fn repository(text: &str) -> Option<String> {
-    if_valid::<RepositoryName>(host_letters(text))
+    if_valid::<RepositoryName>(normalize_host_letters(text))
 }
 
 /// Extracts the URL from an /etc/apt/sources.list line.

@@ -1,22 +1,22 @@
 //! String newtypes used only for parsing. Other code uses the plain inner types.
 
 use crate::resolved::DiskSize;
-use crate::values::{San, SourcePath, SubjectName, ValueError, ip_address, is_mapped, wrong};
+use crate::values::{San, SourcePath, SubjectName, ValueError, ip_address, is_mapped, value_error};
 use imgbuild_base::{SizeError, TreePath};
 use ipnet::IpNet;
 use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Ip(pub(crate) IpAddr);
+pub(crate) struct IpText(pub(crate) IpAddr);
 
-impl FromStr for Ip {
+impl FromStr for IpText {
     type Err = ValueError;
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
-        ip_address(text)
-            .map(Self)
-            .ok_or_else(|| wrong(text, "an IP address (write IPv4 addresses without ::ffff:)"))
+        ip_address(text).map(Self).ok_or_else(|| {
+            value_error(text, "an IP address (write IPv4 addresses without ::ffff:)")
+        })
     }
 }
 
@@ -33,15 +33,15 @@ impl FromStr for NodeAddress {
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
         let Some((address, length)) = text.split_once('/') else {
-            return text.parse().map(|Ip(ip)| Self { ip, subnet: None });
+            return text.parse().map(|IpText(ip)| Self { ip, subnet: None });
         };
-        let Ip(ip) = address.parse()?;
+        let IpText(ip) = address.parse()?;
         let net = length
             .parse()
             .ok()
             .and_then(|length| IpNet::new(ip, length).ok());
         let net = net.filter(|net| net.prefix_len() >= 8).ok_or_else(|| {
-            wrong(
+            value_error(
                 text,
                 "an address with a prefix length from 8 to 32, or to 128 for IPv6",
             )
@@ -65,7 +65,7 @@ impl FromStr for Subnet {
         net.filter(|net| !is_mapped(net.addr()))
             .map(Self)
             .ok_or_else(|| {
-                wrong(
+                value_error(
                     text,
                     "a subnet: expected a network address, '/' and a prefix length (IPv4 without \
                  ::ffff:)",
@@ -76,9 +76,9 @@ impl FromStr for Subnet {
 
 /// `off` or an address and port to listen on.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Listen(pub(crate) Option<SocketAddr>);
+pub(crate) struct ListenSetting(pub(crate) Option<SocketAddr>);
 
-impl FromStr for Listen {
+impl FromStr for ListenSetting {
     type Err = ValueError;
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
@@ -89,7 +89,7 @@ impl FromStr for Listen {
                 .ok()
                 .filter(|at: &SocketAddr| !is_mapped(at.ip()))
                 .map(|at| Self(Some(at)))
-                .ok_or_else(|| wrong(text, "\"off\" or an IP address and a port")),
+                .ok_or_else(|| value_error(text, "\"off\" or an IP address and a port")),
         }
     }
 }
@@ -110,7 +110,7 @@ impl FromStr for CertificateName {
             Some(Ok(San::Dns(domain))) if domain.contains('.') && text.len() <= 253 => {
                 Ok(Self(San::Dns(text.to_owned())))
             }
-            _ => Err(wrong(
+            _ => Err(value_error(
                 text,
                 "a wildcard that clients accept: expected \"*.\" and a domain of two or more labels, \
                  such as *.example.org",
@@ -178,7 +178,7 @@ impl FromStr for FilePath {
             .ok()
             .filter(|_| text.starts_with('/') && !text.ends_with('/') && text.bytes().all(plain))
             .map(Self)
-            .ok_or_else(|| wrong(text, "an absolute file path without spaces or quotes"))
+            .ok_or_else(|| value_error(text, "an absolute file path without spaces or quotes"))
     }
 }
 
@@ -193,7 +193,7 @@ impl FromStr for PathPattern {
         let is_valid = text.starts_with('/') && !text.contains(char::is_control);
         let path = TreePath::new(text).ok().filter(|_| is_valid);
         path.map(Self)
-            .ok_or_else(|| wrong(text, "an absolute path, with `*` for any text"))
+            .ok_or_else(|| value_error(text, "an absolute path, with `*` for any text"))
     }
 }
 
@@ -227,7 +227,7 @@ impl FromStr for BundlePath {
         let path = format!("/{text}").parse::<AbsolutePath>().ok();
         path.filter(|path| path.0.as_str() == text)
             .map(|path| Self(path.0))
-            .ok_or_else(|| wrong(text, "a relative path inside the admin bundle"))
+            .ok_or_else(|| value_error(text, "a relative path inside the admin bundle"))
     }
 }
 
@@ -237,7 +237,7 @@ impl FromStr for AbsolutePath {
     fn from_str(text: &str) -> Result<Self, ValueError> {
         let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/._+-".contains(&byte);
         let bad = || {
-            wrong(
+            value_error(
                 text,
                 "an absolute path of letters, digits and '/', '.', '_', '+', '-'",
             )

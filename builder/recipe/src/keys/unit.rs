@@ -4,7 +4,7 @@ use super::file::{NODES, PUBLIC, TEMPLATE};
 use super::forms::{
     CONTENT as CONTENT_FORM, DROP_IN as DROP_IN_FORM, SOURCE as SOURCE_FORM, UNIT as UNIT_FORM,
 };
-use crate::checker::{Flag, Key, ListOf, Located, Optional, Required};
+use crate::checker::{BooleanForm, Key, ListOf, Located, Optional, Required};
 use crate::language::Section;
 use crate::values::{DropInName, FileText, SourcePath, UnitName};
 
@@ -53,7 +53,7 @@ pub(crate) static NAME: Key<UnitName, Required> = Key::required(
     &UNIT_FORM,
     "The unit's name with its type, such as backup.timer.",
 )
-.aka(&["unit", "id"]);
+.aliases(&["unit", "id"]);
 
 pub(crate) static CONTENT: Key<FileText, Optional> = Key::optional(
     "content",
@@ -61,7 +61,7 @@ pub(crate) static CONTENT: Key<FileText, Optional> = Key::optional(
     "none",
     "The content of the unit or drop-in.",
 )
-.aka(&["text", "contents"]);
+.aliases(&["text", "contents"]);
 
 pub(crate) static SOURCE: Key<SourcePath, Optional> = Key::optional(
     "source",
@@ -69,7 +69,7 @@ pub(crate) static SOURCE: Key<SourcePath, Optional> = Key::optional(
     "none",
     "A file with that content, relative to the recipe's directory.",
 )
-.aka(&["src", "from", "file"]);
+.aliases(&["src", "from", "file"]);
 
 pub(crate) static DROP_IN: Key<DropInName, Optional> = Key::optional(
     "drop_in",
@@ -77,15 +77,15 @@ pub(crate) static DROP_IN: Key<DropInName, Optional> = Key::optional(
     "none",
     "Install the text as a drop-in with this name: /etc/systemd/system/UNIT.d/NAME.conf.",
 )
-.aka(&["dropin", "override", "drop-in"]);
+.aliases(&["dropin", "override", "drop-in"]);
 
 pub(crate) static ENABLE: Key<bool, Optional> = Key::optional(
     "enable",
-    &Flag,
+    &BooleanForm,
     "true with `wanted_by`, else false",
     "Enable the unit, according to its [Install] section.",
 )
-.aka(&["enabled", "start"]);
+.aliases(&["enabled", "start"]);
 
 pub(crate) static WANTED_BY: Key<Vec<Located<UnitName>>, Optional> = Key::optional(
     "wanted_by",
@@ -93,20 +93,20 @@ pub(crate) static WANTED_BY: Key<Vec<Located<UnitName>>, Optional> = Key::option
     "as in its [Install] section",
     "The units that start it, instead of those in its [Install] section.",
 )
-.aka(&["wantedby", "wanted-by"]);
+.aliases(&["wantedby", "wanted-by"]);
 
 pub(crate) static MASK: Key<bool, Required> = Key::default(
     "mask",
-    &Flag,
+    &BooleanForm,
     "false",
     "Mask it, so that nothing can start it.",
 )
-.aka(&["masked", "disable"]);
+.aliases(&["masked", "disable"]);
 
 pub(crate) static REPLACE: Key<bool, Required> = Key::default(
     "replace",
-    &Flag,
+    &BooleanForm,
     "false",
     "Replace a Debian package's unit of the same name.",
 )
-.aka(&["overwrite", "force"]);
+.aliases(&["overwrite", "force"]);

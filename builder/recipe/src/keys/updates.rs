@@ -1,7 +1,7 @@
 //! Keys of `[updates]`.
 
 use super::forms::{COMMAND, RELEASE, RELEASE_KEY, WINDOW as WINDOW_FORM};
-use crate::checker::{Between, Key, ListOf, Located, Required};
+use crate::checker::{IntegerRange, Key, ListOf, Located, Required};
 use crate::language::Section;
 use crate::values::{CheckCommand, DirectoryUrl, ReleaseKey, UpdateWindow};
 
@@ -31,8 +31,8 @@ pub(crate) static URL: Key<DirectoryUrl> = Key::optional(
     "no updates",
     "The URL of the newest release: the directory that contains SHA256SUMS.",
 )
-.aka(&["address", "from", "source", "channel"])
-.never_of_nodes(ONE_RULE);
+.aliases(&["address", "from", "source", "channel"])
+.cluster_only(ONE_RULE);
 
 pub(crate) static KEY: Key<ReleaseKey> = Key::optional(
     "key",
@@ -40,8 +40,8 @@ pub(crate) static KEY: Key<ReleaseKey> = Key::optional(
     "required with `url`",
     "The minisign public key for verifying releases: the second line of its file.",
 )
-.aka(&["public_key", "minisign", "signed_by"])
-.never_of_nodes(ONE_RULE);
+.aliases(&["public_key", "minisign", "signed_by"])
+.cluster_only(ONE_RULE);
 
 pub(crate) static WINDOW: Key<UpdateWindow, Required> = Key::default(
     "window",
@@ -49,8 +49,8 @@ pub(crate) static WINDOW: Key<UpdateWindow, Required> = Key::default(
     "\"02:00-05:00\"",
     "When nodes check for a release and may restart, in UTC: every day, or on the given weekdays.",
 )
-.aka(&["when", "schedule", "time"])
-.never_of_nodes(ONE_RULE);
+.aliases(&["when", "schedule", "time"])
+.cluster_only(ONE_RULE);
 
 pub(crate) static CHECKS: Key<Vec<Located<CheckCommand>>, Required> = Key::default(
     "checks",
@@ -59,8 +59,8 @@ pub(crate) static CHECKS: Key<Vec<Located<CheckCommand>>, Required> = Key::defau
     "Commands that must succeed, in addition to a healthy etcd, before a node keeps an update or a \
      deploy. While one fails, `status` fails and no other node is stopped. They run as root, with sh.",
 )
-.aka(&["check", "tests", "health_checks"])
-.added_to_by("node.checks");
+.aliases(&["check", "tests", "health_checks"])
+.extended_by("node.checks");
 
 pub(crate) static BEFORE_RESTART: Key<Vec<Located<CheckCommand>>, Required> = Key::default(
     "before_restart",
@@ -69,8 +69,8 @@ pub(crate) static BEFORE_RESTART: Key<Vec<Located<CheckCommand>>, Required> = Ke
     "Commands that run on a node before a deploy or an update restarts it, for example to hand its \
      work over to another node. If one fails, the node is not restarted. They run as root, with sh.",
 )
-.aka(&["before_reboot", "pre_reboot", "pre_restart", "drain"])
-.added_to_by("node.before_restart");
+.aliases(&["before_reboot", "pre_reboot", "pre_restart", "drain"])
+.extended_by("node.before_restart");
 
 pub(crate) static AFTER_RESTART: Key<Vec<Located<CheckCommand>>, Required> = Key::default(
     "after_restart",
@@ -79,15 +79,15 @@ pub(crate) static AFTER_RESTART: Key<Vec<Located<CheckCommand>>, Required> = Key
     "Commands that undo `before_restart`. They run on the node after a restart, a rollback or an \
      aborted attempt, and are repeated until they succeed. The next node waits for them.",
 )
-.aka(&["after_reboot", "post_reboot", "post_restart", "uncordon"])
-.added_to_by("node.after_restart");
+.aliases(&["after_reboot", "post_reboot", "post_restart", "uncordon"])
+.extended_by("node.after_restart");
 
 // The maximum is below the lifetime of the maintenance lock in `overlays/updates/update`.
 pub(crate) static BEFORE_RESTART_TIMEOUT: Key<u16, Required> = Key::default(
     "before_restart_timeout",
-    &Between(1, 1200),
+    &IntegerRange(1, 1200),
     "300",
     "The total timeout for a node's `before_restart` commands, in seconds. `after_restart` has the same \
      limit.",
 )
-.never_of_nodes(ONE_RULE);
+.cluster_only(ONE_RULE);

@@ -1,7 +1,7 @@
 //! Keys of `[[user]]`.
 
 use super::forms::{ACCOUNT, HASH, PATH, SSH_KEY};
-use crate::checker::{Between, Flag, Key, ListOf, Located, Optional, Required};
+use crate::checker::{BooleanForm, IntegerRange, Key, ListOf, Located, Optional, Required};
 use crate::keys::texts::AbsolutePath;
 use crate::language::Section;
 use crate::values::{AccountName, PasswordHash, SshKey};
@@ -28,17 +28,17 @@ pub(crate) static NAME: Key<AccountName, Required> = Key::required(
     &ACCOUNT,
     "Its name, which is also the name of its primary group.",
 )
-.aka(&["username", "user", "login"]);
+.aliases(&["username", "user", "login"]);
 
 pub(crate) static UID: Key<u32, Optional> = Key::optional(
     "uid",
-    &Between(1000, 59_999),
+    &IntegerRange(1000, 59_999),
     "1000 for the first section, 1001 for the second, and so on",
     "Its UID, and the GID of its group. Ownership of files in /var depends on it. `imgbuild lock` pins \
      the default, so that it does not change when you add or remove other users. A container's files \
      need no [[user]]: give them a numeric owner, as in `user = \"472\"`.",
 )
-.aka(&["id", "user_id"]);
+.aliases(&["id", "user_id"]);
 
 pub(crate) static GROUPS: Key<Vec<Located<AccountName>>, Required> = Key::default(
     "groups",
@@ -47,7 +47,7 @@ pub(crate) static GROUPS: Key<Vec<Located<AccountName>>, Required> = Key::defaul
     "Additional groups, from the base system, a package, a `[[group]]` or another user. Members of \
      `adm` can read all logs. Members of `sudo` can become root, with their password if they have one.",
 )
-.aka(&[
+.aliases(&[
     "group",
     "extragroups",
     "extra_groups",
@@ -60,7 +60,7 @@ pub(crate) static SHELL: Key<AbsolutePath, Optional> = Key::optional(
     "bash, or sh in images without it; without `ssh_keys` and `password_hash`, nologin",
     "Its login shell.",
 )
-.aka(&["login_shell"]);
+.aliases(&["login_shell"]);
 
 pub(crate) static HOME: Key<AbsolutePath, Optional> = Key::optional(
     "home",
@@ -68,7 +68,7 @@ pub(crate) static HOME: Key<AbsolutePath, Optional> = Key::optional(
     "/var/home/NAME",
     "Its home directory, below /var or /home, where files survive a reboot. It is created at boot.",
 )
-.aka(&["home_dir", "homedir", "home_directory", "dir"]);
+.aliases(&["home_dir", "homedir", "home_directory", "dir"]);
 
 pub(crate) static SSH_KEYS: Key<Vec<Located<SshKey>>, Required> = Key::default(
     "ssh_keys",
@@ -76,7 +76,7 @@ pub(crate) static SSH_KEYS: Key<Vec<Located<SshKey>>, Required> = Key::default(
     "[]",
     "Public keys with which it can log in over ssh. Setting any enables the ssh server.",
 )
-.aka(&["ssh", "ssh_authorized_keys", "authorized_keys", "keys"]);
+.aliases(&["ssh", "ssh_authorized_keys", "authorized_keys", "keys"]);
 
 pub(crate) static PASSWORD_HASH: Key<PasswordHash, Optional> = Key::optional(
     "password_hash",
@@ -85,12 +85,12 @@ pub(crate) static PASSWORD_HASH: Key<PasswordHash, Optional> = Key::optional(
     "The hash of its password, for the console and for `sudo`: the output of `mkpasswd` or `openssl \
      passwd -6`. It is stored only in the node's layer; the ssh server accepts only keys.",
 )
-.aka(&["password", "passwd", "hashed_passwd", "hashed_password", "hashedpassword"]);
+.aliases(&["password", "passwd", "hashed_passwd", "hashed_password", "hashedpassword"]);
 
 pub(crate) static LINGER: Key<bool, Required> = Key::default(
     "linger",
-    &Flag,
+    &BooleanForm,
     "false",
     "Run its systemd user instance from boot to shutdown, for `systemctl --user` services and rootless containers.",
 )
-.aka(&["lingering", "enable_linger"]);
+.aliases(&["lingering", "enable_linger"]);

@@ -4,7 +4,7 @@ use super::etcd::WITHOUT;
 use crate::language::{OFF, RecipeWord};
 use crate::resolved::{
     ArchiveComponent, Board, BondMode, ConfigStyle, CpuVendor, Encryption, EtcdSourceKind,
-    Firmware, Format, Hardware, KeyKind, KeyMode, LogLevel, ModuleSet, Period, RunMode, Suite,
+    Firmware, Hardware, ImageFormat, KeyKind, KeyMode, LogLevel, ModuleSet, Period, RunMode, Suite,
     WifiSecurity,
 };
 use imgbuild_base::Arch;
@@ -157,7 +157,7 @@ words_only! {
     }
 }
 
-impl RecipeWord for Format {
+impl RecipeWord for ImageFormat {
     const ALL: &'static [Self] = &Self::ALL;
 
     fn word(self) -> &'static str {
@@ -165,7 +165,7 @@ impl RecipeWord for Format {
     }
 
     fn about(self) -> &'static str {
-        self.about()
+        self.description()
     }
 }
 
@@ -187,7 +187,7 @@ impl RecipeWord for Board {
     }
 
     fn instead_of(text: &str) -> Option<String> {
-        Self::instead_of(text)
+        Self::hint_for_unsupported(text)
     }
 }
 

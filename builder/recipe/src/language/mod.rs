@@ -33,7 +33,7 @@ pub struct KeySpec {
     /// Other names that users may try, used for suggestions.
     pub aka: &'static [&'static str],
     /// Whether and how a node can change the cluster's value.
-    pub nodes: Nodes,
+    pub nodes: NodeOverride,
     /// Hint shown when a section that is disabled elsewhere is set to `false`.
     pub off: Option<&'static str>,
     pub form: &'static dyn HasShape,
@@ -41,7 +41,7 @@ pub struct KeySpec {
 
 /// The ways in which a node can change a cluster key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Nodes {
+pub enum NodeOverride {
     /// The node can override it in its section of the same name, and otherwise inherits it.
     Override,
     /// Like `Override`, with a description of the default for nodes that omit it.
@@ -59,7 +59,7 @@ pub enum DefaultSpec {
     /// A fixed default, as TOML.
     Default(&'static str),
     /// A value that depends on one other key.
-    By(&'static dyn Cases),
+    By(&'static dyn DefaultCases),
     /// A value derived from other settings, described in prose.
     Depends(&'static str),
     /// The value from the named cluster section.
@@ -68,17 +68,17 @@ pub enum DefaultSpec {
 
 impl fmt::Debug for DefaultSpec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.words())
+        f.write_str(&self.describe())
     }
 }
 
 impl DefaultSpec {
     /// Describes the default in Markdown.
-    pub fn words(&self) -> String {
+    pub fn describe(&self) -> String {
         match self {
             Self::Mistake => "required".to_owned(),
             Self::Default(value) => format!("`{value}`"),
-            Self::By(cases) => case_words(&cases.cases()),
+            Self::By(cases) => describe_cases(&cases.cases()),
             Self::Depends(words) => (*words).to_owned(),
             Self::Inherited(section) => format!("as in `[{section}]`"),
         }
@@ -86,7 +86,7 @@ impl DefaultSpec {
 }
 
 /// Defaults that depend on the keyword chosen for another key.
-pub trait Cases: Sync {
+pub trait DefaultCases: Sync {
     /// Returns each keyword of that key with its default as TOML, or `None` if it has no default.
     fn cases(&self) -> Vec<(&'static str, Option<&'static str>)>;
 }
@@ -99,7 +99,7 @@ pub struct DefaultPerWord<W: 'static>(pub fn(W) -> &'static str);
 #[derive(Clone, Copy)]
 pub struct OptionalDefaultPerWord<W: 'static>(pub fn(W) -> Option<&'static str>);
 
-impl<W: RecipeWord> Cases for DefaultPerWord<W> {
+impl<W: RecipeWord> DefaultCases for DefaultPerWord<W> {
     fn cases(&self) -> Vec<(&'static str, Option<&'static str>)> {
         W::ALL
             .iter()
@@ -108,7 +108,7 @@ impl<W: RecipeWord> Cases for DefaultPerWord<W> {
     }
 }
 
-impl<W: RecipeWord> Cases for OptionalDefaultPerWord<W> {
+impl<W: RecipeWord> DefaultCases for OptionalDefaultPerWord<W> {
     fn cases(&self) -> Vec<(&'static str, Option<&'static str>)> {
         W::ALL
             .iter()
@@ -118,7 +118,7 @@ impl<W: RecipeWord> Cases for OptionalDefaultPerWord<W> {
 }
 
 /// Describes the cases, grouped by value: "`x` for `a` and `b`, `y` for `c`".
-fn case_words(cases: &[(&'static str, Option<&'static str>)]) -> String {
+fn describe_cases(cases: &[(&'static str, Option<&'static str>)]) -> String {
     let mut groups: Vec<(Option<&str>, Vec<String>)> = Vec::new();
     for (word, value) in cases {
         let word = format!("`{word}`");
@@ -158,9 +158,9 @@ pub trait RecipeWord: Copy + Sync + 'static {
     }
 }
 
-/// A value form that can be described by a [`Shape`].
+/// A value form that can be described by a [`ValueShape`].
 pub trait HasShape: Sync {
-    fn shape(&'static self) -> Shape;
+    fn shape(&'static self) -> ValueShape;
 }
 
 impl fmt::Debug for dyn HasShape {
@@ -171,7 +171,7 @@ impl fmt::Debug for dyn HasShape {
 
 /// The type and constraints of a value.
 #[derive(Clone, Debug)]
-pub enum Shape {
+pub enum ValueShape {
     /// A string of the given form.
     Text(&'static TextForm),
     Integer {
@@ -180,7 +180,7 @@ pub enum Shape {
     },
     Flag,
     Choice(Vec<ChoiceWord>),
-    List(Box<Shape>),
+    List(Box<ValueShape>),
     Table(&'static Section),
     /// A repeated section (`[[name]]`). At least one is needed unless the key is optional.
     Tables(&'static Section),
@@ -189,7 +189,7 @@ pub enum Shape {
     /// A section of native etcd options ([`crate::etcd_options`]).
     EtcdOptions(&'static EtcdOptions),
     /// A section with user-defined keys, where dotted keys need no quotes.
-    Pairs(&'static Pairs),
+    Pairs(&'static PairsSection),
     /// A section with user-defined keys and values of any type.
     Vars,
 }
@@ -213,7 +213,7 @@ pub struct EtcdOptions {
 
 /// A section of user-defined name-value pairs.
 #[derive(Debug)]
-pub struct Pairs {
+pub struct PairsSection {
     /// The term for a name, used in the reference and in errors.
     pub what: &'static str,
     /// A regular expression (ECMA 262) that matches names and the leading components of dotted
@@ -250,7 +250,7 @@ pub struct SectionKey {
 }
 
 impl SectionKey {
-    pub fn shape(&self) -> Shape {
+    pub fn shape(&self) -> ValueShape {
         self.spec.form.shape()
     }
 }
@@ -262,9 +262,9 @@ impl Section {
         let overridden = self.overrides.into_iter().flat_map(|shared| {
             shared.own.iter().filter_map(|spec| {
                 let absent = match spec.nodes {
-                    Nodes::Override => DefaultSpec::Inherited(shared.name),
-                    Nodes::OverrideOr(words) => DefaultSpec::Depends(words),
-                    Nodes::Add(_) | Nodes::Never(_) => return None,
+                    NodeOverride::Override => DefaultSpec::Inherited(shared.name),
+                    NodeOverride::OverrideOr(words) => DefaultSpec::Depends(words),
+                    NodeOverride::Add(_) | NodeOverride::Never(_) => return None,
                 };
                 Some(SectionKey { spec, absent })
             })
@@ -283,7 +283,7 @@ impl Section {
     /// Returns the direct subsections.
     pub fn sections(&'static self) -> impl Iterator<Item = &'static Section> {
         self.keys().filter_map(|key| match key.shape() {
-            Shape::Table(section) | Shape::Tables(section) => Some(section),
+            ValueShape::Table(section) | ValueShape::Tables(section) => Some(section),
             _ => None,
         })
     }
@@ -291,7 +291,7 @@ impl Section {
 
 #[cfg(test)]
 mod tests {
-    use super::case_words;
+    use super::describe_cases;
 
     #[test]
     fn groups_cases_by_default_value() {
@@ -302,7 +302,7 @@ mod tests {
             ("d", None),
         ];
         assert_eq!(
-            case_words(&cases),
+            describe_cases(&cases),
             "`1` for `a` and `b`, `2` for `c`, none for `d`"
         );
     }

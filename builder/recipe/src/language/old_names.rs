@@ -1,6 +1,6 @@
 //! Renamed keys. Recipes can keep using the old names.
 
-use crate::language::{Section, Shape};
+use crate::language::{Section, ValueShape};
 use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
@@ -18,8 +18,8 @@ pub(crate) fn replace(table: &mut DeTable<'_>, section: &'static Section) {
             table.insert(Spanned::new(span, name.into()), value);
         }
         match (key.shape(), table.get_mut(name).map(Spanned::get_mut)) {
-            (Shape::Table(inner), Some(DeValue::Table(entries))) => replace(entries, inner),
-            (Shape::Tables(inner), Some(DeValue::Array(sections))) => {
+            (ValueShape::Table(inner), Some(DeValue::Table(entries))) => replace(entries, inner),
+            (ValueShape::Tables(inner), Some(DeValue::Array(sections))) => {
                 for section in sections.iter_mut() {
                     if let DeValue::Table(entries) = section.get_mut() {
                         replace(entries, inner);

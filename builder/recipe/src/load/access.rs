@@ -1,6 +1,6 @@
 //! Reads `[access]` and `[node.access]`.
 
-use crate::checker::{Located, Reported, Table, mistake};
+use crate::checker::{Located, Reported, Table, error_at};
 use crate::keys::access as keys;
 use crate::keys::words::ConsoleKind;
 use crate::resolved::{Access, ConsoleAccess, Ssh};
@@ -15,10 +15,10 @@ pub(super) fn read_node(
     table: &Table<'_>,
     cluster: Result<&Access, Reported>,
 ) -> Result<Access, Reported> {
-    let keys = table.given(&keys::SSH_KEYS);
-    let word = table.given(&keys::CONSOLE);
-    let hash = table.given(&keys::ROOT_PASSWORD_HASH);
-    let deploy = table.given(&keys::DEPLOY);
+    let keys = table.get_optional(&keys::SSH_KEYS);
+    let word = table.get_optional(&keys::CONSOLE);
+    let hash = table.get_optional(&keys::ROOT_PASSWORD_HASH);
+    let deploy = table.get_optional(&keys::DEPLOY);
     let cluster = cluster?;
     let deploy = deploy?.map_or(cluster.deploy, |found| found.value);
     let (word, hash) = (word?, hash?);
@@ -33,11 +33,11 @@ pub(super) fn read_node(
     Ok(Access {
         ssh: (deploy || !keys.is_empty()).then_some(Ssh { keys }),
         deploy,
-        console: console(table, word, hash, &cluster.console)?,
+        console: resolve_console_access(table, word, hash, &cluster.console)?,
     })
 }
 
-fn console(
+fn resolve_console_access(
     table: &Table<'_>,
     word: Option<Located<ConsoleKind>>,
     hash: Option<Located<PasswordHash>>,
@@ -62,11 +62,11 @@ fn console(
             let span = word.map_or(table.span(), |word| word.span);
             let message = format!(
                 "`{}` is missing: no one would be able to log in",
-                table.path(&keys::ROOT_PASSWORD_HASH)
+                table.key_path(&keys::ROOT_PASSWORD_HASH)
             );
             Err(table
                 .checker()
-                .report(mistake(span, message).label("needs a password").help(
+                .report(error_at(span, message).label("needs a password").help(
                     "add `root_password_hash = \"...\"` with the output of `mkpasswd` or `openssl \
                      passwd -6`",
                 )))
@@ -74,10 +74,10 @@ fn console(
         (_, Some(hash), _) => {
             let message = format!(
                 "`{}` has no effect: nothing prompts for a password",
-                table.path(&keys::ROOT_PASSWORD_HASH)
+                table.key_path(&keys::ROOT_PASSWORD_HASH)
             );
             Err(table.checker().report(
-                mistake(hash.span, message).label("password not used").help(
+                error_at(hash.span, message).label("password not used").help(
                     "add `console = \"login\"` for a login prompt on the console; the ssh server \
                          accepts only keys",
                 ),

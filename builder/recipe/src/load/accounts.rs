@@ -1,7 +1,7 @@
 //! Reads `[[user]]`, the accounts on all nodes.
 
-use super::paths::{not_hidden, resolve_home};
-use crate::checker::{KeyDeclaration, Located, Reported, Table, mistake};
+use super::paths::{check_not_hidden, resolve_home};
+use crate::checker::{KeyDeclaration, Located, Reported, Table, error_at};
 use crate::keys::user as keys;
 use crate::resolved::{Account, FIRST_UID};
 use crate::values::AccountName;
@@ -30,47 +30,47 @@ pub(super) fn read(tables: &[Table<'_>]) -> Result<Vec<Account>, Reported> {
     let mut seen = EarlierAccounts::default();
     let mut accounts = Vec::new();
     for (table, usual) in tables.iter().zip(FIRST_UID..) {
-        accounts.push(read_one(table, usual, &mut seen));
+        accounts.push(read_account(table, usual, &mut seen));
     }
     accounts.into_iter().collect()
 }
 
-fn read_one(
+fn read_account(
     table: &Table<'_>,
     usual: u32,
     seen: &mut EarlierAccounts,
 ) -> Result<Account, Reported> {
     let name = table.get(&keys::NAME);
     let name = name.and_then(|name| check_name(table, name, seen));
-    let uid = table.given(&keys::UID);
+    let uid = table.get_optional(&keys::UID);
     let uid = uid.and_then(|uid| {
         let uid = uid.unwrap_or_else(|| Located::by_default(usual, table.span()));
         check_uid(table, uid, seen)
     });
-    let groups = table.list(&keys::GROUPS);
-    let shell = table.given(&keys::SHELL);
+    let groups = table.get_list(&keys::GROUPS);
+    let shell = table.get_optional(&keys::SHELL);
     let shell = shell.and_then(|shell| {
-        let path = |found: Located<_>| persistent(table, &keys::SHELL, &found);
+        let path = |found: Located<_>| check_persistent_path(table, &keys::SHELL, &found);
         shell.map(path).transpose()
     });
-    let home = table.given(&keys::HOME);
+    let home = table.get_optional(&keys::HOME);
     let home = home.and_then(|home| {
         let path = |found: Located<_>| check_home(table, &found);
         home.map(path).transpose()
     });
-    let ssh_keys = table.list(&keys::SSH_KEYS);
-    let password = table.given(&keys::PASSWORD_HASH);
+    let ssh_keys = table.get_list(&keys::SSH_KEYS);
+    let password = table.get_optional(&keys::PASSWORD_HASH);
     let linger = table.get(&keys::LINGER);
     let name = name?;
     let home = match home? {
         Some(home) => home,
         None => TreePath::new(&format!("{HOMES}/{name}"))
-            .map_err(|why| table.refuse(&why.to_string()))?,
+            .map_err(|why| table.report_error(&why.to_string()))?,
     };
     Ok(Account {
         name,
         uid: uid?,
-        is_uid_set: table.written_at(&keys::UID).is_some(),
+        is_uid_set: table.span_of(&keys::UID).is_some(),
         groups: groups?.into_iter().map(|found| found.value).collect(),
         shell: shell?,
         home,
@@ -80,12 +80,12 @@ fn read_one(
     })
 }
 
-fn persistent(
+fn check_persistent_path(
     table: &Table<'_>,
     key: &'static dyn KeyDeclaration,
     found: &Located<crate::keys::texts::AbsolutePath>,
 ) -> Result<TreePath, Reported> {
-    not_hidden(table, key, found.value.tree_path(), &found.span)
+    check_not_hidden(table, key, found.value.tree_path(), &found.span)
 }
 
 fn check_name(
@@ -93,16 +93,16 @@ fn check_name(
     name: Located<AccountName>,
     seen: &mut EarlierAccounts,
 ) -> Result<AccountName, Reported> {
-    let path = table.path(&keys::NAME);
+    let path = table.key_path(&keys::NAME);
     let owned = OWNED.iter().find(|(own, _)| name.value.as_str() == *own);
     if let Some((own, help)) = owned {
         let message = format!("`{path}`: every node already has the user {own}");
-        let wrong = mistake(name.span, message).label("taken").help(*help);
+        let wrong = error_at(name.span, message).label("taken").help(*help);
         return Err(table.checker().report(wrong));
     }
     let first = seen.names.iter().find(|first| first.value == name.value);
     if let Some(first) = first {
-        return Err(table.repeated(
+        return Err(table.report_duplicate(
             format!("`{path}`: there are two users named {}", name.value),
             name.span,
             first.span.clone(),
@@ -120,8 +120,8 @@ fn check_uid(
 ) -> Result<u32, Reported> {
     let first = seen.uids.iter().find(|first| first.value == uid.value);
     if let Some(first) = first {
-        let path = table.path(&keys::UID);
-        return Err(table.repeated(
+        let path = table.key_path(&keys::UID);
+        return Err(table.report_duplicate(
             format!("`{path}`: two users have UID {}", uid.value),
             uid.span,
             first.span.clone(),
@@ -145,11 +145,11 @@ fn check_home(
     }
     let message = format!(
         "`{}`: {} cannot be a home directory",
-        table.path(&keys::HOME),
+        table.key_path(&keys::HOME),
         path.absolute()
     );
     Err(table.checker().report(
-        mistake(found.span.clone(), message)
+        error_at(found.span.clone(), message)
             .label("expected a directory below /var")
             .help("homes must be in a lasting part of /var; without this key it is /var/home/NAME"),
     ))

@@ -1,10 +1,10 @@
 //! Reads the sections of all artifacts, and assigns them to their nodes.
 
-use super::declaration::Declaration;
-use super::selection::{Selection, node_names};
+use super::declaration::ArtifactDeclaration;
+use super::selection::{NodeSelection, node_names};
 use super::{container_image, download, program};
-use crate::checker::{Located, Reported, Table, TablesKey, mistake};
-use crate::error::nearest;
+use crate::checker::{Located, Reported, Table, TablesKey, error_at};
+use crate::error::closest_match;
 use crate::keys;
 use crate::keys::artifact::{NAME, NODES};
 use crate::resolved::{Artifact, ArtifactPlace, ArtifactSource, ImageOrigin, Node};
@@ -12,9 +12,9 @@ use crate::values::ArtifactName;
 use imgbuild_base::{Arch, NodeName};
 use std::collections::BTreeMap;
 
-type Reader = fn(&Table<'_>, Arch) -> Result<Declaration, Reported>;
+type SectionReader = fn(&Table<'_>, Arch) -> Result<ArtifactDeclaration, Reported>;
 
-static KINDS: &[(&TablesKey, Reader)] = &[
+static KINDS: &[(&TablesKey, SectionReader)] = &[
     (&keys::DOWNLOAD, download::read),
     (&keys::PROGRAM, program::read),
     (&keys::CONTAINER_IMAGE, container_image::read),
@@ -23,8 +23,8 @@ static KINDS: &[(&TablesKey, Reader)] = &[
 pub(crate) struct ArtifactSection<'a> {
     table: Table<'a>,
     pub(crate) name: Located<ArtifactName>,
-    nodes: Selection,
-    pub(crate) declaration: Declaration,
+    nodes: NodeSelection,
+    pub(crate) declaration: ArtifactDeclaration,
 }
 
 pub(crate) fn read<'a>(root: &Table<'a>, arch: Arch) -> Result<Vec<ArtifactSection<'a>>, Reported> {
@@ -36,7 +36,7 @@ pub(crate) fn read<'a>(root: &Table<'a>, arch: Arch) -> Result<Vec<ArtifactSecti
                 sections.extend(
                     tables
                         .into_iter()
-                        .map(|table| read_one(table, *reader, arch, known.as_deref())),
+                        .map(|table| read_section(table, *reader, arch, known.as_deref())),
                 );
             }
             Err(reported) => sections.push(Err(reported)),
@@ -67,35 +67,35 @@ fn link_programs(sections: &mut [ArtifactSection<'_>]) -> Result<(), Reported> {
             continue;
         }
         let names = programs.iter().map(|(name, _)| name.as_str());
-        let help = match nearest(name.as_str(), names) {
+        let help = match closest_match(name.as_str(), names) {
             Some(near) => format!("did you mean \"{near}\"?"),
             None => format!("add a [[program]] named {name}"),
         };
         let table = &section.table;
-        let span = table.written_at(&keys::container_image::PROGRAM);
+        let span = table.span_of(&keys::container_image::PROGRAM);
         let message = format!("`container_image.program`: there is no program {name}");
-        let unknown = mistake(span.unwrap_or(table.span()), message).label("unknown program");
+        let unknown = error_at(span.unwrap_or(table.span()), message).label("unknown program");
         checked = Err(table.checker().report(unknown.help(help)));
     }
     checked
 }
 
-fn read_one<'a>(
+fn read_section<'a>(
     table: Table<'a>,
-    reader: Reader,
+    reader: SectionReader,
     arch: Arch,
     known: Option<&[NodeName]>,
 ) -> Result<ArtifactSection<'a>, Reported> {
     // A kind may use `name` for something else.
     let has_name = table
-        .written_keys()
+        .present_keys()
         .any(|(key, _)| std::ptr::eq(key, &NAME.spec));
     let name = if has_name {
-        table.given(&NAME)
+        table.get_optional(&NAME)
     } else {
         Ok(None)
     };
-    let nodes = Selection::read(&table, &NODES, known);
+    let nodes = NodeSelection::read(&table, &NODES, known);
     let declaration = reader(&table, arch)?;
     let default = || Located::by_default(declaration.default_name.clone(), table.span());
     Ok(ArtifactSection {
@@ -107,7 +107,7 @@ fn read_one<'a>(
 }
 
 /// Adds each artifact to the nodes that get it, as it was read for their architecture.
-pub(super) fn assign(
+pub(super) fn assign_to_nodes(
     by_arch: &[(Arch, Vec<ArtifactSection<'_>>)],
     nodes: &mut [Node],
 ) -> Result<(), Reported> {
@@ -149,7 +149,7 @@ fn check_checksums(
                     place.key
                 );
                 checked = Err(section.table.checker().report(
-                    mistake(place.span.clone(), message)
+                    error_at(place.span.clone(), message)
                         .label("the checksum of one file")
                         .help("write a section with `nodes` for each architecture, or remove it: the lock pins both files"),
                 ));
@@ -195,7 +195,7 @@ fn check_name(
             first.nodes.contains(&node.name) && section.nodes.contains(&node.name)
         };
         if let Some(node) = nodes.iter().find(has_both) {
-            return Err(section.table.repeated(
+            return Err(section.table.report_duplicate(
                 format!("two sections for {} are named {}", node.name, name.value),
                 name.span.clone(),
                 first.name.span.clone(),

@@ -3,7 +3,7 @@
 
 use super::package_list::PackageList;
 use super::repositories::check_known;
-use crate::checker::{KeyDeclaration, Located, Pair, Reported, Table, mistake};
+use crate::checker::{KeyDeclaration, Located, LocatedPair, Reported, Table, error_at};
 use crate::keys::image as image_keys;
 use crate::keys::package as keys;
 use crate::resolved::{BaseSpec, Board, Repository, TIME_ZONES};
@@ -42,7 +42,7 @@ pub(super) fn read(
         debconf: BTreeMap::new(),
         timezone: None,
     };
-    over(&without, image, about, board)
+    apply_overrides(&without, image, about, board)
 }
 
 /// Applies a node's overrides to the cluster's base settings.
@@ -53,7 +53,7 @@ pub(super) fn read_node(
     packages: PackageList,
     cluster: &BaseSpec,
 ) -> Result<BaseSpec, Reported> {
-    let mut base = over(cluster, image, about, board)?;
+    let mut base = apply_overrides(cluster, image, about, board)?;
     // The cluster's cloud kernel is for its other nodes.
     if (&base.kernel_package, board) == (&KernelPackage::Cloud, Board::RaspberryPi) {
         base.kernel_package = KernelPackage::Generic;
@@ -64,19 +64,19 @@ pub(super) fn read_node(
     Ok(base)
 }
 
-fn over(
+fn apply_overrides(
     below: &BaseSpec,
     image: &Table<'_>,
     about: PackageSections<'_>,
     board: Board,
 ) -> Result<BaseSpec, Reported> {
-    let essential = image.stated(&image_keys::ESSENTIAL);
-    let docs = image.stated(&image_keys::DOCS);
-    let kernel = image.given(&image_keys::KERNEL);
+    let essential = image.get_unless_inherited(&image_keys::ESSENTIAL);
+    let docs = image.get_unless_inherited(&image_keys::DOCS);
+    let kernel = image.get_optional(&image_keys::KERNEL);
     let kernel = kernel.and_then(|kernel| check_kernel(image, board, kernel));
-    let debconf = image.given(&image_keys::DEBCONF);
-    let timezone = image.given(&image_keys::TIMEZONE);
-    let about = read_about(about);
+    let debconf = image.get_optional(&image_keys::DEBCONF);
+    let timezone = image.get_optional(&image_keys::TIMEZONE);
+    let about = read_package_sections(about);
 
     let mut base = below.clone();
     if let Some(essential) = essential? {
@@ -99,7 +99,7 @@ fn over(
             .map(|(question, answer)| (question.value, answer.value)),
     );
     if let Some(zone) = timezone {
-        set_timezone(&mut base, zone.value).map_err(|why| image.refuse(&why.to_string()))?;
+        set_timezone(&mut base, zone.value).map_err(|why| image.report_error(&why.to_string()))?;
     }
     for about in about? {
         let name = about.name.value;
@@ -150,7 +150,7 @@ fn set_timezone(base: &mut BaseSpec, zone: TimeZone) -> Result<(), ValueError> {
 fn check_answers(
     image: &Table<'_>,
     zone: &Located<TimeZone>,
-    answers: &[Pair<DebconfQuestion, DebconfAnswer>],
+    answers: &[LocatedPair<DebconfQuestion, DebconfAnswer>],
 ) -> Result<(), Reported> {
     let of_zone = |question: &DebconfQuestion| {
         let own = question.as_str().strip_prefix(TIME_ZONES);
@@ -163,12 +163,12 @@ fn check_answers(
         return Ok(());
     };
     let (key, other) = (
-        image.path(&image_keys::DEBCONF),
-        image.path(&image_keys::TIMEZONE),
+        image.key_path(&image_keys::DEBCONF),
+        image.key_path(&image_keys::TIMEZONE),
     );
     let message = format!("`{key}`: `{other}` already answers {}", question.value);
     Err(image.checker().report(
-        mistake(question.span.clone(), message)
+        error_at(question.span.clone(), message)
             .label("answered twice")
             .also(zone.span.clone(), "the time zone")
             .help("remove the answer"),
@@ -185,10 +185,10 @@ fn check_kernel(
         Some(found) if (&found.value, board) == (&KernelPackage::Cloud, Board::RaspberryPi) => {
             let message = format!(
                 "`{}`: the cloud kernel does not run on a {board}",
-                image.path(&image_keys::KERNEL)
+                image.key_path(&image_keys::KERNEL)
             );
             Err(image.checker().report(
-                mistake(found.span, message)
+                error_at(found.span, message)
                     .label("expected generic or a package name")
                     .help("remove it: the image then uses the board's kernel"),
             ))
@@ -206,11 +206,11 @@ struct PackageSettings {
     backports: bool,
 }
 
-fn read_about(about: PackageSections<'_>) -> Result<Vec<PackageSettings>, Reported> {
+fn read_package_sections(about: PackageSections<'_>) -> Result<Vec<PackageSettings>, Reported> {
     let mut seen: Vec<PackageSettings> = Vec::new();
     let mut all = Ok(());
     for table in about.sections {
-        match read_one(table, about.repositories, &seen) {
+        match read_package_section(table, about.repositories, &seen) {
             Ok(about) => seen.push(about),
             Err(reported) => all = Err(reported),
         }
@@ -227,31 +227,31 @@ fn check_single_origin(table: &Table<'_>) -> Result<(), Reported> {
     ];
     let written: Vec<_> = all
         .into_iter()
-        .filter_map(|(key, label)| Some((key, label, table.written_at(key)?)))
+        .filter_map(|(key, label)| Some((key, label, table.span_of(key)?)))
         .collect();
     let [(first, label, from), .., (last, _, other)] = written.as_slice() else {
         return Ok(());
     };
-    let (one, two) = (table.path(*last), table.path(*first));
+    let (one, two) = (table.key_path(*last), table.key_path(*first));
     let message = format!("`{one}` and `{two}` cannot be combined");
     Err(table.checker().report(
-        mistake(other.clone(), message)
+        error_at(other.clone(), message)
             .label("a second source")
             .also(from.clone(), *label)
             .help("remove one of them"),
     ))
 }
 
-fn read_one(
+fn read_package_section(
     table: &Table<'_>,
     repositories: &[Repository],
     seen: &[PackageSettings],
 ) -> Result<PackageSettings, Reported> {
     let name = table.get(&keys::NAME);
-    let source = table.given(&keys::SOURCE);
-    let repository = table.given(&keys::REPOSITORY);
-    let script = table.given(&keys::SCRIPT);
-    let suite = table.given(&keys::SUITE);
+    let source = table.get_optional(&keys::SOURCE);
+    let repository = table.get_optional(&keys::REPOSITORY);
+    let script = table.get_optional(&keys::SCRIPT);
+    let suite = table.get_optional(&keys::SUITE);
     let (source, repository, suite) = (source?, repository?, suite?);
     check_single_origin(table)?;
     if let Some(found) = &repository {
@@ -266,8 +266,8 @@ fn read_one(
     };
     let name = &about.name;
     let found = |message: &str| {
-        let key = table.path(&keys::NAME);
-        mistake(name.span.clone(), format!("`{key}`: {message}"))
+        let key = table.key_path(&keys::NAME);
+        error_at(name.span.clone(), format!("`{key}`: {message}"))
     };
     if let Some(first) = seen.iter().find(|first| first.name.value == name.value) {
         let message = format!("there are two sections for {}", name.value);

@@ -1,6 +1,6 @@
 //! Reads `image.config_txt` and `node.image.config_txt`.
 
-use crate::checker::{Reported, Table, mistake};
+use crate::checker::{Reported, Table, error_at};
 use crate::keys::image as keys;
 use crate::resolved::Board;
 use crate::values::ConfigLine;
@@ -24,14 +24,14 @@ const OWNED: [(&[&str], &str); 4] = [
 
 /// Returns the section's config.txt lines, if it sets any.
 pub(super) fn read(table: &Table<'_>, board: Board) -> Result<Option<Vec<ConfigLine>>, Reported> {
-    let Some(lines) = table.given(&keys::CONFIG_TXT)? else {
+    let Some(lines) = table.get_optional(&keys::CONFIG_TXT)? else {
         return Ok(None);
     };
-    let path = table.path(&keys::CONFIG_TXT);
+    let path = table.key_path(&keys::CONFIG_TXT);
     if board != Board::RaspberryPi && !lines.value.is_empty() {
         let message = format!("`{path}`: a virtual machine has no config.txt");
         return Err(table.checker().report(
-            mistake(lines.span, message)
+            error_at(lines.span, message)
                 .label("only for board = \"raspberry-pi\"")
                 .help("remove it; set kernel parameters in `kernel.args`"),
         ));
@@ -42,7 +42,7 @@ pub(super) fn read(table: &Table<'_>, board: Board) -> Result<Option<Vec<ConfigL
         let owned = OWNED.iter().find(|(keys, _)| keys.contains(&key));
         if let Some((_, help)) = owned {
             let message = format!("`{path}`: {key} is set by imgbuild");
-            let found = mistake(line.span.clone(), message).label("not allowed in a recipe");
+            let found = error_at(line.span.clone(), message).label("not allowed in a recipe");
             wrong = Some(table.checker().report(found.help(*help)));
         }
     }

@@ -6,7 +6,7 @@ use crate::values::ArtifactName;
 use std::ops::Range;
 
 /// A section, apart from its `name` and `nodes`.
-pub(crate) struct Declaration {
+pub(crate) struct ArtifactDeclaration {
     pub(crate) source: ArtifactSource,
     pub(crate) default_name: ArtifactName,
     /// Spans for errors that are found later. The first one is the fallback.
@@ -30,13 +30,13 @@ impl PlaceSpan {
     ) -> Self {
         Self {
             place,
-            key: table.path(key),
+            key: table.key_path(key),
             span: value.span.clone(),
         }
     }
 }
 
-impl Declaration {
+impl ArtifactDeclaration {
     /// Returns the location of `place`. For a path, this is the innermost destination that contains
     /// it, or else one below it.
     pub(crate) fn locate(&self, place: &ArtifactPlace) -> Option<&PlaceSpan> {

@@ -1,10 +1,10 @@
 //! Reads `[[directory]]` and `[[node.directory]]`.
 
-use super::files::{MERGED, builders};
+use super::files::{MERGED, find_managed_path};
 use super::homes;
 use super::paths::file_location;
-use super::selection::Selection;
-use crate::checker::{Located, Reported, Table, mistake};
+use super::selection::NodeSelection;
+use crate::checker::{Located, Reported, Table, error_at};
 use crate::keys::directory as keys;
 use crate::keys::file::NODES;
 use crate::keys::image::DISPOSABLE;
@@ -54,9 +54,9 @@ pub(super) fn read(
     tables: &[Table<'_>],
     accounts: &[Account],
     known: Option<&[NodeName]>,
-) -> Result<Vec<(Directory, Selection)>, Reported> {
+) -> Result<Vec<(Directory, NodeSelection)>, Reported> {
     read_all(tables, accounts, |table| {
-        Selection::read(table, &NODES, known)
+        NodeSelection::read(table, &NODES, known)
     })
 }
 
@@ -64,38 +64,38 @@ pub(super) fn read_node(
     tables: &[Table<'_>],
     accounts: &[Account],
 ) -> Result<Vec<Directory>, Reported> {
-    let all = read_all(tables, accounts, |_| Ok(Selection::All))?;
+    let all = read_all(tables, accounts, |_| Ok(NodeSelection::All))?;
     Ok(all.into_iter().map(|(directory, _)| directory).collect())
 }
 
 /// Reads `image.disposable`.
 pub(super) fn read_disposable(image: &Table<'_>) -> Result<Vec<String>, Reported> {
-    let paths = image.list(&DISPOSABLE)?.into_iter();
+    let paths = image.get_list(&DISPOSABLE)?.into_iter();
     Ok(paths.map(|it| it.value.0.absolute()).collect())
 }
 
 /// Whether a `[[directory]]` at `path` may have `persist = true`.
 pub fn can_persist(path: &TreePath) -> bool {
-    refusal(path, true, false).is_none()
+    find_path_problem(path, true, false).is_none()
 }
 
 fn read_all(
     tables: &[Table<'_>],
     accounts: &[Account],
-    nodes: impl Fn(&Table<'_>) -> Result<Selection, Reported>,
-) -> Result<Vec<(Directory, Selection)>, Reported> {
-    let mut seen: Vec<(Located<Directory>, Selection)> = Vec::new();
+    nodes: impl Fn(&Table<'_>) -> Result<NodeSelection, Reported>,
+) -> Result<Vec<(Directory, NodeSelection)>, Reported> {
+    let mut seen: Vec<(Located<Directory>, NodeSelection)> = Vec::new();
     let mut results = Vec::new();
     for table in tables {
-        let (directory, nodes) = (read_one(table, accounts), nodes(table));
+        let (directory, nodes) = (read_directory(table, accounts), nodes(table));
         results.push(directory.and_then(|directory| {
             let (path, nodes) = (&directory.value.path, nodes?);
             let first = seen
                 .iter()
                 .find(|(first, its)| first.value.path == *path && its.overlaps(&nodes));
             if let Some((first, _)) = first {
-                let key = table.path(&keys::PATH);
-                return Err(table.repeated(
+                let key = table.key_path(&keys::PATH);
+                return Err(table.report_duplicate(
                     format!("`{key}`: {} is defined twice", path.absolute()),
                     directory.span,
                     first.span.clone(),
@@ -112,28 +112,28 @@ fn read_all(
 }
 
 /// Returns the directory with the span of its path.
-fn read_one(table: &Table<'_>, accounts: &[Account]) -> Result<Located<Directory>, Reported> {
+fn read_directory(table: &Table<'_>, accounts: &[Account]) -> Result<Located<Directory>, Reported> {
     let path = table.get(&keys::PATH);
-    let user = table.given(&keys::USER);
-    let group = table.given(&keys::GROUP);
-    let mode = table.given(&keys::MODE);
-    let persist = table.given(&keys::PERSIST);
+    let user = table.get_optional(&keys::USER);
+    let group = table.get_optional(&keys::GROUP);
+    let mode = table.get_optional(&keys::MODE);
+    let persist = table.get_optional(&keys::PERSIST);
     let (written, persist) = (path?, persist?);
     let path = written.value.tree_path();
     let by_default = path.as_str() == SRV && table.checker().defaults().persists_srv();
     let persist = persist.map_or(by_default, |found| found.value);
     let is_temporary = path.is_within("run") || path.is_within("tmp");
-    if let Some((problem, help)) = refusal(path, persist, is_temporary) {
-        let key = table.path(&keys::PATH);
+    if let Some((problem, help)) = find_path_problem(path, persist, is_temporary) {
+        let key = table.key_path(&keys::PATH);
         let message = format!("`{key}`: {} {problem}", path.absolute());
-        let error = mistake(written.span.clone(), message).label("not allowed");
+        let error = error_at(written.span.clone(), message).label("not allowed");
         return Err(table.checker().report(error.help(help)));
     }
     let path = if is_temporary {
         path.clone()
     } else {
         let path = file_location(table, &keys::PATH, path, &written.span)?;
-        homes::relocate(&path, accounts)
+        homes::relocate_to_home(&path, accounts)
     };
     let lifetime = if is_temporary {
         Lifetime::Temporary
@@ -146,17 +146,17 @@ fn read_one(table: &Table<'_>, accounts: &[Account]) -> Result<Located<Directory
     };
     let mode = mode?;
     if let Some(mode) = mode.as_ref().filter(|mode| !mode.value.is_executable()) {
-        let key = table.path(&keys::MODE);
+        let key = table.key_path(&keys::MODE);
         let message = format!("`{key}`: its owner could not enter the directory");
         let bits = mode.value.bits();
         let searchable = bits | 0o100 | ((bits & 0o044) >> 2);
         return Err(table.checker().report(
-            mistake(mode.span.clone(), message)
+            error_at(mode.span.clone(), message)
                 .label("lacks the execute bit")
                 .help(format!("did you mean \"{searchable:04o}\"?")),
         ));
     }
-    Ok(written.with(Directory {
+    Ok(written.with_value(Directory {
         path,
         user: user?.map(|found| found.value),
         group: group?.map(|found| found.value),
@@ -166,7 +166,11 @@ fn read_one(table: &Table<'_>, accounts: &[Account]) -> Result<Located<Directory
 }
 
 /// Returns the problem with a path and a hint, if it cannot be used.
-fn refusal(path: &TreePath, persist: bool, is_temporary: bool) -> Option<(String, String)> {
+fn find_path_problem(
+    path: &TreePath,
+    persist: bool,
+    is_temporary: bool,
+) -> Option<(String, String)> {
     if SHARED.split(' ').any(|dir| dir == path.as_str()) {
         return Some((
             "is shared by the whole system".to_owned(),
@@ -179,7 +183,7 @@ fn refusal(path: &TreePath, persist: bool, is_temporary: bool) -> Option<(String
             format!("use a program's own directory below /usr/{dir}"),
         ));
     }
-    if let Some((_, instead)) = builders(path) {
+    if let Some((_, instead)) = find_managed_path(path) {
         return Some(("is created by imgbuild".to_owned(), instead.to_owned()));
     }
     if !persist {

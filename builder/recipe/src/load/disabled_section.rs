@@ -1,6 +1,6 @@
 //! Checks for sections that are enabled by a single key.
 
-use crate::checker::{KeyDeclaration, Reported, Table, mistake};
+use crate::checker::{KeyDeclaration, Reported, Table, error_at};
 
 /// Describes a section that is disabled.
 pub(super) struct DisabledSection {
@@ -27,9 +27,9 @@ impl DisabledSection {
             except,
             on,
         } = *self;
-        let switch = table.path(by);
+        let switch = table.key_path(by);
         let mut result = Ok(());
-        for (key, span) in table.written_keys() {
+        for (key, span) in table.present_keys() {
             let is_excepted = except.iter().any(|other| other.spec().name == key.name);
             if key.name == by.spec().name || is_excepted || table.is_set_to_default(key) {
                 continue;
@@ -38,7 +38,7 @@ impl DisabledSection {
             let help = format!("turn it on with `{switch} = {on}`, or remove this");
             result = Err(table
                 .checker()
-                .report(mistake(span, message).label(only).help(help)));
+                .report(error_at(span, message).label(only).help(help)));
         }
         result
     }

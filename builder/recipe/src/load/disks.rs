@@ -1,8 +1,8 @@
 //! Reads `[[disk]]` and the nodes' `disks`, and assigns the disks to their nodes.
 
-use super::selection::{Selection, node_names};
-use crate::checker::{Located, Pair, Reported, Table, mistake};
-use crate::error::nearest;
+use super::selection::{NodeSelection, node_names};
+use crate::checker::{Located, LocatedPair, Reported, Table, error_at};
+use crate::error::closest_match;
 use crate::keys;
 use crate::keys::disk::{NAME, PATH, SELECTORS};
 use crate::keys::file::NODES;
@@ -30,12 +30,12 @@ struct DiskSection<'a> {
     table: Table<'a>,
     name: Located<HostName>,
     path: Located<TreePath>,
-    nodes: Selection,
+    nodes: NodeSelection,
 }
 
 struct NodeSelectors<'a> {
     table: Table<'a>,
-    entries: Vec<Pair<HostName, DiskId>>,
+    entries: Vec<LocatedPair<HostName, DiskId>>,
 }
 
 pub(super) fn read<'a>(root: &Table<'a>) -> Result<DiskSections<'a>, Reported> {
@@ -46,7 +46,7 @@ pub(super) fn read<'a>(root: &Table<'a>) -> Result<DiskSections<'a>, Reported> {
         all.into_iter().collect()
     });
     let read_selectors = |table: Table<'a>| {
-        let entries = table.given(&SELECTORS)?.map(|found| found.value);
+        let entries = table.get_optional(&SELECTORS)?.map(|found| found.value);
         let entries = entries.unwrap_or_default();
         Ok(NodeSelectors { table, entries })
     };
@@ -63,17 +63,17 @@ fn read_disk<'a>(
     known: Option<&[NodeName]>,
 ) -> Result<DiskSection<'a>, Reported> {
     let (name, written) = (table.get(&NAME), table.get(&PATH));
-    let nodes = Selection::read(&table, &NODES, known);
+    let nodes = NodeSelection::read(&table, &NODES, known);
     let written = written?;
     let path = written.value.tree_path().clone();
     if let Some((problem, help)) = find_path_problem(&path) {
         let message = format!("`disk.path`: {} {problem}", path.absolute());
-        let error = mistake(written.span, message).label("not allowed");
+        let error = error_at(written.span, message).label("not allowed");
         return Err(table.checker().report(error.help(help)));
     }
     Ok(DiskSection {
         name: name?,
-        path: written.with(path),
+        path: written.with_value(path),
         nodes: nodes?,
         table,
     })
@@ -98,7 +98,10 @@ fn find_path_problem(path: &TreePath) -> Option<(&'static str, &'static str)> {
 }
 
 /// Adds each disk to the nodes that get it.
-pub(super) fn assign(sections: &DiskSections<'_>, nodes: &mut [Node]) -> Result<(), Reported> {
+pub(super) fn assign_to_nodes(
+    sections: &DiskSections<'_>,
+    nodes: &mut [Node],
+) -> Result<(), Reported> {
     let mut checked = Ok(());
     for (index, disk) in sections.disks.iter().enumerate() {
         checked = checked.and(check_overlap(disk, &sections.disks[..index]));
@@ -127,14 +130,14 @@ fn check_overlap(disk: &DiskSection<'_>, earlier: &[DiskSection<'_>]) -> Result<
     for first in earlier.iter().filter(|it| it.nodes.overlaps(&disk.nodes)) {
         let (one, other) = (&first.path.value, &disk.path.value);
         if first.name.value == disk.name.value {
-            return Err(disk.table.repeated(
+            return Err(disk.table.report_duplicate(
                 format!("`disk.name`: two disks are named {}", disk.name.value),
                 disk.name.span.clone(),
                 first.name.span.clone(),
                 "set a different `name` in one of them",
             ));
         } else if one.is_within(other.as_str()) || other.is_within(one.as_str()) {
-            return Err(disk.table.repeated(
+            return Err(disk.table.report_duplicate(
                 format!("`disk.path`: /{other} overlaps /{one}"),
                 disk.path.span.clone(),
                 first.path.span.clone(),
@@ -158,7 +161,7 @@ fn check_directories(disk: &DiskSection<'_>, nodes: &[Node]) -> Result<(), Repor
     let path = directory.path.absolute();
     let message =
         format!("`disk.path`: the [[directory]] {path} has `persist`, which keeps it in /var");
-    let error = mistake(disk.path.span.clone(), message).label("contains that directory");
+    let error = error_at(disk.path.span.clone(), message).label("contains that directory");
     let error = error.help("remove `persist`: everything on a disk persists");
     Err(disk.table.checker().report(error))
 }
@@ -170,17 +173,17 @@ fn check_selectors(selectors: &NodeSelectors<'_>, node: &Node) -> Result<(), Rep
         let (earlier, name_text) = (&selectors.entries[..index], name.value.as_str());
         let error = if !names().any(|known| known == name_text) {
             let message = format!("`node.disks`: {} has no disk named {name_text}", node.name);
-            let help = match nearest(name_text, names()) {
+            let help = match closest_match(name_text, names()) {
                 Some(near) => format!("did you mean {near}?"),
                 None => format!("add a [[disk]] named {name_text} for this node"),
             };
-            let error = mistake(name.span.clone(), message);
+            let error = error_at(name.span.clone(), message);
             error.label("unknown disk").help(help)
         } else if node.install_disk.as_ref() == Some(&id.value)
             || earlier.iter().any(|(_, first)| first.value == id.value)
         {
             let message = format!("`node.disks`: the disk {} is used twice", id.value);
-            let error = mistake(id.span.clone(), message).label("already in use");
+            let error = error_at(id.span.clone(), message).label("already in use");
             error.help("select a separate disk for the system and for each [[disk]]")
         } else {
             continue;
@@ -196,8 +199,8 @@ fn check_selectors(selectors: &NodeSelectors<'_>, node: &Node) -> Result<(), Rep
         "`node.disks`: {} cannot tell which blank disk is {first} and which is {second}",
         node.name
     );
-    let span = table.written_at(&keys::node::NAME);
-    let error = mistake(span.unwrap_or_else(|| table.span()), message).label("has several disks");
+    let span = table.span_of(&keys::node::NAME);
+    let error = error_at(span.unwrap_or_else(|| table.span()), message).label("has several disks");
     Err(table.checker().report(error.help(format!(
         "select all but one by serial number, for example `disks.{first} = \"S4EWNX0R123456\"`"
     ))))

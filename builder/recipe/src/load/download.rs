@@ -1,9 +1,9 @@
 //! Reads `[[download]]`.
 
-use super::declaration::{Declaration, PlaceSpan};
+use super::declaration::{ArtifactDeclaration, PlaceSpan};
 use super::files::check_destination;
-use crate::checker::{KeyDeclaration, Located, Pair, Reported, Table, mistake};
-use crate::error::nearest;
+use crate::checker::{KeyDeclaration, Located, LocatedPair, Reported, Table, error_at};
+use crate::error::closest_match;
 use crate::keys::download::{self as keys, Destination};
 use crate::keys::texts::FilePath;
 use crate::resolved::{ArtifactPlace, ArtifactSource, Download, Extraction, Placement};
@@ -14,14 +14,14 @@ use std::ops::Range;
 const COMPRESSED: [&str; 4] = [".gz", ".xz", ".zst", ".bz2"];
 const ARCHIVES: [&str; 7] = [".tar", ".tgz", ".txz", ".tzst", ".tbz2", ".tbz", ".zip"];
 
-pub(super) fn read(table: &Table<'_>, arch: Arch) -> Result<Declaration, Reported> {
+pub(super) fn read(table: &Table<'_>, arch: Arch) -> Result<ArtifactDeclaration, Reported> {
     let url = table.get(&keys::URL);
-    let version = table.given(&keys::VERSION);
-    let arch_names = table.given(&keys::ARCH);
-    let sha256 = table.given(&keys::SHA256);
-    let path = table.given(&keys::PATH);
-    let extract = table.given(&keys::EXTRACT);
-    let mode = table.given(&keys::MODE);
+    let version = table.get_optional(&keys::VERSION);
+    let arch_names = table.get_optional(&keys::ARCH);
+    let sha256 = table.get_optional(&keys::SHA256);
+    let path = table.get_optional(&keys::PATH);
+    let extract = table.get_optional(&keys::EXTRACT);
+    let mode = table.get_optional(&keys::MODE);
 
     let version = version?.map(|found| found.value);
     let arch_names = arch_names?.map(|found| found.value).unwrap_or_default();
@@ -33,8 +33,10 @@ pub(super) fn read(table: &Table<'_>, arch: Arch) -> Result<Declaration, Reporte
         version: version.as_ref(),
     };
     let written = url?;
-    let url = placeholders.fill(&keys::URL, written.value.as_str(), &written.span)?;
-    let url: DownloadUrl = url.parse().map_err(|why| table.refuse(&format!("{why}")))?;
+    let url = placeholders.expand(&keys::URL, written.value.as_str(), &written.span)?;
+    let url: DownloadUrl = url
+        .parse()
+        .map_err(|why| table.report_error(&format!("{why}")))?;
     let mut places = vec![PlaceSpan::new(
         ArtifactPlace::Source,
         table,
@@ -61,14 +63,14 @@ pub(super) fn read(table: &Table<'_>, arch: Arch) -> Result<Declaration, Reporte
             let all: Vec<_> = extract
                 .value
                 .iter()
-                .map(|pair| extraction(&placeholders, pair, &mut places))
+                .map(|pair| read_extraction(&placeholders, pair, &mut places))
                 .collect();
             Placement::Extract(all.into_iter().collect::<Result<_, _>>()?)
         }
         (Some(path), Some(extract)) => {
             let message = "`download.path` and `download.extract` cannot be combined";
             return Err(table.checker().report(
-                mistake(extract.span, message)
+                error_at(extract.span, message)
                     .label("for an archive")
                     .also(path.span, "for a single file")
                     .help("remove one of them"),
@@ -77,7 +79,7 @@ pub(super) fn read(table: &Table<'_>, arch: Arch) -> Result<Declaration, Reporte
         (None, _) => {
             let message = "a download needs `path`, or `extract` with at least one member";
             return Err(table.checker().report(
-                mistake(table.span(), message)
+                error_at(table.span(), message)
                     .label("has no destination")
                     .help(
                         "add `path = \"/usr/local/bin/NAME\"` for a single file, or \
@@ -86,7 +88,7 @@ pub(super) fn read(table: &Table<'_>, arch: Arch) -> Result<Declaration, Reporte
             ));
         }
     };
-    Ok(Declaration {
+    Ok(ArtifactDeclaration {
         default_name: default_name(&placement, &url),
         source: ArtifactSource::Download(Download {
             url,
@@ -104,7 +106,7 @@ pub(super) fn read(table: &Table<'_>, arch: Arch) -> Result<Declaration, Reporte
 fn default_name(placement: &Placement, url: &DownloadUrl) -> ArtifactName {
     let first = match placement {
         Placement::Path(path) | Placement::Decompress(path) => {
-            return ArtifactName::derived(path.name());
+            return ArtifactName::derive_from(path.name());
         }
         // The smallest, because a release's recipe does not keep the order of the members.
         Placement::Extract(all) => all.iter().min_by_key(|one| (&one.to, &one.member)),
@@ -116,7 +118,7 @@ fn default_name(placement: &Placement, url: &DownloadUrl) -> ArtifactName {
         .contains(&name)
     };
     match first {
-        Some(first) if !is_common(first.to.name()) => ArtifactName::derived(first.to.name()),
+        Some(first) if !is_common(first.to.name()) => ArtifactName::derive_from(first.to.name()),
         _ => {
             let words = url.file_name().split(['-', '_', '.']);
             let is_name = |word: &&str| {
@@ -124,7 +126,7 @@ fn default_name(placement: &Placement, url: &DownloadUrl) -> ArtifactName {
                 *word != "linux" && !number.starts_with(|c: char| c.is_ascii_digit())
             };
             let stem = |word: &&str| is_name(word) && !ARCHIVES.contains(&&*format!(".{word}"));
-            ArtifactName::derived(&words.take_while(stem).collect::<Vec<_>>().join("-"))
+            ArtifactName::derive_from(&words.take_while(stem).collect::<Vec<_>>().join("-"))
         }
     }
 }
@@ -142,9 +144,9 @@ fn single_file(
         .find_map(|suffix| file.strip_suffix(suffix));
     let has_suffix = |name: &str, all: &[&str]| all.iter().any(|suffix| name.ends_with(suffix));
     if has_suffix(plain.unwrap_or(file), &ARCHIVES) && !path.name().contains('.') {
-        let message = format!("`{}`: {file} is an archive", table.path(&keys::PATH));
+        let message = format!("`{}`: {file} is an archive", table.key_path(&keys::PATH));
         return Err(table.checker().report(
-            mistake(found.span, message)
+            error_at(found.span, message)
                 .label("would not be unpacked")
                 .help(format!(
                     "replace it with `extract = {{ \"{}\" = \"{}\" }}`, or end the path with the \
@@ -163,13 +165,13 @@ fn single_file(
     })
 }
 
-fn extraction(
+fn read_extraction(
     placeholders: &Placeholders<'_>,
-    (name, to): &Pair<MemberName, Destination>,
+    (name, to): &LocatedPair<MemberName, Destination>,
     places: &mut Vec<PlaceSpan>,
 ) -> Result<Extraction, Reported> {
     let table = placeholders.table;
-    let member = placeholders.fill(&keys::EXTRACT, &name.value.0, &name.span);
+    let member = placeholders.expand(&keys::EXTRACT, &name.value.0, &name.span);
     check_destination(table, &keys::EXTRACT, &to.value.path, &to.span)?;
     let member = TreePath::new(&member?).ok();
     if let Some(member) = &member {
@@ -208,15 +210,15 @@ impl Placeholders<'_> {
         }
     }
 
-    fn fill(
+    fn expand(
         &self,
         key: &'static dyn KeyDeclaration,
         text: &str,
         span: &Range<usize>,
     ) -> Result<String, Reported> {
         let refuse = |problem: String, help: String| {
-            let message = format!("`{}`: {problem}", self.table.path(key));
-            let wrong = mistake(span.clone(), message).label("cannot be expanded");
+            let message = format!("`{}`: {problem}", self.table.key_path(key));
+            let wrong = error_at(span.clone(), message).label("cannot be expanded");
             self.table.checker().report(wrong.help(help))
         };
         let all = || "use {version}, {arch}, {goarch} or {machine}".to_owned();
@@ -231,7 +233,7 @@ impl Placeholders<'_> {
             }
             let value = self
                 .value(name)
-                .ok_or_else(|| match nearest(name, Self::NAMES) {
+                .ok_or_else(|| match closest_match(name, Self::NAMES) {
                     Some(near) if near == name => refuse(
                         "{version} has no value".to_owned(),
                         "add `version = \"1.0.0\"` to this section".to_owned(),

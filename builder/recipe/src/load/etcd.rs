@@ -1,8 +1,10 @@
 //! Reads etcd's source and file locations from `[etcd]` and `[node.etcd]`.
 
-use super::paths::{below_var, persistent_path};
-use crate::checker::{KeyDeclaration, Located, OptionalValue, Reported, Table, mistake, own_or};
-use crate::etcd_options::Series;
+use super::paths::{check_below_var, persistent_path};
+use crate::checker::{
+    KeyDeclaration, Located, OptionalValue, Reported, Table, error_at, or_inherited,
+};
+use crate::etcd_options::EtcdSeries;
 use crate::keys::etcd as keys;
 use crate::keys::texts::AbsolutePath;
 use crate::resolved::{ConfigStyle, Etcd, EtcdSource, EtcdSourceKind, RunMode};
@@ -25,7 +27,7 @@ pub(super) struct EtcdKeys {
 
 impl EtcdKeys {
     /// Reads the keys from `[etcd]` or `[node.etcd]`.
-    pub(super) fn of(table: &Table<'_>) -> Self {
+    pub(super) fn read(table: &Table<'_>) -> Self {
         let path = |key: &'static dyn KeyDeclaration,
                     given: OptionalValue<AbsolutePath>,
                     check: PathCheck| {
@@ -33,33 +35,45 @@ impl EtcdKeys {
             given.map(|found| check(table, key, &found)).transpose()
         };
         Self {
-            source: table.given(&keys::SOURCE),
-            version: table.stated(&keys::VERSION),
-            bin_dir: path(&keys::BIN_DIR, table.given(&keys::BIN_DIR), from_layer),
-            data_dir: path(&keys::DATA_DIR, table.stated(&keys::DATA_DIR), below_var),
-            wal_dir: path(&keys::WAL_DIR, table.given(&keys::WAL_DIR), below_var),
-            run: table.stated(&keys::RUN),
-            config: table.given(&keys::CONFIG),
-            config_path: path(
-                &keys::CONFIG_PATH,
-                table.given(&keys::CONFIG_PATH),
+            source: table.get_optional(&keys::SOURCE),
+            version: table.get_unless_inherited(&keys::VERSION),
+            bin_dir: path(
+                &keys::BIN_DIR,
+                table.get_optional(&keys::BIN_DIR),
                 from_layer,
             ),
-            plain: table.stated(&keys::INSECURE_LOCAL_LISTENER),
+            data_dir: path(
+                &keys::DATA_DIR,
+                table.get_unless_inherited(&keys::DATA_DIR),
+                check_below_var,
+            ),
+            wal_dir: path(
+                &keys::WAL_DIR,
+                table.get_optional(&keys::WAL_DIR),
+                check_below_var,
+            ),
+            run: table.get_unless_inherited(&keys::RUN),
+            config: table.get_optional(&keys::CONFIG),
+            config_path: path(
+                &keys::CONFIG_PATH,
+                table.get_optional(&keys::CONFIG_PATH),
+                from_layer,
+            ),
+            plain: table.get_unless_inherited(&keys::INSECURE_LOCAL_LISTENER),
         }
     }
 
     /// Fills in omitted keys from `cluster`, except for those that conflict with the node's
     /// settings.
-    pub(super) fn over(self, table: &Table<'_>, cluster: &Self) -> Self {
-        let source = own_or(self.source.clone(), &cluster.source);
-        let run = own_or(self.run.clone(), &cluster.run);
+    pub(super) fn with_inherited(self, table: &Table<'_>, cluster: &Self) -> Self {
+        let source = or_inherited(self.source.clone(), &cluster.source);
+        let run = or_inherited(self.run.clone(), &cluster.run);
         let other_home = is_debian(&source) != is_debian(&cluster.source);
-        let other_run = value(&run) != value(&cluster.run);
-        let config = or_unless(other_run, self.config, &cluster.config);
-        let other_style =
-            style(table, &config, &run) != style(table, &cluster.config, &cluster.run);
-        let mut version = own_or(self.version.clone(), &cluster.version);
+        let other_run = value_if_set(&run) != value_if_set(&cluster.run);
+        let config = inherit_unless(other_run, self.config, &cluster.config);
+        let other_style = effective_style(table, &config, &run)
+            != effective_style(table, &cluster.config, &cluster.run);
+        let mut version = or_inherited(self.version.clone(), &cluster.version);
         if let (true, Ok(None), Ok(Some(shared))) =
             (is_debian(&source), &self.version, &mut version)
         {
@@ -69,19 +83,19 @@ impl EtcdKeys {
         Self {
             source,
             version,
-            bin_dir: or_unless(other_home, self.bin_dir, &cluster.bin_dir),
-            data_dir: own_or(self.data_dir, &cluster.data_dir),
-            wal_dir: own_or(self.wal_dir, &cluster.wal_dir),
+            bin_dir: inherit_unless(other_home, self.bin_dir, &cluster.bin_dir),
+            data_dir: or_inherited(self.data_dir, &cluster.data_dir),
+            wal_dir: or_inherited(self.wal_dir, &cluster.wal_dir),
             run,
-            config_path: or_unless(other_style, self.config_path, &cluster.config_path),
+            config_path: inherit_unless(other_style, self.config_path, &cluster.config_path),
             config,
-            plain: own_or(self.plain, &cluster.plain),
+            plain: or_inherited(self.plain, &cluster.plain),
         }
     }
 
     /// Resolves the keys to their final values. `arch` is the machine's architecture, if known.
     /// With an armhf member, all nodes default to its source.
-    pub(super) fn settle(
+    pub(super) fn resolve(
         &self,
         table: &Table<'_>,
         arch: Option<Arch>,
@@ -89,7 +103,7 @@ impl EtcdKeys {
     ) -> Result<Etcd, Reported> {
         let debian = is_debian(&self.source);
         let source = self.source.clone().and_then(|source| match source {
-            Some(found) => released(table, found, arch),
+            Some(found) => check_release_exists(table, found, arch),
             // If the architecture is unknown, assume one that supports everything.
             None => {
                 let arch = has_armhf_member.then_some(Arch::Armhf).or(arch);
@@ -97,7 +111,7 @@ impl EtcdKeys {
                 Ok(usual?.value)
             }
         });
-        let version = self.settle_version(table, debian);
+        let version = self.resolve_version(table, debian);
         let bin_dir = self.bin_dir.clone().and_then(|dir| match dir {
             Some(dir) => program_dir(table, dir, debian),
             None => {
@@ -116,7 +130,7 @@ impl EtcdKeys {
             .map(|dir| dir.map(|found| found.value))
             .and_then(|dir| log_dir(table, dir, data_dir.as_ref().ok()));
         let run = self.run.clone().and_then(|run| match run {
-            Some(run) => standalone(table, &run, debian),
+            Some(run) => check_run_mode(table, &run, debian),
             None => Ok(table.get(&keys::RUN)?.value),
         });
         let config = self.config.clone();
@@ -124,7 +138,7 @@ impl EtcdKeys {
         let config_path = self
             .config_path
             .clone()
-            .and_then(|path| settle_config_path(table, config?, path));
+            .and_then(|path| resolve_config_path(table, config?, path));
         let plain = self.plain.clone()?;
 
         let version = version?;
@@ -144,21 +158,21 @@ impl EtcdKeys {
         })
     }
 
-    fn settle_version(&self, table: &Table<'_>, debian: bool) -> Result<EtcdVersion, Reported> {
+    fn resolve_version(&self, table: &Table<'_>, debian: bool) -> Result<EtcdVersion, Reported> {
         match self.version.clone()? {
             Some(found) if debian && found.written => Err(table.checker().report(
-                mistake(
+                error_at(
                     found.span,
                     format!(
                         "`{}` cannot be set with source = \"debian\": the suite has only one version",
-                        table.path(&keys::VERSION)
+                        table.key_path(&keys::VERSION)
                     ),
                 )
                 .label("determined by the suite")
                 .help("remove it, or use source = \"build\" or \"release\""),
             )),
-            Some(found) => supported(table, &found),
-            None => supported(table, &table.get(&keys::VERSION)?),
+            Some(found) => check_version_supported(table, &found),
+            None => check_version_supported(table, &table.get(&keys::VERSION)?),
         }
     }
 }
@@ -171,7 +185,7 @@ type PathCheck = fn(
 ) -> Result<Located<TreePath>, Reported>;
 
 /// Returns `own`, falling back to `inherited` unless `ruled_out` is true.
-fn or_unless<T: Clone>(
+fn inherit_unless<T: Clone>(
     ruled_out: bool,
     own: OptionalValue<T>,
     inherited: &OptionalValue<T>,
@@ -179,30 +193,37 @@ fn or_unless<T: Clone>(
     if ruled_out {
         own
     } else {
-        own_or(own, inherited)
+        or_inherited(own, inherited)
     }
 }
 
-fn value<T: Copy>(given: &OptionalValue<T>) -> Option<T> {
+fn value_if_set<T: Copy>(given: &OptionalValue<T>) -> Option<T> {
     given.as_ref().ok()?.as_ref().map(|found| found.value)
 }
 
 fn is_debian(source: &OptionalValue<EtcdSourceKind>) -> bool {
-    value(source) == Some(EtcdSourceKind::Debian)
+    value_if_set(source) == Some(EtcdSourceKind::Debian)
 }
 
 /// Returns the effective configuration style for `config` and `run`.
-fn style(
+fn effective_style(
     table: &Table<'_>,
     config: &OptionalValue<ConfigStyle>,
     run: &OptionalValue<RunMode>,
 ) -> Option<ConfigStyle> {
-    let usual = || Some(table.default_by(&keys::CONFIG, value(run)?).ok()?.value);
-    value(config).or_else(usual)
+    let usual = || {
+        Some(
+            table
+                .default_by(&keys::CONFIG, value_if_set(run)?)
+                .ok()?
+                .value,
+        )
+    };
+    value_if_set(config).or_else(usual)
 }
 
 /// Rejects `source = "release"` on architectures that have no upstream binaries.
-fn released(
+fn check_release_exists(
     table: &Table<'_>,
     source: Located<EtcdSourceKind>,
     arch: Option<Arch>,
@@ -212,10 +233,10 @@ fn released(
     }
     let message = format!(
         "`{}`: upstream does not release etcd for armhf",
-        table.path(&keys::SOURCE)
+        table.key_path(&keys::SOURCE)
     );
     Err(table.checker().report(
-        mistake(source.span, message)
+        error_at(source.span, message)
             .label("there is no such archive")
             .help(
                 "use source = \"build\" to cross-compile it, or source = \"debian\" for \
@@ -234,10 +255,10 @@ fn program_dir(
     }
     let message = format!(
         "`{}`: Debian's packages put etcd into /usr/bin",
-        table.path(&keys::BIN_DIR)
+        table.key_path(&keys::BIN_DIR)
     );
     Err(table.checker().report(
-        mistake(dir.span, message)
+        error_at(dir.span, message)
             .label("expected /usr/bin")
             .help("remove it"),
     ))
@@ -255,11 +276,11 @@ fn log_dir(
     if path.is_within(&below("member")) && path.as_str() != below("member/wal") {
         let message = format!(
             "`{}`: {} is inside the part of the data directory that etcd manages",
-            table.path(&keys::WAL_DIR),
+            table.key_path(&keys::WAL_DIR),
             path.absolute()
         );
         return Err(table.checker().report(
-            mistake(table.span(), message)
+            error_at(table.span(), message)
                 .label("not reserved for etcd's log")
                 .help("choose a separate directory, such as \"/var/lib/etcd-wal\""),
         ));
@@ -267,11 +288,11 @@ fn log_dir(
     if path != data && data.is_within(path.as_str()) {
         let message = format!(
             "`{}`: {} holds the data directory",
-            table.path(&keys::WAL_DIR),
+            table.key_path(&keys::WAL_DIR),
             path.absolute()
         );
         return Err(table.checker().report(
-            mistake(table.span(), message)
+            error_at(table.span(), message)
                 .label(format!("{} is in it", data.absolute()))
                 .help("choose a separate directory, such as \"/var/lib/etcd-wal\""),
         ));
@@ -281,10 +302,10 @@ fn log_dir(
     }
     let message = format!(
         "`{}`: the write-ahead log cannot be directly in the data directory",
-        table.path(&keys::WAL_DIR)
+        table.key_path(&keys::WAL_DIR)
     );
     Err(table.checker().report(
-        mistake(table.span(), message)
+        error_at(table.span(), message)
             .label("wal_dir = data_dir")
             .help("remove it to use the default path, member/wal in the data directory"),
     ))
@@ -292,7 +313,7 @@ fn log_dir(
 
 /// Rejects Debian's etcd in a static pod: it needs Debian's libraries, which the container image
 /// lacks.
-fn standalone(
+fn check_run_mode(
     table: &Table<'_>,
     run: &Located<RunMode>,
     debian: bool,
@@ -301,11 +322,11 @@ fn standalone(
         return Ok(run.value);
     }
     Err(table.checker().report(
-        mistake(
+        error_at(
             run.span.clone(),
             format!(
                 "`{}`: Debian's etcd cannot run in the container",
-                table.path(&keys::RUN)
+                table.key_path(&keys::RUN)
             ),
         )
         .label("its binaries need Debian's libraries, which the container image lacks")
@@ -324,11 +345,11 @@ fn config_style(
         Some(found) if pod && found.value != ConfigStyle::Flags => {
             let message = format!(
                 "`{}` cannot be {:?} with run = \"static-pod\": a pod manifest uses flags",
-                table.path(&keys::CONFIG),
+                table.key_path(&keys::CONFIG),
                 found.value.as_str()
             );
             Err(table.checker().report(
-                mistake(found.span, message)
+                error_at(found.span, message)
                     .label("expected \"flags\"")
                     .help("remove it"),
             ))
@@ -338,24 +359,27 @@ fn config_style(
     }
 }
 
-fn supported(table: &Table<'_>, version: &Located<EtcdVersion>) -> Result<EtcdVersion, Reported> {
+fn check_version_supported(
+    table: &Table<'_>,
+    version: &Located<EtcdVersion>,
+) -> Result<EtcdVersion, Reported> {
     let EtcdVersion { major, minor, .. } = version.value;
-    if Series::of(version.value).is_some() {
+    if EtcdSeries::of(version.value).is_some() {
         return Ok(version.value);
     }
-    let known: Vec<String> = Series::ALL.iter().map(ToString::to_string).collect();
+    let known: Vec<String> = EtcdSeries::ALL.iter().map(ToString::to_string).collect();
     let message = format!(
         "`{}`: imgbuild does not support etcd {major}.{minor}",
-        table.path(&keys::VERSION)
+        table.key_path(&keys::VERSION)
     );
     Err(table.checker().report(
-        mistake(version.span.clone(), message)
+        error_at(version.span.clone(), message)
             .label(format!("expected a release of {}", known.join(", ")))
             .help("older ones no longer get security fixes; newer ones may have different options"),
     ))
 }
 
-fn settle_config_path(
+fn resolve_config_path(
     table: &Table<'_>,
     style: ConfigStyle,
     path: Option<Located<TreePath>>,
@@ -367,10 +391,10 @@ fn settle_config_path(
         (Some(path), None) => {
             let message = format!(
                 "`{}`: with config = \"flags\", there is no configuration file",
-                table.path(&keys::CONFIG_PATH)
+                table.key_path(&keys::CONFIG_PATH)
             );
             Err(table.checker().report(
-                mistake(path.span, message)
+                error_at(path.span, message)
                     .label("no file")
                     .help("remove it, or use config = \"file\" or \"environment\""),
             ))
@@ -384,12 +408,12 @@ fn from_layer(
     path: &Located<AbsolutePath>,
 ) -> Result<Located<TreePath>, Reported> {
     let value = persistent_path(table, key, path)?;
-    let Some((owned, _)) = super::files::builders(&value) else {
-        return Ok(path.with(value));
+    let Some((owned, _)) = super::files::find_managed_path(&value) else {
+        return Ok(path.with_value(value));
     };
-    let message = format!("`{}`: /{owned} is created by imgbuild", table.path(key));
+    let message = format!("`{}`: /{owned} is created by imgbuild", table.key_path(key));
     Err(table.checker().report(
-        mistake(path.span.clone(), message)
+        error_at(path.span.clone(), message)
             .label("cannot be used for etcd")
             .help("remove it to use the default path"),
     ))

@@ -1,8 +1,8 @@
 //! Reads `[[file]]` and `[[node.file]]`.
 
 use super::paths::{file_location, resolve_home};
-use super::selection::Selection;
-use crate::checker::{KeyDeclaration, Located, Reported, Table, mistake};
+use super::selection::NodeSelection;
+use crate::checker::{KeyDeclaration, Located, Reported, Table, error_at};
 use crate::content;
 use crate::keys::file as keys;
 use crate::keys::texts::{FileOrTree, FilePath};
@@ -54,7 +54,7 @@ const OWNED: [(&str, &str); 14] = [
 ];
 
 /// Returns the managed path that equals or contains `path`, with its hint.
-pub fn builders(path: &TreePath) -> Option<(&'static str, &'static str)> {
+pub fn find_managed_path(path: &TreePath) -> Option<(&'static str, &'static str)> {
     OWNED
         .iter()
         .find(|(owned, _)| path.is_within(owned))
@@ -65,11 +65,11 @@ pub fn builders(path: &TreePath) -> Option<(&'static str, &'static str)> {
 pub(super) fn read(
     tables: &[Table<'_>],
     known: Option<&[NodeName]>,
-) -> Result<Vec<(UserFile, Selection)>, Reported> {
-    let mut seen: BTreeMap<TreePath, Vec<(Range<usize>, Selection)>> = BTreeMap::new();
+) -> Result<Vec<(UserFile, NodeSelection)>, Reported> {
+    let mut seen: BTreeMap<TreePath, Vec<(Range<usize>, NodeSelection)>> = BTreeMap::new();
     let mut files = Vec::new();
     for table in tables {
-        let nodes = Selection::read(table, &keys::NODES, known);
+        let nodes = NodeSelection::read(table, &keys::NODES, known);
         let find_rival = |path: &TreePath| {
             let nodes = nodes.as_ref().ok()?;
             let rival = seen
@@ -81,7 +81,7 @@ pub(super) fn read(
         let path = table
             .get(&keys::PATH)
             .and_then(|found| check_path(table, found, find_rival));
-        let file = read_one(table, path.as_ref());
+        let file = read_file_section(table, path.as_ref());
         files.push(file.and_then(|file| Ok((file, nodes.clone()?))));
         if let (Ok(path), Ok(nodes)) = (path, nodes) {
             seen.entry(path.value).or_default().push((path.span, nodes));
@@ -90,14 +90,14 @@ pub(super) fn read(
     files.into_iter().collect()
 }
 
-fn read_one(
+fn read_file_section(
     table: &Table<'_>,
     path: Result<&Located<TreePath>, &Reported>,
 ) -> Result<UserFile, Reported> {
     let content = read_file_content(table);
-    let mode = table.given(&keys::MODE);
-    let user = table.given(&keys::USER);
-    let group = table.given(&keys::GROUP);
+    let mode = table.get_optional(&keys::MODE);
+    let user = table.get_optional(&keys::USER);
+    let group = table.get_optional(&keys::GROUP);
     let replace = table.get(&keys::REPLACE);
     let public = table.get(&keys::PUBLIC);
     let readers = read_readers(table);
@@ -125,14 +125,14 @@ fn read_readers(table: &Table<'_>) -> Result<Option<FileReaders>, Reported> {
             if !unit.value.is_template() {
                 return Ok(unit.value);
             }
-            let message = format!("`{}`: {} is a template", table.path(key), unit.value);
+            let message = format!("`{}`: {} is a template", table.key_path(key), unit.value);
             let example = unit.value.as_str().replace("@.", "@NAME.");
-            let error = mistake(unit.span, message).label("cannot run");
+            let error = error_at(unit.span, message).label("cannot run");
             let help = format!("list its instances, as in \"{example}\"");
             Err(table.checker().report(error.help(help)))
         };
         table
-            .given(key)?
+            .get_optional(key)?
             .map(|units| {
                 units
                     .value
@@ -164,17 +164,16 @@ fn check_public(table: &Table<'_>, file: &UserFile) -> Result<(), Reported> {
     let restricted = restrictions
         .into_iter()
         .filter(|(_, is_set)| *is_set && file.public);
-    let mut written = restricted.filter_map(|(key, _)| Some((key, table.written_at(key)?)));
-    let (Some((key, span)), Some(public)) = (written.next(), table.written_at(&keys::PUBLIC))
-    else {
+    let mut written = restricted.filter_map(|(key, _)| Some((key, table.span_of(key)?)));
+    let (Some((key, span)), Some(public)) = (written.next(), table.span_of(&keys::PUBLIC)) else {
         return Ok(());
     };
     let message = format!(
         "`{}`: a public file belongs to root and is readable by all users",
-        table.path(key)
+        table.key_path(key)
     );
     Err(table.checker().report(
-        mistake(span, message)
+        error_at(span, message)
             .label("only for private files")
             .also(public, "published in releases")
             .help("remove one of them"),
@@ -194,19 +193,22 @@ fn check_content(
     content::check(&file.path, file.mode(), text.as_bytes()).map_err(|why| {
         // A problem without a line number concerns the name or the permissions.
         let (span, key) = match why.line {
-            Some(_) => (content_span, table.path(&keys::CONTENT)),
-            None => (path_span, table.path(&keys::PATH)),
+            Some(_) => (content_span, table.key_path(&keys::CONTENT)),
+            None => (path_span, table.key_path(&keys::PATH)),
         };
         let message = format!("`{key}`: {}: {why}", file.path.absolute());
-        let wrong = mistake(span.clone(), message).label("would not work on the node");
+        let wrong = error_at(span.clone(), message).label("would not work on the node");
         table.checker().report(wrong.help(why.instead))
     })
 }
 
 fn read_file_content(table: &Table<'_>) -> Result<Located<FileContent>, Reported> {
-    let (link, source) = (table.given(&keys::LINK), table.given(&keys::SOURCE));
-    let (data, secret) = (read_content(table), table.given(&keys::SECRET));
-    at_most_one(
+    let (link, source) = (
+        table.get_optional(&keys::LINK),
+        table.get_optional(&keys::SOURCE),
+    );
+    let (data, secret) = (read_content(table), table.get_optional(&keys::SECRET));
+    check_at_most_one(
         table,
         &[
             &keys::CONTENT,
@@ -218,25 +220,25 @@ fn read_file_content(table: &Table<'_>) -> Result<Located<FileContent>, Reported
     )?;
     let remove = table.get(&keys::REMOVE)?;
     if remove.value {
-        return Ok(Located::written(FileContent::Removed, remove.span));
+        return Ok(Located::explicit(FileContent::Removed, remove.span));
     }
     if let Some(link) = link? {
         check_link(table)?;
-        return Ok(Located::written(FileContent::Link(link.value), link.span));
+        return Ok(Located::explicit(FileContent::Link(link.value), link.span));
     }
     if let Some(secret) = secret? {
         let content = FileContent::Data(ContentSource::Secret(secret.value));
-        return Ok(Located::written(content, secret.span));
+        return Ok(Located::explicit(content, secret.span));
     }
     if let Some(source) = source? {
         let content = match source.value {
             FileOrTree::File(path) => FileContent::Data(ContentSource::Source(path)),
             FileOrTree::Tree(path) => FileContent::Tree(path),
         };
-        return Ok(Located::written(content, source.span));
+        return Ok(Located::explicit(content, source.span));
     }
-    let data = data?.ok_or_else(|| missing_content(table))?;
-    Ok(Located::written(FileContent::Data(data.value), data.span))
+    let data = data?.ok_or_else(|| report_missing_content(table))?;
+    Ok(Located::explicit(FileContent::Data(data.value), data.span))
 }
 
 /// Rejects the keys that describe a new file in a section with `remove = true`.
@@ -258,12 +260,12 @@ fn check_removal(table: &Table<'_>, file: &UserFile, at: &Range<usize>) -> Resul
         unused.push(&keys::PUBLIC);
     }
     unused.into_iter().try_for_each(|key| {
-        let Some(span) = table.written_at(key) else {
+        let Some(span) = table.span_of(key) else {
             return Ok(());
         };
-        let (remove, key) = (table.path(&keys::REMOVE), table.path(key));
+        let (remove, key) = (table.key_path(&keys::REMOVE), table.key_path(key));
         Err(table.checker().report(
-            mistake(span, format!("`{remove}` and `{key}` cannot be combined"))
+            error_at(span, format!("`{remove}` and `{key}` cannot be combined"))
                 .label("only for a file that is written")
                 .also(at.clone(), "removes the file")
                 .help("remove one of them"),
@@ -275,20 +277,20 @@ fn check_removal(table: &Table<'_>, file: &UserFile, at: &Range<usize>) -> Resul
 fn check_link(table: &Table<'_>) -> Result<(), Reported> {
     let unused: [&'static dyn KeyDeclaration; 3] = [&keys::MODE, &keys::USER, &keys::GROUP];
     unused.into_iter().try_for_each(|key| {
-        let Some(span) = table.written_at(key) else {
+        let Some(span) = table.span_of(key) else {
             return Ok(());
         };
-        let message = format!("`{}` cannot be set for a link", table.path(key));
+        let message = format!("`{}` cannot be set for a link", table.key_path(key));
         let help = "remove it: the permissions of the link's target apply";
-        let error = mistake(span, message).label("has no effect");
+        let error = error_at(span, message).label("has no effect");
         Err(table.checker().report(error.help(help)))
     })
 }
 
-pub(super) fn missing_content(table: &Table<'_>) -> Reported {
-    let message = format!("`{}` is missing", table.path(&keys::CONTENT));
+pub(super) fn report_missing_content(table: &Table<'_>) -> Reported {
+    let message = format!("`{}` is missing", table.key_path(&keys::CONTENT));
     table.checker().report(
-        mistake(table.span(), message)
+        error_at(table.span(), message)
             .label("the file has no content")
             .help("add `content = \"...\"`, or `source = \"FILE\"` for a file next to the recipe"),
     )
@@ -296,28 +298,31 @@ pub(super) fn missing_content(table: &Table<'_>) -> Reported {
 
 /// Reads `content`, `source` or `template`, which are mutually exclusive.
 pub(super) fn read_content(table: &Table<'_>) -> Result<Option<Located<ContentSource>>, Reported> {
-    let text = table.given(&keys::CONTENT);
-    let source = table.given(&unit::SOURCE);
-    let template = table.given(&keys::TEMPLATE);
-    at_most_one(table, &[&keys::CONTENT, &keys::SOURCE, &keys::TEMPLATE])?;
+    let text = table.get_optional(&keys::CONTENT);
+    let source = table.get_optional(&unit::SOURCE);
+    let template = table.get_optional(&keys::TEMPLATE);
+    check_at_most_one(table, &[&keys::CONTENT, &keys::SOURCE, &keys::TEMPLATE])?;
     let (content, span) = match (text?, source?, template?) {
         (Some(text), ..) => (ContentSource::Text(text.value.into_string()), text.span),
         (_, Some(path), _) => (ContentSource::Source(path.value), path.span),
         (.., Some(path)) => (ContentSource::Template(path.value), path.span),
         (None, None, None) => return Ok(None),
     };
-    Ok(Some(Located::written(content, span)))
+    Ok(Some(Located::explicit(content, span)))
 }
 
-fn at_most_one(table: &Table<'_>, keys: &[&'static dyn KeyDeclaration]) -> Result<(), Reported> {
+fn check_at_most_one(
+    table: &Table<'_>,
+    keys: &[&'static dyn KeyDeclaration],
+) -> Result<(), Reported> {
     let mut written = keys
         .iter()
-        .filter_map(|key| Some((table.path(*key), table.written_at(*key)?)));
+        .filter_map(|key| Some((table.key_path(*key), table.span_of(*key)?)));
     let (Some((first, first_span)), Some((second, span))) = (written.next(), written.next()) else {
         return Ok(());
     };
     Err(table.checker().report(
-        mistake(span, format!("`{first}` and `{second}` cannot be combined"))
+        error_at(span, format!("`{first}` and `{second}` cannot be combined"))
             .label("content set again")
             .also(first_span, "the content")
             .help("remove one of them"),
@@ -332,10 +337,10 @@ pub(super) fn check_destination(
     span: &Range<usize>,
 ) -> Result<(), Reported> {
     let report = |message: String, label: String, help: String| {
-        let wrong = mistake(span.clone(), message).label(label).help(help);
+        let wrong = error_at(span.clone(), message).label(label).help(help);
         Err(table.checker().report(wrong))
     };
-    let name = table.path(key);
+    let name = table.key_path(key);
     if let Some(dir) = MERGED.iter().find(|dir| path.is_within(dir)) {
         return report(
             format!("`{name}`: /{dir} is a link to /usr/{dir}"),
@@ -343,7 +348,7 @@ pub(super) fn check_destination(
             format!("did you mean \"/usr/{path}\"?"),
         );
     }
-    if let Some((owned, instead)) = builders(path) {
+    if let Some((owned, instead)) = find_managed_path(path) {
         return report(
             format!("`{name}`: /{owned} is created by imgbuild"),
             "not allowed in a recipe".to_owned(),
@@ -369,10 +374,10 @@ fn check_path(
     let path = found.value.0;
     let path = resolve_home(&path);
     check_destination(table, &keys::PATH, &path, &span)?;
-    let key = table.path(&keys::PATH);
+    let key = table.key_path(&keys::PATH);
     if let Some(first) = find_rival(&path) {
         return Err(table.checker().report(
-            mistake(
+            error_at(
                 span,
                 format!("`{key}`: the file {} is defined twice", path.absolute()),
             )

@@ -1,7 +1,9 @@
 //! Reads `[firewall]` and `[node.firewall]`.
 
 use super::disabled_section::DisabledSection;
-use crate::checker::{Key, KeyDeclaration, Located, Optional, Reported, Table, TablesKey, mistake};
+use crate::checker::{
+    Key, KeyDeclaration, Located, Optional, Reported, Table, TablesKey, error_at,
+};
 use crate::keys::firewall as keys;
 use crate::keys::texts::Subnet;
 use crate::resolved::{Firewall, FirewallRule};
@@ -17,18 +19,18 @@ pub(super) struct ClusterFirewall {
 pub(super) fn read(table: &Table<'_>, subnet: Option<&IpNet>) -> Result<ClusterFirewall, Reported> {
     let enabled = table.get(&keys::ENABLED);
     let clients = table
-        .given(&keys::CLIENTS)
-        .and_then(|found| networks(table, &keys::CLIENTS, found));
+        .get_optional(&keys::CLIENTS)
+        .and_then(|found| check_optional_networks(table, &keys::CLIENTS, found));
     let peers = table
-        .list(&keys::PEERS)
+        .get_list(&keys::PEERS)
         .and_then(|found| check_networks(table, &keys::PEERS, found));
     let ssh = table
-        .list(&keys::SSH)
+        .get_list(&keys::SSH)
         .and_then(|found| check_networks(table, &keys::SSH, found));
-    let open = table.list(&keys::OPEN);
+    let open = table.get_list(&keys::OPEN);
     let containers = table.get(&keys::CONTAINERS);
-    let input = rules(table, &keys::INPUT);
-    let forward = rules(table, &keys::FORWARD);
+    let input = read_rules(table, &keys::INPUT);
+    let forward = read_rules(table, &keys::FORWARD);
     let enabled = enabled?.value;
     if !enabled {
         OFF.check(table)?;
@@ -40,7 +42,7 @@ pub(super) fn read(table: &Table<'_>, subnet: Option<&IpNet>) -> Result<ClusterF
             clients: clients?.unwrap_or_else(|| subnet.into_iter().copied().collect()),
             peers: peers?,
             ssh: ssh?,
-            open: ports(open?),
+            open: sorted_ports(open?),
             containers: containers?.value,
             input: input?.unwrap_or_default(),
             forward: forward?.unwrap_or_default(),
@@ -52,20 +54,20 @@ pub(super) fn read_node(
     table: &Table<'_>,
     cluster: Result<&ClusterFirewall, Reported>,
 ) -> Result<Option<Firewall>, Reported> {
-    let enabled = table.given(&keys::ENABLED);
+    let enabled = table.get_optional(&keys::ENABLED);
     let clients = table
-        .given(&keys::CLIENTS)
-        .and_then(|found| networks(table, &keys::CLIENTS, found));
+        .get_optional(&keys::CLIENTS)
+        .and_then(|found| check_optional_networks(table, &keys::CLIENTS, found));
     let peers = table
-        .given(&keys::PEERS)
-        .and_then(|found| networks(table, &keys::PEERS, found));
+        .get_optional(&keys::PEERS)
+        .and_then(|found| check_optional_networks(table, &keys::PEERS, found));
     let ssh = table
-        .given(&keys::SSH)
-        .and_then(|found| networks(table, &keys::SSH, found));
-    let open = table.given(&keys::OPEN);
-    let containers = table.given(&keys::CONTAINERS);
-    let input = rules(table, &keys::NODE_INPUT);
-    let forward = rules(table, &keys::NODE_FORWARD);
+        .get_optional(&keys::SSH)
+        .and_then(|found| check_optional_networks(table, &keys::SSH, found));
+    let open = table.get_optional(&keys::OPEN);
+    let containers = table.get_optional(&keys::CONTAINERS);
+    let input = read_rules(table, &keys::NODE_INPUT);
+    let forward = read_rules(table, &keys::NODE_FORWARD);
     let cluster = cluster?;
     let enabled = enabled?.map_or(cluster.enabled, |found| found.value);
     if !enabled {
@@ -76,7 +78,7 @@ pub(super) fn read_node(
         clients: clients?.unwrap_or_else(|| shared.clients.clone()),
         peers: peers?.unwrap_or_else(|| shared.peers.clone()),
         ssh: ssh?.unwrap_or_else(|| shared.ssh.clone()),
-        open: open?.map_or_else(|| shared.open.clone(), |found| ports(found.value)),
+        open: open?.map_or_else(|| shared.open.clone(), |found| sorted_ports(found.value)),
         containers: containers?.map_or(shared.containers, |found| found.value),
         input: input?.unwrap_or_else(|| shared.input.clone()),
         forward: forward?.unwrap_or_else(|| shared.forward.clone()),
@@ -93,19 +95,19 @@ const OFF: DisabledSection = DisabledSection {
 };
 
 /// Reads the rules of `key`, or returns `None` if it is omitted.
-fn rules(
+fn read_rules(
     table: &Table<'_>,
     key: &'static TablesKey,
 ) -> Result<Option<Vec<FirewallRule>>, Reported> {
-    let all: Vec<_> = table.sections(key)?.iter().map(rule).collect();
+    let all: Vec<_> = table.sections(key)?.iter().map(read_rule).collect();
     let all = all.into_iter().collect::<Result<_, _>>()?;
-    Ok(table.written_at(key).map(|_| all))
+    Ok(table.span_of(key).map(|_| all))
 }
 
-fn rule(table: &Table<'_>) -> Result<FirewallRule, Reported> {
-    let from = restriction(table, &keys::FROM);
-    let to = restriction(table, &keys::TO);
-    let ports = restriction(table, &keys::PORTS);
+fn read_rule(table: &Table<'_>) -> Result<FirewallRule, Reported> {
+    let from = read_restriction(table, &keys::FROM);
+    let to = read_restriction(table, &keys::TO);
+    let ports = read_restriction(table, &keys::PORTS);
     let masquerade = table.get(&keys::MASQUERADE);
     Ok(FirewallRule {
         from: from?,
@@ -117,16 +119,16 @@ fn rule(table: &Table<'_>) -> Result<FirewallRule, Reported> {
 
 /// Reads a list that restricts a rule. An empty one is rejected, since it could mean either
 /// everything or nothing.
-fn restriction<T>(
+fn read_restriction<T>(
     table: &Table<'_>,
     key: &'static Key<Vec<Located<T>>, Optional>,
 ) -> Result<Vec<T>, Reported> {
-    let Some(found) = table.given(key)? else {
+    let Some(found) = table.get_optional(key)? else {
         return Ok(Vec::new());
     };
     if found.value.is_empty() {
         return Err(table.checker().report(
-            mistake(found.span, format!("`{}` is empty", table.path(key)))
+            error_at(found.span, format!("`{}` is empty", table.key_path(key)))
                 .label("expected at least one")
                 .help("to allow all, remove the key; to allow none, remove the section"),
         ));
@@ -134,7 +136,7 @@ fn restriction<T>(
     Ok(found.value.into_iter().map(|one| one.value).collect())
 }
 
-fn networks(
+fn check_optional_networks(
     table: &Table<'_>,
     key: &'static dyn KeyDeclaration,
     found: Option<Located<Vec<Located<Subnet>>>>,
@@ -158,10 +160,10 @@ fn check_networks(
             }
             let message = format!(
                 "`{}`: {net} is a host address, not a network",
-                table.path(key)
+                table.key_path(key)
             );
             Err(table.checker().report(
-                mistake(found.span, message)
+                error_at(found.span, message)
                     .label("expected a network")
                     .help(format!(
                         "did you mean \"{}\"? For a single host, use \"{}/{}\"",
@@ -175,7 +177,7 @@ fn check_networks(
     checked.into_iter().collect()
 }
 
-fn ports(found: Vec<Located<OpenPort>>) -> Vec<OpenPort> {
+fn sorted_ports(found: Vec<Located<OpenPort>>) -> Vec<OpenPort> {
     let mut ports: Vec<OpenPort> = found.into_iter().map(|found| found.value).collect();
     ports.sort_unstable();
     ports.dedup();

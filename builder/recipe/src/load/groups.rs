@@ -1,18 +1,18 @@
 //! Reads `[[group]]`.
 
-use crate::checker::{Located, Reported, Table, mistake};
+use crate::checker::{Located, Reported, Table, error_at};
 use crate::keys::group as keys;
 use crate::resolved::{Account, Group};
 use crate::values::AccountName;
 
 /// The name and number of a section, with their spans.
-type Section = (Located<AccountName>, Option<Located<u32>>);
+type GroupSection = (Located<AccountName>, Option<Located<u32>>);
 
 pub(super) fn read(tables: &[Table<'_>], accounts: &[Account]) -> Result<Vec<Group>, Reported> {
-    let mut seen: Vec<Section> = Vec::new();
+    let mut seen: Vec<GroupSection> = Vec::new();
     let mut groups = Vec::new();
     for table in tables {
-        let (name, gid) = (table.get(&keys::NAME), table.given(&keys::GID));
+        let (name, gid) = (table.get(&keys::NAME), table.get_optional(&keys::GID));
         groups.push(name.and_then(|name| {
             let gid = gid?;
             check_name(table, &name, &seen, accounts)?;
@@ -32,12 +32,12 @@ pub(super) fn read(tables: &[Table<'_>], accounts: &[Account]) -> Result<Vec<Gro
 fn check_name(
     table: &Table<'_>,
     name: &Located<AccountName>,
-    seen: &[Section],
+    seen: &[GroupSection],
     accounts: &[Account],
 ) -> Result<(), Reported> {
-    let key = table.path(&keys::NAME);
+    let key = table.key_path(&keys::NAME);
     if let Some((first, _)) = seen.iter().find(|(first, _)| first.value == name.value) {
-        return Err(table.repeated(
+        return Err(table.report_duplicate(
             format!("`{key}`: there are two groups named {}", name.value),
             name.span.clone(),
             first.span.clone(),
@@ -46,7 +46,7 @@ fn check_name(
     }
     if accounts.iter().any(|account| account.name == name.value) {
         let message = format!("`{key}`: the user {} already has this group", name.value);
-        let error = mistake(name.span.clone(), message).label("taken");
+        let error = error_at(name.span.clone(), message).label("taken");
         return Err(table.checker().report(error.help("remove this [[group]]")));
     }
     Ok(())
@@ -55,7 +55,7 @@ fn check_name(
 fn check_gid(
     table: &Table<'_>,
     gid: &Located<u32>,
-    seen: &[Section],
+    seen: &[GroupSection],
     accounts: &[Account],
 ) -> Result<(), Reported> {
     let groups = seen
@@ -65,10 +65,10 @@ fn check_gid(
     let Some((other, _)) = groups.chain(users).find(|(_, id)| *id == gid.value) else {
         return Ok(());
     };
-    let key = table.path(&keys::GID);
+    let key = table.key_path(&keys::GID);
     let message = format!("`{key}`: the group {other} already has GID {}", gid.value);
     Err(table.checker().report(
-        mistake(gid.span.clone(), message)
+        error_at(gid.span.clone(), message)
             .label("taken")
             .help("set a different `gid`, or remove it"),
     ))

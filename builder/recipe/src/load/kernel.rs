@@ -1,7 +1,7 @@
 //! Reads `[kernel]` and `[node.kernel]`.
 
-use crate::checker::{Located, Pair, Reported, Table, mistake};
-use crate::error::nearest;
+use crate::checker::{Located, LocatedPair, Reported, Table, error_at};
+use crate::error::closest_match;
 use crate::keys::kernel as keys;
 use crate::resolved::KernelSettings;
 use crate::values::{KernelArg, ModuleName, SysctlName, SysctlValue};
@@ -46,7 +46,7 @@ const INITRAMFS: [&str; 5] = [
 ];
 
 /// Strips the prefix up to the first dot, such as `imgbuild.`.
-fn bare(word: &str) -> &str {
+fn strip_namespace(word: &str) -> &str {
     word.split_once('.').map_or(word, |(_, bare)| bare)
 }
 
@@ -62,12 +62,12 @@ struct KernelKeys {
     sysctl: Vec<(Located<SysctlName>, Located<SysctlValue>)>,
 }
 
-fn given(table: &Table<'_>) -> Result<KernelKeys, Reported> {
+fn read_keys(table: &Table<'_>) -> Result<KernelKeys, Reported> {
     let args = table
-        .given(&keys::ARGS)
+        .get_optional(&keys::ARGS)
         .and_then(|found| check_args(table, found));
-    let modules = table.given(&keys::MODULES);
-    let blacklist = table.given(&keys::BLACKLIST);
+    let modules = table.get_optional(&keys::MODULES);
+    let blacklist = table.get_optional(&keys::BLACKLIST);
     let sysctl = table
         .get(&keys::SYSCTL)
         .and_then(|found| check_sysctl(table, found.value));
@@ -88,7 +88,7 @@ pub(super) fn read_node(
     table: &Table<'_>,
     cluster: Result<&KernelSettings, Reported>,
 ) -> Result<KernelSettings, Reported> {
-    let given = given(table);
+    let given = read_keys(table);
     let cluster = cluster?;
     let given = given?;
     let mut sysctl: BTreeMap<SysctlName, SysctlValue> = cluster.sysctl.clone();
@@ -99,16 +99,18 @@ pub(super) fn read_node(
             .map(|(name, value)| (name.value.clone(), value.value.clone())),
     );
     let kernel = KernelSettings {
-        args: values(given.args.as_deref()).unwrap_or_else(|| cluster.args.clone()),
-        modules: values(given.modules.as_deref()).unwrap_or_else(|| cluster.modules.clone()),
-        blacklist: values(given.blacklist.as_deref()).unwrap_or_else(|| cluster.blacklist.clone()),
+        args: distinct_values(given.args.as_deref()).unwrap_or_else(|| cluster.args.clone()),
+        modules: distinct_values(given.modules.as_deref())
+            .unwrap_or_else(|| cluster.modules.clone()),
+        blacklist: distinct_values(given.blacklist.as_deref())
+            .unwrap_or_else(|| cluster.blacklist.clone()),
         sysctl,
     };
     check_blacklist(table, &given, &kernel)?;
     Ok(kernel)
 }
 
-fn values<T: Clone + PartialEq>(found: Option<&[Located<T>]>) -> Option<Vec<T>> {
+fn distinct_values<T: Clone + PartialEq>(found: Option<&[Located<T>]>) -> Option<Vec<T>> {
     let mut values = Vec::new();
     for found in found? {
         if !values.contains(&found.value) {
@@ -125,12 +127,12 @@ fn check_args(
     let Some(all) = found else {
         return Ok(None);
     };
-    let path = table.path(&keys::ARGS);
+    let path = table.key_path(&keys::ARGS);
     let mut wrong = None;
     for arg in &all.value {
         let key = arg.value.key();
         let report = |message: String, label: &str, help: String| {
-            let found = mistake(arg.span.clone(), message).label(label).help(help);
+            let found = error_at(arg.span.clone(), message).label(label).help(help);
             table.checker().report(found)
         };
         if let Some((_, why)) = OWNED.iter().find(|(keys, _)| keys.contains(&key)) {
@@ -144,7 +146,7 @@ fn check_args(
             wrong = Some(report(
                 format!("`{path}`: unknown initramfs option {key}"),
                 "unknown",
-                match nearest(bare(key), INITRAMFS.map(bare)) {
+                match closest_match(strip_namespace(key), INITRAMFS.map(strip_namespace)) {
                     Some(near) => format!("did you mean imgbuild.{near}?"),
                     None => format!("valid options are {known}"),
                 },
@@ -159,7 +161,7 @@ fn check_args(
     if length > MAX_ARGS_LEN {
         wrong = Some(
             table.checker().report(
-                mistake(
+                error_at(
                     all.span.clone(),
                     format!("`{path}`: {length} bytes is too long"),
                 )
@@ -173,15 +175,15 @@ fn check_args(
 
 fn check_sysctl(
     table: &Table<'_>,
-    found: Vec<Pair<SysctlName, SysctlValue>>,
-) -> Result<Vec<Pair<SysctlName, SysctlValue>>, Reported> {
+    found: Vec<LocatedPair<SysctlName, SysctlValue>>,
+) -> Result<Vec<LocatedPair<SysctlName, SysctlValue>>, Reported> {
     let mut wrong = None;
     for (at, (name, _)) in found.iter().enumerate() {
-        let path = format!("{}.{}", table.path(&keys::SYSCTL), name.value);
+        let path = format!("{}.{}", table.key_path(&keys::SYSCTL), name.value);
         if matches!(name.value.as_str(), "kernel.hostname" | "kernel.domainname") {
             wrong = Some(
                 table.checker().report(
-                    mistake(name.span.clone(), format!("`{path}` is set by imgbuild"))
+                    error_at(name.span.clone(), format!("`{path}` is set by imgbuild"))
                         .label("not allowed in a recipe")
                         .help("set the host name with `node.name`"),
                 ),
@@ -194,7 +196,7 @@ fn check_sysctl(
         if let Some((first, _)) = first {
             wrong = Some(
                 table.checker().report(
-                    mistake(name.span.clone(), format!("`{path}` is set twice"))
+                    error_at(name.span.clone(), format!("`{path}` is set twice"))
                         .label("again")
                         .also(first.span.clone(), "first here")
                         .help("remove one of them"),
@@ -216,11 +218,11 @@ fn check_blacklist(
         if kernel.modules.contains(&found.value) && kernel.blacklist.contains(&found.value) {
             let message = format!(
                 "`{}`: {} is also in the list of modules to load",
-                table.path(&keys::BLACKLIST),
+                table.key_path(&keys::BLACKLIST),
                 found.value
             );
             return Err(table.checker().report(
-                mistake(found.span.clone(), message)
+                error_at(found.span.clone(), message)
                     .label("loaded and blacklisted")
                     .help("remove it from `modules` or `blacklist`"),
             ));

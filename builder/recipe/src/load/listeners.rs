@@ -1,8 +1,8 @@
 //! Reads etcd's listen addresses and advertised URLs.
 
-use crate::checker::{Located, Reported, Table, mistake};
+use crate::checker::{Located, Reported, Table, error_at};
 use crate::keys::etcd as keys;
-use crate::resolved::{Advertised, Listeners};
+use crate::resolved::{AdvertisedUrls, Listeners};
 use crate::values::{AdvertisedUrl, ListenAddress, UrlPattern};
 use imgbuild_base::{HostName, NodeName};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -17,9 +17,9 @@ pub(super) fn read(
     inherited: Option<&Listeners>,
     plain: bool,
 ) -> Result<Listeners, Reported> {
-    let client = table.given(&keys::CLIENT_LISTENERS);
-    let peer = table.given(&keys::PEER_LISTENERS);
-    let metrics = table.given(&keys::METRICS_LISTENERS);
+    let client = table.get_optional(&keys::CLIENT_LISTENERS);
+    let peer = table.get_optional(&keys::PEER_LISTENERS);
+    let metrics = table.get_optional(&keys::METRICS_LISTENERS);
     let (client, peer, metrics) = (client?, peer?, metrics?);
     let mut seen: Vec<Located<ListenAddress>> = Vec::new();
     for (given, key, not) in [
@@ -28,7 +28,7 @@ pub(super) fn read(
         (&metrics, &keys::METRICS_LISTENERS, 0),
     ] {
         for found in given.iter().flat_map(|given| &given.value) {
-            check(table, key, found, not, plain, &seen)?;
+            check_not_in_use(table, key, found, not, plain, &seen)?;
             seen.push(found.clone());
         }
     }
@@ -60,21 +60,21 @@ fn check_plain<'a>(
     mut inherited: impl Iterator<Item = &'a ListenAddress>,
 ) -> Result<(), Reported> {
     let local = SocketAddr::from((Ipv4Addr::LOCALHOST, CLIENT));
-    let Some(at) = inherited.find(|at| plain && at.clashes(local)) else {
+    let Some(at) = inherited.find(|at| plain && at.conflicts_with(local)) else {
         return Ok(());
     };
     let key = &keys::INSECURE_LOCAL_LISTENER;
-    let span = table.written_at(key).unwrap_or_else(|| table.span());
-    let message = format!("`{}`: [etcd] already listens on {at}", table.path(key));
+    let span = table.span_of(key).unwrap_or_else(|| table.span());
+    let message = format!("`{}`: [etcd] already listens on {at}", table.key_path(key));
     Err(table.checker().report(
-        mistake(span, message)
+        error_at(span, message)
             .label("127.0.0.1:2379 is already in use")
             .help("set this node's own listeners: client_listeners = [] in [node.etcd]"),
     ))
 }
 
 /// Reports a listen address that is already in use.
-fn check(
+fn check_not_in_use(
     table: &Table<'_>,
     key: &'static keys::ListenerKeys,
     found: &Located<ListenAddress>,
@@ -85,13 +85,16 @@ fn check(
     let at = found.value;
     let port = at.socket().port();
     let complain = |why: &str| {
-        mistake(
+        error_at(
             found.span.clone(),
-            format!("`{}`: {at} {why}", table.path(key)),
+            format!("`{}`: {at} {why}", table.key_path(key)),
         )
     };
     let local = SocketAddr::from((Ipv4Addr::LOCALHOST, CLIENT));
-    let wrong = if let Some(first) = seen.iter().find(|first| first.value.clashes(at.socket())) {
+    let wrong = if let Some(first) = seen
+        .iter()
+        .find(|first| first.value.conflicts_with(at.socket()))
+    {
         complain("is used by two listeners")
             .label("again")
             .also(first.span.clone(), "first here")
@@ -102,7 +105,7 @@ fn check(
         complain("uses the port of another listener")
             .label("2379 is for clients, 2380 for peers")
             .help("choose another port")
-    } else if plain && at.clashes(local) {
+    } else if plain && at.conflicts_with(local) {
         complain("is used by insecure_local_listener")
             .label("127.0.0.1:2379 is already in use")
             .help("choose another port, or remove insecure_local_listener")
@@ -114,31 +117,31 @@ fn check(
 
 /// The node-specific values that are substituted into URL patterns.
 #[derive(Clone, Copy)]
-pub(super) struct Identity<'a> {
+pub(super) struct NodeIdentity<'a> {
     pub(super) name: &'a NodeName,
     pub(super) hostname: &'a HostName,
     pub(super) address: IpAddr,
 }
 
 /// URL patterns to expand for each node. `None` means the node's address.
-pub(super) struct Patterns {
+pub(super) struct UrlPatterns {
     client: Option<Located<Vec<Located<UrlPattern>>>>,
     peer: Option<Located<Vec<Located<UrlPattern>>>>,
 }
 
 /// Reads a table's advertised URL patterns.
-pub(super) fn read_patterns(table: &Table<'_>) -> Result<Patterns, Reported> {
-    let client = table.given(&keys::ADVERTISE_CLIENT);
-    let peer = table.given(&keys::ADVERTISE_PEER);
-    Ok(Patterns {
+pub(super) fn read_patterns(table: &Table<'_>) -> Result<UrlPatterns, Reported> {
+    let client = table.get_optional(&keys::ADVERTISE_CLIENT);
+    let peer = table.get_optional(&keys::ADVERTISE_PEER);
+    Ok(UrlPatterns {
         client: client?,
         peer: peer?,
     })
 }
 
-impl Patterns {
+impl UrlPatterns {
     /// Falls back to `cluster` for patterns that are not set.
-    pub(super) fn or(self, cluster: &Self) -> Self {
+    pub(super) fn with_inherited(self, cluster: &Self) -> Self {
         Self {
             client: self.client.or_else(|| cluster.client.clone()),
             peer: self.peer.or_else(|| cluster.peer.clone()),
@@ -146,12 +149,12 @@ impl Patterns {
     }
 
     /// Expands the patterns for one node.
-    pub(super) fn fill(
+    pub(super) fn expand(
         &self,
         table: &Table<'_>,
-        node: Identity<'_>,
-    ) -> Result<Advertised, Reported> {
-        let Identity {
+        node: NodeIdentity<'_>,
+    ) -> Result<AdvertisedUrls, Reported> {
+        let NodeIdentity {
             name,
             hostname,
             address,
@@ -160,11 +163,11 @@ impl Patterns {
             given
                 .iter()
                 .flat_map(|given| &given.value)
-                .map(|pattern| pattern.value.of(name, hostname, address))
+                .map(|pattern| pattern.value.expand(name, hostname, address))
                 .collect::<Result<Vec<AdvertisedUrl>, _>>()
-                .map_err(|why| table.refuse(&why.to_string()))
+                .map_err(|why| table.report_error(&why.to_string()))
         };
-        Ok(Advertised {
+        Ok(AdvertisedUrls {
             client: fill(&self.client)?,
             peer: fill(&self.peer)?,
         })

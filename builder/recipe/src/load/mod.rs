@@ -44,16 +44,16 @@ mod updates;
 mod without_etcd;
 
 pub use directories::can_persist;
-pub use files::builders as managed_path;
+pub use files::find_managed_path as managed_path;
 
 use crate::checker::{Checker, Reported, Table};
 use crate::error::RecipeErrors;
 use crate::etcd_options::OptionValue;
-use crate::extend::{self, Siblings, SourceText};
+use crate::extend::{self, SiblingFiles, SourceText};
 use crate::keys;
 use crate::lock::defaults::LockedDefaults;
 use crate::lock::inputs::LockInputs;
-use crate::print::{KeyLocations, print};
+use crate::print::{KeyLocations, print_document};
 use crate::resolved::{
     Board, Cluster, ConsoleAccess, Edition, Encryption, Node, Recipe, Warning, majority,
 };
@@ -85,19 +85,19 @@ pub fn load(text: &str, file_name: &str) -> Result<Recipe, RecipeErrors> {
     let written = SourceText {
         text,
         name: file_name,
-        siblings: Siblings::None,
+        siblings: SiblingFiles::None,
     };
-    check(written, None, |_, recipe, _| recipe)
+    validate_then(written, None, |_, recipe, _| recipe)
 }
 
 /// Parses and validates a recipe and the files that it extends. Omitted keys use the defaults from
 /// `lock`, if given.
-pub(crate) fn resolve(
+pub(crate) fn load_source(
     written: SourceText<'_>,
     lock: Option<&LockInputs>,
 ) -> Result<LoadedRecipe, RecipeErrors> {
-    check(written, lock, |chain, recipe, document| {
-        let defaults = defaults(document.get_ref(), lock);
+    validate_then(written, lock, |chain, recipe, document| {
+        let defaults = locked_defaults(document.get_ref(), lock);
         if !chain.is_extended() {
             return LoadedRecipe {
                 recipe,
@@ -106,7 +106,7 @@ pub(crate) fn resolve(
                 defaults,
             };
         }
-        let places = extend::places(chain, document.get_ref());
+        let places = extend::locate_keys(chain, document.get_ref());
         // The document was just validated, so this cannot fail.
         let document = toml::Table::deserialize(Deserializer::from(document)).unwrap_or_default();
         let about: String = written
@@ -116,7 +116,7 @@ pub(crate) fn resolve(
             .map(|line| format!("{line}\n"))
             .collect();
         LoadedRecipe {
-            text: about + &print(&document, &recipe, &KeyLocations::new()),
+            text: about + &print_document(&document, &recipe, &KeyLocations::new()),
             recipe,
             places,
             defaults,
@@ -124,32 +124,32 @@ pub(crate) fn resolve(
     })
 }
 
-fn defaults(document: &DeTable<'_>, lock: Option<&LockInputs>) -> LockedDefaults {
+fn locked_defaults(document: &DeTable<'_>, lock: Option<&LockInputs>) -> LockedDefaults {
     lock.map(|lock| LockedDefaults::of(document, lock))
         .unwrap_or_default()
 }
 
 /// Parses and validates a recipe. If there are no errors, passes it and its document to `make`.
-fn check<T>(
+fn validate_then<T>(
     written: SourceText<'_>,
     lock: Option<&LockInputs>,
     make: impl FnOnce(&ExtendsChain, Recipe, Spanned<DeTable<'_>>) -> T,
 ) -> Result<T, RecipeErrors> {
     let (mut checker, chain) = (Checker::default(), ExtendsChain::default());
-    let mut document = extend::document(&checker, &chain, written);
+    let mut document = extend::load_document(&checker, &chain, written);
     // The edition decides how files are merged, but any of them may set it.
     if let Ok(merged) = document.as_ref().map(Spanned::get_ref)
-        && let edition = defaults(merged, lock).edition(merged)
+        && let edition = locked_defaults(merged, lock).edition(merged)
         && edition != checker.edition
     {
         checker = Checker::new(edition);
-        document = extend::document(&checker, &chain, written);
+        document = extend::load_document(&checker, &chain, written);
     }
     let locked = document
         .as_ref()
-        .map(|document| defaults(document.get_ref(), lock));
+        .map(|document| locked_defaults(document.get_ref(), lock));
     let checker = checker.with_defaults(locked.unwrap_or_default());
-    let read = document.and_then(|document| Ok((read(&checker, &document)?, document)));
+    let read = document.and_then(|document| Ok((read_recipe(&checker, &document)?, document)));
     let mistakes = checker.into_mistakes();
     match read {
         Ok((recipe, document)) if mistakes.is_empty() => Ok(make(&chain, recipe, document)),
@@ -157,7 +157,7 @@ fn check<T>(
     }
 }
 
-fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Reported> {
+fn read_recipe(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Reported> {
     let root = Table::root(checker, &keys::RECIPE, document);
 
     let cluster_table = root.section(&keys::CLUSTER);
@@ -183,9 +183,9 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
     let etcd_written = etcd_table
         .as_ref()
         .map_err(|&reported| reported)
-        .map(etcd::EtcdKeys::of);
+        .map(etcd::EtcdKeys::read);
     let etcd = match (&etcd_table, &etcd_written) {
-        (Ok(table), Ok(written)) => written.settle(table, arch, has_armhf_member),
+        (Ok(table), Ok(written)) => written.resolve(table, arch, has_armhf_member),
         (&Err(reported), _) | (_, &Err(reported)) => Err(reported),
     };
     let defaults = etcd_table
@@ -194,7 +194,7 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
         .and_then(|table| {
             let board = machines.map(|all| all.slowest_board());
             let arch = has_armhf_member.then_some(Arch::Armhf);
-            tuning::Defaults::of(table, board, arch, etcd.as_ref().ok())
+            tuning::TuningDefaults::of(table, board, arch, etcd.as_ref().ok())
         });
     let secrets = root.sections(&keys::SECRET);
     let secrets = secrets.and_then(|tables| secrets::read(&tables));
@@ -218,7 +218,7 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
     let sans = pki_table
         .as_ref()
         .map_err(|&reported| reported)
-        .and_then(|table| table.list(&keys::pki::EXTRA_SANS));
+        .and_then(|table| table.get_list(&keys::pki::EXTRA_SANS));
     let network_table = root.section(&keys::NETWORK);
     let subnet = network_table
         .as_ref()
@@ -240,13 +240,13 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
     let restore_without = snapshots
         .as_ref()
         .map_err(|&reported| reported)
-        .and_then(snapshots::restore_without);
+        .and_then(snapshots::read_restore_without);
     let snapshots = snapshots.and_then(|table| snapshots::read(&table));
     let updates = root.section(&keys::UPDATES);
     let hooks = updates
         .as_ref()
         .map_err(|&reported| reported)
-        .and_then(updates::hooks);
+        .and_then(updates::read_restart_hooks);
     let updates = updates.and_then(|table| updates::read(&table));
     let admin_files = root
         .section(&keys::ADMIN)
@@ -262,7 +262,7 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
         .collect();
     let disks = disks::read(&root);
     let nodes = node_tables.and_then(|tables| {
-        let shared = nodes::Inherited {
+        let shared = nodes::InheritedSettings {
             context,
             image: image.as_ref().map_err(|&reported| reported),
             // Nodes cannot inherit invalid cluster settings.
@@ -292,7 +292,7 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
     pki::settle_nodes(&pki_table?, &mut pki, &nodes)?;
     let mut rights = rights;
     if let (Ok(table), Ok(Some(rights))) = (&etcd_table, &mut rights) {
-        rights::settle(table, rights, &nodes)?;
+        rights::expand_per_node_users(table, rights, &nodes)?;
     }
     network?;
     let names: Vec<&HostName> = nodes.iter().flat_map(Node::names).collect();
@@ -319,14 +319,14 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
         nodes,
         warnings: Vec::new(),
     };
-    artifacts::assign(&artifacts?, &mut recipe.nodes)?;
+    artifacts::assign_to_nodes(&artifacts?, &mut recipe.nodes)?;
     if checker.defaults().persists_srv() {
         directories::persist_srv(&mut recipe.nodes);
     }
-    disks::assign(&disks?, &mut recipe.nodes)?;
+    disks::assign_to_nodes(&disks?, &mut recipe.nodes)?;
     secrets::check_files(&root, &recipe.secrets)?;
     image::enlarge_default_disks(&mut recipe);
-    recipe.warnings = warnings(&recipe);
+    recipe.warnings = cluster_warnings(&recipe);
     let together = consistency::check(&root, &recipe)?;
     recipe.warnings.extend(together);
     recipe.warnings.extend(checker.take_warnings());
@@ -335,7 +335,7 @@ fn read(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Recipe, Re
 
 fn read_cluster(table: &Table<'_>, edition: Edition) -> Result<Cluster, Reported> {
     let name = table.get(&keys::cluster::NAME);
-    let token = table.given(&keys::cluster::TOKEN);
+    let token = table.get_optional(&keys::cluster::TOKEN);
     table.get(&keys::cluster::EDITION)?;
     let name = name?.value;
     let token = match token? {
@@ -345,7 +345,7 @@ fn read_cluster(table: &Table<'_>, edition: Edition) -> Result<Cluster, Reported
         None => name
             .as_str()
             .parse()
-            .map_err(|why| table.refuse(&format!("{why}")))?,
+            .map_err(|why| table.report_error(&format!("{why}")))?,
     };
     Ok(Cluster {
         name,
@@ -354,7 +354,7 @@ fn read_cluster(table: &Table<'_>, edition: Edition) -> Result<Cluster, Reported
     })
 }
 
-fn warnings(recipe: &Recipe) -> Vec<Warning> {
+fn cluster_warnings(recipe: &Recipe) -> Vec<Warning> {
     let members = recipe.members().count();
     let mut warnings = Vec::new();
     if members > 0 && members.is_multiple_of(2) {
@@ -377,7 +377,9 @@ fn warnings(recipe: &Recipe) -> Vec<Warning> {
         let group = recipe.nodes_on(machine);
         group.has_all_modules() != group.has_all_modules_in(Edition::Second)
     };
-    if recipe.cluster.edition.warns() && recipe.machines().into_iter().any(changes_modules) {
+    if recipe.cluster.edition.warns_about_changes()
+        && recipe.machines().into_iter().any(changes_modules)
+    {
         warnings.push(Warning::ModulesEdition);
     }
     if recipe.nodes_with_arch(Arch::Arm64).max_encryption() == Encryption::Tpm2 {

@@ -3,20 +3,22 @@
 use super::etcd;
 use super::firewall;
 use super::image::{self, ClusterImage};
-use super::listeners::Identity;
-use super::network::{self, ClusterNetwork, NetworkContext, SeenAddresses, unusable};
+use super::listeners::NodeIdentity;
+use super::network::{self, ClusterNetwork, NetworkContext, SeenAddresses, find_address_problem};
 use super::pki::{self, ClusterPki};
 use super::system::ClusterSystem;
-use super::tuning::{self, ClusterTuning, Defaults};
-use super::updates::extended;
+use super::tuning::{self, ClusterTuning, TuningDefaults};
+use super::updates::extend_hook;
 use super::without_etcd;
-use crate::checker::{KeyDeclaration, Located, Reported, Table, mistake};
-use crate::etcd_options::Series;
+use crate::checker::{KeyDeclaration, Located, Reported, Table, error_at};
+use crate::etcd_options::EtcdSeries;
 use crate::keys::etcd as etcd_keys;
 use crate::keys::node as keys;
 use crate::keys::texts::CertificateName;
 use crate::keys::texts::NodeAddress;
-use crate::resolved::{Addressing, ClusterRole, Etcd, MemberSettings, Node, Programs, RestartHook};
+use crate::resolved::{
+    Addressing, ClusterRole, Etcd, MemberSettings, Node, NodeBinaries, RestartHook,
+};
 use crate::values::{AdvertisedUrl, CheckCommand, MacAddress, ModuleName, San};
 use imgbuild_base::{HostName, NodeName};
 use ipnet::IpNet;
@@ -24,7 +26,7 @@ use std::net::IpAddr;
 use std::ops::Range;
 
 /// Cluster settings that nodes inherit. Invalid ones are `Err` or `None`.
-pub(super) struct Inherited<'a> {
+pub(super) struct InheritedSettings<'a> {
     pub(super) context: NetworkContext<'a>,
     pub(super) image: Result<&'a ClusterImage, Reported>,
     pub(super) etcd: Result<&'a etcd::EtcdKeys, Reported>,
@@ -32,7 +34,7 @@ pub(super) struct Inherited<'a> {
     pub(super) network: Result<&'a ClusterNetwork, Reported>,
     pub(super) firewall: Result<&'a firewall::ClusterFirewall, Reported>,
     pub(super) tuning: Result<&'a ClusterTuning, Reported>,
-    pub(super) defaults: Result<&'a Defaults, Reported>,
+    pub(super) defaults: Result<&'a TuningDefaults, Reported>,
     pub(super) pki: Result<&'a ClusterPki, Reported>,
     pub(super) sans: &'a [Located<CertificateName>],
     pub(super) checks: &'a [CheckCommand],
@@ -50,7 +52,10 @@ struct KnownNode {
     mac: Option<Located<MacAddress>>,
 }
 
-pub(super) fn read(tables: &[Table<'_>], shared: &Inherited<'_>) -> Result<Vec<Node>, Reported> {
+pub(super) fn read(
+    tables: &[Table<'_>],
+    shared: &InheritedSettings<'_>,
+) -> Result<Vec<Node>, Reported> {
     let mut seen: Vec<KnownNode> = Vec::new();
     let mut extra_addresses = SeenAddresses::default();
     let mut nodes = Vec::new();
@@ -59,7 +64,7 @@ pub(super) fn read(tables: &[Table<'_>], shared: &Inherited<'_>) -> Result<Vec<N
             .get(&keys::NAME)
             .and_then(|name| check_name(table, name, &seen));
         let hostname = table
-            .given(&keys::HOSTNAME)
+            .get_optional(&keys::HOSTNAME)
             .and_then(|given| check_hostname(table, given, &seen));
         let address = table.get(&keys::ADDRESS);
         let claims = NodeNames {
@@ -90,11 +95,9 @@ pub(super) fn read(tables: &[Table<'_>], shared: &Inherited<'_>) -> Result<Vec<N
     if let (true, Some(table)) = (shared.has_etcd, tables.first())
         && !nodes.iter().any(|node| node.member().is_some())
     {
-        let span = table
-            .written_at(&keys::MEMBER)
-            .unwrap_or_else(|| table.span());
+        let span = table.span_of(&keys::MEMBER).unwrap_or_else(|| table.span());
         return Err(table.checker().report(
-            mistake(span, "`node.member`: no node is a member of the cluster")
+            error_at(span, "`node.member`: no node is a member of the cluster")
                 .label("at least one node must be a member")
                 .help("for a recipe without etcd, set `etcd = false` in [cluster]"),
         ));
@@ -107,7 +110,7 @@ pub(super) fn read(tables: &[Table<'_>], shared: &Inherited<'_>) -> Result<Vec<N
 fn check_series(tables: &[Table<'_>], nodes: &[Node]) -> Result<(), Reported> {
     let place = |node: &Node| {
         let series = node.member()?.etcd.series()?;
-        Series::ALL.iter().position(|one| *one == series)
+        EtcdSeries::ALL.iter().position(|one| *one == series)
     };
     let oldest = nodes.iter().filter_map(place).min();
     let newest = nodes.iter().filter_map(place).max();
@@ -120,12 +123,12 @@ fn check_series(tables: &[Table<'_>], nodes: &[Node]) -> Result<(), Reported> {
     };
     let own = table.section(&keys::ETCD)?;
     let written = own
-        .written_at(&etcd_keys::VERSION)
-        .or_else(|| own.written_at(&etcd_keys::SOURCE));
-    let (oldest, newest) = (Series::ALL[oldest], Series::ALL[newest]);
+        .span_of(&etcd_keys::VERSION)
+        .or_else(|| own.span_of(&etcd_keys::SOURCE));
+    let (oldest, newest) = (EtcdSeries::ALL[oldest], EtcdSeries::ALL[newest]);
     let message = format!("`node.etcd.version`: etcd {newest} and {oldest} cannot form a cluster");
     Err(table.checker().report(
-        mistake(written.unwrap_or_else(|| table.span()), message)
+        error_at(written.unwrap_or_else(|| table.span()), message)
             .label(format!("this one runs {newest}, another runs {oldest}"))
             .help("etcd is upgraded one minor release at a time"),
     ))
@@ -139,10 +142,10 @@ struct NodeNames<'a> {
 }
 
 impl NodeNames<'_> {
-    fn identity(&self) -> Result<Identity<'_>, Reported> {
+    fn identity(&self) -> Result<NodeIdentity<'_>, Reported> {
         let (name, hostname, address) = (self.name?, self.hostname?, self.address?);
         let own = hostname.as_ref().map(|found| &found.value);
-        Ok(Identity {
+        Ok(NodeIdentity {
             name: &name.value,
             hostname: own.unwrap_or_else(|| name.value.host()),
             address: address.value.ip,
@@ -152,15 +155,15 @@ impl NodeNames<'_> {
 
 fn read_node(
     table: &Table<'_>,
-    shared: &Inherited<'_>,
+    shared: &InheritedSettings<'_>,
     claims: &NodeNames<'_>,
     seen: &[KnownNode],
 ) -> (Result<Node, Reported>, Option<Located<MacAddress>>) {
-    let own_sans = table.list(&keys::EXTRA_SANS);
-    let own_checks = table.list(&keys::CHECKS);
-    let install_disk = table.given(&keys::INSTALL_DISK);
-    let own_before_restart = table.list(&keys::BEFORE_RESTART);
-    let own_after_restart = table.list(&keys::AFTER_RESTART);
+    let own_sans = table.get_list(&keys::EXTRA_SANS);
+    let own_checks = table.get_list(&keys::CHECKS);
+    let install_disk = table.get_optional(&keys::INSTALL_DISK);
+    let own_before_restart = table.get_list(&keys::BEFORE_RESTART);
+    let own_after_restart = table.get_list(&keys::AFTER_RESTART);
     let is_member = without_etcd::is_member(table, shared.has_etcd);
     let image_table = table.section(&keys::IMAGE);
     let image_table = image_table.as_ref().map_err(|&reported| reported);
@@ -183,25 +186,25 @@ fn read_node(
         .as_ref()
         .map_err(|&reported| reported)
         .and_then(|own| {
-            let written = etcd::EtcdKeys::of(own);
+            let written = etcd::EtcdKeys::read(own);
             let arch = machine.ok().map(|machine| machine.arch);
             let has_armhf_member = shared
                 .image
                 .is_ok_and(|image| image.machines.has_armhf_member());
             written
-                .over(own, shared.etcd?)
-                .settle(own, arch, has_armhf_member)
+                .with_inherited(own, shared.etcd?)
+                .resolve(own, arch, has_armhf_member)
         });
     // Skip tuning for non-members, since the inherited values may not be valid for them.
     let has_tuning = !matches!(is_member, Ok(false));
     let tuning = has_tuning.then(|| {
-        let (own, defaults) = (etcd_table?, shared.defaults?.with(etcd.as_ref().ok()));
+        let (own, defaults) = (etcd_table?, shared.defaults?.with_etcd(etcd.as_ref().ok()));
         tuning::read_node(&own, shared.tuning, &defaults, identity)
     });
     let pki = table
         .section(&keys::PKI)
         .and_then(|own| pki::read_node(&own, shared.pki, is_member, shared.has_etcd));
-    let system = shared.system.node(table, image_table, machine);
+    let system = shared.system.for_node(table, image_table, machine);
     let gateway = network
         .as_ref()
         .ok()
@@ -219,7 +222,7 @@ fn read_node(
     let node = || {
         let own_sans = own_sans?;
         let (is_member, tuning) = (is_member?, tuning.transpose()?);
-        let Identity {
+        let NodeIdentity {
             name,
             hostname,
             address,
@@ -233,7 +236,7 @@ fn read_node(
         let (mut system, access) = system?;
         for bundle in &network.bundles {
             let module = bundle.kind.module().parse::<ModuleName>();
-            let module = module.map_err(|why| table.refuse(&format!("{why}")))?;
+            let module = module.map_err(|why| table.report_error(&format!("{why}")))?;
             if !system.kernel.modules.contains(&module) {
                 system.kernel.modules.push(module);
             }
@@ -274,7 +277,7 @@ fn read_node(
                     let Etcd {
                         source, bin_dir, ..
                     } = etcd?;
-                    let etcd = Programs { source, bin_dir };
+                    let etcd = NodeBinaries { source, bin_dir };
                     ClusterRole::Client { etcd }
                 }
                 None => ClusterRole::None {},
@@ -288,8 +291,8 @@ fn read_node(
                 let own = own_checks?.into_iter().map(|check| check.value);
                 shared.checks.iter().cloned().chain(own).collect()
             },
-            before_restart: extended(&shared.hooks?.0, own_before_restart?),
-            after_restart: extended(&shared.hooks?.1, own_after_restart?),
+            before_restart: extend_hook(&shared.hooks?.0, own_before_restart?),
+            after_restart: extend_hook(&shared.hooks?.1, own_after_restart?),
         })
     };
     (node(), mac)
@@ -304,7 +307,7 @@ fn full_name(
     domain
         .map(|domain| format!("{name}.{domain}").parse())
         .transpose()
-        .map_err(|why| table.refuse(&format!("{why}")))
+        .map_err(|why| table.report_error(&format!("{why}")))
 }
 
 /// Rejects a MAC address that another node already uses.
@@ -316,7 +319,7 @@ fn check_mac(table: &Table<'_>, mac: &Located<MacAddress>, seen: &[KnownNode]) {
     if let Some(first) = first {
         let message = format!("`node.network.mac`: {} is used by two nodes", mac.value);
         table.checker().report(
-            mistake(mac.span.clone(), message)
+            error_at(mac.span.clone(), message)
                 .label("again")
                 .also(first.span.clone(), "first here")
                 .help("every network card has a unique address: see its label or `ip link`"),
@@ -331,7 +334,7 @@ fn check_name(
 ) -> Result<Located<NodeName>, Reported> {
     if name.value.as_str() == "localhost" {
         return Err(table.checker().report(
-            mistake(name.span, "`node.name`: localhost is reserved")
+            error_at(name.span, "`node.name`: localhost is reserved")
                 .label("expected a unique name")
                 .help("for example \"controller-0\""),
         ));
@@ -351,7 +354,7 @@ fn check_hostname(
     };
     if found.value.as_str() == "localhost" {
         return Err(table.checker().report(
-            mistake(found.span, "`node.hostname`: localhost is reserved")
+            error_at(found.span, "`node.hostname`: localhost is reserved")
                 .label("expected a unique name")
                 .help("for example \"rack-7\"; the default is the node's name"),
         ));
@@ -376,9 +379,9 @@ fn check_name_unique(
             .or_else(|| host.map(|host| host.span.clone()))
     });
     if let Some(first) = first {
-        let message = format!("`{}`: two nodes are named {name}", table.path(key));
+        let message = format!("`{}`: two nodes are named {name}", table.key_path(key));
         table.checker().report(
-            mistake(span.clone(), message)
+            error_at(span.clone(), message)
                 .label("again")
                 .also(first, "first here")
                 .help("use a different name for each node"),
@@ -395,7 +398,7 @@ fn check_address(
 ) {
     let ip = address.value.ip;
     let at = |message: &str| {
-        mistake(
+        error_at(
             address.span.clone(),
             format!("`node.address`: {ip} {message}"),
         )
@@ -411,7 +414,7 @@ fn check_address(
         return;
     }
     let subnet = subnet.or(address.value.subnet.as_ref());
-    if let Some((what, help)) = subnet.and_then(|subnet| unusable(ip, subnet)) {
+    if let Some((what, help)) = subnet.and_then(|subnet| find_address_problem(ip, subnet)) {
         let found = at(&format!("is {what}")).label(what).help(help);
         table.checker().report(found);
     }

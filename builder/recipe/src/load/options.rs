@@ -1,9 +1,9 @@
 //! Reads `[etcd.options]` and `[etcd.environment]` for the cluster or a node.
 
-use crate::checker::{KeyDeclaration, Reported, Table, mistake};
-use crate::error::nearest;
+use crate::checker::{KeyDeclaration, Reported, Table, error_at};
+use crate::error::closest_match;
 use crate::etcd_options::{
-    self, ConfigFileKey, EtcdOption, OptionOwner, OptionValue, Series, ValueMistake,
+    self, ConfigFileKey, EtcdOption, EtcdSeries, OptionOwner, OptionValue, OptionValueError,
 };
 use crate::keys::etcd as keys;
 use crate::resolved::{ConfigStyle, Etcd};
@@ -16,7 +16,7 @@ use toml::de::DeValue;
 /// invalid.
 #[derive(Clone, Copy)]
 pub(super) struct OptionsVersion {
-    series: Option<Series>,
+    series: Option<EtcdSeries>,
     style: Option<ConfigStyle>,
 }
 
@@ -39,7 +39,7 @@ pub(super) fn read(
         .options(&keys::OPTIONS)?
         .into_iter()
         .map(|(name, value)| {
-            let option = known(table, version, &name)?;
+            let option = look_up_option(table, version, &name)?;
             Ok((option.name, read_value(table, option, value)?))
         })
         .collect();
@@ -50,15 +50,15 @@ pub(super) fn read(
 }
 
 /// Looks up an option, and rejects it unless this etcd supports it and recipes may set it.
-fn known(
+fn look_up_option(
     table: &Table<'_>,
     version: OptionsVersion,
     name: &Spanned<String>,
 ) -> Result<&'static EtcdOption, Reported> {
     let word = name.get_ref();
-    let path = table.path(&keys::OPTIONS);
-    let complain = |message: String| mistake(name.span(), message);
-    let options = || etcd_options::free(version.series).map(|option| option.name);
+    let path = table.key_path(&keys::OPTIONS);
+    let complain = |message: String| error_at(name.span(), message);
+    let options = || etcd_options::user_settable(version.series).map(|option| option.name);
     let wrong = match etcd_options::find(word) {
         None => {
             let flag = word.trim_start_matches('-').replace('_', "-");
@@ -66,8 +66,8 @@ fn known(
             let bare = flag.strip_prefix("etcd-").unwrap_or(&flag);
             let keyed =
                 etcd_options::find(bare).filter(|option| option.keeper != OptionOwner::Recipe);
-            let help = match (keyed, nearest(bare, options())) {
-                (Some(option), _) => instead(option),
+            let help = match (keyed, closest_match(bare, options())) {
+                (Some(option), _) => alternative_hint(option),
                 (None, Some(name)) => format!("did you mean `{name}`?"),
                 (None, None) => "`etcd --help` and the recipe reference list them".to_owned(),
             };
@@ -78,11 +78,11 @@ fn known(
         Some(option) if option.keeper != OptionOwner::Recipe => {
             complain(format!("`{path}`: `{word}` cannot be set here"))
                 .label("not allowed in options")
-                .help(instead(option))
+                .help(alternative_hint(option))
         }
         Some(option) => match (version.series, version.style) {
             (Some(series), _) if !option.is_in(series) => {
-                let help = match nearest_in(word, series) {
+                let help = match renamed_in_series(word, series) {
                     Some(name) => format!("did you mean `{name}`?"),
                     None => "remove it, or choose another version".to_owned(),
                 };
@@ -107,8 +107,8 @@ pub(super) fn check_inherited(
     version: OptionsVersion,
     options: BTreeMap<&'static str, OptionValue>,
 ) -> Result<BTreeMap<&'static str, OptionValue>, Reported> {
-    type Misfit = (String, &'static dyn KeyDeclaration, String);
-    let misfit = |name: &&'static str| -> Option<Misfit> {
+    type OptionMismatch = (String, &'static dyn KeyDeclaration, String);
+    let misfit = |name: &&'static str| -> Option<OptionMismatch> {
         let option = etcd_options::find(name)?;
         match (version.series, version.style) {
             (Some(series), _) if !option.is_in(series) => Some((
@@ -128,13 +128,13 @@ pub(super) fn check_inherited(
         return Ok(options);
     };
     let decided_by: [&'static dyn KeyDeclaration; 3] = [key, &keys::SOURCE, &keys::RUN];
-    let span = decided_by.into_iter().find_map(|key| table.written_at(key));
+    let span = decided_by.into_iter().find_map(|key| table.span_of(key));
     let message = format!(
         "`{}`: {message}, which [etcd.options] sets",
-        table.path(key)
+        table.key_path(key)
     );
     Err(table.checker().report(
-        mistake(span.unwrap_or_else(|| table.span()), message)
+        error_at(span.unwrap_or_else(|| table.span()), message)
             .label("not compatible with the cluster's options")
             .help(format!(
                 "set it in [node.etcd.options] of the nodes that support it: {where_known}"
@@ -142,7 +142,7 @@ pub(super) fn check_inherited(
     ))
 }
 
-fn instead(option: &EtcdOption) -> String {
+fn alternative_hint(option: &EtcdOption) -> String {
     match option.keeper {
         OptionOwner::Key(key) => format!("use the recipe key `{key}`"),
         OptionOwner::Builder(why) => why.to_owned(),
@@ -151,9 +151,9 @@ fn instead(option: &EtcdOption) -> String {
 }
 
 /// Returns an option's name in `series`, if it differs by the `experimental-` prefix.
-fn nearest_in(word: &str, series: Series) -> Option<&'static str> {
+fn renamed_in_series(word: &str, series: EtcdSeries) -> Option<&'static str> {
     let bare = word.strip_prefix("experimental-").unwrap_or(word);
-    etcd_options::free(Some(series))
+    etcd_options::user_settable(Some(series))
         .map(|option| option.name)
         .find(|name| name.strip_prefix("experimental-").unwrap_or(name) == bare)
 }
@@ -165,30 +165,30 @@ fn read_value(
 ) -> Result<OptionValue, Reported> {
     let kind = option.kind;
     let read = match value.get_ref() {
-        DeValue::Boolean(flag) => kind.flag(*flag),
+        DeValue::Boolean(flag) => kind.check_flag(*flag),
         DeValue::Integer(number) => {
-            kind.number(u64::from_str_radix(number.as_str(), number.radix()).ok())
+            kind.check_number(u64::from_str_radix(number.as_str(), number.radix()).ok())
         }
-        DeValue::String(text) => kind.text(text),
+        DeValue::String(text) => kind.check_text(text),
         DeValue::Array(items) => match items
             .iter()
             .map(|item| item.get_ref().as_str())
             .collect::<Option<Vec<_>>>()
         {
-            Some(texts) => kind.list(&texts),
-            None => Err(other(option)),
+            Some(texts) => kind.check_list(&texts),
+            None => Err(wrong_type_error(option)),
         },
-        _ => Err(other(option)),
+        _ => Err(wrong_type_error(option)),
     };
-    read.map_err(|ValueMistake { expected, help }| {
+    read.map_err(|OptionValueError { expected, help }| {
         let message = format!(
             "`{}.{}` must be {}",
-            table.path(&keys::OPTIONS),
+            table.key_path(&keys::OPTIONS),
             option.name,
             kind.describe()
         );
         table.checker().report(
-            mistake(value.span(), message)
+            error_at(value.span(), message)
                 .label(format!("expected {expected}"))
                 .help(help),
         )
@@ -196,8 +196,8 @@ fn read_value(
 }
 
 /// Returns the error for a value of a type that no option accepts.
-fn other(option: &EtcdOption) -> ValueMistake {
-    ValueMistake {
+fn wrong_type_error(option: &EtcdOption) -> OptionValueError {
+    OptionValueError {
         expected: option.kind.describe(),
         help: format!("for example {}", option.kind.example()),
     }
@@ -208,7 +208,7 @@ pub(super) fn read_environment(
     table: &Table<'_>,
     inherits: BTreeMap<VariableName, VariableValue>,
 ) -> Result<BTreeMap<VariableName, VariableValue>, Reported> {
-    let own = table.given(&keys::ENVIRONMENT)?;
+    let own = table.get_optional(&keys::ENVIRONMENT)?;
     let own = own.into_iter().flat_map(|found| found.value);
     let mut variables = inherits;
     variables.extend(own.map(|(name, value)| (name.value, value.value)));

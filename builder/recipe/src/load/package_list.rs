@@ -1,6 +1,6 @@
 //! Reads `image.packages` and `node.packages`.
 
-use crate::checker::{KeyDeclaration, Located, Reported, Table, mistake};
+use crate::checker::{KeyDeclaration, Located, Reported, Table, error_at};
 use crate::values::{PackageName, PackageRequest};
 use imgbuild_base::VersionPattern;
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,14 +17,14 @@ pub(super) fn check_packages(
     key: &'static dyn KeyDeclaration,
     packages: &[Located<PackageRequest>],
 ) -> Result<PackageList, Reported> {
-    let key = table.path(key);
+    let key = table.key_path(key);
     let mut list = PackageList::default();
     for found in packages {
         let PackageRequest { name, version } = &found.value;
         if name.as_str().starts_with("linux-image-") {
             let message = format!("`{key}`: {name} is a kernel package");
             return Err(table.checker().report(
-                mistake(found.span.clone(), message)
+                error_at(found.span.clone(), message)
                     .label("the image already has a kernel")
                     .help(format!(
                         "to replace it with this one, set `kernel = \"{name}\"` in [image]"
@@ -37,7 +37,7 @@ pub(super) fn check_packages(
             .iter()
             .find(|other| other.value.name == *name && other.value.version.is_some());
         if let Some(first) = first.filter(|first| first.value != found.value) {
-            return Err(table.repeated(
+            return Err(table.report_duplicate(
                 format!("`{key}` has two versions of {name}"),
                 found.span.clone(),
                 first.span.clone(),

@@ -1,6 +1,6 @@
 //! Validates paths on the node.
 
-use crate::checker::{KeyDeclaration, Located, Reported, Table, mistake};
+use crate::checker::{KeyDeclaration, Located, Reported, Table, error_at};
 use crate::keys::texts::AbsolutePath;
 use imgbuild_base::TreePath;
 use std::ops::Range;
@@ -11,11 +11,11 @@ pub(super) fn persistent_path(
     key: &'static dyn KeyDeclaration,
     found: &Located<AbsolutePath>,
 ) -> Result<TreePath, Reported> {
-    not_hidden(table, key, found.value.tree_path(), &found.span)
+    check_not_hidden(table, key, found.value.tree_path(), &found.span)
 }
 
 /// Like `persistent_path`, for any path. Errors point at `span`.
-pub(super) fn not_hidden(
+pub(super) fn check_not_hidden(
     table: &Table<'_>,
     key: &'static dyn KeyDeclaration,
     path: &TreePath,
@@ -27,10 +27,10 @@ pub(super) fn not_hidden(
         Some(dir) => {
             let message = format!(
                 "`{}` cannot be below /{dir}: another file system is mounted there",
-                table.path(key)
+                table.key_path(key)
             );
             Err(table.checker().report(
-                mistake(span.clone(), message)
+                error_at(span.clone(), message)
                     .label(format!("below /{dir}"))
                     .help("choose a directory below /etc, /usr or /opt"),
             ))
@@ -66,32 +66,32 @@ pub(super) fn file_location(
     ];
     let path = resolve_home(path);
     if !path.is_within("var") || path.as_str() == "var" {
-        return not_hidden(table, key, &path, span);
+        return check_not_hidden(table, key, &path, span);
     }
     let Some((dir, why)) = RESERVED.iter().find(|(dir, _)| path.is_within(dir)) else {
         return Ok(path);
     };
-    let message = format!("`{}` cannot be below /{dir}: {why}", table.path(key));
+    let message = format!("`{}` cannot be below /{dir}: {why}", table.key_path(key));
     Err(table.checker().report(
-        mistake(span.clone(), message)
+        error_at(span.clone(), message)
             .label(format!("below /{dir}"))
             .help("choose a separate directory, such as \"/var/lib/app\""),
     ))
 }
 
-pub(super) fn below_var(
+pub(super) fn check_below_var(
     table: &Table<'_>,
     key: &'static dyn KeyDeclaration,
     dir: &Located<AbsolutePath>,
 ) -> Result<Located<TreePath>, Reported> {
     let path = dir.value.tree_path();
     if path.is_within("var") && path.as_str() != "var" {
-        return match misplaced(path) {
-            None => Ok(dir.with(path.clone())),
+        return match find_directory_problem(path) {
+            None => Ok(dir.with_value(path.clone())),
             Some((why, label)) => {
-                let message = format!("`{}`: {} {why}", table.path(key), path.absolute());
+                let message = format!("`{}`: {} {why}", table.key_path(key), path.absolute());
                 Err(table.checker().report(
-                    mistake(dir.span.clone(), message)
+                    error_at(dir.span.clone(), message)
                         .label(label)
                         .help("choose a separate directory, such as \"/var/lib/etcd\""),
                 ))
@@ -100,18 +100,18 @@ pub(super) fn below_var(
     }
     let message = format!(
         "`{}`: {} is not below /var",
-        table.path(key),
+        table.key_path(key),
         path.absolute()
     );
     Err(table.checker().report(
-        mistake(dir.span.clone(), message)
+        error_at(dir.span.clone(), message)
             .label("expected a directory below /var")
             .help("keep it directly on the state partition, for example in \"/var/lib/etcd\""),
     ))
 }
 
 /// Returns a reason and a span label if a directory below /var is unsuitable for etcd.
-fn misplaced(path: &TreePath) -> Option<(&'static str, &'static str)> {
+fn find_directory_problem(path: &TreePath) -> Option<(&'static str, &'static str)> {
     /// Symlinks from Debian's base-files to directories that are cleared on reboot.
     const LINKS: [&str; 2] = ["var/run", "var/lock"];
     /// Directories of other programs. etcd would own its directory and make it private.

@@ -1,6 +1,6 @@
 //! Reads `[[repository]]`: third-party apt repositories.
 
-use crate::checker::{Located, Reported, Table, mistake};
+use crate::checker::{Located, Reported, Table, error_at};
 use crate::keys::repository as keys;
 use crate::resolved::Repository;
 use crate::values::RepositoryName;
@@ -9,12 +9,12 @@ pub(super) fn read(tables: &[Table<'_>]) -> Result<Vec<Repository>, Reported> {
     let mut names = Vec::new();
     let all: Vec<_> = tables
         .iter()
-        .map(|table| read_one(table, &mut names))
+        .map(|table| read_repository(table, &mut names))
         .collect();
     all.into_iter().collect()
 }
 
-fn read_one(
+fn read_repository(
     table: &Table<'_>,
     names: &mut Vec<Located<RepositoryName>>,
 ) -> Result<Repository, Reported> {
@@ -22,20 +22,20 @@ fn read_one(
     let name = name.and_then(|name| check_name(table, name, names));
     let url = table.get(&keys::URL);
     let suite = table.get(&keys::SUITE);
-    let components = table.list(&keys::COMPONENTS);
-    let signed_by = match table.written_at(&keys::SIGNED_BY) {
-        None if !table.is_misspelt(&keys::SIGNED_BY) => Err(unsigned(table)),
+    let components = table.get_list(&keys::COMPONENTS);
+    let signed_by = match table.span_of(&keys::SIGNED_BY) {
+        None if !table.is_misspelt(&keys::SIGNED_BY) => Err(report_missing_key(table)),
         _ => table.get(&keys::SIGNED_BY),
     };
     let (suite, components) = (suite?, components?);
     let is_flat = suite.value.is_flat();
-    if let (true, Some(at)) = (is_flat, table.written_at(&keys::COMPONENTS)) {
+    if let (true, Some(at)) = (is_flat, table.span_of(&keys::COMPONENTS)) {
         let message = format!(
             "`{}`: a repository without suites has no components",
-            table.path(&keys::COMPONENTS)
+            table.key_path(&keys::COMPONENTS)
         );
         return Err(table.checker().report(
-            mistake(at, message)
+            error_at(at, message)
                 .label("has no effect")
                 .also(suite.span, "a directory, not a suite")
                 .help("remove it, or write the suite without `/`"),
@@ -52,11 +52,11 @@ fn read_one(
 }
 
 /// Reports a missing signing key. Without one, a man in the middle could choose what is installed.
-fn unsigned(table: &Table<'_>) -> Reported {
-    let path = table.path(&keys::SIGNED_BY);
+fn report_missing_key(table: &Table<'_>) -> Reported {
+    let path = table.key_path(&keys::SIGNED_BY);
     let message = format!("`{path}` is missing: anything from that server would be installed");
     table.checker().report(
-        mistake(table.span(), message)
+        error_at(table.span(), message)
             .label("needs a signing key")
             .help(
                 "save the key from the repository's setup instructions next to the recipe, and add \
@@ -71,10 +71,10 @@ fn check_name(
     names: &mut Vec<Located<RepositoryName>>,
 ) -> Result<RepositoryName, Reported> {
     if let Some(first) = names.iter().find(|first| first.value == name.value) {
-        let path = table.path(&keys::NAME);
+        let path = table.key_path(&keys::NAME);
         let message = format!("`{path}`: there are two repositories named {}", name.value);
         return Err(table.checker().report(
-            mistake(name.span, message)
+            error_at(name.span, message)
                 .label("again")
                 .also(first.span.clone(), "first here")
                 .help("use a different name for each"),
@@ -94,7 +94,7 @@ pub(super) fn check_known(
     if repositories.iter().any(|one| one.name == found.value) {
         return Ok(());
     }
-    let path = table.path(key);
+    let path = table.key_path(key);
     let message = format!("`{path}`: there is no [[repository]] {}", found.value);
     let names: Vec<&str> = repositories.iter().map(|one| one.name.as_str()).collect();
     let help = if names.is_empty() {
@@ -106,7 +106,7 @@ pub(super) fn check_known(
         format!("the recipe has {}", names.join(", "))
     };
     Err(table.checker().report(
-        mistake(found.span.clone(), message)
+        error_at(found.span.clone(), message)
             .label("unknown repository")
             .help(help),
     ))

@@ -1,8 +1,8 @@
 //! Reads `[[etcd.role]]` and `[[etcd.user]]`.
 
 use super::{secrets, subjects};
-use crate::checker::{KeyDeclaration, Located, Reported, Table, mistake};
-use crate::error::{nearest, one_of};
+use crate::checker::{KeyDeclaration, Located, Reported, Table, error_at};
+use crate::error::{closest_match, format_alternatives};
 use crate::keys::etcd::{self as keys, role, user};
 use crate::resolved::{
     EtcdAccess, EtcdUser, MAX_PASSWORD, Node, Permission, ROOT, Role, Secret, SecretKind,
@@ -35,7 +35,7 @@ fn read_roles(tables: &[Table<'_>]) -> Result<Vec<Role>, Reported> {
     for table in tables {
         let name = table.get(&role::NAME);
         if let Ok(name) = &name {
-            names.add(table, name.with(name.value.to_string()));
+            names.add(table, name.with_value(name.value.to_string()));
         }
         roles.push(read_role(table, name));
     }
@@ -51,18 +51,18 @@ fn read_role(
         (&role::WRITE, Permission::Write),
         (&role::READ_WRITE, Permission::ReadWrite),
     ]
-    .map(|(key, permission)| (table.list(key), permission));
+    .map(|(key, permission)| (table.get_list(key), permission));
     let name = name?.value;
     let mut keys = BTreeMap::new();
     for (list, permission) in lists {
         for found in list? {
             let known = keys.entry(found.value).or_insert(permission);
-            *known = known.and(permission);
+            *known = known.union(permission);
         }
     }
     if keys.is_empty() {
         return Err(table.checker().report(
-            mistake(
+            error_at(
                 table.span(),
                 format!("`etcd.role`: the role {name} has no permissions"),
             )
@@ -88,9 +88,9 @@ fn read_users(
     for table in tables {
         let name = table.get(&user::NAME);
         if let Ok(name) = &name {
-            names.add(table, name.with(name.value.as_str().to_owned()));
+            names.add(table, name.with_value(name.value.as_str().to_owned()));
         }
-        let has = table.list(&user::ROLES);
+        let has = table.get_list(&user::ROLES);
         if let (Ok(has), Some(roles)) = (&has, roles) {
             has.iter().for_each(|role| check_role(table, role, roles));
         }
@@ -116,13 +116,13 @@ fn read_password(
     secrets: Result<&[Secret], Reported>,
 ) -> Result<Option<SecretName>, Reported> {
     let section = table.section(&user::PASSWORD)?;
-    if !section.is_written() {
+    if !section.is_present() {
         return Ok(None);
     }
     let name = section.get(&user::PASSWORD_SECRET)?;
     let secret = secrets::find(&section, &user::PASSWORD_SECRET, &name, secrets?)?;
     let refuse = |span, why: String, help: &str| {
-        let wrong = mistake(span, format!("`etcd.user.password`: {why}"));
+        let wrong = error_at(span, format!("`etcd.user.password`: {why}"));
         Err(table.checker().report(wrong.help(help)))
     };
     match secret.kind() {
@@ -162,7 +162,7 @@ fn read_password(
 
 /// Replaces each user with a placeholder in its name by one user for each node. `table` is
 /// `[etcd]`.
-pub(super) fn settle(
+pub(super) fn expand_per_node_users(
     table: &Table<'_>,
     rights: &mut EtcdAccess,
     nodes: &[Node],
@@ -177,11 +177,9 @@ pub(super) fn settle(
             let name = subjects::for_node(table, &user::NAME, &one.name, node)?;
             let mut others = written.iter().chain(&rights.users);
             if name.as_str() == ROOT || others.any(|other| other.name == name) {
-                let span = table
-                    .written_at(&user::NAME)
-                    .unwrap_or_else(|| table.span());
+                let span = table.span_of(&user::NAME).unwrap_or_else(|| table.span());
                 return Err(table.checker().report(
-                    mistake(span, format!("`etcd.user.name`: {name} is defined twice"))
+                    error_at(span, format!("`etcd.user.name`: {name} is defined twice"))
                         .label(format!("{name} for the node {}", node.name))
                         .help("rename one of the users"),
                 ));
@@ -202,15 +200,18 @@ fn check_role(table: &Table<'_>, role: &Located<RoleName>, roles: &[Role]) {
     if known().any(|known| known == name) {
         return;
     }
-    let help = match nearest(name, known()) {
+    let help = match closest_match(name, known()) {
         Some(near) => format!("did you mean \"{near}\"?"),
         None => format!(
             "add [[etcd.role]] with `name = \"{name}\"`, or use {}",
-            one_of(known())
+            format_alternatives(known())
         ),
     };
-    let message = format!("`{}`: there is no role {name}", table.path(&user::ROLES));
-    let wrong = mistake(role.span.clone(), message).label("not defined");
+    let message = format!(
+        "`{}`: there is no role {name}",
+        table.key_path(&user::ROLES)
+    );
+    let wrong = error_at(role.span.clone(), message).label("not defined");
     table.checker().report(wrong.help(help));
 }
 
@@ -239,8 +240,8 @@ impl SectionNames {
     /// Records a name, reporting it if it is reserved or a duplicate.
     fn add(&mut self, table: &Table<'_>, name: Located<String>) {
         let complain = |why: &str| {
-            let message = format!("`{}`: {} {why}", table.path(self.key), name.value);
-            mistake(name.span.clone(), message)
+            let message = format!("`{}`: {} {why}", table.key_path(self.key), name.value);
+            error_at(name.span.clone(), message)
         };
         let first = self.seen.iter().find(|first| first.value == name.value);
         if name.value == ROOT {

@@ -1,11 +1,11 @@
 //! Reads `[[secret]]`.
 
-use crate::checker::{KeyDeclaration, Located, Reported, Table, mistake};
-use crate::error::nearest;
+use crate::checker::{KeyDeclaration, Located, Reported, Table, error_at};
+use crate::error::closest_match;
 use crate::keys::words::SecretWord;
 use crate::keys::{FILE, NODE, file, node, secret as keys};
 use crate::resolved::{KeyKind, Secret, SecretKind, SecretSource};
-use crate::values::{BesidePath, SecretName};
+use crate::values::{SecretName, UserFilePath};
 
 pub(super) fn read(tables: &[Table<'_>]) -> Result<Vec<Secret>, Reported> {
     let mut seen: Vec<Located<SecretName>> = Vec::new();
@@ -14,7 +14,7 @@ pub(super) fn read(tables: &[Table<'_>]) -> Result<Vec<Secret>, Reported> {
         let name = table.get(&keys::NAME);
         if let Ok(name) = &name {
             if let Some(first) = seen.iter().find(|it| it.value.matches(name.value.as_str())) {
-                table.repeated(
+                table.report_duplicate(
                     format!("`secret.name`: {} is used by two secrets", name.value),
                     name.span.clone(),
                     first.span.clone(),
@@ -23,19 +23,19 @@ pub(super) fn read(tables: &[Table<'_>]) -> Result<Vec<Secret>, Reported> {
             }
             seen.push(name.clone());
         }
-        secrets.push(read_one(table, name));
+        secrets.push(read_secret(table, name));
     }
     secrets.into_iter().collect()
 }
 
-fn read_one(
+fn read_secret(
     table: &Table<'_>,
     name: Result<Located<SecretName>, Reported>,
 ) -> Result<Secret, Reported> {
     let per_node = table.get(&keys::PER_NODE);
     let kind = read_kind(table);
     let generation = table.get(&keys::GENERATION);
-    let (path, per_node) = (table.given(&keys::SOURCE)?, per_node?.value);
+    let (path, per_node) = (table.get_optional(&keys::SOURCE)?, per_node?.value);
     let source = match path {
         Some(path) => read_file(table, path, per_node)?,
         None => SecretSource::Derived {
@@ -72,7 +72,7 @@ fn read_kind(table: &Table<'_>) -> Result<SecretKind, Reported> {
     };
     if length.written {
         return Err(table.checker().report(
-            mistake(length.span, "`secret.length` cannot be set for a key pair")
+            error_at(length.span, "`secret.length` cannot be set for a key pair")
                 .label("has no effect")
                 .also(word.span, "determines the size")
                 .help("remove it"),
@@ -83,16 +83,16 @@ fn read_kind(table: &Table<'_>) -> Result<SecretKind, Reported> {
 
 fn read_file(
     table: &Table<'_>,
-    path: Located<BesidePath>,
+    path: Located<UserFilePath>,
     per_node: bool,
 ) -> Result<SecretSource, Reported> {
     let for_derived: [&'static dyn KeyDeclaration; 3] =
         [&keys::KIND, &keys::LENGTH, &keys::GENERATION];
     for key in for_derived {
-        if let Some(span) = table.written_at(key) {
-            let message = format!("`{}` cannot be combined with `source`", table.path(key));
+        if let Some(span) = table.span_of(key) {
+            let message = format!("`{}` cannot be combined with `source`", table.key_path(key));
             table.checker().report(
-                mistake(span, message)
+                error_at(span, message)
                     .label("only for derived secrets")
                     .also(path.span.clone(), "the file with the value")
                     .help("remove one of the two"),
@@ -110,7 +110,7 @@ fn read_file(
     let message = format!("`secret.source`: {why}");
     Err(table
         .checker()
-        .report(mistake(path.span, message).help(help)))
+        .report(error_at(path.span, message).help(help)))
 }
 
 /// Checks that the secrets that files name exist.
@@ -121,7 +121,7 @@ pub(super) fn check_files(root: &Table<'_>, secrets: &[Secret]) -> Result<(), Re
     }
     let mut result = Ok(());
     for table in &files {
-        if let Some(name) = table.given(&file::SECRET)? {
+        if let Some(name) = table.get_optional(&file::SECRET)? {
             result = result.and(find(table, &file::SECRET, &name, secrets).map(drop));
         }
     }
@@ -138,12 +138,12 @@ pub(super) fn find<'s>(
     let wanted = name.value.as_str();
     let found = secrets.iter().find(|secret| secret.name.matches(wanted));
     found.ok_or_else(|| {
-        let help = match nearest(wanted, secrets.iter().map(|secret| secret.name.as_str())) {
+        let help = match closest_match(wanted, secrets.iter().map(|secret| secret.name.as_str())) {
             Some(near) => format!("did you mean \"{near}\"?"),
             None => format!("add [[secret]] with `name = \"{wanted}\"`"),
         };
-        let message = format!("`{}`: there is no secret {wanted}", table.path(key));
-        let wrong = mistake(name.span.clone(), message).label("not defined");
+        let message = format!("`{}`: there is no secret {wanted}", table.key_path(key));
+        let wrong = error_at(name.span.clone(), message).label("not defined");
         table.checker().report(wrong.help(help))
     })
 }

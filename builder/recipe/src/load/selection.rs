@@ -1,13 +1,13 @@
 //! Reads the key `nodes`, which limits a section to some of the nodes.
 
-use crate::checker::{Key, Located, Optional, Reported, Table, mistake};
-use crate::error::nearest;
+use crate::checker::{Key, Located, Optional, Reported, Table, error_at};
+use crate::error::closest_match;
 use crate::keys;
 use imgbuild_base::NodeName;
 
 /// The nodes that a section applies to.
 #[derive(Clone, Debug)]
-pub(super) enum Selection {
+pub(super) enum NodeSelection {
     All,
     Only(Vec<NodeName>),
 }
@@ -19,20 +19,20 @@ pub(super) fn node_names(root: &Table<'_>) -> Option<Vec<NodeName>> {
     tables.iter().map(name).collect()
 }
 
-impl Selection {
+impl NodeSelection {
     /// Reads `key`, and checks its names against the `known` nodes, if given.
     pub(super) fn read(
         table: &Table<'_>,
         key: &'static Key<Vec<Located<NodeName>>, Optional>,
         known: Option<&[NodeName]>,
     ) -> Result<Self, Reported> {
-        let Some(names) = table.given(key)? else {
+        let Some(names) = table.get_optional(key)? else {
             return Ok(Self::All);
         };
-        let path = table.path(key);
+        let path = table.key_path(key);
         if names.value.is_empty() {
             return Err(table.checker().report(
-                mistake(names.span, format!("`{path}` is empty"))
+                error_at(names.span, format!("`{path}` is empty"))
                     .label("expected at least one node")
                     .help("remove it to select all nodes"),
             ));
@@ -42,12 +42,12 @@ impl Selection {
                 return Ok(name.value);
             };
             let known: Vec<&str> = known.iter().map(NodeName::as_str).collect();
-            let help = match nearest(name.value.as_str(), known.iter().copied()) {
+            let help = match closest_match(name.value.as_str(), known.iter().copied()) {
                 Some(near) => format!("did you mean \"{near}\"?"),
                 None => format!("the nodes are {}", known.join(", ")),
             };
             let message = format!("`{path}`: there is no node {}", name.value);
-            let error = mistake(name.span, message).label("unknown node");
+            let error = error_at(name.span, message).label("unknown node");
             Err(table.checker().report(error.help(help)))
         };
         let names: Vec<_> = names.value.into_iter().map(check).collect();
@@ -70,7 +70,7 @@ impl Selection {
 }
 
 /// Returns the items that apply to `node`.
-pub(super) fn of_node<T: Clone>(items: &[(T, Selection)], node: &NodeName) -> Vec<T> {
+pub(super) fn select_for_node<T: Clone>(items: &[(T, NodeSelection)], node: &NodeName) -> Vec<T> {
     items
         .iter()
         .filter(|(_, nodes)| nodes.contains(node))

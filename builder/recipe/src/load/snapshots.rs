@@ -1,10 +1,10 @@
 //! Reads `[snapshots]`.
 
 use super::disabled_section::DisabledSection;
-use super::paths::below_var;
-use crate::checker::{KeyDeclaration, Reported, Table, mistake};
+use super::paths::check_below_var;
+use crate::checker::{KeyDeclaration, Reported, Table, error_at};
 use crate::keys::snapshots as keys;
-use crate::resolved::{Period, Snapshots, Upload};
+use crate::resolved::{Period, SnapshotUpload, Snapshots};
 use crate::values::KeyGlob;
 
 /// Returns the snapshot settings, or `None` if snapshots are disabled.
@@ -12,8 +12,8 @@ pub(super) fn read(table: &Table<'_>) -> Result<Option<Snapshots>, Reported> {
     let every = table.get(&keys::EVERY);
     let keep = table.get(&keys::KEEP);
     let dir = table.get(&keys::DIR);
-    let dir = dir.and_then(|dir| below_var(table, &keys::DIR, &dir));
-    let upload = upload(table);
+    let dir = dir.and_then(|dir| check_below_var(table, &keys::DIR, &dir));
+    let upload = read_upload(table);
     let (every, keep, dir) = (every?.value, keep?.value, dir?.value);
     if every == Period::Never {
         return OFF.check(table).map(|()| None);
@@ -26,20 +26,20 @@ pub(super) fn read(table: &Table<'_>) -> Result<Option<Snapshots>, Reported> {
     }))
 }
 
-pub(super) fn restore_without(table: &Table<'_>) -> Result<Option<Vec<KeyGlob>>, Reported> {
-    let globs = table.given(&keys::RESTORE_WITHOUT)?;
+pub(super) fn read_restore_without(table: &Table<'_>) -> Result<Option<Vec<KeyGlob>>, Reported> {
+    let globs = table.get_optional(&keys::RESTORE_WITHOUT)?;
     Ok(globs.map(|globs| globs.value.into_iter().map(|glob| glob.value).collect()))
 }
 
 /// Reads the settings for uploading snapshots to object storage.
-fn upload(table: &Table<'_>) -> Result<Option<Upload>, Reported> {
-    let url = table.given(&keys::URL);
+fn read_upload(table: &Table<'_>) -> Result<Option<SnapshotUpload>, Reported> {
+    let url = table.get_optional(&keys::URL);
     let region = table.get(&keys::REGION);
-    let credentials = table.given(&keys::CREDENTIALS);
-    let path = |key: &'static dyn KeyDeclaration| table.path(key);
+    let credentials = table.get_optional(&keys::CREDENTIALS);
+    let path = |key: &'static dyn KeyDeclaration| table.key_path(key);
     match (url?, credentials?) {
         (None, None) => Ok(None),
-        (Some(url), Some(credentials)) => Ok(Some(Upload {
+        (Some(url), Some(credentials)) => Ok(Some(SnapshotUpload {
             url: url.value,
             region: region?.value,
             credentials: credentials.value,
@@ -49,7 +49,7 @@ fn upload(table: &Table<'_>) -> Result<Option<Upload>, Reported> {
             let help = "add `credentials = \"s3.credentials\"`, a file with KEY:SECRET next to the \
                  recipe";
             Err(table.checker().report(
-                mistake(url.span, message)
+                error_at(url.span, message)
                     .label("needs credentials")
                     .help(help),
             ))
@@ -58,7 +58,7 @@ fn upload(table: &Table<'_>) -> Result<Option<Upload>, Reported> {
             let message = format!("`{}` has no effect", path(&keys::CREDENTIALS));
             let help = format!("set the bucket with `{}`, or remove this", path(&keys::URL));
             Err(table.checker().report(
-                mistake(credentials.span, message)
+                error_at(credentials.span, message)
                     .label("needs a bucket")
                     .help(help),
             ))

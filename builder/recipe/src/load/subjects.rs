@@ -1,6 +1,6 @@
 //! Certificate subjects and etcd user names that differ between nodes.
 
-use crate::checker::{KeyDeclaration, Reported, Table, mistake};
+use crate::checker::{KeyDeclaration, Reported, Table, error_at};
 use crate::resolved::Node;
 use crate::values::SubjectName;
 
@@ -13,10 +13,10 @@ pub(super) fn for_node(
 ) -> Result<SubjectName, Reported> {
     let address = node.address.to_string();
     let values = [node.name.as_str(), node.hostname.as_str(), &address];
-    name.fill(values).map_err(|error| {
-        let span = table.written_at(key).unwrap_or_else(|| table.span());
+    name.expand_placeholders(values).map_err(|error| {
+        let span = table.span_of(key).unwrap_or_else(|| table.span());
         table.checker().report(
-            mistake(span, format!("`{}`: {error}", table.path(key)))
+            error_at(span, format!("`{}`: {error}", table.key_path(key)))
                 .label(format!("too long for {}", node.name))
                 .help("shorten it, or the name of the node"),
         )

@@ -3,7 +3,7 @@
 
 use super::image::ClusterImage;
 use super::package_list::check_packages;
-use super::selection::{self, Selection};
+use super::selection::{self, NodeSelection};
 use super::{
     access, accounts, base, config_txt, directories, files, groups, homes, kernel, repositories,
     units,
@@ -25,9 +25,9 @@ pub(super) struct ClusterSystem {
     kernel: Result<KernelSettings, Reported>,
     accounts: Result<Vec<Account>, Reported>,
     groups: Result<Vec<Group>, Reported>,
-    directories: Result<Vec<(Directory, Selection)>, Reported>,
-    files: Result<Vec<(UserFile, Selection)>, Reported>,
-    units: Result<Vec<(UnitChange, Selection)>, Reported>,
+    directories: Result<Vec<(Directory, NodeSelection)>, Reported>,
+    files: Result<Vec<(UserFile, NodeSelection)>, Reported>,
+    units: Result<Vec<(UnitChange, NodeSelection)>, Reported>,
     vars: Result<Vars, Reported>,
     access: Result<Access, Reported>,
 }
@@ -45,7 +45,7 @@ impl ClusterSystem {
             let board = cluster.machines.prefer_board(Board::Vm).value;
             let about = base::PackageSections {
                 sections: &about?,
-                repositories: inherited(&repositories)?,
+                repositories: borrow_result(&repositories)?,
             };
             base::read(table, about, board, &cluster.packages)
         });
@@ -74,14 +74,14 @@ impl ClusterSystem {
                 .and_then(|tables| directories::read(&tables, users, known.as_deref())),
             files: root.sections(&all::FILE).and_then(|tables| {
                 let files = files::read(&tables, known.as_deref())?;
-                homes::adopt(&tables, files, users)
+                homes::assign_home_owners(&tables, files, users)
             }),
             accounts,
             units: root
                 .sections(&all::UNIT)
                 .and_then(|tables| units::read(&tables, known.as_deref())),
             vars: root
-                .given(&all::VARS)
+                .get_optional(&all::VARS)
                 .map(|vars| vars.map(|vars| vars.value).unwrap_or_default()),
             access: root
                 .section(&all::ACCESS)
@@ -91,25 +91,25 @@ impl ClusterSystem {
 
     /// Returns the third-party package repositories.
     pub(super) fn repositories(&self) -> Result<&[Repository], Reported> {
-        inherited(&self.repositories).map(Vec::as_slice)
+        borrow_result(&self.repositories).map(Vec::as_slice)
     }
 
     pub(super) fn vars(&self) -> Result<&Vars, Reported> {
-        inherited(&self.vars)
+        borrow_result(&self.vars)
     }
 
     /// Applies a node's overrides to the cluster's settings.
-    pub(super) fn node(
+    pub(super) fn for_node(
         &self,
         table: &Table<'_>,
         image: Result<&Table<'_>, Reported>,
         machine: Result<Machine, Reported>,
     ) -> Result<(System, Access), Reported> {
         let packages = table
-            .list(&keys::PACKAGES)
+            .get_list(&keys::PACKAGES)
             .and_then(|packages| check_packages(table, &keys::PACKAGES, &packages));
         let about = table.sections(&keys::PACKAGE);
-        let base = inherited(&self.base).and_then(|cluster| {
+        let base = borrow_result(&self.base).and_then(|cluster| {
             let about = base::PackageSections {
                 sections: &about?,
                 repositories: self.repositories()?,
@@ -124,48 +124,49 @@ impl ClusterSystem {
             });
         let kernel = table
             .section(&keys::KERNEL)
-            .and_then(|own| kernel::read_node(&own, inherited(&self.kernel)));
+            .and_then(|own| kernel::read_node(&own, borrow_result(&self.kernel)));
         let users = self.accounts.as_deref().unwrap_or_default();
         let directories = table
             .sections(&keys::DIRECTORY)
             .and_then(|own| directories::read_node(&own, users));
         let files = table
             .sections(&keys::FILE)
-            .and_then(|own| homes::adopt(&own, files::read(&own, None)?, users));
+            .and_then(|own| homes::assign_home_owners(&own, files::read(&own, None)?, users));
         let units = table
             .sections(&keys::UNIT)
             .and_then(|own| units::read(&own, None));
-        let vars = table.given(&keys::VARS);
+        let vars = table.get_optional(&keys::VARS);
         let access = table
             .section(&keys::ACCESS)
-            .and_then(|own| access::read_node(&own, inherited(&self.access)));
+            .and_then(|own| access::read_node(&own, borrow_result(&self.access)));
 
         let name = table.get(&keys::NAME)?.value;
         let (files, units) = (
-            selection::of_node(&files?, &name),
-            selection::of_node(&units?, &name),
+            selection::select_for_node(&files?, &name),
+            selection::select_for_node(&units?, &name),
         );
-        let shared_files = selection::of_node(inherited(&self.files)?, &name);
-        let shared_units = selection::of_node(inherited(&self.units)?, &name);
-        let shared_directories = selection::of_node(inherited(&self.directories)?, &name);
+        let shared_files = selection::select_for_node(borrow_result(&self.files)?, &name);
+        let shared_units = selection::select_for_node(borrow_result(&self.units)?, &name);
+        let shared_directories =
+            selection::select_for_node(borrow_result(&self.directories)?, &name);
         let system = System {
             base: base?,
             config_txt: config_txt?,
             kernel: kernel?,
             artifacts: Vec::new(),
-            accounts: inherited(&self.accounts)?.clone(),
-            groups: inherited(&self.groups)?.clone(),
-            directories: over(&shared_directories, directories?, |one, other| {
+            accounts: borrow_result(&self.accounts)?.clone(),
+            groups: borrow_result(&self.groups)?.clone(),
+            directories: merge_overrides(&shared_directories, directories?, |one, other| {
                 one.path == other.path
             }),
             disks: Vec::new(),
             pinned_ids: imgbuild_base::AccountIds::default(),
-            files: over(&shared_files, files, |one, other| one.path == other.path),
-            units: over(&shared_units, units, units::same),
+            files: merge_overrides(&shared_files, files, |one, other| one.path == other.path),
+            units: merge_overrides(&shared_units, units, units::have_same_target),
             vars: vars?
                 .map(|own| own.value)
                 .unwrap_or_default()
-                .over(self.vars()?),
+                .with_inherited(self.vars()?),
         };
         let mut access = access?;
         // ssh keys need an ssh server.
@@ -177,13 +178,13 @@ impl ClusterSystem {
     }
 }
 
-fn inherited<T>(found: &Result<T, Reported>) -> Result<&T, Reported> {
+fn borrow_result<T>(found: &Result<T, Reported>) -> Result<&T, Reported> {
     found.as_ref().map_err(|&reported| reported)
 }
 
 /// Merges a node's items into the cluster's. A node item replaces any cluster item that `same`
 /// matches.
-fn over<T: Clone>(cluster: &[T], own: Vec<T>, same: impl Fn(&T, &T) -> bool) -> Vec<T> {
+fn merge_overrides<T: Clone>(cluster: &[T], own: Vec<T>, same: impl Fn(&T, &T) -> bool) -> Vec<T> {
     let mut all: Vec<T> = cluster
         .iter()
         .filter(|shared| !own.iter().any(|own| same(own, shared)))

@@ -1,23 +1,23 @@
 //! Reads the tuning keys of `[etcd]` and `[node.etcd]`.
 
-use super::listeners::{self, Identity, Patterns};
+use super::listeners::{self, NodeIdentity, UrlPatterns};
 use super::options;
-use crate::checker::{Located, Reported, Table, mistake};
+use crate::checker::{Located, Reported, Table, error_at};
 use crate::keys::etcd as keys;
-use crate::keys::texts::Listen;
-use crate::resolved::{Advertised, Board, Etcd, Tuning};
+use crate::keys::texts::ListenSetting;
+use crate::resolved::{AdvertisedUrls, Board, Etcd, Tuning};
 use imgbuild_base::{Arch, ByteSize};
 use std::collections::BTreeMap;
 
 /// Tuning defaults, and the constraints that tuning must satisfy.
-pub(super) struct Defaults {
+pub(super) struct TuningDefaults {
     heartbeat_ms: u32,
     arch: Option<Arch>,
     etcd: options::OptionsVersion,
     plain_local_listener: bool,
 }
 
-impl Defaults {
+impl TuningDefaults {
     /// Returns the defaults for `[etcd]`, assuming a virtual machine if the board is unknown.
     pub(super) fn of(
         table: &Table<'_>,
@@ -35,7 +35,7 @@ impl Defaults {
     }
 
     /// Returns the defaults for a node that runs `etcd`.
-    pub(super) fn with(&self, etcd: Option<&Etcd>) -> Self {
+    pub(super) fn with_etcd(&self, etcd: Option<&Etcd>) -> Self {
         Self {
             etcd: options::OptionsVersion::of(etcd),
             plain_local_listener: etcd.is_some_and(|etcd| etcd.plain_local_listener),
@@ -47,11 +47,14 @@ impl Defaults {
 /// The `[etcd]` settings that nodes inherit.
 pub(super) struct ClusterTuning {
     tuning: Tuning,
-    advertised: Patterns,
+    advertised: UrlPatterns,
 }
 
-pub(super) fn read(table: &Table<'_>, defaults: &Defaults) -> Result<ClusterTuning, Reported> {
-    let snapshot_count = table.given(&keys::SNAPSHOT_COUNT);
+pub(super) fn read(
+    table: &Table<'_>,
+    defaults: &TuningDefaults,
+) -> Result<ClusterTuning, Reported> {
+    let snapshot_count = table.get_optional(&keys::SNAPSHOT_COUNT);
     let auto_compaction = table.get(&keys::AUTO_COMPACTION);
     let log_level = table.get(&keys::LOG_LEVEL);
     let metrics = table
@@ -85,9 +88,9 @@ pub(super) fn read(table: &Table<'_>, defaults: &Defaults) -> Result<ClusterTuni
 pub(super) fn read_node(
     table: &Table<'_>,
     cluster: Result<&ClusterTuning, Reported>,
-    defaults: &Defaults,
-    node: Result<Identity<'_>, Reported>,
-) -> Result<(Tuning, Advertised), Reported> {
+    defaults: &TuningDefaults,
+    node: Result<NodeIdentity<'_>, Reported>,
+) -> Result<(Tuning, AdvertisedUrls), Reported> {
     let advertised = listeners::read_patterns(table);
     let inherited = cluster.map(|cluster| &cluster.tuning);
     let listeners = listeners::read(
@@ -100,11 +103,11 @@ pub(super) fn read_node(
     let options = options.and_then(|all| options::check_inherited(table, defaults.etcd, all));
     let variables = inherited.map(|tuning| tuning.environment.clone());
     let environment = options::read_environment(table, variables.unwrap_or_default());
-    let snapshot_count = table.given(&keys::SNAPSHOT_COUNT);
-    let auto_compaction = table.given(&keys::AUTO_COMPACTION);
-    let log_level = table.given(&keys::LOG_LEVEL);
+    let snapshot_count = table.get_optional(&keys::SNAPSHOT_COUNT);
+    let auto_compaction = table.get_optional(&keys::AUTO_COMPACTION);
+    let log_level = table.get_optional(&keys::LOG_LEVEL);
     let metrics = table
-        .given(&keys::METRICS)
+        .get_optional(&keys::METRICS)
         .and_then(|found| found.map(|found| check_metrics(table, found)).transpose());
     let pace = read_raft_timing(
         table,
@@ -129,7 +132,7 @@ pub(super) fn read_node(
         environment: environment?,
     };
     check_metrics_listeners(table, &tuning)?;
-    let advertised = advertised?.or(patterns).fill(table, node?)?;
+    let advertised = advertised?.with_inherited(patterns).expand(table, node?)?;
     Ok((tuning, advertised))
 }
 
@@ -140,14 +143,18 @@ fn check_metrics_listeners(table: &Table<'_>, tuning: &Tuning) -> Result<(), Rep
     };
     let listeners = &tuning.listeners;
     let all = [&listeners.client, &listeners.peer, &listeners.metrics];
-    match all.into_iter().flatten().find(|at| at.clashes(metrics)) {
+    match all
+        .into_iter()
+        .flatten()
+        .find(|at| at.conflicts_with(metrics))
+    {
         None => Ok(()),
         Some(at) => Err(table.checker().report(
-            mistake(
+            error_at(
                 table.span(),
                 format!(
                     "`{}`: {at} is already used for metrics ({metrics})",
-                    table.path(&keys::METRICS)
+                    table.key_path(&keys::METRICS)
                 ),
             )
             .label("port used twice")
@@ -162,8 +169,8 @@ fn read_raft_timing(
     cluster: Option<&Tuning>,
     default_heartbeat: u32,
 ) -> Result<(u32, u32), Reported> {
-    let heartbeat = table.given(&keys::HEARTBEAT_MS);
-    let election = table.given(&keys::ELECTION_MS);
+    let heartbeat = table.get_optional(&keys::HEARTBEAT_MS);
+    let election = table.get_optional(&keys::ELECTION_MS);
     let (heartbeat, election) = (heartbeat?, election?);
     let pace = heartbeat
         .as_ref()
@@ -182,10 +189,10 @@ fn read_raft_timing(
     let message = format!(
         "`{}`: {patience} ms is less than five heartbeats of {pace} ms, so etcd would refuse to \
          start",
-        table.path(&keys::ELECTION_MS)
+        table.key_path(&keys::ELECTION_MS)
     );
     Err(table.checker().report(
-        mistake(wrong.span.clone(), message)
+        error_at(wrong.span.clone(), message)
             .label(format!("expected at least {}", pace * 5))
             .help(format!(
                 "the usual value is ten heartbeats: election_ms = {}",
@@ -197,7 +204,7 @@ fn read_raft_timing(
 fn read_quota(table: &Table<'_>, arch: Option<Arch>) -> Result<Option<ByteSize>, Reported> {
     const SMALLEST: ByteSize = ByteSize::mib(16);
     const LARGEST_32: ByteSize = ByteSize::mib(1024);
-    let Some(quota) = table.given(&keys::QUOTA)? else {
+    let Some(quota) = table.get_optional(&keys::QUOTA)? else {
         return Ok(None);
     };
     let (message, help) = if quota.value < SMALLEST {
@@ -210,24 +217,31 @@ fn read_quota(table: &Table<'_>, arch: Option<Arch>) -> Result<Option<ByteSize>,
     } else {
         return Ok(Some(quota.value));
     };
-    let message = format!("`{}`: {} {message}", table.path(&keys::QUOTA), quota.value);
+    let message = format!(
+        "`{}`: {} {message}",
+        table.key_path(&keys::QUOTA),
+        quota.value
+    );
     Err(table.checker().report(
-        mistake(quota.span.clone(), message)
+        error_at(quota.span.clone(), message)
             .label(help)
             .help("remove it to let each node choose a quota that fits"),
     ))
 }
 
-fn check_metrics(table: &Table<'_>, found: Located<Listen>) -> Result<Listen, Reported> {
+fn check_metrics(
+    table: &Table<'_>,
+    found: Located<ListenSetting>,
+) -> Result<ListenSetting, Reported> {
     match found.value.0 {
         Some(at) if matches!(at.port(), 0 | 2379 | 2380) => {
             let message = format!(
                 "`{}`: port {} is already in use",
-                table.path(&keys::METRICS),
+                table.key_path(&keys::METRICS),
                 at.port()
             );
             Err(table.checker().report(
-                mistake(found.span.clone(), message)
+                error_at(found.span.clone(), message)
                     .label("2379 is for clients, 2380 for peers")
                     .help("the usual port is 2381: \"127.0.0.1:2381\""),
             ))

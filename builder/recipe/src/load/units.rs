@@ -1,11 +1,11 @@
 //! Reads `[[unit]]` and `[[node.unit]]`.
 
 use super::files::read_content;
-use super::selection::Selection;
-use crate::checker::{Located, Reported, Table, mistake};
+use super::selection::NodeSelection;
+use crate::checker::{Located, Reported, Table, error_at};
 use crate::keys::file::{NODES, PUBLIC};
 use crate::keys::unit as keys;
-use crate::resolved::{ContentSource, Start, UnitAction, UnitChange};
+use crate::resolved::{ContentSource, StartMode, UnitAction, UnitChange};
 use crate::values::{DropInName, UnitName};
 use imgbuild_base::NodeName;
 use imgbuild_systemd::{Install, UnitFile, check};
@@ -24,7 +24,7 @@ const EXAMPLE: &str = "for example \"\"\"\\n[Unit]\\nDescription=What it is\\n[S
                        ExecStart=/usr/bin/true\\n[Install]\\nWantedBy=multi-user.target\\n\"\"\"";
 
 /// Whether two entries refer to the same unit or drop-in, so that one replaces the other.
-pub(super) fn same(one: &UnitChange, other: &UnitChange) -> bool {
+pub(super) fn have_same_target(one: &UnitChange, other: &UnitChange) -> bool {
     one.name == other.name && drop_in(one) == drop_in(other)
 }
 
@@ -39,24 +39,24 @@ fn drop_in(unit: &UnitChange) -> Option<&DropInName> {
 pub(super) fn read(
     tables: &[Table<'_>],
     known: Option<&[NodeName]>,
-) -> Result<Vec<(UnitChange, Selection)>, Reported> {
-    let mut seen: Vec<(UnitChange, Selection, Range<usize>)> = Vec::new();
+) -> Result<Vec<(UnitChange, NodeSelection)>, Reported> {
+    let mut seen: Vec<(UnitChange, NodeSelection, Range<usize>)> = Vec::new();
     let read: Vec<Result<(), Reported>> = tables
         .iter()
         .map(|table| {
-            let nodes = Selection::read(table, &NODES, known);
-            let ((unit, span), nodes) = (read_one(table)?, nodes?);
+            let nodes = NodeSelection::read(table, &NODES, known);
+            let ((unit, span), nodes) = (read_unit(table)?, nodes?);
             let first = seen
                 .iter()
-                .find(|(first, its, _)| same(first, &unit) && its.overlaps(&nodes));
+                .find(|(first, its, _)| have_same_target(first, &unit) && its.overlaps(&nodes));
             if let Some((.., first)) = first {
                 let what = match drop_in(&unit) {
                     Some(name) => format!("two drop-ins named {name} for {}", unit.name),
                     None => format!("two units named {}", unit.name),
                 };
-                let message = format!("`{}`: there are {what}", table.path(&keys::NAME));
+                let message = format!("`{}`: there are {what}", table.key_path(&keys::NAME));
                 return Err(table.checker().report(
-                    mistake(span, message)
+                    error_at(span, message)
                         .label("again")
                         .also(first.clone(), "first here")
                         .help("remove one of them"),
@@ -84,12 +84,12 @@ struct UnitKeys {
     replace: Located<bool>,
 }
 
-fn read_one(table: &Table<'_>) -> Result<(UnitChange, Range<usize>), Reported> {
+fn read_unit(table: &Table<'_>) -> Result<(UnitChange, Range<usize>), Reported> {
     let name = table.get(&keys::NAME);
     let content = read_content(table);
-    let drop_in = table.given(&keys::DROP_IN);
-    let enable = table.given(&keys::ENABLE);
-    let wanted_by = table.given(&keys::WANTED_BY);
+    let drop_in = table.get_optional(&keys::DROP_IN);
+    let enable = table.get_optional(&keys::ENABLE);
+    let wanted_by = table.get_optional(&keys::WANTED_BY);
     let mask = table.get(&keys::MASK);
     let replace = table.get(&keys::REPLACE);
     let public = table.get(&PUBLIC);
@@ -103,7 +103,7 @@ fn read_one(table: &Table<'_>) -> Result<(UnitChange, Range<usize>), Reported> {
         replace: replace?,
     };
     let span = written.name.span.clone();
-    let action = action(table, &written)?;
+    let action = resolve_action(table, &written)?;
     let name = written.name.value;
     let public = public?.value;
     Ok((
@@ -116,10 +116,10 @@ fn read_one(table: &Table<'_>) -> Result<(UnitChange, Range<usize>), Reported> {
     ))
 }
 
-fn action(table: &Table<'_>, written: &UnitKeys) -> Result<UnitAction, Reported> {
+fn resolve_action(table: &Table<'_>, written: &UnitKeys) -> Result<UnitAction, Reported> {
     let name = &written.name.value;
     let refuse = |span: &Range<usize>, message: String, label: &str, help: &str| {
-        let found = mistake(span.clone(), message).label(label).help(help);
+        let found = error_at(span.clone(), message).label(label).help(help);
         Err(table.checker().report(found))
     };
     let starts = written
@@ -133,7 +133,7 @@ fn action(table: &Table<'_>, written: &UnitKeys) -> Result<UnitAction, Reported>
             &written.name.span,
             format!(
                 "`{}`: {name} is managed by imgbuild",
-                table.path(&keys::NAME)
+                table.key_path(&keys::NAME)
             ),
             "always enabled by imgbuild",
             "to change it, add a drop-in: drop_in = \"NAME\" and content = \"...\"",
@@ -144,7 +144,7 @@ fn action(table: &Table<'_>, written: &UnitKeys) -> Result<UnitAction, Reported>
             &written.replace.span,
             format!(
                 "`{}` is only for a unit that this section creates",
-                table.path(&keys::REPLACE)
+                table.key_path(&keys::REPLACE)
             ),
             "nothing to replace",
             "remove it, or set the unit's content with `content` or `source`",
@@ -162,7 +162,7 @@ fn action(table: &Table<'_>, written: &UnitKeys) -> Result<UnitAction, Reported>
                 span,
                 format!(
                     "`{}` cannot be combined with other keys",
-                    table.path(&keys::MASK)
+                    table.key_path(&keys::MASK)
                 ),
                 "the unit is masked",
                 "remove one of them",
@@ -187,7 +187,7 @@ fn action(table: &Table<'_>, written: &UnitKeys) -> Result<UnitAction, Reported>
         }
         (None, Some(drop_in)) => refuse(
             &drop_in.span,
-            format!("`{}` has no content", table.path(&keys::DROP_IN)),
+            format!("`{}` has no content", table.key_path(&keys::DROP_IN)),
             "needs content",
             "add `content = \"...\"` or `source = \"FILE\"`",
         ),
@@ -196,12 +196,12 @@ fn action(table: &Table<'_>, written: &UnitKeys) -> Result<UnitAction, Reported>
             Ok(UnitAction::Write {
                 content: content.value.clone(),
                 replace: written.replace.value,
-                start: start(table, written)?,
+                start: resolve_start(table, written)?,
             })
         }
-        (None, None) => match start(table, written)? {
-            Start::Never if written.enable.is_some() => Ok(UnitAction::Disable),
-            Start::Never => refuse(
+        (None, None) => match resolve_start(table, written)? {
+            StartMode::Never if written.enable.is_some() => Ok(UnitAction::Disable),
+            StartMode::Never => refuse(
                 &written.name.span,
                 format!("the section for the unit {name} has no settings"),
                 "has no effect",
@@ -225,9 +225,9 @@ fn check_text(
     };
     check(name, text, whole).map_err(|why| {
         table.checker().report(
-            mistake(
+            error_at(
                 content.span.clone(),
-                format!("`{}`: {why}", table.path(&keys::CONTENT)),
+                format!("`{}`: {why}", table.key_path(&keys::CONTENT)),
             )
             .label("would not work on the node")
             .help(why.instead.unwrap_or_else(|| EXAMPLE.to_owned())),
@@ -235,20 +235,20 @@ fn check_text(
     })
 }
 
-fn start(table: &Table<'_>, written: &UnitKeys) -> Result<Start, Reported> {
+fn resolve_start(table: &Table<'_>, written: &UnitKeys) -> Result<StartMode, Reported> {
     let name = &written.name.value;
     let install = match written.content.as_ref().map(|found| &found.value) {
         Some(ContentSource::Text(text)) => Some(Install::of(&UnitFile::parse(text))),
         _ => None,
     };
     match (&written.enable, &written.wanted_by) {
-        (Some(Located { value: false, .. }) | None, None) => Ok(Start::Never),
+        (Some(Located { value: false, .. }) | None, None) => Ok(StartMode::Never),
         (Some(off), Some(by)) if !off.value => Err(table.checker().report(
-            mistake(
+            error_at(
                 off.span.clone(),
                 format!(
                     "`{}` is false, but `wanted_by` is set",
-                    table.path(&keys::ENABLE)
+                    table.key_path(&keys::ENABLE)
                 ),
             )
             .label("disabled here")
@@ -256,20 +256,22 @@ fn start(table: &Table<'_>, written: &UnitKeys) -> Result<Start, Reported> {
             .help("remove one of them"),
         )),
         (_, Some(by)) if by.value.is_empty() => Err(table.checker().report(
-            mistake(
+            error_at(
                 by.span.clone(),
-                format!("`{}` is empty", table.path(&keys::WANTED_BY)),
+                format!("`{}` is empty", table.key_path(&keys::WANTED_BY)),
             )
             .label("nothing would start the unit")
             .help("for example [\"multi-user.target\"], or remove it"),
         )),
-        (_, Some(by)) if name.is_template() => Err(no_instance(table, written, &by.span)),
-        (_, Some(by)) => Ok(Start::WantedBy(
+        (_, Some(by)) if name.is_template() => {
+            Err(report_missing_instance(table, written, &by.span))
+        }
+        (_, Some(by)) => Ok(StartMode::WantedBy(
             by.value.iter().map(|found| found.value.clone()).collect(),
         )),
         (Some(enable), None) => match install {
             Some(None) => Err(table.checker().report(
-                mistake(
+                error_at(
                     enable.span.clone(),
                     format!("{name} cannot be enabled: it has no [Install] section"),
                 )
@@ -287,29 +289,29 @@ fn start(table: &Table<'_>, written: &UnitKeys) -> Result<Start, Reported> {
                 ),
             )),
             Some(Some(install)) if name.is_template() && !install.has_default_instance() => {
-                Err(no_instance(table, written, &enable.span))
+                Err(report_missing_instance(table, written, &enable.span))
             }
             Some(Some(install)) => match install.links(name.as_str()) {
-                Ok(_) => Ok(Start::Install),
+                Ok(_) => Ok(StartMode::Install),
                 Err(why) => {
-                    let message = format!("`{}`: {why}", table.path(&keys::ENABLE));
+                    let message = format!("`{}`: {why}", table.key_path(&keys::ENABLE));
                     Err(table.checker().report(
-                        mistake(enable.span.clone(), message)
+                        error_at(enable.span.clone(), message)
                             .label("cannot be enabled")
                             .help("fix the unit, or set `wanted_by`"),
                     ))
                 }
             },
-            None => Ok(Start::Install),
+            None => Ok(StartMode::Install),
         },
     }
 }
 
-fn no_instance(table: &Table<'_>, written: &UnitKeys, span: &Range<usize>) -> Reported {
+fn report_missing_instance(table: &Table<'_>, written: &UnitKeys, span: &Range<usize>) -> Reported {
     let name = &written.name.value;
     let instance = name.as_str().replacen('@', "@one", 1);
     table.checker().report(
-        mistake(
+        error_at(
             span.clone(),
             format!("{name} is a template: only an instance of it can be started"),
         )

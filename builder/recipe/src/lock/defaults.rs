@@ -1,6 +1,6 @@
 //! Defaults that a recipe's lock pins.
 
-use crate::lock::former_defaults::{FORMER, Former, SETTINGS, SRV_KEY, SRV_PERSISTS};
+use crate::lock::former_defaults::{FORMER, FormerDefault, SETTINGS, SRV_KEY, SRV_PERSISTS};
 use crate::lock::inputs::LockInputs;
 use crate::resolved::{Board, Edition, Hardware, Suite};
 use serde::Deserialize;
@@ -26,7 +26,7 @@ struct LockFile {
 
 /// Parses the inputs from a lock file. An invalid lock is ignored here and reported by the code
 /// that needs it.
-pub(crate) fn inputs(lock: &str) -> Option<LockInputs> {
+pub(crate) fn parse_inputs(lock: &str) -> Option<LockInputs> {
     let file: LockFile = toml::from_str(lock).ok()?;
     Some(file.inputs)
 }
@@ -37,7 +37,7 @@ impl LockedDefaults {
         let board = lock.board();
         let suite = lock
             .get(Suite::KEY)
-            .filter(|_| find(recipe, Suite::KEY).is_none())
+            .filter(|_| find_value(recipe, Suite::KEY).is_none())
             .map(|suite| (Suite::KEY, Value::from(suite).to_string()));
         let settings: BTreeMap<_, _> = SETTINGS
             .iter()
@@ -48,7 +48,7 @@ impl LockedDefaults {
             .collect();
         let mut omitted: BTreeMap<_, _> = settings
             .iter()
-            .filter(|(key, _)| find(recipe, key).is_none())
+            .filter(|(key, _)| find_value(recipe, key).is_none())
             .map(|(key, value)| (*key, to_toml(value)))
             .chain(suite)
             .collect();
@@ -56,13 +56,13 @@ impl LockedDefaults {
             return Self { omitted, settings };
         };
         // A lock's cloud kernel must not keep a recipe that has become physical from loading.
-        let is_physical = find(recipe, "image.hardware").and_then(DeValue::as_str)
+        let is_physical = find_value(recipe, "image.hardware").and_then(DeValue::as_str)
             == Some(Hardware::Physical.as_str());
         let decided = FORMER
             .iter()
-            .filter(|former| find(recipe, former.key).is_none())
+            .filter(|former| find_value(recipe, former.key).is_none())
             .filter(|former| !(is_physical && former.key == "image.kernel"))
-            .map(|former| (former.key, default(former, board, recipe, lock)));
+            .map(|former| (former.key, locked_default(former, board, recipe, lock)));
         omitted.extend(decided);
         Self { omitted, settings }
     }
@@ -90,7 +90,7 @@ impl LockedDefaults {
 
     /// Returns the edition of `recipe`. It is needed before validation, to merge the recipe's files.
     pub(crate) fn edition(&self, recipe: &DeTable<'_>) -> Edition {
-        match (find(recipe, Edition::KEY), self.get(Edition::KEY)) {
+        match (find_value(recipe, Edition::KEY), self.get(Edition::KEY)) {
             (Some(DeValue::Integer(number)), _) if number.as_str().parse() == Ok(1) => {
                 Edition::First
             }
@@ -115,7 +115,12 @@ fn to_toml(value: &str) -> String {
 }
 
 /// Returns the locked value for nodes that do not set the key.
-fn default(former: &Former, board: Board, recipe: &DeTable<'_>, lock: &LockInputs) -> String {
+fn locked_default(
+    former: &FormerDefault,
+    board: Board,
+    recipe: &DeTable<'_>,
+    lock: &LockInputs,
+) -> String {
     let before = (former.value)(board);
     let shared = lock.get(former.key);
     let nodes = match recipe.get("node").map(|nodes| nodes.get_ref()) {
@@ -124,7 +129,7 @@ fn default(former: &Former, board: Board, recipe: &DeTable<'_>, lock: &LockInput
     };
     let nodes = nodes.iter().filter_map(|node| node.get_ref().as_table());
     let (stated, silent): (Vec<_>, Vec<_>) = nodes
-        .map(|node| (node, find(node, former.key)))
+        .map(|node| (node, find_value(node, former.key)))
         .partition(|(_, value)| value.is_some());
     let is_of_another =
         |(_, value): &(_, Option<&DeValue<'_>>)| value.and_then(DeValue::as_str) == shared;
@@ -147,7 +152,7 @@ fn default(former: &Former, board: Board, recipe: &DeTable<'_>, lock: &LockInput
 }
 
 /// Looks up a value by dotted key.
-fn find<'t>(table: &'t DeTable<'_>, key: &str) -> Option<&'t DeValue<'t>> {
+fn find_value<'t>(table: &'t DeTable<'_>, key: &str) -> Option<&'t DeValue<'t>> {
     let (section, name) = key.split_once('.')?;
     let section = table.get(section)?.get_ref().as_table()?;
     Some(section.get(name)?.get_ref())

@@ -5,7 +5,7 @@
 //! current defaults. To change the default of a key that affects image contents:
 //! 1. Add a row to [`FORMER`] with the key's previous default or, for a new key, the value that
 //!    matches the previous behavior.
-//! 2. Make sure that [`crate::LockInputs`] records the key through [`recorded`], which omits the
+//! 2. Make sure that [`crate::LockInputs`] records the key through [`lock_entry`], which omits the
 //!    value in that row.
 //! 3. Change the default in `keys/`. Recipes with older locks then get the row's value.
 //!
@@ -16,7 +16,7 @@ use crate::lock::validity::{DEFAULT_CA_DAYS, DEFAULT_LEAF_DAYS};
 use crate::resolved::{Board, Edition};
 
 /// A key whose default has changed or will change.
-pub(crate) struct Former {
+pub(crate) struct FormerDefault {
     /// The dotted key. Nodes may also set it in their section of the same name.
     pub(crate) key: &'static str,
     /// The value implied by a lock that omits the key, in lock notation: `yes`, `no`, a number or
@@ -27,35 +27,35 @@ pub(crate) struct Former {
 }
 
 /// The authoritative list of keys with former defaults.
-pub(crate) static FORMER: [Former; 5] = [
-    Former::new(Edition::KEY, |_| "1"),
-    Former::new("image.essential", |_| "no"),
-    Former::new("image.kernel", |board| match board {
+pub(crate) static FORMER: [FormerDefault; 5] = [
+    FormerDefault::new(Edition::KEY, |_| "1"),
+    FormerDefault::new("image.essential", |_| "no"),
+    FormerDefault::new("image.kernel", |board| match board {
         Board::Vm => "cloud",
         Board::RaspberryPi => "generic",
     }),
-    Former::new("image.kernel_modules", |_| "needed"),
-    Former {
+    FormerDefault::new("image.kernel_modules", |_| "needed"),
+    FormerDefault {
         of_any_node: true,
-        ..Former::new("image.firmware", |_| "uefi")
+        ..FormerDefault::new("image.firmware", |_| "uefi")
     },
 ];
 
 /// A key that affects no pinned input, and whose default has changed. Values are in lock notation: a
 /// number, or a string without quotes.
-pub(crate) struct Setting {
+pub(crate) struct LockedSetting {
     /// The dotted key.
     pub(crate) key: &'static str,
     /// The default implied by a lock that omits the key.
     pub(crate) former: fn(Board) -> &'static str,
     /// The default in `keys/`.
     pub(crate) current: fn(Board) -> &'static str,
-    pub(crate) on_relock: Relock,
+    pub(crate) on_relock: RelockEffect,
 }
 
 /// The effect of `imgbuild lock` on the default in an existing lock.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Relock {
+pub(crate) enum RelockEffect {
     Keep,
     Update,
 }
@@ -70,20 +70,20 @@ pub(crate) const SRV_PERSISTS: &str = "persistent";
 pub const CONSOLE_KEY: &str = "kernel.console";
 pub(crate) const SCREEN_ONLY: &str = "screen";
 
-pub(crate) static SETTINGS: [Setting; 6] = [
-    Setting {
+pub(crate) static SETTINGS: [LockedSetting; 6] = [
+    LockedSetting {
         key: CONSOLE_KEY,
         former: |_| "serial",
         current: |_| SCREEN_ONLY,
-        on_relock: Relock::Update,
+        on_relock: RelockEffect::Update,
     },
-    Setting {
+    LockedSetting {
         key: SRV_KEY,
         former: |_| "image",
         current: |_| SRV_PERSISTS,
-        on_relock: Relock::Update,
+        on_relock: RelockEffect::Update,
     },
-    Setting {
+    LockedSetting {
         key: "image.size",
         former: |board| match board {
             Board::Vm => "384M",
@@ -93,36 +93,36 @@ pub(crate) static SETTINGS: [Setting; 6] = [
             Board::Vm => "1G",
             Board::RaspberryPi => "fit",
         },
-        on_relock: Relock::Update,
+        on_relock: RelockEffect::Update,
     },
     // A routine update of packages must not lengthen the life of a cluster's certificates.
-    Setting {
+    LockedSetting {
         key: "pki.leaf_days",
         former: |_| "365",
         current: |_| DEFAULT_LEAF_DAYS,
-        on_relock: Relock::Keep,
+        on_relock: RelockEffect::Keep,
     },
-    Setting {
+    LockedSetting {
         key: "pki.ca_days",
         former: |_| "3650",
         current: |_| DEFAULT_CA_DAYS,
-        on_relock: Relock::Keep,
+        on_relock: RelockEffect::Keep,
     },
-    Setting {
+    LockedSetting {
         key: "pki.authority.days",
         former: |_| "3650",
         current: |_| DEFAULT_CA_DAYS,
-        on_relock: Relock::Keep,
+        on_relock: RelockEffect::Keep,
     },
 ];
 
-impl Setting {
+impl LockedSetting {
     pub(crate) fn find(key: &str) -> Option<&'static Self> {
         SETTINGS.iter().find(|setting| setting.key == key)
     }
 }
 
-impl Former {
+impl FormerDefault {
     const fn new(key: &'static str, value: fn(Board) -> &'static str) -> Self {
         Self {
             key,
@@ -133,7 +133,7 @@ impl Former {
 }
 
 /// Returns the lock entry for `key` and `value`, or `None` if omitting it implies the same value.
-pub(crate) fn recorded(key: &str, value: String, board: Board) -> Option<(String, String)> {
+pub(crate) fn lock_entry(key: &str, value: String, board: Board) -> Option<(String, String)> {
     let former = FORMER.iter().find(|former| former.key == key);
     let is_former = former.is_some_and(|former| (former.value)(board) == value);
     (!is_former).then(|| (key.to_owned(), value))

@@ -1,7 +1,7 @@
 //! The part of a recipe that its lock depends on.
 
 use crate::lock::former_defaults::{
-    CONSOLE_KEY, FORMER, Relock, SETTINGS, SRV_KEY, Setting, recorded,
+    CONSOLE_KEY, FORMER, LockedSetting, RelockEffect, SETTINGS, SRV_KEY, lock_entry,
 };
 use crate::lock::machines;
 use crate::resolved::{
@@ -21,8 +21,8 @@ pub struct LockInputs(BTreeMap<String, String>);
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "{key} is {} in the recipe and {} in the lock",
-    shown(recipe),
-    shown(lock)
+    format_value(recipe),
+    format_value(lock)
 )]
 pub struct InputDifference {
     pub key: String,
@@ -32,7 +32,7 @@ pub struct InputDifference {
     pub lock: Option<String>,
 }
 
-fn shown(value: &Option<String>) -> String {
+fn format_value(value: &Option<String>) -> String {
     match value {
         Some(value) => format!("{value:?}"),
         None => "absent".to_owned(),
@@ -41,11 +41,11 @@ fn shown(value: &Option<String>) -> String {
 
 impl LockInputs {
     /// Returns the defaults that also apply to the recipe's next lock.
-    pub(crate) fn lasting(self) -> Self {
+    pub(crate) fn carried_over(self) -> Self {
         let suite = self.get(Suite::KEY).map(|suite| (Suite::KEY, suite));
         let kept = SETTINGS
             .iter()
-            .filter(|setting| setting.on_relock == Relock::Keep)
+            .filter(|setting| setting.on_relock == RelockEffect::Keep)
             .filter_map(|setting| {
                 let former = self.board().map(setting.former);
                 Some((setting.key, self.get(setting.key).or(former)?))
@@ -91,13 +91,13 @@ impl LockInputs {
         .map(|(key, value)| (key.to_owned(), value))
         .collect();
         let modules = image.kernel_modules.as_str().to_owned();
-        inputs.extend(recorded("image.kernel_modules", modules, board));
+        inputs.extend(lock_entry("image.kernel_modules", modules, board));
         let edition = if recipe.cluster.edition.is_first() {
             "1"
         } else {
             "2"
         };
-        inputs.extend(recorded(Edition::KEY, edition.to_owned(), board));
+        inputs.extend(lock_entry(Edition::KEY, edition.to_owned(), board));
         for setting in &SETTINGS {
             let default = recipe.defaults.get(setting.key);
             if let Some(default) = default.filter(|it| *it != (setting.former)(board)) {
@@ -120,7 +120,7 @@ impl LockInputs {
         }
         let mut shared = None;
         for node in &recipe.nodes {
-            let Self(base) = Self::of_base(&node.system.base, board);
+            let Self(base) = Self::base_inputs(&node.system.base, board);
             match &shared {
                 None => {
                     inputs.extend(base.clone());
@@ -160,7 +160,7 @@ impl LockInputs {
         if let Some(first) = sources.first() {
             etcd("", first);
             for node in &recipe.nodes {
-                if let Some((own, _)) = node.programs().filter(|(own, _)| own != first) {
+                if let Some((own, _)) = node.etcd_binaries().filter(|(own, _)| own != first) {
                     etcd(&format!("node.{}.", node.name), &own);
                 }
             }
@@ -185,7 +185,7 @@ impl LockInputs {
         }
         for artifact in recipe.artifacts() {
             let key = format!("{}.{}", artifact.source.kind(), artifact.name);
-            let value = credentials::without_login(&artifact.source.locked());
+            let value = credentials::without_login(&artifact.source.lock_input());
             // Different nodes may use one name for different artifacts.
             let values = inputs.entry(key).or_default();
             if !values.split(", ").any(|known| known == value) {
@@ -211,7 +211,7 @@ impl LockInputs {
             let firmware = Firmware::Hybrid.as_str().to_owned();
             inputs.insert("image.firmware".to_owned(), firmware);
         }
-        inputs.extend(machines::inputs(recipe));
+        inputs.extend(machines::lock_inputs(recipe));
         Self(inputs).without_credentials()
     }
 
@@ -228,7 +228,7 @@ impl LockInputs {
     /// Returns the base layer settings that affect package selection, other than the package names.
     /// Values that match the behavior before these keys existed are omitted, so that older locks
     /// stay valid.
-    pub fn of_base(base: &BaseSpec, board: Board) -> Self {
+    pub fn base_inputs(base: &BaseSpec, board: Board) -> Self {
         let essential = if base.essential { "yes" } else { "no" };
         let values = [
             ("image.essential", essential.to_owned()),
@@ -236,7 +236,7 @@ impl LockInputs {
         ];
         let mut keys: BTreeMap<String, String> = values
             .into_iter()
-            .filter_map(|(key, value)| recorded(key, value, board))
+            .filter_map(|(key, value)| lock_entry(key, value, board))
             .collect();
         if base.timezone.is_some() {
             keys.insert("image.timezone".to_owned(), "yes".to_owned());
@@ -304,7 +304,7 @@ impl LockInputs {
     /// that is pinned.
     pub fn conflicts(&self, locked: &Self) -> Vec<InputDifference> {
         let mut differences = self.differences(locked);
-        differences.retain(|it| it.key != Edition::KEY && Setting::find(&it.key).is_none());
+        differences.retain(|it| it.key != Edition::KEY && LockedSetting::find(&it.key).is_none());
         differences
     }
 

@@ -4,7 +4,7 @@ use crate::resolved::{Encryption, Machine, Recipe};
 
 /// Returns the keys that state which node is on which machine, and what each machine needs. The
 /// other inputs cannot tell the latter, because they only record whether any node has a feature.
-pub(super) fn inputs(recipe: &Recipe) -> Vec<(String, String)> {
+pub(super) fn lock_inputs(recipe: &Recipe) -> Vec<(String, String)> {
     let (machines, shared) = (recipe.machines(), recipe.image.machine);
     if machines.len() == 1 {
         return Vec::new();

@@ -56,9 +56,9 @@ impl ArtifactSource {
     }
 
     /// Returns the settings that the lock depends on, as text. It may contain credentials.
-    pub(crate) fn locked(&self) -> String {
+    pub(crate) fn lock_input(&self) -> String {
         match self {
-            Self::Program(program) => program.locked(),
+            Self::Program(program) => program.lock_input(),
             Self::Download(download) => {
                 let version = download.version.iter().map(|it| format!(" version {it}"));
                 let sha256 = download.sha256.iter().map(|it| format!(" sha256 {it}"));

@@ -23,7 +23,7 @@ impl Edition {
     }
 
     /// Whether to warn of results that differ in the current edition.
-    pub const fn warns(self) -> bool {
+    pub const fn warns_about_changes(self) -> bool {
         matches!(self, Self::FirstByLock)
     }
 }

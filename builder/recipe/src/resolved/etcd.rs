@@ -1,6 +1,6 @@
 //! etcd's source, run mode and tuning.
 
-use crate::etcd_options::{OptionValue, Series};
+use crate::etcd_options::{EtcdSeries, OptionValue};
 use crate::values::web::parse_listener;
 use crate::values::{
     AdvertisedUrl, AutoCompaction, EtcdVersion, ListenAddress, VariableName, VariableValue,
@@ -36,10 +36,10 @@ impl Etcd {
     }
 
     /// Returns the release series, which determines the available options. Debian trixie ships 3.5.
-    pub fn series(&self) -> Option<Series> {
+    pub fn series(&self) -> Option<EtcdSeries> {
         match self.version() {
-            Some(version) => Series::of(version),
-            None => Some(Series::V3_5),
+            Some(version) => EtcdSeries::of(version),
+            None => Some(EtcdSeries::V3_5),
         }
     }
 
@@ -216,7 +216,7 @@ pub struct Listeners {
 
 /// The URLs that a member advertises. An empty list means its own address.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct Advertised {
+pub struct AdvertisedUrls {
     pub client: Vec<AdvertisedUrl>,
     pub peer: Vec<AdvertisedUrl>,
 }

@@ -55,7 +55,7 @@ impl UserFile {
     }
 
     /// Whether the section names a group other than root's, but no such user.
-    pub fn is_for_group(&self) -> bool {
+    pub fn is_group_owned(&self) -> bool {
         self.user.as_ref().is_none_or(AccountRef::is_root)
             && !self.group.as_ref().is_none_or(AccountRef::is_root)
     }

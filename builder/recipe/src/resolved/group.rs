@@ -70,21 +70,21 @@ impl<'a> NodeGroup<'a> {
     }
 
     pub fn etcd_sources(&self) -> Vec<EtcdSource> {
-        let programs = self.nodes.iter().filter_map(|node| node.programs());
-        distinct(programs.map(|(source, _)| source))
+        let programs = self.nodes.iter().filter_map(|node| node.etcd_binaries());
+        dedup_in_order(programs.map(|(source, _)| source))
     }
 
     pub fn artifacts(&self) -> Vec<&'a Artifact> {
-        distinct(self.nodes.iter().flat_map(|&node| &node.system.artifacts))
+        dedup_in_order(self.nodes.iter().flat_map(|&node| &node.system.artifacts))
     }
 
     pub fn bases(&self) -> Vec<&'a BaseSpec> {
-        distinct(self.nodes.iter().map(|&node| &node.system.base))
+        dedup_in_order(self.nodes.iter().map(|&node| &node.system.base))
     }
 }
 
 /// Keeps the first of equal items.
-pub(super) fn distinct<T: PartialEq>(items: impl Iterator<Item = T>) -> Vec<T> {
+pub(super) fn dedup_in_order<T: PartialEq>(items: impl Iterator<Item = T>) -> Vec<T> {
     let mut kept = Vec::new();
     for item in items {
         if !kept.contains(&item) {

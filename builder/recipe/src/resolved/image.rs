@@ -3,7 +3,7 @@
 use super::hardware::{CpuVendor, Hardware};
 use super::machine::{Board, Machine};
 use super::protection::{Encryption, SecureBoot};
-use crate::values::{MirrorUrl, PackageName, ValueError, wrong};
+use crate::values::{MirrorUrl, PackageName, ValueError, value_error};
 use imgbuild_base::ByteSize;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -38,7 +38,7 @@ pub struct ImageSpec {
     /// zstd level of the layers: 1 to 22.
     pub zstd_level: u8,
     /// Output formats for each node, sorted and deduplicated. Never empty.
-    pub formats: Vec<Format>,
+    pub formats: Vec<ImageFormat>,
 }
 
 impl ImageSpec {
@@ -93,7 +93,7 @@ pub struct NodeImage {
     #[serde(skip)]
     pub machine: Machine,
     /// The boot firmware. Always supported by the board and architecture.
-    #[serde(skip_serializing_if = "Firmware::is_usual")]
+    #[serde(skip_serializing_if = "Firmware::is_standard")]
     pub firmware: Firmware,
     #[serde(skip_serializing_if = "Encryption::is_off")]
     pub encrypt: Encryption,
@@ -107,7 +107,7 @@ pub struct NodeImage {
 /// An output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Format {
+pub enum ImageFormat {
     Img,
     /// A raw disk image compressed with Zstandard.
     #[serde(rename = "img.zst")]
@@ -140,7 +140,7 @@ pub enum Format {
     Libvirt,
 }
 
-impl Format {
+impl ImageFormat {
     pub const ALL: [Self; 16] = [
         Self::Img,
         Self::ImgZst,
@@ -182,7 +182,7 @@ impl Format {
         }
     }
 
-    pub const fn about(self) -> &'static str {
+    pub const fn description(self) -> &'static str {
         match self {
             Self::Img => "a raw disk image, for flashing or for use as a VM's disk",
             Self::ImgZst => "the raw image compressed with zstd: fast",
@@ -259,20 +259,20 @@ impl Format {
     }
 }
 
-impl fmt::Display for Format {
+impl fmt::Display for ImageFormat {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(self.as_str())
     }
 }
 
-impl std::str::FromStr for Format {
+impl std::str::FromStr for ImageFormat {
     type Err = ValueError;
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
         Self::ALL
             .into_iter()
             .find(|format| format.as_str() == text)
-            .ok_or_else(|| wrong(text, "a format"))
+            .ok_or_else(|| value_error(text, "a format"))
     }
 }
 
@@ -298,7 +298,7 @@ impl Firmware {
     }
 
     /// Whether this is the board's standard firmware.
-    pub const fn is_usual(&self) -> bool {
+    pub const fn is_standard(&self) -> bool {
         matches!(self, Self::Uefi)
     }
 }

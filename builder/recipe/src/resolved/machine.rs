@@ -1,6 +1,6 @@
 //! The combination of a board and an architecture.
 
-use crate::values::{ValueError, wrong};
+use crate::values::{ValueError, value_error};
 use imgbuild_base::Arch;
 use serde::Serialize;
 use std::fmt;
@@ -38,7 +38,7 @@ impl FromStr for Machine {
         let of_board = |board: Board| board.archs().iter().map(move |&arch| Self { board, arch });
         let mut all = Board::ALL.into_iter().flat_map(of_board);
         all.find(|machine| machine.to_string() == text)
-            .ok_or_else(|| wrong(text, "a machine, such as raspberry-pi/arm64"))
+            .ok_or_else(|| value_error(text, "a machine, such as raspberry-pi/arm64"))
     }
 }
 
@@ -80,13 +80,13 @@ impl FromStr for Board {
         Self::ALL
             .into_iter()
             .find(|board| board.as_str() == text)
-            .ok_or_else(|| wrong(text, "a board: expected vm or raspberry-pi"))
+            .ok_or_else(|| value_error(text, "a board: expected vm or raspberry-pi"))
     }
 }
 
 impl Board {
     /// Returns a hint for an unsupported board name, including the models that it covers.
-    pub fn instead_of(text: &str) -> Option<String> {
+    pub fn hint_for_unsupported(text: &str) -> Option<String> {
         let letters = text.to_ascii_lowercase().replace(['-', '_', ' ', '.'], "");
         let is = |words: &[&str]| words.iter().any(|word| letters.contains(word));
         // Debian 13's Linux 6.12 has no drivers for the Pi 5's I/O chip, but the backports kernel

@@ -47,27 +47,28 @@ pub use directory::{Directory, Lifetime};
 pub use disk::DataDisk;
 pub use edition::Edition;
 pub use etcd::{
-    Advertised, ConfigStyle, Etcd, EtcdSource, EtcdSourceKind, Listeners, LogLevel, RunMode, Tuning,
+    AdvertisedUrls, ConfigStyle, Etcd, EtcdSource, EtcdSourceKind, Listeners, LogLevel, RunMode,
+    Tuning,
 };
 pub use file::{AdminFile, ContentSource, FileContent, FileReaders, UserFile};
 pub use firewall::{Firewall, FirewallRule};
 pub use group::NodeGroup;
 pub use hardware::{CpuVendor, Hardware};
 pub use image::{
-    ArchiveComponent, DiskSize, Firmware, Format, ImageSpec, ModuleSet, NodeImage, Suite,
+    ArchiveComponent, DiskSize, Firmware, ImageFormat, ImageSpec, ModuleSet, NodeImage, Suite,
 };
 pub use imgbuild_base::KeyKind;
 pub use machine::{Board, Machine};
 pub use network::{
-    Addressing, Extra, ExtraAddressing, Interface, Neighbours, Network, PassphraseSource, Route,
-    Wifi, WifiSecurity,
+    Addressing, ExtraAddressing, ExtraInterface, Interface, Neighbours, Network, PassphraseSource,
+    Route, Wifi, WifiSecurity,
 };
 pub use node::{MemberNode, Node};
-pub use part::{ClusterRole, MemberSettings, Programs};
+pub use part::{ClusterRole, MemberSettings, NodeBinaries};
 pub use peers::{PEER_HOSTS, PEER_NAMES, PeerFilter};
 pub use pki::{
-    ClientPlace, FilePair, KeyMode, LeafPki, NodePair, NodePki, Pki, PkiAuthority, PkiClient,
-    PkiFiles, PkiLayout, PkiServer, ServiceAuthority,
+    CertificatePlacement, FilePair, KeyMode, LeafPki, NodePair, NodePki, Pki, PkiAuthority,
+    PkiClient, PkiFiles, PkiLayout, PkiServer, ServiceAuthority,
 };
 pub use program::GoProgram;
 pub use protection::{BootKeyFiles, Encryption, SecureBoot};
@@ -77,9 +78,9 @@ pub use rights::{
     Role,
 };
 pub use secret::{Secret, SecretKind, SecretSource};
-pub use snapshots::{Period, Snapshots, Upload};
+pub use snapshots::{Period, SnapshotUpload, Snapshots};
 pub(crate) use system::FIRST_UID;
-pub use system::{Account, Group, KernelSettings, Start, System, UnitAction, UnitChange};
+pub use system::{Account, Group, KernelSettings, StartMode, System, UnitAction, UnitChange};
 pub use traffic::TrafficMatch;
 pub use updates::{RestartHook, UpdateSettings};
 pub use warning::{Warning, majority};
@@ -169,12 +170,12 @@ impl Recipe {
     /// Returns the distinct machines, starting with that of `[image]`.
     pub fn machines(&self) -> Vec<Machine> {
         let of_nodes = self.nodes.iter().map(Node::machine);
-        group::distinct(std::iter::once(self.image.machine).chain(of_nodes))
+        group::dedup_in_order(std::iter::once(self.image.machine).chain(of_nodes))
     }
 
     /// Returns the distinct architectures, starting with that of `[image]`.
     pub fn archs(&self) -> Vec<Arch> {
-        group::distinct(self.machines().into_iter().map(|machine| machine.arch))
+        group::dedup_in_order(self.machines().into_iter().map(|machine| machine.arch))
     }
 
     pub fn all_nodes(&self) -> NodeGroup<'_> {
@@ -233,9 +234,9 @@ impl Recipe {
     }
 
     /// Formats the warnings, merging those that apply to several nodes.
-    pub fn warned(&self) -> Vec<String> {
+    pub fn warning_messages(&self) -> Vec<String> {
         let names: Vec<_> = self.nodes.iter().map(|node| &node.name).collect();
-        warning::messages(&self.warnings, &names)
+        warning::format_warnings(&self.warnings, &names)
     }
 
     /// Returns the distinct downloads, programs and container images, in node order.

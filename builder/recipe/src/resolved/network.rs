@@ -30,7 +30,7 @@ pub struct Network {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub accept_ra: Option<bool>,
     /// The way to reach other nodes when the address is static.
-    #[serde(skip_serializing_if = "Neighbours::is_usual")]
+    #[serde(skip_serializing_if = "Neighbours::is_default")]
     pub neighbours: Neighbours,
     /// Name servers, in order. They override those from DHCP.
     pub dns: Vec<IpAddr>,
@@ -52,7 +52,7 @@ pub struct Network {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub bundles: Vec<InterfaceBundle>,
     /// Additional interfaces. Each combination of interface and VLAN is unique.
-    pub extra: Vec<Extra>,
+    pub extra: Vec<ExtraInterface>,
     /// The wireless network, if one of the interfaces uses it.
     pub wifi: Option<Wifi>,
 }
@@ -117,7 +117,7 @@ impl Network {
 pub enum Interface<'a> {
     /// The interface that carries the node's address.
     Own,
-    Extra(&'a Extra),
+    Extra(&'a ExtraInterface),
 }
 
 /// A static route.
@@ -168,14 +168,14 @@ pub enum Neighbours {
 
 impl Neighbours {
     #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes references")]
-    fn is_usual(&self) -> bool {
+    fn is_default(&self) -> bool {
         *self == Self::default()
     }
 }
 
 /// An additional interface or VLAN.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Extra {
+pub struct ExtraInterface {
     pub interface: InterfaceName,
     /// The MAC address, if the interface is matched by it.
     pub mac: Option<MacAddress>,
@@ -186,7 +186,7 @@ pub struct Extra {
     pub addressing: ExtraAddressing,
 }
 
-impl Extra {
+impl ExtraInterface {
     /// Returns the static addresses with their prefix lengths. Empty with DHCP.
     pub fn networks(&self) -> &[IpNet] {
         match &self.addressing {

@@ -1,7 +1,7 @@
 //! A single machine in the cluster.
 
 use super::access::Access;
-use super::etcd::{Advertised, Etcd, EtcdSource, Tuning};
+use super::etcd::{AdvertisedUrls, Etcd, EtcdSource, Tuning};
 use super::firewall::Firewall;
 use super::image::NodeImage;
 use super::machine::Machine;
@@ -65,7 +65,7 @@ impl Node {
 
     /// Returns `https://ADDRESS:PORT`, with brackets around an IPv6 address (RFC 3986, section
     /// 3.2.2).
-    pub fn https(&self, port: u16) -> String {
+    pub fn https_url(&self, port: u16) -> String {
         format!("https://{}", SocketAddr::new(self.address, port))
     }
 
@@ -88,7 +88,7 @@ impl Node {
     }
 
     /// Returns the source and directory of the node's etcd binaries, if it has any.
-    pub fn programs(&self) -> Option<(EtcdSource, &TreePath)> {
+    pub fn etcd_binaries(&self) -> Option<(EtcdSource, &TreePath)> {
         match &self.part {
             ClusterRole::Member(member) => Some((member.etcd.source, &member.etcd.bin_dir)),
             ClusterRole::Client { etcd } => Some((etcd.source, &etcd.bin_dir)),
@@ -120,7 +120,7 @@ pub struct MemberNode<'a> {
     pub node: &'a Node,
     pub etcd: &'a Etcd,
     pub tuning: &'a Tuning,
-    pub advertised: &'a Advertised,
+    pub advertised: &'a AdvertisedUrls,
 }
 
 impl Deref for MemberNode<'_> {

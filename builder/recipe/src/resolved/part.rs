@@ -1,6 +1,6 @@
 //! A node's role in the etcd cluster.
 
-use super::etcd::{Advertised, Etcd, EtcdSource, Tuning};
+use super::etcd::{AdvertisedUrls, Etcd, EtcdSource, Tuning};
 use imgbuild_base::TreePath;
 use serde::Serialize;
 
@@ -11,7 +11,7 @@ pub enum ClusterRole {
     Member(Box<MemberSettings>),
     /// The node uses the cluster without being a member.
     Client {
-        etcd: Programs,
+        etcd: NodeBinaries,
     },
     /// The cluster has no etcd.
     None {},
@@ -24,12 +24,12 @@ pub struct MemberSettings {
     pub etcd: Etcd,
     pub tuning: Tuning,
     /// Advertised URLs, if they differ from the node's address.
-    pub advertised: Advertised,
+    pub advertised: AdvertisedUrls,
 }
 
 /// The etcd binaries on a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Programs {
+pub struct NodeBinaries {
     pub source: EtcdSource,
     /// The directory of etcd, etcdctl and etcdutl.
     pub bin_dir: TreePath,

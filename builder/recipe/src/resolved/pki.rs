@@ -2,7 +2,7 @@
 
 use super::rights::HEALTHCHECK;
 use crate::values::{
-    AccountRef, BesidePath, PkiFileName, San, SubjectName, UnitName, VariableName,
+    AccountRef, PkiFileName, San, SubjectName, UnitName, UserFilePath, VariableName,
 };
 use imgbuild_base::{HostName, KeyKind, NodeName, TreePath};
 use serde::Serialize;
@@ -48,7 +48,7 @@ impl Pki {
     pub fn clients_of<'a>(
         &'a self,
         node: &'a NodeName,
-    ) -> impl Iterator<Item = (&'a PkiClient, &'a ClientPlace)> {
+    ) -> impl Iterator<Item = (&'a PkiClient, &'a CertificatePlacement)> {
         self.clients
             .iter()
             .filter_map(|client| Some((client, client.place.as_ref()?)))
@@ -116,7 +116,7 @@ impl Pki {
 #[derive(Clone, Copy, Debug)]
 pub struct NodePair<'a> {
     pub name: &'a HostName,
-    pub place: &'a ClientPlace,
+    pub place: &'a CertificatePlacement,
     pub leaf: LeafPki,
     /// The signer, unless it is the cluster's CA.
     pub authority: Option<&'a ServiceAuthority>,
@@ -126,12 +126,12 @@ pub struct NodePair<'a> {
 
 impl NodePair<'_> {
     /// Returns the absolute path of the certificate.
-    pub fn cert(&self) -> String {
+    pub fn cert_path(&self) -> String {
         format!("{}/{}.crt", self.place.dir.absolute(), self.name)
     }
 
     /// Returns the absolute path of the key.
-    pub fn key(&self) -> String {
+    pub fn key_path(&self) -> String {
         format!("{}/{}.key", self.place.dir.absolute(), self.name)
     }
 }
@@ -145,7 +145,7 @@ pub struct ServiceAuthority {
     /// Settings for its own certificate.
     pub leaf: LeafPki,
     /// Its directory on all nodes, and the nodes that hold its key.
-    pub place: ClientPlace,
+    pub place: CertificatePlacement,
     /// Units to reload when the files change.
     pub reload: Vec<UnitName>,
 }
@@ -157,7 +157,7 @@ impl ServiceAuthority {
     }
 
     /// Returns the absolute path of that file on nodes.
-    pub fn bundle(&self) -> String {
+    pub fn bundle_path(&self) -> String {
         format!("{}/{}", self.place.dir.absolute(), self.bundle_name())
     }
 }
@@ -204,9 +204,9 @@ pub enum PkiAuthority {
     },
     Own {
         /// The file with the CA certificate and its chain.
-        cert: BesidePath,
+        cert: UserFilePath,
         /// The key file, unless it is passed on the command line.
-        key: Option<BesidePath>,
+        key: Option<UserFilePath>,
     },
 }
 
@@ -284,7 +284,7 @@ pub struct PkiClient {
     /// Whether to include it in the admin bundle.
     pub admin: bool,
     /// The location on nodes, if any node holds it.
-    pub place: Option<ClientPlace>,
+    pub place: Option<CertificatePlacement>,
     /// Units to reload when the files change.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub reload: Vec<UnitName>,
@@ -307,14 +307,14 @@ pub struct PkiServer {
     #[serde(skip)]
     pub variables: Vec<VariableName>,
     pub leaf: LeafPki,
-    pub place: ClientPlace,
+    pub place: CertificatePlacement,
     /// Units to reload when the files change.
     pub reload: Vec<UnitName>,
 }
 
 /// The location of a client or server certificate on nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct ClientPlace {
+pub struct CertificatePlacement {
     pub dir: TreePath,
     /// The nodes that hold it, all of which are defined in the recipe.
     pub nodes: Vec<NodeName>,

@@ -27,7 +27,7 @@ impl GoProgram {
 
     /// Returns the settings that select the toolchain and the modules, as text. For a local program,
     /// go.mod alone selects the modules.
-    pub fn locked(&self) -> String {
+    pub fn lock_input(&self) -> String {
         let mut words = vec![self.go.to_string()];
         if !self.is_local() {
             let commands = self.commands.iter();

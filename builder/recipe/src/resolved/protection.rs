@@ -1,6 +1,6 @@
 //! Secure Boot and disk encryption, which protect a node from attackers with access to its disk.
 
-use crate::values::BesidePath;
+use crate::values::UserFilePath;
 use serde::Serialize;
 
 /// The owner of the keys that sign the boot chain.
@@ -27,8 +27,8 @@ impl SecureBoot {
 /// A user-supplied signing key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct BootKeyFiles {
-    pub cert: BesidePath,
-    pub key: BesidePath,
+    pub cert: UserFilePath,
+    pub key: UserFilePath,
 }
 
 /// The encryption of a node's state partition, and how it is unlocked.

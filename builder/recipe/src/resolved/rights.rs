@@ -51,7 +51,7 @@ pub enum Permission {
 }
 
 impl Permission {
-    pub fn and(self, other: Self) -> Self {
+    pub fn union(self, other: Self) -> Self {
         if self == other { self } else { Self::ReadWrite }
     }
 }

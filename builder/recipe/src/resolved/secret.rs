@@ -1,6 +1,6 @@
 //! Secrets for services.
 
-use crate::values::{BesidePath, SecretName};
+use crate::values::{SecretName, UserFilePath};
 use imgbuild_base::{KeyKind, NodeName};
 use serde::Serialize;
 
@@ -17,7 +17,7 @@ pub struct Secret {
 #[serde(rename_all = "kebab-case", tag = "from")]
 pub enum SecretSource {
     Derived { kind: SecretKind, generation: u32 },
-    File { path: BesidePath },
+    File { path: UserFilePath },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]

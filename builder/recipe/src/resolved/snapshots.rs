@@ -43,12 +43,12 @@ pub struct Snapshots {
     pub dir: TreePath,
     /// The upload destination, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub upload: Option<Upload>,
+    pub upload: Option<SnapshotUpload>,
 }
 
 /// S3-compatible object storage.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Upload {
+pub struct SnapshotUpload {
     /// A bucket or a directory in one. Each node uses a subdirectory named after it.
     pub url: DirectoryUrl,
     pub region: Region,

@@ -220,7 +220,7 @@ pub enum UnitAction {
         content: ContentSource,
         /// Whether it replaces a unit from a package.
         replace: bool,
-        start: Start,
+        start: StartMode,
     },
     /// Adds a drop-in to the unit.
     DropIn {
@@ -228,7 +228,7 @@ pub enum UnitAction {
         content: ContentSource,
     },
     /// Enables a unit from a package.
-    Enable { start: Start },
+    Enable { start: StartMode },
     /// Disables a unit that its package enables.
     Disable,
     /// Masks the unit.
@@ -248,7 +248,7 @@ impl UnitAction {
 /// The way that a unit is started.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case", tag = "by", content = "units")]
-pub enum Start {
+pub enum StartMode {
     /// Only on demand.
     Never,
     /// According to the unit's `[Install]` section.

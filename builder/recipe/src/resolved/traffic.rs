@@ -20,22 +20,22 @@ impl TrafficMatch {
 
     /// Whether an IPv4 packet can match.
     pub fn has_ipv4(&self) -> bool {
-        self.has(|network| network.addr().is_ipv4())
+        self.matches_family(|network| network.addr().is_ipv4())
     }
 
     /// Whether an IPv6 packet can match.
     pub fn has_ipv6(&self) -> bool {
-        self.has(|network| network.addr().is_ipv6())
+        self.matches_family(|network| network.addr().is_ipv6())
     }
 
-    fn has(&self, family: fn(&IpNet) -> bool) -> bool {
+    fn matches_family(&self, family: fn(&IpNet) -> bool) -> bool {
         self.is_any() || !self.interfaces.is_empty() || self.networks.iter().any(family)
     }
 }
 
 impl Recipe {
     /// Resolves one side of a firewall rule.
-    pub fn traffic(&self, ends: &[TrafficEnd]) -> TrafficMatch {
+    pub fn resolve_traffic(&self, ends: &[TrafficEnd]) -> TrafficMatch {
         let mut found = TrafficMatch::default();
         for end in ends {
             let mut nodes = self.nodes.iter();

@@ -12,7 +12,7 @@ use std::net::IpAddr;
 pub enum Warning {
     #[error(
         "{members} members: {majority} must be up, so the cluster tolerates {}, the same as with {}",
-        failures(*.members), one_less(*.members)
+        describe_tolerance(*.members), describe_one_fewer(*.members)
     )]
     EvenMembers { members: usize, majority: usize },
     #[error(
@@ -354,7 +354,7 @@ pub enum Warning {
 
 /// Formats the warnings. Identical warnings for several nodes are merged into one that lists their
 /// names.
-pub(super) fn messages(warnings: &[Warning], nodes: &[&NodeName]) -> Vec<String> {
+pub(super) fn format_warnings(warnings: &[Warning], nodes: &[&NodeName]) -> Vec<String> {
     let mut all: Vec<(Vec<&str>, String)> = Vec::new();
     for warning in warnings {
         let text = warning.to_string();
@@ -389,7 +389,7 @@ pub const fn majority(members: usize) -> usize {
     members / 2 + 1
 }
 
-fn failures(members: usize) -> String {
+fn describe_tolerance(members: usize) -> String {
     match members - majority(members) {
         0 => "no failures".to_owned(),
         1 => "one failure".to_owned(),
@@ -397,7 +397,7 @@ fn failures(members: usize) -> String {
     }
 }
 
-fn one_less(members: usize) -> String {
+fn describe_one_fewer(members: usize) -> String {
     match members - 1 {
         1 => "a single one".to_owned(),
         fewer => fewer.to_string(),

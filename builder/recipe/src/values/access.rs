@@ -1,6 +1,6 @@
 //! Login credentials: ssh keys and password hashes.
 
-use super::{ValueError, serialize_as_text, ssh_options, wrong};
+use super::{ValueError, serialize_as_text, ssh_options, value_error};
 use base64::Engine as _;
 use std::fmt;
 use std::str::FromStr;
@@ -35,14 +35,14 @@ impl FromStr for SshKey {
             "sk-ecdsa-sha2-nistp256@openssh.com",
         ];
         let bad = || {
-            wrong(
+            value_error(
                 text,
                 "an ssh public key: expected the content of a .pub file, such as \
                  \"ssh-ed25519 AAAA... you@laptop\"",
             )
         };
         let text = text.trim();
-        let key = match ssh_options::split(text).ok_or_else(bad)? {
+        let key = match ssh_options::split_options(text).ok_or_else(bad)? {
             (first, _) if TYPES.contains(&first) => text,
             (options, key) if ssh_options::are_known(options) => key,
             _ => return Err(bad()),
@@ -57,7 +57,7 @@ impl FromStr for SshKey {
             .to_be_bytes()
             .to_vec();
         prefix.extend_from_slice(kind.as_bytes());
-        let whole = blob.starts_with(&prefix) && ssh_options::is_whole(kind, &blob);
+        let whole = blob.starts_with(&prefix) && ssh_options::has_expected_fields(kind, &blob);
         if TYPES.contains(&kind) && whole && !text.contains(char::is_control) {
             Ok(Self(text.to_owned()))
         } else {
@@ -124,7 +124,7 @@ impl FromStr for PasswordHash {
             Ok(Self(text.to_owned()))
         } else {
             // The input may be a plaintext password, so do not echo it.
-            Err(wrong(
+            Err(value_error(
                 "...",
                 "a password hash: expected the output of `mkpasswd` or `openssl passwd -6`, which \
                  begins with $y$ or $6$",

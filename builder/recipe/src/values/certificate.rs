@@ -1,6 +1,6 @@
 //! Names of certificates and their files.
 
-use super::{ValueError, wrong};
+use super::{ValueError, value_error};
 use serde::Serialize;
 use std::str::FromStr;
 
@@ -18,7 +18,7 @@ impl SubjectName {
     }
 
     /// Replaces the placeholders with a node's name, host name and address.
-    pub(crate) fn fill(&self, values: [&str; 3]) -> Result<Self, ValueError> {
+    pub(crate) fn expand_placeholders(&self, values: [&str; 3]) -> Result<Self, ValueError> {
         let pairs = PLACEHOLDERS.into_iter().zip(values);
         let text = pairs.fold(self.0.clone(), |text, (from, to)| text.replace(from, to));
         text.parse()
@@ -37,7 +37,7 @@ impl FromStr for SubjectName {
         if printable && (1..=64).contains(&text.len()) && text.trim() == text {
             Ok(Self(text.to_owned()))
         } else {
-            Err(wrong(
+            Err(value_error(
                 text,
                 "a certificate name: expected 1 to 64 printable ASCII characters",
             ))
@@ -66,7 +66,7 @@ impl FromStr for PkiFileName {
         if text.split('/').all(part) {
             Ok(Self(text.to_owned()))
         } else {
-            Err(wrong(
+            Err(value_error(
                 text,
                 "a file name: expected letters, digits, '.', '_', '+', '-', and '/' between directories",
             ))
@@ -77,20 +77,20 @@ impl FromStr for PkiFileName {
 /// The path of a user-supplied file as written in the recipe, relative to the recipe's directory.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
 #[serde(transparent)]
-pub struct BesidePath(String);
+pub struct UserFilePath(String);
 
-impl BesidePath {
+impl UserFilePath {
     pub fn as_str(&self) -> &str {
         &self.0
     }
 }
 
-impl FromStr for BesidePath {
+impl FromStr for UserFilePath {
     type Err = ValueError;
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
         if text.is_empty() || text.chars().any(char::is_control) {
-            Err(wrong(text, "a file path"))
+            Err(value_error(text, "a file path"))
         } else {
             Ok(Self(text.to_owned()))
         }
@@ -129,11 +129,11 @@ mod tests {
             ".hidden",
             "a b"
         ]));
-        assert!(good::<BesidePath>(&[
+        assert!(good::<UserFilePath>(&[
             "ca.crt",
             "../our ca/ca.crt",
             "/etc/ca.crt"
         ]));
-        assert!(bad::<BesidePath>(&["", "a\0b"]));
+        assert!(bad::<UserFilePath>(&["", "a\0b"]));
     }
 }

@@ -1,6 +1,6 @@
 //! Lines of the Raspberry Pi firmware's `config.txt`.
 
-use super::{SourcePath, ValueError, serialize_as_text, wrong};
+use super::{SourcePath, ValueError, serialize_as_text, value_error};
 use std::str::FromStr;
 
 serialize_as_text!(ConfigLine);
@@ -53,7 +53,7 @@ impl FromStr for ConfigLine {
         if printable && (1..=MAX_LINE_LEN).contains(&text.len()) && text.trim() == text {
             Ok(Self(text.to_owned()))
         } else {
-            Err(wrong(
+            Err(value_error(
                 text,
                 "a line of config.txt: expected at most 98 printable ASCII characters, which is all that \
                  the firmware reads",

@@ -1,6 +1,6 @@
 //! Names of container images.
 
-use super::{ValueError, wrong};
+use super::{ValueError, value_error};
 use imgbuild_base::Digest;
 use imgbuild_formats::oci::ImageReference;
 use serde::{Serialize, Serializer};
@@ -16,7 +16,7 @@ pub struct ImageName {
 
 impl ImageName {
     /// Expands a short name such as `nginx` in the way that docker does.
-    pub(crate) fn expand(text: &str) -> Option<String> {
+    pub(crate) fn expand_short_name(text: &str) -> Option<String> {
         let text = text.trim().trim_start_matches("docker://");
         let (name, digest) = text.split_at(text.find('@').unwrap_or(text.len()));
         let (host, path) = match name.split_once('/') {
@@ -35,7 +35,7 @@ impl FromStr for ImageName {
     type Err = ValueError;
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
-        let invalid = || wrong(text, "an image name: expected REGISTRY/REPOSITORY:TAG");
+        let invalid = || value_error(text, "an image name: expected REGISTRY/REPOSITORY:TAG");
         let (name, digest) = match text.split_once("@sha256:") {
             Some((name, hex)) => (name, Some(hex.parse().map_err(|_| invalid())?)),
             None => (text, None),
@@ -77,8 +77,8 @@ mod tests {
             ("localhost:5000/web", "localhost:5000/web:latest"),
         ] {
             assert!(short.parse::<ImageName>().is_err(), "{short}");
-            assert_eq!(ImageName::expand(short).as_deref(), Some(full));
+            assert_eq!(ImageName::expand_short_name(short).as_deref(), Some(full));
         }
-        assert_eq!(ImageName::expand("No Name"), None);
+        assert_eq!(ImageName::expand_short_name("No Name"), None);
     }
 }

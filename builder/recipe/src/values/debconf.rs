@@ -1,6 +1,6 @@
 //! debconf questions and answers (debconf-devel(7)).
 
-use super::{ValueError, serialize_as_text, wrong};
+use super::{ValueError, serialize_as_text, value_error};
 use std::str::FromStr;
 
 serialize_as_text!(DebconfQuestion, DebconfAnswer);
@@ -24,7 +24,7 @@ impl FromStr for DebconfQuestion {
         if text.contains('/') && text.split('/').all(part) {
             Ok(Self(text.to_owned()))
         } else {
-            Err(wrong(
+            Err(value_error(
                 text,
                 "a debconf question: expected its owner and its name, such as \"tzdata/Areas\"",
             ))
@@ -47,7 +47,7 @@ impl FromStr for DebconfAnswer {
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
         if text.bytes().any(|byte| byte.is_ascii_control()) {
-            Err(wrong(text, "a debconf answer: expected one line"))
+            Err(value_error(text, "a debconf answer: expected one line"))
         } else {
             Ok(Self(text.to_owned()))
         }

@@ -1,6 +1,6 @@
 //! Debian package names and mirrors.
 
-use super::{ValueError, serialize_as_text, web, wrong};
+use super::{ValueError, serialize_as_text, value_error, web};
 use imgbuild_base::{PackageName, PackageNameError, VersionPattern, VersionPatternError};
 use std::fmt;
 use std::str::FromStr;
@@ -63,7 +63,7 @@ impl FromStr for KernelPackage {
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
         let bad = || {
-            wrong(
+            value_error(
                 text,
                 "a kernel: expected cloud, generic, or the name of a package such as \
                  linux-image-rt-amd64",
@@ -96,7 +96,7 @@ impl FromStr for MirrorUrl {
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
         web::parse_directory(text).map(Self).ok_or_else(|| {
-            wrong(
+            value_error(
                 text,
                 "a mirror URL: expected http:// or https://, a host, an optional :PORT and a path",
             )

@@ -1,6 +1,6 @@
 //! The identifier of a physical disk.
 
-use super::{ValueError, serialize_as_text, wrong};
+use super::{ValueError, serialize_as_text, value_error};
 use std::str::FromStr;
 
 serialize_as_text!(DiskId);
@@ -23,7 +23,10 @@ impl FromStr for DiskId {
         if is_printable && text.bytes().any(|byte| byte.is_ascii_alphanumeric()) {
             Ok(Self(text.to_owned()))
         } else {
-            Err(wrong(text, "a disk's serial number, WWID or device name"))
+            Err(value_error(
+                text,
+                "a disk's serial number, WWID or device name",
+            ))
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Value types for downloads and other artifacts.
 
-use super::{ValueError, serialize_as_text, web, wrong};
+use super::{ValueError, serialize_as_text, value_error, web};
 use imgbuild_base::{Digest, TreePath};
 use std::str::FromStr;
 
@@ -15,7 +15,7 @@ impl ArtifactName {
     const LONGEST: usize = 32;
 
     /// Derives a name from arbitrary text, such as a file name.
-    pub fn derived(text: &str) -> Self {
+    pub fn derive_from(text: &str) -> Self {
         let lower = text.to_ascii_lowercase();
         let words = lower.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
         let words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();
@@ -37,7 +37,7 @@ impl FromStr for ArtifactName {
         if (1..=Self::LONGEST).contains(&text.len()) && text.bytes().all(plain) {
             Ok(Self(text.to_owned()))
         } else {
-            Err(wrong(
+            Err(value_error(
                 text,
                 "a name of up to 32 lowercase letters, digits, '-' and '_'",
             ))
@@ -68,7 +68,7 @@ impl FromStr for DownloadUrl {
         match web::parse_url(text) {
             Some(url) if url.path() != "/" || url.query().is_some() => Ok(Self(text.to_owned())),
             // The text may contain a password.
-            _ => Err(wrong(
+            _ => Err(value_error(
                 text.rsplit('@').next().unwrap_or(text),
                 "the http or https URL of a file",
             )),
@@ -94,7 +94,7 @@ impl FromStr for UrlWord {
         if !text.is_empty() && text.bytes().all(plain) {
             Ok(Self(text.to_owned()))
         } else {
-            Err(wrong(
+            Err(value_error(
                 text,
                 "a word of letters, digits, '.', '_', '+', '~' and '-'",
             ))
@@ -129,7 +129,7 @@ impl FromStr for Checksum {
         let digest = digits.to_ascii_lowercase().parse();
         digest
             .map(Self)
-            .map_err(|_| wrong(text, "a SHA-256 of 64 hexadecimal digits"))
+            .map_err(|_| value_error(text, "a SHA-256 of 64 hexadecimal digits"))
     }
 }
 
@@ -146,7 +146,7 @@ impl FromStr for MemberName {
         if is_path && !text.starts_with('/') && !text.contains(is_odd) {
             Ok(Self(text.to_owned()))
         } else {
-            Err(wrong(
+            Err(value_error(
                 text,
                 "a file or directory in an archive: expected a relative path without spaces or \
                  wildcards, or \".\" for everything",

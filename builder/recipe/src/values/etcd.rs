@@ -1,6 +1,6 @@
 //! Value types for etcd settings.
 
-use super::{ValueError, serialize_as_text, wrong};
+use super::{ValueError, serialize_as_text, value_error};
 use std::fmt;
 use std::num::{NonZeroU32, NonZeroU64};
 use std::str::FromStr;
@@ -26,7 +26,7 @@ impl FromStr for ClusterToken {
         if (1..=64).contains(&text.len()) && text.bytes().all(allowed) {
             Ok(Self(text.to_owned()))
         } else {
-            Err(wrong(
+            Err(value_error(
                 text,
                 "a cluster token: 1 to 64 letters, digits, '.', '-' or '_'",
             ))
@@ -66,7 +66,7 @@ impl FromStr for AutoCompaction {
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
         let bad = || {
-            wrong(
+            value_error(
                 text,
                 "an auto-compaction setting: expected \"off\", an age such as \"8h\" or \"30m\", or a \
                  number such as \"1000 revisions\"",

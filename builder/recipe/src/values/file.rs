@@ -1,6 +1,6 @@
 //! Value types for a node's files: source, owner and permissions.
 
-use super::{ValueError, serialize_as_text, wrong};
+use super::{ValueError, serialize_as_text, value_error};
 use imgbuild_base::TreePath;
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -25,7 +25,7 @@ impl FromStr for FileText {
     fn from_str(text: &str) -> Result<Self, ValueError> {
         let odd = |c: char| c.is_ascii_control() && !matches!(c, '\t' | '\n' | '\r');
         if text.contains(odd) {
-            Err(wrong(
+            Err(value_error(
                 text,
                 "text: expected no control characters except tabs and line breaks; for other content, \
                  set `source` to a file next to the recipe",
@@ -55,7 +55,7 @@ impl FileMode {
     }
 
     /// Removes the permission to write from the group and others.
-    pub(crate) const fn protected(self) -> Self {
+    pub(crate) const fn without_shared_write(self) -> Self {
         Self(self.0 & !0o022)
     }
 
@@ -90,7 +90,7 @@ impl FromStr for FileMode {
             .ok()
             .filter(|&bits| octal && (3..=4).contains(&text.len()) && bits <= 0o7777)
             .ok_or_else(|| {
-                wrong(
+                value_error(
                     text,
                     "a file mode: expected three or four octal digits, such as 0644",
                 )
@@ -98,7 +98,7 @@ impl FromStr for FileMode {
         let (owner, group, others) = (bits >> 6 & 7, bits >> 3 & 7, bits & 7);
         // Almost certainly an error, such as a common mode written in decimal (420 for 0644).
         if (group | others) & !owner != 0 {
-            return Err(wrong(
+            return Err(value_error(
                 text,
                 "a file mode: the group or others would have more permissions than the owner",
             ));
@@ -129,7 +129,7 @@ impl FromStr for AccountName {
         if starts_well && text.len() <= 32 && text.bytes().all(plain) {
             Ok(Self(text.to_owned()))
         } else {
-            Err(wrong(
+            Err(value_error(
                 text,
                 "a user or group name: expected up to 32 letters, digits, '_', '-' and '.', beginning \
                  with a letter",
@@ -163,7 +163,9 @@ impl FromStr for AccountRef {
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
         match text.parse::<u32>() {
-            Ok(0xffff | u32::MAX) => Err(wrong(text, "a usable ID: Linux reserves this number")),
+            Ok(0xffff | u32::MAX) => {
+                Err(value_error(text, "a usable ID: Linux reserves this number"))
+            }
             Ok(id) if id.to_string() == text => Ok(Self(text.to_owned())),
             _ => text.parse::<AccountName>().map(Self::from),
         }
@@ -177,7 +179,7 @@ pub struct SourcePath(String);
 
 impl SourcePath {
     /// Resolves the path relative to `dir`.
-    pub fn below(&self, dir: &Path) -> PathBuf {
+    pub fn resolve_in(&self, dir: &Path) -> PathBuf {
         dir.join(&self.0)
     }
 }
@@ -196,7 +198,7 @@ impl FromStr for SourcePath {
             Ok(rest) if !down.starts_with('/') && !text.contains(char::is_control) => {
                 Ok(Self(path + rest.as_str()))
             }
-            _ => Err(wrong(
+            _ => Err(value_error(
                 text,
                 "a file next to the recipe: expected a path relative to the recipe's directory",
             )),
@@ -213,7 +215,7 @@ impl FromStr for LinkTarget {
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
         if text.is_empty() || text.len() >= 4096 || text.contains(char::is_control) {
-            return Err(wrong(text, "a link target: expected a path"));
+            return Err(value_error(text, "a link target: expected a path"));
         }
         Ok(Self(text.to_owned()))
     }
@@ -229,7 +231,7 @@ impl FromStr for DebPath {
     fn from_str(text: &str) -> Result<Self, ValueError> {
         match text.parse() {
             Ok(path) if text.ends_with(".deb") => Ok(Self(path)),
-            _ => Err(wrong(
+            _ => Err(value_error(
                 text,
                 "a Debian package next to the recipe: expected a relative path that ends with .deb",
             )),
@@ -292,7 +294,7 @@ mod tests {
     fn source_path_is_relative_to_the_recipe() {
         let source: SourcePath = "./files/motd".parse().unwrap();
         assert_eq!(
-            source.below(Path::new("recipes")),
+            source.resolve_in(Path::new("recipes")),
             Path::new("recipes/files/motd")
         );
         let shared: SourcePath = "../../shared//motd".parse().unwrap();

@@ -1,6 +1,6 @@
 //! Kernel parameters, modules and settings.
 
-use super::{ValueError, serialize_as_text, wrong};
+use super::{ValueError, serialize_as_text, value_error};
 use std::str::FromStr;
 
 serialize_as_text!(KernelArg, ModuleName, SysctlName, SysctlValue);
@@ -29,7 +29,7 @@ impl FromStr for KernelArg {
         if (1..=256).contains(&text.len()) && text.bytes().all(plain) {
             Ok(Self(text.to_owned()))
         } else {
-            Err(wrong(
+            Err(value_error(
                 text,
                 "a single kernel parameter: expected printable ASCII without spaces or quotes, such as \
                  \"mitigations=auto\"",
@@ -57,7 +57,7 @@ impl FromStr for ModuleName {
         if (1..=56).contains(&text.len()) && text.bytes().all(plain) {
             Ok(Self(text.replace('-', "_")))
         } else {
-            Err(wrong(
+            Err(value_error(
                 text,
                 "a kernel module name: expected letters, digits, '_' and '-', without .ko",
             ))
@@ -111,7 +111,7 @@ impl FromStr for SysctlName {
         if known && whole && !rest.is_empty() && text.len() <= 256 {
             Ok(Self(swapped))
         } else {
-            Err(wrong(
+            Err(value_error(
                 text,
                 "a kernel setting: expected a name below /proc/sys that begins with one of abi, \
                  crypto, debug, dev, fs, kernel, net, sunrpc, user and vm, such as vm.swappiness",
@@ -139,7 +139,7 @@ impl FromStr for SysctlValue {
         if (1..=1024).contains(&value.len()) && text.chars().all(plain) {
             Ok(Self(value.to_owned()))
         } else {
-            Err(wrong(
+            Err(value_error(
                 text,
                 "a sysctl value: expected one line of printable ASCII",
             ))

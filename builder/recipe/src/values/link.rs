@@ -1,6 +1,8 @@
 //! Network value types: MAC addresses, VLANs, domain names and interface addresses.
 
-use super::{InterfaceName, San, ValueError, ip_address, is_mapped, serialize_as_text, wrong};
+use super::{
+    InterfaceName, San, ValueError, ip_address, is_mapped, serialize_as_text, value_error,
+};
 use ipnet::IpNet;
 use serde::Serialize;
 use std::fmt;
@@ -32,7 +34,7 @@ impl FromStr for MacAddress {
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
         let bad = || {
-            wrong(
+            value_error(
                 text,
                 "a MAC address: expected six pairs of hexadecimal digits separated by ':', with an even \
                  first pair",
@@ -87,7 +89,7 @@ impl TryFrom<u64> for VlanId {
             .ok()
             .filter(|number| (1..=4094).contains(number))
             .map(Self)
-            .ok_or_else(|| wrong(&number.to_string(), "a VLAN ID: expected 1 to 4094"))
+            .ok_or_else(|| value_error(&number.to_string(), "a VLAN ID: expected 1 to 4094"))
     }
 }
 
@@ -122,7 +124,7 @@ impl TryFrom<u64> for Mtu {
             .ok()
             .filter(|number| (576..=9216).contains(number))
             .map(Self)
-            .ok_or_else(|| wrong(&number.to_string(), "an MTU: expected 576 to 9216"))
+            .ok_or_else(|| value_error(&number.to_string(), "an MTU: expected 576 to 9216"))
     }
 }
 
@@ -144,7 +146,10 @@ impl FromStr for DomainName {
         match text.parse() {
             // Leave space for a host name in front (RFC 1035, section 2.3.4: 255 bytes in total).
             Ok(San::Dns(name)) if name.len() <= 180 => Ok(Self(name)),
-            _ => Err(wrong(text, "a domain in lower case, such as example.org")),
+            _ => Err(value_error(
+                text,
+                "a domain in lower case, such as example.org",
+            )),
         }
     }
 }
@@ -179,7 +184,7 @@ impl FromStr for HostsEntry {
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
         let bad = || {
-            wrong(
+            value_error(
                 text,
                 "a line of /etc/hosts: expected an IP address and one or more names in lower case",
             )
@@ -204,7 +209,7 @@ impl FromStr for InterfaceAddress {
     type Err = ValueError;
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
-        let bad = || wrong(text, "an address with a prefix length, such as 10.1.0.5/24");
+        let bad = || value_error(text, "an address with a prefix length, such as 10.1.0.5/24");
         let net: IpNet = text.parse().map_err(|_| bad())?;
         let address = net.addr();
         let whole = net.prefix_len() == net.max_prefix_len();

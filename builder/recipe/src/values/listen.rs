@@ -1,6 +1,6 @@
 //! etcd's listen addresses and advertised URLs.
 
-use super::{San, ValueError, is_mapped, wrong};
+use super::{San, ValueError, is_mapped, value_error};
 use imgbuild_base::{HostName, NodeName};
 use serde::Serialize;
 use std::fmt;
@@ -19,19 +19,20 @@ impl ListenAddress {
 
     /// Whether the two addresses conflict: they have the same port, and their IP addresses are
     /// equal or one is a wildcard that covers the other.
-    pub fn clashes(self, other: SocketAddr) -> bool {
+    pub fn conflicts_with(self, other: SocketAddr) -> bool {
         let (one, two) = (self.0.ip(), other.ip());
-        self.0.port() == other.port() && (one == two || covers(one, two) || covers(two, one))
+        self.0.port() == other.port()
+            && (one == two || wildcard_covers(one, two) || wildcard_covers(two, one))
     }
 
     /// Whether this is a wildcard address (`0.0.0.0` or `[::]`) that also covers `other`.
     pub fn covers(self, other: SocketAddr) -> bool {
-        self.0.port() == other.port() && covers(self.0.ip(), other.ip())
+        self.0.port() == other.port() && wildcard_covers(self.0.ip(), other.ip())
     }
 }
 
 /// Whether `all` is a wildcard that covers `one`. Go's IPv6 sockets also accept IPv4.
-fn covers(all: IpAddr, one: IpAddr) -> bool {
+fn wildcard_covers(all: IpAddr, one: IpAddr) -> bool {
     all.is_unspecified() && (all.is_ipv6() || one.is_ipv4())
 }
 
@@ -55,7 +56,7 @@ impl FromStr for ListenAddress {
             .ok()
             .filter(|at: &SocketAddr| at.port() != 0 && !is_mapped(at.ip()))
             .map(Self)
-            .ok_or_else(|| wrong(text, "an IP address and a port, such as 10.9.0.1:2379"))
+            .ok_or_else(|| value_error(text, "an IP address and a port, such as 10.9.0.1:2379"))
     }
 }
 
@@ -97,7 +98,7 @@ impl FromStr for AdvertisedUrl {
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
         const EXPECTED: &str = "an https URL with a host and a port";
-        let bad = || wrong(text, EXPECTED);
+        let bad = || value_error(text, EXPECTED);
         let origin = super::web::parse_origin(text).filter(|_| text.starts_with("https:"));
         let (host, port) = origin.ok_or_else(bad)?;
         let host: San = host.parse().map_err(|_| bad())?;
@@ -118,17 +119,17 @@ impl UrlPattern {
     ///
     /// # Errors
     /// Returns [`ValueError`] if the expanded host name is too long.
-    pub fn of(
+    pub fn expand(
         &self,
         name: &NodeName,
         hostname: &HostName,
         address: IpAddr,
     ) -> Result<AdvertisedUrl, ValueError> {
-        fill(&self.0, name.as_str(), hostname.as_str(), address).parse()
+        expand_placeholders(&self.0, name.as_str(), hostname.as_str(), address).parse()
     }
 }
 
-fn fill(pattern: &str, name: &str, hostname: &str, address: IpAddr) -> String {
+fn expand_placeholders(pattern: &str, name: &str, hostname: &str, address: IpAddr) -> String {
     let address = match address {
         IpAddr::V4(address) => address.to_string(),
         IpAddr::V6(address) => format!("[{address}]"),
@@ -143,10 +144,10 @@ impl FromStr for UrlPattern {
     type Err = ValueError;
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
-        let trial = fill(text, "n", "h", IpAddr::from([192, 0, 2, 1]));
+        let trial = expand_placeholders(text, "n", "h", IpAddr::from([192, 0, 2, 1]));
         match trial.parse::<AdvertisedUrl>() {
             Ok(_) => Ok(Self(text.to_owned())),
-            Err(error) => Err(wrong(text, error.expected)),
+            Err(error) => Err(value_error(text, error.expected)),
         }
     }
 }
@@ -186,7 +187,7 @@ mod tests {
         let of = |text: &str, address: &str| {
             let pattern: UrlPattern = text.parse().unwrap();
             pattern
-                .of(&name, &hostname, address.parse().unwrap())
+                .expand(&name, &hostname, address.parse().unwrap())
                 .unwrap()
                 .to_string()
         };
@@ -208,7 +209,7 @@ mod tests {
     #[test]
     fn wildcard_address_clashes_with_specific_one() {
         let at = |text: &str| text.parse::<ListenAddress>().unwrap();
-        let clash = |one: &str, two: &str| at(one).clashes(at(two).socket());
+        let clash = |one: &str, two: &str| at(one).conflicts_with(at(two).socket());
         assert!(clash("0.0.0.0:2379", "10.0.0.1:2379"));
         assert!(clash("10.0.0.1:2379", "[::]:2379"));
         assert!(!clash("0.0.0.0:2379", "[fd00::1]:2379"));

@@ -31,7 +31,7 @@ pub(crate) mod web;
 mod wifi;
 
 pub use access::{PasswordHash, SshKey};
-pub use certificate::{BesidePath, PkiFileName, SubjectName};
+pub use certificate::{PkiFileName, SubjectName, UserFilePath};
 pub use config_txt::ConfigLine;
 pub use container_image::ImageName;
 pub use debconf::{DebconfAnswer, DebconfQuestion};
@@ -76,7 +76,7 @@ pub struct ValueError {
     pub expected: &'static str,
 }
 
-pub(crate) fn wrong(text: &str, expected: &'static str) -> ValueError {
+pub(crate) fn value_error(text: &str, expected: &'static str) -> ValueError {
     ValueError {
         text: text.to_owned(),
         expected,

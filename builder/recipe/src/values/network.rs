@@ -1,6 +1,6 @@
 //! Interface names and subject alternative names.
 
-use super::{ValueError, ip_address, serialize_as_text, wrong};
+use super::{ValueError, ip_address, serialize_as_text, value_error};
 use imgbuild_base::HostName;
 use std::fmt;
 use std::net::IpAddr;
@@ -35,7 +35,7 @@ impl FromStr for InterfaceName {
         if fits && text.bytes().all(allowed) && !matches!(text, "." | "..") {
             Ok(Self(text.to_owned()))
         } else {
-            Err(wrong(
+            Err(value_error(
                 text,
                 "an interface name: 1 to 15 letters, digits, '.', '-', '_' or '@', such as eth0",
             ))
@@ -89,7 +89,7 @@ impl FromStr for San {
         if labels && !looks_like_ip && text.len() <= 253 {
             Ok(Self::Dns(text.to_owned()))
         } else {
-            Err(wrong(
+            Err(value_error(
                 text,
                 "a DNS name in lower case or an IP address, such as etcd.example.org",
             ))

@@ -1,6 +1,6 @@
 //! Value types for Go programs.
 
-use super::{SourcePath, ValueError, serialize_as_text, wrong};
+use super::{SourcePath, ValueError, serialize_as_text, value_error};
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
@@ -22,7 +22,7 @@ pub struct ModuleDirectory(String);
 
 impl ModuleDirectory {
     /// Resolves the path relative to `dir`.
-    pub fn below(&self, dir: &Path) -> PathBuf {
+    pub fn resolve_in(&self, dir: &Path) -> PathBuf {
         dir.join(&self.0)
     }
 }
@@ -58,9 +58,9 @@ impl FromStr for GoSource {
         // As for `go`, a module path starts with a host name.
         let first = text.split('/').next().unwrap_or_default();
         if first.starts_with('.') || !text.contains('@') && !first.contains(['.', ':']) {
-            return directory(text)
-                .map(Self::Local)
-                .ok_or_else(|| wrong(text, "a directory relative to the recipe, such as ./app"));
+            return parse_directory(text).map(Self::Local).ok_or_else(|| {
+                value_error(text, "a directory relative to the recipe, such as ./app")
+            });
         }
         let has_host = first
             .split('@')
@@ -73,7 +73,7 @@ impl FromStr for GoSource {
                     version: version.to_owned(),
                 })
             }
-            _ => Err(wrong(
+            _ => Err(value_error(
                 text,
                 "an import path with a version, as for `go install`, or a directory that starts with ./",
             )),
@@ -81,7 +81,7 @@ impl FromStr for GoSource {
     }
 }
 
-fn directory(text: &str) -> Option<ModuleDirectory> {
+fn parse_directory(text: &str) -> Option<ModuleDirectory> {
     let parts = text.split('/').filter(|part| !matches!(*part, "" | "."));
     let path = parts.clone().collect::<Vec<_>>().join("/");
     let is_valid = !text.is_empty()
@@ -140,7 +140,7 @@ macro_rules! checked_text {
                 if is_valid(text) {
                     Ok(Self(text.to_owned()))
                 } else {
-                    Err(wrong(text, $expected))
+                    Err(value_error(text, $expected))
                 }
             }
         }

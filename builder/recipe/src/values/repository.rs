@@ -1,6 +1,6 @@
 //! Value types for third-party apt repositories (see sources.list(5)).
 
-use super::{SourcePath, ValueError, serialize_as_text, wrong};
+use super::{SourcePath, ValueError, serialize_as_text, value_error};
 use imgbuild_base::PackageOrigin;
 use std::str::FromStr;
 
@@ -27,13 +27,13 @@ impl FromStr for RepositoryName {
             .bytes()
             .all(|byte| letter(byte) || b"._-".contains(&byte));
         if !starts_well || !right || text.len() > 32 {
-            return Err(wrong(
+            return Err(value_error(
                 text,
                 "a repository name: expected up to 32 of a-z, 0-9, '-', '.' and '_', such as docker",
             ));
         }
         if PackageOrigin::of_suite(text) != PackageOrigin::Repository(text) {
-            return Err(wrong(
+            return Err(value_error(
                 text,
                 "a repository name: Debian's suites and `local` are reserved; use the vendor's name",
             ));
@@ -77,7 +77,7 @@ impl FromStr for RepositorySuite {
         match path.strip_suffix('/').unwrap_or(path) {
             "" if text.ends_with('/') => Ok(Self("/".to_owned())),
             name if is_path(name) => Ok(Self(path.to_owned())),
-            _ => Err(wrong(
+            _ => Err(value_error(
                 text,
                 "a suite: expected its name, such as trixie or stable; or `/` for a repository without \
                  suites",
@@ -103,7 +103,7 @@ impl FromStr for RepositoryComponent {
         if is_path(text) && !text.contains(|c: char| c.is_ascii_uppercase() || c == '~') {
             Ok(Self(text.to_owned()))
         } else {
-            Err(wrong(
+            Err(value_error(
                 text,
                 "a component: expected one name, such as main; write several as separate strings",
             ))
@@ -121,7 +121,7 @@ impl FromStr for SigningKeyPath {
     fn from_str(text: &str) -> Result<Self, ValueError> {
         match text.parse() {
             Ok(path) if !text.contains("://") && !text.starts_with('-') => Ok(Self(path)),
-            _ => Err(wrong(
+            _ => Err(value_error(
                 text,
                 "a key file next to the recipe: save the key there, and use its relative path",
             )),

@@ -1,6 +1,6 @@
 //! etcd role names and key patterns.
 
-use super::{ValueError, serialize_as_text, wrong};
+use super::{ValueError, serialize_as_text, value_error};
 use std::str::FromStr;
 
 serialize_as_text!(RoleName, KeyPattern, KeyGlob);
@@ -27,7 +27,7 @@ impl FromStr for RoleName {
         {
             Ok(Self(text.to_owned()))
         } else {
-            Err(wrong(
+            Err(value_error(
                 text,
                 "a role name: expected up to 64 letters, digits, '-', '_' and '.'",
             ))
@@ -60,7 +60,10 @@ impl FromStr for KeyPattern {
         if !text.is_empty() && !text.ends_with('/') && keys.bytes().all(plain) {
             Ok(Self(text.to_owned()))
         } else {
-            Err(wrong(text, "an etcd key, or a prefix followed by '*'"))
+            Err(value_error(
+                text,
+                "an etcd key, or a prefix followed by '*'",
+            ))
         }
     }
 }
@@ -95,9 +98,12 @@ impl FromStr for KeyGlob {
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
         if text.chars().any(|c| c.is_ascii_control()) {
-            Err(wrong(text, "a key pattern without control characters"))
+            Err(value_error(
+                text,
+                "a key pattern without control characters",
+            ))
         } else if text.chars().all(|c| c == '*') {
-            Err(wrong(
+            Err(value_error(
                 text,
                 "a pattern for some keys, such as /app/*/leader",
             ))

@@ -1,6 +1,6 @@
 //! Names of secrets.
 
-use super::{ValueError, serialize_as_text, wrong};
+use super::{ValueError, serialize_as_text, value_error};
 use std::str::FromStr;
 
 serialize_as_text!(SecretName);
@@ -31,7 +31,7 @@ impl FromStr for SecretName {
         {
             Ok(Self(text.to_owned()))
         } else {
-            Err(wrong(
+            Err(value_error(
                 text,
                 "a secret name: expected up to 63 of a-z, 0-9, '-' and '_', beginning with a letter",
             ))

@@ -34,7 +34,7 @@ const VALUES: [&str; 8] = [
 /// Splits a line into its options and the rest, which starts with the key type. Quoted spaces are
 /// part of an option, and a backslash escapes a quote inside quotes. Returns `None` if a quote is
 /// not closed.
-pub(super) fn split(line: &str) -> Option<(&str, &str)> {
+pub(super) fn split_options(line: &str) -> Option<(&str, &str)> {
     let (mut quoted, mut escaped) = (false, false);
     for (at, letter) in line.char_indices() {
         match letter {
@@ -91,7 +91,7 @@ fn is_time(text: &str) -> bool {
 
 /// Whether the key data has exactly the expected fields. Each starts with a four-byte length (RFC
 /// 4251, section 5).
-pub(super) fn is_whole(kind: &str, mut body: &[u8]) -> bool {
+pub(super) fn has_expected_fields(kind: &str, mut body: &[u8]) -> bool {
     // Counts include the type. RSA has two numbers, ECDSA a curve and a point, Ed25519 a point, and
     // security keys add an application.
     let parts = match kind {

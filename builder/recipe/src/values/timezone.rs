@@ -1,6 +1,6 @@
 //! Time zone names from tzdata.
 
-use super::{ValueError, serialize_as_text, wrong};
+use super::{ValueError, serialize_as_text, value_error};
 use imgbuild_base::find_closest;
 use std::fmt;
 use std::str::FromStr;
@@ -45,7 +45,10 @@ impl TimeZone {
     }
 
     /// Returns the entry of `places` that was probably intended.
-    pub fn nearest<'a>(&self, places: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+    pub fn closest_location<'a>(
+        &self,
+        places: impl IntoIterator<Item = &'a str>,
+    ) -> Option<&'a str> {
         find_closest(&self.place, places, 1 + self.place.len() / 4)
     }
 }
@@ -70,7 +73,7 @@ impl FromStr for TimeZone {
                     place: place.to_owned(),
                 })
             }
-            _ => Err(wrong(
+            _ => Err(value_error(
                 text,
                 "a time zone: expected an area and a location, such as \"Europe/Berlin\", or \"UTC\"",
             )),
@@ -107,9 +110,9 @@ mod tests {
     fn suggests_closest_location() {
         let zone: TimeZone = "Europe/Berlim".parse().unwrap();
         assert_eq!(
-            zone.nearest(["Belgrade", "Berlin", "Paris"]),
+            zone.closest_location(["Belgrade", "Berlin", "Paris"]),
             Some("Berlin")
         );
-        assert_eq!(zone.nearest(["Paris"]), None);
+        assert_eq!(zone.closest_location(["Paris"]), None);
     }
 }

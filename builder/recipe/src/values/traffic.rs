@@ -1,6 +1,6 @@
 //! The terms of firewall rules: ports, protocols, sources and destinations.
 
-use super::{InterfaceName, ValueError, serialize_as_text, wrong};
+use super::{InterfaceName, ValueError, serialize_as_text, value_error};
 use ipnet::IpNet;
 use std::fmt;
 use std::net::IpAddr;
@@ -101,13 +101,13 @@ impl fmt::Display for OpenPort {
 }
 
 /// Parses a positive number without a sign or leading zeros.
-fn positive<T: FromStr>(text: &str) -> Option<T> {
+fn parse_positive<T: FromStr>(text: &str) -> Option<T> {
     text.parse().ok().filter(|_| !text.starts_with(['0', '+']))
 }
 
 fn port_range(text: &str) -> Option<RangeInclusive<u16>> {
     let (first, last) = text.split_once('-').unwrap_or((text, text));
-    Some(positive(first)?..=positive(last)?).filter(|range| !range.is_empty())
+    Some(parse_positive(first)?..=parse_positive(last)?).filter(|range| !range.is_empty())
 }
 
 impl FromStr for OpenPort {
@@ -119,7 +119,7 @@ impl FromStr for OpenPort {
                 .iter()
                 .find(|(name, _)| *name == text)
                 .map(|&(_, number)| Self::IpProtocol(number)),
-            Some(("ip", number)) => positive(number).map(Self::IpProtocol),
+            Some(("ip", number)) => parse_positive(number).map(Self::IpProtocol),
             Some((name, ports)) => Protocol::ALL
                 .into_iter()
                 .find(|protocol| protocol.as_str() == name)
@@ -131,7 +131,7 @@ impl FromStr for OpenPort {
                 }),
         };
         parsed.ok_or_else(|| {
-            wrong(
+            value_error(
                 text,
                 "a port or protocol: expected tcp/PORT, udp/FIRST-LAST, a name such as vrrp, esp or \
                  gre, or ip/NUMBER",
@@ -172,9 +172,9 @@ impl FromStr for TrafficEnd {
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
         const EVERYWHERE: [&str; 6] = ["*", "all", "any", "anywhere", "everyone", "internet"];
-        let bad = || wrong(text, "a network, an interface, a node, nodes or subnet");
+        let bad = || value_error(text, "a network, an interface, a node, nodes or subnet");
         if EVERYWHERE.contains(&text) {
-            return Err(wrong(
+            return Err(value_error(
                 text,
                 "needed: a rule without this key applies to all",
             ));
@@ -184,7 +184,7 @@ impl FromStr for TrafficEnd {
         }
         if let Ok(network) = text.parse::<IpNet>() {
             if network != network.trunc() {
-                return Err(wrong(text, "a network, but a host address"));
+                return Err(value_error(text, "a network, but a host address"));
             }
             return Ok(Self::Network(network));
         }

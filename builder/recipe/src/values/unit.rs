@@ -1,6 +1,6 @@
 //! Names of systemd drop-ins.
 
-use super::{ValueError, serialize_as_text, wrong};
+use super::{ValueError, serialize_as_text, value_error};
 use std::str::FromStr;
 
 serialize_as_text!(DropInName);
@@ -23,7 +23,7 @@ impl FromStr for DropInName {
         if (1..=64).contains(&text.len()) && text.bytes().all(plain) {
             Ok(Self(text.to_owned()))
         } else {
-            Err(wrong(
+            Err(value_error(
                 text,
                 "a drop-in name: expected up to 64 letters, digits, '-' and '_', without .conf",
             ))

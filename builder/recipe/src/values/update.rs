@@ -1,6 +1,6 @@
 //! Value types for automatic updates.
 
-use super::{San, ValueError, serialize_as_text, web, wrong};
+use super::{San, ValueError, serialize_as_text, value_error, web};
 use base64::Engine as _;
 use std::fmt;
 use std::str::FromStr;
@@ -28,7 +28,7 @@ impl FromStr for DirectoryUrl {
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
         web::parse_directory(text).map(Self).ok_or_else(|| {
-            wrong(
+            value_error(
                 text,
                 "a directory URL: expected http:// or https://, a host, an optional :PORT and a path",
             )
@@ -48,7 +48,7 @@ impl FromStr for Region {
         if !text.is_empty() && text.bytes().all(plain) {
             Ok(Self(text.to_owned()))
         } else {
-            Err(wrong(text, "a region such as eu-central-1"))
+            Err(value_error(text, "a region such as eu-central-1"))
         }
     }
 }
@@ -68,7 +68,7 @@ impl FromStr for ReleaseKey {
             Ok(bytes) if bytes.len() == 42 && bytes.starts_with(b"Ed") => {
                 Ok(Self(text.trim().to_owned()))
             }
-            _ => Err(wrong(
+            _ => Err(value_error(
                 text,
                 "a minisign public key: expected the second line of minisign.pub, which begins with RW",
             )),
@@ -93,13 +93,13 @@ pub struct UpdateWindow {
 impl UpdateWindow {
     /// Returns the start time as a calendar expression for systemd timers (systemd.time(7),
     /// "Calendar Events").
-    pub fn calendar(&self) -> String {
+    pub fn calendar_expression(&self) -> String {
         let days = if self.days.is_empty() {
             String::new()
         } else {
             format!("{} ", self.days)
         };
-        format!("{days}*-*-* {}:00 UTC", clock(self.start))
+        format!("{days}*-*-* {}:00 UTC", format_time(self.start))
     }
 
     /// Returns the duration in minutes.
@@ -108,7 +108,7 @@ impl UpdateWindow {
     }
 }
 
-fn clock(minutes: u16) -> String {
+fn format_time(minutes: u16) -> String {
     format!("{:02}:{:02}", minutes / 60, minutes % 60)
 }
 
@@ -118,7 +118,7 @@ impl fmt::Display for UpdateWindow {
             write!(f, "{} ", self.days)?;
         }
         let end = (self.start + self.length) % MINUTES_PER_DAY;
-        write!(f, "{}-{}", clock(self.start), clock(end))
+        write!(f, "{}-{}", format_time(self.start), format_time(end))
     }
 }
 
@@ -129,7 +129,7 @@ impl FromStr for UpdateWindow {
         let read = || {
             let (days, times) = text.rsplit_once(' ').unwrap_or(("", text));
             let (start, end) = times.split_once('-')?;
-            let (start, end) = (time(start)?, time(end)?);
+            let (start, end) = (parse_time(start)?, parse_time(end)?);
             let length = (MINUTES_PER_DAY + end - start) % MINUTES_PER_DAY;
             let days = days.trim();
             let right = (days.is_empty() || days.split(',').all(is_day)) && length > 0;
@@ -140,7 +140,7 @@ impl FromStr for UpdateWindow {
             })
         };
         read().ok_or_else(|| {
-            wrong(
+            value_error(
                 text,
                 "a time window: expected \"02:00-05:00\" or \"Sat,Sun 22:00-04:00\"",
             )
@@ -149,7 +149,7 @@ impl FromStr for UpdateWindow {
 }
 
 /// Parses `HH:MM` into minutes since midnight.
-fn time(text: &str) -> Option<u16> {
+fn parse_time(text: &str) -> Option<u16> {
     let (hours, minutes) = text.split_once(':')?;
     let number = |text: &str, below: u16| {
         let digits = text.len() == 2 && text.bytes().all(|byte| byte.is_ascii_digit());
@@ -175,8 +175,10 @@ impl FromStr for CheckCommand {
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
         match text.trim() {
-            "" => Err(wrong(text, "a command")),
-            line if line.contains(char::is_control) => Err(wrong(text, "a single-line command")),
+            "" => Err(value_error(text, "a command")),
+            line if line.contains(char::is_control) => {
+                Err(value_error(text, "a single-line command"))
+            }
             line => Ok(Self(line.to_owned())),
         }
     }
@@ -190,10 +192,13 @@ mod tests {
     #[test]
     fn converts_windows_to_systemd_calendar() {
         let window: UpdateWindow = "02:00-05:30".parse().unwrap();
-        assert_eq!(window.calendar(), "*-*-* 02:00:00 UTC");
+        assert_eq!(window.calendar_expression(), "*-*-* 02:00:00 UTC");
         assert_eq!(window.minutes(), 210);
         let window: UpdateWindow = "Mon..Fri,Sun 22:15-04:00".parse().unwrap();
-        assert_eq!(window.calendar(), "Mon..Fri,Sun *-*-* 22:15:00 UTC");
+        assert_eq!(
+            window.calendar_expression(),
+            "Mon..Fri,Sun *-*-* 22:15:00 UTC"
+        );
         assert_eq!(window.minutes(), 345);
         assert_eq!(window.to_string(), "Mon..Fri,Sun 22:15-04:00");
         assert!(bad::<UpdateWindow>(&[

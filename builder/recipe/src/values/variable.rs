@@ -1,6 +1,6 @@
 //! Environment variables for the etcd process.
 
-use super::{ValueError, wrong};
+use super::{ValueError, value_error};
 use serde::Serialize;
 use std::str::FromStr;
 
@@ -21,7 +21,7 @@ impl FromStr for VariableName {
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
         if text.starts_with("ETCD_") {
-            return Err(wrong(
+            return Err(value_error(
                 text,
                 "allowed in [etcd.environment]: configure etcd in [etcd] and [etcd.options]",
             ));
@@ -31,7 +31,7 @@ impl FromStr for VariableName {
         if first.is_some_and(|byte| !byte.is_ascii_digit()) && text.bytes().all(fine) {
             Ok(Self(text.to_owned()))
         } else {
-            Err(wrong(
+            Err(value_error(
                 text,
                 "a variable name: expected letters, digits and '_'",
             ))
@@ -57,7 +57,7 @@ impl FromStr for VariableValue {
         if text.bytes().all(|byte| (b' '..=b'~').contains(&byte)) {
             Ok(Self(text.to_owned()))
         } else {
-            Err(wrong(
+            Err(value_error(
                 text,
                 "a variable value: expected printable ASCII characters",
             ))

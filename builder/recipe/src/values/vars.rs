@@ -37,11 +37,13 @@ impl Vars {
 
     /// Adds the `inherited` variables that are not set here. As with `extends`, tables are merged
     /// key by key, and arrays are not. An overridden key keeps its position.
-    pub(crate) fn over(self, inherited: &Self) -> Self {
+    pub(crate) fn with_inherited(self, inherited: &Self) -> Self {
         let mut merged = inherited.clone();
         for (name, own) in self.0 {
             let value = match (own, inherited.get(&name)) {
-                (Var::Table(own), Some(Var::Table(inherited))) => Var::Table(own.over(inherited)),
+                (Var::Table(own), Some(Var::Table(inherited))) => {
+                    Var::Table(own.with_inherited(inherited))
+                }
                 (own, _) => own,
             };
             merged.0.insert(name, value);

@@ -1,7 +1,7 @@
 //! Wi-Fi value types. The passphrase itself never appears in a recipe.
 
 use super::country::CODES;
-use super::{ValueError, serialize_as_text, wrong};
+use super::{ValueError, serialize_as_text, value_error};
 use serde::Serialize;
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -26,7 +26,7 @@ impl FromStr for Ssid {
         if (1..=32).contains(&text.len()) && !text.contains(char::is_control) {
             Ok(Self(text.to_owned()))
         } else {
-            Err(wrong(text, "an SSID: expected 1 to 32 bytes"))
+            Err(value_error(text, "an SSID: expected 1 to 32 bytes"))
         }
     }
 }
@@ -51,7 +51,7 @@ impl FromStr for Country {
             &[first, second] if CODES.split(' ').any(|code| code == text) => {
                 Ok(Self([first, second]))
             }
-            _ => Err(wrong(
+            _ => Err(value_error(
                 text,
                 "a country code: expected two capital letters (ISO 3166-1), such as DE",
             )),
@@ -78,7 +78,7 @@ impl FromStr for EnvName {
         if !text.is_empty() && starts_well && text.bytes().all(plain) {
             Ok(Self(text.to_owned()))
         } else {
-            Err(wrong(
+            Err(value_error(
                 text,
                 "an environment variable name: expected letters, digits and '_'",
             ))
@@ -103,7 +103,7 @@ impl FromStr for HostPath {
 
     fn from_str(text: &str) -> Result<Self, ValueError> {
         if text.is_empty() || text.ends_with('/') || text.contains(char::is_control) {
-            Err(wrong(text, "a file path"))
+            Err(value_error(text, "a file path"))
         } else {
             Ok(Self(PathBuf::from(text)))
         }

@@ -13,15 +13,15 @@ use toml_edit::{Array, ArrayOfTables, DocumentMut, Item, Table, Value, table, va
 #[derive(Clone, Debug, Default)]
 pub struct Adaptation {
     pub subnet: Option<IpNet>,
-    pub gateway: Gateway,
+    pub gateway: AdaptedGateway,
     pub dns: Option<Vec<IpAddr>>,
-    pub nodes: Nodes,
+    pub nodes: AdaptedNodes,
     pub ssh_keys: Vec<SshKey>,
 }
 
 /// The gateway of the adapted recipe.
 #[derive(Clone, Copy, Debug, Default)]
-pub enum Gateway {
+pub enum AdaptedGateway {
     /// That of the recipe, moved into the new subnet.
     #[default]
     Kept,
@@ -32,7 +32,7 @@ pub enum Gateway {
 /// The nodes of the adapted recipe. Each has the settings of the recipe's node at its position,
 /// or else of the last one.
 #[derive(Clone, Debug, Default)]
-pub enum Nodes {
+pub enum AdaptedNodes {
     /// Those of the recipe, moved into the new subnet.
     #[default]
     Kept,
@@ -94,17 +94,18 @@ impl Adaptation {
             ..Replacements::default()
         };
         let gateway = match (self.gateway, &old_gateway) {
-            (Gateway::At(address), _) => Some(address),
-            (Gateway::Kept, Some(old)) => {
+            (AdaptedGateway::At(address), _) => Some(address),
+            (AdaptedGateway::Kept, Some(old)) => {
                 let moved = replacements.find_replacement(old);
                 moved.as_ref().unwrap_or(old).parse().ok()
             }
-            (Gateway::Kept | Gateway::Removed, _) => None,
+            (AdaptedGateway::Kept | AdaptedGateway::Removed, _) => None,
         };
         let nodes = self.list_nodes(&recipe, self.subnet.or(old_subnet), gateway)?;
         // As in a new recipe, nodes with their own gateways need no common subnet.
         let is_spread = self.subnet.is_none() && nodes.iter().any(|node| node.gateway.is_some());
-        let gateway = gateway.filter(|_| !is_spread || matches!(self.gateway, Gateway::At(_)));
+        let gateway =
+            gateway.filter(|_| !is_spread || matches!(self.gateway, AdaptedGateway::At(_)));
 
         let texts = &mut replacements.texts;
         texts.extend(old_gateway.clone().zip(gateway.map(|new| new.to_string())));
@@ -135,7 +136,7 @@ impl Adaptation {
         if let Some(subnet) = self.subnet {
             set_key(&mut recipe, "network", "subnet", subnet.to_string().into());
         }
-        if let Gateway::At(address) = self.gateway {
+        if let AdaptedGateway::At(address) = self.gateway {
             set_key(
                 &mut recipe,
                 "network",
@@ -168,9 +169,9 @@ impl Adaptation {
         gateway: Option<IpAddr>,
     ) -> Result<Vec<DraftNode>, AnyError> {
         match &self.nodes {
-            Nodes::Kept => Ok(Vec::new()),
-            Nodes::Listed(nodes) => Ok(nodes.clone()),
-            &Nodes::Count(count) => {
+            AdaptedNodes::Kept => Ok(Vec::new()),
+            AdaptedNodes::Listed(nodes) => Ok(nodes.clone()),
+            &AdaptedNodes::Count(count) => {
                 let first = list_node_tables(recipe).find_map(|node| node.get("name")?.as_str());
                 let prefix = first.and_then(|name| name.rsplit_once('-'));
                 let prefix = prefix.map_or("node", |(prefix, _)| prefix);

@@ -6,11 +6,11 @@
 
 use crate::error::RecipeErrors;
 use crate::keys::RECIPE;
-use crate::language::{DefaultSpec, Section, Shape};
+use crate::language::{DefaultSpec, Section, ValueShape};
 use crate::load::load;
 use crate::lock::defaults::LockedDefaults;
-use crate::lock::former_defaults::Setting;
-use crate::print::{KeyLocations, print};
+use crate::lock::former_defaults::LockedSetting;
+use crate::print::{KeyLocations, print_document};
 use crate::resolved::Recipe;
 use toml::{Table, Value};
 
@@ -37,27 +37,37 @@ pub fn complete(
         let (section, name) = key.rsplit_once('.').unwrap_or(("", key));
         let path: Vec<&str> = section.split('.').collect();
         let mut with = document.clone();
-        insert(&mut with, &path, name, value);
+        insert_if_missing(&mut with, &path, name, value);
         // A setting's default may not apply, such as the validity of a CA that the user brings.
-        let is_valid = || load(&print(&with, &written, &KeyLocations::new()), file_name).is_ok();
-        if Setting::find(key).is_none() || is_valid() {
+        let is_valid = || {
+            load(
+                &print_document(&with, &written, &KeyLocations::new()),
+                file_name,
+            )
+            .is_ok()
+        };
+        if LockedSetting::find(key).is_none() || is_valid() {
             document = with;
         }
     }
-    let reload =
-        |document: &Table| load(&print(document, &written, &KeyLocations::new()), file_name);
+    let reload = |document: &Table| {
+        load(
+            &print_document(document, &written, &KeyLocations::new()),
+            file_name,
+        )
+    };
     let recipe = reload(&document)?;
     // Each default costs one load, so look for them in a smaller recipe and confirm them together.
     for max_nodes in [SAMPLE_NODES, usize::MAX] {
         if let Some(filled) = fill_from_sample(&document, max_nodes, &reload)
             && reload(&filled).is_ok_and(|again| again == recipe)
         {
-            return Ok(print(&filled, &written, places));
+            return Ok(print_document(&filled, &written, places));
         }
     }
     let same = |document: &Table| reload(document).is_ok_and(|again| again == recipe);
-    fill(&mut document, &RECIPE, &mut Vec::new(), &same);
-    Ok(print(&document, &written, places))
+    insert_defaults(&mut document, &RECIPE, &mut Vec::new(), &same);
+    Ok(print_document(&document, &written, places))
 }
 
 /// Returns `document` with the defaults of a sample that has no `[[file]]` and only the first nodes,
@@ -73,7 +83,7 @@ fn fill_from_sample(
     sample.get_mut("node")?.as_array_mut()?.truncate(max_nodes);
     let recipe = reload(&sample).ok()?;
     let same = |sample: &Table| reload(sample).is_ok_and(|again| again == recipe);
-    fill(&mut sample, &RECIPE, &mut Vec::new(), &same);
+    insert_defaults(&mut sample, &RECIPE, &mut Vec::new(), &same);
     sample.extend(
         SHORTENED
             .iter()
@@ -84,7 +94,7 @@ fn fill_from_sample(
 
 /// Recursively inserts a section's defaults, keeping only those for which `same` confirms that the
 /// recipe is unchanged.
-fn fill(
+fn insert_defaults(
     document: &mut Table,
     section: &'static Section,
     path: &mut Vec<&'static str>,
@@ -101,9 +111,9 @@ fn fill(
     }
     for key in section.keys() {
         let name = key.spec.name;
-        if let Shape::Table(inner) = key.shape() {
+        if let ValueShape::Table(inner) = key.shape() {
             path.push(name);
-            fill(document, inner, path, same);
+            insert_defaults(document, inner, path, same);
             path.pop();
             continue;
         }
@@ -118,7 +128,7 @@ fn fill(
         };
         let with = |value: &str| {
             let mut with = document.clone();
-            insert(&mut with, path, name, value)?;
+            insert_if_missing(&mut with, path, name, value)?;
             same(&with).then_some(with)
         };
         if let Some(with) = values.into_iter().find_map(with) {
@@ -136,16 +146,16 @@ fn is_written(document: &Table, path: &[&str]) -> bool {
 }
 
 /// Inserts a key unless it is already set, into each element of a repeated section. `value` is TOML.
-fn insert(table: &mut Table, path: &[&str], name: &str, value: &str) -> Option<()> {
+fn insert_if_missing(table: &mut Table, path: &[&str], name: &str, value: &str) -> Option<()> {
     if let [section, rest @ ..] = path {
         return match table.entry(*section).or_insert_with(|| Table::new().into()) {
             Value::Array(all) => {
                 for one in all.iter_mut().filter_map(Value::as_table_mut) {
-                    insert(one, rest, name, value);
+                    insert_if_missing(one, rest, name, value);
                 }
                 Some(())
             }
-            inner => insert(inner.as_table_mut()?, rest, name, value),
+            inner => insert_if_missing(inner.as_table_mut()?, rest, name, value),
         };
     }
     if table.contains_key(name) {

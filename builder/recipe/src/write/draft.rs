@@ -3,9 +3,9 @@
 //! The descriptions and defaults in the comments come from the key declarations.
 
 use crate::checker::KeyDeclaration;
-use crate::keys::texts::{Ip, NodeAddress, Subnet};
+use crate::keys::texts::{IpText, NodeAddress, Subnet};
 use crate::keys::{access, cluster, etcd, firewall, image, network, node, pki};
-use crate::language::{DefaultSpec, Section, Shape};
+use crate::language::{DefaultSpec, Section, ValueShape};
 pub use crate::resolved::EtcdSourceKind as Source;
 use crate::resolved::{Board, Hardware};
 use crate::values::{Country, HostPath, SshKey, Ssid, ValueError};
@@ -15,10 +15,10 @@ use std::net::IpAddr;
 use std::str::FromStr;
 use toml::Value;
 
-/// The settings for a new recipe. To validate them together, pass [`Draft::text`] to
+/// The settings for a new recipe. To validate them together, pass [`RecipeDraft::render`] to
 /// [`crate::load()`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Draft {
+pub struct RecipeDraft {
     pub name: ClusterName,
     pub board: Board,
     pub arch: Arch,
@@ -38,7 +38,7 @@ pub struct Draft {
 ///
 /// # Errors
 /// Returns a [`ValueError`] that describes the expected format.
-pub fn subnet(text: &str) -> Result<IpNet, ValueError> {
+pub fn parse_subnet(text: &str) -> Result<IpNet, ValueError> {
     text.parse().map(|Subnet(subnet)| subnet)
 }
 
@@ -46,8 +46,8 @@ pub fn subnet(text: &str) -> Result<IpNet, ValueError> {
 ///
 /// # Errors
 /// Returns a [`ValueError`] that describes the expected format.
-pub fn address(text: &str) -> Result<IpAddr, ValueError> {
-    text.parse().map(|Ip(address)| address)
+pub fn parse_address(text: &str) -> Result<IpAddr, ValueError> {
+    text.parse().map(|IpText(address)| address)
 }
 
 /// A node in a new recipe, parsed from `NAME=ADDRESS[/LENGTH][@GATEWAY]`.
@@ -71,7 +71,7 @@ impl DraftNode {
     }
 
     /// Parses `ADDRESS[/LENGTH][@GATEWAY]`.
-    pub fn at(name: NodeName, text: &str) -> Result<Self, DraftNodeError> {
+    pub fn with_address(name: NodeName, text: &str) -> Result<Self, DraftNodeError> {
         let (own, gateway) = match text.split_once('@') {
             Some((own, gateway)) => (own, Some(gateway)),
             None => (text, None),
@@ -83,7 +83,7 @@ impl DraftNode {
             address: own.ip,
             prefix_length: own.subnet.map(|subnet| subnet.prefix_len()),
             gateway: gateway
-                .map(|text| address(text).map_err(|_| invalid(text)))
+                .map(|text| parse_address(text).map_err(|_| invalid(text)))
                 .transpose()?,
         })
     }
@@ -99,7 +99,7 @@ pub struct DraftWifi {
 
 impl Source {
     /// Returns the default etcd source for `arch`.
-    pub fn usual(arch: Arch) -> Self {
+    pub fn default_for(arch: Arch) -> Self {
         let usual = (etcd::SOURCE.default.0)(arch);
         let message = |source: &Self| Value::from(source.as_str()).to_string() == usual;
         Self::ALL.into_iter().find(message).unwrap_or(Self::Build)
@@ -126,7 +126,7 @@ impl FromStr for DraftNode {
         let (name, address) = text
             .split_once('=')
             .ok_or_else(|| DraftNodeError::NoAddress(text.to_owned()))?;
-        Self::at(name.parse()?, address)
+        Self::with_address(name.parse()?, address)
     }
 }
 
@@ -173,106 +173,109 @@ pub fn number_nodes(
         .collect()
 }
 
-impl Draft {
-    pub fn text(&self) -> String {
+impl RecipeDraft {
+    pub fn render(&self) -> String {
         let mut page = DraftText::default();
-        self.head(&mut page);
+        self.write_header(&mut page);
 
-        page.section(&cluster::CLUSTER, "[cluster]");
-        page.set(&cluster::NAME, self.name.as_str());
+        page.start_section(&cluster::CLUSTER, "[cluster]");
+        page.write_key(&cluster::NAME, self.name.as_str());
         match self.source {
-            Some(_) => page.comment(&cluster::TOKEN),
-            None => page.set(&cluster::ETCD, false),
+            Some(_) => page.write_commented_key(&cluster::TOKEN),
+            None => page.write_key(&cluster::ETCD, false),
         }
 
-        page.section(&image::IMAGE, "[image]");
-        page.set(&image::BOARD, self.board.as_str());
-        page.set(&image::ARCH, self.arch.debian());
+        page.start_section(&image::IMAGE, "[image]");
+        page.write_key(&image::BOARD, self.board.as_str());
+        page.write_key(&image::ARCH, self.arch.debian());
         if self.hardware.is_physical() {
-            page.set(&image::HARDWARE, self.hardware.as_str());
+            page.write_key(&image::HARDWARE, self.hardware.as_str());
             if self.arch == Arch::Amd64 {
-                page.comment_with_example(&image::MICROCODE, Some(texts(&["amd", "intel"])));
+                page.write_commented_example(
+                    &image::MICROCODE,
+                    Some(to_string_array(&["amd", "intel"])),
+                );
             }
         }
-        page.comment(&image::SIZE);
-        page.comment(&image::PACKAGES);
-        page.comment(&image::FORMATS);
+        page.write_commented_key(&image::SIZE);
+        page.write_commented_key(&image::PACKAGES);
+        page.write_commented_key(&image::FORMATS);
 
         if let Some(source) = self.source {
-            page.section(&etcd::ETCD, "[etcd]");
-            page.set(&etcd::SOURCE, source.as_str());
+            page.start_section(&etcd::ETCD, "[etcd]");
+            page.write_key(&etcd::SOURCE, source.as_str());
             if source != Source::Debian {
-                page.comment(&etcd::VERSION);
+                page.write_commented_key(&etcd::VERSION);
             }
-            page.comment(&etcd::QUOTA);
-            page.comment(&etcd::AUTO_COMPACTION);
+            page.write_commented_key(&etcd::QUOTA);
+            page.write_commented_key(&etcd::AUTO_COMPACTION);
         }
 
-        page.section(&pki::PKI, "[pki]");
+        page.start_section(&pki::PKI, "[pki]");
         if self.source.is_some() {
-            page.comment(&pki::LAYOUT);
+            page.write_commented_key(&pki::LAYOUT);
         }
-        page.comment(&pki::LEAF_DAYS);
+        page.write_commented_key(&pki::LEAF_DAYS);
 
-        page.section(&network::NETWORK, "[network]");
+        page.start_section(&network::NETWORK, "[network]");
         if let Some(subnet) = self.subnet {
-            page.set(&network::SUBNET, subnet.to_string());
+            page.write_key(&network::SUBNET, subnet.to_string());
         }
         if let Some(gateway) = self.gateway {
-            page.set(&network::GATEWAY, gateway.to_string());
+            page.write_key(&network::GATEWAY, gateway.to_string());
         } else if let Some(subnet) = self.subnet {
             let router = subnet.hosts().next().unwrap_or(subnet.addr());
-            page.comment_with_example(&network::GATEWAY, Some(router.to_string().into()));
+            page.write_commented_example(&network::GATEWAY, Some(router.to_string().into()));
         }
         if self.dns.is_empty() {
-            page.comment(&network::DNS);
+            page.write_commented_key(&network::DNS);
         } else {
-            page.set(&network::DNS, texts(&self.dns));
+            page.write_key(&network::DNS, to_string_array(&self.dns));
         }
-        page.comment(&network::NTP);
-        page.comment(&network::MODE);
+        page.write_commented_key(&network::NTP);
+        page.write_commented_key(&network::MODE);
         if let Some(wifi) = &self.wifi {
-            page.section(&network::wifi::WIFI, "[network.wifi]");
-            page.set(&network::wifi::COUNTRY, wifi.country.to_string());
-            page.set(&network::wifi::SSID, wifi.ssid.as_str());
+            page.start_section(&network::wifi::WIFI, "[network.wifi]");
+            page.write_key(&network::wifi::COUNTRY, wifi.country.to_string());
+            page.write_key(&network::wifi::SSID, wifi.ssid.as_str());
             let file = wifi.passphrase_file.as_path().to_string_lossy();
-            page.set(&network::wifi::PASSPHRASE_FILE, file.into_owned());
-            page.comment(&network::wifi::SECURITY);
+            page.write_key(&network::wifi::PASSPHRASE_FILE, file.into_owned());
+            page.write_commented_key(&network::wifi::SECURITY);
         }
 
         if self.subnet.is_none() {
-            page.section(&firewall::FIREWALL, "[firewall]");
-            page.set(&firewall::ENABLED, true);
+            page.start_section(&firewall::FIREWALL, "[firewall]");
+            page.write_key(&firewall::ENABLED, true);
             if self.source.is_some() {
-                page.comment(&firewall::CLIENTS);
+                page.write_commented_key(&firewall::CLIENTS);
             }
         }
 
-        page.section(&access::ACCESS, "[access]");
+        page.start_section(&access::ACCESS, "[access]");
         if self.ssh_keys.is_empty() {
-            page.comment(&access::SSH_KEYS);
+            page.write_commented_key(&access::SSH_KEYS);
         } else {
-            page.set(&access::SSH_KEYS, texts(&self.ssh_keys));
+            page.write_key(&access::SSH_KEYS, to_string_array(&self.ssh_keys));
         }
-        page.set(&access::DEPLOY, true);
-        page.comment(&access::CONSOLE);
+        page.write_key(&access::DEPLOY, true);
+        page.write_commented_key(&access::CONSOLE);
 
         for node in &self.nodes {
-            page.section(&node::NODE, "[[node]]");
-            page.set(&node::NAME, node.name.as_str());
+            page.start_section(&node::NODE, "[[node]]");
+            page.write_key(&node::NAME, node.name.as_str());
             let length = node.prefix_length.map(|length| format!("/{length}"));
-            page.set(
+            page.write_key(
                 &node::ADDRESS,
                 format!("{}{}", node.address, length.unwrap_or_default()),
             );
             if let Some(gateway) = node.gateway {
-                page.line(&format!("network.gateway = \"{gateway}\""));
+                page.write_line(&format!("network.gateway = \"{gateway}\""));
             }
         }
         page.text
     }
 
-    fn head(&self, page: &mut DraftText) {
+    fn write_header(&self, page: &mut DraftText) {
         let machine = match self.board {
             Board::Vm if self.hardware.is_physical() => "physical machine",
             Board::Vm => "virtual machine",
@@ -283,9 +286,9 @@ impl Draft {
             _ => "s",
         };
         let count = self.nodes.len();
-        page.words(&format!("{count} {machine}{plural} ({}).", self.arch));
-        page.words("");
-        page.words(&format!(
+        page.write_comment(&format!("{count} {machine}{plural} ({}).", self.arch));
+        page.write_comment("");
+        page.write_comment(&format!(
             "`# key = value` shows an unset key with its default, or with an example if the comment \
              describes the default. `imgbuild reference` describes all keys; `imgbuild show {}` \
              prints the settings of each node.",
@@ -294,7 +297,7 @@ impl Draft {
     }
 }
 
-fn texts(values: &[impl ToString]) -> Value {
+fn to_string_array(values: &[impl ToString]) -> Value {
     values
         .iter()
         .map(ToString::to_string)
@@ -313,58 +316,58 @@ impl DraftText {
     const WIDTH: usize = 96;
 
     /// Appends a comment, wrapped to the line width.
-    fn words(&mut self, words: &str) {
+    fn write_comment(&mut self, words: &str) {
         let mut line = "#".to_owned();
         for word in words.split_whitespace() {
             if line.len() + word.len() >= Self::WIDTH {
-                self.line(&line);
+                self.write_line(&line);
                 line = "#".to_owned();
             }
             line.push(' ');
             line.push_str(word);
         }
-        self.line(&line);
+        self.write_line(&line);
     }
 
-    fn line(&mut self, line: &str) {
+    fn write_line(&mut self, line: &str) {
         self.text.push_str(line);
         self.text.push('\n');
     }
 
     /// Starts a section, with its description on first use.
-    fn section(&mut self, section: &'static Section, header: &str) {
-        self.line("");
+    fn start_section(&mut self, section: &'static Section, header: &str) {
+        self.write_line("");
         if !self.told.contains(&section.name) {
-            self.words(section.doc);
+            self.write_comment(section.doc);
             self.told.push(section.name);
         }
-        self.line(header);
+        self.write_line(header);
     }
 
     /// Writes a key and its value.
-    fn set(&mut self, key: &'static dyn KeyDeclaration, value: impl Into<Value>) {
-        self.line(&format!("{} = {}", key.spec().name, value.into()));
+    fn write_key(&mut self, key: &'static dyn KeyDeclaration, value: impl Into<Value>) {
+        self.write_line(&format!("{} = {}", key.spec().name, value.into()));
     }
 
     /// Writes a commented-out key with its description.
-    fn comment(&mut self, key: &'static dyn KeyDeclaration) {
-        self.comment_with_example(key, None);
+    fn write_commented_key(&mut self, key: &'static dyn KeyDeclaration) {
+        self.write_commented_example(key, None);
     }
 
-    /// Like `comment`, but `better` can replace the declaration's example value.
-    fn comment_with_example(&mut self, key: &'static dyn KeyDeclaration, better: Option<Value>) {
+    /// Like `write_commented_key`, but `better` can replace the declaration's example value.
+    fn write_commented_example(&mut self, key: &'static dyn KeyDeclaration, better: Option<Value>) {
         let key = key.spec();
         let name = key.name;
         match key.absent {
             DefaultSpec::Default(value) => {
-                self.words(key.doc);
-                self.line(&format!("# {name} = {value}"));
+                self.write_comment(key.doc);
+                self.write_line(&format!("# {name} = {value}"));
             }
             DefaultSpec::By(_) | DefaultSpec::Depends(_) | DefaultSpec::Inherited(_) => {
-                let holds = key.absent.words();
-                self.words(&format!("{} Default: {holds}.", key.doc));
-                if let Some(example) = better.or_else(|| example(&key.form.shape())) {
-                    self.line(&format!("# {name} = {example}"));
+                let holds = key.absent.describe();
+                self.write_comment(&format!("{} Default: {holds}.", key.doc));
+                if let Some(example) = better.or_else(|| example_value(&key.form.shape())) {
+                    self.write_line(&format!("# {name} = {example}"));
                 }
             }
             // Required keys are never commented out.
@@ -374,11 +377,11 @@ impl DraftText {
 }
 
 /// Returns a valid example value for `shape`.
-fn example(shape: &Shape) -> Option<Value> {
+fn example_value(shape: &ValueShape) -> Option<Value> {
     match shape {
-        Shape::Text(form) => Some(form.example.into()),
-        Shape::List(item) => Some(Value::Array(vec![example(item)?])),
-        Shape::Choice(choices) => Some(choices.first()?.name.into()),
+        ValueShape::Text(form) => Some(form.example.into()),
+        ValueShape::List(item) => Some(Value::Array(vec![example_value(item)?])),
+        ValueShape::Choice(choices) => Some(choices.first()?.name.into()),
         _ => None,
     }
 }

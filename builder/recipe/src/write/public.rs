@@ -5,8 +5,8 @@
 //! accident. Some private keys also enable packages or modules; placeholders preserve that effect.
 
 use crate::keys::RECIPE;
-use crate::language::{Section, Shape};
-use crate::print::{KeyLocations, dotted, print};
+use crate::language::{Section, ValueShape};
+use crate::print::{KeyLocations, join_key, print_document};
 use crate::resolved::{ArtifactSource, ModuleSet, NodeGroup, Recipe};
 use crate::values::UrlWord;
 use imgbuild_base::credentials;
@@ -106,7 +106,7 @@ pub fn public_recipe(text: &str, recipe: &Recipe) -> Result<String, toml::de::Er
         if machines.len() == 1 {
             add_features(&mut document, recipe, &group);
         } else {
-            let nodes = sections(&mut document, "node").zip(&recipe.nodes);
+            let nodes = repeated_sections(&mut document, "node").zip(&recipe.nodes);
             for (table, _) in nodes.filter(|(_, node)| node.machine() == machine) {
                 add_features(table, recipe, &group);
             }
@@ -114,7 +114,7 @@ pub fn public_recipe(text: &str, recipe: &Recipe) -> Result<String, toml::de::Er
         add_public_files(&mut document, recipe, &group);
     }
     remove_tokens(&mut document, recipe);
-    let body = credentials::without_login(&print(&document, recipe, &KeyLocations::new()));
+    let body = credentials::without_login(&print_document(&document, recipe, &KeyLocations::new()));
     Ok(format!("{MARKER}{EXPLANATION}\n{body}"))
 }
 
@@ -131,14 +131,14 @@ fn public_keys(table: &Table, section: &'static Section, path: &str) -> Table {
         let Some(value) = table.get(name).or(former) else {
             continue;
         };
-        let path = dotted(path, name);
+        let path = join_key(path, name);
         let reduce = |value: &Value, inner| {
             let table = public_keys(value.as_table()?, inner, &path);
             (!table.is_empty()).then_some(Value::Table(table))
         };
         let value = match (key.shape(), value) {
-            (Shape::Table(inner), _) => reduce(value, inner),
-            (Shape::Tables(inner), Value::Array(all)) => {
+            (ValueShape::Table(inner), _) => reduce(value, inner),
+            (ValueShape::Tables(inner), Value::Array(all)) => {
                 let all: Vec<Value> = all.iter().filter_map(|one| reduce(one, inner)).collect();
                 (!all.is_empty()).then_some(Value::Array(all))
             }
@@ -152,7 +152,7 @@ fn public_keys(table: &Table, section: &'static Section, path: &str) -> Table {
 /// Gives downloads with a token in their query the URL that the lock has. Placeholders are filled
 /// in first, because they may be part of a hidden value.
 fn remove_tokens(table: &mut Table, recipe: &Recipe) {
-    for node in sections(table, "node") {
+    for node in repeated_sections(table, "node") {
         remove_tokens(node, recipe);
     }
     if let Some(Value::Array(all)) = table.get_mut("download") {
@@ -209,7 +209,10 @@ fn remove_token(section: &Table, recipe: &Recipe) -> Vec<Table> {
     users.into_iter().map(public).collect()
 }
 
-fn sections<'t>(table: &'t mut Table, name: &str) -> impl Iterator<Item = &'t mut Table> + use<'t> {
+fn repeated_sections<'t>(
+    table: &'t mut Table,
+    name: &str,
+) -> impl Iterator<Item = &'t mut Table> + use<'t> {
     let all = table.get_mut(name).and_then(Value::as_array_mut);
     all.into_iter().flatten().filter_map(Value::as_table_mut)
 }
@@ -225,21 +228,21 @@ fn add_modules(document: &mut Table, group: &NodeGroup<'_>) {
         .collect();
     if !modules.is_empty() {
         let modules = Vec::from_iter(modules);
-        merge(document, toml! { kernel.modules = modules });
+        merge_tables(document, toml! { kernel.modules = modules });
     }
 }
 
 fn add_placeholders(document: &mut Table, recipe: &Recipe) {
     // The documentation prefix (RFC 3849) is large enough for any number of nodes.
     let first = Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 0x10).to_bits();
-    for (node, bits) in sections(document, "node").zip(first..) {
+    for (node, bits) in repeated_sections(document, "node").zip(first..) {
         let address = Ipv6Addr::from_bits(bits).to_string();
         node.insert("address".to_owned(), address.into());
     }
 
-    merge(document, toml! { network.subnet = "2001:db8::/64" });
+    merge_tables(document, toml! { network.subnet = "2001:db8::/64" });
     if recipe.updates.is_some() {
-        merge(
+        merge_tables(
             document,
             toml! { updates.url = "https://placeholder.invalid" },
         );
@@ -251,7 +254,7 @@ fn add_placeholders(document: &mut Table, recipe: &Recipe) {
             url = "https://placeholder.invalid/bucket"
             credentials = "placeholder"
         };
-        merge(document, placeholder);
+        merge_tables(document, placeholder);
     }
 }
 
@@ -296,7 +299,7 @@ fn add_features(document: &mut Table, recipe: &Recipe, group: &NodeGroup<'_>) {
     ];
     for (is_needed, placeholder) in placeholders {
         if is_needed {
-            merge(document, placeholder);
+            merge_tables(document, placeholder);
         }
     }
 }
@@ -328,10 +331,10 @@ fn placeholder_path(recipe: &Recipe, group: &NodeGroup<'_>, name: &str) -> Strin
     }
 }
 
-fn merge(into: &mut Table, from: Table) {
+fn merge_tables(into: &mut Table, from: Table) {
     for (name, value) in from {
         match (into.get_mut(&name), value) {
-            (Some(Value::Table(into)), Value::Table(from)) => merge(into, from),
+            (Some(Value::Table(into)), Value::Table(from)) => merge_tables(into, from),
             (_, value) => {
                 into.insert(name, value);
             }

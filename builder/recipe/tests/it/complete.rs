@@ -12,8 +12,8 @@ fn complete(text: &str, name: &str) -> Result<String, imgbuild_recipe::RecipeErr
 fn all() -> Vec<(String, String)> {
     let mut all: Vec<_> = builtin::ALL
         .iter()
-        .map(|one| one.source())
-        .map(|one| (one.name.clone(), one.settle().unwrap().text))
+        .map(|one| one.to_source())
+        .map(|one| (one.name.clone(), one.load().unwrap().text))
         .collect();
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/recipes");
     for entry in fs_err::read_dir(dir).unwrap() {
@@ -21,7 +21,7 @@ fn all() -> Vec<(String, String)> {
         if path.extension().is_some_and(|end| end == "toml") {
             let name = path.file_name().unwrap().to_string_lossy().into_owned();
             let source = imgbuild_recipe::find(path.to_str().unwrap(), Path::new("")).unwrap();
-            all.push((name, source.settle().unwrap().text));
+            all.push((name, source.load().unwrap().text));
         }
     }
     assert!(all.len() > builtin::ALL.len() + 2);

@@ -424,7 +424,7 @@ fn shared_problems_are_reported_once() {
     assert_eq!(errors.mistakes().len(), 1, "{:?}", errors.mistakes());
     let recipe = read("[etcd.options]\nunsafe-no-fsync = true", "");
     assert_eq!(recipe.warnings.len(), 3);
-    let warned = recipe.warned();
+    let warned = recipe.warning_messages();
     assert_eq!(warned.len(), 2, "{warned:?}");
     assert!(
         warned[1].starts_with("a, b: with unsafe-no-fsync"),
@@ -493,8 +493,8 @@ fn warns_if_sibling_recipes_share_a_cluster_name() {
     let of = |file: &str| {
         let path = dir.path().join(file);
         let source = imgbuild_recipe::find(path.to_str().unwrap(), dir.path()).unwrap();
-        let recipe = source.settle().unwrap().recipe;
-        imgbuild_recipe::same_cluster(&source, &recipe.cluster.name)
+        let recipe = source.load().unwrap().recipe;
+        imgbuild_recipe::duplicate_cluster_warnings(&source, &recipe.cluster.name)
     };
     let same = of("a.toml");
     assert!(
@@ -523,7 +523,7 @@ fn interface_that_the_recipe_creates_is_known() {
              node = [{{ name = 'a', address = '10.0.0.10' }}]\n{rest}"
         );
         let recipe = imgbuild_recipe::load(&text, "home.toml").unwrap();
-        let warnings = recipe.warned().concat();
+        let warnings = recipe.warning_messages().concat();
         assert_eq!(!warnings.contains("known to create"), is_known, "{rest}");
     }
 }

@@ -2,8 +2,8 @@
 
 use imgbuild_base::Arch;
 use imgbuild_recipe::RECIPE;
-use imgbuild_recipe::draft::{Draft, DraftNode, DraftWifi, Source, number_nodes};
-use imgbuild_recipe::language::{DefaultSpec, Section, Shape};
+use imgbuild_recipe::draft::{DraftNode, DraftWifi, RecipeDraft, Source, number_nodes};
+use imgbuild_recipe::language::{DefaultSpec, Section, ValueShape};
 use imgbuild_recipe::resolved::{Board, Hardware};
 use imgbuild_recipe::{Recipe, load};
 use ipnet::IpNet;
@@ -12,14 +12,14 @@ use proptest::prelude::*;
 const KEY: &str =
     "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIG5vdCBhIGtleSBvZiBhbnlib2R5IGF0IGFsbCBoZXJl a@b";
 
-fn draft(board: Board, arch: Arch, subnet: &str, gateway: Option<&str>, count: u16) -> Draft {
+fn draft(board: Board, arch: Arch, subnet: &str, gateway: Option<&str>, count: u16) -> RecipeDraft {
     let subnet: IpNet = subnet.parse().unwrap();
     let gateway = gateway.map(|text| text.parse().unwrap());
-    Draft {
+    RecipeDraft {
         name: "home".parse().unwrap(),
         board,
         arch,
-        source: Some(Source::usual(arch)),
+        source: Some(Source::default_for(arch)),
         hardware: Hardware::Virtual,
         subnet: Some(subnet),
         gateway,
@@ -30,7 +30,7 @@ fn draft(board: Board, arch: Arch, subnet: &str, gateway: Option<&str>, count: u
     }
 }
 
-fn full() -> Draft {
+fn full() -> RecipeDraft {
     let mut draft = draft(
         Board::RaspberryPi,
         Arch::Arm64,
@@ -56,25 +56,25 @@ fn read(text: &str) -> Recipe {
 #[test]
 fn renders_minimal_and_full_drafts() {
     let short = draft(Board::Vm, Arch::Amd64, "10.0.0.0/24", None, 1);
-    insta::assert_snapshot!("short", short.text());
-    insta::assert_snapshot!("full", full().text());
+    insta::assert_snapshot!("short", short.render());
+    insta::assert_snapshot!("full", full().render());
 }
 
 #[test]
 fn renders_draft_without_etcd() {
     let mut draft = draft(Board::Vm, Arch::Amd64, "10.0.0.0/24", None, 2);
     draft.source = None;
-    let text = draft.text();
+    let text = draft.render();
     let recipe = read(&text);
     assert_eq!(recipe.members().count(), 0);
-    assert_eq!(recipe.warned(), Vec::<String>::new());
+    assert_eq!(recipe.warning_messages(), Vec::<String>::new());
     assert!(text.contains("\netcd = false\n"), "{text}");
     assert!(!text.contains("[etcd]"), "{text}");
 }
 
 #[test]
 fn draft_settings_survive_loading() {
-    let recipe = read(&full().text());
+    let recipe = read(&full().render());
     assert_eq!(recipe.cluster.name.as_str(), "home");
     assert_eq!(recipe.nodes.len(), 2);
     assert_eq!(recipe.nodes[1].address.to_string(), "192.168.1.11");
@@ -92,7 +92,7 @@ fn defaults(
 ) {
     for key in section.keys() {
         match (key.shape(), key.absent) {
-            (Shape::Table(inner), _) => defaults(inner, found, inner.name),
+            (ValueShape::Table(inner), _) => defaults(inner, found, inner.name),
             (_, DefaultSpec::Default(value)) => {
                 found.push((name, format!("{} = {value}", key.spec.name)));
             }
@@ -121,7 +121,7 @@ fn commented_values_are_the_defaults() {
             5,
         ),
     ] {
-        let text = draft.text();
+        let text = draft.render();
         let mut section = String::new();
         let mut uncommented = 0;
         let written: Vec<String> = text
@@ -209,7 +209,7 @@ proptest! {
         if wifi && board == Board::RaspberryPi && let Ok(ssid) = ssid.parse() {
             draft.wifi = Some(DraftWifi { ssid, ..full().wifi.unwrap() });
         }
-        let recipe = read(&draft.text());
+        let recipe = read(&draft.render());
         prop_assert_eq!(recipe.cluster.name, draft.name);
         prop_assert_eq!(recipe.image.machine.arch, arch);
         let nodes: Vec<DraftNode> = recipe

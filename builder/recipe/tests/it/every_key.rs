@@ -2,7 +2,7 @@
 //! and a hint, and by the JSON Schema, using a third-party validator.
 
 use imgbuild_recipe::etcd_options::{self, OptionKind, OptionOwner};
-use imgbuild_recipe::language::{DefaultSpec, Section, Shape};
+use imgbuild_recipe::language::{DefaultSpec, Section, ValueShape};
 use imgbuild_recipe::{RECIPE, builtin, load, schema};
 use jsonschema::Validator;
 use toml::{Table, Value};
@@ -24,18 +24,18 @@ fn json(table: &Table) -> serde_json::Value {
 }
 
 /// Returns a valid value for `shape`.
-pub(crate) fn right(shape: &Shape) -> Value {
+pub(crate) fn right(shape: &ValueShape) -> Value {
     match shape {
-        Shape::Text(text) => text.example.into(),
-        Shape::Integer { min, .. } => i64::try_from(*min).unwrap().into(),
-        Shape::Flag => true.into(),
-        Shape::Choice(choices) => choices[0].name.into(),
-        Shape::List(item) => Value::Array(vec![right(item)]),
-        Shape::Table(section) => Value::Table(required(section)),
-        Shape::Tables(section) => Value::Array(vec![Value::Table(required(section))]),
-        Shape::Map(map) => one(map.names.example, map.values.example.into()),
-        Shape::EtcdOptions(_) => one("pre-vote", true.into()),
-        Shape::Pairs(_) | Shape::Vars => Value::Table(Table::new()),
+        ValueShape::Text(text) => text.example.into(),
+        ValueShape::Integer { min, .. } => i64::try_from(*min).unwrap().into(),
+        ValueShape::Flag => true.into(),
+        ValueShape::Choice(choices) => choices[0].name.into(),
+        ValueShape::List(item) => Value::Array(vec![right(item)]),
+        ValueShape::Table(section) => Value::Table(required(section)),
+        ValueShape::Tables(section) => Value::Array(vec![Value::Table(required(section))]),
+        ValueShape::Map(map) => one(map.names.example, map.values.example.into()),
+        ValueShape::EtcdOptions(_) => one("pre-vote", true.into()),
+        ValueShape::Pairs(_) | ValueShape::Vars => Value::Table(Table::new()),
     }
 }
 
@@ -54,10 +54,10 @@ fn required(section: &'static Section) -> Table {
 }
 
 /// Returns values that are invalid for every key of this shape.
-fn wrong(shape: &Shape) -> Vec<Value> {
+fn wrong(shape: &ValueShape) -> Vec<Value> {
     match shape {
-        Shape::Text(_) => vec![7.into(), true.into(), "\u{7} no \"such\" value ".into()],
-        Shape::Integer { min, max } => {
+        ValueShape::Text(_) => vec![7.into(), true.into(), "\u{7} no \"such\" value ".into()],
+        ValueShape::Integer { min, max } => {
             let (min, max) = (i64::try_from(*min).unwrap(), i64::try_from(*max).unwrap());
             vec![
                 "many".into(),
@@ -66,21 +66,21 @@ fn wrong(shape: &Shape) -> Vec<Value> {
                 (max + 1).into(),
             ]
         }
-        Shape::Flag => vec!["yes".into(), 1.into()],
-        Shape::Choice(_) => vec!["nonesuch".into(), 7.into()],
-        Shape::List(item) => {
+        ValueShape::Flag => vec!["yes".into(), 1.into()],
+        ValueShape::Choice(_) => vec!["nonesuch".into(), 7.into()],
+        ValueShape::List(item) => {
             let mut all = vec![right(item), 7.into()];
             all.extend(wrong(item).into_iter().map(|one| Value::Array(vec![one])));
             all
         }
-        Shape::Table(_) | Shape::Tables(_) => vec![7.into(), "x".into()],
-        Shape::Map(map) => vec![
+        ValueShape::Table(_) | ValueShape::Tables(_) => vec![7.into(), "x".into()],
+        ValueShape::Map(map) => vec![
             7.into(),
             one(map.names.example, 7.into()),
             one(map.names.example, "\u{7}".into()),
             one("no such name", map.values.example.into()),
         ],
-        Shape::EtcdOptions(_) => {
+        ValueShape::EtcdOptions(_) => {
             let mut all = vec![7.into(), one("no-such-option", true.into())];
             for option in etcd_options::ALL {
                 let values = match option.kind {
@@ -100,8 +100,8 @@ fn wrong(shape: &Shape) -> Vec<Value> {
             }
             all
         }
-        Shape::Vars => vec![7.into(), one("no such name", 1.into())],
-        Shape::Pairs(_) => vec![
+        ValueShape::Vars => vec![7.into(), one("no such name", 1.into())],
+        ValueShape::Pairs(_) => vec![
             7.into(),
             "x".into(),
             one("nonesuch.x", 1.into()),
@@ -113,7 +113,7 @@ fn wrong(shape: &Shape) -> Vec<Value> {
 /// A key's path from the root, and its shape.
 pub(crate) struct Place {
     pub(crate) path: Vec<&'static str>,
-    pub(crate) shape: Shape,
+    pub(crate) shape: ValueShape,
 }
 
 /// Returns all keys below `section`, including subsections.
@@ -124,7 +124,7 @@ pub(crate) fn places(section: &'static Section, above: &[&'static str]) -> Vec<P
         path.push(key.spec.name);
         let shape = key.shape();
         let inner = match &shape {
-            Shape::Table(inner) | Shape::Tables(inner) => places(inner, &path),
+            ValueShape::Table(inner) | ValueShape::Tables(inner) => places(inner, &path),
             _ => Vec::new(),
         };
         all.push(Place { path, shape });
@@ -148,8 +148,8 @@ pub(crate) fn with(path: &[&'static str], value: Value) -> Table {
             .entry((*name).to_owned())
             .or_insert_with(|| right(shape));
         match (shape, inner) {
-            (Shape::Table(section), Value::Table(inner)) => put(inner, section, rest, value),
-            (Shape::Tables(section), Value::Array(all)) => {
+            (ValueShape::Table(section), Value::Table(inner)) => put(inner, section, rest, value),
+            (ValueShape::Tables(section), Value::Array(all)) => {
                 put(all[0].as_table_mut().unwrap(), section, rest, value);
             }
             (shape, inner) => panic!("{name} is {shape:?} and has {inner}"),
@@ -194,7 +194,7 @@ fn parser_and_schema_reject_every_invalid_value() {
 fn parser_and_schema_reject_missing_required_keys() {
     let validator = validator();
     for place in places(&RECIPE, &[]) {
-        let (Shape::Table(section) | Shape::Tables(section)) = place.shape else {
+        let (ValueShape::Table(section) | ValueShape::Tables(section)) = place.shape else {
             continue;
         };
         for key in section.keys() {
@@ -208,7 +208,7 @@ fn parser_and_schema_reject_missing_required_keys() {
             let mut table = required(section);
             table.remove(name);
             let value = match place.shape {
-                Shape::Tables(_) => Value::Array(vec![Value::Table(table)]),
+                ValueShape::Tables(_) => Value::Array(vec![Value::Table(table)]),
                 _ => Value::Table(table),
             };
             let recipe = with(&place.path, value);

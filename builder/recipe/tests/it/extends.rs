@@ -1,7 +1,8 @@
 //! Tests for `extends`: merging, and the location of errors.
 
 use imgbuild_recipe::{
-    KeyLocations, LoadedRecipe, RecipeErrors, complete, find, load, same_cluster, schema,
+    KeyLocations, LoadedRecipe, RecipeErrors, complete, duplicate_cluster_warnings, find, load,
+    schema,
 };
 use miette::{GraphicalReportHandler, GraphicalTheme};
 use std::path::Path;
@@ -56,7 +57,7 @@ impl Files {
     pub(crate) fn settle(&self, name: &str) -> Result<LoadedRecipe, RecipeErrors> {
         let path = self.0.path().join(name);
         let source = find(path.to_str().unwrap(), Path::new("")).unwrap();
-        source.settle()
+        source.load()
     }
 
     /// Renders the errors, with paths relative to the directory.
@@ -305,8 +306,8 @@ fn shared_cluster_name_warns_about_siblings_but_not_the_base() {
     let files = Files::new(&[("base.toml", &base), ("a.toml", &site), ("b.toml", &site)]);
     let path = files.0.path().join("a.toml");
     let source = find(path.to_str().unwrap(), Path::new("")).unwrap();
-    let name = source.settle().unwrap().recipe.cluster.name;
-    let warnings = same_cluster(&source, &name);
+    let name = source.load().unwrap().recipe.cluster.name;
+    let warnings = duplicate_cluster_warnings(&source, &name);
     assert_eq!(warnings.len(), 1, "{warnings:?}");
     assert_contains_all(&warnings[0].to_string(), &["b.toml"]);
 }

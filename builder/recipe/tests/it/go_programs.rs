@@ -82,7 +82,7 @@ fn directory_is_relative_to_the_included_file() {
             imgbuild_recipe::find(dir.path().join("home.toml").to_str().unwrap(), dir.path())
                 .unwrap();
         assert_eq!(
-            program(&source.settle().unwrap().recipe).go.to_string(),
+            program(&source.load().unwrap().recipe).go.to_string(),
             expected
         );
     }

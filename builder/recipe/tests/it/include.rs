@@ -1,7 +1,7 @@
 //! Tests for `include`, in a recipe and in its nodes.
 
 use crate::extends::{Files, assert_contains_all};
-use imgbuild_recipe::{Recipe, bases, load};
+use imgbuild_recipe::{Recipe, find_base_files, load};
 use std::path::{Path, PathBuf};
 
 const CLUSTER: &str = "cluster.name = \"home\"\nimage.board = \"vm\"\n\
@@ -193,7 +193,14 @@ fn extends_warns_when_it_drops_sections_of_the_base() {
         ("clears.toml", &site("file = []")),
         ("nodes.toml", &site(&NODES.replace("\"a\"", "\"b\""))),
     ]);
-    let warnings = |name: &str| files.settle(name).unwrap().recipe.warned().join("\n");
+    let warnings = |name: &str| {
+        files
+            .settle(name)
+            .unwrap()
+            .recipe
+            .warning_messages()
+            .join("\n")
+    };
     assert_contains_all(
         &warnings("drops.toml"),
         &["[[file]] at ", "drops.toml:2", "base.toml:4", "`include`"],
@@ -207,6 +214,6 @@ fn extends_warns_when_it_drops_sections_of_the_base() {
 fn parts_are_not_clusters() {
     let main = format!("include = [\"all.toml\"]\n{NODES}include = [\"one.toml\"]");
     let files = [("main.toml", &*main), ("all.toml", ""), ("one.toml", "")];
-    let found = bases(files.map(|(path, text)| (Path::new(path), text)));
+    let found = find_base_files(files.map(|(path, text)| (Path::new(path), text)));
     assert_eq!(found, ["all.toml", "one.toml"].map(PathBuf::from).into());
 }

@@ -31,7 +31,7 @@ fn released_recipes_match_their_locks() {
         let files = files.map(|file| file.unwrap().path());
         for path in files.filter(|path| path.extension().is_some_and(|end| end == "toml")) {
             let source = find(path.to_str().unwrap(), Path::new("")).unwrap();
-            let recipe = source.settle().unwrap().recipe;
+            let recipe = source.load().unwrap().recipe;
             let lock = fs_err::read_to_string(path.with_extension("lock")).unwrap();
             assert_eq!(differences(&recipe, &lock), [""; 0], "{}", path.display());
             seen += 1;
@@ -78,7 +78,7 @@ impl Locked {
     }
 
     fn recipe(&self) -> Recipe {
-        self.source().settle().unwrap().recipe
+        self.source().load().unwrap().recipe
     }
 
     /// Returns the differences between the recipe and the lock for the `[image]` keys.
@@ -109,11 +109,7 @@ fn key_missing_from_lock_gets_the_former_default() {
     assert_eq!(essential(&locked.recipe()), [false, false]);
     assert_eq!(locked.differences(), [""; 0]);
     // A new lock uses the current default.
-    let new = locked
-        .source()
-        .settle_with_current_defaults()
-        .unwrap()
-        .recipe;
+    let new = locked.source().load_with_current_defaults().unwrap().recipe;
     assert_eq!(essential(&new), [true, true]);
 }
 
@@ -133,7 +129,7 @@ fn key_recorded_in_lock_gets_the_locked_value() {
     assert_eq!(kernel.to_string(), "generic");
 
     // The printed recipe shows the locked values too.
-    let settled = locked.source().settle().unwrap();
+    let settled = locked.source().load().unwrap();
     let (text, places) = (&settled.text, &settled.places);
     let shown = complete(text, "home.toml", places, &settled.defaults).unwrap();
     for line in [
@@ -156,7 +152,7 @@ fn srv_persists_only_from_the_next_lock_on() {
         let older = Locked::new(own, &NODES, &[essential]);
         assert!(!persists(&older.recipe()));
         assert_eq!(LockInputs::of(&older.recipe()).get("directory.srv"), None);
-        let next = older.source().settle_with_current_defaults().unwrap();
+        let next = older.source().load_with_current_defaults().unwrap();
         let inputs = LockInputs::of(&next.recipe);
         let srv = ("directory.srv", inputs.get("directory.srv").unwrap());
         assert!(persists(
@@ -169,7 +165,7 @@ fn srv_persists_only_from_the_next_lock_on() {
 fn next_lock_keeps_the_default_validity_of_certificates() {
     for (inputs, days) in [(&[][..], 365), (&[("pki.leaf_days", "3650")], 3650)] {
         let locked = Locked::new("", &NODES, inputs);
-        let next = locked.source().settle_with_current_defaults().unwrap();
+        let next = locked.source().load_with_current_defaults().unwrap();
         assert_eq!(next.recipe.pki.leaf.days, days);
         let recorded = LockInputs::of(&next.recipe);
         assert_eq!(recorded.get("pki.leaf_days"), inputs.first().map(|it| it.1));
@@ -196,7 +192,7 @@ fn printed_recipe_has_the_validity_of_an_older_lock() {
         "[pki]\nca_cert = 'ca.crt'",
     ] {
         let locked = Locked::new(pki, &NODES, &[]);
-        let settled = locked.source().settle().unwrap();
+        let settled = locked.source().load().unwrap();
         let shown = complete(
             &settled.text,
             "home.toml",
@@ -213,8 +209,8 @@ fn only_the_recipe_can_change_the_locked_suite() {
     let inputs = [("image.suite", "forky")];
     let source = Locked::new("", &NODES, &inputs);
     for result in [
-        source.source().settle(),
-        source.source().settle_with_current_defaults(),
+        source.source().load(),
+        source.source().load_with_current_defaults(),
     ] {
         let error = format!("{:?}", result.unwrap_err());
         assert!(error.contains("forky") && error.contains("lock"), "{error}");
@@ -268,10 +264,10 @@ fn backslash_in_kernel_args_is_rejected_once_lock_adds_grub() {
         locked.recipe().nodes[0].system.kernel.args[0].as_str(),
         "probe=a\\b"
     );
-    assert!(locked.source().settle_with_current_defaults().is_err());
+    assert!(locked.source().load_with_current_defaults().is_err());
     let uefi = format!("firmware = \"uefi\"\n{args}");
     let locked = Locked::new(&uefi, &NODES, &[]);
-    locked.source().settle_with_current_defaults().unwrap();
+    locked.source().load_with_current_defaults().unwrap();
 }
 
 #[test]
@@ -279,7 +275,7 @@ fn physical_hardware_overrides_a_locked_cloud_kernel() {
     let locked = Locked::new("hardware = \"physical\"", &[("a", "")], &[]);
     let path = locked.dir.path().join("home.toml");
     let source = find(path.to_str().unwrap(), Path::new("")).unwrap();
-    let changes = differences(&source.settle().unwrap().recipe, &locked.lock).join("\n");
+    let changes = differences(&source.load().unwrap().recipe, &locked.lock).join("\n");
     for key in [
         "hardware is \"physical\"",
         "microcode is \"amd\"",
@@ -296,7 +292,7 @@ fn physical_pcs_lose_the_serial_console_only_with_the_next_lock() {
         let own = format!("hardware = '{hardware}'");
         let older = Locked::new(&own, &NODES, &[]);
         assert!(has_serial(&older.recipe()));
-        let next = older.source().settle_with_current_defaults().unwrap();
+        let next = older.source().load_with_current_defaults().unwrap();
         assert_eq!(LockInputs::of(&next.recipe).get("kernel.console"), recorded);
         let inputs = Vec::from_iter(recorded.map(|value| ("kernel.console", value)));
         let newer = Locked::new(&own, &NODES, &inputs);

@@ -1,7 +1,7 @@
 //! Tests for valid network settings and how they resolve for each node.
 
 use imgbuild_recipe::resolved::{
-    Addressing, Extra, ExtraAddressing, PassphraseSource, WifiSecurity,
+    Addressing, ExtraAddressing, ExtraInterface, PassphraseSource, WifiSecurity,
 };
 use imgbuild_recipe::values::San;
 use imgbuild_recipe::{LockInputs, Recipe, load};
@@ -69,7 +69,7 @@ fn extra_interfaces_are_replaced_as_a_whole() {
             "network.extra = []",
         ],
     );
-    let dhcp = |interface: &str, vlan: Option<u64>, default_route| Extra {
+    let dhcp = |interface: &str, vlan: Option<u64>, default_route| ExtraInterface {
         interface: interface.parse().unwrap(),
         mac: None,
         vlan: vlan.map(|vlan| vlan.try_into().unwrap()),

@@ -3,7 +3,7 @@
 
 use crate::common::{changed, rendered};
 use imgbuild_base::ByteSize;
-use imgbuild_recipe::language::{Nodes, Section};
+use imgbuild_recipe::language::{NodeOverride, Section};
 use imgbuild_recipe::resolved::{
     ConfigStyle, DiskSize, Etcd, EtcdSource, Firmware, KeyKind, Node, PkiLayout, RunMode, Warning,
 };
@@ -53,9 +53,9 @@ fn assert_keys_are_overridable(section: &'static Section, reference: &str) {
         let name = key.spec.name;
         let path = format!("{}.{name}", section.name);
         let row = match key.spec.nodes {
-            Nodes::Never(why) => format!("| `{path}` | the same for all: {why} |"),
-            Nodes::Add(other) => format!("| `{path}` | `{other}` is added to it |"),
-            Nodes::Override | Nodes::OverrideOr(_) => {
+            NodeOverride::Never(why) => format!("| `{path}` | the same for all: {why} |"),
+            NodeOverride::Add(other) => format!("| `{path}` | `{other}` is added to it |"),
+            NodeOverride::Override | NodeOverride::OverrideOr(_) => {
                 let own = counterpart(section);
                 assert!(own.key(name).is_some(), "[{}] {name}", own.name);
                 continue;
@@ -65,7 +65,7 @@ fn assert_keys_are_overridable(section: &'static Section, reference: &str) {
     }
     let alone: Vec<&str> = section
         .keys()
-        .filter(|key| matches!(key.spec.nodes, Nodes::Never(_)))
+        .filter(|key| matches!(key.spec.nodes, NodeOverride::Never(_)))
         .map(|key| key.spec.name)
         .collect();
     for inner in section.sections() {
@@ -81,7 +81,7 @@ fn every_key_is_overridable_or_documents_why_not() {
     let reference = reference();
     for section in RECIPE.sections().filter(|section| section.name != "node") {
         let name = section.name;
-        if let Nodes::Never(why) = RECIPE.key(name).unwrap().spec.nodes {
+        if let NodeOverride::Never(why) = RECIPE.key(name).unwrap().spec.nodes {
             let row = format!("| `{name}` | the same for all: {why} |");
             assert!(reference.contains(&row), "the reference lacks {row}");
             continue;

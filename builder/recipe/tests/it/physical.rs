@@ -51,13 +51,13 @@ fn each_node_has_its_own_subnet() {
 fn warns_about_open_and_closed_ports() {
     let closed = changed(CLIENTS, "").unwrap();
     assert_eq!(closed.nodes[0].firewall.as_ref().unwrap().clients, []);
-    assert!(closed.warned()[0].starts_with("a, b, c: only nodes can reach etcd"));
+    assert!(closed.warning_messages()[0].starts_with("a, b, c: only nodes can reach etcd"));
     let open = SERVERS
         .replace("enabled = true", "")
         .replace(CLIENTS, "")
         .replace("192.0.2.", "10.0.2.");
     let open = load(&open, "servers.toml").unwrap();
-    assert!(open.warned()[0].starts_with("a, b: a public address without a firewall"));
+    assert!(open.warning_messages()[0].starts_with("a, b: a public address without a firewall"));
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use imgbuild_base::{Arch, ByteSize};
 use imgbuild_recipe::RECIPE;
 use imgbuild_recipe::etcd_options::OptionValue;
-use imgbuild_recipe::language::{DefaultSpec, Section, Shape};
+use imgbuild_recipe::language::{DefaultSpec, Section, ValueShape};
 use imgbuild_recipe::resolved::{
     Addressing, ArchiveComponent, ConsoleAccess, DiskSize, EtcdSource, KeyKind, MemberNode,
     PkiAuthority, Warning,
@@ -357,7 +357,7 @@ fn ipv6_addresses_are_bracketed() {
                 subnet = \"fd00:7::/64\"\ngateway = \"fd00:7::1\"\n[[node]]\nname = \"a\"\n\
                 address = \"fd00:7::10\"\n";
     let recipe = load(text, "six.toml").unwrap();
-    assert_eq!(recipe.nodes[0].https(2380), "https://[fd00:7::10]:2380");
+    assert_eq!(recipe.nodes[0].https_url(2380), "https://[fd00:7::10]:2380");
 }
 
 /// Appends each key of `section` that has a fixed default, set to that default.
@@ -375,7 +375,7 @@ fn spelling_out_a_default_changes_nothing() {
     for key in RECIPE.keys() {
         let name = key.spec.name;
         let (header, own, section) = match key.shape() {
-            Shape::Table(section) => (
+            ValueShape::Table(section) => (
                 format!("[{name}]"),
                 match name {
                     "cluster" => "name = \"home\"\n",
@@ -387,9 +387,9 @@ fn spelling_out_a_default_changes_nothing() {
             ),
             // Skip top-level values and optional repeated sections such as files and units, which
             // have no defaults.
-            Shape::Text(_) | Shape::List(_) | Shape::Vars => continue,
-            Shape::Tables(_) if matches!(key.absent, DefaultSpec::Depends(_)) => continue,
-            Shape::Tables(section) => (
+            ValueShape::Text(_) | ValueShape::List(_) | ValueShape::Vars => continue,
+            ValueShape::Tables(_) if matches!(key.absent, DefaultSpec::Depends(_)) => continue,
+            ValueShape::Tables(section) => (
                 format!("[[{name}]]"),
                 "name = \"a\"\naddress = \"10.0.0.10\"\n",
                 section,

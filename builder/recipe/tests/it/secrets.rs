@@ -102,7 +102,7 @@ name = "app-{name}"
 password = { secret = "each" }
 "#;
     let recipe = recipe(sections);
-    assert_eq!(recipe.warned(), Vec::<String>::new());
+    assert_eq!(recipe.warning_messages(), Vec::<String>::new());
     let on_b: Vec<_> = recipe.pki.clients_of(&recipe.nodes[1].name).collect();
     let [(client, _)] = on_b[..] else {
         panic!("{on_b:?}")
@@ -124,7 +124,7 @@ fn warns_of_clients_that_the_gateway_would_refuse() {
             "packages = [\"patroni\"]\n[[secret]]\nname = \"db\"\n\
              [[pki.client]]\nname = \"db\"\ndir = \"/etc/db\"\n{client}\n[[etcd.user]]\nname = \"db\"\n{user}"
         );
-        recipe(&sections).warned().join("\n")
+        recipe(&sections).warning_messages().join("\n")
     };
     let (nameless, password) = ("common_name = \"\"", "password.secret = \"db\"");
     assert!(warnings("", "").starts_with("b: patroni uses etcd's JSON gateway"));

@@ -6,7 +6,7 @@ use imgbuild_recipe::{LockInputs, Recipe, builtin};
 
 fn shipped(name: &str) -> Recipe {
     let source = builtin::ALL.iter().find(|one| one.name == name).unwrap();
-    source.source().settle().unwrap().recipe
+    source.to_source().load().unwrap().recipe
 }
 
 #[test]
@@ -75,7 +75,7 @@ fn non_member_node_adds_no_lock_inputs() {
     assert_eq!(keys, ["image.kernel_modules"]);
     assert_eq!(backup.members().count(), 3);
     assert!(backup.nodes[3].member().is_none());
-    assert!(backup.nodes[3].programs().is_some());
+    assert!(backup.nodes[3].etcd_binaries().is_some());
 }
 
 /// Debian's cloud kernel lacks drivers for displays and for many hypervisors' network cards.

@@ -3,14 +3,14 @@
 
 use crate::every_key::{Place, places, right, with};
 use imgbuild_base::edit_distance;
-use imgbuild_recipe::language::{Section, Shape};
-use imgbuild_recipe::{Mistake, RECIPE, load};
+use imgbuild_recipe::language::{Section, ValueShape};
+use imgbuild_recipe::{RECIPE, RecipeError, load};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 use toml::{Table, Value};
 
-fn mistakes(recipe: &Table) -> Vec<Mistake> {
+fn mistakes(recipe: &Table) -> Vec<RecipeError> {
     match load(&toml::to_string(recipe).unwrap(), "test.toml") {
         Ok(_) => Vec::new(),
         Err(errors) => errors.mistakes().to_vec(),
@@ -59,7 +59,7 @@ fn leading_value(text: &str) -> Option<Value> {
 
 /// Returns the error that rejects the form of `value` at `path`. Errors about how the key goes
 /// together with others do not count, since the test's recipe has nothing else.
-fn refusal(path: &[&'static str], value: &Value) -> Option<Mistake> {
+fn refusal(path: &[&'static str], value: &Value) -> Option<RecipeError> {
     // Examples of keys and hashes are abbreviated.
     if value.to_string().contains("...") {
         return None;
@@ -93,13 +93,13 @@ fn proposal(hint: &str) -> Option<Value> {
 }
 
 /// Returns values that people write by mistake, for any key.
-fn slips(shape: &Shape) -> Vec<Value> {
+fn slips(shape: &ValueShape) -> Vec<Value> {
     let good = right(shape);
     let mut all: Vec<Value> = vec![0.into(), 7.into(), 644.into(), 8080.into(), 3.6.into()];
     all.extend([true.into(), "yes".into(), "7".into(), "".into()]);
     all.extend(["a b", "/", "A_b", "8080/tcp", "10.0.0.1", "a, b"].map(Value::from));
     let texts = match shape {
-        Shape::List(item) => right(item),
+        ValueShape::List(item) => right(item),
         _ => good.clone(),
     };
     if let Some(text) = texts.as_str() {
@@ -120,10 +120,14 @@ fn slips(shape: &Shape) -> Vec<Value> {
     all
 }
 
-fn is_section(shape: &Shape) -> bool {
+fn is_section(shape: &ValueShape) -> bool {
     !matches!(
         shape,
-        Shape::Text(_) | Shape::Integer { .. } | Shape::Flag | Shape::Choice(_) | Shape::List(_)
+        ValueShape::Text(_)
+            | ValueShape::Integer { .. }
+            | ValueShape::Flag
+            | ValueShape::Choice(_)
+            | ValueShape::List(_)
     )
 }
 
@@ -148,7 +152,7 @@ fn suggested_values_are_accepted() {
             // A hint about an item of an array proposes an item.
             let next = match (proposal(&hint), &shape) {
                 (None, _) => continue,
-                (Some(item), Shape::List(_)) if value.is_array() => vec![item].into(),
+                (Some(item), ValueShape::List(_)) if value.is_array() => vec![item].into(),
                 (Some(whole), _) => whole,
             };
             if tried.contains(&next) {
@@ -203,7 +207,7 @@ fn follow_unknown(
         let header = leads.iter().find_map(|lead| between(&hint, lead, "]"))?;
         let name = header.trim_start_matches('[');
         let is_repeated = find(&name.split('.').collect::<Vec<_>>())
-            .is_some_and(|place| matches!(place.shape, Shape::Tables(_)));
+            .is_some_and(|place| matches!(place.shape, ValueShape::Tables(_)));
         if is_repeated != header.starts_with('[') {
             failures.insert(format!("{hint}: wrong number of brackets"));
         }
@@ -244,7 +248,7 @@ fn misspelt_keys_lead_to_the_right_one() {
 
 fn section_of(path: &[&str]) -> &'static Section {
     match find(path).map(|place| &place.shape) {
-        Some(Shape::Table(section) | Shape::Tables(section)) => section,
+        Some(ValueShape::Table(section) | ValueShape::Tables(section)) => section,
         _ => &RECIPE,
     }
 }
@@ -254,7 +258,7 @@ fn misplaced_keys_lead_to_a_section_that_accepts_them() {
     let all = places(&RECIPE, &[]);
     let sections = all
         .iter()
-        .filter(|place| matches!(place.shape, Shape::Table(_) | Shape::Tables(_)))
+        .filter(|place| matches!(place.shape, ValueShape::Table(_) | ValueShape::Tables(_)))
         .map(|place| place.path.clone());
     let mut keys: Vec<(&str, Value)> = Vec::new();
     for place in all.iter().filter(|place| !is_section(&place.shape)) {

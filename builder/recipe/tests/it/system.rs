@@ -2,7 +2,7 @@
 //! of error.
 
 use crate::common::{changed, rendered};
-use imgbuild_recipe::resolved::{ConsoleAccess, ContentSource, Start, UnitAction};
+use imgbuild_recipe::resolved::{ConsoleAccess, ContentSource, StartMode, UnitAction};
 use imgbuild_recipe::values::PackageName;
 use imgbuild_recipe::{LockInputs, load, schema};
 
@@ -202,7 +202,7 @@ fn node_files_and_units_merge_over_the_cluster() {
             .map(|unit| {
                 let what = match &unit.action {
                     UnitAction::Write {
-                        start: Start::Never,
+                        start: StartMode::Never,
                         replace,
                         ..
                     } => format!("write {replace}"),
@@ -211,7 +211,7 @@ fn node_files_and_units_merge_over_the_cluster() {
                     }
                     UnitAction::DropIn { name, .. } => format!("drop-in {name}"),
                     UnitAction::Enable {
-                        start: Start::WantedBy(by),
+                        start: StartMode::WantedBy(by),
                     } => format!("by {}", by[0]),
                     UnitAction::Enable { start } => format!("enable {start:?}"),
                     UnitAction::Disable => "disable".to_owned(),

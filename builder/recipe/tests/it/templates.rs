@@ -97,7 +97,7 @@ fn settle(files: &[(&str, &str)]) -> LoadedRecipe {
     let path = dir.path().join("home.toml");
     find(path.to_str().unwrap(), dir.path())
         .unwrap()
-        .settle()
+        .load()
         .unwrap()
 }
 
@@ -144,7 +144,10 @@ fn include_keeps_repeated_entries_of_vars_in_edition_2() {
             serde_json::to_string(&recipe.vars.get("x")).unwrap(),
             expected
         );
-        assert_eq!(recipe.warned().concat().contains("part.toml:1"), warns);
+        assert_eq!(
+            recipe.warning_messages().concat().contains("part.toml:1"),
+            warns
+        );
     }
 }
 
@@ -189,7 +192,11 @@ fn warns_of_tags_outside_templates() {
             "[[unit]]\nname = 'etcd.service'\ndrop_in = 'x'\ncontent = \"[Unit]\\n# TEXT\"",
         ] {
             let recipe = load(&two_nodes(&place.replace("TEXT", text)), "home.toml").unwrap();
-            let count = recipe.warned().concat().matches("Jinja tag").count();
+            let count = recipe
+                .warning_messages()
+                .concat()
+                .matches("Jinja tag")
+                .count();
             assert_eq!(count, usize::from(warns), "{text} in {place}");
         }
     }

@@ -44,7 +44,7 @@ fn non_member_has_etcd_binaries_but_no_settings() {
         .collect();
     assert_eq!(members, ["a"]);
     let client = &recipe.nodes[1];
-    assert_eq!(client.programs(), recipe.nodes[0].programs());
+    assert_eq!(client.etcd_binaries(), recipe.nodes[0].etcd_binaries());
     assert!(matches!(client.part, ClusterRole::Client { .. }));
     let files: Vec<String> = client
         .certificates()
@@ -55,7 +55,7 @@ fn non_member_has_etcd_binaries_but_no_settings() {
     let asking = read(&with_second("member = false\npki.apiserver_client = true"));
     assert_eq!(asking.nodes[1].certificates().len(), 2);
     // The non-member does not count towards the even-members warning.
-    assert_eq!(recipe.warned(), Vec::<String>::new());
+    assert_eq!(recipe.warning_messages(), Vec::<String>::new());
     let all = read(&with_second(""));
     assert_eq!(LockInputs::of(&recipe), LockInputs::of(&all));
     // Member-only settings need not be valid for the non-member.
@@ -76,7 +76,7 @@ fn recipe_without_etcd_has_no_etcd_settings() {
     assert_eq!(recipe.nodes[0].part, ClusterRole::None {});
     assert!(recipe.nodes[0].certificates().is_empty());
     assert_eq!(recipe.access_of("x"), ClientAccess::All);
-    assert_eq!(recipe.warned(), Vec::<String>::new());
+    assert_eq!(recipe.warning_messages(), Vec::<String>::new());
     let inputs = LockInputs::of(&recipe);
     assert!(inputs.iter().all(|(key, _)| !key.starts_with("etcd.")));
     let shown = serde_json::to_value(&recipe.nodes[0]).unwrap();
@@ -200,7 +200,7 @@ fn warns_if_non_member_cannot_take_the_maintenance_lock() {
                  key = \"RWQf6LRCGA9i53mlYecO4IzT51TGPpvWucNSCh1CBM0QTaLn73Y7GFO3\"\n[network]"
             ),
         );
-        read(&text).warned()
+        read(&text).warning_messages()
     };
     assert_eq!(
         warned("read_write = [\"imgbuild/*\"]"),

@@ -5,7 +5,7 @@ use super::own::NodeFiles;
 use crate::resolve::resolve;
 use crate::units;
 use imgbuild_base::{Kind, Meta, Tree, TreePath};
-use imgbuild_recipe::NodeMistake;
+use imgbuild_recipe::NodeFileError;
 use imgbuild_systemd::{ADMIN_DIR, CalendarSpec, NameParts, UnitFile, program};
 
 /// Directories that are populated at runtime: the state partition and those cleared at every boot.
@@ -23,14 +23,14 @@ const MANAGED_DIRS: [(&str, &str); 5] = [
 /// Search path for programs given without a directory.
 const SEARCH_PATH: [&str; 4] = ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin"];
 
-pub(super) fn check(own: &NodeFiles<'_>) -> Vec<NodeMistake> {
+pub(super) fn check(own: &NodeFiles<'_>) -> Vec<NodeFileError> {
     let mut found = Vec::new();
     for (path, unit) in own_units(own.layer) {
         let Some(settings) = units::settings(&own.whole, &unit) else {
             continue;
         };
         let mut say = |problem: String, instead: String| {
-            found.push(NodeMistake {
+            found.push(NodeFileError {
                 path: path.clone(),
                 problem,
                 instead,

@@ -4,7 +4,7 @@
 use super::own::NodeFiles;
 use crate::resolve::resolve;
 use imgbuild_base::{Kind, Tree, TreePath};
-use imgbuild_recipe::NodeMistake;
+use imgbuild_recipe::NodeFileError;
 use imgbuild_systemd::UnitFile;
 use std::collections::BTreeSet;
 
@@ -55,7 +55,7 @@ const DEVICES: [(&str, &str); 22] = [
     ("wireguard", "wireguard"),
 ];
 
-pub(super) fn check(own: &NodeFiles<'_>) -> Vec<NodeMistake> {
+pub(super) fn check(own: &NodeFiles<'_>) -> Vec<NodeFileError> {
     let mut found = Vec::new();
     let mut modules: Option<BTreeSet<String>> = None;
     for (path, entry) in own.layer.iter() {
@@ -65,7 +65,7 @@ pub(super) fn check(own: &NodeFiles<'_>) -> Vec<NodeMistake> {
         let text = || String::from_utf8_lossy(body.bytes()).into_owned();
         let wanted = wanted(path, text);
         let mut say = |problem: String, instead: String| {
-            found.push(NodeMistake {
+            found.push(NodeFileError {
                 path: path.clone(),
                 problem,
                 instead,

@@ -27,7 +27,7 @@ pub use unused::idle_jobs;
 
 use crate::units;
 use imgbuild_base::{Arch, Tree, TreePath};
-use imgbuild_recipe::NodeMistake;
+use imgbuild_recipe::NodeFileError;
 use imgbuild_recipe::resolved::System;
 use std::collections::BTreeSet;
 
@@ -52,7 +52,7 @@ pub fn check(tree: &Tree, arch: Arch) -> Result<Vec<Finding>, CheckError> {
 
 impl NodeFiles<'_> {
     /// Returns the unmet requirements of the files in the layer, each attributed to its file.
-    pub fn mistakes(&self) -> Vec<NodeMistake> {
+    pub fn mistakes(&self) -> Vec<NodeFileError> {
         let mut found = halves::check(self);
         found.extend(readers::check(self));
         found.extend(kernel::check(self));
@@ -61,7 +61,7 @@ impl NodeFiles<'_> {
             let (Finding::User { file, .. } | Finding::Group { file, .. }) = &finding else {
                 return None;
             };
-            Some(NodeMistake {
+            Some(NodeFileError {
                 path: TreePath::new(file).ok()?,
                 problem: format!("{finding}, which is missing"),
                 instead:

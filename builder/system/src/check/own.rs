@@ -2,7 +2,7 @@
 
 use crate::resolve::stack;
 use imgbuild_base::{Epoch, Kind, Meta, Tree, TreePath};
-use imgbuild_recipe::NodeMistake;
+use imgbuild_recipe::NodeFileError;
 
 /// A node's merged file tree, together with its node layer.
 #[derive(Debug)]
@@ -38,15 +38,15 @@ impl<'a> NodeFiles<'a> {
 #[derive(Debug, Default)]
 pub struct ServiceReview {
     /// These can never work.
-    pub errors: Vec<NodeMistake>,
+    pub errors: Vec<NodeFileError>,
     /// They quote only names and paths, because other values may contain secrets.
-    pub warnings: Vec<NodeMistake>,
+    pub warnings: Vec<NodeFileError>,
 }
 
 impl ServiceReview {
     pub(super) fn refuse(&mut self, path: &TreePath, problem: String, instead: impl Into<String>) {
         let (path, instead) = (path.clone(), instead.into());
-        self.errors.push(NodeMistake {
+        self.errors.push(NodeFileError {
             path,
             problem,
             instead,
@@ -55,7 +55,7 @@ impl ServiceReview {
 
     pub(super) fn warn(&mut self, path: &TreePath, problem: String, instead: impl Into<String>) {
         let (path, instead) = (path.clone(), instead.into());
-        self.warnings.push(NodeMistake {
+        self.warnings.push(NodeFileError {
             path,
             problem,
             instead,

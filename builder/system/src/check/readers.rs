@@ -4,7 +4,7 @@
 use super::own::NodeFiles;
 use crate::resolve::resolve;
 use imgbuild_base::Kind;
-use imgbuild_recipe::NodeMistake;
+use imgbuild_recipe::NodeFileError;
 
 /// All Debian programs that read crontabs.
 pub(super) const CRON: &[&str] = &[
@@ -63,7 +63,7 @@ const READERS: [(&str, &[&str], &str); 16] = [
     ),
 ];
 
-pub(super) fn check(own: &NodeFiles<'_>) -> Vec<NodeMistake> {
+pub(super) fn check(own: &NodeFiles<'_>) -> Vec<NodeFileError> {
     let mut found = Vec::new();
     for (path, entry) in own.layer.iter() {
         if !matches!(entry.kind, Kind::File(_)) {
@@ -74,7 +74,7 @@ pub(super) fn check(own: &NodeFiles<'_>) -> Vec<NodeMistake> {
         if let Some((_, programs, instead)) = reader
             && !programs.iter().any(is_there)
         {
-            found.push(NodeMistake {
+            found.push(NodeFileError {
                 path: path.clone(),
                 problem: format!("nothing on the node reads {}", path.absolute()),
                 instead: (*instead).to_owned(),

@@ -59,7 +59,7 @@ fn debian_etcd_accepts_only_peers() {
 
     let older = recipe("source = \"build\"\nversion = \"3.5.14\"", "");
     assert_says(
-        &older.warned().join("\n"),
+        &older.warning_messages().join("\n"),
         &["flags instead of a configuration file"],
     );
     assert_eq!(accepted(&program, &older), [PEER]);
@@ -74,7 +74,7 @@ fn recipe_options_do_not_open_the_peer_port_to_clients() {
         "[[pki.client]]\nname = \"app\"\ncommon_name = \"a\"",
     );
     assert_says(
-        &namesake.warned().join("\n"),
+        &namesake.warning_messages().join("\n"),
         &["peer-cert-allowed-cn is ignored"],
     );
     assert_eq!(accepted(&program, &namesake), [PEER]);

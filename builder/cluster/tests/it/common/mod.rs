@@ -135,7 +135,7 @@ pub fn shipped(name: &str) -> Recipe {
         .iter()
         .find(|one| one.name == name)
         .unwrap();
-    recipe.source().settle().unwrap().recipe
+    recipe.to_source().load().unwrap().recipe
 }
 
 /// Calls `use_it` with a composer, keeping the composer's inputs alive.

@@ -16,7 +16,7 @@ use imgbuild_formats::gpt::Guid;
 use imgbuild_formats::ova::{self, Appliance, OvfFirmware};
 use imgbuild_formats::vmdk::{self, ContentId};
 use imgbuild_formats::{FileName, gce, qcow2, vhd, vhdx};
-use imgbuild_recipe::resolved::Format;
+use imgbuild_recipe::resolved::ImageFormat;
 use std::error::Error;
 use std::io::{self, BufReader, Seek as _, SeekFrom};
 use std::num::{NonZeroU16, NonZeroU32};
@@ -32,7 +32,7 @@ pub(super) fn qcow2(
 ) -> Result<Vec<BuiltImage>, AnyError> {
     let write =
         |_: &NodeDisk<'_>, disk: &DiskImage, mut file: &fs_err::File| qcow2::write(disk, &mut file);
-    each(request, Format::Qcow2, "deflate, 1", disks, out, write)
+    each(request, ImageFormat::Qcow2, "deflate, 1", disks, out, write)
 }
 
 /// Writes VMDK images, unless they are up to date.
@@ -43,10 +43,13 @@ pub(super) fn vmdk(
 ) -> Result<Vec<BuiltImage>, AnyError> {
     let write = |one: &NodeDisk<'_>, disk: &DiskImage, mut file: &fs_err::File| {
         let content = ContentId::derived(one.digest()?);
-        let name: FileName = request.names.file(&one.node.name, Format::Vmdk).parse()?;
+        let name: FileName = request
+            .names
+            .file(&one.node.name, ImageFormat::Vmdk)
+            .parse()?;
         Ok::<_, HypervisorFormatError>(vmdk::write(disk, &name, content, &mut file)?)
     };
-    each(request, Format::Vmdk, "1", disks, out, write)
+    each(request, ImageFormat::Vmdk, "1", disks, out, write)
 }
 
 /// Writes VHD images, unless they are up to date.
@@ -60,8 +63,8 @@ pub(super) fn vhd(
         let id = Guid::derived("vhd", one.digest()?);
         Ok::<_, HypervisorFormatError>(vhd::write(disk, id, made, &mut file)?)
     };
-    let mut images = each(assembly.request(), Format::Vhd, "1", disks, out, write)?;
-    for (image, one) in images.iter_mut().zip(fitting(disks, Format::Vhd)) {
+    let mut images = each(assembly.request(), ImageFormat::Vhd, "1", disks, out, write)?;
+    for (image, one) in images.iter_mut().zip(fitting(disks, ImageFormat::Vhd)) {
         let count = || Ok::<_, AnyError>(one.disk()?.image.content().get());
         image.content = out.content(&image.name, count)?;
     }
@@ -78,7 +81,7 @@ pub(super) fn vhdx(
         let id = Guid::derived("vhdx", one.digest()?);
         Ok::<_, HypervisorFormatError>(vhdx::write(disk, id, &mut file)?)
     };
-    each(request, Format::Vhdx, "1", disks, out, write)
+    each(request, ImageFormat::Vhdx, "1", disks, out, write)
 }
 
 /// Writes images for Google Cloud, unless they are up to date.
@@ -92,7 +95,7 @@ pub(super) fn gcp(
         let disk = one.rounded(gce::rounded)?;
         Ok::<_, HypervisorFormatError>(gce::write(&disk, made, &mut file)?)
     };
-    each(assembly.request(), Format::Gcp, "1", disks, out, write)
+    each(assembly.request(), ImageFormat::Gcp, "1", disks, out, write)
 }
 
 /// An appliance's CPU count and memory in MiB. The memory is twice the required amount.
@@ -117,14 +120,14 @@ pub(super) fn ova(
         };
         Ok::<_, HypervisorFormatError>(ova::write(disk, &appliance, &mut file)?)
     };
-    each(assembly.request(), Format::Ova, "2", disks, out, write)
+    each(assembly.request(), ImageFormat::Ova, "2", disks, out, write)
 }
 
 /// Writes each disk that `format` fits with `write`, unless its file is up to date. `version`
 /// identifies the writer's output format.
 pub(super) fn each<E>(
     request: &Request,
-    format: Format,
+    format: ImageFormat,
     version: &str,
     disks: &[NodeDisk<'_>],
     out: &mut OutDir,
@@ -153,7 +156,7 @@ where
     // These formats derive their identifiers from the raw disk's digest.
     if matches!(
         format,
-        Format::Vmdk | Format::Vhd | Format::Vhdx | Format::Ova
+        ImageFormat::Vmdk | ImageFormat::Vhd | ImageFormat::Vhdx | ImageFormat::Ova
     ) {
         let head = hash_disks(&read, out.head())?;
         out.remember_head(head);

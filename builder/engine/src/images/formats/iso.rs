@@ -22,7 +22,7 @@ use imgbuild_formats::disk::{DiskImage, Extent, SECTOR};
 use imgbuild_formats::gpt::{GptPartition, GptTable, Guid};
 use imgbuild_formats::iso9660::{BIOS_IMAGE, BLOCK, IsoVolume};
 use imgbuild_formats::{fat, mbr};
-use imgbuild_recipe::resolved::{Firmware, Format, Node};
+use imgbuild_recipe::resolved::{Firmware, ImageFormat, Node};
 use imgbuild_recipe::values::{DiskId, KernelPackage};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -42,7 +42,7 @@ pub(super) fn write(
     out: &mut OutDir,
 ) -> Result<Vec<BuiltImage>, AnyError> {
     let request = assembly.request();
-    let disks = fitting(disks, Format::Iso);
+    let disks = fitting(disks, ImageFormat::Iso);
     let targets: Vec<_> = disks
         .iter()
         .map(|disk| target(assembly, disk, out))
@@ -88,8 +88,8 @@ fn warn_about_limits(node: &Node, image: &BuiltImage, events: &Events) {
 fn target<'a>(assembly: &Assembly<'_>, disk: &NodeDisk<'a>, out: &OutDir) -> OutputFile<'a> {
     let wanted = disk.node.install_disk.as_ref().map_or("", DiskId::as_str);
     let scripts = SCRIPTS.map(|(_, text)| text).concat();
-    let key = disk.key_of(Format::Iso, &format!("{VERSION}\n{wanted}\n{scripts}"));
-    OutputFile::of(assembly.request(), out, Format::Iso, disk.node, key)
+    let key = disk.key_of(ImageFormat::Iso, &format!("{VERSION}\n{wanted}\n{scripts}"));
+    OutputFile::of(assembly.request(), out, ImageFormat::Iso, disk.node, key)
 }
 
 fn layout(disk: &NodeDisk<'_>, epoch: Epoch) -> Result<DiskImage, AnyError> {

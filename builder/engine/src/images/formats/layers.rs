@@ -10,7 +10,7 @@ use crate::images::shared_layer::SharedLayer;
 use crate::output::OutDir;
 use imgbuild_base::event::Unit;
 use imgbuild_base::{AnyError, Digest, Hasher};
-use imgbuild_recipe::resolved::Format;
+use imgbuild_recipe::resolved::ImageFormat;
 use rayon::prelude::*;
 use std::io::{self, Write as _};
 
@@ -37,13 +37,19 @@ pub(super) fn write(
         let mut key = Hasher::new();
         key.field(VERSION).field(layer.digest.as_bytes());
         let key = key.finish();
-        targets.push(OutputFile::new(out, Format::Layers, None, path(name), key));
+        targets.push(OutputFile::new(
+            out,
+            ImageFormat::Layers,
+            None,
+            path(name),
+            key,
+        ));
         sources.push(LayerSource::Shared(layer));
     }
     for disk in disks {
-        let key = disk.key_of(Format::Layers, VERSION);
+        let key = disk.key_of(ImageFormat::Layers, VERSION);
         let (node, name) = (Some(disk.node), path(&disk.layer.name));
-        targets.push(OutputFile::new(out, Format::Layers, node, name, key));
+        targets.push(OutputFile::new(out, ImageFormat::Layers, node, name, key));
         sources.push(LayerSource::Own(&disk.layer));
     }
     let missing: Vec<(&OutputFile<'_>, LayerFile)> = targets

@@ -29,7 +29,7 @@ use imgbuild_base::{AnyError, NodeName};
 use imgbuild_cluster::Composer;
 use imgbuild_formats::compress::Codec;
 use imgbuild_pki::ClusterSecret;
-use imgbuild_recipe::resolved::Format;
+use imgbuild_recipe::resolved::ImageFormat;
 use std::collections::BTreeSet;
 
 /// Writes a build's files unless they are up to date, grouped by format, in recipe order. Removes
@@ -55,54 +55,57 @@ fn write_all(
     let mut files = Vec::new();
     if request.formats.iter().any(|format| format.has_system()) {
         let disks = assembly.node_disks(composer, secret)?;
-        if wanted(Format::Img) {
+        if wanted(ImageFormat::Img) {
             files.extend(raw::write(request, &disks, out)?);
         }
-        for (format, codec) in [(Format::ImgZst, Codec::Zstd), (Format::ImgXz, Codec::Xz)] {
+        for (format, codec) in [
+            (ImageFormat::ImgZst, Codec::Zstd),
+            (ImageFormat::ImgXz, Codec::Xz),
+        ] {
             if wanted(format) {
                 files.extend(packed::write(request, format, codec, &disks, out)?);
             }
         }
         block_maps::write(request, &disks, &mut files, out)?;
-        if wanted(Format::Qcow2) {
+        if wanted(ImageFormat::Qcow2) {
             files.extend(hypervisor::qcow2(request, &disks, out)?);
         }
-        if wanted(Format::Qcow2Thin) {
+        if wanted(ImageFormat::Qcow2Thin) {
             files.extend(thin::write(assembly, &disks, out)?);
         }
-        if wanted(Format::Vmdk) {
+        if wanted(ImageFormat::Vmdk) {
             files.extend(hypervisor::vmdk(request, &disks, out)?);
         }
-        if wanted(Format::Vhd) {
+        if wanted(ImageFormat::Vhd) {
             files.extend(hypervisor::vhd(assembly, &disks, out)?);
         }
-        if wanted(Format::Vhdx) {
+        if wanted(ImageFormat::Vhdx) {
             files.extend(hypervisor::vhdx(request, &disks, out)?);
         }
-        if wanted(Format::Ova) {
+        if wanted(ImageFormat::Ova) {
             files.extend(hypervisor::ova(assembly, &disks, out)?);
         }
-        if wanted(Format::Gcp) {
+        if wanted(ImageFormat::Gcp) {
             files.extend(hypervisor::gcp(assembly, &disks, out)?);
         }
-        if wanted(Format::VagrantLibvirt) {
+        if wanted(ImageFormat::VagrantLibvirt) {
             files.extend(vagrant::write(assembly, &disks, out)?);
         }
-        if wanted(Format::Iso) {
+        if wanted(ImageFormat::Iso) {
             files.extend(iso::write(assembly, &disks, out)?);
         }
-        if wanted(Format::Layers) {
+        if wanted(ImageFormat::Layers) {
             files.extend(layers::write(assembly, &disks, out)?);
         }
-        if wanted(Format::OsList) {
+        if wanted(ImageFormat::OsList) {
             let list = os_list::write(assembly, &disks, &files, out)?;
             files.push(list);
         }
-        if wanted(Format::Libvirt) {
+        if wanted(ImageFormat::Libvirt) {
             files.extend(libvirt::write(assembly, &files, out)?);
         }
     }
-    if wanted(Format::Overlay) {
+    if wanted(ImageFormat::Overlay) {
         files.extend(overlay::write(assembly, composer, secret, out)?);
     }
     let current: BTreeSet<String> = files.iter().map(|file| file.name.clone()).collect();
@@ -119,10 +122,10 @@ fn should_keep(request: &Request, name: &str, state: &ImageState) -> bool {
     let all = request.nodes().len() == recipe.nodes.len();
     let is_complete = |format| all && request.formats.contains(&format);
     if name.starts_with(layers::DIRECTORY) {
-        return !is_complete(Format::Layers);
+        return !is_complete(ImageFormat::Layers);
     }
     if name.starts_with(thin::BASE) {
-        return !is_complete(Format::Qcow2Thin);
+        return !is_complete(ImageFormat::Qcow2Thin);
     }
     let own = name.strip_prefix(libvirt::DIRECTORY).unwrap_or(name);
     let whose = own.split_once('.').map_or(own, |(whose, _)| whose);
@@ -143,9 +146,9 @@ fn is_renamed(request: &Request, name: &str, node: &NodeName) -> bool {
         return false;
     }
     let image = name.strip_suffix(".bmap").unwrap_or(name);
-    let ends = |format: &Format| format.suffix().filter(|suffix| image.ends_with(suffix));
+    let ends = |format: &ImageFormat| format.suffix().filter(|suffix| image.ends_with(suffix));
     // `.thin.qcow2` is also a `.qcow2`.
-    let format = Format::ALL
+    let format = ImageFormat::ALL
         .into_iter()
         .filter(|format| ends(format).is_some());
     let format = format.max_by_key(|format| ends(format).map(str::len));

@@ -12,7 +12,7 @@ use crate::output::OutDir;
 use crate::project::formats;
 use imgbuild_base::{AnyError, Arch, Digest, Failure, Hasher, Tree, date};
 use imgbuild_formats::disk;
-use imgbuild_recipe::resolved::{Format, Node};
+use imgbuild_recipe::resolved::{ImageFormat, Node};
 use serde::Serialize;
 use std::io::Write as _;
 
@@ -73,7 +73,7 @@ pub(super) fn write(
     let request = assembly.request();
     let base = request.base_url.as_ref().ok_or_else(formats::no_base_url)?;
     let format = formats::for_os_list(&request.formats);
-    let disks = fitting(disks, Format::OsList);
+    let disks = fitting(disks, ImageFormat::OsList);
     let is_listed = |file: &&BuiltImage| {
         Some(file.format) == format && disks.iter().any(|disk| file.is_of(&disk.node.name))
     };
@@ -83,7 +83,13 @@ pub(super) fn write(
     for (image, one) in images.iter().zip(&disks) {
         key.field(&image.name).field(one.key.as_bytes());
     }
-    let target = OutputFile::new(out, Format::OsList, None, NAME.to_owned(), key.finish());
+    let target = OutputFile::new(
+        out,
+        ImageFormat::OsList,
+        None,
+        NAME.to_owned(),
+        key.finish(),
+    );
     if !target.is_missing() {
         return target.done(out, None);
     }
@@ -92,7 +98,7 @@ pub(super) fn write(
     let (raw, head) = disk::digests(&raw, out.head());
     let recipe = &request.project.recipe;
     let date = date(assembly.plan().epoch);
-    let etcd = |node: &Node| match node.programs().map(|(source, _)| source.version()) {
+    let etcd = |node: &Node| match node.etcd_binaries().map(|(source, _)| source.version()) {
         Some(Some(version)) => format!("etcd {version}"),
         Some(None) => "etcd".to_owned(),
         None => recipe.cluster.name.to_string(),

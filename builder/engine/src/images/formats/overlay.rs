@@ -20,7 +20,7 @@ use imgbuild_cluster::{Composer, overlay};
 use imgbuild_etcd::container;
 use imgbuild_formats::squashfs;
 use imgbuild_pki::{ClusterSecret, KeyLabel};
-use imgbuild_recipe::resolved::{Format, Node};
+use imgbuild_recipe::resolved::{ImageFormat, Node};
 use rayon::prelude::*;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -46,7 +46,7 @@ pub(super) fn write(
             let etcd = assembly.etcd_layer(&node.name)?;
             let key = key(secret, etcd, composer.seal(&tree));
             Ok((
-                OutputFile::of(request, out, Format::Overlay, node, key),
+                OutputFile::of(request, out, ImageFormat::Overlay, node, key),
                 (etcd, tree),
             ))
         })

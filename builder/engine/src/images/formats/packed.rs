@@ -12,14 +12,14 @@ use imgbuild_base::event::Unit;
 use imgbuild_base::{AnyError, Digest, Hashed};
 use imgbuild_formats::compress::{self, Codec};
 use imgbuild_formats::disk::DiskImage;
-use imgbuild_recipe::resolved::Format;
+use imgbuild_recipe::resolved::ImageFormat;
 use rayon::prelude::*;
 use std::io;
 
 /// Writes the images compressed with `codec`, unless they are up to date.
 pub(super) fn write(
     request: &Request,
-    format: Format,
+    format: ImageFormat,
     codec: Codec,
     disks: &[NodeDisk<'_>],
     out: &mut OutDir,

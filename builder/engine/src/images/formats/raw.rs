@@ -13,7 +13,7 @@ use crate::steps::node;
 use imgbuild_base::event::{Task, Unit};
 use imgbuild_base::{AnyError, ByteSize};
 use imgbuild_formats::disk::PrefixDigest;
-use imgbuild_recipe::resolved::Format;
+use imgbuild_recipe::resolved::ImageFormat;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
@@ -28,7 +28,7 @@ pub(super) fn write(
 ) -> Result<Vec<BuiltImage>, AnyError> {
     let targets: Vec<OutputFile<'_>> = disks
         .iter()
-        .map(|one| OutputFile::of(request, out, Format::Img, one.node, one.key))
+        .map(|one| OutputFile::of(request, out, ImageFormat::Img, one.node, one.key))
         .collect();
     let missing = targets
         .iter()

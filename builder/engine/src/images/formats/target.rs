@@ -7,11 +7,11 @@ use crate::project::request::Request;
 use crate::realise::timing::timed;
 use crate::steps::node;
 use imgbuild_base::{AnyError, Digest, Events, Failure};
-use imgbuild_recipe::resolved::{Format, Node};
+use imgbuild_recipe::resolved::{ImageFormat, Node};
 
 /// A file that the build must produce, unless it is already up to date.
 pub(super) struct OutputFile<'a> {
-    format: Format,
+    format: ImageFormat,
     /// File name in the output directory.
     pub(super) name: String,
     /// `None` if the file is shared by several nodes.
@@ -25,7 +25,7 @@ impl<'a> OutputFile<'a> {
     pub(super) fn of(
         request: &Request,
         out: &OutDir,
-        format: Format,
+        format: ImageFormat,
         node: &'a Node,
         key: Digest,
     ) -> Self {
@@ -35,7 +35,7 @@ impl<'a> OutputFile<'a> {
 
     pub(super) fn new(
         out: &OutDir,
-        format: Format,
+        format: ImageFormat,
         node: Option<&'a Node>,
         name: String,
         key: Digest,
@@ -61,7 +61,7 @@ impl<'a> OutputFile<'a> {
         write: impl FnOnce() -> Result<T, E>,
     ) -> Result<T, E> {
         let kind = match self.format {
-            Format::Overlay => node::OVERLAY,
+            ImageFormat::Overlay => node::OVERLAY,
             _ => node::DISK,
         };
         timed(events, &StepName::new(kind, self.name.as_str()), write)

@@ -15,7 +15,7 @@ use crate::output::OutDir;
 use imgbuild_base::event::Unit;
 use imgbuild_base::{AnyError, Failure, Hasher};
 use imgbuild_formats::{FileName, FileNameError, qcow2};
-use imgbuild_recipe::resolved::Format;
+use imgbuild_recipe::resolved::ImageFormat;
 
 /// File name prefix of backing files. It cannot clash with a node name, since host names have no
 /// underscores.
@@ -40,7 +40,7 @@ pub(super) fn write(
     let bases: Vec<BackingDisk<'_>> = assembly
         .shared_disks()
         .iter()
-        .filter(|disk| Format::Qcow2Thin.is_for(disk.machine()))
+        .filter(|disk| ImageFormat::Qcow2Thin.is_for(disk.machine()))
         .map(|disk| base(disk))
         .collect::<Result<_, _>>()?;
     let task = request.events.start(
@@ -51,7 +51,7 @@ pub(super) fn write(
     let mut files = Vec::with_capacity(bases.len() + disks.len());
     for base in &bases {
         let name = base.name.as_str().to_owned();
-        let target = OutputFile::new(out, Format::Qcow2Thin, None, name, base.shared.key);
+        let target = OutputFile::new(out, ImageFormat::Qcow2Thin, None, name, base.shared.key);
         let image = &base.disk.image;
         let digest = if target.is_missing() {
             let write = |mut file: &fs_err::File| qcow2::write(image, &mut file);
@@ -66,7 +66,7 @@ pub(super) fn write(
     task.done();
     let own = each(
         request,
-        Format::Qcow2Thin,
+        ImageFormat::Qcow2Thin,
         VERSION,
         disks,
         out,

@@ -14,7 +14,7 @@ use imgbuild_base::{AnyError, Arch, Digest};
 use imgbuild_formats::disk::DiskImage;
 use imgbuild_formats::vagrant;
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{Addressing, Firmware, Format, Node};
+use imgbuild_recipe::resolved::{Addressing, Firmware, ImageFormat, Node};
 use std::net::IpAddr;
 
 /// Output format version. Changing it causes existing boxes to be regenerated.
@@ -39,7 +39,14 @@ pub(super) fn write(
         "{VERSION} {}",
         Digest::of(settings.collect::<String>().as_bytes())
     );
-    each(request, Format::VagrantLibvirt, &version, disks, out, write)
+    each(
+        request,
+        ImageFormat::VagrantLibvirt,
+        &version,
+        disks,
+        out,
+        write,
+    )
 }
 
 /// Renders the Vagrantfile for a node's box.

@@ -2,7 +2,7 @@
 
 use crate::output::put_text;
 use imgbuild_base::{AnyError, ClusterName, Digest, Failure};
-use imgbuild_recipe::builtin::{self, Builtin, rename_cluster};
+use imgbuild_recipe::builtin::{self, BuiltinRecipe, rename_cluster};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::io;
@@ -34,14 +34,14 @@ struct Unrecorded {
 
 impl Origin {
     /// Describes a new copy whose files are in `directory`.
-    pub fn of_copy(builtin: &Builtin, directory: &ClusterName) -> Result<Self, AnyError> {
+    pub fn of_copy(builtin: &BuiltinRecipe, directory: &ClusterName) -> Result<Self, AnyError> {
         let files =
             list_files(builtin).map(|(path, text)| (path.to_owned(), Digest::of(text.as_bytes())));
         Ok(Self {
             recipe: builtin.name.to_owned(),
             version: VERSION.to_owned(),
             directory: directory.clone(),
-            main: Digest::of(builtin.renamed(directory)?.as_bytes()),
+            main: Digest::of(builtin.renamed_text(directory)?.as_bytes()),
             files: files.collect(),
         })
     }
@@ -81,7 +81,9 @@ impl Origin {
 }
 
 /// Returns the files of a built-in recipe with their paths in its directory.
-pub(super) fn list_files(builtin: &Builtin) -> impl Iterator<Item = (&'static str, &'static str)> {
+pub(super) fn list_files(
+    builtin: &BuiltinRecipe,
+) -> impl Iterator<Item = (&'static str, &'static str)> {
     let files = builtin.files.iter();
     files.filter_map(|&(path, text)| Some((path.split_once('/')?.1, text)))
 }

@@ -3,7 +3,7 @@
 use super::record::{Origin, list_files};
 use crate::output::put_text;
 use imgbuild_base::{AnyError, Digest, Failure};
-use imgbuild_recipe::builtin::{self, Builtin};
+use imgbuild_recipe::builtin::{self, BuiltinRecipe};
 use imgbuild_recipe::resolved::Warning;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -51,7 +51,11 @@ impl CopyUpdate {
         Ok(update)
     }
 
-    fn compare_with(recipe: &Path, origin: &Origin, builtin: &Builtin) -> Result<Self, AnyError> {
+    fn compare_with(
+        recipe: &Path,
+        origin: &Origin,
+        builtin: &BuiltinRecipe,
+    ) -> Result<Self, AnyError> {
         let dir = recipe.with_file_name(origin.directory.as_str());
         let new_origin = Origin::of_copy(builtin, &origin.directory)?;
         let files = list_files(builtin).map(|(path, text)| {
@@ -65,7 +69,7 @@ impl CopyUpdate {
         let main = (
             recipe.to_owned(),
             Some(origin.main),
-            builtin.renamed(&origin.directory)?,
+            builtin.renamed_text(&origin.directory)?,
         );
         let mut steps = Vec::new();
         for (path, old, text) in files.chain([main]) {

@@ -4,7 +4,7 @@ use super::inputs::{PrivateInputs, has_cluster_secret};
 use crate::project::Project;
 use imgbuild_base::{AnyError, Events, Failure, Kind, TreePath};
 use imgbuild_cluster::{Contents, FileEntry, RecipeFiles, Scope};
-use imgbuild_recipe::NodeMistake;
+use imgbuild_recipe::NodeFileError;
 use imgbuild_recipe::content::is_open_key;
 use imgbuild_recipe::resolved::{ContentSource, FileContent, Node, UserFile};
 use std::collections::BTreeMap;
@@ -57,7 +57,7 @@ impl NodeFile<'_> {
         let path = self.entry.path.absolute();
         let from = self.source.as_ref();
         let from = from.map(|source| format!(" (from {})", source.display()));
-        let found = [NodeMistake {
+        let found = [NodeFileError {
             path: self.entry.path.clone(),
             problem: format!("{path}{} {problem}", from.unwrap_or_default()),
             instead: instead.to_owned(),
@@ -221,7 +221,7 @@ fn for_each_file(
                 visit(&NodeFile {
                     node,
                     section: None,
-                    source: content.source().map(|source| source.below(dir)),
+                    source: content.source().map(|source| source.resolve_in(dir)),
                     entry: data.into_entry(path, mode),
                 })?;
             }
@@ -233,9 +233,9 @@ fn for_each_file(
 /// Returns the file below `dir` from which `file` creates `path`.
 fn source_of(file: &UserFile, path: &TreePath, dir: &Path) -> Option<PathBuf> {
     match &file.content {
-        FileContent::Data(content) => Some(content.source()?.below(dir)),
+        FileContent::Data(content) => Some(content.source()?.resolve_in(dir)),
         FileContent::Tree(tree) => {
-            let mut source = tree.below(dir);
+            let mut source = tree.resolve_in(dir);
             source.extend(path.components().skip(file.path.components().count()));
             Some(source)
         }

@@ -29,7 +29,7 @@ use imgbuild_cluster::{Composer, RecipeFiles};
 use imgbuild_pki::{BootKeys, ClusterSecret};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::is_public_recipe;
-use imgbuild_recipe::resolved::{Format, Node, UnitAction};
+use imgbuild_recipe::resolved::{ImageFormat, Node, UnitAction};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -45,7 +45,7 @@ pub struct BuildOptions {
     /// Whether to accept a secret other than the one used for earlier builds.
     pub new_secret: bool,
     /// Output formats. Defaults to those in the recipe.
-    pub formats: Vec<Format>,
+    pub formats: Vec<ImageFormat>,
     /// Name template for node files. Defaults to the one last used in the output directory, so that
     /// every command can find the files.
     pub names: Option<NameTemplate>,
@@ -71,7 +71,7 @@ impl RequestSource<'_> {
     /// Loads the recipe and reports its warnings.
     pub fn project(&self) -> Result<Project, ProjectError> {
         let project = Project::find(self.recipe)?;
-        for warning in project.recipe.warned() {
+        for warning in project.recipe.warning_messages() {
             self.events.warn(warning);
         }
         Ok(project)
@@ -100,7 +100,7 @@ pub struct Request {
     /// Indices of the selected nodes in the recipe.
     wanted: Vec<usize>,
     /// Output formats to write for each node.
-    pub formats: BTreeSet<Format>,
+    pub formats: BTreeSet<ImageFormat>,
     pub names: OutputNames,
     /// URL at which the images will be published.
     pub base_url: Option<BaseUrl>,
@@ -223,7 +223,7 @@ impl Request {
             new_secret: false,
             authority: AuthorityFiles::default(),
             wanted: (0..project.recipe.nodes.len()).collect(),
-            formats: [Format::Img].into(),
+            formats: [ImageFormat::Img].into(),
             base_url: None,
             resources,
             events,

@@ -54,7 +54,7 @@ impl Request {
     ) -> Result<(), AnyError> {
         let mut source = self.project.source.clone();
         source.text.clone_from(&public.recipe);
-        let recipe = source.settle().map_err(ProjectError::Mistakes)?.recipe;
+        let recipe = source.load().map_err(ProjectError::Mistakes)?.recipe;
         Lock::parse(&public.lock, lock_name)?.check(&recipe)?;
         let (full, reduced) = (
             self.plan_for(&self.project.recipe)?,

@@ -14,7 +14,7 @@ use imgbuild_engine::project::expiry::OnExpiry;
 use imgbuild_engine::project::request::BuildOptions;
 use imgbuild_engine::project::secret::SecretOptions;
 use imgbuild_engine::resources::ResourceOptions;
-use imgbuild_recipe::resolved::Format;
+use imgbuild_recipe::resolved::ImageFormat;
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
@@ -177,9 +177,10 @@ fn jobs() -> impl TypedValueParser<Value = NonZeroUsize> {
 }
 
 /// Parses the values of `--format`.
-fn formats() -> impl TypedValueParser<Value = Format> {
-    let words = Format::ALL.map(|one| PossibleValue::new(one.as_str()).help(one.about()));
-    PossibleValuesParser::new(words).try_map(|word| word.parse::<Format>())
+fn formats() -> impl TypedValueParser<Value = ImageFormat> {
+    let words =
+        ImageFormat::ALL.map(|one| PossibleValue::new(one.as_str()).help(one.description()));
+    PossibleValuesParser::new(words).try_map(|word| word.parse::<ImageFormat>())
 }
 
 /// Build options.
@@ -214,7 +215,7 @@ pub(crate) struct BuildArgs {
 
     /// Output formats, instead of the recipe's image.formats; separated by commas, or repeated.
     #[arg(long, value_name = "FORMAT", value_delimiter = ',', value_parser = formats())]
-    pub(crate) format: Vec<Format>,
+    pub(crate) format: Vec<ImageFormat>,
 
     /// Template for the nodes' file names, with {node}, {cluster}, {etcd}, {arch} and {board}
     /// [default: as in the last build in the output directory, else {node}].
@@ -353,7 +354,7 @@ impl KeyArgs {
             secret: self.secret.clone(),
             opening: self.opening.clone(),
             authority: self.authority.clone(),
-            format: vec![Format::Img],
+            format: vec![ImageFormat::Img],
             ..BuildArgs::default()
         }
     }

@@ -131,7 +131,7 @@ fn offered_recipes(current: &OsStr) -> Vec<CompletionCandidate> {
 fn offered_nodes(current: &OsStr) -> Vec<CompletionCandidate> {
     let nodes = named_recipe(words())
         .and_then(|name| imgbuild_recipe::find(&name, Path::new("")).ok())
-        .and_then(|source| source.settle().ok())
+        .and_then(|source| source.load().ok())
         .map(|settled| settled.recipe.nodes)
         .unwrap_or_default();
     let named = nodes.iter().map(|node| {

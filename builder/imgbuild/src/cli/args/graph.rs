@@ -4,7 +4,7 @@ use super::common::BuildArgs;
 use super::complete;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
-use imgbuild_recipe::resolved::Format;
+use imgbuild_recipe::resolved::ImageFormat;
 
 /// Options of `graph`.
 #[derive(Args, Debug, Clone)]
@@ -40,14 +40,14 @@ pub(crate) enum GraphForm {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum FormOrImage {
     Form(GraphForm),
-    Image(Format),
+    Image(ImageFormat),
 }
 
 fn forms() -> impl TypedValueParser<Value = FormOrImage> {
     let forms = GraphForm::value_variants()
         .iter()
         .filter_map(GraphForm::to_possible_value);
-    let images = Format::ALL.map(|format| PossibleValue::new(format.as_str()).hide(true));
+    let images = ImageFormat::ALL.map(|format| PossibleValue::new(format.as_str()).hide(true));
     PossibleValuesParser::new(forms.chain(images)).try_map(|word| {
         GraphForm::from_str(&word, false)
             .map(FormOrImage::Form)

@@ -4,8 +4,8 @@ use super::values::{WordParser, number};
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser as _};
 use imgbuild_base::{Arch, ClusterName};
-use imgbuild_recipe::builtin::{self, Builtin};
-use imgbuild_recipe::draft::{DraftNode, Source, address, subnet};
+use imgbuild_recipe::builtin::{self, BuiltinRecipe};
+use imgbuild_recipe::draft::{DraftNode, Source, parse_address, parse_subnet};
 use imgbuild_recipe::resolved::{Board, Hardware};
 use imgbuild_recipe::values::{Country, HostPath, Ssid, ValueError};
 use ipnet::IpNet;
@@ -15,7 +15,7 @@ use std::path::PathBuf;
 const BOARDS: WordParser<Board> = WordParser {
     all: &Board::ALL,
     word: Board::as_str,
-    other: Board::instead_of,
+    other: Board::hint_for_unsupported,
 };
 const HARDWARE: WordParser<Hardware> = WordParser {
     all: &Hardware::ALL,
@@ -45,7 +45,7 @@ impl AddressOrNone {
     fn read(text: &str) -> Result<Self, ValueError> {
         match text {
             "none" => Ok(Self::None),
-            text => address(text).map(Self::At),
+            text => parse_address(text).map(Self::At),
         }
     }
 
@@ -73,7 +73,7 @@ pub(crate) struct InitArgs {
         hide_possible_values = true,
         conflicts_with_all = ["board", "arch", "source", "no_etcd", "wifi", "hardware"]
     )]
-    pub(crate) from: Option<&'static Builtin>,
+    pub(crate) from: Option<&'static BuiltinRecipe>,
 
     /// Update a copy that --from made to this version of the built-in recipe.
     ///
@@ -125,7 +125,7 @@ pub(crate) struct InitArgs {
     pub(crate) node: Vec<DraftNode>,
 
     /// The network that the nodes are in, such as 192.168.1.0/24.
-    #[arg(long, value_name = "SUBNET", value_parser = subnet)]
+    #[arg(long, value_name = "SUBNET", value_parser = parse_subnet)]
     pub(crate) subnet: Option<IpNet>,
 
     /// The gateway's address, or `none` [default with --yes: the subnet's first address].

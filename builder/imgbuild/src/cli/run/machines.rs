@@ -13,7 +13,7 @@ use imgbuild_lab::{self as lab, Accelerator, Emulation, FirmwareKeys, Hardware};
 use imgbuild_lab::{LabDisk, LabNode, LabSpec, MachineKind, Unlock};
 use imgbuild_pki::state_key;
 use imgbuild_recipe::resolved::{
-    Addressing, Board, DiskSize, Encryption, Firmware, Format, Machine, Node,
+    Addressing, Board, DiskSize, Encryption, Firmware, ImageFormat, Machine, Node,
 };
 use imgbuild_recipe::values::{MacAddress, VlanId};
 use std::net::SocketAddr;
@@ -35,7 +35,7 @@ pub(super) fn spec(
     let nodes: Vec<(&Node, PathBuf)> = built
         .images
         .iter()
-        .filter(|image| image.format == Format::Img)
+        .filter(|image| image.format == ImageFormat::Img)
         .filter_map(|image| {
             let node = recipe.nodes.iter().find(|node| image.is_of(&node.name))?;
             Some((node, image.path.clone()))

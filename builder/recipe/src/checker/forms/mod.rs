@@ -4,13 +4,13 @@ mod map;
 mod pairs;
 mod vars;
 
-pub(crate) use pairs::Pair;
-pub(crate) use vars::AnyValues;
+pub(crate) use pairs::LocatedPair;
+pub(crate) use vars::VarsForm;
 
-use super::key::{At, Form};
-use super::{Located, Reported, mistake};
-use crate::error::{nearest, one_of};
-use crate::language::{ChoiceWord, HasShape, RecipeWord, Shape, TextForm};
+use super::key::{ValueContext, ValueForm};
+use super::{Located, Reported, error_at};
+use crate::error::{closest_match, format_alternatives};
+use crate::language::{ChoiceWord, HasShape, RecipeWord, TextForm, ValueShape};
 use std::fmt::Display;
 use std::marker::PhantomData;
 use std::ops::Range;
@@ -19,20 +19,24 @@ use toml::Spanned;
 use toml::de::DeValue;
 
 impl HasShape for TextForm {
-    fn shape(&'static self) -> Shape {
-        Shape::Text(self)
+    fn shape(&'static self) -> ValueShape {
+        ValueShape::Text(self)
     }
 }
 
-impl<T> Form<T> for TextForm
+impl<T> ValueForm<T> for TextForm
 where
     T: FromStr,
     T::Err: Display,
 {
-    fn read(&'static self, at: &At<'_>, value: &Spanned<DeValue<'_>>) -> Result<T, Reported> {
+    fn read(
+        &'static self,
+        at: &ValueContext<'_>,
+        value: &Spanned<DeValue<'_>>,
+    ) -> Result<T, Reported> {
         match value.get_ref().as_str() {
             Some(text) => self.parse(at, at.path, text, value.span()),
-            None => Err(at.wrong_type_for::<T, _>(self, "a string", value)),
+            None => Err(at.report_wrong_type_for::<T, _>(self, "a string", value)),
         }
     }
 
@@ -48,7 +52,7 @@ impl TextForm {
     /// Parses `text` in this form, reporting errors at `span`.
     fn parse<T>(
         &'static self,
-        at: &At<'_>,
+        at: &ValueContext<'_>,
         path: &str,
         text: &str,
         span: Range<usize>,
@@ -58,12 +62,12 @@ impl TextForm {
         T::Err: Display,
     {
         text.parse().map_err(|why: T::Err| {
-            let help = match Form::<T>::mend(self, text) {
+            let help = match ValueForm::<T>::mend(self, text) {
                 Some(guess) => format!("did you mean {guess}?"),
                 None => format!("for example \"{}\"", self.example),
             };
             at.checker.report(
-                mistake(span, format!("`{path}`: {why}"))
+                error_at(span, format!("`{path}`: {why}"))
                     .label(format!("expected: {}", self.what))
                     .help(help),
             )
@@ -72,22 +76,26 @@ impl TextForm {
 }
 
 /// An integer within inclusive bounds.
-pub(crate) struct Between(pub(crate) u64, pub(crate) u64);
+pub(crate) struct IntegerRange(pub(crate) u64, pub(crate) u64);
 
-impl HasShape for Between {
-    fn shape(&'static self) -> Shape {
-        Shape::Integer {
+impl HasShape for IntegerRange {
+    fn shape(&'static self) -> ValueShape {
+        ValueShape::Integer {
             min: self.0,
             max: self.1,
         }
     }
 }
 
-impl<T: TryFrom<u64>> Form<T> for Between {
-    fn read(&'static self, at: &At<'_>, value: &Spanned<DeValue<'_>>) -> Result<T, Reported> {
+impl<T: TryFrom<u64>> ValueForm<T> for IntegerRange {
+    fn read(
+        &'static self,
+        at: &ValueContext<'_>,
+        value: &Spanned<DeValue<'_>>,
+    ) -> Result<T, Reported> {
         let Self(min, max) = self;
         let DeValue::Integer(number) = value.get_ref() else {
-            return Err(at.wrong_type_for::<T, _>(self, "a whole number", value));
+            return Err(at.report_wrong_type_for::<T, _>(self, "a whole number", value));
         };
         u64::from_str_radix(number.as_str(), number.radix())
             .ok()
@@ -96,7 +104,7 @@ impl<T: TryFrom<u64>> Form<T> for Between {
             .ok_or_else(|| {
                 let message = format!("`{}` cannot be {number}", at.path);
                 at.checker.report(
-                    mistake(value.span(), message)
+                    error_at(value.span(), message)
                         .label(format!("expected {min} to {max}"))
                         .help(at.key.doc),
                 )
@@ -111,18 +119,22 @@ impl<T: TryFrom<u64>> Form<T> for Between {
     }
 }
 
-pub(crate) struct Flag;
+pub(crate) struct BooleanForm;
 
-impl HasShape for Flag {
-    fn shape(&'static self) -> Shape {
-        Shape::Flag
+impl HasShape for BooleanForm {
+    fn shape(&'static self) -> ValueShape {
+        ValueShape::Flag
     }
 }
 
-impl Form<bool> for Flag {
-    fn read(&'static self, at: &At<'_>, value: &Spanned<DeValue<'_>>) -> Result<bool, Reported> {
+impl ValueForm<bool> for BooleanForm {
+    fn read(
+        &'static self,
+        at: &ValueContext<'_>,
+        value: &Spanned<DeValue<'_>>,
+    ) -> Result<bool, Reported> {
         let flag = value.get_ref().as_bool();
-        flag.ok_or_else(|| at.wrong_type_for(self, "true or false", value))
+        flag.ok_or_else(|| at.report_wrong_type_for(self, "true or false", value))
     }
 
     fn mend(&'static self, text: &str) -> Option<String> {
@@ -141,7 +153,7 @@ impl<W> OneOf<W> {
     pub(crate) const NEW: Self = Self(PhantomData);
 }
 
-fn choices<W: RecipeWord>() -> Vec<ChoiceWord> {
+fn list_choices<W: RecipeWord>() -> Vec<ChoiceWord> {
     W::ALL
         .iter()
         .map(|&word| ChoiceWord {
@@ -152,21 +164,25 @@ fn choices<W: RecipeWord>() -> Vec<ChoiceWord> {
 }
 
 impl<W: RecipeWord> HasShape for OneOf<W> {
-    fn shape(&'static self) -> Shape {
-        Shape::Choice(choices::<W>())
+    fn shape(&'static self) -> ValueShape {
+        ValueShape::Choice(list_choices::<W>())
     }
 }
 
-impl<W: RecipeWord> Form<W> for OneOf<W> {
-    fn read(&'static self, at: &At<'_>, value: &Spanned<DeValue<'_>>) -> Result<W, Reported> {
+impl<W: RecipeWord> ValueForm<W> for OneOf<W> {
+    fn read(
+        &'static self,
+        at: &ValueContext<'_>,
+        value: &Spanned<DeValue<'_>>,
+    ) -> Result<W, Reported> {
         let Some(text) = value.get_ref().as_str() else {
-            return Err(at.wrong_type_for::<W, _>(self, "a string", value));
+            return Err(at.report_wrong_type_for::<W, _>(self, "a string", value));
         };
         if let Some(&found) = W::ALL.iter().find(|word| word.word() == text) {
             return Ok(found);
         }
         let names = || W::ALL.iter().map(|word| word.word());
-        let help = match (W::instead_of(text), nearest(text, names())) {
+        let help = match (W::instead_of(text), closest_match(text, names())) {
             (Some(help), _) => help,
             (None, Some(name)) => format!("did you mean \"{name}\"?"),
             (None, None) => W::ALL
@@ -176,8 +192,8 @@ impl<W: RecipeWord> Form<W> for OneOf<W> {
                 .join("\n"),
         };
         Err(at.checker.report(
-            mistake(value.span(), format!("`{}` cannot be {text:?}", at.path))
-                .label(format!("expected {}", one_of(names())))
+            error_at(value.span(), format!("`{}` cannot be {text:?}", at.path))
+                .label(format!("expected {}", format_alternatives(names())))
                 .help(help),
         ))
     }
@@ -187,32 +203,32 @@ impl<W: RecipeWord> Form<W> for OneOf<W> {
             "false" => "no",
             other => other,
         };
-        let word = nearest(text, W::ALL.iter().map(|word| word.word()))?;
+        let word = closest_match(text, W::ALL.iter().map(|word| word.word()))?;
         Some(format!("{word:?}"))
     }
 }
 
 /// An array whose elements all have the same form.
-pub(crate) struct ListOf<T: 'static>(pub(crate) &'static dyn Form<T>);
+pub(crate) struct ListOf<T: 'static>(pub(crate) &'static dyn ValueForm<T>);
 
 impl<T> HasShape for ListOf<T> {
-    fn shape(&'static self) -> Shape {
-        Shape::List(Box::new(self.0.shape()))
+    fn shape(&'static self) -> ValueShape {
+        ValueShape::List(Box::new(self.0.shape()))
     }
 }
 
-impl<T> Form<Vec<Located<T>>> for ListOf<T> {
+impl<T> ValueForm<Vec<Located<T>>> for ListOf<T> {
     fn read(
         &'static self,
-        at: &At<'_>,
+        at: &ValueContext<'_>,
         value: &Spanned<DeValue<'_>>,
     ) -> Result<Vec<Located<T>>, Reported> {
         let Some(array) = value.get_ref().as_array() else {
-            return Err(at.wrong_type_for(self, "an array", value));
+            return Err(at.report_wrong_type_for(self, "an array", value));
         };
         let read_all: Vec<Result<Located<T>, Reported>> = array
             .iter()
-            .map(|item| Ok(Located::written(self.0.read(at, item)?, item.span())))
+            .map(|item| Ok(Located::explicit(self.0.read(at, item)?, item.span())))
             .collect();
         read_all.into_iter().collect()
     }

@@ -1,8 +1,8 @@
 //! Sections that map user-defined dotted names to strings or integers.
 
-use super::{At, Form};
-use crate::checker::{Located, Reported, mistake};
-use crate::language::{HasShape, Pairs, Shape};
+use super::{ValueContext, ValueForm};
+use crate::checker::{Located, Reported, error_at};
+use crate::language::{HasShape, PairsSection, ValueShape};
 use std::fmt::Display;
 use std::ops::Range;
 use std::str::FromStr;
@@ -10,17 +10,17 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 /// A name and its value.
-pub(crate) type Pair<K, V> = (Located<K>, Located<V>);
+pub(crate) type LocatedPair<K, V> = (Located<K>, Located<V>);
 
-impl HasShape for Pairs {
-    fn shape(&'static self) -> Shape {
-        Shape::Pairs(self)
+impl HasShape for PairsSection {
+    fn shape(&'static self) -> ValueShape {
+        ValueShape::Pairs(self)
     }
 }
 
 /// Returns the entries sorted by name. TOML parses an unquoted dotted name as nested tables; the
 /// quoted and unquoted spellings are equivalent here.
-impl<K, V> Form<Vec<Pair<K, V>>> for Pairs
+impl<K, V> ValueForm<Vec<LocatedPair<K, V>>> for PairsSection
 where
     K: FromStr,
     K::Err: Display,
@@ -29,30 +29,30 @@ where
 {
     fn read(
         &'static self,
-        at: &At<'_>,
+        at: &ValueContext<'_>,
         value: &Spanned<DeValue<'_>>,
-    ) -> Result<Vec<Pair<K, V>>, Reported> {
+    ) -> Result<Vec<LocatedPair<K, V>>, Reported> {
         let DeValue::Table(entries) = value.get_ref() else {
-            return Err(at.wrong_type("a section", value));
+            return Err(at.report_wrong_type("a section", value));
         };
         let mut flat = Vec::new();
-        flatten("", None, entries, &mut flat);
-        let read: Vec<Result<Pair<K, V>, Reported>> = flat
+        flatten_table("", None, entries, &mut flat);
+        let read: Vec<Result<LocatedPair<K, V>, Reported>> = flat
             .into_iter()
-            .map(|(name, span, value)| self.pair(at, &name, span, value))
+            .map(|(name, span, value)| self.read_pair(at, &name, span, value))
             .collect();
         read.into_iter().collect()
     }
 }
 
-impl Pairs {
-    fn pair<K, V>(
+impl PairsSection {
+    fn read_pair<K, V>(
         &self,
-        at: &At<'_>,
+        at: &ValueContext<'_>,
         name: &str,
         span: Range<usize>,
         value: &Spanned<DeValue<'_>>,
-    ) -> Result<Pair<K, V>, Reported>
+    ) -> Result<LocatedPair<K, V>, Reported>
     where
         K: FromStr,
         K::Err: Display,
@@ -63,7 +63,7 @@ impl Pairs {
         let example = || format!("for example `{}`", self.example);
         let key = name.parse::<K>().map_err(|why| {
             checker.report(
-                mistake(span.clone(), format!("`{path}`: {why}"))
+                error_at(span.clone(), format!("`{path}`: {why}"))
                     .label(format!("expected: {}", self.what))
                     .help(example()),
             )
@@ -83,7 +83,7 @@ impl Pairs {
         let text = text.map_err(|expected| {
             let found = value.get_ref().type_str();
             checker.report(
-                mistake(
+                error_at(
                     value.span(),
                     format!("`{path}.{name}` cannot be of type {found}"),
                 )
@@ -94,21 +94,21 @@ impl Pairs {
         let value_found = text.and_then(|text| {
             text.parse::<V>().map_err(|why| {
                 checker.report(
-                    mistake(value.span(), format!("`{path}.{name}`: {why}"))
+                    error_at(value.span(), format!("`{path}.{name}`: {why}"))
                         .label("expected one line of text")
                         .help(example()),
                 )
             })
         });
         Ok((
-            Located::written(key?, span),
-            Located::written(value_found?, value.span()),
+            Located::explicit(key?, span),
+            Located::explicit(value_found?, value.span()),
         ))
     }
 }
 
 /// Collects the leaves with their dotted names. A name's span covers all of its components.
-fn flatten<'t, 'a>(
+fn flatten_table<'t, 'a>(
     prefix: &str,
     start: Option<usize>,
     table: &'t DeTable<'a>,
@@ -125,7 +125,7 @@ fn flatten<'t, 'a>(
             .filter(|&start| start < key.span().start)
             .unwrap_or(key.span().start);
         match value.get_ref() {
-            DeValue::Table(inner) => flatten(&name, Some(start), inner, flat),
+            DeValue::Table(inner) => flatten_table(&name, Some(start), inner, flat),
             _ => flat.push((name, start..key.span().end, value)),
         }
     }

@@ -1,35 +1,38 @@
 //! Sections with user-defined keys and values of any type.
 
-use super::{At, Form};
-use crate::checker::{Reported, mistake};
-use crate::language::{HasShape, Shape};
+use super::{ValueContext, ValueForm};
+use crate::checker::{Reported, error_at};
+use crate::language::{HasShape, ValueShape};
 use crate::values::{HIDDEN, Var, Vars};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-/// The form of `[vars]`.
-pub(crate) struct AnyValues;
+pub(crate) struct VarsForm;
 
-impl HasShape for AnyValues {
-    fn shape(&'static self) -> Shape {
-        Shape::Vars
+impl HasShape for VarsForm {
+    fn shape(&'static self) -> ValueShape {
+        ValueShape::Vars
     }
 }
 
-impl Form<Vars> for AnyValues {
-    fn read(&'static self, at: &At<'_>, value: &Spanned<DeValue<'_>>) -> Result<Vars, Reported> {
+impl ValueForm<Vars> for VarsForm {
+    fn read(
+        &'static self,
+        at: &ValueContext<'_>,
+        value: &Spanned<DeValue<'_>>,
+    ) -> Result<Vars, Reported> {
         let DeValue::Table(entries) = value.get_ref() else {
-            return Err(at.wrong_type("a section", value));
+            return Err(at.report_wrong_type("a section", value));
         };
         let names: Vec<_> = entries.keys().map(|name| check_name(at, name)).collect();
-        let vars = table(at, entries);
+        let vars = read_table(at, entries);
         names.into_iter().collect::<Result<(), _>>().and(vars)
     }
 }
 
 /// Requires a name that can follow `vars.` in a template. Keys of nested tables are data, and can
 /// be anything.
-fn check_name(at: &At<'_>, name: &Spanned<impl AsRef<str>>) -> Result<(), Reported> {
+fn check_name(at: &ValueContext<'_>, name: &Spanned<impl AsRef<str>>) -> Result<(), Reported> {
     let text = name.get_ref().as_ref();
     let is_plain = |c: char| c.is_ascii_alphanumeric() || c == '_';
     if text.starts_with(|c: char| !c.is_ascii_digit()) && text.chars().all(is_plain) {
@@ -42,23 +45,23 @@ fn check_name(at: &At<'_>, name: &Spanned<impl AsRef<str>>) -> Result<(), Report
         "start the name with a letter".to_owned()
     };
     let message = format!("`{}`: {text:?} is not a valid variable name", at.path);
-    let error = mistake(name.span(), message).label("expected letters, digits and '_'");
+    let error = error_at(name.span(), message).label("expected letters, digits and '_'");
     Err(at.checker.report(error.help(help)))
 }
 
-fn table(at: &At<'_>, entries: &DeTable<'_>) -> Result<Vars, Reported> {
+fn read_table(at: &ValueContext<'_>, entries: &DeTable<'_>) -> Result<Vars, Reported> {
     let mut entries: Vec<_> = entries.iter().collect();
-    entries.sort_by_key(|(name, _)| at.checker.position(name.span().start));
+    entries.sort_by_key(|(name, _)| at.checker.sort_key(name.span().start));
     let all: Vec<_> = entries
         .into_iter()
-        .map(|(name, value)| Ok((name.get_ref().to_string(), var(at, value)?)))
+        .map(|(name, value)| Ok((name.get_ref().to_string(), read_var(at, value)?)))
         .collect();
     all.into_iter().collect()
 }
 
-fn var(at: &At<'_>, value: &Spanned<DeValue<'_>>) -> Result<Var, Reported> {
+fn read_var(at: &ValueContext<'_>, value: &Spanned<DeValue<'_>>) -> Result<Var, Reported> {
     let refuse = |problem: &str, label: &str, help: &str| {
-        let error = mistake(value.span(), format!("`{}`: {problem}", at.path));
+        let error = error_at(value.span(), format!("`{}`: {problem}", at.path));
         at.checker.report(error.label(label).help(help))
     };
     let out_of_range = || {
@@ -82,9 +85,9 @@ fn var(at: &At<'_>, value: &Spanned<DeValue<'_>>) -> Result<Var, Reported> {
             .map(Var::Float)
             .ok_or_else(out_of_range),
         DeValue::Array(items) => {
-            let all: Vec<_> = items.iter().map(|item| var(at, item)).collect();
+            let all: Vec<_> = items.iter().map(|item| read_var(at, item)).collect();
             all.into_iter().collect::<Result<_, _>>().map(Var::List)
         }
-        DeValue::Table(entries) => table(at, entries).map(Var::Table),
+        DeValue::Table(entries) => read_table(at, entries).map(Var::Table),
     }
 }

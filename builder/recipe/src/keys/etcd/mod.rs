@@ -8,10 +8,10 @@ use super::forms::{
     VERSION as VERSION_FORM,
 };
 use crate::checker::{
-    Between, Flag, Key, ListOf, Located, Many, OneOf, Optional, OptionsKey, Pair, Required,
-    TablesKey,
+    BooleanForm, IntegerRange, Key, ListOf, Located, LocatedPair, OneOf, Optional, OptionsKey,
+    RepeatedSection, Required, TablesKey,
 };
-use crate::keys::texts::{AbsolutePath, Listen};
+use crate::keys::texts::{AbsolutePath, ListenSetting};
 use crate::language::{
     DefaultPerWord, DefaultSpec, EtcdOptions, MapSection, OptionalDefaultPerWord, Section,
 };
@@ -67,7 +67,7 @@ pub(crate) static NODE_ETCD: Section = Section {
     own: &[],
 };
 
-pub(crate) static SOURCE: Key<EtcdSourceKind, DefaultPerWord<Arch>> = Key::by(
+pub(crate) static SOURCE: Key<EtcdSourceKind, DefaultPerWord<Arch>> = Key::dependent_default(
     "source",
     &OneOf::NEW,
     &DefaultPerWord(|arch| match arch {
@@ -84,15 +84,16 @@ pub(crate) static VERSION: Key<EtcdVersion, Required> = Key::default(
     "The etcd release. Not allowed with `source = \"debian\"`, where the suite determines it.",
 );
 
-pub(crate) static BIN_DIR: Key<AbsolutePath, DefaultPerWord<EtcdSourceKind>> = Key::by(
-    "bin_dir",
-    &PATH,
-    &DefaultPerWord(|source| match source {
-        EtcdSourceKind::Release | EtcdSourceKind::Build => "\"/usr/local/bin\"",
-        EtcdSourceKind::Debian => "\"/usr/bin\"",
-    }),
-    "Directory of the binaries etcd, etcdctl and etcdutl.",
-);
+pub(crate) static BIN_DIR: Key<AbsolutePath, DefaultPerWord<EtcdSourceKind>> =
+    Key::dependent_default(
+        "bin_dir",
+        &PATH,
+        &DefaultPerWord(|source| match source {
+            EtcdSourceKind::Release | EtcdSourceKind::Build => "\"/usr/local/bin\"",
+            EtcdSourceKind::Debian => "\"/usr/bin\"",
+        }),
+        "Directory of the binaries etcd, etcdctl and etcdutl.",
+    );
 
 pub(crate) static DATA_DIR: Key<AbsolutePath, Required> = Key::default(
     "data_dir",
@@ -107,12 +108,13 @@ pub(crate) static WAL_DIR: Key<AbsolutePath, Optional> = Key::optional(
     "in the data directory",
     "Directory of etcd's write-ahead log, below /var.",
 )
-.aka(&["wal"]);
+.aliases(&["wal"]);
 
 pub(crate) static RUN: Key<RunMode, Required> =
-    Key::default("run", &OneOf::NEW, "\"service\"", "How etcd is run.").aka(&["runtime", "how"]);
+    Key::default("run", &OneOf::NEW, "\"service\"", "How etcd is run.")
+        .aliases(&["runtime", "how"]);
 
-pub(crate) static CONFIG: Key<ConfigStyle, DefaultPerWord<RunMode>> = Key::by(
+pub(crate) static CONFIG: Key<ConfigStyle, DefaultPerWord<RunMode>> = Key::dependent_default(
     "config",
     &OneOf::NEW,
     &DefaultPerWord(|run| match run {
@@ -122,30 +124,31 @@ pub(crate) static CONFIG: Key<ConfigStyle, DefaultPerWord<RunMode>> = Key::by(
     "How etcd gets its configuration.",
 );
 
-pub(crate) static CONFIG_PATH: Key<AbsolutePath, OptionalDefaultPerWord<ConfigStyle>> = Key::by_if(
-    "config_path",
-    &PATH,
-    &OptionalDefaultPerWord(|style| match style {
-        ConfigStyle::File => Some("\"/etc/etcd/etcd.conf.yml\""),
-        ConfigStyle::Environment => Some("\"/etc/etcd/etcd.conf\""),
-        ConfigStyle::Flags => None,
-    }),
-    "The path of the configuration file. Not allowed with `config = \"flags\"`.",
-)
-.aka(&["config_file"]);
+pub(crate) static CONFIG_PATH: Key<AbsolutePath, OptionalDefaultPerWord<ConfigStyle>> =
+    Key::optional_dependent_default(
+        "config_path",
+        &PATH,
+        &OptionalDefaultPerWord(|style| match style {
+            ConfigStyle::File => Some("\"/etc/etcd/etcd.conf.yml\""),
+            ConfigStyle::Environment => Some("\"/etc/etcd/etcd.conf\""),
+            ConfigStyle::Flags => None,
+        }),
+        "The path of the configuration file. Not allowed with `config = \"flags\"`.",
+    )
+    .aliases(&["config_file"]);
 
 pub(crate) static INSECURE_LOCAL_LISTENER: Key<bool, Required> = Key::default(
     "insecure_local_listener",
-    &Flag,
+    &BooleanForm,
     "false",
     "Also serve clients without TLS on http://127.0.0.1:2379. Every process on the node can then \
      read and write all data.",
 )
 .formerly("plain_local_listener");
 
-pub(crate) static HEARTBEAT_MS: Key<u32, DefaultPerWord<Board>> = Key::by(
+pub(crate) static HEARTBEAT_MS: Key<u32, DefaultPerWord<Board>> = Key::dependent_default(
     "heartbeat_ms",
-    &Between(1, 10_000),
+    &IntegerRange(1, 10_000),
     &DefaultPerWord(|board| match board {
         Board::Vm => "100",
         Board::RaspberryPi => "500",
@@ -153,19 +156,19 @@ pub(crate) static HEARTBEAT_MS: Key<u32, DefaultPerWord<Board>> = Key::by(
     "Milliseconds between the leader's heartbeats. If any member is a Raspberry Pi, whose card stalls \
      occasionally, its default applies to all.",
 )
-.aka(&["heartbeat", "heartbeat_interval"]);
+.aliases(&["heartbeat", "heartbeat_interval"]);
 
 pub(crate) static ELECTION_MS: Key<u32, Optional> = Key::optional(
     "election_ms",
-    &Between(5, 50_000),
+    &IntegerRange(5, 50_000),
     "ten heartbeats",
     "Milliseconds without a heartbeat after which a node starts an election: at least five heartbeats.",
 )
-.aka(&["election", "election_timeout"]);
+.aliases(&["election", "election_timeout"]);
 
 pub(crate) static SNAPSHOT_COUNT: Key<u64, Optional> = Key::optional(
     "snapshot_count",
-    &Between(1, 10_000_000),
+    &IntegerRange(1, 10_000_000),
     "what fits the node's disk and memory, up to 10000",
     "Transactions between snapshots of the log to disk.",
 );
@@ -177,7 +180,7 @@ pub(crate) static QUOTA: Key<ByteSize, Optional> = Key::optional(
     "Size of the database at which etcd stops accepting writes. The address space of armhf holds \
      at most 1G.",
 )
-.aka(&["quota_backend_bytes", "quota_bytes"]);
+.aliases(&["quota_backend_bytes", "quota_bytes"]);
 
 pub(crate) static AUTO_COMPACTION: Key<AutoCompaction, Required> = Key::default(
     "auto_compaction",
@@ -186,18 +189,18 @@ pub(crate) static AUTO_COMPACTION: Key<AutoCompaction, Required> = Key::default(
     "When old revisions are compacted: `off`, by age as in `8h` or `30m`, or by number as in \
      `1000 revisions`.",
 )
-.aka(&["auto_compaction_retention", "compaction"]);
+.aliases(&["auto_compaction_retention", "compaction"]);
 
 pub(crate) static LOG_LEVEL: Key<LogLevel, Required> =
     Key::default("log_level", &OneOf::NEW, "\"info\"", "etcd's log level.");
 
-pub(crate) static METRICS: Key<Listen, Required> = Key::default(
+pub(crate) static METRICS: Key<ListenSetting, Required> = Key::default(
     "metrics",
     &LISTEN,
     "\"127.0.0.1:2381\"",
     "Where metrics and health are served over plain HTTP, or `off`.",
 )
-.aka(&["listen_metrics_urls", "metrics_listen"]);
+.aliases(&["listen_metrics_urls", "metrics_listen"]);
 
 /// A key whose value is a list of listen addresses.
 pub(crate) type ListenerKeys = Key<Vec<Located<ListenAddress>>, Required>;
@@ -209,7 +212,7 @@ pub(crate) static CLIENT_LISTENERS: ListenerKeys = Key::default(
     "Additional addresses on which to serve clients over TLS, besides the node's address and 127.0.0.1 \
      on port 2379. A wildcard address (`0.0.0.0:2379`, `[::]:2379`) replaces these.",
 )
-.aka(&["listen_client_urls", "client_listen", "listen"]);
+.aliases(&["listen_client_urls", "client_listen", "listen"]);
 
 pub(crate) static PEER_LISTENERS: ListenerKeys = Key::default(
     "peer_listeners",
@@ -218,7 +221,7 @@ pub(crate) static PEER_LISTENERS: ListenerKeys = Key::default(
     "Additional addresses on which to serve peers, besides the node's address on port 2380. A wildcard \
      address replaces it.",
 )
-.aka(&["listen_peer_urls", "peer_listen"]);
+.aliases(&["listen_peer_urls", "peer_listen"]);
 
 pub(crate) static METRICS_LISTENERS: ListenerKeys = Key::default(
     "metrics_listeners",
@@ -234,7 +237,7 @@ pub(crate) static ADVERTISE_CLIENT: Key<Vec<Located<UrlPattern>>, Optional> = Ke
     "The URLs advertised to clients. `{name}`, `{hostname}` and `{address}` expand to the node's \
      values; a name or address in them is added to its certificates.",
 )
-.aka(&["advertise_client_urls"]);
+.aliases(&["advertise_client_urls"]);
 
 pub(crate) static ADVERTISE_PEER: Key<Vec<Located<UrlPattern>>, Optional> = Key::optional(
     "advertise_peer",
@@ -242,7 +245,7 @@ pub(crate) static ADVERTISE_PEER: Key<Vec<Located<UrlPattern>>, Optional> = Key:
     "the node's address, port 2380",
     "The URLs advertised to other members, with the same placeholders.",
 )
-.aka(&["initial_advertise_peer_urls", "advertise_peer_urls"]);
+.aliases(&["initial_advertise_peer_urls", "advertise_peer_urls"]);
 
 pub(crate) static OPTIONS: OptionsKey = OptionsKey::new(
     "options",
@@ -253,9 +256,9 @@ pub(crate) static OPTIONS: OptionsKey = OptionsKey::new(
     DefaultSpec::Depends("none"),
     "Additional etcd options.",
 )
-.aka(&["flags", "args", "extra_args", "option"]);
+.aliases(&["flags", "args", "extra_args", "option"]);
 
-pub(crate) static ENVIRONMENT: Key<Vec<Pair<VariableName, VariableValue>>, Optional> =
+pub(crate) static ENVIRONMENT: Key<Vec<LocatedPair<VariableName, VariableValue>>, Optional> =
     Key::optional(
         "environment",
         &MapSection {
@@ -268,25 +271,25 @@ pub(crate) static ENVIRONMENT: Key<Vec<Pair<VariableName, VariableValue>>, Optio
         "none",
         "Environment variables for etcd.",
     )
-    .aka(&["env"]);
+    .aliases(&["env"]);
 
 /// The reason that users and roles cannot be set per node.
 const USERS_ARE_SHARED: &str = "users and roles are part of the data, which all members have";
 
 pub(crate) static ROLE: TablesKey = TablesKey::new(
     "role",
-    &Many(&role::ROLE),
+    &RepeatedSection(&role::ROLE),
     DefaultSpec::Depends("none"),
     "etcd's roles: permissions for keys.",
 )
-.never_of_nodes(USERS_ARE_SHARED)
-.aka(&["roles"]);
+.cluster_only(USERS_ARE_SHARED)
+.aliases(&["roles"]);
 
 pub(crate) static USER: TablesKey = TablesKey::new(
     "user",
-    &Many(&user::USER),
+    &RepeatedSection(&user::USER),
     DefaultSpec::Depends("none: every client certificate has full access"),
     "etcd's users and their roles.",
 )
-.never_of_nodes(USERS_ARE_SHARED)
-.aka(&["users"]);
+.cluster_only(USERS_ARE_SHARED)
+.aliases(&["users"]);

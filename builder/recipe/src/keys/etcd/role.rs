@@ -42,4 +42,4 @@ pub(crate) static READ_WRITE: KeyPatterns = Key::default(
     "[]",
     "Keys that the role can read, watch, write and delete.",
 )
-.aka(&["readwrite", "keys", "prefix", "prefixes", "permissions"]);
+.aliases(&["readwrite", "keys", "prefix", "prefixes", "permissions"]);

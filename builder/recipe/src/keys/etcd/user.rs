@@ -1,6 +1,6 @@
 //! Keys of `[[etcd.user]]`.
 
-use crate::checker::{Key, ListOf, Located, One, Required, TableKey};
+use crate::checker::{Key, ListOf, Located, Required, SingleSection, TableKey};
 use crate::keys::forms::{COMMON_NAME, ROLE, SECRET};
 use crate::language::{DefaultSpec, Section};
 use crate::values::{RoleName, SecretName, SubjectName};
@@ -21,7 +21,7 @@ pub(crate) static NAME: Key<SubjectName, Required> = Key::required(
     "The certificate's common name, for example that of a [[pki.client]]. With `{name}`, `{hostname}` \
      or `{address}`, there is one user for each node.",
 )
-.aka(&["common_name", "cn", "user", "client"]);
+.aliases(&["common_name", "cn", "user", "client"]);
 
 pub(crate) static ROLES: Key<Vec<Located<RoleName>>, Required> = Key::default(
     "roles",
@@ -30,15 +30,15 @@ pub(crate) static ROLES: Key<Vec<Located<RoleName>>, Required> = Key::default(
     "Its roles: names of [[etcd.role]], or `root` for full access. Taking snapshots requires `root`; \
      metrics and health require no role.",
 )
-.aka(&["role"]);
+.aliases(&["role"]);
 
 pub(crate) static PASSWORD: TableKey = TableKey::new(
     "password",
-    &One(&PASSWORD_SECTION),
+    &SingleSection(&PASSWORD_SECTION),
     DefaultSpec::Depends("none"),
     "Its password, as `{ secret = \"NAME\" }`.",
 )
-.aka(&["secret", "pass", "passwd"]);
+.aliases(&["secret", "pass", "passwd"]);
 
 static PASSWORD_SECTION: Section = Section {
     name: "etcd.user.password",

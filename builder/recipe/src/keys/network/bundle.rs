@@ -39,14 +39,14 @@ const BOND_KEYS: &[&KeySpec] = &[&NAME.spec, &INTERFACES.spec, &MODE.spec];
 const BRIDGE_KEYS: &[&KeySpec] = &[&NAME.spec, &PORTS.spec];
 
 pub(crate) static NAME: Key<InterfaceName, Required> =
-    Key::required("name", &BUNDLE, "Its name.").aka(&["interface", "device"]);
+    Key::required("name", &BUNDLE, "Its name.").aliases(&["interface", "device"]);
 
 pub(crate) static INTERFACES: Key<Vec<Located<InterfaceName>>, Required> = Key::required(
     "interfaces",
     &ListOf(&INTERFACE),
     "The network cards to bond. They cannot have their own addresses.",
 )
-.aka(&["slaves", "members", "ports", "links"]);
+.aliases(&["slaves", "members", "ports", "links"]);
 
 pub(crate) static PORTS: Key<Vec<Located<InterfaceName>>, Required> = Key::default(
     "interfaces",
@@ -54,7 +54,7 @@ pub(crate) static PORTS: Key<Vec<Located<InterfaceName>>, Required> = Key::defau
     "[]",
     "The network cards and bonds to bridge. They cannot have their own addresses.",
 )
-.aka(&["ports", "members", "slaves", "links"]);
+.aliases(&["ports", "members", "slaves", "links"]);
 
 pub(crate) static MODE: Key<BondMode, Required> = Key::default(
     "mode",
@@ -62,4 +62,4 @@ pub(crate) static MODE: Key<BondMode, Required> = Key::default(
     "\"active-backup\"",
     "The bonding mode.",
 )
-.aka(&["bond_mode", "policy"]);
+.aliases(&["bond_mode", "policy"]);

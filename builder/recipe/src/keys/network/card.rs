@@ -13,7 +13,7 @@ pub(crate) static CARD: Section = Section {
 };
 
 pub(crate) static NAME: Key<InterfaceName, Required> =
-    Key::required("name", &INTERFACE, "The name that it gets.").aka(&["interface"]);
+    Key::required("name", &INTERFACE, "The name that it gets.").aliases(&["interface"]);
 
 pub(crate) static MAC: Key<MacAddress, Required> =
-    Key::required("mac", &MAC_FORM, "Its MAC address.").aka(&["mac_address", "hwaddr"]);
+    Key::required("mac", &MAC_FORM, "Its MAC address.").aliases(&["mac_address", "hwaddr"]);

@@ -1,9 +1,9 @@
 //! Keys of `[[network.extra]]` and `[[node.network.extra]]`.
 
 use super::link::{MAC, MTU, VLAN};
-use crate::checker::{Flag, Key, ListOf, Located, Optional, Required};
+use crate::checker::{BooleanForm, Key, ListOf, Located, Optional, Required};
 use crate::keys::forms::{INTERFACE as INTERFACE_FORM, INTERFACE_ADDRESS, IP};
-use crate::keys::texts::Ip;
+use crate::keys::texts::IpText;
 use crate::language::Section;
 use crate::values::{InterfaceAddress, InterfaceName};
 
@@ -33,7 +33,7 @@ pub(crate) static NODE_EXTRA: Section = Section {
 
 pub(crate) static INTERFACE: Key<InterfaceName, Required> =
     Key::required("interface", &INTERFACE_FORM, "The network interface.")
-        .aka(&["iface", "device", "name"]);
+        .aliases(&["iface", "device", "name"]);
 
 pub(crate) static ADDRESSES: Key<Vec<Located<InterfaceAddress>>, Required> = Key::default(
     "addresses",
@@ -41,20 +41,20 @@ pub(crate) static ADDRESSES: Key<Vec<Located<InterfaceAddress>>, Required> = Key
     "[]",
     "Its addresses, outside the cluster's subnet. If there are none, it uses DHCP.",
 )
-.aka(&["address", "ip"]);
+.aliases(&["address", "ip"]);
 
-pub(crate) static GATEWAY: Key<Ip, Optional> = Key::optional(
+pub(crate) static GATEWAY: Key<IpText, Optional> = Key::optional(
     "gateway",
     &IP,
     "none",
     "A gateway in the network of one of the `addresses`, for a default route with lower priority \
      than the cluster's.",
 )
-.aka(&["router"]);
+.aliases(&["router"]);
 
 pub(crate) static DEFAULT_ROUTE: Key<bool, Required> = Key::default(
     "default_route",
-    &Flag,
+    &BooleanForm,
     "false",
     "Whether to use the gateway from the DHCP server, with lower priority than the cluster's.",
 );

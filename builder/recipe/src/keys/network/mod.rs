@@ -13,9 +13,10 @@ use super::forms::{
 };
 use super::words::AddressMode;
 use crate::checker::{
-    Flag, Key, ListOf, Located, Many, One, OneOf, Optional, Required, TableKey, TablesKey,
+    BooleanForm, Key, ListOf, Located, OneOf, Optional, RepeatedSection, Required, SingleSection,
+    TableKey, TablesKey,
 };
-use crate::keys::texts::{Ip, Subnet};
+use crate::keys::texts::{IpText, Subnet};
 use crate::language::{DefaultSpec, Section};
 use crate::values::{DomainName, HostsEntry, InterfaceName, San};
 
@@ -68,10 +69,10 @@ pub(crate) static SUBNET: Key<Subnet, Optional> = Key::optional(
     "each node is in its own network, and reaches the others through its `gateway`",
     "The subnet of all nodes, IPv4 or IPv6.",
 )
-.never_of_nodes(
+.cluster_only(
     "for nodes in different networks, leave it out and add a prefix length to each `address`",
 )
-.aka(&["cidr", "netmask", "prefix"]);
+.aliases(&["cidr", "netmask", "prefix"]);
 
 pub(crate) static INTERFACE: Key<InterfaceName, Optional> = Key::optional(
     "interface",
@@ -79,7 +80,7 @@ pub(crate) static INTERFACE: Key<InterfaceName, Optional> = Key::optional(
     "eth0; with Wi-Fi its interface, wlan0",
     "The network interface.",
 )
-.aka(&["iface", "device"]);
+.aliases(&["iface", "device"]);
 
 pub(crate) static MODE: Key<AddressMode, Required> = Key::default(
     "mode",
@@ -88,7 +89,7 @@ pub(crate) static MODE: Key<AddressMode, Required> = Key::default(
     "Where a node's address comes from.",
 );
 
-pub(crate) static GATEWAY: Key<Ip, Optional> = Key::optional(
+pub(crate) static GATEWAY: Key<IpText, Optional> = Key::optional(
     "gateway",
     &IP,
     "none",
@@ -96,27 +97,27 @@ pub(crate) static GATEWAY: Key<Ip, Optional> = Key::optional(
      with `routed`, no `subnet` or one of a single address (/32, /128), any address on the same \
      link. Only with `mode = \"static\"`.",
 )
-.aka(&["router", "default_route"]);
+.aliases(&["router", "default_route"]);
 
 pub(crate) static ROUTED: Key<bool, Optional> = Key::optional(
     "routed",
-    &Flag,
+    &BooleanForm,
     "only in Google's and Hetzner's clouds, which nodes recognize",
     "Whether nodes reach each other only through the router, as in clouds that give each machine \
      a /32. The router is `gateway`, or else the subnet's first address. Only with `mode = \
      \"static\"`: DHCP provides it.",
 )
-.never_of_nodes("it is a property of the subnet, which all nodes share")
-.aka(&["onlink", "on_link", "point_to_point", "peer_to_peer"]);
+.cluster_only("it is a property of the subnet, which all nodes share")
+.aliases(&["onlink", "on_link", "point_to_point", "peer_to_peer"]);
 
 pub(crate) static ACCEPT_RA: Key<bool, Optional> = Key::optional(
     "accept_ra",
-    &Flag,
+    &BooleanForm,
     "only with `mode = \"dhcp\"`",
     "Whether the interface with the node's address takes IPv6 addresses and routes from router \
      advertisements (SLAAC).",
 )
-.aka(&[
+.aliases(&[
     "ra",
     "slaac",
     "ipv6",
@@ -125,13 +126,13 @@ pub(crate) static ACCEPT_RA: Key<bool, Optional> = Key::optional(
     "router_advertisements",
 ]);
 
-pub(crate) static DNS: Key<Vec<Located<Ip>>, Required> = Key::default(
+pub(crate) static DNS: Key<Vec<Located<IpText>>, Required> = Key::default(
     "dns",
     &ListOf(&IP),
     "[]",
     "Name servers. With `mode = \"dhcp\"`, they replace those from the DHCP server.",
 )
-.aka(&["nameservers", "resolvers"]);
+.aliases(&["nameservers", "resolvers"]);
 
 pub(crate) static SEARCH: Key<Vec<Located<DomainName>>, Required> = Key::default(
     "search",
@@ -139,7 +140,7 @@ pub(crate) static SEARCH: Key<Vec<Located<DomainName>>, Required> = Key::default
     "[]",
     "Search domains for short names.",
 )
-.aka(&["search_domains", "domains"]);
+.aliases(&["search_domains", "domains"]);
 
 pub(crate) static NTP: Key<Vec<Located<San>>, Required> = Key::default(
     "ntp",
@@ -147,7 +148,7 @@ pub(crate) static NTP: Key<Vec<Located<San>>, Required> = Key::default(
     "[]",
     "Time servers. Default: those built into Debian's systemd-timesyncd.",
 )
-.aka(&["time", "timeservers"]);
+.aliases(&["time", "timeservers"]);
 
 pub(crate) static DOMAIN: Key<DomainName, Optional> = Key::optional(
     "domain",
@@ -155,7 +156,7 @@ pub(crate) static DOMAIN: Key<DomainName, Optional> = Key::optional(
     "none",
     "The nodes' domain. It adds the nodes' full names to every /etc/hosts and to their certificates.",
 )
-.aka(&["fqdn", "dns_domain"]);
+.aliases(&["fqdn", "dns_domain"]);
 
 pub(crate) static HOSTS: Key<Vec<Located<HostsEntry>>, Required> = Key::default(
     "hosts",
@@ -163,7 +164,7 @@ pub(crate) static HOSTS: Key<Vec<Located<HostsEntry>>, Required> = Key::default(
     "[]",
     "Additional lines for /etc/hosts, which already contains the names of all nodes.",
 )
-.aka(&["hosts_entries", "aliases"]);
+.aliases(&["hosts_entries", "aliases"]);
 
 const ROUTE_AKA: &[&str] = &["routes", "static_route", "static_routes"];
 const BOND_AKA: &[&str] = &["bonds", "bonding", "lacp"];
@@ -173,88 +174,88 @@ const WIFI_AKA: &[&str] = &["wlan", "wireless", "wi-fi"];
 
 pub(crate) static ROUTE: TablesKey = TablesKey::new(
     "route",
-    &Many(&route::ROUTE),
+    &RepeatedSection(&route::ROUTE),
     DefaultSpec::Depends("none"),
     "Routes to other networks.",
 )
-.aka(ROUTE_AKA);
+.aliases(ROUTE_AKA);
 
 pub(crate) static NODE_ROUTE: TablesKey = TablesKey::new(
     "route",
-    &Many(&route::NODE_ROUTE),
+    &RepeatedSection(&route::NODE_ROUTE),
     DefaultSpec::Inherited("network"),
     "This node's routes to other networks.",
 )
-.aka(ROUTE_AKA);
+.aliases(ROUTE_AKA);
 
 pub(crate) static BOND: TablesKey = TablesKey::new(
     "bond",
-    &Many(&bundle::BOND),
+    &RepeatedSection(&bundle::BOND),
     DefaultSpec::Depends("none"),
     "Bonded interfaces.",
 )
-.aka(BOND_AKA);
+.aliases(BOND_AKA);
 
 pub(crate) static NODE_BOND: TablesKey = TablesKey::new(
     "bond",
-    &Many(&bundle::NODE_BOND),
+    &RepeatedSection(&bundle::NODE_BOND),
     DefaultSpec::Inherited("network"),
     "This node's bonded interfaces.",
 )
-.aka(BOND_AKA);
+.aliases(BOND_AKA);
 
 pub(crate) static BRIDGE: TablesKey = TablesKey::new(
     "bridge",
-    &Many(&bundle::BRIDGE),
+    &RepeatedSection(&bundle::BRIDGE),
     DefaultSpec::Depends("none"),
     "Bridges on all nodes.",
 )
-.aka(BRIDGE_AKA);
+.aliases(BRIDGE_AKA);
 
 pub(crate) static NODE_BRIDGE: TablesKey = TablesKey::new(
     "bridge",
-    &Many(&bundle::NODE_BRIDGE),
+    &RepeatedSection(&bundle::NODE_BRIDGE),
     DefaultSpec::Inherited("network"),
     "Bridges on this node.",
 )
-.aka(BRIDGE_AKA);
+.aliases(BRIDGE_AKA);
 
 pub(crate) static NODE_CARD: TablesKey = TablesKey::new(
     "card",
-    &Many(&card::CARD),
+    &RepeatedSection(&card::CARD),
     DefaultSpec::Depends("none"),
     "Names for this node's network cards.",
 )
-.aka(&["cards", "nic", "nics"]);
+.aliases(&["cards", "nic", "nics"]);
 
 pub(crate) static EXTRA: TablesKey = TablesKey::new(
     "extra",
-    &Many(&extra::EXTRA),
+    &RepeatedSection(&extra::EXTRA),
     DefaultSpec::Depends("none"),
     "Additional interfaces on all nodes.",
 )
-.aka(EXTRA_AKA);
+.aliases(EXTRA_AKA);
 
 pub(crate) static NODE_EXTRA: TablesKey = TablesKey::new(
     "extra",
-    &Many(&extra::NODE_EXTRA),
+    &RepeatedSection(&extra::NODE_EXTRA),
     DefaultSpec::Inherited("network"),
     "This node's additional interfaces.",
 )
-.aka(EXTRA_AKA);
+.aliases(EXTRA_AKA);
 
 pub(crate) static WIFI: TableKey = TableKey::new(
     "wifi",
-    &One(&wifi::WIFI),
+    &SingleSection(&wifi::WIFI),
     DefaultSpec::Depends("no Wi-Fi"),
     "The wireless network. Raspberry Pi only.",
 )
-.aka(WIFI_AKA);
+.aliases(WIFI_AKA);
 
 pub(crate) static NODE_WIFI: TableKey = TableKey::new(
     "wifi",
-    &One(&wifi::NODE_WIFI),
+    &SingleSection(&wifi::NODE_WIFI),
     DefaultSpec::Inherited("network"),
     "Overrides the Wi-Fi settings for this node.",
 )
-.aka(WIFI_AKA);
+.aliases(WIFI_AKA);

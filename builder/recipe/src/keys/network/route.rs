@@ -1,8 +1,8 @@
 //! Keys of `[[network.route]]` and `[[node.network.route]]`.
 
-use crate::checker::{Between, Key, Optional, Required};
+use crate::checker::{IntegerRange, Key, Optional, Required};
 use crate::keys::forms::{INTERFACE as INTERFACE_FORM, IP, NET};
-use crate::keys::texts::{Ip, Subnet};
+use crate::keys::texts::{IpText, Subnet};
 use crate::language::{KeySpec, Section};
 use crate::values::InterfaceName;
 
@@ -32,14 +32,14 @@ pub(crate) static DESTINATION: Key<Subnet, Required> = Key::required(
     &NET,
     "The destination network. For the default route of the node's `address`, set `gateway` in [network].",
 )
-.aka(&["to", "dest", "dst", "network", "subnet"]);
+.aliases(&["to", "dest", "dst", "network", "subnet"]);
 
-pub(crate) static GATEWAY: Key<Ip, Required> = Key::required(
+pub(crate) static GATEWAY: Key<IpText, Required> = Key::required(
     "gateway",
     &IP,
     "The router: an address in one of the node's networks, or a link-local IPv6 address.",
 )
-.aka(&["via", "router", "next_hop", "gw"]);
+.aliases(&["via", "router", "next_hop", "gw"]);
 
 pub(crate) static INTERFACE: Key<InterfaceName, Optional> = Key::optional(
     "interface",
@@ -48,12 +48,12 @@ pub(crate) static INTERFACE: Key<InterfaceName, Optional> = Key::optional(
     "The interface that leads to the gateway, such as `eth1`, or `eth0.5` for a VLAN. With this key, \
      the gateway may be outside the interface's networks.",
 )
-.aka(&["dev", "device", "iface"]);
+.aliases(&["dev", "device", "iface"]);
 
 pub(crate) static METRIC: Key<u32, Optional> = Key::optional(
     "metric",
-    &Between(1, 4_294_967_295),
+    &IntegerRange(1, 4_294_967_295),
     "the system's: 0 for IPv4, 1024 for IPv6",
     "The route's metric. If several routes lead to a network, the lowest metric wins.",
 )
-.aka(&["priority", "weight", "preference"]);
+.aliases(&["priority", "weight", "preference"]);

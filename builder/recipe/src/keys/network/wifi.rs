@@ -1,6 +1,6 @@
 //! Keys of `[network.wifi]` and `[node.network.wifi]`.
 
-use crate::checker::{Flag, Key, OneOf, Optional, Required};
+use crate::checker::{BooleanForm, Key, OneOf, Optional, Required};
 use crate::keys::forms::{
     COUNTRY as COUNTRY_FORM, ENVIRONMENT, INTERFACE as INTERFACE_FORM, LOCAL_FILE,
     SSID as SSID_FORM,
@@ -44,11 +44,11 @@ pub(crate) static COUNTRY: Key<Country, Required> = Key::required(
     &COUNTRY_FORM,
     "The country of the nodes, which determines the allowed channels and transmit power.",
 )
-.aka(&["region", "regdomain", "regulatory_domain"]);
+.aliases(&["region", "regdomain", "regulatory_domain"]);
 
 pub(crate) static SSID: Key<Ssid, Required> =
     Key::required("ssid", &SSID_FORM, "The name of the wireless network.")
-        .aka(&["network", "name", "essid"]);
+        .aliases(&["network", "name", "essid"]);
 
 pub(crate) static PASSPHRASE_FILE: Key<HostPath, Optional> = Key::optional(
     "passphrase_file",
@@ -57,7 +57,7 @@ pub(crate) static PASSPHRASE_FILE: Key<HostPath, Optional> = Key::optional(
     "The file with the passphrase, relative to the recipe's directory. It is read when images are \
      built. The passphrase is never in the recipe.",
 )
-.aka(&["passphrase", "password", "psk", "password_file", "key"]);
+.aliases(&["passphrase", "password", "psk", "password_file", "key"]);
 
 pub(crate) static PASSPHRASE_ENV: Key<EnvName, Optional> = Key::optional(
     "passphrase_env",
@@ -65,7 +65,7 @@ pub(crate) static PASSPHRASE_ENV: Key<EnvName, Optional> = Key::optional(
     "one of the two is required",
     "The environment variable with the passphrase, instead of a file.",
 )
-.aka(&["password_env"]);
+.aliases(&["password_env"]);
 
 pub(crate) static SECURITY: Key<WifiSecurity, Required> = Key::default(
     "security",
@@ -74,5 +74,9 @@ pub(crate) static SECURITY: Key<WifiSecurity, Required> = Key::default(
     "How the network is secured.",
 );
 
-pub(crate) static HIDDEN: Key<bool, Required> =
-    Key::default("hidden", &Flag, "false", "Whether the network is hidden.");
+pub(crate) static HIDDEN: Key<bool, Required> = Key::default(
+    "hidden",
+    &BooleanForm,
+    "false",
+    "Whether the network is hidden.",
+);

@@ -1,6 +1,6 @@
 //! Keys of `[[pki.authority]]`.
 
-use crate::checker::{Between, Key, ListOf, Located, OneOf, Optional, Required};
+use crate::checker::{IntegerRange, Key, ListOf, Located, OneOf, Optional, Required};
 use crate::keys::forms::{
     ACCOUNT_REF, COMMON_NAME as COMMON_NAME_FORM, DAYS as DAYS_FORM, HOST, PATH, UNIT,
 };
@@ -36,7 +36,7 @@ pub(crate) static NAME: Key<HostName, Required> =
 
 pub(crate) static DIR: Key<AbsolutePath, Required> =
     Key::default("dir", &PATH, "\"/etc/pki\"", "Its directory on nodes.")
-        .aka(&["directory", "path"]);
+        .aliases(&["directory", "path"]);
 
 pub(crate) static NODES: Key<Vec<Located<NodeName>>, Required> = Key::default(
     "nodes",
@@ -52,7 +52,7 @@ pub(crate) static OWNER: Key<AccountRef, Required> = Key::default(
     "\"root\"",
     "The user that owns the key.",
 )
-.aka(&["user", "uid"]);
+.aliases(&["user", "uid"]);
 
 pub(crate) static MODE: Key<KeyMode, Required> =
     Key::default("mode", &OneOf::NEW, "\"0600\"", "The key's permissions.");
@@ -63,7 +63,7 @@ pub(crate) static RELOAD: Key<Vec<Located<UnitName>>, Required> = Key::default(
     "[]",
     "Units on these nodes to reload, or else restart, when `imgbuild renew` changes its files.",
 )
-.aka(&["restart", "units", "services"]);
+.aliases(&["restart", "units", "services"]);
 
 pub(crate) static COMMON_NAME: Key<SubjectName, Optional> = Key::optional(
     "common_name",
@@ -71,7 +71,7 @@ pub(crate) static COMMON_NAME: Key<SubjectName, Optional> = Key::optional(
     "its name",
     "The common name of its certificate.",
 )
-.aka(&["cn"]);
+.aliases(&["cn"]);
 
 pub(crate) static DAYS: Key<u32, Required> = Key::default(
     "days",
@@ -79,14 +79,14 @@ pub(crate) static DAYS: Key<u32, Required> = Key::default(
     DEFAULT_CA_DAYS,
     "Its validity in days, from the lock's epoch.",
 )
-.aka(&["ca_days"]);
+.aliases(&["ca_days"]);
 
 pub(crate) static KEY: Key<KeyKind, Optional> =
     Key::optional("key", &OneOf::NEW, "as in `[pki]`", "Its key type.");
 
 pub(crate) static GENERATION: Key<u32, Required> = Key::default(
     "generation",
-    &Between(1, 65_535),
+    &IntegerRange(1, 65_535),
     "1",
     "Increase it to replace this CA immediately. `imgbuild renew --ca` replaces all CAs in stages.",
 );

@@ -1,6 +1,6 @@
 //! Keys of `[[pki.client]]`.
 
-use crate::checker::{Flag, Key, ListOf, Located, OneOf, Optional, Required};
+use crate::checker::{BooleanForm, Key, ListOf, Located, OneOf, Optional, Required};
 use crate::keys::forms::{
     ACCOUNT_REF, COMMON_NAME as COMMON_NAME_FORM, COMMON_NAME_OR_NONE, DAYS as DAYS_FORM, HOST,
     PATH, UNIT,
@@ -45,7 +45,7 @@ pub(crate) static COMMON_NAME: Key<CommonName, Optional> = Key::optional(
      `{hostname}` or `{address}`, each node gets its own certificate and key. With `\"\"` it has none, \
      as etcd's JSON gateway requires once there are users.",
 )
-.aka(&["cn", "user"]);
+.aliases(&["cn", "user"]);
 
 pub(crate) static ORGANISATION: Key<SubjectName, Optional> = Key::optional(
     "organisation",
@@ -53,7 +53,7 @@ pub(crate) static ORGANISATION: Key<SubjectName, Optional> = Key::optional(
     "none; its name if it has no common name",
     "The certificate's organisation, with the same placeholders.",
 )
-.aka(&["o", "organization", "group"]);
+.aliases(&["o", "organization", "group"]);
 
 pub(crate) static DAYS: Key<u32, Optional> = Key::optional(
     "days",
@@ -67,7 +67,7 @@ pub(crate) static KEY: Key<KeyKind, Optional> =
 
 pub(crate) static ADMIN: Key<bool, Optional> = Key::optional(
     "admin",
-    &Flag,
+    &BooleanForm,
     "true, unless each node has its own",
     "Whether to put it into the admin bundle.",
 );
@@ -93,7 +93,7 @@ pub(crate) static OWNER: Key<AccountRef, Required> = Key::default(
     "The user that owns the key on nodes, from the base system, a package or a `[[user]]`. The key's \
      group is that user's primary group.",
 )
-.aka(&["user", "uid"]);
+.aliases(&["user", "uid"]);
 
 pub(crate) static MODE: Key<KeyMode, Required> = Key::default(
     "mode",
@@ -108,7 +108,7 @@ pub(crate) static AUTHORITY: Key<HostName, Optional> = Key::optional(
     "the cluster's CA",
     "The [[pki.authority]] that signs it.",
 )
-.aka(&["ca", "issuer", "signed_by"]);
+.aliases(&["ca", "issuer", "signed_by"]);
 
 pub(crate) static RELOAD: Key<Vec<Located<UnitName>>, Required> = Key::default(
     "reload",
@@ -117,4 +117,4 @@ pub(crate) static RELOAD: Key<Vec<Located<UnitName>>, Required> = Key::default(
     "Units to reload when `imgbuild renew` installs a new certificate, or to restart if they cannot \
      reload.",
 )
-.aka(&["restart", "units", "services"]);
+.aliases(&["restart", "units", "services"]);

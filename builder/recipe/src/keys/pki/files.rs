@@ -36,7 +36,7 @@ pub(crate) type PkiFileKey = Key<PkiFileName, OptionalDefaultPerWord<LayoutKind>
 
 macro_rules! file {
     ($name:literal, $kubeadm:literal, $shared:expr, $doc:literal) => {
-        Key::by_if(
+        Key::optional_dependent_default(
             $name,
             &FILE,
             &OptionalDefaultPerWord(|layout| match layout {
@@ -45,7 +45,7 @@ macro_rules! file {
             }),
             $doc,
         )
-        .in_nodes("as in `[pki.files]`; with a different `layout`, that layout's names")
+        .node_default("as in `[pki.files]`; with a different `layout`, that layout's names")
     };
 }
 

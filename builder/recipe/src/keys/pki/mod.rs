@@ -8,13 +8,14 @@ pub(crate) mod server;
 use super::forms::{BESIDE, CERTIFICATE_NAME, DAYS, PATH};
 use super::words::LayoutKind;
 use crate::checker::{
-    Between, Flag, Key, ListOf, Located, Many, One, OneOf, Optional, Required, TableKey, TablesKey,
+    BooleanForm, IntegerRange, Key, ListOf, Located, OneOf, Optional, RepeatedSection, Required,
+    SingleSection, TableKey, TablesKey,
 };
 use crate::keys::texts::{AbsolutePath, CertificateName};
 use crate::language::{DefaultPerWord, DefaultSpec, Section};
 use crate::lock::validity::{DEFAULT_CA_DAYS, DEFAULT_LEAF_DAYS};
 use crate::resolved::KeyKind;
-use crate::values::BesidePath;
+use crate::values::UserFilePath;
 
 pub(crate) static PKI: Section = Section {
     name: "pki",
@@ -57,7 +58,7 @@ pub(crate) static LAYOUT: Key<LayoutKind, Required> = Key::default(
     "Which certificate files a node holds.",
 );
 
-pub(crate) static DIR: Key<AbsolutePath, DefaultPerWord<LayoutKind>> = Key::by(
+pub(crate) static DIR: Key<AbsolutePath, DefaultPerWord<LayoutKind>> = Key::dependent_default(
     "dir",
     &PATH,
     &DefaultPerWord(|layout| match layout {
@@ -66,10 +67,10 @@ pub(crate) static DIR: Key<AbsolutePath, DefaultPerWord<LayoutKind>> = Key::by(
     }),
     "Their directory.",
 )
-.in_nodes("as in `[pki]`; with a different `layout`, that layout's default");
+.node_default("as in `[pki]`; with a different `layout`, that layout's default");
 
 pub(crate) static KEY: Key<KeyKind, Required> =
-    Key::default("key", &OneOf::NEW, "\"p256\"", "The type of all keys.").aka(&[
+    Key::default("key", &OneOf::NEW, "\"p256\"", "The type of all keys.").aliases(&[
         "key_type",
         "algorithm",
         "key_algorithm",
@@ -81,8 +82,8 @@ pub(crate) static AUTHORITY_KEY: Key<KeyKind, Optional> = Key::optional(
     "as `key`",
     "The type of the CA's key. Not allowed with your own CA.",
 )
-.never_of_nodes(ONE_CA)
-.aka(&["ca_key_type", "ca_algorithm"]);
+.cluster_only(ONE_CA)
+.aliases(&["ca_key_type", "ca_algorithm"]);
 
 pub(crate) static LEAF_DAYS: Key<u32, Required> = Key::default(
     "leaf_days",
@@ -91,7 +92,7 @@ pub(crate) static LEAF_DAYS: Key<u32, Required> = Key::default(
     "Validity of the nodes' certificates in days, from the lock's epoch. The default ends no later \
      than the CA.",
 )
-.aka(&["days", "validity"]);
+.aliases(&["days", "validity"]);
 
 pub(crate) static CA_DAYS: Key<u32, Required> = Key::default(
     "ca_days",
@@ -99,11 +100,11 @@ pub(crate) static CA_DAYS: Key<u32, Required> = Key::default(
     DEFAULT_CA_DAYS,
     "Validity of the CA certificate in days. Not allowed with your own CA.",
 )
-.never_of_nodes(ONE_CA);
+.cluster_only(ONE_CA);
 
 pub(crate) static GENERATION: Key<u32, Required> = Key::default(
     "generation",
-    &Between(1, 65_535),
+    &IntegerRange(1, 65_535),
     "1",
     "Increase it to give every node new keys and certificates.",
 );
@@ -114,30 +115,30 @@ pub(crate) static EXTRA_SANS: Key<Vec<Located<CertificateName>>, Required> = Key
     "[]",
     "Additional names (SANs) in all nodes' certificates, such as a load balancer's.",
 )
-.added_to_by("node.extra_sans")
-.aka(&["sans", "san", "alt_names"]);
+.extended_by("node.extra_sans")
+.aliases(&["sans", "san", "alt_names"]);
 
-pub(crate) static CA_CERT: Key<BesidePath, Optional> = Key::optional(
+pub(crate) static CA_CERT: Key<UserFilePath, Optional> = Key::optional(
     "ca_cert",
     &BESIDE,
     "a CA derived from the cluster's secret",
     "Your own CA: a PEM file with its certificate, optionally followed by its issuers. etcd trusts \
      only this CA. Its key is read, but never copied. Same as `--ca-cert` and `--ca-key`.",
 )
-.never_of_nodes(ONE_CA)
-.aka(&["ca", "ca_certificate", "ca_file"]);
+.cluster_only(ONE_CA)
+.aliases(&["ca", "ca_certificate", "ca_file"]);
 
-pub(crate) static CA_KEY: Key<BesidePath, Optional> = Key::optional(
+pub(crate) static CA_KEY: Key<UserFilePath, Optional> = Key::optional(
     "ca_key",
     &BESIDE,
     "with `ca_cert`: given by `--ca-key`",
     "The PEM file with its private key: P-256, RSA or Ed25519, without a passphrase.",
 )
-.never_of_nodes(ONE_CA);
+.cluster_only(ONE_CA);
 
 pub(crate) static APISERVER_CLIENT: Key<bool, Optional> = Key::optional(
     "apiserver_client",
-    &Flag,
+    &BooleanForm,
     "true for members, false for other nodes",
     "Whether the node holds the client certificate of a Kubernetes API server, which has full access \
      to etcd. Needs `layout = \"kubeadm\"`.",
@@ -145,41 +146,41 @@ pub(crate) static APISERVER_CLIENT: Key<bool, Optional> = Key::optional(
 
 pub(crate) static FILES: TableKey = TableKey::new(
     "files",
-    &One(&files::FILES),
+    &SingleSection(&files::FILES),
     DefaultSpec::Depends("the layout's names"),
     "Custom file names.",
 );
 
 pub(crate) static NODE_FILES: TableKey = TableKey::new(
     "files",
-    &One(&files::NODE_FILES),
+    &SingleSection(&files::NODE_FILES),
     DefaultSpec::Inherited("pki.files"),
     "Custom file names for this node.",
 );
 
 pub(crate) static AUTHORITY: TablesKey = TablesKey::new(
     "authority",
-    &Many(&authority::AUTHORITY),
+    &RepeatedSection(&authority::AUTHORITY),
     DefaultSpec::Depends("none"),
     "Additional CAs for your services.",
 )
-.never_of_nodes("CAs belong to the cluster; `nodes` sets which nodes store the key")
-.aka(&["authorities", "cas", "issuer"]);
+.cluster_only("CAs belong to the cluster; `nodes` sets which nodes store the key")
+.aliases(&["authorities", "cas", "issuer"]);
 
 pub(crate) static CLIENT: TablesKey = TablesKey::new(
     "client",
-    &Many(&client::CLIENT),
+    &RepeatedSection(&client::CLIENT),
     DefaultSpec::Depends("none"),
     "Additional client certificates.",
 )
-.never_of_nodes("clients belong to the cluster; `nodes` sets which nodes store the certificate")
-.aka(&["clients"]);
+.cluster_only("clients belong to the cluster; `nodes` sets which nodes store the certificate")
+.aliases(&["clients"]);
 
 pub(crate) static SERVER: TablesKey = TablesKey::new(
     "server",
-    &Many(&server::SERVER),
+    &RepeatedSection(&server::SERVER),
     DefaultSpec::Depends("none"),
     "Certificates for services on nodes.",
 )
-.never_of_nodes("`nodes` sets which nodes have the certificate")
-.aka(&["servers", "service", "services", "certificate"]);
+.cluster_only("`nodes` sets which nodes have the certificate")
+.aliases(&["servers", "service", "services", "certificate"]);

@@ -40,7 +40,7 @@ pub(crate) static NAME: Key<HostName, Required> = Key::required(
 );
 
 pub(crate) static DIR: Key<AbsolutePath, Required> =
-    Key::required("dir", &PATH, "Its directory on nodes.").aka(&["directory", "path"]);
+    Key::required("dir", &PATH, "Its directory on nodes.").aliases(&["directory", "path"]);
 
 pub(crate) static SANS: Key<Vec<Located<CertificateName>>, Required> = Key::default(
     "sans",
@@ -49,7 +49,7 @@ pub(crate) static SANS: Key<Vec<Located<CertificateName>>, Required> = Key::defa
     "Additional names and addresses (SANs), by which clients reach the service. A name may \
      be a wildcard, such as `*.example.org`.",
 )
-.aka(&[
+.aliases(&[
     "san",
     "dns_names",
     "dnsnames",
@@ -79,7 +79,7 @@ pub(crate) static OWNER: Key<AccountRef, Required> = Key::default(
     "\"root\"",
     "The user that owns the key, from the base system, a package or a `[[user]]`.",
 )
-.aka(&["user", "uid", "group"]);
+.aliases(&["user", "uid", "group"]);
 
 pub(crate) static MODE: Key<KeyMode, Required> =
     Key::default("mode", &OneOf::NEW, "\"0600\"", "The key's permissions.");
@@ -91,7 +91,7 @@ pub(crate) static RELOAD: Key<Vec<Located<UnitName>>, Required> = Key::default(
     "Units to reload when `imgbuild renew` installs a new certificate, or to restart if they cannot \
      reload.",
 )
-.aka(&[
+.aliases(&[
     "reload_services",
     "reloadservices",
     "restart",
@@ -106,7 +106,7 @@ pub(crate) static COMMON_NAME: Key<SubjectName, Optional> = Key::optional(
     "The certificate's common name, in which `{name}`, `{hostname}` and `{address}` expand to the \
      node's values. Clients check only the SANs.",
 )
-.aka(&["cn"]);
+.aliases(&["cn"]);
 
 pub(crate) static ORGANISATION: Key<SubjectName, Optional> = Key::optional(
     "organisation",
@@ -114,7 +114,7 @@ pub(crate) static ORGANISATION: Key<SubjectName, Optional> = Key::optional(
     "none",
     "The certificate's organisation.",
 )
-.aka(&["o", "organization"]);
+.aliases(&["o", "organization"]);
 
 pub(crate) static DAYS: Key<u32, Optional> = Key::optional(
     "days",
@@ -132,4 +132,4 @@ pub(crate) static AUTHORITY: Key<HostName, Optional> = Key::optional(
     "the cluster's CA",
     "The [[pki.authority]] that signs it.",
 )
-.aka(&["ca", "issuer", "signed_by"]);
+.aliases(&["ca", "issuer", "signed_by"]);

@@ -1,25 +1,28 @@
 //! Checks advertised URLs: they must be unique to each member and resolvable by the others.
 
 use super::names;
-use super::one_node::OneMember;
-use crate::checker::{KeyDeclaration, mistake};
+use super::one_node::MemberContext;
+use crate::checker::{KeyDeclaration, error_at};
 use crate::keys::etcd;
 use crate::resolved::{MemberNode, Node, Warning};
 use crate::values::{AdvertisedUrl, ListenAddress, San};
 use std::net::SocketAddr;
 
-pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
+pub(super) fn check(at: &MemberContext<'_>, warnings: &mut Vec<Warning>) {
     let own = &at.node.advertised;
     // Members reach each other through these URLs, so a shared one would reach only one of them.
     for url in &own.peer {
-        check_own(at, &etcd::ADVERTISE_PEER, url, |node| &node.advertised.peer);
+        check_url_unique(at, &etcd::ADVERTISE_PEER, url, |node| &node.advertised.peer);
         check_address(at, &etcd::ADVERTISE_PEER, url);
         check_loopback(at, url);
         check_port(at, &etcd::ADVERTISE_PEER, url, 2380, |node| {
             &node.tuning.listeners.peer
         });
-        if let Some(reader) = at.others().find(|other| !can_resolve(at, other, url)) {
-            refuse_name(at, url, &reader);
+        if let Some(reader) = at
+            .other_members()
+            .find(|other| !can_resolve(at, other, url))
+        {
+            reject_name(at, url, &reader);
         }
         if is_unassigned(at, url) {
             warnings.push(Warning::UnknownPeerAddress {
@@ -34,14 +37,14 @@ pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
             &node.tuning.listeners.client
         });
         let shared = at
-            .others()
+            .other_members()
             .any(|other| other.advertised.client.contains(url));
-        if shared && first(at, |node| &node.advertised.client, url) {
+        if shared && is_first_advertiser(at, |node| &node.advertised.client, url) {
             warnings.push(Warning::SharedClientUrl {
                 url: url.to_string(),
             });
         }
-        if is_loopback(url) && at.others().next().is_some() {
+        if is_loopback(url) && at.other_members().next().is_some() {
             warnings.push(Warning::LoopbackClientUrl {
                 node: at.node.name.clone(),
                 url: url.to_string(),
@@ -57,8 +60,8 @@ pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
 }
 
 /// Whether no earlier member advertises `url`.
-fn first(
-    at: &OneMember<'_>,
+fn is_first_advertiser(
+    at: &MemberContext<'_>,
     of: fn(MemberNode<'_>) -> &Vec<AdvertisedUrl>,
     url: &AdvertisedUrl,
 ) -> bool {
@@ -71,19 +74,19 @@ fn first(
     !earlier.any(|node| of(node).contains(url))
 }
 
-fn check_own(
-    at: &OneMember<'_>,
+fn check_url_unique(
+    at: &MemberContext<'_>,
     key: &'static dyn KeyDeclaration,
     url: &AdvertisedUrl,
     of: fn(MemberNode<'_>) -> &Vec<AdvertisedUrl>,
 ) {
-    if first(at, of, url) {
+    if is_first_advertiser(at, of, url) {
         return;
     }
-    let (span, path) = at.etcd(key);
+    let (span, path) = at.locate_etcd_key(key);
     let message = format!("`{path}`: two nodes advertise {url}");
     at.report(
-        mistake(span, message)
+        error_at(span, message)
             .label(format!("also advertised by {}", at.node.name))
             .help(
                 "members use it to reach each other, so each needs its own: for example, \
@@ -93,17 +96,17 @@ fn check_own(
 }
 
 /// Rejects a URL that uses another node's address.
-fn check_address(at: &OneMember<'_>, key: &'static dyn KeyDeclaration, url: &AdvertisedUrl) {
+fn check_address(at: &MemberContext<'_>, key: &'static dyn KeyDeclaration, url: &AdvertisedUrl) {
     let San::Ip(address) = url.host() else {
         return;
     };
-    let Some(owner) = at.one.others().find(|node| node.address == *address) else {
+    let Some(owner) = at.one.other_nodes().find(|node| node.address == *address) else {
         return;
     };
-    let (span, path) = at.etcd(key);
+    let (span, path) = at.locate_etcd_key(key);
     let message = format!("`{path}`: {address} is the address of {}", owner.name);
     at.report(
-        mistake(span, message)
+        error_at(span, message)
             .label(format!("advertised by {}", at.node.name))
             .help("`{address}` expands to each node's own address: \"https://{address}:2380\""),
     );
@@ -118,7 +121,7 @@ fn is_loopback(url: &AdvertisedUrl) -> bool {
 }
 
 /// Whether the URL's address is in the cluster's subnet but not assigned to any node.
-fn is_unassigned(at: &OneMember<'_>, url: &AdvertisedUrl) -> bool {
+fn is_unassigned(at: &MemberContext<'_>, url: &AdvertisedUrl) -> bool {
     let San::Ip(address) = url.host() else {
         return false;
     };
@@ -130,14 +133,14 @@ fn is_unassigned(at: &OneMember<'_>, url: &AdvertisedUrl) -> bool {
 }
 
 /// Rejects a loopback peer URL, which other members cannot reach.
-fn check_loopback(at: &OneMember<'_>, url: &AdvertisedUrl) {
-    if !is_loopback(url) || at.others().next().is_none() {
+fn check_loopback(at: &MemberContext<'_>, url: &AdvertisedUrl) {
+    if !is_loopback(url) || at.other_members().next().is_none() {
         return;
     }
-    let (span, path) = at.etcd(&etcd::ADVERTISE_PEER);
+    let (span, path) = at.locate_etcd_key(&etcd::ADVERTISE_PEER);
     let message = format!("`{path}`: other members would connect to themselves at {url}");
     at.report(
-        mistake(span, message)
+        error_at(span, message)
             .label(format!("advertised by {}", at.node.name))
             .help("remove it, or write \"https://{address}:2380\""),
     );
@@ -146,7 +149,7 @@ fn check_loopback(at: &OneMember<'_>, url: &AdvertisedUrl) {
 /// Requires a listener for a URL with the node's own address. Any other address may belong to a
 /// forwarding router.
 fn check_port(
-    at: &OneMember<'_>,
+    at: &MemberContext<'_>,
     key: &'static dyn KeyDeclaration,
     url: &AdvertisedUrl,
     usual: u16,
@@ -161,31 +164,31 @@ fn check_port(
     if *url.host() != San::Ip(own) || port == usual || sockets.any(is_served) {
         return;
     }
-    let (span, path) = at.etcd(key);
+    let (span, path) = at.locate_etcd_key(key);
     let message = format!(
         "`{path}`: nothing listens on port {port} of {}",
         at.node.name
     );
     at.report(
-        mistake(span, message)
+        error_at(span, message)
             .label(format!("expected {usual}"))
             .help("or add the port to `client_listeners` or `peer_listeners` in [etcd]"),
     );
 }
 
 /// Whether `reader` can resolve the URL's host.
-fn can_resolve(at: &OneMember<'_>, reader: &Node, url: &AdvertisedUrl) -> bool {
+fn can_resolve(at: &MemberContext<'_>, reader: &Node, url: &AdvertisedUrl) -> bool {
     match url.host() {
         San::Dns(name) => names::is_resolvable(at.recipe(), reader, name),
         San::Ip(_) => true,
     }
 }
 
-fn refuse_name(at: &OneMember<'_>, url: &AdvertisedUrl, reader: &Node) {
-    let (span, path) = at.etcd(&etcd::ADVERTISE_PEER);
+fn reject_name(at: &MemberContext<'_>, url: &AdvertisedUrl, reader: &Node) {
+    let (span, path) = at.locate_etcd_key(&etcd::ADVERTISE_PEER);
     let message = format!("`{path}`: {} cannot resolve {}", reader.name, url.host());
     at.report(
-        mistake(span, message)
+        error_at(span, message)
             .label("no name server, and not in /etc/hosts")
             .help(format!(
                 "add `dns = [\"...\"]` to [network], or `hosts = [\"{} {}\"]`, or `domain`, which \

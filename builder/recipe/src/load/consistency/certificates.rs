@@ -1,8 +1,8 @@
 //! Checks etcd's certificate allowlist options against the generated certificates (see the layouts
 //! in the cluster crate).
 
-use super::one_node::OneMember;
-use crate::checker::mistake;
+use super::one_node::MemberContext;
+use crate::checker::error_at;
 use crate::etcd_options::OptionValue;
 use crate::resolved::{Node, PEER_HOSTS, PEER_NAMES, PeerFilter, PkiLayout, Recipe, Warning};
 use crate::values::San;
@@ -10,14 +10,14 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 const CLIENT_HOSTS: &str = "client-cert-allowed-hostname";
 
-fn list<'a>(at: &'a OneMember<'_>, name: &str) -> Option<&'a [String]> {
+fn list_option<'a>(at: &'a MemberContext<'_>, name: &str) -> Option<&'a [String]> {
     match at.node.tuning.options.get(name)? {
         OptionValue::List(list) => Some(list),
         _ => None,
     }
 }
 
-pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
+pub(super) fn check(at: &MemberContext<'_>, warnings: &mut Vec<Warning>) {
     if let PeerFilter::Overridden { client } = at.recipe().peer_filter(at.node) {
         warnings.push(Warning::ClientAsPeer {
             node: at.node.name.clone(),
@@ -30,14 +30,14 @@ pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
         });
     }
     let refuse = |name: &str, why: String, label: String, help: &str| {
-        let (span, path) = at.option(name);
+        let (span, path) = at.locate_option(name);
         at.report(
-            mistake(span, format!("`{path}`: {why}"))
+            error_at(span, format!("`{path}`: {why}"))
                 .label(label)
                 .help(help),
         );
     };
-    let (names, hosts) = (list(at, PEER_NAMES), list(at, PEER_HOSTS));
+    let (names, hosts) = (list_option(at, PEER_NAMES), list_option(at, PEER_HOSTS));
     if names.is_some() && hosts.is_some() {
         refuse(
             PEER_HOSTS,
@@ -47,7 +47,7 @@ pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
         );
         return;
     }
-    for other in at.others() {
+    for other in at.other_members() {
         if let Some(names) = names
             && !names.iter().any(|name| name == common_name(&other))
         {
@@ -73,7 +73,7 @@ pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
             );
         }
     }
-    let Some(hosts) = list(at, CLIENT_HOSTS) else {
+    let Some(hosts) = list_option(at, CLIENT_HOSTS) else {
         return;
     };
     // Client certificates have no SANs, except for the single pair of the shared layout.

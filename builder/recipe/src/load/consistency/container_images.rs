@@ -1,12 +1,12 @@
 //! Warns about container images that nothing would import.
 
-use super::one_node::OneNode;
+use super::one_node::NodeContext;
 use crate::resolved::{ArtifactSource, Warning};
 
 /// Engines come under many package names, and also as downloads.
 const ENGINES: [&str; 3] = ["podman", "docker", "containerd"];
 
-pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
+pub(super) fn check(at: &NodeContext<'_>, warnings: &mut Vec<Warning>) {
     let system = &at.node.system;
     let (images, others): (Vec<_>, Vec<_>) = system
         .artifacts

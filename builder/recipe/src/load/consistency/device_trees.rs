@@ -1,9 +1,9 @@
 //! Warns about device tree parameters, which the device trees of Debian's kernels do not support.
 
-use super::one_node::OneNode;
+use super::one_node::NodeContext;
 use crate::resolved::Warning;
 
-pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
+pub(super) fn check(at: &NodeContext<'_>, warnings: &mut Vec<Warning>) {
     let lines = &at.node.system.config_txt;
     // Parameters after an overlay line apply to that overlay.
     let mut base = lines.iter().take_while(|line| line.overlay().is_none());

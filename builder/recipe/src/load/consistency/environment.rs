@@ -1,8 +1,8 @@
 //! Checks `[etcd.environment]` for variables that make the Go runtime abort at startup or redirect
 //! peer traffic.
 
-use super::one_node::OneMember;
-use crate::checker::mistake;
+use super::one_node::MemberContext;
+use crate::checker::error_at;
 use crate::keys::etcd;
 use crate::resolved::{MemberNode, Warning};
 use ipnet::IpNet;
@@ -18,26 +18,26 @@ const NUMBERS: [(&str, &str); 2] = [
 const PROXY: [&str; 2] = ["HTTPS_PROXY", "https_proxy"];
 const NO_PROXY: [&str; 2] = ["NO_PROXY", "no_proxy"];
 
-pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
-    if let Some(limit) = value(at.node, MEMORY_LIMIT)
+pub(super) fn check(at: &MemberContext<'_>, warnings: &mut Vec<Warning>) {
+    if let Some(limit) = variable_value(at.node, MEMORY_LIMIT)
         && !is_limit(limit)
     {
-        let (span, path) = at.etcd(&etcd::ENVIRONMENT);
+        let (span, path) = at.locate_etcd_key(&etcd::ENVIRONMENT);
         let message = format!("`{path}`: {MEMORY_LIMIT} cannot be {limit:?}");
         at.report(
-            mistake(span, message)
+            error_at(span, message)
                 .label("etcd would exit immediately")
                 .help("Go accepts whole numbers of B, KiB, MiB, GiB or TiB, such as \"400MiB\""),
         );
     }
     for (name, expected) in NUMBERS {
-        if let Some(number) = value(at.node, name)
+        if let Some(number) = variable_value(at.node, name)
             && !is_number(name, number)
         {
-            let (span, path) = at.etcd(&etcd::ENVIRONMENT);
+            let (span, path) = at.locate_etcd_key(&etcd::ENVIRONMENT);
             let message = format!("`{path}`: {name} cannot be {number:?}");
             at.report(
-                mistake(span, message)
+                error_at(span, message)
                     .label("Go ignores it")
                     .help(format!("{name} is {expected}")),
             );
@@ -46,13 +46,13 @@ pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
     let first = |names: [&str; 2]| {
         names
             .into_iter()
-            .filter_map(|name| value(at.node, name))
+            .filter_map(|name| variable_value(at.node, name))
             .find(|value| !value.is_empty())
     };
     let excluded = first(NO_PROXY).unwrap_or_default();
     if first(PROXY).is_some() {
-        let mut others = at.others();
-        if let Some(other) = others.find(|other| !excludes(excluded, other.address)) {
+        let mut others = at.other_members();
+        if let Some(other) = others.find(|other| !no_proxy_matches(excluded, other.address)) {
             warnings.push(Warning::Proxy {
                 node: at.node.name.clone(),
                 other: other.name.clone(),
@@ -62,7 +62,7 @@ pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
     }
 }
 
-fn value<'a>(node: MemberNode<'a>, wanted: &str) -> Option<&'a str> {
+fn variable_value<'a>(node: MemberNode<'a>, wanted: &str) -> Option<&'a str> {
     let variables = &node.tuning.environment;
     variables
         .iter()
@@ -88,7 +88,7 @@ fn is_limit(text: &str) -> bool {
 }
 
 /// Whether a `NO_PROXY` list matches `address` exactly, by network, or with `*`.
-fn excludes(list: &str, address: IpAddr) -> bool {
+fn no_proxy_matches(list: &str, address: IpAddr) -> bool {
     list.split(',').map(str::trim).any(|entry| {
         entry == "*"
             || entry.parse() == Ok(address)
@@ -131,10 +131,10 @@ mod tests {
     fn no_proxy_matches_addresses_networks_and_wildcard() {
         let address = IpAddr::from([10, 0, 0, 11]);
         for list in ["*", "10.0.0.11", "localhost, 10.0.0.0/24"] {
-            assert!(excludes(list, address), "{list}");
+            assert!(no_proxy_matches(list, address), "{list}");
         }
         for list in ["", "10.0.0.1", "10.0.1.0/24,example.org"] {
-            assert!(!excludes(list, address), "{list}");
+            assert!(!no_proxy_matches(list, address), "{list}");
         }
     }
 }

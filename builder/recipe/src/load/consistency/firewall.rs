@@ -1,13 +1,13 @@
 //! Checks that firewall rules can match, and warns if the firewall blocks access that the recipe
 //! grants elsewhere.
 
-use super::one_node::OneNode;
-use crate::checker::{TablesKey, mistake};
+use super::one_node::NodeContext;
+use crate::checker::{TablesKey, error_at};
 use crate::keys::{self, firewall, node};
 use crate::resolved::{FirewallRule, Warning};
 use crate::values::TrafficEnd;
 
-pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
+pub(super) fn check(at: &NodeContext<'_>, warnings: &mut Vec<Warning>) {
     let Some(own) = &at.node.firewall else {
         return;
     };
@@ -24,10 +24,10 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
     }
 }
 
-fn check_rule(at: &OneNode<'_>, rule: &FirewallRule, key: &'static TablesKey) {
+fn check_rule(at: &NodeContext<'_>, rule: &FirewallRule, key: &'static TablesKey) {
     let refuse = |why: String, help: &str| {
-        let (span, path) = at.place(&node::FIREWALL, &keys::FIREWALL, key);
-        let never = mistake(span, format!("`{path}`: {why}")).label("a rule never matches");
+        let (span, path) = at.locate_key(&node::FIREWALL, &keys::FIREWALL, key);
+        let never = error_at(span, format!("`{path}`: {why}")).label("a rule never matches");
         at.report(never.help(help));
     };
     let mut ends = rule.from.iter().chain(&rule.to);
@@ -35,7 +35,7 @@ fn check_rule(at: &OneNode<'_>, rule: &FirewallRule, key: &'static TablesKey) {
         let why = "a rule uses `subnet`, but `network.subnet` is not set".to_owned();
         refuse(why, "use `nodes`, or list the networks");
     }
-    let [from, to] = [&rule.from, &rule.to].map(|ends| at.recipe().traffic(ends));
+    let [from, to] = [&rule.from, &rule.to].map(|ends| at.recipe().resolve_traffic(ends));
     if !(from.has_ipv4() && to.has_ipv4() || from.has_ipv6() && to.has_ipv6()) {
         let why = "one of `from` and `to` is IPv4, the other IPv6".to_owned();
         refuse(why, "use networks of the same family");

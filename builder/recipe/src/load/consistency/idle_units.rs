@@ -1,15 +1,15 @@
 //! Warns about units that the recipe defines but nothing starts.
 
-use super::one_node::OneNode;
+use super::one_node::NodeContext;
 use crate::checker::Table;
 use crate::keys::{self, node, unit};
-use crate::resolved::{ContentSource, Start, UnitAction, Warning};
+use crate::resolved::{ContentSource, StartMode, UnitAction, Warning};
 
-pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
+pub(super) fn check(at: &NodeContext<'_>, warnings: &mut Vec<Warning>) {
     let system = &at.node.system;
     for own in &system.units {
         let UnitAction::Write {
-            start: Start::Never,
+            start: StartMode::Never,
             ..
         } = own.action
         else {
@@ -48,14 +48,13 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
 }
 
 /// Whether the recipe sets `enable` explicitly for the unit.
-fn has_explicit_enable(at: &OneNode<'_>, name: &str) -> bool {
+fn has_explicit_enable(at: &NodeContext<'_>, name: &str) -> bool {
     let own = at.document.nodes.get(at.index);
     let own = own.and_then(|own| own.sections(&node::UNIT).ok());
     let shared = at.document.root.sections(&keys::UNIT).ok();
     let is_it = |table: &Table<'_>| {
         let named = table.get(&unit::NAME);
-        named.is_ok_and(|own| own.value.as_str() == name)
-            && table.written_at(&unit::ENABLE).is_some()
+        named.is_ok_and(|own| own.value.as_str() == name) && table.span_of(&unit::ENABLE).is_some()
     };
     own.into_iter()
         .chain(shared)

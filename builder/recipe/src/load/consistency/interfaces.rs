@@ -1,8 +1,8 @@
 //! Checks interface names. Unless the recipe names a card, nodes use the kernel's name, because
 //! their command line disables predictable naming (`net.ifnames=0`).
 
-use super::one_node::OneNode;
-use crate::checker::mistake;
+use super::one_node::NodeContext;
+use crate::checker::error_at;
 use crate::keys::network;
 use crate::resolved::{Board, ContentSource, UserFile, Warning, WifiSecurity};
 use crate::values::{InterfaceName, MacAddress};
@@ -10,8 +10,7 @@ use crate::values::{InterfaceName, MacAddress};
 /// Debian packages that can join a wireless network when configured by files in the recipe.
 const SUPPLICANTS: [&str; 4] = ["connman", "iwd", "network-manager", "wpasupplicant"];
 
-/// The naming scheme of an interface.
-enum Naming {
+enum NamingScheme {
     /// A kernel name: a prefix and a number.
     Kernel,
     /// A predictable name (systemd.net-naming-scheme(7)), which nodes do not use.
@@ -21,19 +20,19 @@ enum Naming {
     Other,
 }
 
-fn naming(name: &str) -> Naming {
+fn naming_scheme(name: &str) -> NamingScheme {
     // Prefixes that drivers use before udev renames an interface.
     const KERNEL: [&str; 5] = ["eth", "wlan", "usb", "wwan", "ib"];
     const KINDS: [&str; 5] = ["en", "wl", "ww", "ib", "sl"];
     if name == "lo" {
-        return Naming::Loopback;
+        return NamingScheme::Loopback;
     }
     let numbered = |prefix: &&str| {
         name.strip_prefix(*prefix)
             .is_some_and(|rest| !rest.is_empty() && rest.bytes().all(|byte| byte.is_ascii_digit()))
     };
     if KERNEL.iter().any(numbered) {
-        return Naming::Kernel;
+        return NamingScheme::Kernel;
     }
     // Named after a slot, bus path, firmware index, MAC address or device tree alias.
     let by_place = |kind: &&str| {
@@ -48,14 +47,14 @@ fn naming(name: &str) -> Naming {
             || rest.starts_with('P')
     };
     if KINDS.iter().any(by_place) {
-        Naming::Predictable
+        NamingScheme::Predictable
     } else {
-        Naming::Other
+        NamingScheme::Other
     }
 }
 
 /// Whether `name` is a wireless interface that nothing in the recipe connects to a network.
-fn is_unconfigured_wifi(at: &OneNode<'_>, name: &InterfaceName) -> bool {
+fn is_unconfigured_wifi(at: &NodeContext<'_>, name: &InterfaceName) -> bool {
     let joined = at.node.network.wifi.as_ref();
     let packages = &at.recipe().image.packages;
     name.as_str().starts_with("wlan")
@@ -67,7 +66,7 @@ fn is_unconfigured_wifi(at: &OneNode<'_>, name: &InterfaceName) -> bool {
 
 /// Whether a `.netdev` or `.link` file may mention `name`, or a unit has it as its instance, as in
 /// `wg-quick@wg0.service`.
-fn may_create_interface(at: &OneNode<'_>, name: &InterfaceName) -> bool {
+fn may_create_interface(at: &NodeContext<'_>, name: &InterfaceName) -> bool {
     let system = &at.node.system;
     let is_definition = |file: &&UserFile| {
         let ending = file.path.name().rsplit('.').next();
@@ -84,7 +83,7 @@ fn may_create_interface(at: &OneNode<'_>, name: &InterfaceName) -> bool {
         || units.any(|unit| unit.name.as_str().contains(&instance))
 }
 
-pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
+pub(super) fn check(at: &NodeContext<'_>, warnings: &mut Vec<Warning>) {
     let own = &at.node.network;
     if own
         .wifi
@@ -97,22 +96,22 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
     }
     let mut check = |name: &InterfaceName, mac: Option<MacAddress>, extra: bool| {
         let (span, path) = if extra {
-            let (span, path) = at.network(&network::EXTRA);
+            let (span, path) = at.locate_network_key(&network::EXTRA);
             (span, format!("{path}.interface"))
         } else {
-            at.network(&network::INTERFACE)
+            at.locate_network_key(&network::INTERFACE)
         };
         let refuse = |why: &str, label: &str, help: &str| {
             let message = format!("`{path}`: {why}");
-            at.report(mistake(span.clone(), message).label(label).help(help));
+            at.report(error_at(span.clone(), message).label(label).help(help));
         };
-        match (naming(name.as_str()), mac) {
-            (Naming::Loopback, _) => refuse(
+        match (naming_scheme(name.as_str()), mac) {
+            (NamingScheme::Loopback, _) => refuse(
                 "lo is the loopback interface: nothing outside the node can reach it",
                 "not a network card",
                 "specify a network card, such as \"eth0\"",
             ),
-            (Naming::Kernel, None) if is_unconfigured_wifi(at, name) => refuse(
+            (NamingScheme::Kernel, None) if is_unconfigured_wifi(at, name) => refuse(
                 &format!("{name} is a wireless interface, but no Wi-Fi network is configured"),
                 "there is no [network.wifi]",
                 match at.node.machine().board {
@@ -123,9 +122,9 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
                 },
             ),
             // With a MAC address the card gets this name.
-            (_, Some(_)) | (Naming::Kernel, None) => {}
-            (Naming::Other, None) if may_create_interface(at, name) => {}
-            (Naming::Predictable, None) => refuse(
+            (_, Some(_)) | (NamingScheme::Kernel, None) => {}
+            (NamingScheme::Other, None) if may_create_interface(at, name) => {}
+            (NamingScheme::Predictable, None) => refuse(
                 &format!(
                     "nodes have no interface {name}: the kernel names interfaces in the order of \
                      detection (net.ifnames=0)"
@@ -134,7 +133,7 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
                 "with one network card, remove it; with several, use `interface = \"eth1\"`, or \
                  select the card by its MAC address with `mac = \"...\"` in [node.network]",
             ),
-            (Naming::Other, None) => warnings.push(Warning::UnknownInterface {
+            (NamingScheme::Other, None) => warnings.push(Warning::UnknownInterface {
                 node: at.node.name.clone(),
                 interface: name.clone(),
             }),

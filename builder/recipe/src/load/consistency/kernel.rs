@@ -1,7 +1,7 @@
 //! Rejects kernel settings that stop etcd from starting or from reaching the network.
 
-use super::one_node::OneNode;
-use crate::checker::{KeyDeclaration, mistake};
+use super::one_node::NodeContext;
+use crate::checker::{KeyDeclaration, error_at};
 use crate::keys::{self, kernel, node};
 use crate::resolved::Firmware;
 use crate::values::KernelPackage;
@@ -23,26 +23,26 @@ const RESCUE: [&str; 9] = [
 const NEEDED: [&str; 2] = ["etcd.service", "systemd-networkd.service"];
 
 /// Rejects the cloud kernel on physical machines.
-fn check_package(at: &OneNode<'_>) {
+fn check_package(at: &NodeContext<'_>) {
     let is_cloud = at.node.system.base.kernel_package == KernelPackage::Cloud;
     if is_cloud && at.recipe().image.hardware.is_physical() {
-        let (span, path) = at.place(&node::IMAGE, &keys::IMAGE, &keys::image::KERNEL);
+        let (span, path) = at.locate_key(&node::IMAGE, &keys::IMAGE, &keys::image::KERNEL);
         let message = format!("`{path}`: the cloud kernel lacks the drivers of physical machines");
         at.report(
-            mistake(span, message)
+            error_at(span, message)
                 .label("conflicts with `hardware = \"physical\"`")
                 .help("set `kernel = \"generic\"`"),
         );
     }
 }
 
-pub(super) fn check(at: &OneNode<'_>) {
+pub(super) fn check(at: &NodeContext<'_>) {
     check_package(at);
     let told = &at.node.system.kernel;
     let refuse = |key: &'static dyn KeyDeclaration, what: &str, why: &str| {
-        let (span, path) = at.place(&node::KERNEL, &keys::KERNEL, key);
+        let (span, path) = at.locate_key(&node::KERNEL, &keys::KERNEL, key);
         at.report(
-            mistake(span, format!("`{path}`: with {what} {why}"))
+            error_at(span, format!("`{path}`: with {what} {why}"))
                 .label(format!("{} would not be a member", at.node.name))
                 .help("remove it"),
         );
@@ -65,9 +65,9 @@ pub(super) fn check(at: &OneNode<'_>) {
             );
         } else if by_grub && word.contains('\\') {
             // GRUB passes two backslashes to the kernel, however its script escapes them.
-            let (span, path) = at.place(&node::KERNEL, &keys::KERNEL, &kernel::ARGS);
+            let (span, path) = at.locate_key(&node::KERNEL, &keys::KERNEL, &kernel::ARGS);
             at.report(
-                mistake(
+                error_at(
                     span,
                     format!("`{path}`: GRUB would double the backslash in {word}"),
                 )

@@ -1,7 +1,7 @@
 //! Checks that etcd listens only on the node's own addresses, and on each only once.
 
-use super::one_node::OneMember;
-use crate::checker::{KeyDeclaration, mistake};
+use super::one_node::MemberContext;
+use crate::checker::{KeyDeclaration, error_at};
 use crate::etcd_options::OptionValue;
 use crate::keys::etcd;
 use crate::resolved::{ExtraAddressing, MemberNode, Warning};
@@ -11,39 +11,49 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 const HTTP: &str = "listen-client-http-urls";
 
-pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
+pub(super) fn check(at: &MemberContext<'_>, warnings: &mut Vec<Warning>) {
     let tuning = &at.node.tuning;
     let lists: [(&'static dyn KeyDeclaration, Vec<SocketAddr>); 4] = [
-        (&etcd::CLIENT_LISTENERS, sockets(&tuning.listeners.client)),
-        (&etcd::PEER_LISTENERS, sockets(&tuning.listeners.peer)),
-        (&etcd::METRICS_LISTENERS, sockets(&tuning.listeners.metrics)),
+        (
+            &etcd::CLIENT_LISTENERS,
+            socket_addresses(&tuning.listeners.client),
+        ),
+        (
+            &etcd::PEER_LISTENERS,
+            socket_addresses(&tuning.listeners.peer),
+        ),
+        (
+            &etcd::METRICS_LISTENERS,
+            socket_addresses(&tuning.listeners.metrics),
+        ),
         (&etcd::METRICS, tuning.metrics.into_iter().collect()),
     ];
     for (key, listeners) in lists {
         for listener in listeners {
-            check_address(at, listener.ip(), || at.etcd(key), warnings);
+            check_address(at, listener.ip(), || at.locate_etcd_key(key), warnings);
             check_ssh(at, listener, key);
         }
     }
     check_http(at, warnings);
 }
 
-fn sockets(listeners: &[ListenAddress]) -> Vec<SocketAddr> {
+fn socket_addresses(listeners: &[ListenAddress]) -> Vec<SocketAddr> {
     listeners.iter().map(|at| at.socket()).collect()
 }
 
 fn check_address(
-    at: &OneMember<'_>,
+    at: &MemberContext<'_>,
     ip: IpAddr,
     place: impl Fn() -> (std::ops::Range<usize>, String),
     warnings: &mut Vec<Warning>,
 ) {
-    let has = at.addresses();
+    let has = at.known_addresses();
     if ip.is_loopback() || ip.is_unspecified() || has.contains(&ip) {
         return;
     }
-    let leases =
-        |extra: &crate::resolved::Extra| matches!(extra.addressing, ExtraAddressing::Dhcp { .. });
+    let leases = |extra: &crate::resolved::ExtraInterface| {
+        matches!(extra.addressing, ExtraAddressing::Dhcp { .. })
+    };
     if at.node.network.extra.iter().any(leases) {
         warnings.push(Warning::UncertainListener {
             node: at.node.name.clone(),
@@ -55,7 +65,7 @@ fn check_address(
     let has: Vec<String> = has.iter().map(ToString::to_string).collect();
     let message = format!("`{path}`: {ip} is not an address of {}", at.node.name);
     at.report(
-        mistake(span, message)
+        error_at(span, message)
             .label(format!("it has {}", has.join(", ")))
             .help(
                 "etcd does not start if it cannot listen: use an address of the node, or 0.0.0.0 or \
@@ -65,30 +75,30 @@ fn check_address(
 }
 
 /// Rejects port 22 if there is an ssh server, which binds it on all addresses.
-fn check_ssh(at: &OneMember<'_>, listener: SocketAddr, key: &'static dyn KeyDeclaration) {
+fn check_ssh(at: &MemberContext<'_>, listener: SocketAddr, key: &'static dyn KeyDeclaration) {
     if listener.port() != 22 || at.node.access.ssh.is_none() {
         return;
     }
-    let (span, path) = at.etcd(key);
+    let (span, path) = at.locate_etcd_key(key);
     at.report(
-        mistake(span, format!("`{path}`: port 22 is used by the ssh server"))
+        error_at(span, format!("`{path}`: port 22 is used by the ssh server"))
             .label("port already in use")
             .help("choose another port, or remove `access.ssh_keys`"),
     );
 }
 
 /// Checks that `listen-client-http-urls` uses IP addresses and free ports.
-fn check_http(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
+fn check_http(at: &MemberContext<'_>, warnings: &mut Vec<Warning>) {
     let tuning = &at.node.tuning;
     let Some(OptionValue::List(urls)) = tuning.options.get(HTTP) else {
         return;
     };
-    let mut taken = usual(at.node);
+    let mut taken = default_listeners(at.node);
     for url in urls {
         let refuse = |why: &str, label: &str, help: &str| {
-            let (span, path) = at.option(HTTP);
+            let (span, path) = at.locate_option(HTTP);
             let message = format!("`{path}`: {url} {why}");
-            at.report(mistake(span, message).label(label).help(help));
+            at.report(error_at(span, message).label(label).help(help));
         };
         let Some(listener) = parse_listener(url) else {
             refuse(
@@ -100,7 +110,7 @@ fn check_http(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
             continue;
         };
         let own = ListenAddress::from(listener);
-        if let Some((other, what)) = taken.iter().find(|(other, _)| own.clashes(*other)) {
+        if let Some((other, what)) = taken.iter().find(|(other, _)| own.conflicts_with(*other)) {
             refuse(
                 &format!("is already in use: {what} listen on {other}"),
                 "port already in use",
@@ -114,13 +124,13 @@ fn check_http(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
                 "use https:// for clients with certificates; http:// is only for 127.0.0.1",
             );
         }
-        check_address(at, listener.ip(), || at.option(HTTP), warnings);
+        check_address(at, listener.ip(), || at.locate_option(HTTP), warnings);
         taken.push((listener, "other HTTP clients"));
     }
 }
 
 /// Returns the addresses that etcd already listens on.
-fn usual(node: MemberNode<'_>) -> Vec<(SocketAddr, &'static str)> {
+fn default_listeners(node: MemberNode<'_>) -> Vec<(SocketAddr, &'static str)> {
     let tuning = &node.tuning;
     let local = IpAddr::V4(Ipv4Addr::LOCALHOST);
     let mut taken = vec![
@@ -134,7 +144,7 @@ fn usual(node: MemberNode<'_>) -> Vec<(SocketAddr, &'static str)> {
         (&tuning.listeners.metrics, "metrics clients"),
     ];
     for (listeners, what) in lists {
-        taken.extend(sockets(listeners).into_iter().map(|at| (at, what)));
+        taken.extend(socket_addresses(listeners).into_iter().map(|at| (at, what)));
     }
     taken.extend(tuning.metrics.map(|at| (at, "metrics clients")));
     taken

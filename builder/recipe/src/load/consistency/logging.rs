@@ -1,8 +1,8 @@
 //! Checks etcd's logging options: outputs must be writable by its unit, and rotation needs a log
 //! file.
 
-use super::one_node::OneMember;
-use crate::checker::mistake;
+use super::one_node::MemberContext;
+use crate::checker::error_at;
 use crate::etcd_options::OptionValue;
 use crate::resolved::{ContentSource, UnitAction, Warning};
 use imgbuild_base::TreePath;
@@ -14,7 +14,7 @@ const ROTATION_CONFIG: &str = "log-rotation-config-json";
 /// Outputs that are not files (embed's `setupLogging`).
 const STREAMS: [&str; 4] = ["default", "stdout", "stderr", "systemd/journal"];
 
-pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
+pub(super) fn check(at: &MemberContext<'_>, warnings: &mut Vec<Warning>) {
     let options = &at.node.tuning.options;
     let none = Vec::new();
     let outputs = match options.get(OUTPUTS) {
@@ -22,9 +22,9 @@ pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
         _ => &none,
     };
     let refuse = |name: &str, why: String, label: &str, help: &str| {
-        let (span, path) = at.option(name);
+        let (span, path) = at.locate_option(name);
         at.report(
-            mistake(span, format!("`{path}`: {why}"))
+            error_at(span, format!("`{path}`: {why}"))
                 .label(label)
                 .help(help),
         );
@@ -56,7 +56,7 @@ pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
     }
     if rotates
         && let Some(OptionValue::Text(text)) = options.get(ROTATION_CONFIG)
-        && let Err(why) = rotation(text)
+        && let Err(why) = validate_rotation_json(text)
     {
         refuse(
             ROTATION_CONFIG,
@@ -67,10 +67,10 @@ pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
         );
     }
     for file in files {
-        if writable(at, file, rotates) {
+        if is_writable(at, file, rotates) {
             continue;
         }
-        if opens_more(at) {
+        if may_add_writable_paths(at) {
             warnings.push(Warning::LogFile {
                 node: at.node.name.clone(),
                 path: file.clone(),
@@ -91,7 +91,7 @@ pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
 }
 
 /// Whether etcd's unit can write `file` and its directory will exist.
-fn writable(at: &OneMember<'_>, file: &str, makes_directories: bool) -> bool {
+fn is_writable(at: &MemberContext<'_>, file: &str, makes_directories: bool) -> bool {
     let file = file.strip_prefix("file://").unwrap_or(file);
     // The unit starts etcd in its data directory.
     if !file.starts_with('/') {
@@ -116,7 +116,7 @@ fn writable(at: &OneMember<'_>, file: &str, makes_directories: bool) -> bool {
 }
 
 /// Whether a drop-in from the recipe may make more directories writable for etcd.
-fn opens_more(at: &OneMember<'_>) -> bool {
+fn may_add_writable_paths(at: &MemberContext<'_>) -> bool {
     at.node.system.units.iter().any(|unit| {
         let drop_in = matches!(unit.action, UnitAction::DropIn { .. });
         drop_in
@@ -142,7 +142,7 @@ fn opens_more(at: &OneMember<'_>) -> bool {
 }
 
 /// Validates the JSON as etcd does: it must be an object of lumberjack settings.
-fn rotation(text: &str) -> Result<(), String> {
+fn validate_rotation_json(text: &str) -> Result<(), String> {
     let value: serde_json::Value =
         serde_json::from_str(text).map_err(|why| format!("it is not JSON: {why}"))?;
     let Some(object) = value.as_object() else {

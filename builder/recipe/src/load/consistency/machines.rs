@@ -1,13 +1,13 @@
 //! Checks settings that reach nodes of different architectures.
 
-use super::one_node::OneNode;
-use crate::checker::mistake;
+use super::one_node::NodeContext;
+use crate::checker::error_at;
 use crate::keys::{self, node};
 use crate::resolved::{Node, Recipe, Warning};
 use crate::values::KernelPackage;
 
 /// Rejects a kernel package for two architectures. Debian's names include the architecture.
-pub(super) fn check_kernel(at: &OneNode<'_>) {
+pub(super) fn check_kernel(at: &NodeContext<'_>) {
     let kernel = &at.node.system.base.kernel_package;
     let KernelPackage::Named(name) = kernel else {
         return;
@@ -15,14 +15,14 @@ pub(super) fn check_kernel(at: &OneNode<'_>) {
     let arch = at.node.machine().arch;
     let is_foreign =
         |other: &&Node| other.machine().arch != arch && other.system.base.kernel_package == *kernel;
-    if let Some(other) = at.others().find(is_foreign) {
-        let (span, path) = at.place(&node::IMAGE, &keys::IMAGE, &keys::image::KERNEL);
+    if let Some(other) = at.other_nodes().find(is_foreign) {
+        let (span, path) = at.locate_key(&node::IMAGE, &keys::IMAGE, &keys::image::KERNEL);
         let message = format!(
             "`{path}`: {name} cannot be the kernel of both {arch} and {}",
             other.machine().arch
         );
         at.report(
-            mistake(span, message)
+            error_at(span, message)
                 .label("a package for one architecture")
                 .help("set `kernel` in the [node.image] of the nodes that it is for"),
         );

@@ -38,12 +38,12 @@ mod unrendered;
 use crate::checker::{Reported, Table};
 use crate::keys;
 use crate::resolved::{Recipe, Warning};
-use one_node::{Document, OneMember, OneNode};
+use one_node::{MemberContext, NodeContext, RecipeDocument};
 use std::cell::RefCell;
 
 /// Checks the whole recipe and returns its warnings.
 pub(super) fn check(root: &Table<'_>, recipe: &Recipe) -> Result<Vec<Warning>, Reported> {
-    let document = Document {
+    let document = RecipeDocument {
         recipe,
         root,
         nodes: root.sections(&keys::NODE)?,
@@ -51,7 +51,7 @@ pub(super) fn check(root: &Table<'_>, recipe: &Recipe) -> Result<Vec<Warning>, R
     };
     let mut warnings = unrendered::check(recipe);
     for (at, node) in recipe.nodes.iter().enumerate() {
-        let one = OneNode {
+        let one = NodeContext {
             document: &document,
             index: at,
             node,
@@ -60,7 +60,7 @@ pub(super) fn check(root: &Table<'_>, recipe: &Recipe) -> Result<Vec<Warning>, R
         links::check(&one);
         subnets::check(&one, &mut warnings);
         routes::check(&one, &mut warnings);
-        let member = node.member().map(|node| OneMember { node, one: &one });
+        let member = node.member().map(|node| MemberContext { node, one: &one });
         if let Some(member) = &member {
             listeners::check(member, &mut warnings);
             options::check(member, &mut warnings);

@@ -1,12 +1,12 @@
 //! Checks that a node can resolve the names it needs, through DNS or /etc/hosts.
 
-use super::one_node::OneNode;
-use crate::checker::mistake;
+use super::one_node::NodeContext;
+use crate::checker::error_at;
 use crate::keys::network;
 use crate::resolved::{Addressing, Board, Node, Recipe, Warning};
 use crate::values::San;
 
-pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
+pub(super) fn check(at: &NodeContext<'_>, warnings: &mut Vec<Warning>) {
     let recipe = at.recipe();
     let own = &at.node.network;
     let unknown = own.ntp.iter().find_map(|server| match server {
@@ -14,7 +14,7 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
         _ => None,
     });
     if let Some(name) = unknown {
-        refuse_time_server(at, name);
+        reject_time_server(at, name);
     }
     let upload = recipe
         .snapshots
@@ -68,11 +68,11 @@ pub(super) fn is_resolvable(recipe: &Recipe, reader: &Node, name: &str) -> bool 
         || hosts.any(|known| known.as_str() == name)
 }
 
-fn refuse_time_server(at: &OneNode<'_>, name: &str) {
-    let (span, path) = at.network(&network::NTP);
+fn reject_time_server(at: &NodeContext<'_>, name: &str) {
+    let (span, path) = at.locate_network_key(&network::NTP);
     let message = format!("`{path}`: {} cannot resolve {name}", at.node.name);
     at.report(
-        mistake(span, message)
+        error_at(span, message)
             .label("no name server, and not in /etc/hosts")
             .help("add `dns = [\"...\"]` to [network], or use the time servers' IP addresses"),
     );

@@ -1,10 +1,10 @@
 //! Checks `[etcd.options]` against etcd's own validation: embed's `Config.Validate` and tlsutil's
 //! cipher suite names.
 
-use super::one_node::OneMember;
-use crate::checker::mistake;
-use crate::error::nearest;
-use crate::etcd_options::{OptionValue, Series};
+use super::one_node::MemberContext;
+use crate::checker::error_at;
+use crate::error::closest_match;
+use crate::etcd_options::{EtcdSeries, OptionValue};
 use crate::resolved::{KeyKind, Warning};
 use crate::values::web::parse_origin;
 use imgbuild_base::find_closest;
@@ -67,28 +67,28 @@ const GATES_36: [&str; 9] = [
 const GATES_37: [&str; 2] = ["FastLeaseKeepAlive", "PriorityRequest"];
 
 /// Returns the feature gates of a series. 3.5 has none.
-fn known_gates(series: Series) -> Vec<&'static str> {
+fn known_gates(series: EtcdSeries) -> Vec<&'static str> {
     match series {
-        Series::V3_5 => Vec::new(),
-        Series::V3_6 => GATES_36.to_vec(),
-        Series::V3_7 => [&GATES_36[..], &GATES_37].concat(),
+        EtcdSeries::V3_5 => Vec::new(),
+        EtcdSeries::V3_6 => GATES_36.to_vec(),
+        EtcdSeries::V3_7 => [&GATES_36[..], &GATES_37].concat(),
     }
 }
 
-pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
+pub(super) fn check(at: &MemberContext<'_>, warnings: &mut Vec<Warning>) {
     check_tls(at);
     check_suites(at, warnings);
-    check_twice(at);
+    check_duplicates(at);
     check_gates(at);
     check_ranges(at);
     check_durations(at);
     check_origins(at);
     check_v2_deprecation(at);
-    warn_of_idle(at, warnings);
+    warn_about_unused(at, warnings);
 }
 
 /// Warns about options that have no effect unless another option is enabled.
-fn warn_of_idle(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
+fn warn_about_unused(at: &MemberContext<'_>, warnings: &mut Vec<Warning>) {
     const TRACING: &str = "distributed-tracing-";
     let options = &at.node.tuning.options;
     for name in options.keys().copied() {
@@ -108,33 +108,39 @@ fn warn_of_idle(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
     }
 }
 
-fn refuse(at: &OneMember<'_>, name: &str, why: &str, label: &str, help: impl Into<String>) {
-    let (span, path) = at.option(name);
+fn reject_option(
+    at: &MemberContext<'_>,
+    name: &str,
+    why: &str,
+    label: &str,
+    help: impl Into<String>,
+) {
+    let (span, path) = at.locate_option(name);
     at.report(
-        mistake(span, format!("`{path}`: {why}"))
+        error_at(span, format!("`{path}`: {why}"))
             .label(label)
             .help(help),
     );
 }
 
-fn text<'a>(at: &'a OneMember<'_>, name: &str) -> Option<&'a str> {
+fn text_option<'a>(at: &'a MemberContext<'_>, name: &str) -> Option<&'a str> {
     match at.node.tuning.options.get(name)? {
         OptionValue::Text(text) => Some(text),
         _ => None,
     }
 }
 
-fn list<'a>(at: &'a OneMember<'_>, name: &str) -> &'a [String] {
+fn list_option<'a>(at: &'a MemberContext<'_>, name: &str) -> &'a [String] {
     match at.node.tuning.options.get(name) {
         Some(OptionValue::List(list)) => list,
         _ => &[],
     }
 }
 
-fn check_tls(at: &OneMember<'_>) {
-    let (min, max) = (text(at, MIN), text(at, MAX));
+fn check_tls(at: &MemberContext<'_>) {
+    let (min, max) = (text_option(at, MIN), text_option(at, MAX));
     if (min, max) == (Some("TLS1.3"), Some("TLS1.2")) {
-        refuse(
+        reject_option(
             at,
             MIN,
             "TLS1.3 is above tls-max-version",
@@ -142,8 +148,8 @@ fn check_tls(at: &OneMember<'_>) {
             "remove tls-max-version, or lower tls-min-version",
         );
     }
-    if min == Some("TLS1.3") && !list(at, SUITES).is_empty() {
-        refuse(
+    if min == Some("TLS1.3") && !list_option(at, SUITES).is_empty() {
+        reject_option(
             at,
             SUITES,
             "it has no effect with tls-min-version = \"TLS1.3\"",
@@ -153,8 +159,8 @@ fn check_tls(at: &OneMember<'_>) {
     }
 }
 
-fn check_suites(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
-    let suites = list(at, SUITES);
+fn check_suites(at: &MemberContext<'_>, warnings: &mut Vec<Warning>) {
+    let suites = list_option(at, SUITES);
     if suites.is_empty() {
         return;
     }
@@ -172,11 +178,11 @@ fn check_suites(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
                 None => format!("expected one of Go's names, such as \"{}\"", SUITES_12[2]),
             };
             let why = format!("etcd does not support the cipher suite {suite}");
-            refuse(at, SUITES, &why, "etcd refuses to start", help);
+            reject_option(at, SUITES, &why, "etcd refuses to start", help);
         }
     }
     // Without TLS 1.3, at least one suite must match the certificate's key type.
-    if text(at, MAX) != Some("TLS1.2") {
+    if text_option(at, MAX) != Some("TLS1.2") {
         return;
     }
     let key = at.node.pki.leaf.key;
@@ -185,7 +191,7 @@ fn check_suites(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
         KeyKind::Rsa2048 | KeyKind::Rsa4096 => ("RSA", |suite| suite.contains("_RSA_")),
     };
     if !suites.iter().any(|suite| fits(suite)) {
-        refuse(
+        reject_option(
             at,
             SUITES,
             &format!(
@@ -221,20 +227,20 @@ const BECAME_GATES: [(&str, &str); 6] = [
 ];
 
 /// Rejects an option set under both of its 3.6 names, which etcd does not allow.
-fn check_twice(at: &OneMember<'_>) {
+fn check_duplicates(at: &MemberContext<'_>) {
     let options = &at.node.tuning.options;
     for name in options.keys() {
         let Some(bare) = name.strip_prefix("experimental-") else {
             continue;
         };
         let gate = BECAME_GATES.iter().find(|(option, _)| option == name);
-        let gates = list(at, GATES)
+        let gates = list_option(at, GATES)
             .iter()
             .filter_map(|gate| gate.split_once('='));
         if let Some((_, gate)) = gate
             && gates.into_iter().any(|(name, _)| name == *gate)
         {
-            refuse(
+            reject_option(
                 at,
                 name,
                 &format!("it is the same as the feature gate {gate}"),
@@ -243,7 +249,7 @@ fn check_twice(at: &OneMember<'_>) {
             );
         }
         if options.contains_key(bare) {
-            refuse(
+            reject_option(
                 at,
                 name,
                 &format!("it is the same as {bare}"),
@@ -254,10 +260,10 @@ fn check_twice(at: &OneMember<'_>) {
     }
 }
 
-fn check_gates(at: &OneMember<'_>) {
+fn check_gates(at: &MemberContext<'_>) {
     const CHECKPOINT: &str = "experimental-enable-lease-checkpoint";
     const PERSIST: &str = "experimental-enable-lease-checkpoint-persist";
-    let gates: Vec<(&str, bool)> = list(at, GATES)
+    let gates: Vec<(&str, bool)> = list_option(at, GATES)
         .iter()
         .filter_map(|gate| gate.split_once('='))
         .map(|(name, value)| (name, value == "true"))
@@ -265,12 +271,12 @@ fn check_gates(at: &OneMember<'_>) {
     if let Some(series) = at.node.etcd.series() {
         let known = known_gates(series);
         for (name, _) in gates.iter().filter(|(name, _)| !known.contains(name)) {
-            let help = match nearest(name, known.iter().copied()) {
+            let help = match closest_match(name, known.iter().copied()) {
                 Some(known) => format!("did you mean {known}?"),
                 None => format!("it has {}", known.join(", ")),
             };
             let why = format!("etcd {series} has no feature gate {name}");
-            refuse(at, GATES, &why, "etcd refuses to start", help);
+            reject_option(at, GATES, &why, "etcd refuses to start", help);
         }
     }
     let on = |name: &str| gates.iter().any(|(gate, on)| *gate == name && *on);
@@ -278,16 +284,16 @@ fn check_gates(at: &OneMember<'_>) {
     let needs = "lease checkpoints are off, so they cannot be persisted";
     if on("LeaseCheckpointPersist") && !on("LeaseCheckpoint") && !set(CHECKPOINT) {
         let help = "add \"LeaseCheckpoint=true\"";
-        refuse(at, GATES, needs, "etcd refuses to start", help);
+        reject_option(at, GATES, needs, "etcd refuses to start", help);
     }
     if set(PERSIST) && !set(CHECKPOINT) && !on("LeaseCheckpoint") {
         let help = format!("add `{CHECKPOINT} = true`");
-        refuse(at, PERSIST, needs, "etcd refuses to start", help);
+        reject_option(at, PERSIST, needs, "etcd refuses to start", help);
     }
 }
 
 /// Rejects numbers that etcd would refuse or silently replace with its default.
-fn check_ranges(at: &OneMember<'_>) {
+fn check_ranges(at: &MemberContext<'_>) {
     let number = |name: &str| match at.node.tuning.options.get(name) {
         Some(OptionValue::Number(number)) => Some(*number),
         _ => None,
@@ -326,14 +332,14 @@ fn check_ranges(at: &OneMember<'_>) {
                 &u64::MAX => format!("expected at least {}", range.start()),
                 end => format!("expected {} to {end}", range.start()),
             };
-            refuse(at, name, why, &label, "omit it to use etcd's default");
+            reject_option(at, name, why, &label, "omit it to use etcd's default");
         }
     }
     for prefix in ["", "experimental-"] {
         let rate = format!("{prefix}distributed-tracing-sampling-rate");
         let enabled = traces(&format!("{prefix}enable-distributed-tracing"));
         if enabled && number(&rate).is_some_and(|rate| rate > 1_000_000) {
-            refuse(
+            reject_option(
                 at,
                 &rate,
                 "it is counted per million spans",
@@ -345,14 +351,14 @@ fn check_ranges(at: &OneMember<'_>) {
 }
 
 /// Rejects durations that must not be zero.
-fn check_durations(at: &OneMember<'_>) {
+fn check_durations(at: &MemberContext<'_>) {
     for name in [
         "compact-hash-check-time",
         "experimental-compact-hash-check-time",
     ] {
         let value = at.node.tuning.options.get(name);
         if matches!(value, Some(OptionValue::Duration { nanoseconds: 0, .. })) {
-            refuse(
+            reject_option(
                 at,
                 name,
                 "it cannot be 0",
@@ -364,11 +370,11 @@ fn check_durations(at: &OneMember<'_>) {
 }
 
 /// Checks `cors`. etcd accepts `*` or URLs with a port and no path (`types.NewURLs`).
-fn check_origins(at: &OneMember<'_>) {
+fn check_origins(at: &MemberContext<'_>) {
     const CORS: &str = "cors";
-    for origin in list(at, CORS) {
+    for origin in list_option(at, CORS) {
         if origin != "*" && parse_origin(origin).is_none() {
-            refuse(
+            reject_option(
                 at,
                 CORS,
                 &format!("{origin} is not a valid origin"),
@@ -381,18 +387,18 @@ fn check_origins(at: &OneMember<'_>) {
 
 /// Checks `v2-deprecation`. 3.6 and 3.7 reject `not-yet` although their help text still lists it,
 /// and `write-only-skip-check` was added in patch releases.
-fn check_v2_deprecation(at: &OneMember<'_>) {
+fn check_v2_deprecation(at: &MemberContext<'_>) {
     const STORE: &str = "v2-deprecation";
-    if text(at, STORE) == Some("write-only-skip-check") {
+    if text_option(at, STORE) == Some("write-only-skip-check") {
         let first = match at.node.etcd.series() {
-            Some(Series::V3_5) => 32,
-            Some(Series::V3_6) => 13,
-            Some(Series::V3_7) | None => 0,
+            Some(EtcdSeries::V3_5) => 32,
+            Some(EtcdSeries::V3_6) => 13,
+            Some(EtcdSeries::V3_7) | None => 0,
         };
         // Debian's package has only the patches of its own release.
         let patch = at.node.etcd.version().map(|version| version.patch);
         if patch.unwrap_or_default() < first {
-            refuse(
+            reject_option(
                 at,
                 STORE,
                 "only etcd 3.5.32, 3.6.13 and newer accept \"write-only-skip-check\"",
@@ -401,8 +407,8 @@ fn check_v2_deprecation(at: &OneMember<'_>) {
             );
         }
     }
-    if text(at, STORE) == Some("not-yet") && at.node.etcd.series() > Some(Series::V3_5) {
-        refuse(
+    if text_option(at, STORE) == Some("not-yet") && at.node.etcd.series() > Some(EtcdSeries::V3_5) {
+        reject_option(
             at,
             STORE,
             "only etcd 3.5 accepts \"not-yet\"",

@@ -1,6 +1,6 @@
 //! Warns about packages that cannot work on a node, and suggests alternatives.
 
-use super::one_node::OneNode;
+use super::one_node::NodeContext;
 use crate::resolved::Warning;
 
 /// Package names (a leading `*` matches by suffix), the reason they do not work, and the
@@ -84,7 +84,7 @@ const IDLE: [(&[&str], &str, &str); 9] = [
     ),
 ];
 
-pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
+pub(super) fn check(at: &NodeContext<'_>, warnings: &mut Vec<Warning>) {
     for package in &at.node.system.base.packages {
         let name = package.as_str();
         let is_it = |pattern: &&str| match (pattern.strip_prefix('*'), pattern.strip_suffix('*')) {

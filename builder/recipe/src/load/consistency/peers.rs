@@ -1,6 +1,6 @@
 //! Warns if the firewall keeps a package's peers from reaching it.
 
-use super::one_node::OneNode;
+use super::one_node::NodeContext;
 use crate::resolved::{Firewall, FirewallRule, Node, Warning};
 use crate::values::{OpenPort, PackageName};
 
@@ -37,15 +37,15 @@ impl PeerTraffic {
     }
 }
 
-fn lines() -> impl Iterator<Item = &'static str> {
+fn data_lines() -> impl Iterator<Item = &'static str> {
     PACKAGES.lines().filter(|line| !line.starts_with('#'))
 }
 
-pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
+pub(super) fn check(at: &NodeContext<'_>, warnings: &mut Vec<Warning>) {
     let Some(firewall) = &at.node.firewall else {
         return;
     };
-    for traffic in lines().filter_map(PeerTraffic::parse) {
+    for traffic in data_lines().filter_map(PeerTraffic::parse) {
         let Some(package) = traffic.package_of(at.node) else {
             continue;
         };
@@ -59,7 +59,7 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
             .filter(|choices| {
                 !choices
                     .iter()
-                    .any(|port| admits(at, firewall, *port, &peers))
+                    .any(|port| admits_peers(at, firewall, *port, &peers))
             })
             .filter_map(|choices| choices.first().map(ToString::to_string))
             .collect();
@@ -74,7 +74,12 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
     }
 }
 
-fn admits(at: &OneNode<'_>, firewall: &Firewall, port: OpenPort, peers: &[&Node]) -> bool {
+fn admits_peers(
+    at: &NodeContext<'_>,
+    firewall: &Firewall,
+    port: OpenPort,
+    peers: &[&Node],
+) -> bool {
     let is_in = |ports: &[OpenPort]| ports.iter().any(|open| open.overlaps(port));
     let mut rules = firewall.input.iter();
     is_in(&firewall.open)
@@ -83,8 +88,8 @@ fn admits(at: &OneNode<'_>, firewall: &Firewall, port: OpenPort, peers: &[&Node]
 }
 
 /// Whether traffic from `peers` may have a source that the rule allows.
-fn may_match(at: &OneNode<'_>, rule: &FirewallRule, peers: &[&Node]) -> bool {
-    let (from, network) = (at.recipe().traffic(&rule.from), &at.node.network);
+fn may_match(at: &NodeContext<'_>, rule: &FirewallRule, peers: &[&Node]) -> bool {
+    let (from, network) = (at.recipe().resolve_traffic(&rule.from), &at.node.network);
     let has_other_sources =
         peers.is_empty() || !network.extra.is_empty() || !network.addresses.is_empty();
     from.is_any()
@@ -105,14 +110,14 @@ mod tests {
              node = [{{ name = 'a', address = '10.0.0.10' }}, {{ name = 'b', address = '10.0.0.11' }}]\n\
              [firewall]\nenabled = true\n{firewall}"
         );
-        let mut warnings = crate::load(&text, "a.toml").unwrap().warned();
+        let mut warnings = crate::load(&text, "a.toml").unwrap().warning_messages();
         warnings.retain(|text| text.contains("its peers"));
         warnings
     }
 
     #[test]
     fn every_warning_is_silenced_by_its_own_advice() {
-        for line in lines() {
+        for line in data_lines() {
             for package in PeerTraffic::parse(line).unwrap().packages.split(' ') {
                 let rule = |warning: &String| {
                     let keys: Vec<&str> = warning.split('`').skip(1).step_by(2).collect();

@@ -1,6 +1,6 @@
 //! Warns about packages that would lose their state at every reboot.
 
-use super::one_node::OneNode;
+use super::one_node::NodeContext;
 use crate::resolved::{Directory, Lifetime, Warning};
 use imgbuild_base::TreePath;
 
@@ -40,13 +40,13 @@ impl StateDirectory {
     }
 }
 
-fn lines() -> impl Iterator<Item = &'static str> {
+fn data_lines() -> impl Iterator<Item = &'static str> {
     PACKAGES.lines().filter(|line| !line.starts_with('#'))
 }
 
-pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
+pub(super) fn check(at: &NodeContext<'_>, warnings: &mut Vec<Warning>) {
     let system = &at.node.system;
-    for state in lines().filter_map(StateDirectory::parse) {
+    for state in data_lines().filter_map(StateDirectory::parse) {
         let mut packages = system.base.packages.iter();
         if let Some(package) = packages.find(|name| state.is_used_by(name.as_str()))
             && !at.recipe().disposable.contains(&state.path.absolute())
@@ -72,7 +72,7 @@ mod tests {
 
     #[test]
     fn every_warning_is_silenced_by_its_own_advice() {
-        for line in lines() {
+        for line in data_lines() {
             let state = StateDirectory::parse(line).unwrap();
             let package = state.packages.split([' ', '*']).next().unwrap();
             let mut text = format!(
@@ -82,7 +82,7 @@ mod tests {
                  node = [{{ name = \"a\", address = \"10.0.0.10\" }}]\n"
             );
             let is_warned = |text: &str| {
-                let warnings = crate::load(text, "a.toml").unwrap().warned();
+                let warnings = crate::load(text, "a.toml").unwrap().warning_messages();
                 warnings.iter().any(|text| text.contains("persist = true"))
             };
             assert!(is_warned(&text), "{line}");

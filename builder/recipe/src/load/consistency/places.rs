@@ -1,9 +1,9 @@
 //! Detects conflicting paths on a node: each file or directory may have only one use.
 
-use super::one_node::OneNode;
-use crate::checker::{KeyDeclaration, Table, TableKey, mistake};
+use super::one_node::NodeContext;
+use crate::checker::{KeyDeclaration, Table, TableKey, error_at};
 use crate::keys::{self, etcd, node, pki, snapshots};
-use crate::load::files::builders;
+use crate::load::files::find_managed_path;
 use imgbuild_base::TreePath;
 use std::ops::Range;
 
@@ -18,19 +18,20 @@ struct GeneratedFile {
     output: Option<KeyLocation>,
 }
 
-pub(super) fn check(at: &OneNode<'_>) {
-    let files = files(at);
+pub(super) fn check(at: &NodeContext<'_>) {
+    let files = list_generated_files(at);
     for (nth, file) in files.iter().enumerate() {
-        if let (Some((owned, _)), Some((span, key))) = (builders(&file.path), &file.output) {
+        if let (Some((owned, _)), Some((span, key))) = (find_managed_path(&file.path), &file.output)
+        {
             let message = format!("`{key}`: /{owned} is created by imgbuild");
             at.report(
-                mistake(span.clone(), message)
+                error_at(span.clone(), message)
                     .label(format!("it would be {}", file.what))
                     .help("remove it to use the default path"),
             );
         }
         let mut earlier = files.iter().take(nth);
-        let Some(other) = earlier.find(|other| overlap(&file.path, &other.path)) else {
+        let Some(other) = earlier.find(|other| paths_overlap(&file.path, &other.path)) else {
             continue;
         };
         let (path, what) = (file.path.absolute(), file.what);
@@ -46,9 +47,9 @@ pub(super) fn check(at: &OneNode<'_>) {
             format!("{path} would be used for both {what} and {}", other.what)
         };
         let output = file.output.as_ref().or(other.output.as_ref()).cloned();
-        let (span, key) = output.unwrap_or_else(|| at.etcd(&etcd::CONFIG_PATH));
+        let (span, key) = output.unwrap_or_else(|| at.locate_etcd_key(&etcd::CONFIG_PATH));
         at.report(
-            mistake(span, format!("`{key}`: {why}"))
+            error_at(span, format!("`{key}`: {why}"))
                 .label("path used twice")
                 .help("use a separate path for each, or remove this to use the default"),
         );
@@ -56,25 +57,27 @@ pub(super) fn check(at: &OneNode<'_>) {
     check_snapshots(at);
 }
 
-fn overlap(one: &TreePath, other: &TreePath) -> bool {
+fn paths_overlap(one: &TreePath, other: &TreePath) -> bool {
     one.is_within(other.as_str()) || other.is_within(one.as_str())
 }
 
 /// Returns the location of the first of `keys` that is set for the node.
 fn key_location(
-    at: &OneNode<'_>,
+    at: &NodeContext<'_>,
     own: &'static TableKey,
     shared: &'static TableKey,
     keys: &[&'static dyn KeyDeclaration],
 ) -> Option<KeyLocation> {
     let written = |table: &Table<'_>| {
         keys.iter()
-            .find_map(|key| Some((table.written_at(*key)?, table.path(*key))))
+            .find_map(|key| Some((table.span_of(*key)?, table.key_path(*key))))
     };
-    at.sections(own, shared).iter().find_map(written)
+    at.node_and_cluster_sections(own, shared)
+        .iter()
+        .find_map(written)
 }
 
-fn files(at: &OneNode<'_>) -> Vec<GeneratedFile> {
+fn list_generated_files(at: &NodeContext<'_>) -> Vec<GeneratedFile> {
     let mut files = Vec::new();
     let mut add = |dir: &TreePath, name: &str, what, output: Option<KeyLocation>| {
         // Invalid paths were rejected when they were read.
@@ -82,7 +85,7 @@ fn files(at: &OneNode<'_>) -> Vec<GeneratedFile> {
         files.extend(path.map(|path| GeneratedFile { path, what, output }));
     };
     let of_etcd = |key| key_location(at, &node::ETCD, &keys::ETCD, &[key]);
-    if let Some((_, bin_dir)) = at.node.programs() {
+    if let Some((_, bin_dir)) = at.node.etcd_binaries() {
         for program in ["etcd", "etcdctl", "etcdutl"] {
             let place = of_etcd(&etcd::BIN_DIR);
             add(bin_dir, program, "an etcd binary", place);
@@ -110,13 +113,13 @@ fn files(at: &OneNode<'_>) -> Vec<GeneratedFile> {
 
 /// Rejects a snapshot directory that overlaps one of etcd's. Snapshots belong to root and must
 /// outlive etcd's data.
-fn check_snapshots(at: &OneNode<'_>) {
+fn check_snapshots(at: &NodeContext<'_>) {
     let (Some(member), Some(wished)) = (at.node.member(), &at.recipe().snapshots) else {
         return;
     };
     let own = member.etcd;
     let mut dirs = std::iter::once(&own.data_dir).chain(&own.wal_dir);
-    let Some(dir) = dirs.find(|dir| overlap(dir, &wished.dir)) else {
+    let Some(dir) = dirs.find(|dir| paths_overlap(dir, &wished.dir)) else {
         return;
     };
     let written = at
@@ -125,12 +128,12 @@ fn check_snapshots(at: &OneNode<'_>) {
         .section(&keys::SNAPSHOTS)
         .ok()
         .and_then(|table| {
-            let at = table.written_at(&snapshots::DIR)?;
-            Some((at, table.path(&snapshots::DIR)))
+            let at = table.span_of(&snapshots::DIR)?;
+            Some((at, table.key_path(&snapshots::DIR)))
         });
     let ((span, path), usual) = match written {
         Some(place) => (place, "/var/lib/etcd-snapshots"),
-        None => (at.etcd(&etcd::DATA_DIR), "/var/lib/etcd"),
+        None => (at.locate_etcd_key(&etcd::DATA_DIR), "/var/lib/etcd"),
     };
     let message = format!(
         "`{path}`: snapshots would be in {}, and etcd's data in {}",
@@ -138,7 +141,7 @@ fn check_snapshots(at: &OneNode<'_>) {
         dir.absolute()
     );
     at.report(
-        mistake(span, message)
+        error_at(span, message)
             .label("used for both")
             .help(format!("choose a separate directory, such as {usual:?}")),
     );

@@ -1,9 +1,9 @@
 //! Warns about `restart` and `reload` on files that only a reboot can change.
 
-use super::one_node::OneNode;
+use super::one_node::NodeContext;
 use crate::resolved::Warning;
 
-pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
+pub(super) fn check(at: &NodeContext<'_>, warnings: &mut Vec<Warning>) {
     let system = &at.node.system;
     for file in system.files.iter().filter(|file| file.readers.is_some()) {
         let category = if file.public {

@@ -21,7 +21,7 @@ pub(super) fn check(root: &Table<'_>, recipe: &Recipe, warnings: &mut Vec<Warnin
     }
     let Some(rights) = &recipe.rights else {
         let etcd = root.section(&keys::ETCD).ok();
-        if etcd.is_some_and(|etcd| etcd.written_at(&keys::etcd::ROLE).is_some()) {
+        if etcd.is_some_and(|etcd| etcd.span_of(&keys::etcd::ROLE).is_some()) {
             warnings.push(Warning::RolesWithoutUsers);
         }
         return;

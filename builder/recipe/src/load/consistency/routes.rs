@@ -1,28 +1,28 @@
 //! Checks that each route's gateway is in one of the node's networks.
 
-use super::one_node::OneNode;
-use crate::checker::{KeyDeclaration, mistake};
+use super::one_node::NodeContext;
+use crate::checker::{KeyDeclaration, error_at};
 use crate::keys::network::route;
 use crate::keys::{self, network, node};
-use crate::load::network::too_small_for_ipv6;
+use crate::load::network::ipv6_mtu_error;
 use crate::resolved::{Addressing, ExtraAddressing, Interface, Route, Warning};
 use std::ops::Range;
 
-pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
+pub(super) fn check(at: &NodeContext<'_>, warnings: &mut Vec<Warning>) {
     let own = &at.node.network;
     for (nth, wanted) in own.routes.iter().enumerate() {
         let (router, name) = (wanted.gateway, &at.node.name);
-        let is_itself = at.addresses().contains(&router);
+        let is_itself = at.known_addresses().contains(&router);
         if !is_itself && let Some(interface) = at.node.interface_for(wanted) {
-            warnings.extend(ambiguity(at, wanted));
+            warnings.extend(ambiguity_warning(at, wanted));
             check_mtu(at, nth, wanted, interface);
             continue;
         }
         if !is_itself && let Some(unknown) = &wanted.interface {
-            let (span, path) = place(at, nth, wanted, &route::INTERFACE);
+            let (span, path) = locate_route_key(at, nth, wanted, &route::INTERFACE);
             let known: Vec<String> = own.interfaces().map(|one| own.name_of(one)).collect();
             at.report(
-                mistake(
+                error_at(
                     span,
                     format!("`{path}`: {name} has no address on {unknown}"),
                 )
@@ -31,7 +31,7 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
             );
             continue;
         }
-        let (span, path) = place(at, nth, wanted, &route::GATEWAY);
+        let (span, path) = locate_route_key(at, nth, wanted, &route::GATEWAY);
         let (why, label) = if is_itself {
             ("is its own address", "expected another machine")
         } else {
@@ -51,14 +51,14 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
                  with `addresses` in [node.network]"
         };
         at.report(
-            mistake(span, format!("`{path}`: for {name}, {router} {why}"))
+            error_at(span, format!("`{path}`: for {name}, {router} {why}"))
                 .label(label)
                 .help(help),
         );
     }
 }
 
-fn ambiguity(at: &OneNode<'_>, route: &Route) -> Option<Warning> {
+fn ambiguity_warning(at: &NodeContext<'_>, route: &Route) -> Option<Warning> {
     let (network, candidates) = (&at.node.network, at.node.ipv6_interfaces());
     let is_guess = route.interface.is_none() && route.has_link_local_gateway();
     (is_guess && candidates.len() > 1).then(|| Warning::AmbiguousRoute {
@@ -70,34 +70,34 @@ fn ambiguity(at: &OneNode<'_>, route: &Route) -> Option<Warning> {
 }
 
 /// Rejects an IPv6 route on an additional interface whose MTU disables IPv6.
-fn check_mtu(at: &OneNode<'_>, nth: usize, wanted: &Route, interface: Interface<'_>) {
+fn check_mtu(at: &NodeContext<'_>, nth: usize, wanted: &Route, interface: Interface<'_>) {
     if let Interface::Extra(extra) = interface
         && let Some(mtu) = extra
             .mtu
             .filter(|mtu| wanted.gateway.is_ipv6() && !mtu.fits_ipv6())
     {
-        let (span, path) = place(at, nth, wanted, &route::INTERFACE);
-        at.report(too_small_for_ipv6(span, &path, mtu));
+        let (span, path) = locate_route_key(at, nth, wanted, &route::INTERFACE);
+        at.report(ipv6_mtu_error(span, &path, mtu));
     }
 }
 
 /// Returns the location of a route's key, in the node's sections or else the cluster's.
-fn place(
-    at: &OneNode<'_>,
+fn locate_route_key(
+    at: &NodeContext<'_>,
     nth: usize,
     wanted: &Route,
     key: &'static dyn KeyDeclaration,
 ) -> (Range<usize>, String) {
-    let sections = at.sections(&node::NETWORK, &keys::NETWORK);
+    let sections = at.node_and_cluster_sections(&node::NETWORK, &keys::NETWORK);
     sections
         .iter()
         .find_map(|table| {
-            table.written_at(&network::ROUTE)?;
+            table.span_of(&network::ROUTE)?;
             let routes = table.sections(&network::ROUTE).ok()?;
             let own = routes.get(nth)?;
             let is_it = own.get(&route::GATEWAY).ok()?.value.0 == wanted.gateway;
-            let path = format!("{}.{}", table.path(&network::ROUTE), key.spec().name);
-            is_it.then(|| Some((own.written_at(key)?, path)))?
+            let path = format!("{}.{}", table.key_path(&network::ROUTE), key.spec().name);
+            is_it.then(|| Some((own.span_of(key)?, path)))?
         })
-        .unwrap_or_else(|| at.network(&network::ROUTE))
+        .unwrap_or_else(|| at.locate_network_key(&network::ROUTE))
 }

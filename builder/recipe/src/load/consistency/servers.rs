@@ -1,7 +1,7 @@
 //! Checks for name and time servers that are invalid, unreachable or only the node itself.
 
-use super::one_node::OneNode;
-use crate::checker::{KeyDeclaration, mistake};
+use super::one_node::NodeContext;
+use crate::checker::{KeyDeclaration, error_at};
 use crate::keys::network;
 use crate::resolved::{Addressing, Board, ExtraAddressing, Warning};
 use crate::values::San;
@@ -27,7 +27,7 @@ const RESOLVERS: [&str; 9] = [
     "unbound",
 ];
 
-pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
+pub(super) fn check(at: &NodeContext<'_>, warnings: &mut Vec<Warning>) {
     let own = &at.node.network;
     let ntp = own.ntp.iter().map(|server| match server {
         San::Ip(address) => Some(*address),
@@ -58,12 +58,13 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
     }
     let packages = &at.recipe().image.packages;
     let resolves = |known: &&str| packages.iter().any(|package| package.as_str() == *known);
-    if only_itself(at, own.dns.iter().copied().map(Some)) && !RESOLVERS.iter().any(resolves) {
+    if refers_only_to_self(at, own.dns.iter().copied().map(Some)) && !RESOLVERS.iter().any(resolves)
+    {
         warnings.push(Warning::OwnNameServer {
             node: at.node.name.clone(),
         });
     }
-    if only_itself(at, ntp) {
+    if refers_only_to_self(at, ntp) {
         warnings.push(Warning::OwnTimeServer {
             node: at.node.name.clone(),
         });
@@ -72,15 +73,18 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
 
 /// Whether `servers` is non-empty and refers only to the node itself. A host name counts as a
 /// different host.
-fn only_itself(at: &OneNode<'_>, servers: impl Iterator<Item = Option<IpAddr>>) -> bool {
-    let own = at.addresses();
+fn refers_only_to_self(
+    at: &NodeContext<'_>,
+    servers: impl Iterator<Item = Option<IpAddr>>,
+) -> bool {
+    let own = at.known_addresses();
     let mut servers = servers.peekable();
     servers.peek().is_some()
         && servers.all(|server| server.is_some_and(|ip| ip.is_loopback() || own.contains(&ip)))
 }
 
 /// Whether the node can reach `address`, directly or through a router.
-fn can_reach(at: &OneNode<'_>, address: IpAddr) -> bool {
+fn can_reach(at: &NodeContext<'_>, address: IpAddr) -> bool {
     let network = &at.node.network;
     let gateway = match network.addressing {
         Addressing::Static { gateway } => gateway,
@@ -109,26 +113,28 @@ fn can_reach(at: &OneNode<'_>, address: IpAddr) -> bool {
 }
 
 /// Whether `address` is the network or broadcast address of `net`.
-fn is_of_network(net: IpNet, address: IpAddr) -> bool {
+fn is_network_or_broadcast(net: IpNet, address: IpAddr) -> bool {
     let hosts = net.max_prefix_len() - net.prefix_len() > 1;
     hosts && net.addr().is_ipv4() && [net.network(), net.broadcast()].contains(&address)
 }
 
 fn check_addresses(
-    at: &OneNode<'_>,
+    at: &NodeContext<'_>,
     key: &'static dyn KeyDeclaration,
     mut servers: impl Iterator<Item = IpAddr>,
 ) {
     let subnet = at.node.subnet;
     let is_none = |address: &IpAddr| {
-        address.is_unspecified() || address.is_multicast() || is_of_network(subnet, *address)
+        address.is_unspecified()
+            || address.is_multicast()
+            || is_network_or_broadcast(subnet, *address)
     };
     let Some(address) = servers.find(is_none) else {
         return;
     };
-    let (span, path) = at.network(key);
+    let (span, path) = at.locate_network_key(key);
     at.report(
-        mistake(span, format!("`{path}`: {address} is not a host address"))
+        error_at(span, format!("`{path}`: {address} is not a host address"))
             .label("no server at this address")
             .help("use the server's own address, often that of the router"),
     );

@@ -1,13 +1,13 @@
 //! Checks the nodes of a recipe without `network.subnet`, each of which has its own network.
 
-use super::one_node::OneNode;
-use crate::checker::mistake;
+use super::one_node::NodeContext;
+use crate::checker::error_at;
 use crate::keys::{self, firewall, network, node};
-use crate::load::network::{is_link_local, unusable};
-use crate::resolved::{Addressing, Extra, Warning};
+use crate::load::network::{find_address_problem, is_link_local};
+use crate::resolved::{Addressing, ExtraInterface, Warning};
 use std::net::IpAddr;
 
-pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
+pub(super) fn check(at: &NodeContext<'_>, warnings: &mut Vec<Warning>) {
     if at.recipe().subnet.is_some() {
         return;
     }
@@ -17,11 +17,11 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
     warnings.extend(check_firewall(at));
 }
 
-fn check_address(at: &OneNode<'_>) {
+fn check_address(at: &NodeContext<'_>) {
     let address = at.node.address;
     if !is_unicast(address) || is_link_local(address) {
         let why = "cannot be reached from other networks";
-        refuse_address(
+        reject_address(
             at,
             why,
             "not routable",
@@ -30,7 +30,7 @@ fn check_address(at: &OneNode<'_>) {
     } else if let Some(first) = at.recipe().nodes.first()
         && first.address.is_ipv4() != address.is_ipv4()
     {
-        refuse_address(
+        reject_address(
             at,
             &format!("cannot reach {} at {}", first.name, first.address),
             "a different address family",
@@ -39,14 +39,14 @@ fn check_address(at: &OneNode<'_>) {
     }
 }
 
-fn check_gateway(at: &OneNode<'_>) {
+fn check_gateway(at: &NodeContext<'_>) {
     let gateway = match at.node.network.addressing {
         Addressing::Dhcp => return,
         Addressing::Static {
             gateway: Some(gateway),
         } => gateway,
         Addressing::Static { gateway: None } => {
-            return refuse_address(
+            return reject_address(
                 at,
                 "has neither a shared subnet nor a gateway",
                 "no route to other networks",
@@ -60,15 +60,15 @@ fn check_gateway(at: &OneNode<'_>) {
     } else if !is_unicast(gateway) {
         "not a host address"
     } else if subnet.contains(&gateway)
-        && let Some((why, _)) = unusable(gateway, subnet)
+        && let Some((why, _)) = find_address_problem(gateway, subnet)
     {
         why
     } else {
         return;
     };
-    let (span, path) = at.network(&network::GATEWAY);
+    let (span, path) = at.locate_network_key(&network::GATEWAY);
     at.report(
-        mistake(
+        error_at(
             span,
             format!("`{path}`: for {}, {gateway} is {why}", at.node.name),
         )
@@ -78,11 +78,16 @@ fn check_gateway(at: &OneNode<'_>) {
 }
 
 /// Rejects a second interface in the node's network, through which replies could leave.
-fn check_extra_interfaces(at: &OneNode<'_>) {
+fn check_extra_interfaces(at: &NodeContext<'_>) {
     let subnet = at.node.subnet;
-    let mut networks = at.node.network.extra.iter().flat_map(Extra::networks);
+    let mut networks = at
+        .node
+        .network
+        .extra
+        .iter()
+        .flat_map(ExtraInterface::networks);
     if let Some(net) = networks.find(|net| subnet.contains(*net) || net.contains(&subnet)) {
-        refuse_address(
+        reject_address(
             at,
             &format!("is in a network that overlaps with {net}"),
             "also on an additional interface",
@@ -91,24 +96,24 @@ fn check_extra_interfaces(at: &OneNode<'_>) {
     }
 }
 
-fn check_firewall(at: &OneNode<'_>) -> Option<Warning> {
+fn check_firewall(at: &NodeContext<'_>) -> Option<Warning> {
     let node = at.node.name.clone();
     if at.node.firewall.is_none() {
         return is_public(at.node.address).then_some(Warning::NoFirewall { node });
     }
-    let sections = at.sections(&node::FIREWALL, &keys::FIREWALL);
+    let sections = at.node_and_cluster_sections(&node::FIREWALL, &keys::FIREWALL);
     let has_clients = sections
         .iter()
-        .any(|table| table.written_at(&firewall::CLIENTS).is_some());
+        .any(|table| table.span_of(&firewall::CLIENTS).is_some());
     (at.node.member().is_some() && !has_clients).then_some(Warning::ClosedClientPort { node })
 }
 
-fn refuse_address(at: &OneNode<'_>, why: &str, label: &str, help: &str) {
+fn reject_address(at: &NodeContext<'_>, why: &str, label: &str, help: &str) {
     let table = at.document.nodes.get(at.index);
-    let span = table.and_then(|table| table.written_at(&node::ADDRESS));
+    let span = table.and_then(|table| table.span_of(&node::ADDRESS));
     let message = format!("`node.address`: {} {why}", at.node.address);
     at.report(
-        mistake(span.unwrap_or_default(), message)
+        error_at(span.unwrap_or_default(), message)
             .label(label)
             .help(help),
     );

@@ -1,6 +1,6 @@
 //! Detects misspelled sysctl names by comparing them with commonly used ones.
 
-use super::one_node::OneNode;
+use super::one_node::NodeContext;
 use crate::resolved::Warning;
 use crate::values::SysctlName;
 use imgbuild_base::find_closest;
@@ -128,12 +128,12 @@ const KNOWN: [&str; 118] = [
     "vm.vfs_cache_pressure",
 ];
 
-pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
+pub(super) fn check(at: &NodeContext<'_>, warnings: &mut Vec<Warning>) {
     let earlier = at.recipe().nodes.iter().take(at.index);
     for name in at.node.system.kernel.sysctl.keys() {
         let is_known = |node: &crate::resolved::Node| node.system.kernel.sysctl.contains_key(name);
         if !earlier.clone().any(is_known)
-            && let Some(near) = near(name)
+            && let Some(near) = closest_parameter(name)
         {
             warnings.push(Warning::UnknownSysctl {
                 node: at.node.name.clone(),
@@ -145,7 +145,7 @@ pub(super) fn check(at: &OneNode<'_>, warnings: &mut Vec<Warning>) {
 }
 
 /// Returns the known parameter closest to an unknown one, keeping the interface name.
-fn near(name: &SysctlName) -> Option<String> {
+fn closest_parameter(name: &SysctlName) -> Option<String> {
     /// Maximum edit distance. A larger one would confuse known parameters with each other.
     const MAX_DISTANCE: usize = 2;
     let mut parts: Vec<&str> = name.as_str().split('.').collect();
@@ -177,7 +177,7 @@ mod tests {
             ("vm.swappiness", None),
             ("kernel.io_uring_disabled", None),
         ] {
-            let found = near(&name.parse().unwrap());
+            let found = closest_parameter(&name.parse().unwrap());
             assert_eq!(found.as_deref(), expected, "{name}");
         }
     }

@@ -1,9 +1,9 @@
 //! Validates `auth-token` as etcd's `auth` package does, and checks that files named by options
 //! exist on the node.
 
-use super::one_node::OneMember;
-use crate::checker::mistake;
-use crate::error::one_of;
+use super::one_node::MemberContext;
+use crate::checker::error_at;
+use crate::error::format_alternatives;
 use crate::etcd_options::OptionValue;
 use crate::resolved::Warning;
 use imgbuild_base::TreePath;
@@ -17,7 +17,7 @@ const METHODS: [&str; 13] = [
     "HS384", "HS512", "EdDSA",
 ];
 
-pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
+pub(super) fn check(at: &MemberContext<'_>, warnings: &mut Vec<Warning>) {
     let options = &at.node.tuning.options;
     let mut files: Vec<(&'static str, String)> = Vec::new();
     for name in ["client-crl-file", "peer-crl-file"] {
@@ -29,9 +29,9 @@ pub(super) fn check(at: &OneMember<'_>, warnings: &mut Vec<Warning>) {
         match token_files(text) {
             Ok(named) => files.extend(named.into_iter().map(|path| (TOKEN, path))),
             Err((why, help)) => {
-                let (span, path) = at.option(TOKEN);
+                let (span, path) = at.locate_option(TOKEN);
                 at.report(
-                    mistake(span, format!("`{path}`: {why}"))
+                    error_at(span, format!("`{path}`: {why}"))
                         .label("etcd refuses to start")
                         .help(help),
                 );
@@ -79,7 +79,7 @@ fn token_files(text: &str) -> Result<Vec<String>, (String, String)> {
     }
     const KNOWN: [&str; 4] = ["sign-method", "pub-key", "priv-key", "ttl"];
     if let Some(key) = given.keys().find(|key| !KNOWN.contains(key)) {
-        let known = one_of(KNOWN);
+        let known = format_alternatives(KNOWN);
         return Err(wrong(format!(
             "unknown jwt option {key:?}: expected {known}"
         )));
@@ -89,13 +89,13 @@ fn token_files(text: &str) -> Result<Vec<String>, (String, String)> {
         Some(method) => {
             return Err(wrong(format!(
                 "unknown jwt sign-method {method:?}: expected {}",
-                one_of(METHODS)
+                format_alternatives(METHODS)
             )));
         }
         None => return Err(wrong("jwt needs `sign-method`".to_owned())),
     };
     if let Some(ttl) = given.get("ttl")
-        && crate::etcd_options::nanoseconds(ttl).is_none()
+        && crate::etcd_options::parse_go_duration(ttl).is_none()
     {
         return Err(wrong(format!(
             "invalid ttl {ttl:?}: expected, for example, 10m"

@@ -1,6 +1,6 @@
 //! Finds Jinja tags in texts that are not templates.
 
-use crate::print::dotted;
+use crate::print::join_key;
 use crate::resolved::{ContentSource, Recipe, Warning};
 use crate::values::{Var, Vars};
 use regex::Regex;
@@ -17,10 +17,10 @@ static TAG: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// Texts, each after the description of its place.
-type Texts<'r> = BTreeSet<(String, &'r str)>;
+type LabelledTexts<'r> = BTreeSet<(String, &'r str)>;
 
 pub(super) fn check(recipe: &Recipe) -> Vec<Warning> {
-    let mut texts = Texts::new();
+    let mut texts = LabelledTexts::new();
     add_vars(&mut texts, "vars", &recipe.vars);
     for system in recipe.nodes.iter().map(|node| &node.system) {
         add_vars(&mut texts, "vars", &system.vars);
@@ -48,19 +48,19 @@ pub(super) fn check(recipe: &Recipe) -> Vec<Warning> {
     warnings.collect()
 }
 
-fn add_content<'r>(texts: &mut Texts<'r>, name: &str, content: Option<&'r ContentSource>) {
+fn add_content<'r>(texts: &mut LabelledTexts<'r>, name: &str, content: Option<&'r ContentSource>) {
     if let Some(ContentSource::Text(text)) = content {
         texts.insert((format!("the `content` of {name}"), text));
     }
 }
 
-fn add_vars<'r>(texts: &mut Texts<'r>, path: &str, vars: &'r Vars) {
+fn add_vars<'r>(texts: &mut LabelledTexts<'r>, path: &str, vars: &'r Vars) {
     for (name, var) in vars.iter() {
-        add_var(texts, &dotted(path, name), var);
+        add_var(texts, &join_key(path, name), var);
     }
 }
 
-fn add_var<'r>(texts: &mut Texts<'r>, path: &str, var: &'r Var) {
+fn add_var<'r>(texts: &mut LabelledTexts<'r>, path: &str, var: &'r Var) {
     match var {
         Var::Text(text) => {
             texts.insert((format!("`{path}`"), text));

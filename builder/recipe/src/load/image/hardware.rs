@@ -1,6 +1,6 @@
 //! Reads `image.hardware` and `image.microcode`.
 
-use crate::checker::{Located, Reported, Table, mistake};
+use crate::checker::{Located, Reported, Table, error_at};
 use crate::keys::image as keys;
 use crate::resolved::{Board, CpuVendor, Hardware};
 use std::collections::BTreeSet;
@@ -10,7 +10,7 @@ pub(super) fn read(table: &Table<'_>, board: &Located<Board>) -> Result<Hardware
     if hardware.value.is_physical() && board.value == Board::RaspberryPi {
         let message = "`image.hardware`: \"physical\" is for PCs and servers";
         return Err(table.checker().report(
-            mistake(hardware.span, message)
+            error_at(hardware.span, message)
                 .label("only for the board `vm`")
                 .also(board.span.clone(), "for this board")
                 .help("remove it: a Raspberry Pi's image always has its drivers"),
@@ -25,7 +25,7 @@ pub(super) fn read_microcode(
     has_pc: bool,
 ) -> Result<Vec<CpuVendor>, Reported> {
     let can_load = hardware.is_physical() && has_pc;
-    let Some(given) = table.given(&keys::MICROCODE)? else {
+    let Some(given) = table.get_optional(&keys::MICROCODE)? else {
         // Intel's is 150 times as large, so recipes opt in.
         return Ok(Vec::from_iter(can_load.then_some(CpuVendor::Amd)));
     };
@@ -39,6 +39,6 @@ pub(super) fn read_microcode(
     } else {
         "remove it"
     };
-    let error = mistake(given.span, message).label("has no effect");
+    let error = error_at(given.span, message).label("has no effect");
     Err(table.checker().report(error.help(help)))
 }

@@ -1,8 +1,8 @@
 //! Reads the board and architecture of `[image]` and of each `[node.image]`. They come first,
 //! because many defaults of the cluster depend on all of them.
 
-use crate::checker::{Located, Reported, Table, mistake};
-use crate::error::one_of;
+use crate::checker::{Located, Reported, Table, error_at};
+use crate::error::format_alternatives;
 use crate::keys::image as keys;
 use crate::keys::node as node_keys;
 use crate::resolved::{Board, Machine};
@@ -10,20 +10,23 @@ use imgbuild_base::Arch;
 
 /// A machine, with the place that sets its board.
 #[derive(Clone)]
-pub(super) struct StatedMachine {
+pub(super) struct LocatedMachine {
     pub(super) board: Located<Board>,
     pub(super) arch: Arch,
 }
 
-impl StatedMachine {
-    pub(super) fn of_cluster(table: &Table<'_>) -> Result<Self, Reported> {
-        let (board, arch) = (table.get(&keys::BOARD), table.given(&keys::ARCH));
+impl LocatedMachine {
+    pub(super) fn for_cluster(table: &Table<'_>) -> Result<Self, Reported> {
+        let (board, arch) = (table.get(&keys::BOARD), table.get_optional(&keys::ARCH));
         Self::with_board(table, board?, arch?)
     }
 
     /// Applies the keys of a `[node.image]` to the cluster's machine.
-    pub(super) fn of_node(&self, table: &Table<'_>) -> Result<Self, Reported> {
-        let (board, arch) = (table.given(&keys::BOARD), table.given(&keys::ARCH));
+    pub(super) fn for_node(&self, table: &Table<'_>) -> Result<Self, Reported> {
+        let (board, arch) = (
+            table.get_optional(&keys::BOARD),
+            table.get_optional(&keys::ARCH),
+        );
         match (board?, arch?) {
             (None, None) => Ok(self.clone()),
             (board, arch) => {
@@ -54,26 +57,26 @@ impl StatedMachine {
 
 /// The machines of a recipe. Nodes with an invalid one are left out; their errors are reported.
 pub(in crate::load) struct Machines {
-    pub(super) cluster: StatedMachine,
+    pub(super) cluster: LocatedMachine,
     /// Distinct, starting with the cluster's.
-    pub(super) all: Vec<StatedMachine>,
+    pub(super) all: Vec<LocatedMachine>,
     of_members: Vec<Machine>,
 }
 
 impl Machines {
     pub(super) fn read(image: &Table<'_>, nodes: &[Table<'_>]) -> Result<Self, Reported> {
-        let cluster = StatedMachine::of_cluster(image)?;
+        let cluster = LocatedMachine::for_cluster(image)?;
         let (mut all, mut of_members) = (vec![cluster.clone()], Vec::new());
         let mut is_used = nodes.is_empty();
         for node in nodes {
             let own = node.section(&node_keys::IMAGE);
-            let Ok(own) = own.and_then(|own| cluster.of_node(&own)) else {
+            let Ok(own) = own.and_then(|own| cluster.for_node(&own)) else {
                 is_used = true;
                 continue;
             };
             is_used |= own.machine() == cluster.machine();
             if !matches!(
-                node.given(&node_keys::MEMBER),
+                node.get_optional(&node_keys::MEMBER),
                 Ok(Some(Located { value: false, .. }))
             ) {
                 of_members.push(own.machine());
@@ -85,7 +88,7 @@ impl Machines {
         if !is_used {
             let message = format!("no node is the machine of [image], {}", cluster.machine());
             return Err(image.checker().report(
-                mistake(cluster.board.span, message)
+                error_at(cluster.board.span, message)
                     .label("every node overrides it")
                     .help("move the `board` and `arch` of one node to [image]"),
             ));
@@ -98,7 +101,7 @@ impl Machines {
     }
 
     pub(in crate::load) fn iter(&self) -> impl Iterator<Item = Machine> {
-        self.all.iter().map(StatedMachine::machine)
+        self.all.iter().map(LocatedMachine::machine)
     }
 
     /// Returns `board` if any node has it, and otherwise the only board.
@@ -139,15 +142,15 @@ fn check_arch(
     }
     let message = format!(
         "`{}`: board = \"{}\" does not support {}",
-        table.path(&keys::ARCH),
+        table.key_path(&keys::ARCH),
         board.value,
         arch.value
     );
     Err(table.checker().report(
-        mistake(arch.span.clone(), message)
+        error_at(arch.span.clone(), message)
             .label(format!(
                 "expected {}",
-                one_of(archs.iter().map(|arch| arch.debian()))
+                format_alternatives(archs.iter().map(|arch| arch.debian()))
             ))
             .also(board.span.clone(), "for this board")
             .help(match arch.value {

@@ -6,11 +6,11 @@ mod own;
 mod secure_boot;
 
 use super::package_list::{PackageList, check_packages};
-use crate::checker::{Located, Reported, Table, mistake};
-use crate::error::one_of;
+use crate::checker::{Located, Reported, Table, error_at};
+use crate::error::format_alternatives;
 use crate::keys::image as keys;
 use crate::resolved::{
-    ArchiveComponent, Board, DiskSize, Format, Hardware, ImageSpec, Machine, NodeImage, Recipe,
+    ArchiveComponent, Board, DiskSize, Hardware, ImageFormat, ImageSpec, Machine, NodeImage, Recipe,
 };
 use imgbuild_base::ByteSize;
 use machines::Machines;
@@ -35,13 +35,13 @@ pub(super) fn read(table: &Table<'_>, nodes: &[Table<'_>]) -> Result<ClusterImag
         .map(|all| all.prefer_board(Board::RaspberryPi));
     let secure_boot = secure_boot::read(table, board);
     let suite = table.get(&keys::SUITE);
-    let components = table.given(&keys::COMPONENTS);
+    let components = table.get_optional(&keys::COMPONENTS);
     let packages = table
-        .list(&keys::PACKAGES)
+        .get_list(&keys::PACKAGES)
         .and_then(|packages| check_packages(table, &keys::PACKAGES, &packages));
-    let mirrors = table.list(&keys::MIRRORS);
+    let mirrors = table.get_list(&keys::MIRRORS);
     let kernel_modules = table.get(&keys::KERNEL_MODULES);
-    let own = own::ImageKeys::of(table);
+    let own = own::ImageKeys::read(table);
     let zstd_level = table.get(&keys::ZSTD_LEVEL);
     let formats = table.get(&keys::FORMATS);
 
@@ -67,7 +67,7 @@ pub(super) fn read(table: &Table<'_>, nodes: &[Table<'_>]) -> Result<ClusterImag
             };
             let set = match &given {
                 Some(given) => check_components(table, machine.board, hardware, given),
-                None => usual_components(table, machine.board, hardware),
+                None => default_components(table, machine.board, hardware),
             };
             Ok((machine, Vec::from_iter(set?)))
         };
@@ -120,23 +120,23 @@ pub(super) fn read_node(
     table: &Table<'_>,
     cluster: Result<&ClusterImage, Reported>,
 ) -> Result<NodeImage, Reported> {
-    let own = own::ImageKeys::of(table);
+    let own = own::ImageKeys::read(table);
     let cluster = cluster?;
-    let machine = cluster.machines.cluster.of_node(table)?;
+    let machine = cluster.machines.cluster.for_node(table)?;
     let is_other_board = machine.board.value != cluster.image.machine.board;
-    let own = own.over(&cluster.own, machine.machine(), is_other_board);
+    let own = own.with_inherited(&cluster.own, machine.machine(), is_other_board);
     let target = own::BootTarget {
         machine: &machine,
         is_other_board,
         secure_boot: &cluster.image.secure_boot,
     };
-    own.settle(table, &target)
+    own.resolve(table, &target)
 }
 
 impl ClusterImage {
     /// Returns a node's machine. `table` is its `[node.image]`.
     pub(super) fn machine_of(&self, table: &Table<'_>) -> Result<Machine, Reported> {
-        Ok(self.machines.cluster.of_node(table)?.machine())
+        Ok(self.machines.cluster.for_node(table)?.machine())
     }
 }
 
@@ -144,16 +144,16 @@ impl ClusterImage {
 fn check_formats(
     table: &Table<'_>,
     machines: &Machines,
-    given: Located<Vec<Located<Format>>>,
-) -> Result<Vec<Format>, Reported> {
+    given: Located<Vec<Located<ImageFormat>>>,
+) -> Result<Vec<ImageFormat>, Reported> {
     let (board, arch) = (&machines.cluster.board, machines.cluster.arch);
-    let is_for = |format: &Format| machines.iter().any(|machine| format.is_for(machine));
+    let is_for = |format: &ImageFormat| machines.iter().any(|machine| format.is_for(machine));
     if let Some(other) = given.value.iter().find(|found| !is_for(&found.value)) {
         let message = format!(
             "`image.formats`: {} is not supported on board {} ({arch})",
             other.value, board.value
         );
-        let words = Format::ALL.into_iter().filter(is_for);
+        let words = ImageFormat::ALL.into_iter().filter(is_for);
         let help = match board.value {
             Board::Vm => "os-list is for Raspberry Pis, ova for amd64",
             Board::RaspberryPi => {
@@ -161,23 +161,26 @@ fn check_formats(
             }
         };
         return Err(table.checker().report(
-            mistake(other.span.clone(), message)
-                .label(format!("expected {}", one_of(words.map(Format::as_str))))
+            error_at(other.span.clone(), message)
+                .label(format!(
+                    "expected {}",
+                    format_alternatives(words.map(ImageFormat::as_str))
+                ))
                 .also(board.span.clone(), "for this board")
                 .help(help),
         ));
     }
-    let set: BTreeSet<Format> = given.value.iter().map(|found| found.value).collect();
+    let set: BTreeSet<ImageFormat> = given.value.iter().map(|found| found.value).collect();
     if set.is_empty() {
         return Err(table.checker().report(
-            mistake(
+            error_at(
                 given.span,
                 "`image.formats` is empty: nothing would be built",
             )
             .label("expected at least one format")
             .help(format!(
                 "remove it to use [\"img\"], or choose from {}",
-                one_of(Format::ALL.map(Format::as_str).into_iter())
+                format_alternatives(ImageFormat::ALL.map(ImageFormat::as_str).into_iter())
             )),
         ));
     }
@@ -185,7 +188,7 @@ fn check_formats(
     if let Some(machine) = machines.iter().find(has_none) {
         let message = format!("`image.formats` has no format for the nodes on {machine}");
         return Err(table.checker().report(
-            mistake(given.span, message)
+            error_at(given.span, message)
                 .label("they would get no image")
                 .help("add \"img\""),
         ));
@@ -194,7 +197,7 @@ fn check_formats(
 }
 
 /// Returns the archive components that the board's images require.
-fn usual_components(
+fn default_components(
     table: &Table<'_>,
     board: Board,
     hardware: Hardware,
@@ -217,7 +220,7 @@ fn check_components(
     given: &Located<Vec<Located<ArchiveComponent>>>,
 ) -> Result<BTreeSet<ArchiveComponent>, Reported> {
     let set: BTreeSet<ArchiveComponent> = given.value.iter().map(|found| found.value).collect();
-    for needed in usual_components(table, board, hardware)? {
+    for needed in default_components(table, board, hardware)? {
         if !set.contains(&needed) {
             let machines = match hardware {
                 Hardware::Virtual => format!("`{board}`"),
@@ -226,7 +229,7 @@ fn check_components(
             let message =
                 format!("`image.components` must include {needed}: images for {machines} need it");
             return Err(table.checker().report(
-                mistake(given.span.clone(), message)
+                error_at(given.span.clone(), message)
                     .label(format!("without {needed}"))
                     .help(format!("add \"{needed}\"")),
             ));

@@ -1,7 +1,9 @@
 //! The keys of `[image]` and `[node.image]` that may differ between nodes.
 
-use super::machines::{Machines, StatedMachine};
-use crate::checker::{KeyDeclaration, Located, OptionalValue, Reported, Table, mistake, own_or};
+use super::machines::{LocatedMachine, Machines};
+use crate::checker::{
+    KeyDeclaration, Located, OptionalValue, Reported, Table, error_at, or_inherited,
+};
 use crate::keys::image as keys;
 use crate::keys::texts::DiskSizeText;
 use crate::resolved::{Board, DiskSize, Encryption, Firmware, Machine, NodeImage, SecureBoot};
@@ -15,7 +17,7 @@ const LARGEST: ByteSize = ByteSize::mib(2 << 20);
 
 /// The settings that determine the available firmware and sizes.
 pub(super) struct BootTarget<'a> {
-    pub(super) machine: &'a StatedMachine,
+    pub(super) machine: &'a LocatedMachine,
     /// Whether the board differs from that of `[image]`, for which the lock records its defaults.
     pub(super) is_other_board: bool,
     pub(super) secure_boot: &'a SecureBoot,
@@ -32,26 +34,31 @@ pub(super) struct ImageKeys {
 
 impl ImageKeys {
     /// Reads the keys from `[image]` or `[node.image]`.
-    pub(super) fn of(table: &Table<'_>) -> Self {
-        let reserve = table.given(&keys::BOOT_RESERVE);
+    pub(super) fn read(table: &Table<'_>) -> Self {
+        let reserve = table.get_optional(&keys::BOOT_RESERVE);
         Self {
-            firmware: table.given(&keys::FIRMWARE),
-            encrypt: table.given(&keys::ENCRYPT),
-            size: table.given(&keys::SIZE),
-            reserve: reserve.and_then(|reserve| whole_reserve(table, reserve)),
+            firmware: table.get_optional(&keys::FIRMWARE),
+            encrypt: table.get_optional(&keys::ENCRYPT),
+            size: table.get_optional(&keys::SIZE),
+            reserve: reserve.and_then(|reserve| check_reserve(table, reserve)),
         }
     }
 
     /// Fills in omitted keys from `cluster`, except for those that do not fit `machine`. Sizes fit
     /// only the board that they were chosen for.
-    pub(super) fn over(mut self, cluster: &Self, machine: Machine, is_other_board: bool) -> Self {
-        self.encrypt = own_or(self.encrypt, &cluster.encrypt);
+    pub(super) fn with_inherited(
+        mut self,
+        cluster: &Self,
+        machine: Machine,
+        is_other_board: bool,
+    ) -> Self {
+        self.encrypt = or_inherited(self.encrypt, &cluster.encrypt);
         if machine == Machine::PC {
-            self.firmware = own_or(self.firmware, &cluster.firmware);
+            self.firmware = or_inherited(self.firmware, &cluster.firmware);
         }
         if !is_other_board {
-            self.size = own_or(self.size, &cluster.size);
-            self.reserve = own_or(self.reserve, &cluster.reserve);
+            self.size = or_inherited(self.size, &cluster.size);
+            self.reserve = or_inherited(self.reserve, &cluster.reserve);
         }
         self
     }
@@ -69,11 +76,11 @@ impl ImageKeys {
             is_other_board: false,
             secure_boot,
         };
-        self.settle(table, &target).map(drop)
+        self.resolve(table, &target).map(drop)
     }
 
     /// Resolves the keys to their final values for `target`.
-    pub(super) fn settle(
+    pub(super) fn resolve(
         &self,
         table: &Table<'_>,
         target: &BootTarget<'_>,
@@ -122,8 +129,8 @@ impl ImageKeys {
         // A node may inherit the cluster's size, which was already checked, but set a larger
         // reserve.
         let span = table
-            .written_at(&keys::SIZE)
-            .or_else(|| table.written_at(&keys::BOOT_RESERVE));
+            .span_of(&keys::SIZE)
+            .or_else(|| table.span_of(&keys::BOOT_RESERVE));
         let Some(span) = span else {
             return;
         };
@@ -132,7 +139,7 @@ impl ImageKeys {
             span: span.clone(),
             written: true,
         };
-        if whole_mib(table, &keys::SIZE, found).is_err() {
+        if check_whole_mib(table, &keys::SIZE, found).is_err() {
             return;
         }
         let reserve = reserve.as_ref().map_or(RESERVE, |found| found.value);
@@ -140,10 +147,10 @@ impl ImageKeys {
         if bytes < smallest {
             let message = format!(
                 "`{}`: {bytes} is too small for an image",
-                table.path(&keys::SIZE)
+                table.key_path(&keys::SIZE)
             );
             table.checker().report(
-                mistake(span, message)
+                error_at(span, message)
                     .label(format!("expected at least {smallest}"))
                     .help(format!(
                         "this is {SMALLEST} for the system and etcd's initial data, plus {reserve} kept \
@@ -164,10 +171,10 @@ fn check_encryption(
     }
     let message = format!(
         "`{}`: \"tpm2\" needs `secure_boot = \"own\"`",
-        table.path(&keys::ENCRYPT)
+        table.key_path(&keys::ENCRYPT)
     );
     Err(table.checker().report(
-        mistake(encrypt.span, message)
+        error_at(encrypt.span, message)
             .label("the TPM would also release the key to a tampered system")
             .help(match target.machine.board.value {
                 Board::Vm => "add `secure_boot = \"own\"` to [image], or use \"key\"",
@@ -184,14 +191,14 @@ fn check_firmware(
     target: &BootTarget<'_>,
     firmware: &Located<Firmware>,
 ) -> Result<Firmware, Reported> {
-    let StatedMachine { board, arch } = target.machine;
+    let LocatedMachine { board, arch } = target.machine;
     if firmware.value == Firmware::Hybrid && target.secure_boot.is_own() {
         let message = format!(
             "`{}`: a BIOS does not support Secure Boot",
-            table.path(&keys::FIRMWARE)
+            table.key_path(&keys::FIRMWARE)
         );
         return Err(table.checker().report(
-            mistake(firmware.span.clone(), message)
+            error_at(firmware.span.clone(), message)
                 .label("conflicts with `secure_boot = \"own\"`")
                 .help("remove it: the image is for UEFI only"),
         ));
@@ -201,24 +208,24 @@ fn check_firmware(
     }
     let message = format!(
         "`{}`: board = \"{}\" with arch = \"{arch}\" has no BIOS",
-        table.path(&keys::FIRMWARE),
+        table.key_path(&keys::FIRMWARE),
         board.value
     );
     Err(table.checker().report(
-        mistake(firmware.span.clone(), message)
+        error_at(firmware.span.clone(), message)
             .label("only for a `vm` with an amd64 processor")
             .also(board.span.clone(), "for this board")
             .help("remove it: the image uses the board's own firmware"),
     ))
 }
 
-fn whole_reserve(table: &Table<'_>, reserve: Option<Located<ByteSize>>) -> OptionalValue<ByteSize> {
+fn check_reserve(table: &Table<'_>, reserve: Option<Located<ByteSize>>) -> OptionalValue<ByteSize> {
     reserve
-        .map(|found| whole_mib(table, &keys::BOOT_RESERVE, found))
+        .map(|found| check_whole_mib(table, &keys::BOOT_RESERVE, found))
         .transpose()
 }
 
-fn whole_mib(
+fn check_whole_mib(
     table: &Table<'_>,
     key: &'static dyn KeyDeclaration,
     size: Located<ByteSize>,
@@ -231,9 +238,9 @@ fn whole_mib(
         return Ok(size);
     };
     Err(table.checker().report(
-        mistake(
+        error_at(
             size.span.clone(),
-            format!("`{}`: {} {message}", table.path(key), size.value),
+            format!("`{}`: {} {message}", table.key_path(key), size.value),
         )
         .label("expected whole MiB, at most 2 TiB")
         .help("for example \"512M\""),

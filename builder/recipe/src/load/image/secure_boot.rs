@@ -1,6 +1,6 @@
 //! Reads `image.secure_boot` and the files of a user-supplied signing key.
 
-use crate::checker::{Located, Reported, Table, mistake};
+use crate::checker::{Located, Reported, Table, error_at};
 use crate::keys::image as keys;
 use crate::keys::words::SecureBootKind;
 use crate::resolved::{Board, BootKeyFiles, SecureBoot};
@@ -10,14 +10,17 @@ pub(super) fn read(
     board: Option<&Located<Board>>,
 ) -> Result<SecureBoot, Reported> {
     let kind = table.get(&keys::SECURE_BOOT);
-    let (cert, key) = (table.given(&keys::BOOT_CERT), table.given(&keys::BOOT_KEY));
+    let (cert, key) = (
+        table.get_optional(&keys::BOOT_CERT),
+        table.get_optional(&keys::BOOT_KEY),
+    );
     let (kind, cert, key) = (kind?, cert?, key?);
     let refuse = |mistake| Err(table.checker().report(mistake));
     if let Some(board) = board
         && (kind.value, board.value) == (SecureBootKind::Own, Board::RaspberryPi)
     {
         return refuse(
-            mistake(
+            error_at(
                 kind.span,
                 "`image.secure_boot`: a Raspberry Pi has no UEFI Secure Boot",
             )
@@ -38,7 +41,7 @@ pub(super) fn read(
         }
         (SecureBootKind::Debian, Some(file), _) | (SecureBootKind::Debian, _, Some(file)) => {
             refuse(
-                mistake(
+                error_at(
                     file.span,
                     "`image.boot_cert` and `image.boot_key` need `secure_boot = \"own\"`",
                 )
@@ -48,7 +51,7 @@ pub(super) fn read(
         }
         (SecureBootKind::Own, Some(file), None) | (SecureBootKind::Own, None, Some(file)) => {
             refuse(
-                mistake(
+                error_at(
                     file.span,
                     "`image.boot_cert` and `image.boot_key` must be set together",
                 )

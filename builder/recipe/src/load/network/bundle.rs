@@ -1,6 +1,6 @@
 //! Reads bonds and bridges, and their member interfaces.
 
-use crate::checker::{KeyDeclaration, Located, Reported, Table, TablesKey, mistake};
+use crate::checker::{KeyDeclaration, Located, Reported, Table, TablesKey, error_at};
 use crate::keys::network as keys;
 use crate::keys::network::bundle;
 use crate::resolved::{Addressing, BondMode, BundleKind, InterfaceBundle, Network};
@@ -8,12 +8,12 @@ use crate::values::{InterfaceName, link_name};
 
 /// The bond and bridge sections of the cluster or a node. A field is `None` if there are no
 /// sections of that kind.
-pub(super) struct Sections {
+pub(super) struct BundleSections {
     bonds: Option<Vec<InterfaceBundle>>,
     bridges: Option<Vec<InterfaceBundle>>,
 }
 
-impl Sections {
+impl BundleSections {
     pub(super) fn read(
         table: &Table<'_>,
         bonds: &'static TablesKey,
@@ -24,10 +24,10 @@ impl Sections {
             let tables = table.sections(key)?;
             let all: Vec<_> = tables
                 .iter()
-                .map(|table| read_one(table, is_bond, &mut seen))
+                .map(|table| read_bundle(table, is_bond, &mut seen))
                 .collect();
             let all: Vec<InterfaceBundle> = all.into_iter().collect::<Result<_, _>>()?;
-            Ok::<_, Reported>(table.written_at(key).map(|_| all))
+            Ok::<_, Reported>(table.span_of(key).map(|_| all))
         };
         let (bonds, bridges) = (read(bonds, true), read(bridges, false));
         Ok(Self {
@@ -37,7 +37,7 @@ impl Sections {
     }
 
     /// Returns the bonds and bridges, falling back to `cluster` for a kind that is not set here.
-    pub(super) fn over(self, cluster: &[InterfaceBundle]) -> Vec<InterfaceBundle> {
+    pub(super) fn with_inherited(self, cluster: &[InterfaceBundle]) -> Vec<InterfaceBundle> {
         let of = |is_bond| {
             let shared = cluster
                 .iter()
@@ -57,7 +57,7 @@ struct EarlierBundles {
     interfaces: Vec<Located<InterfaceName>>,
 }
 
-fn read_one(
+fn read_bundle(
     table: &Table<'_>,
     is_bond: bool,
     seen: &mut EarlierBundles,
@@ -74,9 +74,9 @@ fn read_one(
     };
     let interfaces = interfaces?;
     if is_bond && interfaces.value.is_empty() {
-        let message = format!("`{}` is empty", table.path(&bundle::INTERFACES));
+        let message = format!("`{}` is empty", table.key_path(&bundle::INTERFACES));
         return Err(table.checker().report(
-            mistake(interfaces.span, message)
+            error_at(interfaces.span, message)
                 .label("expected at least one network card")
                 .help("for example [\"eth0\", \"eth1\"]"),
         ));
@@ -86,8 +86,8 @@ fn read_one(
         let first = seen.interfaces.iter();
         let mut first = first.filter(|first| first.value == found.value);
         if let Some(first) = first.next() {
-            let path = table.path(&bundle::INTERFACES);
-            return Err(table.repeated(
+            let path = table.key_path(&bundle::INTERFACES);
+            return Err(table.report_duplicate(
                 format!("`{path}`: {} is used twice", found.value),
                 found.span,
                 first.span.clone(),
@@ -113,18 +113,18 @@ fn check_name(
     name: Located<InterfaceName>,
     seen: &mut EarlierBundles,
 ) -> Result<InterfaceName, Reported> {
-    let path = table.path(&bundle::NAME);
+    let path = table.key_path(&bundle::NAME);
     let is_card = |kind: &&str| name.value.as_str().starts_with(*kind);
     if ["eth", "wlan", "lo"].iter().any(is_card) {
         let message = format!("`{path}`: {} is the name of a network card", name.value);
         return Err(table.checker().report(
-            mistake(name.span, message)
+            error_at(name.span, message)
                 .label("taken")
                 .help("for example \"bond0\" or \"br0\""),
         ));
     }
     if let Some(first) = seen.names.iter().find(|first| first.value == name.value) {
-        return Err(table.repeated(
+        return Err(table.report_duplicate(
             format!("`{path}`: {} is defined twice", name.value),
             name.span,
             first.span.clone(),
@@ -140,8 +140,8 @@ fn check_name(
 pub(super) fn check(table: &Table<'_>, network: &Network) -> Result<(), Reported> {
     let refuse =
         |written: &'static dyn KeyDeclaration, message: String, label: &str, help: String| {
-            let place = table.written_at(written).unwrap_or_else(|| table.span());
-            let wrong = mistake(place, message).label(label).help(help);
+            let place = table.span_of(written).unwrap_or_else(|| table.span());
+            let wrong = error_at(place, message).label(label).help(help);
             Err(table.checker().report(wrong))
         };
     let extras = network.extra.iter().map(|extra| &extra.interface);
@@ -164,7 +164,7 @@ pub(super) fn check(table: &Table<'_>, network: &Network) -> Result<(), Reported
                 &keys::link::MAC,
                 format!(
                     "`{}`: {name} is not a network card",
-                    table.path(&keys::link::MAC)
+                    table.key_path(&keys::link::MAC)
                 ),
                 "only network cards are matched by MAC address",
                 "remove it, and select each of its cards with a [[node.network.card]]".to_owned(),
@@ -221,7 +221,7 @@ pub(super) fn check(table: &Table<'_>, network: &Network) -> Result<(), Reported
                 } else {
                     &keys::EXTRA
                 };
-                let is_written = table.written_at(written).is_some();
+                let is_written = table.span_of(written).is_some();
                 return refuse(
                     if is_written { written } else { section },
                     format!("{port} is part of {name}, so it cannot have addresses"),

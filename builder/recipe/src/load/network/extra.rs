@@ -2,11 +2,11 @@
 
 use super::mtu;
 use super::reach::is_on_link;
-use crate::checker::{Key, KeyDeclaration, Located, Reported, Required, Table, mistake};
+use crate::checker::{Key, KeyDeclaration, Located, Reported, Required, Table, error_at};
 use crate::keys::network::extra as keys;
 use crate::keys::network::{self, link};
-use crate::keys::texts::Ip;
-use crate::resolved::{Extra, ExtraAddressing, Neighbours, Network};
+use crate::keys::texts::IpText;
+use crate::resolved::{ExtraAddressing, ExtraInterface, Neighbours, Network};
 use crate::values::{InterfaceAddress, InterfaceName, MacAddress, VlanId, link_name};
 use ipnet::IpNet;
 use std::net::IpAddr;
@@ -36,16 +36,19 @@ impl SeenAddresses {
         table: &Table<'_>,
         key: &'static Key<Vec<Located<InterfaceAddress>>, Required>,
     ) {
-        let Ok(addresses) = table.list(key) else {
+        let Ok(addresses) = table.get_list(key) else {
             return;
         };
         for found in addresses {
             let address = found.value.0.addr();
             let first = self.0.iter().find(|(seen, _)| *seen == address);
             if let Some((_, first)) = first {
-                let message = format!("`{}`: {address} belongs to two interfaces", table.path(key));
+                let message = format!(
+                    "`{}`: {address} belongs to two interfaces",
+                    table.key_path(key)
+                );
                 table.checker().report(
-                    mistake(found.span.clone(), message)
+                    error_at(found.span.clone(), message)
                         .label("again")
                         .also(first.clone(), "first here")
                         .help("use a different address for each interface"),
@@ -56,20 +59,20 @@ impl SeenAddresses {
     }
 }
 
-pub(super) fn read(tables: &[Table<'_>]) -> Result<Vec<Extra>, Reported> {
-    let read: Vec<Result<Extra, Reported>> = tables.iter().map(read_one).collect();
+pub(super) fn read(tables: &[Table<'_>]) -> Result<Vec<ExtraInterface>, Reported> {
+    let read: Vec<Result<ExtraInterface, Reported>> = tables.iter().map(read_extra).collect();
     read.into_iter().collect()
 }
 
-fn read_one(table: &Table<'_>) -> Result<Extra, Reported> {
+fn read_extra(table: &Table<'_>) -> Result<ExtraInterface, Reported> {
     let interface = table.get(&keys::INTERFACE);
-    let vlan = table.given(&link::VLAN);
-    let mtu = table.given(&link::MTU);
+    let vlan = table.get_optional(&link::VLAN);
+    let mtu = table.get_optional(&link::MTU);
     let default_route = table.get(&keys::DEFAULT_ROUTE);
     let addressing = ExtraAddressing::Dhcp {
         default_route: default_route?.value,
     };
-    Ok(Extra {
+    Ok(ExtraInterface {
         interface: interface?.value,
         mac: None,
         vlan: vlan?.map(|found| found.value),
@@ -81,26 +84,26 @@ fn read_one(table: &Table<'_>) -> Result<Extra, Reported> {
 pub(super) fn read_node(
     tables: &[Table<'_>],
     subnet: Option<&IpNet>,
-) -> Result<Vec<Extra>, Reported> {
-    let read: Vec<Result<Extra, Reported>> = tables
+) -> Result<Vec<ExtraInterface>, Reported> {
+    let read: Vec<Result<ExtraInterface, Reported>> = tables
         .iter()
-        .map(|table| read_node_one(table, subnet))
+        .map(|table| read_node_extra(table, subnet))
         .collect();
     read.into_iter().collect()
 }
 
-fn read_node_one(table: &Table<'_>, subnet: Option<&IpNet>) -> Result<Extra, Reported> {
+fn read_node_extra(table: &Table<'_>, subnet: Option<&IpNet>) -> Result<ExtraInterface, Reported> {
     let interface = table.get(&keys::INTERFACE);
-    let mac = table.given(&link::MAC);
-    let vlan = table.given(&link::VLAN);
-    let mtu = table.given(&link::MTU);
+    let mac = table.get_optional(&link::MAC);
+    let vlan = table.get_optional(&link::VLAN);
+    let mtu = table.get_optional(&link::MTU);
     let addresses = table
-        .list(&keys::ADDRESSES)
+        .get_list(&keys::ADDRESSES)
         .and_then(|found| check_addresses(table, found, subnet));
-    let gateway = table.given(&keys::GATEWAY);
+    let gateway = table.get_optional(&keys::GATEWAY);
     let default_route = table.get(&keys::DEFAULT_ROUTE);
-    let addressing = addressing(table, addresses?, gateway?, &default_route?)?;
-    Ok(Extra {
+    let addressing = resolve_addressing(table, addresses?, gateway?, &default_route?)?;
+    Ok(ExtraInterface {
         interface: interface?.value,
         mac: mac?.map(|found| found.value),
         vlan: vlan?.map(|found| found.value),
@@ -109,16 +112,16 @@ fn read_node_one(table: &Table<'_>, subnet: Option<&IpNet>) -> Result<Extra, Rep
     })
 }
 
-fn addressing(
+fn resolve_addressing(
     table: &Table<'_>,
     addresses: Vec<IpNet>,
-    gateway: Option<Located<Ip>>,
+    gateway: Option<Located<IpText>>,
     default_route: &Located<bool>,
 ) -> Result<ExtraAddressing, Reported> {
     let refuse =
         |span: &Range<usize>, key: &'static dyn KeyDeclaration, label: &str, help: &str| {
-            let message = format!("`{}` has no effect here", table.path(key));
-            let found = mistake(span.clone(), message).label(label).help(help);
+            let message = format!("`{}` has no effect here", table.key_path(key));
+            let found = error_at(span.clone(), message).label(label).help(help);
             Err(table.checker().report(found))
         };
     match (addresses.is_empty(), gateway) {
@@ -146,8 +149,11 @@ fn addressing(
                 })
             {
                 let ip = found.value.0;
-                let message = format!("`{}`: {ip} cannot be reached", table.path(&keys::GATEWAY));
-                let found = mistake(found.span.clone(), message)
+                let message = format!(
+                    "`{}`: {ip} cannot be reached",
+                    table.key_path(&keys::GATEWAY)
+                );
+                let found = error_at(found.span.clone(), message)
                     .label("not in the network of any of the addresses")
                     .help("the router needs an address in one of the interface's networks");
                 return Err(table.checker().report(found));
@@ -175,10 +181,10 @@ fn check_addresses(
                 Some(subnet) if subnet.contains(&net.trunc()) || net.contains(subnet) => {
                     let message = format!(
                         "`{}`: {net} overlaps with the cluster's subnet {subnet}",
-                        table.path(&keys::ADDRESSES)
+                        table.key_path(&keys::ADDRESSES)
                     );
                     Err(table.checker().report(
-                        mistake(found.span, message)
+                        error_at(found.span, message)
                             .label("not on the cluster's interface")
                             .help("an additional interface needs its own network"),
                     ))
@@ -203,11 +209,11 @@ pub(super) fn check_own_addresses(
         .map(|found| match overlaps(&found.value.0) {
             None => Ok(found.value.0),
             Some(subnet) => {
-                let (path, net) = (table.path(&link::ADDRESSES), found.value.0);
+                let (path, net) = (table.key_path(&link::ADDRESSES), found.value.0);
                 let message =
                     format!("`{path}`: {net} overlaps with the cluster's subnet {subnet}");
                 Err(table.checker().report(
-                    mistake(found.span, message)
+                    error_at(found.span, message)
                         .label("expected an address in another network")
                         .help("in the subnet, a node has one address: `address` in [[node]]"),
                 ))
@@ -233,13 +239,13 @@ pub(super) fn check_interfaces(table: &Table<'_>, network: &Network) -> Result<(
             } else {
                 &network::EXTRA
             };
-            table.written_at(written).unwrap_or_else(|| table.span())
+            table.span_of(written).unwrap_or_else(|| table.span())
         };
         let name = link_name(interface, *vlan);
         if name.len() > MAX_NAME_LEN {
             let message = format!("the VLAN interface name {name} is too long for Linux");
             return Err(table.checker().report(
-                mistake(place(), message)
+                error_at(place(), message)
                     .label(format!("expected at most {MAX_NAME_LEN} bytes"))
                     .help("with `mac`, you choose the name in `interface`: use a shorter one"),
             ));
@@ -250,7 +256,7 @@ pub(super) fn check_interfaces(table: &Table<'_>, network: &Network) -> Result<(
             .any(|other| link_name(other.0, other.1) == name)
         {
             return Err(table.checker().report(
-                mistake(place(), format!("the interface {name} is defined twice"))
+                error_at(place(), format!("the interface {name} is defined twice"))
                     .label("each interface and VLAN may appear only once")
                     .help("the cluster's interface is `network.interface`; put one of the two on a VLAN"),
             ));
@@ -258,7 +264,7 @@ pub(super) fn check_interfaces(table: &Table<'_>, network: &Network) -> Result<(
         if vlan.is_some() && links.iter().any(|other| other.0.as_str() == name) {
             let message = format!("{name} is the name of both a VLAN and an `interface`");
             return Err(table.checker().report(
-                mistake(place(), message)
+                error_at(place(), message)
                     .label("one name for two interfaces")
                     .help("set `interface` to the network card, and `vlan` to the VLAN ID"),
             ));
@@ -267,7 +273,7 @@ pub(super) fn check_interfaces(table: &Table<'_>, network: &Network) -> Result<(
         if let Some((other, ..)) = others.find(|other| mac.is_some() && other.2 == *mac) {
             let message = format!("{other} and {interface} have the same `mac`");
             return Err(table.checker().report(
-                mistake(place(), message)
+                error_at(place(), message)
                     .label("one network card under two names")
                     .help("use one `interface` for each card"),
             ));
@@ -279,7 +285,7 @@ pub(super) fn check_interfaces(table: &Table<'_>, network: &Network) -> Result<(
             let message =
                 format!("{interface} refers to two network cards: the `mac` values differ");
             return Err(table.checker().report(
-                mistake(place(), message)
+                error_at(place(), message)
                     .label("VLANs of one interface share its card")
                     .help("use the same `mac` in both places, or two interface names"),
             ));

@@ -9,13 +9,13 @@ mod route;
 mod wifi;
 
 pub(super) use extra::SeenAddresses;
-pub(super) use mtu::too_small_for_ipv6;
-pub(super) use reach::{is_link_local, unusable};
+pub(super) use mtu::ipv6_mtu_error;
+pub(super) use reach::{find_address_problem, is_link_local};
 
-use crate::checker::{Located, Reported, Table, mistake};
+use crate::checker::{Located, Reported, Table, error_at};
 use crate::keys::network as keys;
 use crate::keys::network::link;
-use crate::keys::texts::{Ip, Subnet};
+use crate::keys::texts::{IpText, Subnet};
 use crate::keys::words::AddressMode;
 use crate::resolved::{Addressing, Board, Neighbours, Network};
 use crate::values::{InterfaceName, MacAddress};
@@ -49,17 +49,17 @@ pub(super) struct NodeNetwork {
 /// The default wired interface.
 const WIRED: &str = "eth0";
 
-fn values<T>(found: Vec<Located<T>>) -> Vec<T> {
+fn strip_locations<T>(found: Vec<Located<T>>) -> Vec<T> {
     found.into_iter().map(|found| found.value).collect()
 }
 
-fn addresses(found: Vec<Located<Ip>>) -> Vec<IpAddr> {
+fn to_addresses(found: Vec<Located<IpText>>) -> Vec<IpAddr> {
     found.into_iter().map(|found| found.value.0).collect()
 }
 
 pub(super) fn read_subnet(table: &Table<'_>) -> Result<Option<IpNet>, Reported> {
     table
-        .given(&keys::SUBNET)?
+        .get_optional(&keys::SUBNET)?
         .map(|subnet| check_subnet(table, &subnet))
         .transpose()
 }
@@ -68,22 +68,22 @@ pub(super) fn read(
     table: &Table<'_>,
     context: NetworkContext<'_>,
 ) -> Result<ClusterNetwork, Reported> {
-    let interface = table.given(&keys::INTERFACE);
-    let vlan = table.given(&link::VLAN);
-    let mtu = table.given(&link::MTU);
+    let interface = table.get_optional(&keys::INTERFACE);
+    let vlan = table.get_optional(&link::VLAN);
+    let mtu = table.get_optional(&link::MTU);
     let mode = table.get(&keys::MODE);
-    let gateway = table.given(&keys::GATEWAY);
-    let routed = table.given(&keys::ROUTED);
-    let accept_ra = table.given(&keys::ACCEPT_RA);
-    let dns = table.list(&keys::DNS);
-    let search = table.list(&keys::SEARCH);
-    let ntp = table.list(&keys::NTP);
-    let domain = table.given(&keys::DOMAIN);
-    let hosts = table.list(&keys::HOSTS);
+    let gateway = table.get_optional(&keys::GATEWAY);
+    let routed = table.get_optional(&keys::ROUTED);
+    let accept_ra = table.get_optional(&keys::ACCEPT_RA);
+    let dns = table.get_list(&keys::DNS);
+    let search = table.get_list(&keys::SEARCH);
+    let ntp = table.get_list(&keys::NTP);
+    let domain = table.get_optional(&keys::DOMAIN);
+    let hosts = table.get_list(&keys::HOSTS);
     let routes = table
         .sections(&keys::ROUTE)
         .and_then(|all| route::read(&all, context.subnet));
-    let bundles = bundle::Sections::read(table, &keys::BOND, &keys::BRIDGE);
+    let bundles = bundle::BundleSections::read(table, &keys::BOND, &keys::BRIDGE);
     let extra = table
         .sections(&keys::EXTRA)
         .and_then(|all| extra::read(&all));
@@ -99,12 +99,12 @@ pub(super) fn read(
     let gateway =
         gateway.and_then(|gateway| check_gateway(table, gateway, context.subnet, neighbours));
     let addressing = match (&gateway, mode) {
-        (Ok(gateway), Ok(mode)) => addressing(table, mode.value, gateway),
+        (Ok(gateway), Ok(mode)) => resolve_addressing(table, mode.value, gateway),
         (&Err(reported), _) | (_, Err(reported)) => Err(reported),
     };
     let gateway = gateway?.map(|found| found.span);
     let wifi = wifi?;
-    let interface = own_interface(table, interface?, wifi.as_ref())?;
+    let interface = main_interface(table, interface?, wifi.as_ref())?;
     let network = Network {
         interface,
         mac: None,
@@ -114,14 +114,14 @@ pub(super) fn read(
         addresses: Vec::new(),
         accept_ra: accept_ra?.map(|found| found.value),
         neighbours,
-        dns: addresses(dns?),
-        search: values(search?),
-        ntp: values(ntp?),
+        dns: to_addresses(dns?),
+        search: strip_locations(search?),
+        ntp: strip_locations(ntp?),
         domain: domain?.map(|found| found.value),
-        hosts: values(hosts?),
+        hosts: strip_locations(hosts?),
         routes: routes?,
         cards: BTreeMap::new(),
-        bundles: bundles?.over(&[]),
+        bundles: bundles?.with_inherited(&[]),
         extra: extra?,
         wifi,
     };
@@ -136,27 +136,27 @@ pub(super) fn read_node(
     cluster: Result<&ClusterNetwork, Reported>,
     context: NetworkContext<'_>,
 ) -> Result<NodeNetwork, Reported> {
-    let interface = table.given(&keys::INTERFACE);
-    let mac = table.given(&link::MAC);
-    let vlan = table.given(&link::VLAN);
-    let mtu = table.given(&link::MTU);
-    let mode = table.given(&keys::MODE);
-    let gateway = table.given(&keys::GATEWAY);
-    let accept_ra = table.given(&keys::ACCEPT_RA);
+    let interface = table.get_optional(&keys::INTERFACE);
+    let mac = table.get_optional(&link::MAC);
+    let vlan = table.get_optional(&link::VLAN);
+    let mtu = table.get_optional(&link::MTU);
+    let mode = table.get_optional(&keys::MODE);
+    let gateway = table.get_optional(&keys::GATEWAY);
+    let accept_ra = table.get_optional(&keys::ACCEPT_RA);
     let addresses_given = table
-        .list(&link::ADDRESSES)
+        .get_list(&link::ADDRESSES)
         .and_then(|found| extra::check_own_addresses(table, found, context.subnet));
-    let routes_given = table.written_at(&keys::NODE_ROUTE).is_some();
+    let routes_given = table.span_of(&keys::NODE_ROUTE).is_some();
     let routes = table
         .sections(&keys::NODE_ROUTE)
         .and_then(|all| route::read(&all, context.subnet));
-    let dns = table.given(&keys::DNS);
-    let search = table.given(&keys::SEARCH);
-    let ntp = table.given(&keys::NTP);
-    let domain = table.given(&keys::DOMAIN);
-    let hosts = table.given(&keys::HOSTS);
-    let bundles = bundle::Sections::read(table, &keys::NODE_BOND, &keys::NODE_BRIDGE);
-    let extra_given = table.written_at(&keys::NODE_EXTRA).is_some();
+    let dns = table.get_optional(&keys::DNS);
+    let search = table.get_optional(&keys::SEARCH);
+    let ntp = table.get_optional(&keys::NTP);
+    let domain = table.get_optional(&keys::DOMAIN);
+    let hosts = table.get_optional(&keys::HOSTS);
+    let bundles = bundle::BundleSections::read(table, &keys::NODE_BOND, &keys::NODE_BRIDGE);
+    let extra_given = table.span_of(&keys::NODE_EXTRA).is_some();
     let extra = table
         .sections(&keys::NODE_EXTRA)
         .and_then(|all| extra::read_node(&all, context.subnet));
@@ -172,24 +172,24 @@ pub(super) fn read_node(
         wifi_table.and_then(|own| wifi::read_node(&own, shared.wifi.as_ref(), context.board));
     let (gateway, mode) = (gateway?, mode?.map(|found| found.value));
     let addressing = match (shared.addressing, mode) {
-        (Addressing::Dhcp, None) => addressing(table, AddressMode::Dhcp, &gateway),
+        (Addressing::Dhcp, None) => resolve_addressing(table, AddressMode::Dhcp, &gateway),
         (Addressing::Static { .. }, None) if gateway.is_none() => Ok(shared.addressing),
         (Addressing::Static { gateway: Some(ip) }, Some(AddressMode::Static))
             if gateway.is_none() =>
         {
             Ok(Addressing::Static { gateway: Some(ip) })
         }
-        (_, mode) => addressing(table, mode.unwrap_or(AddressMode::Static), &gateway),
+        (_, mode) => resolve_addressing(table, mode.unwrap_or(AddressMode::Static), &gateway),
     };
     let mac = mac?;
     let wifi = wifi?;
     let interface = match interface? {
         // If the node has its own Wi-Fi, use that interface, as with the cluster's Wi-Fi.
         None if wifi.is_some() && follows_wifi(shared) => {
-            own_interface(table, None, wifi.as_ref())?
+            main_interface(table, None, wifi.as_ref())?
         }
         None => shared.interface.clone(),
-        given => own_interface(table, given, wifi.as_ref())?,
+        given => main_interface(table, given, wifi.as_ref())?,
     };
     let mut network = Network {
         interface,
@@ -200,17 +200,23 @@ pub(super) fn read_node(
         addresses: addresses_given?,
         accept_ra: accept_ra?.map(|found| found.value).or(shared.accept_ra),
         neighbours,
-        dns: dns?.map_or_else(|| shared.dns.clone(), |found| addresses(found.value)),
-        search: search?.map_or_else(|| shared.search.clone(), |found| values(found.value)),
-        ntp: ntp?.map_or_else(|| shared.ntp.clone(), |found| values(found.value)),
+        dns: dns?.map_or_else(|| shared.dns.clone(), |found| to_addresses(found.value)),
+        search: search?.map_or_else(
+            || shared.search.clone(),
+            |found| strip_locations(found.value),
+        ),
+        ntp: ntp?.map_or_else(|| shared.ntp.clone(), |found| strip_locations(found.value)),
         domain: domain?.map_or_else(|| shared.domain.clone(), |found| Some(found.value)),
-        hosts: hosts?.map_or_else(|| shared.hosts.clone(), |found| values(found.value)),
+        hosts: hosts?.map_or_else(
+            || shared.hosts.clone(),
+            |found| strip_locations(found.value),
+        ),
         routes: match routes? {
             own if routes_given => own,
             _ => shared.routes.clone(),
         },
         cards: BTreeMap::new(),
-        bundles: bundles?.over(&shared.bundles),
+        bundles: bundles?.with_inherited(&shared.bundles),
         extra: match extra? {
             own if extra_given => own,
             _ => shared.extra.clone(),
@@ -220,10 +226,15 @@ pub(super) fn read_node(
     extra::check_interfaces(table, &network)?;
     bundle::check(table, &network)?;
     card::read_into(&mut network, &cards?)?;
-    match table.written_at(&keys::NODE_WIFI) {
+    match table.span_of(&keys::NODE_WIFI) {
         Some(_) => wifi::check_used(table, &network)?,
         // A node that does not use the cluster's Wi-Fi interface is wired.
-        None => network.wifi = network.wifi.take().filter(|it| wifi::uses(&network, it)),
+        None => {
+            network.wifi = network
+                .wifi
+                .take()
+                .filter(|it| wifi::uses_wifi(&network, it))
+        }
     }
     wifi::check_found_by_name(table, &network, mac.as_ref())?;
     let gateway = gateway.map(|found| found.span);
@@ -241,7 +252,7 @@ fn follows_wifi(cluster: &Network) -> bool {
 }
 
 /// Returns the named interface, falling back to the wireless one and then the first wired one.
-fn own_interface(
+fn main_interface(
     table: &Table<'_>,
     named: Option<Located<InterfaceName>>,
     wifi: Option<&crate::resolved::Wifi>,
@@ -249,14 +260,16 @@ fn own_interface(
     match (named, wifi) {
         (Some(named), _) => Ok(named.value),
         (None, Some(wifi)) => Ok(wifi.interface.clone()),
-        (None, None) => WIRED.parse().map_err(|why| table.refuse(&format!("{why}"))),
+        (None, None) => WIRED
+            .parse()
+            .map_err(|why| table.report_error(&format!("{why}"))),
     }
 }
 
-fn addressing(
+fn resolve_addressing(
     table: &Table<'_>,
     mode: AddressMode,
-    gateway: &Option<Located<Ip>>,
+    gateway: &Option<Located<IpText>>,
 ) -> Result<Addressing, Reported> {
     match (mode, gateway) {
         (AddressMode::Static, gateway) => Ok(Addressing::Static {
@@ -266,10 +279,10 @@ fn addressing(
         (AddressMode::Dhcp, Some(gateway)) => {
             let message = format!(
                 "`{}` cannot be set with mode = \"dhcp\"",
-                table.path(&keys::GATEWAY)
+                table.key_path(&keys::GATEWAY)
             );
             Err(table.checker().report(
-                mistake(gateway.span.clone(), message)
+                error_at(gateway.span.clone(), message)
                     .label("provided by the DHCP server")
                     .help("remove it, or use mode = \"static\""),
             ))
@@ -305,7 +318,7 @@ fn check_subnet(table: &Table<'_>, found: &Located<Subnet>) -> Result<IpNet, Rep
         return Ok(net);
     };
     Err(table.checker().report(
-        mistake(found.span.clone(), message)
+        error_at(found.span.clone(), message)
             .label("expected a network for hosts")
             .help(help),
     ))
@@ -313,29 +326,29 @@ fn check_subnet(table: &Table<'_>, found: &Located<Subnet>) -> Result<IpNet, Rep
 
 fn check_gateway(
     table: &Table<'_>,
-    gateway: Option<Located<Ip>>,
+    gateway: Option<Located<IpText>>,
     subnet: Option<&IpNet>,
     neighbours: Neighbours,
-) -> Result<Option<Located<Ip>>, Reported> {
+) -> Result<Option<Located<IpText>>, Reported> {
     if let (Some(found), Some(subnet)) = (&gateway, subnet)
         && !is_on_link(found.value.0, subnet, neighbours)
-        && let Some((what, help)) = unusable(found.value.0, subnet)
+        && let Some((what, help)) = find_address_problem(found.value.0, subnet)
     {
         let message = format!(
             "`{}`: {} is {what}",
-            table.path(&keys::GATEWAY),
+            table.key_path(&keys::GATEWAY),
             found.value.0
         );
         return Err(table
             .checker()
-            .report(mistake(found.span.clone(), message).label(what).help(help)));
+            .report(error_at(found.span.clone(), message).label(what).help(help)));
     }
     Ok(gateway)
 }
 
 /// Rejects `/etc/hosts` entries for a node's name or `localhost`, which imgbuild already defines.
 pub(super) fn check_hosts(table: &Table<'_>, names: &[&HostName]) {
-    let Ok(Some(hosts)) = table.given(&keys::HOSTS) else {
+    let Ok(Some(hosts)) = table.get_optional(&keys::HOSTS) else {
         return;
     };
     for entry in hosts.value {
@@ -345,10 +358,10 @@ pub(super) fn check_hosts(table: &Table<'_>, names: &[&HostName]) {
         if let Some(name) = taken {
             let message = format!(
                 "`{}`: {name} already has an entry",
-                table.path(&keys::HOSTS)
+                table.key_path(&keys::HOSTS)
             );
             table.checker().report(
-                mistake(entry.span, message)
+                error_at(entry.span, message)
                     .label("this name cannot have another address")
                     .help("the names of all nodes and localhost are in /etc/hosts automatically"),
             );

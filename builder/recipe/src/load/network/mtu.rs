@@ -1,7 +1,7 @@
 //! Checks MTUs for conflicts with other settings.
 
-use crate::checker::{KeyDeclaration, Located, Reported, Table, mistake};
-use crate::error::Mistake;
+use crate::checker::{KeyDeclaration, Located, Reported, Table, error_at};
+use crate::error::RecipeError;
 use crate::keys::network::{self, link};
 use crate::resolved::{ExtraAddressing, Network};
 use crate::values::{Mtu, link_name};
@@ -21,8 +21,8 @@ pub(super) fn check_extra(
     };
     match mtu {
         Some(found) if has_ipv6 && !found.value.fits_ipv6() => {
-            let path = table.path(&link::MTU);
-            let mistake = too_small_for_ipv6(found.span, &path, found.value);
+            let path = table.key_path(&link::MTU);
+            let mistake = ipv6_mtu_error(found.span, &path, found.value);
             Err(table.checker().report(mistake))
         }
         found => Ok(found.map(|found| found.value)),
@@ -30,8 +30,8 @@ pub(super) fn check_extra(
 }
 
 /// Returns the error for an MTU below the IPv6 minimum (RFC 8200, section 5).
-pub(in crate::load) fn too_small_for_ipv6(span: Range<usize>, path: &str, mtu: Mtu) -> Mistake {
-    mistake(
+pub(in crate::load) fn ipv6_mtu_error(span: Range<usize>, path: &str, mtu: Mtu) -> RecipeError {
+    error_at(
         span,
         format!("`{path}`: an MTU of {mtu} is too small for IPv6"),
     )
@@ -61,12 +61,12 @@ pub(super) fn check_vlans(table: &Table<'_>, network: &Network) -> Result<(), Re
             0 => &link::MTU,
             _ => &network::EXTRA,
         };
-        let place = table.written_at(written).unwrap_or_else(|| table.span());
+        let place = table.span_of(written).unwrap_or_else(|| table.span());
         let name = link_name(interface, Some(vlan));
         let message =
             format!("`mtu`: the VLAN {name} has an MTU of {mtu}, but {interface} only {room}");
         return Err(table.checker().report(
-            mistake(place, message)
+            error_at(place, message)
                 .label(format!("expected at most {room}"))
                 .help(format!("or give {interface} an `mtu` of {mtu} or more")),
         ));

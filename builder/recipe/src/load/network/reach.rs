@@ -10,7 +10,10 @@ pub(in crate::load) fn is_link_local(address: IpAddr) -> bool {
 }
 
 /// Returns a reason and a hint if `address` is not a valid host address in `subnet`.
-pub(in crate::load) fn unusable(address: IpAddr, subnet: &IpNet) -> Option<(&'static str, String)> {
+pub(in crate::load) fn find_address_problem(
+    address: IpAddr,
+    subnet: &IpNet,
+) -> Option<(&'static str, String)> {
     if !subnet.contains(&address) {
         return Some((
             "outside the subnet",

@@ -1,28 +1,30 @@
 //! Reads `[[network.route]]` and `[[node.network.route]]`. Gateway reachability is checked later,
 //! once a node's networks are known.
 
-use crate::checker::{KeyDeclaration, Reported, Table, mistake};
+use crate::checker::{KeyDeclaration, Reported, Table, error_at};
 use crate::keys::network::route as keys;
 use crate::resolved::Route;
 use ipnet::IpNet;
 use std::ops::Range;
 
 pub(super) fn read(tables: &[Table<'_>], subnet: Option<&IpNet>) -> Result<Vec<Route>, Reported> {
-    let read: Vec<Result<Route, Reported>> =
-        tables.iter().map(|table| read_one(table, subnet)).collect();
+    let read: Vec<Result<Route, Reported>> = tables
+        .iter()
+        .map(|table| read_route(table, subnet))
+        .collect();
     read.into_iter().collect()
 }
 
-fn read_one(table: &Table<'_>, subnet: Option<&IpNet>) -> Result<Route, Reported> {
+fn read_route(table: &Table<'_>, subnet: Option<&IpNet>) -> Result<Route, Reported> {
     let destination = table.get(&keys::DESTINATION);
     let gateway = table.get(&keys::GATEWAY);
-    let interface = table.given(&keys::INTERFACE);
-    let metric = table.given(&keys::METRIC);
+    let interface = table.get_optional(&keys::INTERFACE);
+    let metric = table.get_optional(&keys::METRIC);
     let (destination, gateway) = (destination?, gateway?);
     let (net, router) = (destination.value.0, gateway.value.0);
     let refuse = |span: Range<usize>, key: &'static dyn KeyDeclaration, why, label: &str, help| {
-        let message = format!("`{}`: {why}", table.path(key));
-        let wrong = mistake(span, message).label(label).help(help);
+        let message = format!("`{}`: {why}", table.key_path(key));
+        let wrong = error_at(span, message).label(label).help(help);
         Err(table.checker().report(wrong))
     };
     if net.addr() != net.network() {

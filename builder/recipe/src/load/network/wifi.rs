@@ -1,6 +1,6 @@
 //! Reads `[network.wifi]` and `[node.network.wifi]`.
 
-use crate::checker::{KeyDeclaration, Located, Reported, Table, mistake};
+use crate::checker::{KeyDeclaration, Located, Reported, Table, error_at};
 use crate::keys::network;
 use crate::keys::network::wifi as keys;
 use crate::resolved::{Board, Network, PassphraseSource, Wifi};
@@ -8,15 +8,15 @@ use crate::values::MacAddress;
 
 /// Reads the cluster's Wi-Fi settings, if the section is present.
 pub(super) fn read(table: &Table<'_>, board: Option<Board>) -> Result<Option<Wifi>, Reported> {
-    if !table.is_written() {
+    if !table.is_present() {
         return Ok(None);
     }
     let board = check_board(table, board);
     let interface = table.get(&keys::INTERFACE);
     let country = table.get(&keys::COUNTRY);
     let ssid = table.get(&keys::SSID);
-    let passphrase =
-        passphrase(table).and_then(|given| given.ok_or_else(|| missing_passphrase(table)));
+    let passphrase = read_passphrase_source(table)
+        .and_then(|given| given.ok_or_else(|| report_missing_passphrase(table)));
     let security = table.get(&keys::SECURITY);
     let hidden = table.get(&keys::HIDDEN);
     board?;
@@ -36,16 +36,16 @@ pub(super) fn read_node(
     cluster: Option<&Wifi>,
     board: Option<Board>,
 ) -> Result<Option<Wifi>, Reported> {
-    if !table.is_written() {
+    if !table.is_present() {
         return Ok(cluster.cloned());
     }
     let board = check_board(table, board);
-    let interface = table.given(&keys::INTERFACE);
-    let country = table.given(&keys::COUNTRY);
-    let ssid = table.given(&keys::SSID);
-    let given = passphrase(table);
-    let security = table.given(&keys::SECURITY);
-    let hidden = table.given(&keys::HIDDEN);
+    let interface = table.get_optional(&keys::INTERFACE);
+    let country = table.get_optional(&keys::COUNTRY);
+    let ssid = table.get_optional(&keys::SSID);
+    let given = read_passphrase_source(table);
+    let security = table.get_optional(&keys::SECURITY);
+    let hidden = table.get_optional(&keys::HIDDEN);
     board?;
     let passphrase = given?.or_else(|| cluster.map(|cluster| cluster.passphrase.clone()));
     let interface = match (interface?, cluster) {
@@ -54,9 +54,9 @@ pub(super) fn read_node(
         (None, None) => table.get(&keys::INTERFACE)?.value,
     };
     let needed = |key: &'static dyn KeyDeclaration| {
-        let message = format!("`{}` is missing", table.path(key));
+        let message = format!("`{}` is missing", table.key_path(key));
         table.checker().report(
-            mistake(table.span(), message)
+            error_at(table.span(), message)
                 .label("in this [node.network.wifi]")
                 .help("there is no [network.wifi] to inherit it from"),
         )
@@ -71,7 +71,7 @@ pub(super) fn read_node(
         ssid: ssid
             .or_else(|| cluster.map(|cluster| cluster.ssid.clone()))
             .ok_or_else(|| needed(&keys::SSID))?,
-        passphrase: passphrase.ok_or_else(|| missing_passphrase(table))?,
+        passphrase: passphrase.ok_or_else(|| report_missing_passphrase(table))?,
         security: match (security?, cluster) {
             (Some(found), _) => found.value,
             (None, Some(cluster)) => cluster.security,
@@ -86,18 +86,18 @@ pub(super) fn read_node(
 }
 
 /// Returns the source of the passphrase, if the section sets one.
-fn passphrase(table: &Table<'_>) -> Result<Option<PassphraseSource>, Reported> {
-    let file = table.given(&keys::PASSPHRASE_FILE);
-    let variable = table.given(&keys::PASSPHRASE_ENV);
+fn read_passphrase_source(table: &Table<'_>) -> Result<Option<PassphraseSource>, Reported> {
+    let file = table.get_optional(&keys::PASSPHRASE_FILE);
+    let variable = table.get_optional(&keys::PASSPHRASE_ENV);
     match (file?, variable?) {
         (Some(file), Some(variable)) => {
             let message = format!(
                 "`{}` and `{}` are both set",
-                table.path(&keys::PASSPHRASE_FILE),
-                table.path(&keys::PASSPHRASE_ENV)
+                table.key_path(&keys::PASSPHRASE_FILE),
+                table.key_path(&keys::PASSPHRASE_ENV)
             );
             Err(table.checker().report(
-                mistake(variable.span, message)
+                error_at(variable.span, message)
                     .label("again")
                     .also(file.span, "first here")
                     .help("only one passphrase is needed: remove one of them"),
@@ -109,14 +109,14 @@ fn passphrase(table: &Table<'_>) -> Result<Option<PassphraseSource>, Reported> {
     }
 }
 
-fn missing_passphrase(table: &Table<'_>) -> Reported {
+fn report_missing_passphrase(table: &Table<'_>) -> Reported {
     let message = format!(
         "`{}` or `{}` is missing",
-        table.path(&keys::PASSPHRASE_FILE),
-        table.path(&keys::PASSPHRASE_ENV)
+        table.key_path(&keys::PASSPHRASE_FILE),
+        table.key_path(&keys::PASSPHRASE_ENV)
     );
     table.checker().report(
-        mistake(table.span(), message)
+        error_at(table.span(), message)
             .label("needs a passphrase")
             .help(
                 "add `passphrase_file = \"wifi.passphrase\"` and keep that file out of version \
@@ -131,14 +131,14 @@ fn check_board(table: &Table<'_>, board: Option<Board>) -> Result<(), Reported> 
     }
     let message = "a virtual machine has no Wi-Fi";
     Err(table.checker().report(
-        mistake(table.span(), message)
+        error_at(table.span(), message)
             .label("only with board = \"raspberry-pi\"")
             .help("remove the section: a VM sees the host's wireless network as a wired one"),
     ))
 }
 
 /// Whether `network` uses the wireless interface.
-pub(super) fn uses(network: &Network, wifi: &Wifi) -> bool {
+pub(super) fn uses_wifi(network: &Network, wifi: &Wifi) -> bool {
     let extras = network.extra.iter().map(|extra| &extra.interface);
     std::iter::once(&network.interface)
         .chain(extras)
@@ -147,16 +147,20 @@ pub(super) fn uses(network: &Network, wifi: &Wifi) -> bool {
 
 /// Rejects Wi-Fi settings that no interface uses.
 pub(super) fn check_used(table: &Table<'_>, network: &Network) -> Result<(), Reported> {
-    let Some(wifi) = network.wifi.as_ref().filter(|wifi| !uses(network, wifi)) else {
+    let Some(wifi) = network
+        .wifi
+        .as_ref()
+        .filter(|wifi| !uses_wifi(network, wifi))
+    else {
         return Ok(());
     };
     let name = &wifi.interface;
     let place = table
-        .written_at(&network::WIFI)
+        .span_of(&network::WIFI)
         .unwrap_or_else(|| table.span());
     let message = format!("the wireless interface {name} is not used");
     Err(table.checker().report(
-        mistake(place, message)
+        error_at(place, message)
             .label(format!("no address is set up on {name}"))
             .help(format!(
                 "to use it for the cluster, remove `interface` from the network; for another \
@@ -185,12 +189,12 @@ pub(super) fn check_found_by_name(
     let place = match mac {
         Some(mac) if own => mac.span.clone(),
         _ => table
-            .written_at(&network::EXTRA)
+            .span_of(&network::EXTRA)
             .unwrap_or_else(|| table.span()),
     };
     let message = format!("`mac`: {} is matched by name", wifi.interface);
     Err(table.checker().report(
-        mistake(place, message)
+        error_at(place, message)
             .label("not allowed for the wireless interface")
             .help("remove it: a Raspberry Pi has one wireless interface, wlan0"),
     ))

@@ -1,10 +1,10 @@
 //! Reads `[[pki.authority]]`, and the references to it.
 
-use crate::checker::{Key, Located, Optional, Reported, Table, mistake};
-use crate::error::nearest;
+use crate::checker::{Key, Located, Optional, Reported, Table, error_at};
+use crate::error::closest_match;
 use crate::keys::pki::authority as keys;
 use crate::load::paths::persistent_path;
-use crate::resolved::{ClientPlace, LeafPki, ServiceAuthority};
+use crate::resolved::{CertificatePlacement, LeafPki, ServiceAuthority};
 use crate::values::ValueError;
 use imgbuild_base::HostName;
 
@@ -18,7 +18,7 @@ pub(super) fn read(
         let name = table.get(&keys::NAME);
         if let Ok(name) = &name {
             if let Some(first) = seen.iter().find(|first| first.value == name.value) {
-                table.repeated(
+                table.report_duplicate(
                     format!("`pki.authority.name`: {} is used by two CAs", name.value),
                     name.span.clone(),
                     first.span.clone(),
@@ -26,7 +26,7 @@ pub(super) fn read(
                 );
             } else if name.value.as_str() == "ca" {
                 table.checker().report(
-                    mistake(
+                    error_at(
                         name.span.clone(),
                         "`pki.authority.name`: ca is the cluster's CA",
                     )
@@ -36,30 +36,30 @@ pub(super) fn read(
             }
             seen.push(name.clone());
         }
-        authorities.push(read_one(table, name, leaf));
+        authorities.push(read_authority(table, name, leaf));
     }
     authorities.into_iter().collect()
 }
 
-fn read_one(
+fn read_authority(
     table: &Table<'_>,
     name: Result<Located<HostName>, Reported>,
     leaf: Result<LeafPki, Reported>,
 ) -> Result<ServiceAuthority, Reported> {
     let dir = table.get(&keys::DIR);
     let dir = dir.and_then(|dir| persistent_path(table, &keys::DIR, &dir));
-    let nodes = table.list(&keys::NODES);
+    let nodes = table.get_list(&keys::NODES);
     let owner = table.get(&keys::OWNER);
     let mode = table.get(&keys::MODE);
-    let reload = table.list(&keys::RELOAD);
-    let common_name = table.given(&keys::COMMON_NAME);
+    let reload = table.get_list(&keys::RELOAD);
+    let common_name = table.get_optional(&keys::COMMON_NAME);
     let days = table.get(&keys::DAYS);
-    let key = table.given(&keys::KEY);
+    let key = table.get_optional(&keys::KEY);
     let generation = table.get(&keys::GENERATION);
     let (name, leaf, nodes, reload) = (name?.value, leaf?, nodes?, reload?);
     if let (Some(unit), []) = (reload.first(), &nodes[..]) {
         return Err(table.checker().report(
-            mistake(
+            error_at(
                 unit.span.clone(),
                 "`pki.authority.reload`: no node has this CA's key",
             )
@@ -69,9 +69,8 @@ fn read_one(
     }
     let common_name = match common_name? {
         Some(found) => found.value,
-        None => {
-            (name.as_str().parse()).map_err(|why: ValueError| table.refuse(&why.to_string()))?
-        }
+        None => (name.as_str().parse())
+            .map_err(|why: ValueError| table.report_error(&why.to_string()))?,
     };
     Ok(ServiceAuthority {
         name,
@@ -81,7 +80,7 @@ fn read_one(
             days: days?.value,
             generation: generation?.value,
         },
-        place: ClientPlace {
+        place: CertificatePlacement {
             dir: dir?,
             nodes: nodes.into_iter().map(|node| node.value).collect(),
             owner: owner?.value,
@@ -101,12 +100,12 @@ pub(super) struct Signers<'a> {
 
 impl<'a> Signers<'a> {
     /// Returns the CA that `key` names, if it is set.
-    pub(super) fn named(
+    pub(super) fn find_authority(
         self,
         table: &Table<'_>,
         key: &'static Key<HostName, Optional>,
     ) -> Result<Option<&'a ServiceAuthority>, Reported> {
-        let Some(name) = table.given(key)? else {
+        let Some(name) = table.get_optional(key)? else {
             return Ok(None);
         };
         let authorities = self.authorities?;
@@ -114,14 +113,14 @@ impl<'a> Signers<'a> {
             return Ok(Some(found));
         }
         let wanted = name.value.as_str();
-        let help = match nearest(wanted, authorities.iter().map(|it| it.name.as_str())) {
+        let help = match closest_match(wanted, authorities.iter().map(|it| it.name.as_str())) {
             Some(near) => format!("did you mean \"{near}\"?"),
             None => format!(
                 "add [[pki.authority]] with `name = \"{wanted}\"`, or remove this to use the cluster's CA"
             ),
         };
-        let message = format!("`{}`: there is no CA {wanted}", table.path(key));
-        let wrong = mistake(name.span, message).label("not defined");
+        let message = format!("`{}`: there is no CA {wanted}", table.key_path(key));
+        let wrong = error_at(name.span, message).label("not defined");
         Err(table.checker().report(wrong.help(help)))
     }
 
@@ -136,7 +135,7 @@ impl<'a> Signers<'a> {
                 authority.name
             );
             table.checker().report(
-                mistake(name.span.clone(), message)
+                error_at(name.span.clone(), message)
                     .label("taken")
                     .help(format!("for example \"{}-{kind}\"", authority.name)),
             );

@@ -2,10 +2,10 @@
 
 use super::authorities::Signers;
 use super::days::{check_days, leaf_days};
-use crate::checker::{Located, Reported, Table, mistake};
+use crate::checker::{Located, Reported, Table, error_at};
 use crate::keys::pki::client as keys;
 use crate::load::paths::persistent_path;
-use crate::resolved::{ClientPlace, KeyMode, LeafPki, PkiClient};
+use crate::resolved::{CertificatePlacement, KeyMode, LeafPki, PkiClient};
 use crate::values::{AccountRef, SubjectName, ValueError};
 use imgbuild_base::{HostName, NodeName, TreePath};
 
@@ -23,7 +23,7 @@ pub(super) fn read(
             signers.check_name(table, "client", name);
             seen.push(name.clone());
         }
-        clients.push(read_one(table, name, leaf, signers));
+        clients.push(read_client(table, name, leaf, signers));
     }
     clients.into_iter().collect()
 }
@@ -33,7 +33,7 @@ fn check_name(table: &Table<'_>, name: &Located<HostName>, seen: &[Located<HostN
     let first = seen.iter().find(|first| first.value == name.value);
     let complain = |why: &str| {
         let message = format!("`pki.client.name`: {} {why}", name.value);
-        mistake(name.span.clone(), message)
+        error_at(name.span.clone(), message)
     };
     if taken {
         table.checker().report(
@@ -51,23 +51,23 @@ fn check_name(table: &Table<'_>, name: &Located<HostName>, seen: &[Located<HostN
     }
 }
 
-fn read_one(
+fn read_client(
     table: &Table<'_>,
     name: Result<Located<HostName>, Reported>,
     leaf: Result<LeafPki, Reported>,
     signers: Signers<'_>,
 ) -> Result<PkiClient, Reported> {
-    let common_name = table.given(&keys::COMMON_NAME);
-    let organisation = table.given(&keys::ORGANISATION);
-    let days = table.given(&keys::DAYS);
-    let key = table.given(&keys::KEY);
-    let admin = table.given(&keys::ADMIN);
-    let dir = table.given(&keys::DIR);
-    let nodes = table.given(&keys::NODES);
+    let common_name = table.get_optional(&keys::COMMON_NAME);
+    let organisation = table.get_optional(&keys::ORGANISATION);
+    let days = table.get_optional(&keys::DAYS);
+    let key = table.get_optional(&keys::KEY);
+    let admin = table.get_optional(&keys::ADMIN);
+    let dir = table.get_optional(&keys::DIR);
+    let nodes = table.get_optional(&keys::NODES);
     let owner = table.get(&keys::OWNER);
     let mode = table.get(&keys::MODE);
-    let reload = table.list(&keys::RELOAD);
-    let authority = signers.named(table, &keys::AUTHORITY);
+    let reload = table.get_list(&keys::RELOAD);
+    let authority = signers.find_authority(table, &keys::AUTHORITY);
     if let (Ok(Some(days)), Ok(None)) = (&days, authority) {
         check_days(table, &keys::DAYS, days, signers.cluster_days);
     }
@@ -77,7 +77,7 @@ fn read_one(
     });
     let (name, leaf, nodes, dir) = (name?, leaf?, nodes?, dir?);
     let own_name = name.value.as_str().parse::<SubjectName>();
-    let own_name = own_name.map_err(|why: ValueError| table.refuse(&why.to_string()))?;
+    let own_name = own_name.map_err(|why: ValueError| table.report_error(&why.to_string()))?;
     let common_name = common_name?.map_or(Some(own_name.clone()), |found| found.value.0);
     let organisation = organisation?.map(|found| found.value);
     let organisation = organisation.or(common_name.is_none().then_some(own_name));
@@ -88,7 +88,7 @@ fn read_one(
     let admin = match admin? {
         Some(admin) if admin.value && is_per_node => {
             return Err(table.checker().report(
-                mistake(
+                error_at(
                     admin.span,
                     "`pki.client.admin`: each node has its own certificate",
                 )
@@ -102,7 +102,7 @@ fn read_one(
     let reload = reload?;
     if let (Some(unit), None) = (reload.first(), &dir) {
         return Err(table.checker().report(
-            mistake(
+            error_at(
                 unit.span.clone(),
                 "`pki.client.reload`: the certificate is not stored on any node",
             )
@@ -113,7 +113,7 @@ fn read_one(
     let place = match (dir, nodes) {
         (None, Some(nodes)) => {
             return Err(table.checker().report(
-                mistake(
+                error_at(
                     nodes.span,
                     "`pki.client.nodes`: the directory on these nodes is missing",
                 )
@@ -123,7 +123,7 @@ fn read_one(
         }
         (None, None) if !admin => {
             return Err(table.checker().report(
-                mistake(
+                error_at(
                     name.span,
                     "`pki.client`: this certificate would not be stored anywhere",
                 )
@@ -136,7 +136,7 @@ fn read_one(
             ));
         }
         (None, None) => None,
-        (Some(dir), nodes) => Some(place(dir, nodes, owner?.value, mode?.value)),
+        (Some(dir), nodes) => Some(build_placement(dir, nodes, owner?.value, mode?.value)),
     };
     Ok(PkiClient {
         name: name.value,
@@ -155,14 +155,14 @@ fn read_one(
     })
 }
 
-fn place(
+fn build_placement(
     dir: TreePath,
     nodes: Option<Located<Vec<Located<NodeName>>>>,
     owner: AccountRef,
     mode: KeyMode,
-) -> ClientPlace {
+) -> CertificatePlacement {
     let nodes = nodes.into_iter().flat_map(|nodes| nodes.value);
-    ClientPlace {
+    CertificatePlacement {
         dir,
         nodes: nodes.map(|node| node.value).collect(),
         owner,

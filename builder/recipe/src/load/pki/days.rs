@@ -1,6 +1,6 @@
 //! Checks certificate validity periods.
 
-use crate::checker::{KeyDeclaration, Located, Table, mistake};
+use crate::checker::{KeyDeclaration, Located, Table, error_at};
 use crate::resolved::{LeafPki, ServiceAuthority};
 
 /// Reports a validity period longer than the CA's.
@@ -15,11 +15,11 @@ pub(super) fn check_days(
     };
     let message = format!(
         "`{}`: a certificate cannot be valid longer than its CA: {} days, but the CA is valid for {most}",
-        table.path(key),
+        table.key_path(key),
         days.value,
     );
     table.checker().report(
-        mistake(days.span.clone(), message)
+        error_at(days.span.clone(), message)
             .label(format!("{} > ca_days", key.spec().name))
             .help(format!(
                 "lower {} or raise ca_days in [pki]",
@@ -44,11 +44,11 @@ pub(super) fn leaf_days(
     if days.value > most {
         let message = format!(
             "`{}`: a certificate cannot be valid longer than its CA: {} days, but the CA is valid for {most}",
-            table.path(key),
+            table.key_path(key),
             days.value,
         );
         table.checker().report(
-            mistake(days.span, message)
+            error_at(days.span, message)
                 .label("too long")
                 .help("lower it, or raise `days` in the [[pki.authority]]"),
         );

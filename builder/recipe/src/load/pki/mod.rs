@@ -7,9 +7,9 @@ mod holders;
 mod paths;
 mod servers;
 
-pub(super) use holders::settle as settle_nodes;
+pub(super) use holders::assign_to_nodes as settle_nodes;
 
-use crate::checker::{KeyDeclaration, Reported, Table, mistake};
+use crate::checker::{KeyDeclaration, Reported, Table, error_at};
 use crate::keys::pki as keys;
 use crate::resolved::{KeyKind, LeafPki, NodePki, Pki, PkiAuthority, PkiLayout};
 use crate::values::Vars;
@@ -28,9 +28,9 @@ pub(super) fn read(
     has_etcd: bool,
     vars: Result<&Vars, Reported>,
 ) -> Result<ClusterPki, Reported> {
-    let places = PkiPaths::of(table, &keys::FILES);
+    let places = PkiPaths::read(table, &keys::FILES);
     let key = table.get(&keys::KEY);
-    let settled = places.settle(table);
+    let settled = places.resolve(table);
     let layout = settled.as_ref().ok().map(|(layout, _)| layout);
     let common_name = match layout {
         _ if !has_etcd => "cluster-ca",
@@ -86,16 +86,16 @@ fn read_authority(
     common_name: &'static str,
     leaves: Option<KeyKind>,
 ) -> Result<PkiAuthority, Reported> {
-    let kind = table.given(&keys::AUTHORITY_KEY);
-    let given_days = table.given(&keys::CA_DAYS);
+    let kind = table.get_optional(&keys::AUTHORITY_KEY);
+    let given_days = table.get_optional(&keys::CA_DAYS);
     let days = table.get(&keys::CA_DAYS);
-    let cert = table.given(&keys::CA_CERT);
-    let key = table.given(&keys::CA_KEY);
+    let cert = table.get_optional(&keys::CA_CERT);
+    let key = table.get_optional(&keys::CA_KEY);
     let (kind, given_days, cert, key) = (kind?, given_days?, cert?, key?);
     let Some(cert) = cert else {
         if let Some(key) = key {
             return Err(table.checker().report(
-                mistake(key.span, "`pki.ca_key`: the CA's certificate is missing")
+                error_at(key.span, "`pki.ca_key`: the CA's certificate is missing")
                     .label("key without a certificate")
                     .help("add `ca_cert = \"our-ca.crt\"`, or remove both"),
             ));
@@ -122,9 +122,9 @@ fn read_authority(
     for (key, span) in not_with_own.into_iter().flatten() {
         wrong = Some(
             table.checker().report(
-                mistake(
+                error_at(
                     span,
-                    format!("`{}` cannot be set for your own CA", table.path(key)),
+                    format!("`{}` cannot be set for your own CA", table.key_path(key)),
                 )
                 .label("the CA already exists")
                 .also(cert.span.clone(), "the CA")
@@ -156,19 +156,19 @@ pub(super) fn read_node(
     is_member: Result<bool, Reported>,
     has_etcd: bool,
 ) -> Result<NodePki, Reported> {
-    let apiserver_client = table.given(&keys::APISERVER_CLIENT);
-    let key = table.given(&keys::KEY);
-    let days = table.given(&keys::LEAF_DAYS);
-    let generation = table.given(&keys::GENERATION);
-    let places = PkiPaths::of(table, &keys::NODE_FILES);
+    let apiserver_client = table.get_optional(&keys::APISERVER_CLIENT);
+    let key = table.get_optional(&keys::KEY);
+    let days = table.get_optional(&keys::LEAF_DAYS);
+    let generation = table.get_optional(&keys::GENERATION);
+    let places = PkiPaths::read(table, &keys::NODE_FILES);
     let cluster = cluster?;
-    let places = places.over(&cluster.places);
+    let places = places.with_inherited(&cluster.places);
     if let (Ok(Some(days)), PkiAuthority::Derived { days: most, .. }) =
         (&days, &cluster.pki.authority)
     {
         check_days(table, &keys::LEAF_DAYS, days, Some(*most));
     }
-    let settled = places.settle(table);
+    let settled = places.resolve(table);
     let (key, days, generation) = (key?, days?, generation?);
     let (layout, files) = settled?;
     let spans = [
@@ -180,7 +180,7 @@ pub(super) fn read_node(
         && let Some(span) = spans.into_iter().flatten().next()
     {
         return Err(table.checker().report(
-            mistake(
+            error_at(
                 span,
                 "`node.pki`: with layout = \"shared\" all nodes have the same certificate",
             )
@@ -191,9 +191,9 @@ pub(super) fn read_node(
     let is_available = has_etcd && files.apiserver.is_some();
     let apiserver_client = match apiserver_client? {
         Some(found) if found.value && !is_available => {
-            let path = table.path(&keys::APISERVER_CLIENT);
+            let path = table.key_path(&keys::APISERVER_CLIENT);
             return Err(table.checker().report(
-                mistake(
+                error_at(
                     found.span,
                     format!("`{path}`: there is no such certificate"),
                 )

@@ -1,6 +1,6 @@
 //! Resolves certificate file paths from `[pki]`, `[pki.files]` and their per-node overrides.
 
-use crate::checker::{Located, OptionalValue, Reported, Table, TableKey, mistake, own_or};
+use crate::checker::{Located, OptionalValue, Reported, Table, TableKey, error_at, or_inherited};
 use crate::keys::pki as keys;
 use crate::keys::pki::files::{self, PkiFileKey};
 use crate::keys::words::LayoutKind;
@@ -36,13 +36,13 @@ pub(super) struct PkiPaths {
 
 impl PkiPaths {
     /// Reads the keys from `[pki]` or `[node.pki]`.
-    pub(super) fn of(table: &Table<'_>, files: &'static TableKey) -> Self {
-        let dir = table.given(&keys::DIR).and_then(|dir| {
-            dir.map(|dir| Ok(dir.with(persistent_path(table, &keys::DIR, &dir)?)))
+    pub(super) fn read(table: &Table<'_>, files: &'static TableKey) -> Self {
+        let dir = table.get_optional(&keys::DIR).and_then(|dir| {
+            dir.map(|dir| Ok(dir.with_value(persistent_path(table, &keys::DIR, &dir)?)))
                 .transpose()
         });
         Self {
-            layout: table.stated(&keys::LAYOUT),
+            layout: table.get_unless_inherited(&keys::LAYOUT),
             dir,
             files: table.section(files).and_then(|files| read_files(&files)),
         }
@@ -50,9 +50,9 @@ impl PkiPaths {
 
     /// Fills in omitted keys from `cluster`. A node with a different layout does not inherit the
     /// directory or file names.
-    pub(super) fn over(self, cluster: &Self) -> Self {
-        let layout = own_or(self.layout, &cluster.layout);
-        if kind(&layout) != kind(&cluster.layout) {
+    pub(super) fn with_inherited(self, cluster: &Self) -> Self {
+        let layout = or_inherited(self.layout, &cluster.layout);
+        if layout_kind(&layout) != layout_kind(&cluster.layout) {
             return Self { layout, ..self };
         }
         let files = match (self.files, &cluster.files) {
@@ -65,13 +65,13 @@ impl PkiPaths {
         };
         Self {
             layout,
-            dir: own_or(self.dir, &cluster.dir),
+            dir: or_inherited(self.dir, &cluster.dir),
             files,
         }
     }
 
     /// Resolves the keys to a layout and file names.
-    pub(super) fn settle(&self, table: &Table<'_>) -> Result<(PkiLayout, PkiFiles), Reported> {
+    pub(super) fn resolve(&self, table: &Table<'_>) -> Result<(PkiLayout, PkiFiles), Reported> {
         let layout = match self.layout.clone() {
             Ok(Some(found)) => Ok(found.value),
             Ok(None) => Ok(table.get(&keys::LAYOUT)?.value),
@@ -80,7 +80,7 @@ impl PkiPaths {
         let files = self.files.as_ref().map_err(|&reported| reported);
         // Errors that concern both layouts are reported even if the layout is invalid.
         let checked = layout.unwrap_or(LayoutKind::Kubeadm);
-        let files = files.and_then(|given| settle_files(table, given, checked));
+        let files = files.and_then(|given| resolve_files(table, given, checked));
         let layout = layout?;
         let dir = match self.dir.clone()? {
             Some(dir) => dir.value,
@@ -94,14 +94,14 @@ impl PkiPaths {
     }
 }
 
-fn kind(layout: &OptionalValue<LayoutKind>) -> Option<LayoutKind> {
+fn layout_kind(layout: &OptionalValue<LayoutKind>) -> Option<LayoutKind> {
     layout.as_ref().ok()?.as_ref().map(|found| found.value)
 }
 
 fn read_files(table: &Table<'_>) -> Result<FileNames<Located<PkiFileName>>, Reported> {
     let read_all: Vec<_> = FILES
         .iter()
-        .map(|key| Ok((key.spec.name, table.given(key)?)))
+        .map(|key| Ok((key.spec.name, table.get_optional(key)?)))
         .collect();
     let read_all: Vec<_> = read_all.into_iter().collect::<Result<_, Reported>>()?;
     Ok(read_all
@@ -110,7 +110,7 @@ fn read_files(table: &Table<'_>) -> Result<FileNames<Located<PkiFileName>>, Repo
         .collect())
 }
 
-fn settle_files(
+fn resolve_files(
     table: &Table<'_>,
     given: &FileNames<Located<PkiFileName>>,
     layout: LayoutKind,
@@ -122,7 +122,7 @@ fn settle_files(
             let usual = table.default_if(key, layout)?;
             let name = match (given.get(key_name), usual) {
                 (Some(found), Some(_)) => Some(found.value.clone()),
-                (Some(found), None) => return Err(no_such_file(table, key_name, found)),
+                (Some(found), None) => return Err(report_not_in_layout(table, key_name, found)),
                 (None, usual) => usual.map(|found| found.value),
             };
             Ok((key_name, name))
@@ -139,7 +139,7 @@ fn settle_files(
     // Both layouts have these files.
     let (Some(ca), Some(server)) = (name(&files::CA), pair(&files::SERVER, &files::SERVER_KEY))
     else {
-        return Err(table.refuse("`pki.files`: there is no server certificate"));
+        return Err(table.report_error("`pki.files`: there is no server certificate"));
     };
     Ok(PkiFiles {
         ca,
@@ -151,13 +151,13 @@ fn settle_files(
     })
 }
 
-fn no_such_file(table: &Table<'_>, key: &str, found: &Located<PkiFileName>) -> Reported {
+fn report_not_in_layout(table: &Table<'_>, key: &str, found: &Located<PkiFileName>) -> Reported {
     let message = format!(
         "`{}.{key}`: layout = \"shared\" has only the server's key pair",
-        table.path(&keys::FILES)
+        table.key_path(&keys::FILES)
     );
     table.checker().report(
-        mistake(found.span.clone(), message)
+        error_at(found.span.clone(), message)
             .label("no such file")
             .help("remove it, or use layout = \"kubeadm\""),
     )

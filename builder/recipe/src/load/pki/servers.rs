@@ -2,11 +2,11 @@
 
 use super::authorities::Signers;
 use super::days::{check_days, leaf_days};
-use crate::checker::{Located, Reported, Table, mistake};
+use crate::checker::{Located, Reported, Table, error_at};
 use crate::keys::pki::server as keys;
 use crate::keys::texts::CertificateName;
 use crate::load::paths::persistent_path;
-use crate::resolved::{ClientPlace, LeafPki, PkiServer};
+use crate::resolved::{CertificatePlacement, LeafPki, PkiServer};
 use crate::values::{Var, VariableName, Vars};
 use imgbuild_base::HostName;
 
@@ -25,7 +25,7 @@ pub(super) fn read(
             signers.check_name(table, "server", name);
             seen.push(name.clone());
         }
-        servers.push(read_one(table, name, leaf, signers, vars));
+        servers.push(read_server(table, name, leaf, signers, vars));
     }
     servers.into_iter().collect()
 }
@@ -35,17 +35,17 @@ fn check_name(table: &Table<'_>, name: &Located<HostName>, seen: &[Located<HostN
     let Some(first) = seen.iter().find(|first| first.value == name.value) else {
         return;
     };
-    let path = table.path(&keys::NAME);
+    let path = table.key_path(&keys::NAME);
     let message = format!("`{path}`: {} is used by two servers", name.value);
     table.checker().report(
-        mistake(name.span.clone(), message)
+        error_at(name.span.clone(), message)
             .label("again")
             .also(first.span.clone(), "first here")
             .help("use a different name for each server"),
     );
 }
 
-fn read_one(
+fn read_server(
     table: &Table<'_>,
     name: Result<Located<HostName>, Reported>,
     leaf: Result<LeafPki, Reported>,
@@ -54,22 +54,22 @@ fn read_one(
 ) -> Result<PkiServer, Reported> {
     let dir = table.get(&keys::DIR);
     let dir = dir.and_then(|dir| persistent_path(table, &keys::DIR, &dir));
-    let sans = table.list(&keys::SANS);
-    let variables = table.list(&keys::SANS_FROM_VARS);
+    let sans = table.get_list(&keys::SANS);
+    let variables = table.get_list(&keys::SANS_FROM_VARS);
     let from_vars = variables.and_then(|names| {
         let read =
             |name: Located<VariableName>| Ok((look_up_san(table, &name, vars?)?, name.value));
         names.into_iter().map(read).collect::<Result<Vec<_>, _>>()
     });
-    let nodes = table.given(&keys::NODES);
+    let nodes = table.get_optional(&keys::NODES);
     let owner = table.get(&keys::OWNER);
     let mode = table.get(&keys::MODE);
-    let reload = table.list(&keys::RELOAD);
-    let common_name = table.given(&keys::COMMON_NAME);
-    let organisation = table.given(&keys::ORGANISATION);
-    let days = table.given(&keys::DAYS);
-    let key = table.given(&keys::KEY);
-    let authority = signers.named(table, &keys::AUTHORITY);
+    let reload = table.get_list(&keys::RELOAD);
+    let common_name = table.get_optional(&keys::COMMON_NAME);
+    let organisation = table.get_optional(&keys::ORGANISATION);
+    let days = table.get_optional(&keys::DAYS);
+    let key = table.get_optional(&keys::KEY);
+    let authority = signers.find_authority(table, &keys::AUTHORITY);
     if let (Ok(Some(days)), Ok(None)) = (&days, authority) {
         check_days(table, &keys::DAYS, days, signers.cluster_days);
     }
@@ -91,7 +91,7 @@ fn read_one(
             days: leaf_days(table, &keys::DAYS, days?, leaf, authority?),
             generation: leaf.generation,
         },
-        place: ClientPlace {
+        place: CertificatePlacement {
             dir: dir?,
             nodes: nodes.map(|node| node.value).collect(),
             owner: owner?.value,
@@ -114,10 +114,10 @@ fn look_up_san(
         Some(_) => "is not a string",
         None => "is not set",
     };
-    let path = table.path(&keys::SANS_FROM_VARS);
+    let path = table.key_path(&keys::SANS_FROM_VARS);
     let message = format!("`{path}`: `vars.{}` {problem}", name.value);
     Err(table.checker().report(
-        mistake(name.span.clone(), message)
+        error_at(name.span.clone(), message)
             .help("set it to a name or an address in the cluster's [vars]"),
     ))
 }

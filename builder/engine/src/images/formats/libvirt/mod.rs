@@ -18,7 +18,7 @@ use crate::project::formats;
 use crate::project::request::Request;
 use cluster::{LibvirtCluster, LibvirtGuest};
 use imgbuild_base::{AnyError, Digest, Failure};
-use imgbuild_recipe::resolved::{Format, Node};
+use imgbuild_recipe::resolved::{ImageFormat, Node};
 use rayon::prelude::*;
 use std::io::Write as _;
 
@@ -51,7 +51,7 @@ pub(super) fn write(
             let name = format!("{DIRECTORY}{name}");
             let key = Digest::of(text.as_bytes());
             (
-                OutputFile::new(out, Format::Libvirt, *node, name, key),
+                OutputFile::new(out, ImageFormat::Libvirt, *node, name, key),
                 &**text,
             )
         })
@@ -70,13 +70,13 @@ pub(super) fn write(
 
 fn cluster<'a>(
     request: &'a Request,
-    format: Option<Format>,
+    format: Option<ImageFormat>,
     images: &'a [BuiltImage],
 ) -> Result<LibvirtCluster<'a>, AnyError> {
     let recipe = &request.project.recipe;
     let name = recipe.cluster.name.as_str();
     let mut nodes = request.nodes();
-    nodes.retain(|node| Format::Libvirt.is_for(node.machine()));
+    nodes.retain(|node| ImageFormat::Libvirt.is_for(node.machine()));
     let of_format: Vec<&BuiltImage> = images
         .iter()
         .filter(|image| Some(image.format) == format)
@@ -99,7 +99,7 @@ fn cluster<'a>(
         recipe,
         name,
         driver: match format {
-            Some(Format::Img) => "raw",
+            Some(ImageFormat::Img) => "raw",
             _ => "qcow2",
         },
         bases: of_format
