@@ -35,12 +35,12 @@ pub(crate) fn add(
     add_passwords(layer, node, below)?;
     match &node.access.console {
         ConsoleAccess::Log => Ok(()),
-        ConsoleAccess::Shell => consoles(node).into_iter().try_for_each(|port| {
+        ConsoleAccess::Shell => console_ports(node).into_iter().try_for_each(|port| {
             let unit = "/etc/systemd/system/imgbuild-shell@.service";
             start_on_port(layer, port, "imgbuild-shell", unit)
         }),
         ConsoleAccess::Login { .. } => {
-            consoles(node).into_iter().try_for_each(|port| {
+            console_ports(node).into_iter().try_for_each(|port| {
                 // The screen uses the kernel's virtual terminal, not a serial line.
                 let getty = if port == SCREEN {
                     "getty"
@@ -58,7 +58,7 @@ pub(crate) fn add(
 const SCREEN: &str = "tty1";
 
 /// Returns all console ports of a machine: the screen, the serial ports, and any set in the recipe.
-fn consoles(node: &Node) -> BTreeSet<&str> {
+fn console_ports(node: &Node) -> BTreeSet<&str> {
     let named = node.system.kernel.args.iter().filter_map(|word| {
         let port = word.as_str().strip_prefix("console=")?.split(',').next()?;
         let is_plain = !port.is_empty() && port.bytes().all(|byte| byte.is_ascii_alphanumeric());
@@ -98,14 +98,14 @@ fn start_on_port(
     unit: &str,
 ) -> Result<(), ComposeNodeError> {
     let dir = format!("etc/systemd/system/dev-{port}.device.wants");
-    layer.link(&format!("{dir}/{template}@{port}.service"), unit)
+    layer.add_link(&format!("{dir}/{template}@{port}.service"), unit)
 }
 
 /// A hash that matches no password. `!` would lock the account, which the ssh server rejects.
 const NO_PASSWORD: &str = "*";
 
 /// Returns the password hashes of a node's users, by name.
-fn passwords(node: &Node) -> BTreeMap<&str, &str> {
+fn password_hashes(node: &Node) -> BTreeMap<&str, &str> {
     let accounts = node.system.accounts.iter().map(|account| {
         let hash = account.password.as_ref().map(PasswordHash::expose);
         (account.name.as_str(), hash.unwrap_or(NO_PASSWORD))
@@ -123,12 +123,12 @@ fn add_passwords(
     node: &Node,
     below: &LowerLayers,
 ) -> Result<(), ComposeNodeError> {
-    let mut hashes = passwords(node);
+    let mut hashes = password_hashes(node);
     let Some(first) = hashes.keys().next().map(|&name| name.to_owned()) else {
         return Ok(());
     };
     let unknown = |name: &str| ComposeNodeError::User(name.to_owned(), String::new());
-    let text = below.text(SHADOW).ok_or_else(|| unknown(&first))?;
+    let text = below.read_text(SHADOW).ok_or_else(|| unknown(&first))?;
     let meta = below
         .meta(&TreePath::new(SHADOW)?)
         .ok_or_else(|| unknown(&first))?;
@@ -148,7 +148,7 @@ fn add_passwords(
         uid: meta.uid,
         gid: meta.gid,
     };
-    layer.file(SHADOW, meta.mode, owner, lines.concat())
+    layer.add_file(SHADOW, meta.mode, owner, lines.concat())
 }
 
 /// Returns the `known_hosts` lines that accept the node's host keys for `names`.
@@ -203,8 +203,8 @@ fn add_host_key(
 ) -> Result<(), ComposeNodeError> {
     let key = host_key(issuing.secret, node, issuing.issuance.keys.ssh.current)?;
     layer.add_issued(|layer| {
-        layer.key(HOST_KEY, Owner::ROOT, key.private())?;
-        layer.text(&format!("{HOST_KEY}.pub"), format!("{}\n", key.public()))
+        layer.add_private_key(HOST_KEY, Owner::ROOT, key.private())?;
+        layer.add_text(&format!("{HOST_KEY}.pub"), format!("{}\n", key.public()))
     })
 }
 
@@ -215,13 +215,13 @@ fn add_ssh(
     ssh: &Ssh,
 ) -> Result<(), ComposeNodeError> {
     add_host_key(layer, node, issuing)?;
-    layer.directory("root", 0o700, Owner::ROOT)?;
-    layer.directory("root/.ssh", 0o700, Owner::ROOT)?;
+    layer.add_directory("root", 0o700, Owner::ROOT)?;
+    layer.add_directory("root/.ssh", 0o700, Owner::ROOT)?;
     let keys: Vec<String> = ssh
         .keys
         .iter()
         .map(|key| format!("{}\n", key.line()))
         .collect();
-    layer.file(ROOT_KEYS, 0o600, Owner::ROOT, keys.concat())?;
-    layer.enable("ssh.service", "/usr/lib/systemd/system")
+    layer.add_file(ROOT_KEYS, 0o600, Owner::ROOT, keys.concat())?;
+    layer.enable_unit("ssh.service", "/usr/lib/systemd/system")
 }

@@ -18,7 +18,7 @@ const SSHD: &str = "# Keys from the recipe's [[user]] sections, and those that u
 
 /// Returns the sysusers.d(5) lines that create the accounts. `others` are the lines from the
 /// recipe's files.
-pub(crate) fn lines(
+pub(crate) fn sysusers_lines(
     node: &Node,
     below: &LowerLayers,
     others: &str,
@@ -50,7 +50,7 @@ pub(crate) fn lines(
             });
         }
         // Writing to a string cannot fail.
-        let (home, shell) = (account.home.absolute(), shell(node, account, below)?);
+        let (home, shell) = (account.home.absolute(), login_shell(node, account, below)?);
         let _ = writeln!(lines, "u {name} {uid} - {home} {shell}");
         for group in &account.groups {
             let exists = below.groups().contains_key(group.as_str()) || made(group.as_str());
@@ -61,7 +61,7 @@ pub(crate) fn lines(
         }
     }
     if !missing.is_empty() {
-        return Err(below.missing_groups(missing));
+        return Err(below.missing_groups_error(missing));
     }
     Ok(lines)
 }
@@ -91,7 +91,11 @@ fn group_lines(groups: &[Group], below: &LowerLayers) -> Result<String, ComposeN
 }
 
 /// Returns the user's login shell, which must exist.
-fn shell(node: &Node, account: &Account, below: &LowerLayers) -> Result<String, ComposeNodeError> {
+fn login_shell(
+    node: &Node,
+    account: &Account,
+    below: &LowerLayers,
+) -> Result<String, ComposeNodeError> {
     let exists = |path: &TreePath| -> Result<bool, ComposeNodeError> {
         // /bin and /sbin are symlinks into /usr.
         let merged = TreePath::new(&format!("usr/{path}"))?;
@@ -125,7 +129,7 @@ pub(crate) fn add(layer: &mut LayerTree, accounts: &[Account]) -> Result<(), Com
     for Account { name, home, .. } in accounts {
         let _ = writeln!(homes, "d {} :0700 {name} {name}", home.absolute());
     }
-    layer.text("etc/tmpfiles.d/users.conf", homes)?;
+    layer.add_text("etc/tmpfiles.d/users.conf", homes)?;
     let with_keys: Vec<&Account> = accounts
         .iter()
         .filter(|one| !one.ssh_keys.is_empty())
@@ -133,14 +137,14 @@ pub(crate) fn add(layer: &mut LayerTree, accounts: &[Account]) -> Result<(), Com
     if with_keys.is_empty() {
         return Ok(());
     }
-    layer.text("etc/ssh/sshd_config.d/users.conf", SSHD.to_owned())?;
+    layer.add_text("etc/ssh/sshd_config.d/users.conf", SSHD.to_owned())?;
     for account in with_keys {
         let keys = account
             .ssh_keys
             .iter()
             .map(|key| format!("{}\n", key.line()));
         let path = format!("{KEYS}/{}", account.name);
-        layer.file(&path, 0o644, Owner::ROOT, keys.collect::<String>())?;
+        layer.add_file(&path, 0o644, Owner::ROOT, keys.collect::<String>())?;
     }
     Ok(())
 }

@@ -35,14 +35,14 @@ pub(crate) fn log_backlog() -> ByteSize {
 
 /// The files of a member, at their largest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Budget {
+pub struct DiskBudget {
     pub quota: ByteSize,
     /// Copies of the database, including itself.
     pub copies: u64,
     log_files: u64,
 }
 
-impl Budget {
+impl DiskBudget {
     /// Returns the smallest budget that the recipe's settings allow.
     pub fn of(recipe: &Recipe, node: MemberNode<'_>) -> Self {
         // Older snapshots are deleted when space is short, but the last one and a new one must fit.

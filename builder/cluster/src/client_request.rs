@@ -33,7 +33,7 @@ impl ClientRequest<'_> {
             }
         }
         let label = KeyLabel::new(["issued-client", self.common_name]);
-        let label = layout::signed_by(label, self.authority);
+        let label = layout::label_with_signer(label, self.authority);
         let subject = CertificateHolder {
             organisation: self.organisation,
             ..CertificateHolder::client(label, self.common_name)
@@ -44,6 +44,6 @@ impl ClientRequest<'_> {
             .and_then(|name| recipe.pki.service_authority(name));
         let default = signer.map_or(leaf.days, |signer| signer.leaf.days.min(leaf.days));
         leaf.days = self.days.unwrap_or(default);
-        issuing.under(self.authority)?.issue(subject, leaf)
+        issuing.for_authority(self.authority)?.issue(subject, leaf)
     }
 }

@@ -54,7 +54,7 @@ pub(crate) fn check_zone(node: &Node, below: &LowerLayers) -> Result<(), Compose
     {
         return Ok(());
     }
-    let places = below.names(&TreePath::new(&format!("{ZONES}/{}", zone.area()))?);
+    let places = below.list_directory(&TreePath::new(&format!("{ZONES}/{}", zone.area()))?);
     let near = zone.closest_location(places.iter().map(String::as_str));
     Err(ComposeNodeError::NoTimeZone {
         zone: zone.clone(),
@@ -68,7 +68,7 @@ pub(crate) fn check_zone(node: &Node, below: &LowerLayers) -> Result<(), Compose
 /// Returns a [`ClockError`] for the first offending file, in path order.
 pub fn check_clock(tree: &Tree) -> Result<(), ClockError> {
     let floor = tree.at(CLOCK_FLOOR).ok_or(ClockError::NoFloor)?.meta.mtime;
-    for (path, certificate) in certificates(tree) {
+    for (path, certificate) in find_certificates(tree) {
         let validity = certificate
             .map_err(|error| ClockError::Certificate(path.clone(), error))?
             .validity();
@@ -92,13 +92,13 @@ pub fn check_clock(tree: &Tree) -> Result<(), ClockError> {
 }
 
 /// Returns the server and client certificates in `tree` in path order, excluding `authorities`.
-pub fn leaves<'a>(
+pub fn leaf_certificates<'a>(
     tree: &'a Tree,
     authorities: &'a [Certificate],
 ) -> impl Iterator<Item = (&'a TreePath, Result<Certificate, CertificateError>)> {
     let above = |certificate: &Certificate| authorities.contains(certificate);
     let mut last = None;
-    certificates(tree).filter(move |(path, certificate)| {
+    find_certificates(tree).filter(move |(path, certificate)| {
         // A file has the leaf certificate first, followed by its chain.
         let first = last.replace(*path) != Some(*path);
         first && !certificate.as_ref().is_ok_and(&above)
@@ -106,7 +106,7 @@ pub fn leaves<'a>(
 }
 
 /// Returns every certificate in the PEM files of `tree`, in path order.
-pub fn certificates(
+pub fn find_certificates(
     tree: &Tree,
 ) -> impl Iterator<Item = (&TreePath, Result<Certificate, CertificateError>)> {
     /// The system's trust store is not the cluster's concern, and contains expired CAs.

@@ -8,7 +8,7 @@
 
 use crate::ComposeNodeError;
 use crate::data_dir;
-use crate::layer::plain;
+use crate::layer::plain_path;
 use crate::layout::CertificatePaths;
 use crate::limits;
 use crate::option_names::{variable_name, yaml_key};
@@ -65,7 +65,7 @@ impl From<&OptionValue> for SettingValue {
 
 impl SettingValue {
     /// Formats the value for a flag or environment variable.
-    pub fn plain(&self) -> String {
+    pub fn to_plain_text(&self) -> String {
         match self {
             Self::Text(text) | Self::Duration { text, .. } => text.clone(),
             Self::Number(number) => number.to_string(),
@@ -85,7 +85,7 @@ pub struct EtcdSetting {
 
 /// Returns the files in a node's layer that only affect etcd's startup: its unit, the settings of
 /// its limits and, if there is one, its configuration file.
-pub fn files(etcd: &Etcd) -> impl Iterator<Item = String> {
+pub fn startup_files(etcd: &Etcd) -> impl Iterator<Item = String> {
     etcd.config_path
         .as_ref()
         .map(ToString::to_string)
@@ -111,7 +111,7 @@ pub enum JoinMode {
 
 impl JoinMode {
     /// Whether `other` is a member when `node` starts.
-    fn has(&self, node: &Node, other: &Node) -> bool {
+    fn is_member_at_start(&self, node: &Node, other: &Node) -> bool {
         match self {
             Self::Founds | Self::Moves(_) => true,
             Self::Joins(members) => node.name == other.name || members.contains(&other.name),
@@ -143,7 +143,7 @@ pub fn settings(
     };
     let members: Vec<String> = recipe
         .members()
-        .filter(|other| origin.has(&node, other))
+        .filter(|other| origin.is_member_at_start(&node, other))
         .flat_map(|node| peer_urls(node).map(move |url| format!("{}={url}", node.name)))
         .collect();
     let tuning = &node.tuning;
@@ -151,12 +151,12 @@ pub fn settings(
         text("name", node.name.as_str()),
         text(
             "data-dir",
-            &plain(&node.etcd.data_dir, "the data directory")?,
+            &plain_path(&node.etcd.data_dir, "the data directory")?,
         ),
         text("listen-peer-urls", &peer_listeners(node, origin)),
         text("listen-client-urls", &client_listeners(node)),
-        text("initial-advertise-peer-urls", &join(peer_urls(node))),
-        text("advertise-client-urls", &join(client_urls(node))),
+        text("initial-advertise-peer-urls", &join_urls(peer_urls(node))),
+        text("advertise-client-urls", &join_urls(client_urls(node))),
         text("initial-cluster", &members.join(",")),
         text("initial-cluster-token", recipe.cluster.token.as_str()),
         text(
@@ -204,7 +204,7 @@ pub fn settings(
     }
     settings.push(text("log-level", tuning.log_level.as_str()));
     if let (Some(dir), Some(log)) = (&node.etcd.wal_dir, data_dir::log_dir(node.etcd)) {
-        plain(dir, "the directory of the write-ahead log")?;
+        plain_path(dir, "the directory of the write-ahead log")?;
         settings.push(text("wal-dir", &log));
     }
     for (&name, value) in &tuning.options {
@@ -224,13 +224,13 @@ pub fn settings(
     Ok(settings)
 }
 
-fn join(urls: impl Iterator<Item = String>) -> String {
+fn join_urls(urls: impl Iterator<Item = String>) -> String {
     urls.collect::<Vec<_>>().join(",")
 }
 
 /// Returns the advertised client URLs of `node`. Never empty.
 pub fn client_urls(node: MemberNode<'_>) -> impl Iterator<Item = String> {
-    urls(&node.advertised.client, node.node, CLIENT_PORT)
+    advertised_urls(&node.advertised.client, node.node, CLIENT_PORT)
 }
 
 /// Returns the URL at which other machines can reach `/health`, `/version` and `/metrics` on
@@ -256,10 +256,10 @@ pub fn http_url(node: MemberNode<'_>) -> Option<String> {
 
 /// Returns the advertised peer URLs of `node`. Never empty.
 pub fn peer_urls(node: MemberNode<'_>) -> impl Iterator<Item = String> {
-    urls(&node.advertised.peer, node.node, PEER_PORT)
+    advertised_urls(&node.advertised.peer, node.node, PEER_PORT)
 }
 
-fn urls<'a>(
+fn advertised_urls<'a>(
     told: &'a [AdvertisedUrl],
     node: &Node,
     port: u16,
@@ -275,7 +275,7 @@ fn peer_listeners(node: MemberNode<'_>, origin: &JoinMode) -> String {
         // Such a listener would also take the forwarded addresses.
         further.retain(|at| !at.socket().ip().is_unspecified() || at.socket().port() != PEER_PORT);
     }
-    listeners(&usual, &further)
+    join_listeners(&usual, &further)
 }
 
 fn client_listeners(node: MemberNode<'_>) -> String {
@@ -288,12 +288,12 @@ fn client_listeners(node: MemberNode<'_>) -> String {
         ("https", SocketAddr::new(node.address, CLIENT_PORT)),
         (local, SocketAddr::from((Ipv4Addr::LOCALHOST, CLIENT_PORT))),
     ];
-    listeners(&usual, &node.tuning.listeners.client)
+    join_listeners(&usual, &node.tuning.listeners.client)
 }
 
 /// Joins the default listeners and the additional ones, dropping defaults that an additional
 /// listener covers.
-fn listeners(usual: &[(&str, SocketAddr)], further: &[ListenAddress]) -> String {
+fn join_listeners(usual: &[(&str, SocketAddr)], further: &[ListenAddress]) -> String {
     let mut urls: Vec<String> = usual
         .iter()
         .filter(|(_, at)| !further.iter().any(|further| further.covers(*at)))
@@ -309,7 +309,7 @@ fn listeners(usual: &[(&str, SocketAddr)], further: &[ListenAddress]) -> String 
 
 /// Settings rendered in one format.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Rendered {
+pub struct RenderedConfig {
     /// The configuration file, as a root-relative path and its contents.
     pub file: Option<(String, String)>,
     /// etcd's command-line arguments, unquoted and without the program name.
@@ -322,22 +322,22 @@ pub struct Rendered {
 ///
 /// # Errors
 /// Returns [`ComposeNodeError::Path`] if the file's path would need quoting.
-pub fn render(etcd: &Etcd, settings: &[EtcdSetting]) -> Result<Rendered, ComposeNodeError> {
+pub fn render(etcd: &Etcd, settings: &[EtcdSetting]) -> Result<RenderedConfig, ComposeNodeError> {
     let path = etcd.config_path.as_ref().filter(|_| !etcd.needs_flags());
     let (text, path) = match (etcd.config, path) {
         (ConfigStyle::Flags, _) | (_, None) => {
-            return Ok(Rendered {
+            return Ok(RenderedConfig {
                 file: None,
-                arguments: settings.iter().map(flag).collect(),
+                arguments: settings.iter().map(render_flag).collect(),
                 environment_file: None,
             });
         }
-        (ConfigStyle::File, Some(path)) => (yaml(settings), path),
-        (ConfigStyle::Environment, Some(path)) => (environment(settings), path),
+        (ConfigStyle::File, Some(path)) => (render_yaml(settings), path),
+        (ConfigStyle::Environment, Some(path)) => (render_environment(settings), path),
     };
-    let absolute = plain(path, "etcd's configuration file")?;
+    let absolute = plain_path(path, "etcd's configuration file")?;
     let in_environment = etcd.config == ConfigStyle::Environment;
-    Ok(Rendered {
+    Ok(RenderedConfig {
         file: Some((path.to_string(), text)),
         arguments: (!in_environment)
             .then(|| format!("--config-file={}{absolute}", limits::OUTPUT))
@@ -347,19 +347,19 @@ pub fn render(etcd: &Etcd, settings: &[EtcdSetting]) -> Result<Rendered, Compose
     })
 }
 
-fn flag(setting: &EtcdSetting) -> String {
+fn render_flag(setting: &EtcdSetting) -> String {
     match &setting.value {
         SettingValue::Flag(true) => format!("--{}", setting.name),
-        value => format!("--{}={}", setting.name, value.plain()),
+        value => format!("--{}={}", setting.name, value.to_plain_text()),
     }
 }
 
 /// Renders `ETCD_*` variables, one per line.
-fn environment(settings: &[EtcdSetting]) -> String {
+fn render_environment(settings: &[EtcdSetting]) -> String {
     let mut out = String::from("# etcd's settings; see etcd --help for each.\n");
     for setting in settings {
         let name = variable_name(setting.name);
-        let value = quote::environment_file(&setting.value.plain());
+        let value = quote::environment_file(&setting.value.to_plain_text());
         // Writing to a string cannot fail.
         let _ = writeln!(out, "{name}={value}");
     }
@@ -368,13 +368,13 @@ fn environment(settings: &[EtcdSetting]) -> String {
 
 /// Renders YAML with all strings quoted, so that a member can be named `1e3` or `null`. Each
 /// section is emitted in full at the position of its first setting.
-fn yaml(settings: &[EtcdSetting]) -> String {
+fn render_yaml(settings: &[EtcdSetting]) -> String {
     let mut out = String::from("# etcd's settings; see etcd --help for each.\n");
     let mut done: Vec<&str> = Vec::new();
     for setting in settings {
         let (within, name) = yaml_key(setting.name);
         let Some(section) = within else {
-            line(&mut out, "", name, setting);
+            write_yaml_setting(&mut out, "", name, setting);
             continue;
         };
         if done.contains(&section) {
@@ -385,7 +385,7 @@ fn yaml(settings: &[EtcdSetting]) -> String {
         for setting in settings {
             let (within, name) = yaml_key(setting.name);
             if within == Some(section) {
-                line(&mut out, "  ", name, setting);
+                write_yaml_setting(&mut out, "  ", name, setting);
             }
         }
     }
@@ -394,7 +394,7 @@ fn yaml(settings: &[EtcdSetting]) -> String {
 
 /// Writes one YAML setting. Durations are in nanoseconds, and lists become sequences unless etcd
 /// splits them itself.
-fn line(out: &mut String, indent: &str, name: &str, setting: &EtcdSetting) {
+fn write_yaml_setting(out: &mut String, indent: &str, name: &str, setting: &EtcdSetting) {
     let sequence =
         etcd_options::find(setting.name).is_some_and(|known| known.kind == OptionKind::List);
     let value = match &setting.value {

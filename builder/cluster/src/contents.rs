@@ -3,7 +3,7 @@
 use crate::layer::WHITEOUT;
 use crate::render::context::{self, Scope};
 use crate::render::credentials::SecretRef;
-use crate::render::{Rendered, Reveal, Settings, placeholder, render};
+use crate::render::{RenderSettings, RenderedTemplate, SecretResolver, placeholder, render};
 use crate::{ComposeNodeError, RecipeFiles};
 use bytes::Bytes;
 use imgbuild_base::{Body, Digest, Kind, TreePath};
@@ -13,15 +13,15 @@ use imgbuild_recipe::values::{FileMode, SecretName, SourcePath};
 
 /// The recipe's files, as they are for one destination.
 #[derive(Clone, Copy)]
-pub struct Contents<'a> {
+pub struct ContentResolver<'a> {
     sources: &'a RecipeFiles,
     recipe: &'a Recipe,
     scope: Scope<'a>,
-    reveal: Option<Reveal<'a, SecretRef>>,
+    reveal: Option<SecretResolver<'a, SecretRef>>,
 }
 
 /// The content of a regular file or a unit.
-pub struct Data {
+pub struct ResolvedContent {
     pub bytes: Bytes,
     pub uses_secrets: bool,
     /// Whether it changes with a secret, if only by having its public key.
@@ -30,7 +30,7 @@ pub struct Data {
     digest: Option<Digest>,
 }
 
-impl Data {
+impl ResolvedContent {
     pub fn into_entry(self, path: TreePath, mode: FileMode) -> FileEntry {
         FileEntry {
             path,
@@ -60,11 +60,11 @@ pub struct FileEntry {
     pub kind: Kind,
     pub mode: FileMode,
     pub uses_secrets: bool,
-    /// See [`Data::follows_secrets`].
+    /// See [`ResolvedContent::follows_secrets`].
     pub follows_secrets: bool,
 }
 
-impl<'a> Contents<'a> {
+impl<'a> ContentResolver<'a> {
     /// Renders templates with placeholders instead of secrets.
     pub const fn masked(sources: &'a RecipeFiles, recipe: &'a Recipe, scope: Scope<'a>) -> Self {
         Self {
@@ -75,7 +75,7 @@ impl<'a> Contents<'a> {
         }
     }
 
-    pub(crate) const fn revealing(self, reveal: Reveal<'a, SecretRef>) -> Self {
+    pub(crate) const fn with_revealed_secrets(self, reveal: SecretResolver<'a, SecretRef>) -> Self {
         Self {
             reveal: Some(reveal),
             ..self
@@ -90,15 +90,15 @@ impl<'a> Contents<'a> {
     ///
     /// # Errors
     /// Fails if its file was not read, or is a template with an error.
-    pub fn data(&self, content: &ContentSource) -> Result<Data, ComposeNodeError> {
-        self.data_at(content, None)
+    pub fn resolve(&self, content: &ContentSource) -> Result<ResolvedContent, ComposeNodeError> {
+        self.resolve_at(content, None)
     }
 
     /// Resolves the content of each of the node's units and single files.
-    pub(crate) fn all_of(
+    pub(crate) fn resolve_all(
         self,
         node: &'a Node,
-    ) -> impl Iterator<Item = Result<Data, ComposeNodeError>> {
+    ) -> impl Iterator<Item = Result<ResolvedContent, ComposeNodeError>> {
         let system = &node.system;
         let files = system
             .files
@@ -110,14 +110,14 @@ impl<'a> Contents<'a> {
             .map(|unit| (unit.action.content(), None));
         files
             .chain(units)
-            .filter_map(move |(content, path)| Some(self.data_at(content?, path)))
+            .filter_map(move |(content, path)| Some(self.resolve_at(content?, path)))
     }
 
-    fn data_at(
+    fn resolve_at(
         &self,
         content: &ContentSource,
         at: Option<&TreePath>,
-    ) -> Result<Data, ComposeNodeError> {
+    ) -> Result<ResolvedContent, ComposeNodeError> {
         let read = |path: &SourcePath| {
             let bytes = self.sources.get(path).cloned();
             bytes.ok_or_else(|| ComposeNodeError::Source(path.clone()))
@@ -125,7 +125,7 @@ impl<'a> Contents<'a> {
         let (bytes, uses_secrets, follows_secrets) = match content {
             ContentSource::Text(text) => (text.clone().into(), false, false),
             ContentSource::Source(path) => (read(path)?, false, false),
-            ContentSource::Secret(name) => (self.secret(name)?, true, true),
+            ContentSource::Secret(name) => (self.secret_bytes(name)?, true, true),
             ContentSource::Template(path) => {
                 let rendered = self.render_template(path, &read(path)?, at)?;
                 (
@@ -135,7 +135,7 @@ impl<'a> Contents<'a> {
                 )
             }
         };
-        Ok(Data {
+        Ok(ResolvedContent {
             bytes,
             uses_secrets,
             follows_secrets,
@@ -151,15 +151,15 @@ impl<'a> Contents<'a> {
         path: &SourcePath,
         source: &[u8],
         at: Option<&TreePath>,
-    ) -> Result<Rendered, ComposeNodeError> {
+    ) -> Result<RenderedTemplate, ComposeNodeError> {
         let at = at.filter(|_| context::may_read(source, "file"));
         let key = (self.scope.node()).map(|node| (node.name.clone(), path.clone(), at.cloned()));
         let known = key.as_ref().and_then(|key| self.sources.find_rendered(key));
         if let Some(known) = known.filter(|it| self.reveal.is_none() || !it.follows_secrets) {
             return Ok(known);
         }
-        let context = context::of(self.recipe, self.scope, at, source);
-        let settings = Settings::of(self.recipe);
+        let context = context::build(self.recipe, self.scope, at, source);
+        let settings = RenderSettings::of(self.recipe);
         let rendered = render(&path.to_string(), source, &context, settings, self.reveal)?;
         if let Some(key) = key.filter(|_| self.reveal.is_none()) {
             self.sources.remember_rendered(key, &rendered);
@@ -167,7 +167,7 @@ impl<'a> Contents<'a> {
         Ok(rendered)
     }
 
-    fn secret(&self, name: &SecretName) -> Result<Bytes, ComposeNodeError> {
+    fn secret_bytes(&self, name: &SecretName) -> Result<Bytes, ComposeNodeError> {
         if matches!(self.scope, Scope::Public) {
             return Err(ComposeNodeError::PublicSecret(name.clone()));
         }
@@ -184,7 +184,7 @@ impl<'a> Contents<'a> {
     /// Returns everything that `file` creates, with parents before their entries.
     ///
     /// # Errors
-    /// Fails like [`Contents::data`].
+    /// Fails like [`ContentResolver::resolve`].
     pub fn entries(&self, file: &UserFile) -> Result<Vec<FileEntry>, ComposeNodeError> {
         let path = file.path.clone();
         let special = |kind| FileEntry {
@@ -195,11 +195,11 @@ impl<'a> Contents<'a> {
             follows_secrets: false,
         };
         let entry = match &file.content {
-            FileContent::Tree(source) => return self.tree(file, source),
+            FileContent::Tree(source) => return self.tree_entries(file, source),
             FileContent::Link(target) => special(Kind::Symlink(target.to_string())),
             FileContent::Removed => special(WHITEOUT),
             FileContent::Data(content) => {
-                let data = self.data_at(content, Some(&file.path))?;
+                let data = self.resolve_at(content, Some(&file.path))?;
                 let is_for_group = file.is_group_owned() && !self.edition().is_first();
                 let mode = match file.mode {
                     Some(mode) => mode,
@@ -213,7 +213,7 @@ impl<'a> Contents<'a> {
         Ok(vec![entry])
     }
 
-    fn tree(
+    fn tree_entries(
         &self,
         file: &UserFile,
         source: &SourcePath,
@@ -249,11 +249,11 @@ impl RecipeFiles {
         &'a self,
         recipe: &'a Recipe,
     ) -> impl Iterator<Item = ComposeNodeError> {
-        let masked = move |scope| Contents::masked(self, recipe, scope);
+        let masked = move |scope| ContentResolver::masked(self, recipe, scope);
         let of_nodes =
-            (recipe.nodes.iter()).flat_map(move |node| masked(Scope::Node(node)).all_of(node));
-        let of_admin =
-            (recipe.admin_files.iter()).map(move |file| masked(Scope::Admin).data(&file.content));
+            (recipe.nodes.iter()).flat_map(move |node| masked(Scope::Node(node)).resolve_all(node));
+        let of_admin = (recipe.admin_files.iter())
+            .map(move |file| masked(Scope::Admin).resolve(&file.content));
         of_nodes.chain(of_admin).filter_map(Result::err)
     }
 }

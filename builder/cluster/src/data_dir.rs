@@ -1,7 +1,7 @@
 //! etcd's data directories, all on the state partition.
 
 use crate::ComposeNodeError;
-use crate::layer::plain;
+use crate::layer::plain_path;
 use imgbuild_base::TreePath;
 use imgbuild_recipe::resolved::Etcd;
 
@@ -31,9 +31,9 @@ pub fn log_dir(etcd: &Etcd) -> Option<String> {
 /// # Errors
 /// Returns [`ComposeNodeError::DataDirectory`] if it is elsewhere, or [`ComposeNodeError::Path`] if
 /// it would need quoting.
-pub(crate) fn kept(dir: &TreePath) -> Result<String, ComposeNodeError> {
+pub(crate) fn persistent_path(dir: &TreePath) -> Result<String, ComposeNodeError> {
     if !dir.is_within("var") || dir.as_str() == "var" {
         return Err(ComposeNodeError::DataDirectory(dir.clone()));
     }
-    plain(dir, "an etcd data directory")
+    plain_path(dir, "an etcd data directory")
 }

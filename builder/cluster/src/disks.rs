@@ -66,12 +66,12 @@ pub(crate) fn add(
         let selector = disk.selector.as_ref().map_or("", DiskId::as_str);
         let _ = writeln!(table, "{} {uuid} /{} {selector}", disk.name, disk.path);
     }
-    layer.file(PROGRAM, 0o755, Owner::ROOT, SCRIPT.text)?;
+    layer.add_file(PROGRAM, 0o755, Owner::ROOT, SCRIPT.text)?;
     for part in PARTS {
         let name = part.name.rsplit('/').next().unwrap_or(part.name);
-        layer.text(&format!("{PROGRAM}.d/{name}"), part.text.to_owned())?;
+        layer.add_text(&format!("{PROGRAM}.d/{name}"), part.text.to_owned())?;
     }
-    layer.text(&format!("{PROGRAM}.d/table"), table)
+    layer.add_text(&format!("{PROGRAM}.d/table"), table)
 }
 
 fn add_units(layer: &mut LayerTree, disk: &DataDisk) -> Result<(), ComposeNodeError> {
@@ -83,13 +83,13 @@ fn add_units(layer: &mut LayerTree, disk: &DataDisk) -> Result<(), ComposeNodeEr
         path => disk.path.absolute(),
         parent => mounts::quote_parent(&disk.path),
     };
-    layer.text(
+    layer.add_text(
         &format!("{ADMIN_DIR}/{service}"),
         SERVICE.render(values.clone())?,
     )?;
-    layer.text(&format!("{ADMIN_DIR}/{mount}"), MOUNT.render(values)?)?;
+    layer.add_text(&format!("{ADMIN_DIR}/{mount}"), MOUNT.render(values)?)?;
     // Only wanted: a missing disk should make the node unhealthy, not unreachable.
-    layer.link(
+    layer.add_link(
         &format!("{ADMIN_DIR}/local-fs.target.wants/{mount}"),
         &format!("/{ADMIN_DIR}/{mount}"),
     )

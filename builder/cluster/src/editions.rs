@@ -2,7 +2,7 @@
 
 use crate::ComposeNodeError;
 use crate::render::context::{self, Scope};
-use crate::render::{Rendered, Settings, render};
+use crate::render::{RenderSettings, RenderedTemplate, render};
 use imgbuild_base::TreePath;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{ContentSource, Edition, Warning};
@@ -19,20 +19,20 @@ pub fn edition_warnings(
         return Vec::new();
     }
     let mut changes = BTreeMap::new();
-    for (scope, path, content) in contents(recipe) {
+    for (scope, path, content) in list_content_sources(recipe) {
         if let Some(ContentSource::Template(template)) = content
             && !changes.contains_key(template)
             && let Some(source) = read(template)
         {
-            let context = context::of(recipe, scope, path, &source);
+            let context = context::build(recipe, scope, path, &source);
             let [old, new] = [Edition::First, Edition::Second].map(|edition| {
                 render(
                     "",
                     &source,
                     &context,
-                    Settings {
+                    RenderSettings {
                         edition,
-                        ..Settings::of(recipe)
+                        ..RenderSettings::of(recipe)
                     },
                     None,
                 )
@@ -50,7 +50,7 @@ pub fn edition_warnings(
     warnings.collect()
 }
 
-pub(crate) fn contents(
+pub(crate) fn list_content_sources(
     recipe: &Recipe,
 ) -> Vec<(Scope<'_>, Option<&TreePath>, Option<&ContentSource>)> {
     let mut all = Vec::new();
@@ -79,7 +79,7 @@ pub(crate) fn contents(
 }
 
 /// Quotes no rendered text, since variables may be passwords.
-fn describe_change(old: &str, new: Result<Rendered, ComposeNodeError>) -> Option<String> {
+fn describe_change(old: &str, new: Result<RenderedTemplate, ComposeNodeError>) -> Option<String> {
     match new {
         Ok(new) if new.text == old => None,
         Ok(new) => {

@@ -107,7 +107,7 @@ pub enum ComposeNodeError {
     /// A time zone that is not in tzdata.
     #[error(
         "`image.timezone`: Debian's tzdata has no time zone {zone}{}",
-        meant(zone, near)
+        zone_suggestion(zone, near)
     )]
     NoTimeZone {
         zone: TimeZone,
@@ -183,7 +183,7 @@ pub enum ComposeNodeError {
     /// Any other failure to enable a unit.
     #[error(transparent)]
     Enable(EnableError),
-    #[error("the unit {unit}{}: {problem}", from(file))]
+    #[error("the unit {unit}{}: {problem}", file_suffix(file))]
     UnitText {
         unit: UnitName,
         /// The referenced file that the unit's text came from.
@@ -214,13 +214,13 @@ impl Classified for ComposeNodeError {
     }
 }
 
-fn meant(zone: &TimeZone, near: &Option<String>) -> String {
+fn zone_suggestion(zone: &TimeZone, near: &Option<String>) -> String {
     near.as_ref().map_or_else(String::new, |place| {
         format!(": did you mean \"{}/{place}\"?", zone.area())
     })
 }
 
-fn from(file: &Option<String>) -> String {
+fn file_suffix(file: &Option<String>) -> String {
     file.as_ref()
         .map_or_else(String::new, |file| format!(" of the file {file}"))
 }

@@ -7,7 +7,7 @@
 
 use crate::ComposeNodeError;
 use crate::config::{CLIENT_PORT, client_urls};
-use crate::layer::plain;
+use crate::layer::plain_path;
 use crate::layout::CertificatePaths;
 use crate::template::{Template, overlay};
 use imgbuild_base::TreePath;
@@ -25,7 +25,7 @@ pub const WRAPPER: &str = "usr/local/sbin/etcdctl";
 ///
 /// # Errors
 /// Returns [`ComposeNodeError::BinDirectory`] if the wrapper would replace etcdctl itself.
-pub fn wrapper(
+pub fn render_wrapper(
     recipe: &Recipe,
     node: &Node,
     bin_dir: &TreePath,
@@ -48,6 +48,6 @@ pub fn wrapper(
         cacert => files.ca,
         cert => files.client_cert,
         key => files.client_key,
-        program => plain(&program, "the directory of etcd's binaries")?,
+        program => plain_path(&program, "the directory of etcd's binaries")?,
     })
 }

@@ -1,11 +1,11 @@
 //! Adds the recipe's `[[file]]` sections to a node's layer.
 
-use crate::contents::{Contents, FileEntry};
+use crate::contents::{ContentResolver, FileEntry};
 use crate::layer::LayerTree;
 use crate::lower_layers::LowerLayers;
 use crate::permissions::Permissions;
 use crate::render::context::Scope;
-use crate::sshd::Sshd;
+use crate::sshd::SshdConfig;
 use crate::{ComposeNodeError, RecipeFiles, secrets};
 use imgbuild_base::{Kind, TreePath};
 use imgbuild_recipe::content::check;
@@ -18,7 +18,7 @@ pub(crate) fn add(
     layer: &mut LayerTree,
     node: &Node,
     below: &LowerLayers,
-    contents: &Contents<'_>,
+    contents: &ContentResolver<'_>,
 ) -> Result<(), ComposeNodeError> {
     let mut files: Vec<&UserFile> = node.system.files.iter().collect();
     // A tree sets the owner of its directories, so it precedes the files that are added to them.
@@ -29,10 +29,10 @@ pub(crate) fn add(
             if entry.kind != Kind::Directory && !added.insert(entry.path.clone()) {
                 return Err(ComposeNodeError::FileTwice(entry.path));
             }
-            check_place(layer, node, file, &entry, below)?;
+            check_destination(layer, node, file, &entry, below)?;
             check_content(file, &entry)?;
             if entry.follows_secrets {
-                secrets::mark(layer, entry.path.as_str())?;
+                secrets::mark_file(layer, entry.path.as_str())?;
             }
             let Permissions { owner, mode } = if contents.edition().is_first() {
                 Permissions::as_written(file, &entry, below)?
@@ -44,19 +44,19 @@ pub(crate) fn add(
             let itself = (kind == Kind::Directory).then(|| path.clone());
             for dir in path.ancestors().chain(itself) {
                 if let Some(meta) = below.meta(&dir) {
-                    layer.directory_as(dir, meta);
+                    layer.add_directory_with_meta(dir, meta);
                 }
             }
             match kind {
                 Kind::File(body) => {
-                    layer.file(path.as_str(), mode, owner, body.bytes().clone())?;
+                    layer.add_file(path.as_str(), mode, owner, body.bytes().clone())?;
                 }
-                Kind::Symlink(target) => layer.link(path.as_str(), &target)?,
-                Kind::Directory if !layer.has(&path) => {
-                    layer.directory(path.as_str(), mode, owner)?;
+                Kind::Symlink(target) => layer.add_link(path.as_str(), &target)?,
+                Kind::Directory if !layer.contains(&path) => {
+                    layer.add_directory(path.as_str(), mode, owner)?;
                 }
                 Kind::Directory => {}
-                Kind::CharDevice { .. } => layer.hide(path)?,
+                Kind::CharDevice { .. } => layer.add_whiteout(path)?,
             }
         }
     }
@@ -70,7 +70,7 @@ pub fn find_content_errors(
     recipe: &Recipe,
     node: &Node,
 ) -> Vec<ComposeNodeError> {
-    let contents = Contents::masked(sources, recipe, Scope::Node(node));
+    let contents = ContentResolver::masked(sources, recipe, Scope::Node(node));
     let mut errors = Vec::new();
     for file in &node.system.files {
         let entries = contents.entries(file).unwrap_or_default();
@@ -80,7 +80,7 @@ pub fn find_content_errors(
                 .filter_map(|entry| check_content(file, entry).err()),
         );
     }
-    errors.extend(Sshd::read(node, &contents).err());
+    errors.extend(SshdConfig::read(node, &contents).err());
     errors
 }
 
@@ -166,7 +166,7 @@ fn check_ancestors(path: &TreePath, below: &LowerLayers) -> Result<(), ComposeNo
     }
 }
 
-fn check_place(
+fn check_destination(
     layer: &LayerTree,
     node: &Node,
     file: &UserFile,
@@ -212,7 +212,7 @@ fn check_removable(
     path: &TreePath,
     below: &LowerLayers,
 ) -> Result<(), ComposeNodeError> {
-    let is_needed = layer.has(path)
+    let is_needed = layer.contains(path)
         || path.as_str().contains("imgbuild")
         || path.as_str() == "etc/ssh/sshd_config";
     let why = match below.kind(path) {

@@ -17,14 +17,17 @@ pub const GUARD: &str = "usr/local/lib/imgbuild/etcd-unborn";
 
 /// Adds the guard to a node's layer.
 pub(crate) fn add(layer: &mut LayerTree) -> Result<(), ComposeNodeError> {
-    layer.file(GUARD, 0o755, Owner::ROOT, UNBORN)
+    layer.add_file(GUARD, 0o755, Owner::ROOT, UNBORN)
 }
 
 /// Returns the guard's command line for `ExecStartPre=`.
-pub(crate) fn command(etcd: &Etcd) -> Result<String, ComposeNodeError> {
-    let mut words = vec![format!("/{GUARD}"), data_dir::kept(&etcd.data_dir)?];
+pub(crate) fn guard_command(etcd: &Etcd) -> Result<String, ComposeNodeError> {
+    let mut words = vec![
+        format!("/{GUARD}"),
+        data_dir::persistent_path(&etcd.data_dir)?,
+    ];
     if let (Some(dir), Some(log)) = (&etcd.wal_dir, data_dir::log_dir(etcd)) {
-        data_dir::kept(dir)?;
+        data_dir::persistent_path(dir)?;
         words.push(log);
     }
     Ok(words.join(" "))

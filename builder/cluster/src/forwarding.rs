@@ -57,7 +57,7 @@ pub(crate) fn add(
         return Ok(());
     }
     let script = format!("/{SCRIPT}");
-    layer.file(SCRIPT, 0o755, Owner::ROOT, SCRIPT_TEXT)?;
-    layer.text(UNIT_FILE, UNIT_TEXT.render(context! { script, pairs })?)?;
-    layer.link(UNIT_LINK, &format!("/{UNIT_FILE}"))
+    layer.add_file(SCRIPT, 0o755, Owner::ROOT, SCRIPT_TEXT)?;
+    layer.add_text(UNIT_FILE, UNIT_TEXT.render(context! { script, pairs })?)?;
+    layer.add_link(UNIT_LINK, &format!("/{UNIT_FILE}"))
 }

@@ -15,7 +15,7 @@ pub(crate) fn add(layer: &mut LayerTree, node: &Node) -> Result<(), ComposeNodeE
     ];
     for (path, hook) in hooks.into_iter().filter(|(_, hook)| !hook.is_empty()) {
         let commands: String = hook.commands.iter().map(|it| format!("{it}\n")).collect();
-        layer.text(path, format!("{}\n{commands}", hook.timeout))?;
+        layer.add_text(path, format!("{}\n{commands}", hook.timeout))?;
     }
     Ok(())
 }

@@ -22,7 +22,7 @@ const STATE_KEY: &str = "usr/lib/imgbuild/state-key";
 
 /// Returns the contents of [`NODE_IDENTITY`]. An encrypted state partition uses the start of its
 /// digest as the UUID.
-pub fn json(cluster: &str, node: &str) -> String {
+pub fn render_json(cluster: &str, node: &str) -> String {
     // Names contain nothing that needs escaping in JSON.
     format!("{{\"cluster\":\"{cluster}\",\"node\":\"{node}\"}}\n")
 }
@@ -34,17 +34,17 @@ pub(crate) fn add(
     node: &Node,
     secret: &ClusterSecret,
 ) -> Result<(), ComposeNodeError> {
-    layer.text("etc/hostname", format!("{}\n", node.hostname))?;
-    layer.text("etc/hosts", hosts(recipe, node)?)?;
-    layer.text(
+    layer.add_text("etc/hostname", format!("{}\n", node.hostname))?;
+    layer.add_text("etc/hosts", render_hosts(recipe, node)?)?;
+    layer.add_text(
         NODE_IDENTITY,
-        json(recipe.cluster.name.as_str(), node.name.as_str()),
+        render_json(recipe.cluster.name.as_str(), node.name.as_str()),
     )?;
     if node.image.encrypt.is_on() {
         let key = state_key(secret, &node.name);
-        layer.file(STATE_KEY, 0o400, Owner::ROOT, key.expose().to_owned())?;
+        layer.add_file(STATE_KEY, 0o400, Owner::ROOT, key.expose().to_owned())?;
     }
-    layer.file(
+    layer.add_file(
         "etc/machine-id",
         0o444,
         Owner::ROOT,
@@ -54,7 +54,7 @@ pub(crate) fn add(
 
 /// Renders `/etc/hosts` with every node of the cluster, listing the fully qualified name first if
 /// there is one.
-fn hosts(recipe: &Recipe, own: &Node) -> Result<String, ComposeNodeError> {
+fn render_hosts(recipe: &Recipe, own: &Node) -> Result<String, ComposeNodeError> {
     let nodes: Vec<_> = recipe
         .nodes
         .iter()

@@ -67,7 +67,7 @@ pub struct BootKeyGeneration {
 /// The stage of a CA rotation. Client files from one stage work with members in the previous stage
 /// and all later ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Exchange {
+pub enum RotationStage {
     Settled,
     /// Members start to trust the new CA as well.
     Introduced,
@@ -106,15 +106,15 @@ impl KeyGenerations {
     }
 
     /// Returns the stage of the CA rotation.
-    pub fn exchange(self) -> Exchange {
+    pub fn rotation_stage(self) -> RotationStage {
         match self.other {
-            None => Exchange::Settled,
+            None => RotationStage::Settled,
             Some(other) if other > self.authority => match self.clients {
-                None => Exchange::Introduced,
-                Some(_) => Exchange::Offered,
+                None => RotationStage::Introduced,
+                Some(_) => RotationStage::Offered,
             },
-            Some(other) if other < self.authority => Exchange::Switched,
-            Some(_) => Exchange::Withdrawn,
+            Some(other) if other < self.authority => RotationStage::Switched,
+            Some(_) => RotationStage::Withdrawn,
         }
     }
 
@@ -122,12 +122,12 @@ impl KeyGenerations {
     /// the next. After the last stage there is a single CA again.
     pub fn next_authority(self) -> Self {
         let new = self.other.unwrap_or(self.authority + 1);
-        let (authority, other, clients) = match self.exchange() {
-            Exchange::Settled => (self.authority, Some(new), None),
-            Exchange::Introduced => (self.authority, Some(new), Some(new)),
-            Exchange::Offered => (new, Some(self.authority), None),
-            Exchange::Switched => (self.authority, Some(self.authority), None),
-            Exchange::Withdrawn => (self.authority, None, None),
+        let (authority, other, clients) = match self.rotation_stage() {
+            RotationStage::Settled => (self.authority, Some(new), None),
+            RotationStage::Introduced => (self.authority, Some(new), Some(new)),
+            RotationStage::Offered => (new, Some(self.authority), None),
+            RotationStage::Switched => (self.authority, Some(self.authority), None),
+            RotationStage::Withdrawn => (self.authority, None, None),
         };
         Self {
             authority,
@@ -193,16 +193,21 @@ mod tests {
                 assert!(trusted_before.contains(&signing), "unknown to the others");
             }
             assert!(trusted.contains(&before.for_clients()));
-            steps.push((keys.exchange(), keys.authority, keys.for_clients(), trusted));
+            steps.push((
+                keys.rotation_stage(),
+                keys.authority,
+                keys.for_clients(),
+                trusted,
+            ));
         }
         assert_eq!(
             steps,
             [
-                (Exchange::Introduced, 1, 1, vec![1, 2]),
-                (Exchange::Offered, 1, 2, vec![1, 2]),
-                (Exchange::Switched, 2, 2, vec![1, 2]),
-                (Exchange::Withdrawn, 2, 2, vec![2]),
-                (Exchange::Settled, 2, 2, vec![2]),
+                (RotationStage::Introduced, 1, 1, vec![1, 2]),
+                (RotationStage::Offered, 1, 2, vec![1, 2]),
+                (RotationStage::Switched, 2, 2, vec![1, 2]),
+                (RotationStage::Withdrawn, 2, 2, vec![2]),
+                (RotationStage::Settled, 2, 2, vec![2]),
             ]
         );
     }
@@ -215,9 +220,12 @@ mod tests {
             other: Some(other),
             ..KeyGenerations::default()
         };
-        assert_eq!(keys(1, 2).exchange(), Exchange::Introduced);
+        assert_eq!(keys(1, 2).rotation_stage(), RotationStage::Introduced);
         let keys = keys(2, 1);
-        assert_eq!(keys.exchange(), Exchange::Switched);
-        assert_eq!(keys.next_authority().exchange(), Exchange::Withdrawn);
+        assert_eq!(keys.rotation_stage(), RotationStage::Switched);
+        assert_eq!(
+            keys.next_authority().rotation_stage(),
+            RotationStage::Withdrawn
+        );
     }
 }

@@ -15,12 +15,12 @@ const BLACKLIST: &str = "etc/modprobe.d/recipe.conf";
 /// Adds the kernel configuration files to a node's layer.
 pub(crate) fn add(layer: &mut LayerTree, kernel: &KernelSettings) -> Result<(), ComposeNodeError> {
     let settings = kernel.sysctl.iter();
-    put(
+    add_unless_empty(
         layer,
         SETTINGS,
         settings.map(|(name, value)| format!("{name} = {value}\n")),
     )?;
-    put(
+    add_unless_empty(
         layer,
         LOAD,
         kernel.modules.iter().map(|name| format!("{name}\n")),
@@ -28,14 +28,14 @@ pub(crate) fn add(layer: &mut LayerTree, kernel: &KernelSettings) -> Result<(), 
     // `blacklist` prevents automatic loading for hardware, and `install` prevents all other
     // loading.
     let never = kernel.blacklist.iter();
-    put(
+    add_unless_empty(
         layer,
         BLACKLIST,
         never.map(|name| format!("blacklist {name}\ninstall {name} /usr/bin/false\n")),
     )
 }
 
-fn put(
+fn add_unless_empty(
     layer: &mut LayerTree,
     path: &str,
     lines: impl Iterator<Item = String>,
@@ -44,5 +44,5 @@ fn put(
     if text.is_empty() {
         return Ok(());
     }
-    layer.text(path, text)
+    layer.add_text(path, text)
 }

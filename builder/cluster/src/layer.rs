@@ -58,7 +58,7 @@ impl LayerTree {
     }
 
     /// Adds entries that must not exist yet. [`Tree::put`] alone would replace them.
-    fn add(&mut self, put: impl FnOnce(&mut Tree)) -> Result<(), ComposeNodeError> {
+    fn add_new(&mut self, put: impl FnOnce(&mut Tree)) -> Result<(), ComposeNodeError> {
         let mut one = Tree::new();
         put(&mut one);
         // Implicit parent directories must not reset the mode of existing ones.
@@ -72,7 +72,7 @@ impl LayerTree {
         Ok(())
     }
 
-    pub(crate) fn file(
+    pub(crate) fn add_file(
         &mut self,
         path: &str,
         mode: u16,
@@ -80,21 +80,21 @@ impl LayerTree {
         text: impl Into<bytes::Bytes>,
     ) -> Result<(), ComposeNodeError> {
         let (path, meta, text) = (TreePath::new(path)?, self.meta(mode, owner), text.into());
-        self.add(|tree| tree.put_file(path, meta, text))
+        self.add_new(|tree| tree.put_file(path, meta, text))
     }
 
     /// Adds a world-readable file owned by root.
-    pub(crate) fn text(&mut self, path: &str, text: String) -> Result<(), ComposeNodeError> {
-        self.file(path, 0o644, Owner::ROOT, text)
+    pub(crate) fn add_text(&mut self, path: &str, text: String) -> Result<(), ComposeNodeError> {
+        self.add_file(path, 0o644, Owner::ROOT, text)
     }
 
     /// Adds a world-readable file of certificates.
-    pub(crate) fn certificates(
+    pub(crate) fn add_certificates(
         &mut self,
         path: &str,
         certificates: &[Certificate],
     ) -> Result<(), ComposeNodeError> {
-        self.text(path, certificates.iter().map(Certificate::pem).collect())
+        self.add_text(path, certificates.iter().map(Certificate::pem).collect())
     }
 
     /// Records the files that `add` creates as certificates and keys, which `renew` replaces.
@@ -117,17 +117,17 @@ impl LayerTree {
     }
 
     /// Adds a private key that only its owner can read.
-    pub(crate) fn key(
+    pub(crate) fn add_private_key(
         &mut self,
         path: &str,
         owner: Owner,
         key: &PrivateText,
     ) -> Result<(), ComposeNodeError> {
-        self.file(path, 0o600, owner, key.expose().to_owned())
+        self.add_file(path, 0o600, owner, key.expose().to_owned())
     }
 
     /// Adds a directory. Call this before adding its contents.
-    pub(crate) fn directory(
+    pub(crate) fn add_directory(
         &mut self,
         path: &str,
         mode: u16,
@@ -154,7 +154,7 @@ impl LayerTree {
     }
 
     /// Adds a directory with the metadata from a lower layer, unless this layer already has it.
-    pub(crate) fn directory_as(&mut self, path: TreePath, meta: Meta) {
+    pub(crate) fn add_directory_with_meta(&mut self, path: TreePath, meta: Meta) {
         if self.tree.get(&path).is_none() {
             let epoch = self.epoch;
             self.tree.put_dir(
@@ -181,9 +181,8 @@ impl LayerTree {
         self.tree.iter()
     }
 
-    /// Lists the names in a directory.
-    pub(crate) fn names(&self, dir: &TreePath) -> Vec<String> {
-        names(&self.tree, dir)
+    pub(crate) fn list_directory(&self, dir: &TreePath) -> Vec<String> {
+        list_directory(&self.tree, dir)
     }
 
     /// Whether an entry exists at `path`.
@@ -194,44 +193,47 @@ impl LayerTree {
     }
 
     /// Sets the text of a file. If it was added earlier, it keeps its owner and mode.
-    pub(crate) fn rewrite(&mut self, path: &str, text: String) -> Result<(), ComposeNodeError> {
+    pub(crate) fn set_text(&mut self, path: &str, text: String) -> Result<(), ComposeNodeError> {
         let Some(entry) = self.tree.get_mut(&TreePath::new(path)?) else {
-            return self.text(path, text);
+            return self.add_text(path, text);
         };
         entry.kind = Kind::File(imgbuild_base::Body::new(text));
         Ok(())
     }
 
-    pub(crate) fn has(&self, path: &TreePath) -> bool {
+    pub(crate) fn contains(&self, path: &TreePath) -> bool {
         self.kind(path).is_some()
     }
 
-    pub(crate) fn link(&mut self, path: &str, target: &str) -> Result<(), ComposeNodeError> {
+    pub(crate) fn add_link(&mut self, path: &str, target: &str) -> Result<(), ComposeNodeError> {
         let (path, epoch) = (TreePath::new(path)?, self.epoch);
-        self.add(|tree| tree.put_link(path, target, epoch))
+        self.add_new(|tree| tree.put_link(path, target, epoch))
     }
 
     /// Hides a file of the lower layers.
-    pub(crate) fn hide(&mut self, path: TreePath) -> Result<(), ComposeNodeError> {
+    pub(crate) fn add_whiteout(&mut self, path: TreePath) -> Result<(), ComposeNodeError> {
         let (meta, kind) = (self.meta(0, Owner::ROOT), WHITEOUT);
-        self.add(|tree| tree.put(path, Entry { meta, kind }))
+        self.add_new(|tree| tree.put(path, Entry { meta, kind }))
     }
 
     /// Adds an empty file with mtime `instant`.
-    pub(crate) fn stamp(&mut self, path: &str, instant: Epoch) -> Result<(), ComposeNodeError> {
+    pub(crate) fn add_timestamp_file(
+        &mut self,
+        path: &str,
+        instant: Epoch,
+    ) -> Result<(), ComposeNodeError> {
         let path = TreePath::new(path)?;
-        self.add(|tree| tree.put_file(path, Meta::root(0o644, instant), ""))
+        self.add_new(|tree| tree.put_file(path, Meta::root(0o644, instant), ""))
     }
 
     /// Enables a unit from `/etc` or from Debian to start at boot.
-    pub(crate) fn enable(&mut self, unit: &str, dir: &str) -> Result<(), ComposeNodeError> {
+    pub(crate) fn enable_unit(&mut self, unit: &str, dir: &str) -> Result<(), ComposeNodeError> {
         let link = format!("etc/systemd/system/multi-user.target.wants/{unit}");
-        self.link(&link, &format!("{dir}/{unit}"))
+        self.add_link(&link, &format!("{dir}/{unit}"))
     }
 }
 
-/// Lists the names in a directory of a tree.
-pub(crate) fn names(tree: &Tree, dir: &TreePath) -> Vec<String> {
+pub(crate) fn list_directory(tree: &Tree, dir: &TreePath) -> Vec<String> {
     let inside = tree.below(dir);
     inside
         .filter(|(path, _)| path.parent().as_ref() == Some(dir))
@@ -240,7 +242,7 @@ pub(crate) fn names(tree: &Tree, dir: &TreePath) -> Vec<String> {
 }
 
 /// Returns the absolute runtime path, or an error if it could need quoting.
-pub(crate) fn plain(path: &TreePath, what: &'static str) -> Result<String, ComposeNodeError> {
+pub(crate) fn plain_path(path: &TreePath, what: &'static str) -> Result<String, ComposeNodeError> {
     let allowed = |byte: u8| {
         byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-' | b'+' | b'@' | b'/')
     };
@@ -258,14 +260,14 @@ mod tests {
     #[test]
     fn adding_an_existing_path_is_a_collision() {
         let mut layer = LayerTree::new(Epoch::ZERO);
-        layer.directory("root", 0o700, Owner::ROOT).unwrap();
-        layer.text("root/a", "x".into()).unwrap();
+        layer.add_directory("root", 0o700, Owner::ROOT).unwrap();
+        layer.add_text("root/a", "x".into()).unwrap();
         assert!(matches!(
-            layer.text("root/a", "y".into()),
+            layer.add_text("root/a", "y".into()),
             Err(ComposeNodeError::Collision(_))
         ));
         assert!(matches!(
-            layer.text("root/a/b", "y".into()),
+            layer.add_text("root/a/b", "y".into()),
             Err(ComposeNodeError::Collision(_))
         ));
         let tree = layer.into_tree();
@@ -275,8 +277,8 @@ mod tests {
     #[test]
     fn parent_directories_keep_the_owner_and_mode_of_lower_layers() {
         let mut layer = LayerTree::new(Epoch::ZERO);
-        layer.directory("root", 0o700, Owner::ROOT).unwrap();
-        layer.text("etc/ssl/private/a.key", "x".into()).unwrap();
+        layer.add_directory("root", 0o700, Owner::ROOT).unwrap();
+        layer.add_text("etc/ssl/private/a.key", "x".into()).unwrap();
         let lower = Meta::root(0o710, Epoch::ZERO).owned_by(0, 104);
         layer.inherit_directories(|path| (path.name() != "ssl").then_some(lower));
         let tree = layer.into_tree();
@@ -289,7 +291,7 @@ mod tests {
 
     #[test]
     fn rejects_paths_that_need_quoting() {
-        let plain = |text: &str| plain(&TreePath::new(text).unwrap(), "x");
+        let plain = |text: &str| plain_path(&TreePath::new(text).unwrap(), "x");
         assert_eq!(plain("usr/local/bin").unwrap(), "/usr/local/bin");
         for bad in ["a b", "a%b", "a$b", "a\"b", "ä"] {
             assert!(

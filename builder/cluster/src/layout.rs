@@ -14,7 +14,7 @@
 //! and usages match kubeadm's, or those of the walkthroughs that use one pair for everything.
 
 use crate::authorities::ServiceAuthorities;
-use crate::layer::{LayerTree, Owner, SystemIds, plain};
+use crate::layer::{LayerTree, Owner, SystemIds, plain_path};
 use crate::lower_layers::KeyOwners;
 use crate::peer_port::{self, PEER_SAN};
 use crate::{ComposeNodeError, Issuance};
@@ -50,8 +50,8 @@ pub struct CertificatePaths {
 ///
 /// # Errors
 /// Returns [`ComposeNodeError::Path`] if the directory would need quoting.
-pub fn files(pki: &NodePki) -> Result<CertificatePaths, ComposeNodeError> {
-    let dir = plain(pki.layout.dir(), "the certificate directory")?;
+pub fn certificate_paths(pki: &NodePki) -> Result<CertificatePaths, ComposeNodeError> {
+    let dir = plain_path(pki.layout.dir(), "the certificate directory")?;
     let at = |name: &PkiFileName| format!("{dir}/{name}");
     let names = &pki.files;
     Ok(CertificatePaths {
@@ -77,8 +77,8 @@ pub fn withheld_files(node: &Node) -> Option<[String; 2]> {
 
 /// Returns the paths of the admin certificate and key on a node. They are needed once etcd has
 /// users, because the layout's other clients are not among those users.
-pub(crate) fn administrator(pki: &NodePki) -> Result<(String, String), ComposeNodeError> {
-    let dir = plain(pki.layout.dir(), "the certificate directory")?;
+pub(crate) fn admin_paths(pki: &NodePki) -> Result<(String, String), ComposeNodeError> {
+    let dir = plain_path(pki.layout.dir(), "the certificate directory")?;
     Ok((
         format!("{dir}/{ADMINISTRATOR}.crt"),
         format!("{dir}/{ADMINISTRATOR}.key"),
@@ -89,7 +89,7 @@ pub(crate) fn administrator(pki: &NodePki) -> Result<(String, String), ComposeNo
 const ADMINISTRATOR: &str = "root-client";
 
 /// Derives the recipe's CA from the cluster's secret, valid from `epoch`. `generation` starts at 1.
-pub(crate) fn authority(
+pub(crate) fn derive_authority(
     recipe: &Recipe,
     secret: &ClusterSecret,
     epoch: Epoch,
@@ -152,7 +152,7 @@ impl<'a> CertificateHolder<'a> {
 
 /// Adds the signer to a label. Otherwise a certificate that moves to another CA would keep its key,
 /// with which its old certificate could still be used.
-pub(crate) fn signed_by(label: KeyLabel, authority: Option<&HostName>) -> KeyLabel {
+pub(crate) fn label_with_signer(label: KeyLabel, authority: Option<&HostName>) -> KeyLabel {
     match authority {
         Some(name) => label.with("authority").with(name.as_str()),
         None => label,
@@ -161,7 +161,7 @@ pub(crate) fn signed_by(label: KeyLabel, authority: Option<&HostName>) -> KeyLab
 
 impl IssueContext<'_> {
     /// Returns the context of an additional CA, or this one for `None`.
-    pub(crate) fn under(&self, name: Option<&HostName>) -> Result<Self, ComposeNodeError> {
+    pub(crate) fn for_authority(&self, name: Option<&HostName>) -> Result<Self, ComposeNodeError> {
         let Some(name) = name else {
             return Ok(*self);
         };
@@ -204,25 +204,25 @@ impl IssueContext<'_> {
     }
 
     /// Issues a client certificate defined in the recipe. It is identical wherever it is installed.
-    pub(crate) fn client(&self, client: &PkiClient) -> Result<Issued, ComposeNodeError> {
+    pub(crate) fn issue_client(&self, client: &PkiClient) -> Result<Issued, ComposeNodeError> {
         let mut label = KeyLabel::new(["client", client.name.as_str()]);
         if let Some(node) = &client.node {
             label = label.with("node").with(node.as_str());
         }
         let authority = client.authority.as_ref();
         let subject = CertificateHolder {
-            label: signed_by(label, authority),
+            label: label_with_signer(label, authority),
             common_name: client.common_name.as_ref().map(SubjectName::as_str),
             organisation: client.organisation.as_ref().map(SubjectName::as_str),
             names: Vec::new(),
             usage: CertificateUsage::Client,
         };
-        self.under(authority)?.issue(subject, client.leaf)
+        self.for_authority(authority)?.issue(subject, client.leaf)
     }
 
     /// Issues the certificate of a service on a node. It is not valid for client authentication,
     /// because etcd may trust the same CA.
-    pub(crate) fn server(
+    pub(crate) fn issue_server(
         &self,
         server: &PkiServer,
         node: &Node,
@@ -239,13 +239,13 @@ impl IssueContext<'_> {
         let label = KeyLabel::new(["server", server.name.as_str(), node.name.as_str()]);
         let authority = server.authority.as_ref();
         let subject = CertificateHolder {
-            label: signed_by(label, authority),
+            label: label_with_signer(label, authority),
             common_name: common_name.or(Some(node.name.as_str())),
             organisation: server.organisation.as_ref().map(SubjectName::as_str),
             names,
             usage: CertificateUsage::Server,
         };
-        self.under(authority)?.issue(subject, server.leaf)
+        self.for_authority(authority)?.issue(subject, server.leaf)
     }
 }
 
@@ -272,7 +272,7 @@ fn add_for_etcd(
 ) -> Result<(), ComposeNodeError> {
     let (dir, files) = (node.pki.layout.dir(), &node.pki.files);
     let ca = format!("{dir}/{}", files.ca);
-    layer.certificates(&ca, issuing.trusted)?;
+    layer.add_certificates(&ca, issuing.trusted)?;
     match (&node.pki.layout, &node.part) {
         (_, ClusterRole::None {}) => {}
         (PkiLayout::Kubeadm { .. }, _) => add_kubeadm(layer, node, issuing, ids)?,
@@ -282,24 +282,24 @@ fn add_for_etcd(
                 label: KeyLabel::new(["shared", "kubernetes"]),
                 common_name: Some("kubernetes"),
                 organisation: Some("Kubernetes"),
-                names: alt_names(sharing.filter(|node| shares(node))),
+                names: alt_names(sharing.filter(|node| uses_shared_certificate(node))),
                 usage: CertificateUsage::ServerAndClient,
             };
             let issued = issuing.issue(subject, recipe.pki.leaf)?;
-            pair(layer, dir, &files.server, ids.etcd, &issued)?;
+            add_key_pair(layer, dir, &files.server, ids.etcd, &issued)?;
         }
         (PkiLayout::Shared { .. }, ClusterRole::Client { .. }) => {
             let label = KeyLabel::new(["shared", "client", node.name.as_str()]);
             let subject = CertificateHolder::client(label, node.pki.layout.client_name());
             let issued = issuing.issue(subject, node.pki.leaf)?;
-            pair(layer, dir, &files.server, Owner::ROOT, &issued)?;
+            add_key_pair(layer, dir, &files.server, Owner::ROOT, &issued)?;
         }
     }
     if recipe.rights.is_some() && node.member().is_some() {
         let label = KeyLabel::new(["node-administrator", node.name.as_str()]);
         let issued = issuing.issue(CertificateHolder::client(label, ROOT), node.pki.leaf)?;
-        layer.text(&format!("{dir}/{ADMINISTRATOR}.crt"), issued.pem())?;
-        layer.key(
+        layer.add_text(&format!("{dir}/{ADMINISTRATOR}.crt"), issued.pem())?;
+        layer.add_private_key(
             &format!("{dir}/{ADMINISTRATOR}.key"),
             Owner::ROOT,
             &issued.key,
@@ -317,27 +317,27 @@ fn add_for_services(
     owners: KeyOwners<'_>,
 ) -> Result<(), ComposeNodeError> {
     for authority in &recipe.pki.authorities {
-        let trusted = issuing.under(Some(&authority.name))?.trusted;
-        layer.certificates(&authority.bundle_path(), trusted)?;
+        let trusted = issuing.for_authority(Some(&authority.name))?.trusted;
+        layer.add_certificates(&authority.bundle_path(), trusted)?;
     }
     let mut add =
         |name: &HostName, place: &CertificatePlacement, pem: String, key: &PrivateText| {
-            let owner = owners.of(place.owner.as_str())?;
+            let owner = owners.resolve(place.owner.as_str())?;
             let at = format!("{}/{name}", place.dir);
-            layer.text(&format!("{at}.crt"), pem)?;
+            layer.add_text(&format!("{at}.crt"), pem)?;
             let (path, mode) = (format!("{at}.key"), place.mode.bits());
-            layer.file(&path, mode, owner, key.expose().to_owned())
+            layer.add_file(&path, mode, owner, key.expose().to_owned())
         };
     for (client, place) in recipe.pki.clients_of(&node.name) {
-        let issued = issuing.client(client)?;
+        let issued = issuing.issue_client(client)?;
         add(&client.name, place, issued.pem(), &issued.key)?;
     }
     for server in recipe.pki.servers_of(&node.name) {
-        let issued = issuing.server(server, node)?;
+        let issued = issuing.issue_server(server, node)?;
         add(&server.name, &server.place, issued.pem(), &issued.key)?;
     }
     for declared in recipe.pki.authorities_of(&node.name) {
-        let authority = issuing.under(Some(&declared.name))?.authority;
+        let authority = issuing.for_authority(Some(&declared.name))?.authority;
         let pem = authority.certificate().pem().to_owned();
         let key = authority.expose_key().map_err(IssueError::from)?;
         add(&declared.name, &declared.place, pem, &key)?;
@@ -345,19 +345,18 @@ fn add_for_services(
     Ok(())
 }
 
-fn pair(
+fn add_key_pair(
     layer: &mut LayerTree,
     dir: &TreePath,
     names: &FilePair,
     owner: Owner,
     issued: &Issued,
 ) -> Result<(), ComposeNodeError> {
-    layer.text(&format!("{dir}/{}", names.cert), issued.pem())?;
-    layer.key(&format!("{dir}/{}", names.key), owner, &issued.key)
+    layer.add_text(&format!("{dir}/{}", names.cert), issued.pem())?;
+    layer.add_private_key(&format!("{dir}/{}", names.key), owner, &issued.key)
 }
 
-/// Whether a node uses the shared certificate.
-fn shares(node: &Node) -> bool {
+fn uses_shared_certificate(node: &Node) -> bool {
     matches!(node.pki.layout, PkiLayout::Shared { .. })
 }
 
@@ -403,7 +402,7 @@ fn add_kubeadm(
             usage,
         };
         let issued = issuing.issue(subject, node.pki.leaf)?;
-        pair(layer, node.pki.layout.dir(), files, owner, &issued)?;
+        add_key_pair(layer, node.pki.layout.dir(), files, owner, &issued)?;
     }
     Ok(())
 }

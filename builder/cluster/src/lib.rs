@@ -3,9 +3,9 @@
 //! This crate is pure: it takes a [`Recipe`](imgbuild_recipe::Recipe), the cluster's secret and the
 //! lock's epoch, and returns file trees. Overview:
 //!
-//! - [`Composer`] is created once per recipe. [`Composer::node`] builds a node's layer,
-//!   [`Composer::admin`] the bundle of files for accessing the cluster, and [`Composer::facts`] the
-//!   cluster summary.
+//! - [`Composer`] is created once per recipe. [`Composer::build_node_layer`] builds a node's layer,
+//!   [`Composer::build_admin_files`] the bundle of files for accessing the cluster, and
+//!   [`Composer::summary`] the cluster summary.
 //! - [`quorum`]: the number of members that may fail.
 //! - [`layout`]: the certificates and their paths on a node. [`Issuance`] selects the keys they are
 //!   issued with.
@@ -15,7 +15,8 @@
 //!   [`limits`], which fits etcd to the machine according to the [`budget`].
 //! - [`etcdctl`], [`network`], [`identity`], [`access`]: the other files of a layer. The recipe's
 //!   own additions come last: users, files ([`RecipeFiles`]), directories, units and kernel
-//!   settings. They are validated against the [`LowerLayers`]. [`Contents`] renders their templates.
+//!   settings. They are validated against the [`LowerLayers`]. [`ContentResolver`] renders their
+//!   templates.
 //! - [`disks`]: the scripts and units of data disks.
 //! - [`live`]: the record of how each file can change without a reboot.
 //! - [`overlay`]: the subset of a node's files for a machine that already has an operating system.
@@ -80,17 +81,19 @@ mod unread_vars;
 mod updates;
 
 pub use client_request::ClientRequest;
-pub use clock::{CLOCK_FLOOR, ClockError, certificates, check_clock, leaves};
-pub use composer::{CERTIFICATES_UNTIL, CONFIG_TXT, Composer, PACKAGES_LOCKED, Secrets};
-pub use contents::{Contents, Data, FileEntry};
+pub use clock::{CLOCK_FLOOR, ClockError, check_clock, find_certificates, leaf_certificates};
+pub use composer::{CERTIFICATES_UNTIL, CONFIG_TXT, Composer, PACKAGES_LOCKED, SecretRendering};
+pub use contents::{ContentResolver, FileEntry, ResolvedContent};
 pub use data_dir::{directories, log_dir};
 pub use editions::edition_warnings;
 pub use error::ComposeNodeError;
 pub use files::find_content_errors;
 pub use hooks::{AFTER_RESTART, BEFORE_RESTART};
-pub use issuance::{BootKeyGeneration, Exchange, HostKeyGenerations, Issuance, KeyGenerations};
+pub use issuance::{
+    BootKeyGeneration, HostKeyGenerations, Issuance, KeyGenerations, RotationStage,
+};
 pub use layer::{Owner, SystemIds};
-pub use lower_layers::{LowerLayers, users};
+pub use lower_layers::{LowerLayers, read_users};
 pub use network::{Passphrase, PassphraseError, Passphrases};
 pub use public::PublicFiles;
 pub use quorum::Quorum;

@@ -1,7 +1,7 @@
 //! The script that fits etcd to its machine before every start, `overlays/etcd/limits`, and its
 //! settings. It chooses each limit that the recipe does not set.
 
-use crate::budget::{self, Budget};
+use crate::budget::{self, DiskBudget};
 use crate::layer::{LayerTree, Owner};
 use crate::option_names::{variable_name, yaml_key};
 use crate::template::{Template, overlay};
@@ -29,7 +29,7 @@ const HEAP: &str = "GOMEMLIMIT";
 
 /// The way in which etcd gets the limits.
 #[derive(Clone, Copy)]
-pub(crate) enum Target<'a> {
+pub(crate) enum LimitsTarget<'a> {
     Environment,
     /// A copy of the configuration file at this root-relative path.
     File(&'a str),
@@ -42,13 +42,13 @@ pub(crate) fn add(
     layer: &mut LayerTree,
     recipe: &Recipe,
     node: MemberNode<'_>,
-    target: Target<'_>,
+    target: LimitsTarget<'_>,
 ) -> Result<(), ComposeNodeError> {
     let tuning = &node.tuning;
     let name_unless = |is_set: bool, flag| match target {
         _ if is_set => String::new(),
-        Target::File(_) => yaml_key(flag).1.to_owned(),
-        Target::Environment | Target::Pod(_) => variable_name(flag),
+        LimitsTarget::File(_) => yaml_key(flag).1.to_owned(),
+        LimitsTarget::Environment | LimitsTarget::Pod(_) => variable_name(flag),
     };
     let has_option = |flag| tuning.options.contains_key(flag);
     let catch_up = match node.etcd.series() {
@@ -57,15 +57,15 @@ pub(crate) fn add(
     };
     let has_heap = tuning.environment.keys().any(|name| name.as_str() == HEAP);
     let (format, source) = match target {
-        Target::Environment => ("environment", String::new()),
-        Target::File(path) => ("file", format!("/{path}")),
-        Target::Pod(path) => ("pod", format!("/{path}")),
+        LimitsTarget::Environment => ("environment", String::new()),
+        LimitsTarget::File(path) => ("file", format!("/{path}")),
+        LimitsTarget::Pod(path) => ("pod", format!("/{path}")),
     };
-    let data = data_dir::kept(&node.etcd.data_dir)?;
+    let data = data_dir::persistent_path(&node.etcd.data_dir)?;
     let log_home = data_dir::directories(node.etcd).last();
     let settings = TEMPLATE.render(context! {
         log => data_dir::log_dir(node.etcd).unwrap_or_else(|| format!("{data}/member/wal")),
-        log_home => data_dir::kept(log_home.unwrap_or(&node.etcd.data_dir))?,
+        log_home => data_dir::persistent_path(log_home.unwrap_or(&node.etcd.data_dir))?,
         data,
         output => OUTPUT,
         format,
@@ -77,11 +77,11 @@ pub(crate) fn add(
         heap_name => if has_heap { "" } else { HEAP },
         max_quota => tuning.quota.unwrap_or_else(|| largest_quota(recipe)).get(),
         max_wals => budget::max_wals(node).unwrap_or(0),
-        copies => Budget::of(recipe, node).copies,
+        copies => DiskBudget::of(recipe, node).copies,
         budget => budget::FIGURES,
     })?;
-    layer.file(PROGRAM, 0o755, Owner::ROOT, SCRIPT)?;
-    layer.text(SETTINGS, settings)
+    layer.add_file(PROGRAM, 0o755, Owner::ROOT, SCRIPT)?;
+    layer.add_text(SETTINGS, settings)
 }
 
 /// Returns etcd's default, or what leaves space in a 32-bit address space. Every member holds all
@@ -94,6 +94,6 @@ fn largest_quota(recipe: &Recipe) -> ByteSize {
 }
 
 /// Returns the command line for `ExecStartPre=`.
-pub(crate) fn command() -> String {
+pub(crate) fn start_command() -> String {
     format!("/{PROGRAM} start")
 }

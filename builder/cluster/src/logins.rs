@@ -32,12 +32,12 @@ pub(crate) fn add(
     let mut files: Vec<(&str, u16, String)> = Vec::new();
     if !accounts.is_empty() {
         for path in ["etc/subuid", "etc/subgid"] {
-            let existing = below.text(path).unwrap_or_default();
+            let existing = below.read_text(path).unwrap_or_default();
             files.push((path, 0o644, with_subordinate_ids(existing, accounts)));
         }
     }
     // pam_env reads this through /etc/default/locale, and logs an error if it is missing.
-    let has_locale = exists(LOCALE) || layer.has(&TreePath::new("etc/default/locale")?);
+    let has_locale = exists(LOCALE) || layer.contains(&TreePath::new("etc/default/locale")?);
     if exists("etc/security/pam_env.conf") && !has_locale {
         files.push((LOCALE, 0o644, "LANG=C.UTF-8\n".to_owned()));
     }
@@ -60,11 +60,11 @@ pub(crate) fn add(
     for (path, mode, text) in files {
         let tree_path = TreePath::new(path)?;
         let is_replaced = node.system.files.iter().any(|file| file.path == tree_path);
-        if !is_replaced && !layer.has(&tree_path) {
+        if !is_replaced && !layer.contains(&tree_path) {
             if let Some(dir) = tree_path.parent() {
                 state::create_all(layer, &dir, below)?;
             }
-            layer.file(path, mode, Owner::ROOT, text)?;
+            layer.add_file(path, mode, Owner::ROOT, text)?;
         }
     }
     Ok(())

@@ -1,5 +1,5 @@
 use crate::ComposeNodeError;
-use crate::layer::{Owner, SystemIds, names};
+use crate::layer::{Owner, SystemIds, list_directory};
 use imgbuild_base::{AccountLine, Entry, IdTable, Kind, Meta, Tree, TreePath};
 use std::collections::BTreeMap;
 
@@ -22,7 +22,10 @@ impl LowerLayers {
     /// # Errors
     /// Returns [`ComposeNodeError::User`] if there is no `etcd` user.
     pub fn new(tree: Tree) -> Result<Self, ComposeNodeError> {
-        let (users, groups) = (ids(&tree, "etc/passwd"), ids(&tree, "etc/group"));
+        let (users, groups) = (
+            parse_ids(&tree, "etc/passwd"),
+            parse_ids(&tree, "etc/group"),
+        );
         let id = |of: &BTreeMap<String, u32>| {
             let missing = || ComposeNodeError::User("etcd".to_owned(), String::new());
             of.get("etcd").copied().ok_or_else(missing)
@@ -33,7 +36,7 @@ impl LowerLayers {
         };
         Ok(Self {
             ids: SystemIds { etcd },
-            logins: logins(&tree),
+            logins: parse_logins(&tree),
             tree,
             users,
             groups,
@@ -64,9 +67,8 @@ impl LowerLayers {
         self.tree.iter()
     }
 
-    /// Lists the names in a directory.
-    pub(crate) fn names(&self, dir: &TreePath) -> Vec<String> {
-        names(&self.tree, dir)
+    pub(crate) fn list_directory(&self, dir: &TreePath) -> Vec<String> {
+        list_directory(&self.tree, dir)
     }
 
     /// Returns the owner and mode of the entry at `path`.
@@ -75,38 +77,39 @@ impl LowerLayers {
     }
 
     /// Returns the owner and mode of `path`, if it is a directory.
-    pub(crate) fn directory(&self, path: &TreePath) -> Option<Meta> {
+    pub(crate) fn directory_meta(&self, path: &TreePath) -> Option<Meta> {
         let entry = self.tree.get(path)?;
         (entry.kind == Kind::Directory).then_some(entry.meta)
     }
 
     /// Returns the text of the file at `path`, if its contents were kept.
-    pub(crate) fn text(&self, path: &str) -> Option<String> {
+    pub(crate) fn read_text(&self, path: &str) -> Option<String> {
         let bytes = self.tree.file(path)?;
         Some(String::from_utf8_lossy(bytes).into_owned())
     }
 
     /// Looks up a user and a group, each by name or number.
-    pub(crate) fn owner(&self, user: &str, group: &str) -> Result<Owner, ComposeNodeError> {
+    pub(crate) fn resolve_owner(&self, user: &str, group: &str) -> Result<Owner, ComposeNodeError> {
         let uid = self.users.get(user).copied().or(user.parse().ok());
         let gid = self.groups.get(group).copied().or(group.parse().ok());
         Ok(Owner {
-            uid: uid.ok_or_else(|| ComposeNodeError::User(user.to_owned(), known(&self.users)))?,
-            gid: gid.ok_or_else(|| self.missing_groups(vec![group.to_owned()]))?,
+            uid: uid
+                .ok_or_else(|| ComposeNodeError::User(user.to_owned(), join_names(&self.users)))?,
+            gid: gid.ok_or_else(|| self.missing_groups_error(vec![group.to_owned()]))?,
         })
     }
 
-    pub(crate) fn missing_groups(&self, names: Vec<String>) -> ComposeNodeError {
-        ComposeNodeError::Groups(names, known(&self.groups))
+    pub(crate) fn missing_groups_error(&self, names: Vec<String>) -> ComposeNodeError {
+        ComposeNodeError::Groups(names, join_names(&self.groups))
     }
 
     /// Looks up a user and its primary group. A number without an account is also its own group.
-    pub(crate) fn login(&self, user: &str) -> Result<Owner, ComposeNodeError> {
+    pub(crate) fn resolve_login(&self, user: &str) -> Result<Owner, ComposeNodeError> {
         if let Ok(uid) = user.parse() {
             let known = self.logins.values().find(|owner| owner.uid == uid);
             return Ok(known.copied().unwrap_or(Owner { uid, gid: uid }));
         }
-        let unknown = || ComposeNodeError::User(user.to_owned(), known(&self.users));
+        let unknown = || ComposeNodeError::User(user.to_owned(), join_names(&self.users));
         self.logins.get(user).copied().ok_or_else(unknown)
     }
 }
@@ -128,27 +131,27 @@ impl KeyOwners<'_> {
         }
     }
 
-    pub(crate) fn of(self, user: &str) -> Result<Owner, ComposeNodeError> {
+    pub(crate) fn resolve(self, user: &str) -> Result<Owner, ComposeNodeError> {
         match (user, self) {
             ("root", _) => Ok(Owner::ROOT),
             ("etcd", _) => Ok(self.ids().etcd),
-            (user, Self::Users(below)) => below.login(user),
+            (user, Self::Users(below)) => below.resolve_login(user),
             (_, Self::Etcd(_)) => Ok(Owner::ROOT),
         }
     }
 }
 
-fn known(of: &BTreeMap<String, u32>) -> String {
+fn join_names(of: &BTreeMap<String, u32>) -> String {
     of.keys().cloned().collect::<Vec<_>>().join(", ")
 }
 
 /// Returns the users listed in a tree's passwd file, if it has one.
-pub fn users(tree: &Tree) -> BTreeMap<String, u32> {
-    ids(tree, "etc/passwd")
+pub fn read_users(tree: &Tree) -> BTreeMap<String, u32> {
+    parse_ids(tree, "etc/passwd")
 }
 
 /// Parses the names, UIDs and primary GIDs from passwd(5).
-fn logins(tree: &Tree) -> BTreeMap<String, Owner> {
+fn parse_logins(tree: &Tree) -> BTreeMap<String, Owner> {
     let text = tree.file("etc/passwd").cloned().unwrap_or_default();
     let text = String::from_utf8_lossy(&text).into_owned();
     let login = |line: AccountLine<'_>| {
@@ -159,7 +162,7 @@ fn logins(tree: &Tree) -> BTreeMap<String, Owner> {
 }
 
 /// Parses the names and IDs from passwd(5) or group(5).
-fn ids(tree: &Tree, file: &str) -> BTreeMap<String, u32> {
+fn parse_ids(tree: &Tree, file: &str) -> BTreeMap<String, u32> {
     let table = IdTable::parse(tree.file(file).map_or(&[], |text| text));
     table
         .iter()

@@ -125,7 +125,7 @@ pub(crate) fn add_guards(
     if list.is_empty() {
         return Ok(());
     }
-    layer.text(GUARDED, list)
+    layer.add_text(GUARDED, list)
 }
 
 fn add_guard(
@@ -136,13 +136,13 @@ fn add_guard(
     let name = escaped(path.as_str());
     let unit = format!("imgbuild-guard@{name}.service");
     let text = GUARD.render(context! { is_early, parent => quote_parent(path) })?;
-    layer.text(&format!("{ADMIN_DIR}/{unit}"), text)?;
+    layer.add_text(&format!("{ADMIN_DIR}/{unit}"), text)?;
     let wanted_by = if is_early {
         "local-fs.target".to_owned()
     } else {
         format!("{name}.mount")
     };
-    layer.link(
+    layer.add_link(
         &format!("{ADMIN_DIR}/{wanted_by}.wants/{unit}"),
         &format!("/{ADMIN_DIR}/{unit}"),
     )

@@ -5,7 +5,7 @@
 //! wherever they are unpacked. A unit that runs before etcd creates the etcd user and transfers
 //! ownership of its files. Templates are in `overlays/etcd`.
 
-use crate::layer::{LayerTree, Owner, SystemIds, plain};
+use crate::layer::{LayerTree, Owner, SystemIds, plain_path};
 use crate::template::{Template, overlay};
 use crate::{ComposeNodeError, data_dir};
 use imgbuild_base::{Epoch, Kind, Tree, TreePath};
@@ -56,18 +56,18 @@ const COMMON: [&str; 24] = [
 ];
 
 /// Removes the directories that target machines already have from a tree.
-pub fn leave_out_common(tree: &mut Tree) {
+pub fn omit_common_files(tree: &mut Tree) {
     tree.retain(|path, entry| entry.kind != Kind::Directory || !COMMON.contains(&path.as_str()));
 }
 
 /// Converts a layer into an overlay. Entries meant for the etcd user must be owned by [`IDS`].
-pub(crate) fn finish(
+pub(crate) fn from_layer(
     mut layer: LayerTree,
     etcd: &Etcd,
     epoch: Epoch,
 ) -> Result<Tree, ComposeNodeError> {
     for dir in data_dir::directories(etcd) {
-        layer.directory(dir.as_str(), 0o700, IDS.etcd)?;
+        layer.add_directory(dir.as_str(), 0o700, IDS.etcd)?;
     }
     let mut tree = layer.into_tree();
     let mut owners = String::from(
@@ -79,40 +79,40 @@ pub(crate) fn finish(
             continue;
         }
         (entry.meta.uid, entry.meta.gid) = (Owner::ROOT.uid, Owner::ROOT.gid);
-        owners.push_str(&line(path, &entry.kind, entry.meta.mode)?);
+        owners.push_str(&tmpfiles_line(path, &entry.kind, entry.meta.mode)?);
     }
     let mut own = LayerTree::new(epoch);
-    own.text(OWNERS, owners)?;
-    let data = plain(&etcd.data_dir, "the data directory")?;
+    own.add_text(OWNERS, owners)?;
+    let data = plain_path(&etcd.data_dir, "the data directory")?;
     let dirs = data_dir::directories(etcd)
-        .map(|dir| plain(dir, "an etcd data directory"))
+        .map(|dir| plain_path(dir, "an etcd data directory"))
         .collect::<Result<Vec<_>, _>>()?
         .join(" ");
-    own.text(
+    own.add_text(
         "etc/sysusers.d/etcd.conf",
         USER.render(context! { data_dir => data })?,
     )?;
     let owners = format!("/{OWNERS}");
-    own.text(
+    own.add_text(
         "etc/systemd/system/etcd-prepare.service",
         PREPARE.render(context! { dirs, owners })?,
     )?;
-    own.text(
+    own.add_text(
         "etc/systemd/system/etcd.service.d/prepare.conf",
         BEFORE.to_owned(),
     )?;
     tree.merge(own.into_tree())?;
-    leave_out_common(&mut tree);
+    omit_common_files(&mut tree);
     Ok(tree)
 }
 
 /// Formats a tmpfiles.d(5) line. Missing directories are created, while files only change owner.
-fn line(path: &TreePath, kind: &Kind, mode: u16) -> Result<String, ComposeNodeError> {
+fn tmpfiles_line(path: &TreePath, kind: &Kind, mode: u16) -> Result<String, ComposeNodeError> {
     let letter = match kind {
         Kind::Directory => 'd',
         Kind::File(_) | Kind::Symlink(_) | Kind::CharDevice { .. } => 'z',
     };
-    let path = plain(path, "an etcd path")?;
+    let path = plain_path(path, "an etcd path")?;
     Ok(format!("{letter} {path} {mode:04o} etcd etcd\n"))
 }
 
@@ -126,7 +126,7 @@ mod tests {
         let mut tree = Tree::new();
         let file = TreePath::new("etc/kubernetes/pki/ca.crt").unwrap();
         tree.put_file(file, Meta::root(0o644, Epoch::ZERO), "x");
-        leave_out_common(&mut tree);
+        omit_common_files(&mut tree);
         let left: Vec<&str> = tree.iter().map(|(path, _)| path.as_str()).collect();
         assert_eq!(
             left,

@@ -1,7 +1,7 @@
 //! The owner and mode of the recipe's files.
 
 use crate::ComposeNodeError;
-use crate::contents::{Contents, FileEntry};
+use crate::contents::{ContentResolver, FileEntry};
 use crate::layer::Owner;
 use crate::lower_layers::LowerLayers;
 use imgbuild_base::{Kind, Meta};
@@ -22,7 +22,7 @@ impl Permissions {
         below: &LowerLayers,
     ) -> Result<Self, ComposeNodeError> {
         Ok(Self {
-            owner: below.owner(file.user_or_root(), file.group_or_root())?,
+            owner: below.resolve_owner(file.user_or_root(), file.group_or_root())?,
             mode: entry.mode.bits(),
         })
     }
@@ -38,13 +38,15 @@ impl Permissions {
         if file.public {
             return Ok(result);
         }
-        let replaced = replaced(entry, below);
+        let replaced = replaced_file_meta(entry, below);
         let usual = match (
             replaced,
             Account::owner_of(&node.system.accounts, &entry.path),
         ) {
             (Some(Meta { uid, gid, .. }), _) => Owner { uid, gid },
-            (None, Some(account)) if file.user.is_none() => below.login(account.name.as_str())?,
+            (None, Some(account)) if file.user.is_none() => {
+                below.resolve_login(account.name.as_str())?
+            }
             (None, _) => Owner::ROOT,
         };
         if file.user.is_none() {
@@ -76,7 +78,7 @@ impl Permissions {
 }
 
 /// Returns the metadata of the regular file that `entry` replaces.
-fn replaced(entry: &FileEntry, below: &LowerLayers) -> Option<Meta> {
+fn replaced_file_meta(entry: &FileEntry, below: &LowerLayers) -> Option<Meta> {
     match (&entry.kind, below.kind(&entry.path)?) {
         (Kind::File(_), Kind::File(_)) => below.meta(&entry.path),
         _ => None,
@@ -97,7 +99,7 @@ fn inherited_mode(mode: u16, entry: &FileEntry, owner: Owner) -> u16 {
 pub(crate) fn warnings(
     node: &Node,
     below: &LowerLayers,
-    contents: &Contents<'_>,
+    contents: &ContentResolver<'_>,
 ) -> Result<Vec<String>, ComposeNodeError> {
     let may_differ = |file: &&UserFile| {
         file.replace || file.is_group_owned() || matches!(file.content, FileContent::Tree(_))
@@ -107,7 +109,9 @@ pub(crate) fn warnings(
         let entries = contents.entries(file)?;
         for entry in entries.iter().filter(|it| matches!(it.kind, Kind::File(_))) {
             let path = &entry.path;
-            if file.public && replaced(entry, below).is_some_and(|it| it.mode & 0o004 == 0) {
+            if file.public
+                && replaced_file_meta(entry, below).is_some_and(|it| it.mode & 0o004 == 0)
+            {
                 found.push(format!(
                     "/{path} is private in its package, but its replacement is public: remove \
                      `public = true` from its [[file]]"

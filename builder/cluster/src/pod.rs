@@ -7,7 +7,7 @@
 //! because podman would run them with a program that the image lacks; systemd restarts the pod when
 //! it exits.
 
-use crate::config::Rendered;
+use crate::config::RenderedConfig;
 use crate::layer::{LayerTree, SystemIds};
 use crate::layout::CertificatePaths;
 use crate::template::{Template, overlay};
@@ -32,7 +32,7 @@ pub(crate) struct Pod<'a> {
     pub(crate) recipe: &'a Recipe,
     pub(crate) node: MemberNode<'a>,
     pub(crate) image: &'a str,
-    pub(crate) config: &'a Rendered,
+    pub(crate) config: &'a RenderedConfig,
     pub(crate) files: &'a CertificatePaths,
     pub(crate) ids: SystemIds,
 }
@@ -40,20 +40,20 @@ pub(crate) struct Pod<'a> {
 impl Pod<'_> {
     /// Adds the pod to its node's layer.
     pub(crate) fn add(&self, layer: &mut LayerTree) -> Result<(), ComposeNodeError> {
-        layer.text(MANIFEST_PATH, self.manifest()?)?;
+        layer.add_text(MANIFEST_PATH, self.render_manifest()?)?;
         let kube = KUBE.render(context! {
             name => self.node.name.as_str(),
             cluster => self.recipe.cluster.name.as_str(),
-            guard => first_start::command(self.node.etcd)?,
-            limits => limits::command(),
+            guard => first_start::guard_command(self.node.etcd)?,
+            limits => limits::start_command(),
             manifest => format!("{}/{MANIFEST_PATH}", limits::OUTPUT),
         })?;
-        layer.text(KUBE_PATH, kube)?;
-        layer.text("etc/containers/storage.conf", STORAGE.to_owned())?;
-        layer.text("etc/containers/containers.conf", CONTAINERS.to_owned())
+        layer.add_text(KUBE_PATH, kube)?;
+        layer.add_text("etc/containers/storage.conf", STORAGE.to_owned())?;
+        layer.add_text("etc/containers/containers.conf", CONTAINERS.to_owned())
     }
 
-    fn manifest(&self) -> Result<String, ComposeNodeError> {
+    fn render_manifest(&self) -> Result<String, ComposeNodeError> {
         let arguments: Vec<String> = self
             .config
             .arguments
@@ -63,15 +63,23 @@ impl Pod<'_> {
         let mut volumes = Vec::new();
         for (nth, dir) in crate::data_dir::directories(self.node.etcd).enumerate() {
             let name = if nth == 0 { "etcd-data" } else { "etcd-wal" };
-            volumes.push(volume(name, &crate::data_dir::kept(dir)?, false));
+            volumes.push(volume_entry(
+                name,
+                &crate::data_dir::persistent_path(dir)?,
+                false,
+            ));
         }
-        volumes.push(volume("etcd-certs", &certificates(self.files)?, true));
+        volumes.push(volume_entry(
+            "etcd-certs",
+            &certificate_dir(self.files)?,
+            true,
+        ));
         let mut environment = Vec::new();
         if self.node.machine().arch == Arch::Armhf {
-            environment.push(variable("ETCD_UNSUPPORTED_ARCH", "arm"));
+            environment.push(variable_entry("ETCD_UNSUPPORTED_ARCH", "arm"));
         }
         for (name, value) in &self.node.tuning.environment {
-            environment.push(variable(name.as_str(), value.as_str()));
+            environment.push(variable_entry(name.as_str(), value.as_str()));
         }
         MANIFEST.render(context! {
             name => self.node.name.as_str(),
@@ -88,17 +96,17 @@ impl Pod<'_> {
 
 /// Returns the directory of etcd's own certificates, which is that of the CA certificate in every
 /// layout.
-fn certificates(files: &CertificatePaths) -> Result<String, ComposeNodeError> {
+fn certificate_dir(files: &CertificatePaths) -> Result<String, ComposeNodeError> {
     let ca = TreePath::new(files.ca.trim_start_matches('/'))?;
     let dir = ca.parent().unwrap_or_else(|| ca.clone());
     Ok(dir.absolute())
 }
 
-fn variable(name: &str, value: &str) -> Value {
+fn variable_entry(name: &str, value: &str) -> Value {
     context! { name => name, value => quote::yaml(value) }
 }
 
 /// Describes a volume that has the same path in the container and on the node.
-fn volume(name: &str, path: &str, read_only: bool) -> Value {
+fn volume_entry(name: &str, path: &str, read_only: bool) -> Value {
     context! { name => name, path => path, read_only => read_only }
 }

@@ -1,6 +1,6 @@
 //! The files and units with `public = true`, which form a shared layer.
 
-use crate::contents::Contents;
+use crate::contents::ContentResolver;
 use crate::layer::LayerTree;
 use crate::render::context::Scope;
 use crate::{ComposeNodeError, LowerLayers, RecipeFiles, files, units};
@@ -39,7 +39,10 @@ impl PublicFiles {
     ) -> Result<Self, ComposeNodeError> {
         let mut node = node.clone();
         node.system.retain_public();
-        let digest = digest(&node, &Contents::masked(sources, recipe, Scope::Public))?;
+        let digest = hash_sections(
+            &node,
+            &ContentResolver::masked(sources, recipe, Scope::Public),
+        )?;
         Ok(Self {
             recipe: Arc::clone(recipe),
             sources: sources.clone(),
@@ -48,7 +51,7 @@ impl PublicFiles {
         })
     }
 
-    /// Identifies the result of [`Self::tree`] for a given base.
+    /// Identifies the result of [`Self::build_tree`] for a given base.
     pub const fn digest(&self) -> Digest {
         self.digest
     }
@@ -57,8 +60,8 @@ impl PublicFiles {
     ///
     /// # Errors
     /// Fails if a file or unit is invalid or does not fit on `base`.
-    pub fn tree(&self, base: &LowerLayers, mtime: Epoch) -> Result<Tree, ComposeNodeError> {
-        let contents = Contents::masked(&self.sources, &self.recipe, Scope::Public);
+    pub fn build_tree(&self, base: &LowerLayers, mtime: Epoch) -> Result<Tree, ComposeNodeError> {
+        let contents = ContentResolver::masked(&self.sources, &self.recipe, Scope::Public);
         let mut layer = LayerTree::new(mtime);
         files::add(&mut layer, &self.node, base, &contents)?;
         units::add_public(&mut layer, &self.node.system.units, base, &contents)?;
@@ -68,7 +71,7 @@ impl PublicFiles {
 
 /// Hashes the rendered sections, but not the names of their sources, so that nodes with the same
 /// files share a layer.
-fn digest(node: &Node, contents: &Contents<'_>) -> Result<Digest, ComposeNodeError> {
+fn hash_sections(node: &Node, contents: &ContentResolver<'_>) -> Result<Digest, ComposeNodeError> {
     let mut hasher = Hasher::new();
     for file in &node.system.files {
         for entry in contents.entries(file)? {
@@ -99,7 +102,7 @@ fn digest(node: &Node, contents: &Contents<'_>) -> Result<Digest, ComposeNodeErr
             UnitAction::Disable => "disable".to_owned(),
             UnitAction::Mask => "mask".to_owned(),
         };
-        let text = unit.action.content().map(|text| contents.data(text));
+        let text = unit.action.content().map(|text| contents.resolve(text));
         let text = text.transpose()?.map(|data| data.bytes).unwrap_or_default();
         hasher.field(unit.name.as_str()).field(action).field(text);
     }

@@ -10,7 +10,7 @@ fn is_plain(text: &str) -> bool {
 }
 
 /// Wraps `text` in double quotes, escaping the `special` characters with a backslash.
-fn double(text: &str, special: &[char]) -> String {
+fn double_quote(text: &str, special: &[char]) -> String {
     let mut out = String::from("\"");
     for c in text.chars() {
         if special.contains(&c) {
@@ -28,7 +28,7 @@ pub(crate) fn environment_file(text: &str) -> String {
     if is_plain(text) || text.is_empty() {
         text.to_owned()
     } else if text.contains('\'') {
-        double(text, &['"', '\\', '$', '`'])
+        double_quote(text, &['"', '\\', '$', '`'])
     } else {
         format!("'{text}'")
     }
@@ -40,7 +40,7 @@ pub(crate) fn unit_word(text: &str) -> String {
     if is_plain(text) {
         return text.to_owned();
     }
-    double(&text.replace('%', "%%").replace('$', "$$"), &['"', '\\'])
+    double_quote(&text.replace('%', "%%").replace('$', "$$"), &['"', '\\'])
 }
 
 /// Quotes an assignment for a unit's `Environment=` (systemd.exec(5)), where `$` is not special.
@@ -49,12 +49,12 @@ pub(crate) fn unit_assignment(name: &str, value: &str) -> String {
     if is_plain(&text) {
         return text;
     }
-    double(&text.replace('%', "%%"), &['"', '\\'])
+    double_quote(&text.replace('%', "%%"), &['"', '\\'])
 }
 
 /// Formats a double-quoted YAML scalar (YAML 1.2.2, 7.3.1).
 pub(crate) fn yaml(text: &str) -> String {
-    double(text, &['"', '\\'])
+    double_quote(text, &['"', '\\'])
 }
 
 #[cfg(test)]

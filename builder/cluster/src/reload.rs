@@ -14,14 +14,17 @@ const PATH: Template = overlay!("node/reload.path");
 const SERVICE: Template = overlay!("node/reload.service");
 
 /// Returns the node's certificates that trigger a unit reload.
-fn reloading<'a>(recipe: &'a Recipe, node: &'a Node) -> impl Iterator<Item = NodePair<'a>> {
+fn pairs_with_reload<'a>(recipe: &'a Recipe, node: &'a Node) -> impl Iterator<Item = NodePair<'a>> {
     let pairs = recipe.pki.pairs_of(&node.name);
     pairs.filter(|pair| !pair.reload.is_empty())
 }
 
 /// Returns the units to reload, which must exist.
-pub(crate) fn units<'a>(recipe: &'a Recipe, node: &'a Node) -> impl Iterator<Item = &'a UnitName> {
-    reloading(recipe, node).flat_map(|pair| pair.reload)
+pub(crate) fn units_to_reload<'a>(
+    recipe: &'a Recipe,
+    node: &'a Node,
+) -> impl Iterator<Item = &'a UnitName> {
+    pairs_with_reload(recipe, node).flat_map(|pair| pair.reload)
 }
 
 /// Adds the units to a node's layer.
@@ -32,7 +35,7 @@ pub(crate) fn add(
 ) -> Result<(), ComposeNodeError> {
     // A client and a server may have the same name, and then share the units.
     let mut watched: BTreeMap<&str, (Vec<String>, Vec<&str>)> = BTreeMap::new();
-    for pair in reloading(recipe, node) {
+    for pair in pairs_with_reload(recipe, node) {
         let (paths, units) = watched.entry(pair.name.as_str()).or_default();
         paths.extend([pair.cert_path(), pair.key_path()]);
         // The last step of replacing a CA changes only its file.
@@ -49,9 +52,9 @@ pub(crate) fn add(
         let values = context! { name, paths, units => units.join(" ") };
         for (ending, template) in [("path", &PATH), ("service", &SERVICE)] {
             let path = format!("etc/systemd/system/certificate-{name}.{ending}");
-            layer.text(&path, template.render(values.clone())?)?;
+            layer.add_text(&path, template.render(values.clone())?)?;
         }
-        layer.enable(&format!("certificate-{name}.path"), "/etc/systemd/system")?;
+        layer.enable_unit(&format!("certificate-{name}.path"), "/etc/systemd/system")?;
     }
     Ok(())
 }

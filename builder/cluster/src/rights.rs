@@ -5,7 +5,7 @@
 //! and the first to succeed applies them for all.
 
 use crate::ComposeNodeError;
-use crate::data_dir::kept;
+use crate::data_dir::persistent_path;
 use crate::layer::{LayerTree, Owner};
 use crate::secrets::{self, SecretValues};
 use crate::template::{Template, overlay};
@@ -40,33 +40,33 @@ pub(crate) fn add(
     etcd: &Etcd,
     secrets: &SecretValues,
 ) -> Result<(), ComposeNodeError> {
-    layer.file(PROGRAM, 0o755, Owner::ROOT, SCRIPT)?;
-    let state = desired_state(rights, |user| password(recipe, user, secrets))?;
+    layer.add_file(PROGRAM, 0o755, Owner::ROOT, SCRIPT)?;
+    let state = desired_state(rights, |user| user_password(recipe, user, secrets))?;
     if rights.has_passwords() {
-        layer.file(ETCD_USERS, 0o600, Owner::ROOT, state)?;
-        secrets::mark(layer, ETCD_USERS)?;
+        layer.add_file(ETCD_USERS, 0o600, Owner::ROOT, state)?;
+        secrets::mark_file(layer, ETCD_USERS)?;
     } else {
-        layer.text(ETCD_USERS, state)?;
+        layer.add_text(ETCD_USERS, state)?;
     }
     let values = context! {
         program => format!("/{PROGRAM}"),
         wished => format!("/{ETCD_USERS}"),
-        mark => format!("{}/member/imgbuild-users", kept(&etcd.data_dir)?),
+        mark => format!("{}/member/imgbuild-users", persistent_path(&etcd.data_dir)?),
     };
     const UNITS: &str = "etc/systemd/system";
     for (unit, template) in [("service", &SERVICE), ("path", &PATH)] {
         let text = template.render(values.clone())?;
-        layer.text(&format!("{UNITS}/etcd-users.{unit}"), text)?;
+        layer.add_text(&format!("{UNITS}/etcd-users.{unit}"), text)?;
     }
-    layer.link(
+    layer.add_link(
         &format!("{UNITS}/etcd.service.wants/etcd-users.service"),
         "/etc/systemd/system/etcd-users.service",
     )?;
-    layer.enable("etcd-users.path", "/etc/systemd/system")
+    layer.enable_unit("etcd-users.path", "/etc/systemd/system")
 }
 
 /// Returns a user's password, which etcdctl must be able to read from its standard input.
-fn password(
+fn user_password(
     recipe: &Recipe,
     user: &EtcdUser,
     secrets: &SecretValues,
@@ -98,7 +98,7 @@ fn desired_state(
     for role in &rights.roles {
         let _ = writeln!(out, "role {}", role.name);
         for (keys, permission) in &role.keys {
-            let _ = writeln!(out, "keys {}", permit(keys, *permission));
+            let _ = writeln!(out, "keys {}", format_permission(keys, *permission));
         }
     }
     if rights.has_passwords() {
@@ -132,7 +132,7 @@ fn desired_state(
 
 /// Formats a permission as `etcdctl role get --write-out=fields` shows it, followed by the etcdctl
 /// arguments that grant it.
-fn permit(keys: &KeyPattern, permission: Permission) -> String {
+fn format_permission(keys: &KeyPattern, permission: Permission) -> String {
     let what = match permission {
         Permission::Read => "READ",
         Permission::Write => "WRITE",
@@ -165,7 +165,7 @@ mod tests {
 
     #[test]
     fn formats_key_ranges_like_etcdctl() {
-        let message = |keys: &str| permit(&keys.parse().unwrap(), Permission::Read);
+        let message = |keys: &str| format_permission(&keys.parse().unwrap(), Permission::Read);
         assert_eq!(message("/a"), r#"READ "/a" "" --prefix=false /a"#);
         assert_eq!(message("/a/*"), r#"READ "/a/" "/a0" --prefix=true /a/"#);
         assert_eq!(message("z*"), r#"READ "z" "{" --prefix=true z"#);

@@ -51,7 +51,7 @@ impl SecretValues {
             let value = self.files.get(&file).cloned();
             return value.ok_or_else(|| ComposeNodeError::SecretFile(secret.name.clone(), file));
         };
-        let label = label(secret, kind, generation, node);
+        let label = key_label(secret, kind, generation, node);
         let mut derived = self.derived.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(value) = derived.get(&label) {
             return Ok(value.clone());
@@ -71,7 +71,12 @@ impl SecretValues {
 
 /// Returns `secret`, the name, the kind with its length, the generation, and the node if any.
 /// Changing this would lock owners out of their databases.
-fn label(secret: &Secret, kind: SecretKind, generation: u32, node: Option<&NodeName>) -> KeyLabel {
+fn key_label(
+    secret: &Secret,
+    kind: SecretKind,
+    generation: u32,
+    node: Option<&NodeName>,
+) -> KeyLabel {
     let kind = match kind {
         SecretKind::Password { length } => format!("password-{length}"),
         SecretKind::Bytes { length } => format!("bytes-{length}"),
@@ -105,8 +110,8 @@ pub fn placeholders(recipe: &Recipe) -> SecretFiles {
 }
 
 /// Records that the file at `path` contains a secret.
-pub(crate) fn mark(layer: &mut LayerTree, path: &str) -> Result<(), ComposeNodeError> {
-    layer.text(&format!("{MARKERS}/{path}"), String::new())
+pub(crate) fn mark_file(layer: &mut LayerTree, path: &str) -> Result<(), ComposeNodeError> {
+    layer.add_text(&format!("{MARKERS}/{path}"), String::new())
 }
 
 /// Whether `path` records that another file contains a secret.

@@ -2,7 +2,7 @@
 //! `overlays/etcd/snapshot*`.
 
 use crate::ComposeNodeError;
-use crate::layer::{LayerTree, Owner, plain};
+use crate::layer::{LayerTree, Owner, plain_path};
 use crate::quote;
 use crate::sources::RecipeFiles;
 use crate::template::{Template, overlay};
@@ -27,14 +27,14 @@ pub(crate) fn add(
     snapshots: &Snapshots,
     sources: &RecipeFiles,
 ) -> Result<(), ComposeNodeError> {
-    layer.file(PROGRAM, 0o755, Owner::ROOT, SCRIPT)?;
+    layer.add_file(PROGRAM, 0o755, Owner::ROOT, SCRIPT)?;
     let mut url = String::new();
     if let Some(upload) = &snapshots.upload {
-        layer.file(
+        layer.add_file(
             CREDENTIALS,
             0o600,
             Owner::ROOT,
-            credentials(upload, sources)?,
+            render_credentials(upload, sources)?,
         )?;
         // Every user can read the unit, and curl prefers the login in its configuration anyway.
         let bucket = without_login(upload.url.as_str());
@@ -46,26 +46,29 @@ pub(crate) fn add(
     let values = context! {
         zone => if has_zone { " UTC" } else { "" },
         program => format!("/{PROGRAM}"),
-        dir => plain(&snapshots.dir, "the snapshot directory")?,
+        dir => plain_path(&snapshots.dir, "the snapshot directory")?,
         keep => snapshots.keep,
         every => snapshots.every.as_str(),
         url,
     };
     const UNITS: &str = "etc/systemd/system";
     let service = SERVICE.render(values.clone())?;
-    layer.text(&format!("{UNITS}/etcd-snapshot.service"), service)?;
-    layer.text(
+    layer.add_text(&format!("{UNITS}/etcd-snapshot.service"), service)?;
+    layer.add_text(
         &format!("{UNITS}/etcd-snapshot.timer"),
         TIMER.render(values)?,
     )?;
-    layer.link(
+    layer.add_link(
         &format!("{UNITS}/timers.target.wants/etcd-snapshot.timer"),
         "/etc/systemd/system/etcd-snapshot.timer",
     )
 }
 
 /// Renders the curl configuration for signing requests (AWS Signature Version 4).
-fn credentials(upload: &SnapshotUpload, sources: &RecipeFiles) -> Result<String, ComposeNodeError> {
+fn render_credentials(
+    upload: &SnapshotUpload,
+    sources: &RecipeFiles,
+) -> Result<String, ComposeNodeError> {
     let path = &upload.credentials;
     let read = sources
         .get(path)

@@ -1,6 +1,6 @@
 //! The files and directories next to the recipe that it references.
 
-use crate::render::Rendered;
+use crate::render::RenderedTemplate;
 use bytes::Bytes;
 use imgbuild_base::{Body, Digest, Kind, NodeName, TreePath};
 use imgbuild_recipe::values::SourcePath;
@@ -16,7 +16,7 @@ pub struct RecipeFiles {
     files: BTreeMap<SourcePath, Body>,
     trees: BTreeMap<SourcePath, Vec<SourceEntry>>,
     /// Templates as rendered with masked secrets.
-    rendered: Option<Arc<Mutex<BTreeMap<RenderKey, Rendered>>>>,
+    rendered: Option<Arc<Mutex<BTreeMap<RenderKey, RenderedTemplate>>>>,
 }
 
 /// A file, directory or link in a directory that the recipe references.
@@ -41,21 +41,21 @@ impl RecipeFiles {
 
     /// Renders each template only once for each node. From now on, the files must be used with a
     /// single recipe.
-    pub fn for_one_recipe(self) -> Self {
+    pub fn with_render_cache(self) -> Self {
         Self {
             rendered: Some(Arc::default()),
             ..self
         }
     }
 
-    pub(crate) fn find_rendered(&self, key: &RenderKey) -> Option<Rendered> {
+    pub(crate) fn find_rendered(&self, key: &RenderKey) -> Option<RenderedTemplate> {
         let all = self.rendered.as_ref()?.lock();
         all.unwrap_or_else(PoisonError::into_inner)
             .get(key)
             .cloned()
     }
 
-    pub(crate) fn remember_rendered(&self, key: RenderKey, rendered: &Rendered) {
+    pub(crate) fn remember_rendered(&self, key: RenderKey, rendered: &RenderedTemplate) {
         if let Some(all) = &self.rendered {
             all.lock()
                 .unwrap_or_else(PoisonError::into_inner)

@@ -36,7 +36,7 @@ impl ClusterSummary {
 }
 
 /// Returns the earliest expiry among a node's certificates.
-pub(crate) fn node_until(
+pub(crate) fn node_expiry(
     recipe: &Recipe,
     node: &Node,
     issuing: &IssueContext<'_>,

@@ -11,13 +11,13 @@ pub const DIR: &str = "usr/lib/imgbuild/trusted";
 pub(crate) fn add(layer: &mut LayerTree, trusted: &[Certificate]) -> Result<(), ComposeNodeError> {
     for certificate in trusted {
         let key = certificate.key().short();
-        layer.text(&format!("{DIR}/{key}"), String::new())?;
+        layer.add_text(&format!("{DIR}/{key}"), String::new())?;
     }
     Ok(())
 }
 
 /// Returns the CAs that a node with these files trusts.
-pub fn of<'a>(paths: impl Iterator<Item = &'a str>) -> BTreeSet<&'a str> {
+pub fn trusted_keys<'a>(paths: impl Iterator<Item = &'a str>) -> BTreeSet<&'a str> {
     paths
         .filter_map(|path| path.strip_prefix(DIR)?.strip_prefix('/'))
         .collect()

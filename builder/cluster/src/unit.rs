@@ -1,10 +1,10 @@
 //! `etcd.service`, from the template `overlays/etcd/etcd.service`.
 
 use crate::ComposeNodeError;
-use crate::config::Rendered;
-use crate::data_dir::{directories, kept};
+use crate::config::RenderedConfig;
+use crate::data_dir::{directories, persistent_path};
 use crate::first_start;
-use crate::layer::plain;
+use crate::layer::plain_path;
 use crate::limits;
 use crate::quote;
 use crate::template::{Template, overlay};
@@ -22,10 +22,10 @@ const TEMPLATE: Template = overlay!("etcd/etcd.service");
 /// # Errors
 /// Returns [`ComposeNodeError::Path`] if a path would need quoting, or
 /// [`ComposeNodeError::DataDirectory`] if the data directory is not on the state partition.
-pub fn unit(
+pub fn render_unit(
     recipe: &Recipe,
     node: MemberNode<'_>,
-    config: &Rendered,
+    config: &RenderedConfig,
 ) -> Result<String, ComposeNodeError> {
     let mut environment = Vec::new();
     if node.machine().arch == Arch::Armhf {
@@ -42,13 +42,13 @@ pub fn unit(
     let mut states = Vec::new();
     let mut writable = Vec::new();
     for dir in directories(node.etcd) {
-        let path = kept(dir)?;
+        let path = persistent_path(dir)?;
         match dir.as_str().strip_prefix("var/lib/") {
             Some(name) => states.push(name),
             None => writable.push(path),
         }
     }
-    let program = plain(
+    let program = plain_path(
         &node.etcd.bin_dir.join("etcd")?,
         "the directory of etcd's binaries",
     )?;
@@ -59,11 +59,11 @@ pub fn unit(
         cluster => recipe.cluster.name.as_str(),
         environment,
         environment_file => config.environment_file,
-        guard => first_start::command(node.etcd)?,
-        limits => limits::command(),
+        guard => first_start::guard_command(node.etcd)?,
+        limits => limits::start_command(),
         limits_environment => format!("{}/environment", limits::OUTPUT),
         exec => exec.join(" \\\n    "),
-        data_dir => plain(data, "the data directory")?,
+        data_dir => plain_path(data, "the data directory")?,
         state_directories => states.join(" "),
         writable => writable.join(" "),
     })

@@ -2,7 +2,7 @@
 //! units.
 
 use crate::ComposeNodeError;
-use crate::contents::Contents;
+use crate::contents::ContentResolver;
 use crate::layer::{LayerTree, Owner};
 use crate::lower_layers::LowerLayers;
 use imgbuild_base::{Kind, TreePath};
@@ -19,7 +19,7 @@ pub(crate) fn add(
     layer: &mut LayerTree,
     units: &[UnitChange],
     below: &LowerLayers,
-    contents: &Contents<'_>,
+    contents: &ContentResolver<'_>,
 ) -> Result<(), ComposeNodeError> {
     let mut units_of = NodeUnits {
         layer,
@@ -31,38 +31,40 @@ pub(crate) fn add(
             content, replace, ..
         } = &unit.action
         {
-            units_of.write(&unit.name, content, *replace)?;
+            units_of.write_unit(&unit.name, content, *replace)?;
         }
     }
     // Other sections may modify or enable the units written above, so they come second.
     for unit in units {
         match &unit.action {
             UnitAction::DropIn { name, content } => {
-                units_of.wanted(&unit.name)?;
+                units_of.check_exists(&unit.name)?;
                 let path = format!("{}/{}.d/{name}.conf", ADMIN_DIR, unit.name);
                 units_of.add_text(&path, &unit.name, content, false)?;
             }
             UnitAction::Mask => {
-                units_of.wanted(&unit.name)?;
+                units_of.check_exists(&unit.name)?;
                 let path = format!("{}/{}", ADMIN_DIR, unit.name);
-                if units_of.layer.has(&TreePath::new(&path)?) {
+                if units_of.layer.contains(&TreePath::new(&path)?) {
                     return Err(ComposeNodeError::BuildersFile(TreePath::new(&path)?));
                 }
-                units_of.layer.link(&path, "/dev/null")?;
+                units_of.layer.add_link(&path, "/dev/null")?;
             }
-            UnitAction::Disable => units_of.disable(&unit.name)?,
+            UnitAction::Disable => units_of.disable_unit(&unit.name)?,
             UnitAction::Write { .. } | UnitAction::Enable { .. } => {}
         }
     }
     for unit in units {
         match &unit.action {
             UnitAction::Write { start, .. } | UnitAction::Enable { start } => {
-                units_of.start(&unit.name, start)?;
+                units_of.link_for_start(&unit.name, start)?;
             }
             UnitAction::DropIn { .. } | UnitAction::Disable | UnitAction::Mask => {}
         }
     }
-    units.iter().try_for_each(|unit| units_of.loads(&unit.name))
+    units
+        .iter()
+        .try_for_each(|unit| units_of.check_loads(&unit.name))
 }
 
 /// Applies the sections of a public layer. Their drop-ins may extend units of the node layer.
@@ -70,7 +72,7 @@ pub(crate) fn add_public(
     layer: &mut LayerTree,
     units: &[UnitChange],
     below: &LowerLayers,
-    contents: &Contents<'_>,
+    contents: &ContentResolver<'_>,
 ) -> Result<(), ComposeNodeError> {
     let mut others = Vec::new();
     for unit in units {
@@ -94,21 +96,23 @@ pub(crate) fn check_named<'a>(
     layer: &mut LayerTree,
     named: impl IntoIterator<Item = &'a UnitName>,
     below: &LowerLayers,
-    contents: &Contents<'_>,
+    contents: &ContentResolver<'_>,
 ) -> Result<(), ComposeNodeError> {
     let units = NodeUnits {
         layer,
         below,
         contents,
     };
-    named.into_iter().try_for_each(|name| units.wanted(name))
+    named
+        .into_iter()
+        .try_for_each(|name| units.check_exists(name))
 }
 
 /// Returns the unit files of a layer on top of those `below`.
-pub(crate) fn files<'a>(
+pub(crate) fn unit_files<'a>(
     layer: &'a mut LayerTree,
     below: &'a LowerLayers,
-    contents: &'a Contents<'a>,
+    contents: &'a ContentResolver<'a>,
 ) -> impl UnitFiles {
     NodeUnits {
         layer,
@@ -120,7 +124,7 @@ pub(crate) fn files<'a>(
 struct NodeUnits<'a> {
     layer: &'a mut LayerTree,
     below: &'a LowerLayers,
-    contents: &'a Contents<'a>,
+    contents: &'a ContentResolver<'a>,
 }
 
 /// Unit files in the node's layer take precedence over those in the lower layers.
@@ -140,10 +144,13 @@ impl UnitFiles for NodeUnits<'_> {
         let Ok(dir) = TreePath::new(dir) else {
             return Vec::new();
         };
-        let names: BTreeSet<String> = [self.layer.names(&dir), self.below.names(&dir)]
-            .into_iter()
-            .flatten()
-            .collect();
+        let names: BTreeSet<String> = [
+            self.layer.list_directory(&dir),
+            self.below.list_directory(&dir),
+        ]
+        .into_iter()
+        .flatten()
+        .collect();
         names.into_iter().collect()
     }
 }
@@ -157,7 +164,7 @@ impl NodeUnits<'_> {
         from: &ContentSource,
         whole: bool,
     ) -> Result<(), ComposeNodeError> {
-        let data = self.contents.data(from)?;
+        let data = self.contents.resolve(from)?;
         let wrong = |problem: String| ComposeNodeError::UnitText {
             unit: name.clone(),
             file: from.source().map(ToString::to_string),
@@ -168,7 +175,7 @@ impl NodeUnits<'_> {
         match (check(name, &text, whole), from) {
             (Ok(()), _) => self
                 .layer
-                .file(path, data.default_mode().bits(), Owner::ROOT, text),
+                .add_file(path, data.default_mode().bits(), Owner::ROOT, text),
             (Err(why), ContentSource::Template(file)) => Err(ComposeNodeError::FileContent {
                 path: TreePath::new(path)?,
                 file: file.clone(),
@@ -181,7 +188,7 @@ impl NodeUnits<'_> {
         }
     }
 
-    fn write(
+    fn write_unit(
         &mut self,
         name: &UnitName,
         content: &ContentSource,
@@ -193,8 +200,7 @@ impl NodeUnits<'_> {
         self.add_text(&format!("{ADMIN_DIR}/{name}"), name, content, true)
     }
 
-    /// Checks that the unit exists.
-    fn wanted(&self, name: &UnitName) -> Result<(), ComposeNodeError> {
+    fn check_exists(&self, name: &UnitName) -> Result<(), ComposeNodeError> {
         match find(self, name.as_str())? {
             Some(_) => Ok(()),
             None if self.is_init_script(name)? => Ok(()),
@@ -213,21 +219,23 @@ impl NodeUnits<'_> {
 
     /// Disables a unit that the lower layers enable. Their symlinks cannot be removed, but
     /// overriding them with links to /dev/null has the same effect (systemd.unit(5)).
-    fn disable(&mut self, name: &UnitName) -> Result<(), ComposeNodeError> {
-        self.wanted(name)?;
+    fn disable_unit(&mut self, name: &UnitName) -> Result<(), ComposeNodeError> {
+        self.check_exists(name)?;
         if find(self, name.as_str())?.is_none() {
             // Masking the unit prevents it from being generated from the init script.
-            return self.layer.link(&format!("{ADMIN_DIR}/{name}"), "/dev/null");
+            return self
+                .layer
+                .add_link(&format!("{ADMIN_DIR}/{name}"), "/dev/null");
         }
         if let Some(Definition::Unit { path, file, .. }) = find(self, name.as_str())?
             && path.starts_with(GENERATOR_DIR)
             && let Some(install) = Install::of(&file)
         {
             for link in links(self, name.as_str(), &install)? {
-                self.layer.link(&link.path, "/dev/null")?;
+                self.layer.add_link(&link.path, "/dev/null")?;
             }
         }
-        for entry in self.below.names(&TreePath::new(ADMIN_DIR)?) {
+        for entry in self.below.list_directory(&TreePath::new(ADMIN_DIR)?) {
             let path = format!("{ADMIN_DIR}/{entry}");
             let (link, starts) = if is_starting_dir(&entry) {
                 (format!("{path}/{name}"), true)
@@ -237,7 +245,7 @@ impl NodeUnits<'_> {
             let to_it = |target: &str| target.rsplit('/').next() == Some(name.as_str());
             match self.below.kind(&TreePath::new(&link)?) {
                 Some(Kind::Symlink(target)) if starts && to_it(target) => {
-                    self.layer.link(&link, "/dev/null")?;
+                    self.layer.add_link(&link, "/dev/null")?;
                 }
                 _ => {}
             }
@@ -246,7 +254,7 @@ impl NodeUnits<'_> {
     }
 
     /// Checks that systemd would still load the unit after all of the recipe's changes.
-    fn loads(&self, name: &UnitName) -> Result<(), ComposeNodeError> {
+    fn check_loads(&self, name: &UnitName) -> Result<(), ComposeNodeError> {
         let definition = find(self, name.as_str())?;
         match definition {
             Some(Definition::Unit { file, .. }) => {
@@ -262,14 +270,18 @@ impl NodeUnits<'_> {
         }
     }
 
-    fn start(&mut self, name: &UnitName, start: &StartMode) -> Result<(), ComposeNodeError> {
+    fn link_for_start(
+        &mut self,
+        name: &UnitName,
+        start: &StartMode,
+    ) -> Result<(), ComposeNodeError> {
         let made: Vec<EnableLink> = match start {
             StartMode::Never => return Ok(()),
             StartMode::WantedBy(by) => links(self, name.as_str(), &Install::wanted_by(by))?,
             StartMode::Install => enable(self, name.as_str())?,
         };
         for link in made {
-            self.layer.link(&link.path, &link.target)?;
+            self.layer.add_link(&link.path, &link.target)?;
         }
         Ok(())
     }

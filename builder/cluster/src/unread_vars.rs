@@ -3,7 +3,7 @@
 //! This searches the templates' text instead of rendering them, so that a variable in a branch
 //! that is not taken today still counts as read.
 
-use crate::editions::contents;
+use crate::editions::list_content_sources;
 use imgbuild_recipe::resolved::{ContentSource, Warning};
 use imgbuild_recipe::values::{SourcePath, Vars};
 use imgbuild_recipe::{Recipe, closest_match};
@@ -24,7 +24,7 @@ pub fn find_unread_vars(
     if defined.is_empty() {
         return Vec::new();
     }
-    let templates: BTreeSet<_> = (contents(recipe).into_iter())
+    let templates: BTreeSet<_> = (list_content_sources(recipe).into_iter())
         .filter_map(|(_, _, content)| match content {
             Some(ContentSource::Template(path)) => Some(path),
             _ => None,

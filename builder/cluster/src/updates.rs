@@ -51,9 +51,9 @@ pub(crate) fn add(
     updates: &UpdateSettings,
     lock_time: Epoch,
 ) -> Result<(), ComposeNodeError> {
-    layer.file(PROGRAM, 0o755, Owner::ROOT, SCRIPT)?;
+    layer.add_file(PROGRAM, 0o755, Owner::ROOT, SCRIPT)?;
     for (name, text) in PARTS {
-        layer.text(&format!("{PROGRAM}.d/{name}"), text.to_owned())?;
+        layer.add_text(&format!("{PROGRAM}.d/{name}"), text.to_owned())?;
     }
     let mut settings = format!(
         "node {}\ncluster {}\nurl {}\nkey {}\n",
@@ -67,8 +67,8 @@ pub(crate) fn add(
     });
     settings.extend(peers.map(|peer| format!("peer {}\n", peer.name)));
     // The URL may have a password.
-    layer.file(SETTINGS, 0o600, Owner::ROOT, settings)?;
-    layer.text(LOCK_TIME, format!("{lock_time}\n"))?;
+    layer.add_file(SETTINGS, 0o600, Owner::ROOT, settings)?;
+    layer.add_text(LOCK_TIME, format!("{lock_time}\n"))?;
     let window = updates.window.minutes();
     let spread = window / SPREAD;
     let values = context! {
@@ -85,12 +85,12 @@ pub(crate) fn add(
         ("imgbuild-judge.service", JUDGE),
         ("imgbuild-update-health.service", HEALTH),
     ] {
-        layer.text(&format!("{UNITS}/{name}"), template.render(values.clone())?)?;
+        layer.add_text(&format!("{UNITS}/{name}"), template.render(values.clone())?)?;
     }
-    layer.link(
+    layer.add_link(
         &format!("{UNITS}/timers.target.wants/imgbuild-update.timer"),
         "/etc/systemd/system/imgbuild-update.timer",
     )?;
-    layer.enable("imgbuild-update-health.service", "/etc/systemd/system")?;
-    layer.enable("imgbuild-judge.service", "/etc/systemd/system")
+    layer.enable_unit("imgbuild-update-health.service", "/etc/systemd/system")?;
+    layer.enable_unit("imgbuild-judge.service", "/etc/systemd/system")
 }

@@ -52,8 +52,8 @@ pub(crate) fn plan_checked(request: &Request) -> Result<Plan, AnyError> {
 /// Warns about the ssh servers and the CA.
 pub(crate) fn warn_about_access(request: &Request, composer: &Composer<'_>) {
     let nodes = request.project.recipe.nodes.iter();
-    let mut servers = nodes.filter_map(|node| composer.sshd(node).ok()?);
-    if let Some(warning) = servers.find_map(|sshd| sshd.warning()) {
+    let mut servers = nodes.filter_map(|node| composer.sshd_config(node).ok()?);
+    if let Some(warning) = servers.find_map(|sshd| sshd.root_login_warning()) {
         request.events.warn(warning);
     }
     if !composer.authority().has_root() {
@@ -122,7 +122,7 @@ fn build_into(request: &Request, destination: Destination) -> Result<Built, AnyE
         boards: assembly.nodes_by_boards(),
         admin,
         secret: (file.path().to_owned(), new_secret),
-        facts: composer.facts()?,
+        facts: composer.summary()?,
         expiry: request.expiry.clone(),
         packages_locked: request.lock.epoch,
         steps: assembly.steps(),

@@ -250,7 +250,7 @@ impl Inspection {
         }
         self.node = Some(identity);
         let mut last = None;
-        for (path, certificate) in imgbuild_cluster::certificates(tree) {
+        for (path, certificate) in imgbuild_cluster::find_certificates(tree) {
             // Report only the leaf certificate, which comes before its issuers in the file.
             if last.replace(path) == Some(path) {
                 continue;

@@ -15,6 +15,6 @@ pub(crate) fn uuid(disk: &(impl Source + ?Sized), start: u64) -> Option<String> 
 pub(crate) fn uuid_of(cluster: &str, node: &str) -> String {
     format!(
         "{:.32}",
-        Digest::of(identity::json(cluster, node).as_bytes())
+        Digest::of(identity::render_json(cluster, node).as_bytes())
     )
 }

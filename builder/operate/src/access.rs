@@ -34,7 +34,7 @@ impl Credentials {
 
     /// Issues the administrator's credentials.
     pub fn of(composer: &Composer<'_>) -> Result<Self, ComposeNodeError> {
-        let client = composer.administrator()?;
+        let client = composer.issue_admin_certificate()?;
         let ca: String = composer.bundle().iter().map(Certificate::pem).collect();
         Ok(Self {
             ca: ca.into_bytes(),

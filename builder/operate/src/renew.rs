@@ -6,7 +6,7 @@ use crate::host_keys;
 use crate::rollout::RolloutOptions;
 use crate::stage::{Report, Stage};
 use imgbuild_base::{AnyError, Failure};
-use imgbuild_cluster::{BootKeyGeneration, Exchange, KeyGenerations};
+use imgbuild_cluster::{BootKeyGeneration, KeyGenerations, RotationStage};
 use imgbuild_engine::lock::Lock;
 use imgbuild_engine::output::put_text;
 use imgbuild_engine::project::request::{Request, RequestSource};
@@ -53,10 +53,10 @@ pub fn run(
     }
     let mut lock = project.matching_lock()?.renewed(epoch::now(source.events)?);
     let mut keys = lock.keys();
-    let begun = keys.exchange();
+    let begun = keys.rotation_stage();
     // Members present their certificates to anyone who connects, so a leaked key would remain
     // usable with its reissued certificate.
-    let begins_new_ca = options.ca.is_some() && begun == Exchange::Settled;
+    let begins_new_ca = options.ca.is_some() && begun == RotationStage::Settled;
     if options.new_keys || begins_new_ca {
         keys = keys.with_new_leaves();
     }
@@ -66,18 +66,22 @@ pub fn run(
         ..DeployOptions::default()
     };
     let mut last = None;
-    if options.ca.is_none() || options.new_keys || begun != Exchange::Settled {
+    if options.ca.is_none() || options.new_keys || begun != RotationStage::Settled {
         lock = lock.with_keys(keys);
         last = Some(deploy(source, &certificates, &lock, report)?);
     }
     let goal = options.ca.map_or(begun, |ca| goal(ca, begun));
-    while keys.exchange() != goal && last.as_ref().is_none_or(|(_, done)| done.is_complete()) {
+    while keys.rotation_stage() != goal && last.as_ref().is_none_or(|(_, done)| done.is_complete())
+    {
         keys = keys.next_authority();
-        if let (Exchange::Settled, Some((request, _))) = (keys.exchange(), &last) {
+        if let (RotationStage::Settled, Some((request, _))) = (keys.rotation_stage(), &last) {
             keys.ssh = host_keys::revoke_old(request)?;
         }
         lock = lock.with_keys(keys);
-        if matches!(keys.exchange(), Exchange::Offered | Exchange::Settled) {
+        if matches!(
+            keys.rotation_stage(),
+            RotationStage::Offered | RotationStage::Settled
+        ) {
             // These steps change only the lock.
             put_text(&project.lock_path()?, &lock.to_text()?)?;
             continue;
@@ -97,7 +101,7 @@ pub fn run(
     let is_complete = done.is_complete();
     done.finish(&request, report)?;
     if is_complete {
-        report(Stage::CaReplaced(keys.exchange()));
+        report(Stage::CaReplaced(keys.rotation_stage()));
     }
     Ok(())
 }
@@ -144,13 +148,15 @@ pub fn boot_key(
 
 /// Returns the stage to reach in this run. Members never switch to the new CA before clients have
 /// had a chance to get its files.
-fn goal(ca: ReplaceCa, begun: Exchange) -> Exchange {
+fn goal(ca: ReplaceCa, begun: RotationStage) -> RotationStage {
     match (begun, ca) {
-        (Exchange::Settled | Exchange::Introduced, _) => Exchange::Offered,
-        (Exchange::Withdrawn, _) => Exchange::Settled,
-        (Exchange::Offered | Exchange::Switched, ReplaceCa::Finish) => Exchange::Settled,
-        (Exchange::Offered, ReplaceCa::Switch) => Exchange::Switched,
-        (Exchange::Offered | Exchange::Switched, _) => begun,
+        (RotationStage::Settled | RotationStage::Introduced, _) => RotationStage::Offered,
+        (RotationStage::Withdrawn, _) => RotationStage::Settled,
+        (RotationStage::Offered | RotationStage::Switched, ReplaceCa::Finish) => {
+            RotationStage::Settled
+        }
+        (RotationStage::Offered, ReplaceCa::Switch) => RotationStage::Switched,
+        (RotationStage::Offered | RotationStage::Switched, _) => begun,
     }
 }
 
@@ -177,16 +183,48 @@ mod tests {
     #[test]
     fn rotation_pauses_before_switching_to_the_new_ca() {
         for ca in [ReplaceCa::Begin, ReplaceCa::Switch, ReplaceCa::Finish] {
-            assert_eq!(goal(ca, Exchange::Settled), Exchange::Offered, "{ca:?}");
-            assert_eq!(goal(ca, Exchange::Introduced), Exchange::Offered, "{ca:?}");
-            assert_eq!(goal(ca, Exchange::Withdrawn), Exchange::Settled, "{ca:?}");
+            assert_eq!(
+                goal(ca, RotationStage::Settled),
+                RotationStage::Offered,
+                "{ca:?}"
+            );
+            assert_eq!(
+                goal(ca, RotationStage::Introduced),
+                RotationStage::Offered,
+                "{ca:?}"
+            );
+            assert_eq!(
+                goal(ca, RotationStage::Withdrawn),
+                RotationStage::Settled,
+                "{ca:?}"
+            );
         }
         for (ca, begun, end) in [
-            (ReplaceCa::Begin, Exchange::Offered, Exchange::Offered),
-            (ReplaceCa::Switch, Exchange::Offered, Exchange::Switched),
-            (ReplaceCa::Finish, Exchange::Offered, Exchange::Settled),
-            (ReplaceCa::Switch, Exchange::Switched, Exchange::Switched),
-            (ReplaceCa::Finish, Exchange::Switched, Exchange::Settled),
+            (
+                ReplaceCa::Begin,
+                RotationStage::Offered,
+                RotationStage::Offered,
+            ),
+            (
+                ReplaceCa::Switch,
+                RotationStage::Offered,
+                RotationStage::Switched,
+            ),
+            (
+                ReplaceCa::Finish,
+                RotationStage::Offered,
+                RotationStage::Settled,
+            ),
+            (
+                ReplaceCa::Switch,
+                RotationStage::Switched,
+                RotationStage::Switched,
+            ),
+            (
+                ReplaceCa::Finish,
+                RotationStage::Switched,
+                RotationStage::Settled,
+            ),
         ] {
             assert_eq!(goal(ca, begun), end, "{ca:?} {begun:?}");
         }

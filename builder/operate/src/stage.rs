@@ -2,7 +2,7 @@
 
 use crate::snapshot::Snapshot;
 use imgbuild_base::ByteSize;
-use imgbuild_cluster::Exchange;
+use imgbuild_cluster::RotationStage;
 use imgbuild_cluster::admin::ClientCopies;
 use imgbuild_engine::locking::create::LockReport;
 use imgbuild_engine::project::request::Request;
@@ -24,7 +24,7 @@ pub enum Stage<'a> {
     /// The request's nodes have been deployed, or only inspected in a dry run.
     Deployed(&'a Request, &'a DeployReport),
     /// The CA rotation has reached this stage.
-    CaReplaced(Exchange),
+    CaReplaced(RotationStage),
 }
 
 /// A callback for finished stages.

@@ -5,7 +5,7 @@ use super::etcd_tls::{Etcd, identity, lay_out_with, ports, recipe, start_at, tod
 use crate::support::tools::kube_apiserver::ApiServer;
 use crate::support::{run, scratch, tool};
 use imgbuild_base::Epoch;
-use imgbuild_cluster::{Exchange, Issuance, KeyGenerations};
+use imgbuild_cluster::{Issuance, KeyGenerations, RotationStage};
 use std::path::Path;
 use std::process::Command;
 
@@ -96,17 +96,17 @@ fn clients_keep_working_during_ca_rotation() {
     api.stores("renewed");
 
     // The bundle from each step must keep working in all later steps.
-    let mut bundles = vec![(Exchange::Settled, old.clone())];
+    let mut bundles = vec![(RotationStage::Settled, old.clone())];
     loop {
         issuance.keys = issuance.keys.next_authority();
-        let step = issuance.keys.exchange();
+        let step = issuance.keys.rotation_stage();
         lay_out_with(&recipe, SECRET, issuance, dir.path());
-        if matches!(step, Exchange::Introduced | Exchange::Withdrawn) {
+        if matches!(step, RotationStage::Introduced | RotationStage::Withdrawn) {
             // etcd only loads its trusted CAs at startup.
             drop(etcd);
             etcd = start_at(&recipe, dir.path(), ports);
         }
-        if step >= Exchange::Switched && bundles[0].0 == Exchange::Settled {
+        if step >= RotationStage::Switched && bundles[0].0 == RotationStage::Settled {
             let (_, old) = bundles.remove(0);
             assert_eq!(refused(&etcd, &old).len(), 3, "the new CA is not in use");
         }
@@ -114,25 +114,25 @@ fn clients_keep_working_during_ca_rotation() {
         copy(&admin, &own);
         etcd.wait_until_healthy(&words(&identity(&own.join("ca.crt"), &own, "client")));
         // The bundle built after the first step is not distributed yet.
-        if step != Exchange::Introduced {
+        if step != RotationStage::Introduced {
             bundles.push((step, own));
         }
         for (of, bundle) in &bundles {
             let wrong = refused(&etcd, bundle);
             assert!(wrong.is_empty(), "files of {of:?} in {step:?}: {wrong:#?}");
         }
-        if step == Exchange::Offered {
+        if step == RotationStage::Offered {
             api.copy(&admin);
             api.restart();
         }
         api.stores(&format!("{step:?}").to_lowercase());
-        if step == Exchange::Switched {
+        if step == RotationStage::Switched {
             // Existing connections stay open, so restart the member to force new ones.
             drop(etcd);
             etcd = start_at(&recipe, dir.path(), ports);
             api.stores("reconnected");
         }
-        if step == Exchange::Settled {
+        if step == RotationStage::Settled {
             break;
         }
     }

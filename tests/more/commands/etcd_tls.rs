@@ -44,9 +44,9 @@ pub(super) fn lay_out_with(recipe: &Recipe, secret: [u8; 32], issuance: Issuance
         let meta = imgbuild_base::Meta::root(0o644, Epoch::ZERO);
         base.put_file(imgbuild_base::TreePath::new(path).unwrap(), meta, text);
     }
-    let node = composer.node(&recipe.nodes[0], &LowerLayers::new(base).unwrap());
+    let node = composer.build_node_layer(&recipe.nodes[0], &LowerLayers::new(base).unwrap());
     unpack(&node.unwrap(), &dir.join("node"));
-    unpack(&composer.admin().unwrap(), &dir.join("admin"));
+    unpack(&composer.build_admin_files().unwrap(), &dir.join("admin"));
 }
 
 pub(super) fn unpack(tree: &Tree, dir: &Path) {

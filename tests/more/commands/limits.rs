@@ -6,7 +6,7 @@ use crate::support::fixtures::inputs::{assert_says, recipe_copy, replace_in};
 use crate::support::nodes::sandbox::Sandbox;
 use crate::support::{imgbuild, must, run, scratch};
 use imgbuild_base::ByteSize;
-use imgbuild_cluster::budget::Budget;
+use imgbuild_cluster::budget::DiskBudget;
 use std::process::Command;
 
 pub(crate) const LIMITS: &str = "/usr/local/lib/imgbuild/etcd-limits";
@@ -72,7 +72,7 @@ fn values_in_the_recipe_win() {
     assert_eq!(choose(&node), "");
     // The build's warning and the node must agree on the size that this needs.
     let recipe = recipe(keys, "");
-    let needed = Budget::of(&recipe, recipe.members().next().unwrap()).file_system_size();
+    let needed = DiskBudget::of(&recipe, recipe.members().next().unwrap()).file_system_size();
     let disks = node.state().space.disks;
     assert_eq!(ByteSize::bytes(disks[0].needed_size), needed);
 }

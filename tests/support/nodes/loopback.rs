@@ -85,8 +85,11 @@ impl Cluster {
         let (secret, sources) = (secret(), RecipeFiles::default());
         let epoch = Epoch::try_from(self.epoch).unwrap();
         let composer = Composer::new(&recipe, &secret, epoch, &sources).unwrap();
-        let node = composer.certificates(&recipe.nodes[0]).unwrap();
-        for (tree, below) in [(node, "node"), (composer.admin().unwrap(), "admin")] {
+        let node = composer.certificate_tree(&recipe.nodes[0]).unwrap();
+        for (tree, below) in [
+            (node, "node"),
+            (composer.build_admin_files().unwrap(), "admin"),
+        ] {
             for (path, entry) in tree.iter() {
                 if let Kind::File(body) = &entry.kind {
                     let to = self.dir.path().join(below).join(path.as_str());

@@ -24,7 +24,7 @@ pub struct ClientCopies {
 /// Returns the name of the certificate that Prometheus presents.
 pub(super) fn prometheus_client(recipe: &Recipe) -> &'static str {
     // Monitoring needs no permissions once etcd's authentication is on.
-    if clients(recipe).any(is_prometheus) {
+    if bundled_clients(recipe).any(is_prometheus) {
         PROMETHEUS
     } else {
         "client"
@@ -36,24 +36,24 @@ fn is_prometheus(client: &PkiClient) -> bool {
 }
 
 /// Returns the recipe's clients that have a certificate in the bundle.
-pub(super) fn clients(recipe: &Recipe) -> impl Iterator<Item = &PkiClient> {
+pub(super) fn bundled_clients(recipe: &Recipe) -> impl Iterator<Item = &PkiClient> {
     recipe.pki.clients.iter().filter(|client| client.admin)
 }
 
 /// Returns the file names of the CA certificate and a client's certificate and key.
-fn identity(ca: &str, name: &str) -> Vec<String> {
+fn credential_file_names(ca: &str, name: &str) -> Vec<String> {
     vec![ca.to_owned(), format!("{name}.crt"), format!("{name}.key")]
 }
 
 /// Lists the copied files for each kind of machine.
-pub fn copies(recipe: &Recipe) -> Vec<ClientCopies> {
+pub fn list_copies(recipe: &Recipe) -> Vec<ClientCopies> {
     let kubeadm = [
         "etcd/ca.crt",
         "apiserver-etcd-client.crt",
         "apiserver-etcd-client.key",
     ];
     let has_etcd = recipe.members().next().is_some();
-    let mut prometheus = identity(CA, prometheus_client(recipe));
+    let mut prometheus = credential_file_names(CA, prometheus_client(recipe));
     prometheus.push("prometheus/alerts.yml".to_owned());
     let of_etcd = vec![
         ClientCopies {
@@ -68,14 +68,14 @@ pub fn copies(recipe: &Recipe) -> Vec<ClientCopies> {
         },
     ];
     let mut all = if has_etcd { of_etcd } else { Vec::new() };
-    let others = clients(recipe).filter(|client| !has_etcd || !is_prometheus(client));
+    let others = bundled_clients(recipe).filter(|client| !has_etcd || !is_prometheus(client));
     all.extend(others.map(|client| {
         let signer = client.authority.as_ref();
         let signer = signer.and_then(|name| recipe.pki.service_authority(name));
         let ca = signer.map_or_else(|| CA.to_owned(), ServiceAuthority::bundle_name);
         ClientCopies {
             machines: format!("machines that run the client {}", client.name),
-            files: identity(&ca, client.name.as_str()),
+            files: credential_file_names(&ca, client.name.as_str()),
             reload: "restart programs that do not reload these files",
         }
     }));
@@ -84,7 +84,7 @@ pub fn copies(recipe: &Recipe) -> Vec<ClientCopies> {
         files: vec![authority.bundle_name()],
         reload: "reload their clients, if the CA was replaced",
     }));
-    let mut files = identity(CA, "client");
+    let mut files = credential_file_names(CA, "client");
     files.extend(recipe.admin_files.iter().map(|file| file.path.to_string()));
     if recipe.any_ssh() {
         files.push("ssh_known_hosts".to_owned());

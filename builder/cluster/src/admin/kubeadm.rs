@@ -23,7 +23,7 @@ pub(super) const OLDEST: EtcdVersion = EtcdVersion {
 
 /// Whether kubeadm supports the cluster's etcd version. Debian's etcd has no version here and is
 /// too old.
-pub(super) fn takes(recipe: &Recipe) -> bool {
+pub(super) fn supports_etcd_version(recipe: &Recipe) -> bool {
     recipe
         .members()
         .map(|node| node.etcd.version())
@@ -37,18 +37,18 @@ pub(super) fn add(
     issuing: &IssueContext<'_>,
     endpoints: &[String],
 ) -> Result<(), ComposeNodeError> {
-    if takes(recipe) {
+    if supports_etcd_version(recipe) {
         let cluster = recipe.cluster.name.as_str();
         let text = CONFIGURATION.render(context! { cluster, endpoints })?;
-        layer.text("kubeadm/kubeadm.yaml", text)?;
+        layer.add_text("kubeadm/kubeadm.yaml", text)?;
     }
     let label = KeyLabel::new(["admin", API_SERVER]);
     let client = issuing.issue(
         CertificateHolder::client(label, API_SERVER),
         recipe.pki.leaf,
     )?;
-    layer.certificates("kubeadm/pki/etcd/ca.crt", issuing.trusted)?;
-    layer.text("kubeadm/pki/apiserver-etcd-client.crt", client.pem())?;
+    layer.add_certificates("kubeadm/pki/etcd/ca.crt", issuing.trusted)?;
+    layer.add_text("kubeadm/pki/apiserver-etcd-client.crt", client.pem())?;
     let key = "kubeadm/pki/apiserver-etcd-client.key";
-    layer.key(key, Owner::ROOT, &client.key)
+    layer.add_private_key(key, Owner::ROOT, &client.key)
 }

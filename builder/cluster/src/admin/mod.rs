@@ -6,10 +6,10 @@
 mod copies;
 mod kubeadm;
 
-pub use copies::{ClientCopies, copies};
+pub use copies::{ClientCopies, list_copies};
 
 use crate::config;
-use crate::contents::Contents;
+use crate::contents::ContentResolver;
 use crate::layer::{LayerTree, Owner};
 use crate::layout::{CertificateHolder, IssueContext};
 use crate::template::{Template, overlay};
@@ -32,7 +32,7 @@ const NODES: Template = overlay!("node/admin/nodes.md");
 pub const USER: &str = ROOT;
 
 /// Issues the bundle's admin certificate.
-pub(crate) fn administrator(
+pub(crate) fn issue_admin_certificate(
     recipe: &Recipe,
     issuing: &IssueContext<'_>,
 ) -> Result<Issued, ComposeNodeError> {
@@ -47,23 +47,23 @@ pub(crate) fn add(
     issuing: &IssueContext<'_>,
     ssh_port: &dyn Fn(&Node) -> Option<u16>,
 ) -> Result<(), ComposeNodeError> {
-    let client = administrator(recipe, issuing)?;
-    layer.certificates("ca.crt", issuing.trusted)?;
-    layer.text("client.crt", client.pem())?;
-    layer.key("client.key", Owner::ROOT, &client.key)?;
+    let client = issue_admin_certificate(recipe, issuing)?;
+    layer.add_certificates("ca.crt", issuing.trusted)?;
+    layer.add_text("client.crt", client.pem())?;
+    layer.add_private_key("client.key", Owner::ROOT, &client.key)?;
     let mut authorities = Vec::new();
     for authority in &recipe.pki.authorities {
         let (name, file) = (authority.name.as_str(), authority.bundle_name());
-        layer.certificates(&file, issuing.under(Some(&authority.name))?.trusted)?;
+        layer.add_certificates(&file, issuing.for_authority(Some(&authority.name))?.trusted)?;
         authorities.push(context! { name, file });
     }
     let mut clients = Vec::new();
-    for client in copies::clients(recipe) {
-        let issued = issuing.client(client)?;
+    for client in copies::bundled_clients(recipe) {
+        let issued = issuing.issue_client(client)?;
         let name = &client.name;
-        layer.text(&format!("{name}.crt"), issued.pem())?;
-        layer.key(&format!("{name}.key"), Owner::ROOT, &issued.key)?;
-        clients.push(context! { name => name.as_str(), about => describe(recipe, client) });
+        layer.add_text(&format!("{name}.crt"), issued.pem())?;
+        layer.add_private_key(&format!("{name}.key"), Owner::ROOT, &issued.key)?;
+        clients.push(context! { name => name.as_str(), about => describe_client(recipe, client) });
     }
     let listed = context! { authorities, clients };
 
@@ -75,10 +75,10 @@ pub(crate) fn add(
                 cluster => recipe.cluster.name.as_str(),
                 user => USER,
                 address => reached.next().map(|node| node.address.to_string()),
-                copies => copies_rows(recipe),
+                copies => copied_file_rows(recipe),
                 ..listed
             })?;
-            layer.text("README.md", readme)?;
+            layer.add_text("README.md", readme)?;
         }
     }
     if recipe.any_ssh() {
@@ -92,20 +92,20 @@ pub(crate) fn add(
 pub(crate) fn add_files(
     layer: &mut LayerTree,
     recipe: &Recipe,
-    contents: &Contents<'_>,
+    contents: &ContentResolver<'_>,
 ) -> Result<(), ComposeNodeError> {
     for file in &recipe.admin_files {
-        if layer.has(&file.path) {
+        if layer.contains(&file.path) {
             return Err(ComposeNodeError::AdminFileTaken(file.path.clone()));
         }
-        let data = contents.data(&file.content)?;
-        layer.file(file.path.as_str(), 0o600, Owner::ROOT, data.bytes)?;
+        let data = contents.resolve(&file.content)?;
+        layer.add_file(file.path.as_str(), 0o600, Owner::ROOT, data.bytes)?;
     }
     Ok(())
 }
 
 /// Describes a client certificate for the README.
-fn describe(recipe: &Recipe, client: &PkiClient) -> String {
+fn describe_client(recipe: &Recipe, client: &PkiClient) -> String {
     let Some(user) = &client.common_name else {
         return "without a common name".to_owned();
     };
@@ -122,8 +122,8 @@ fn describe(recipe: &Recipe, client: &PkiClient) -> String {
 }
 
 /// Returns the table rows for files that are copied to other machines.
-fn copies_rows(recipe: &Recipe) -> Vec<Value> {
-    copies(recipe)
+fn copied_file_rows(recipe: &Recipe) -> Vec<Value> {
+    list_copies(recipe)
         .into_iter()
         .map(|copies| {
             let files = copies.files.iter().map(|file| format!("`{file}`"));
@@ -147,7 +147,7 @@ fn add_etcd(
 ) -> Result<(), ComposeNodeError> {
     let endpoints: Vec<String> = recipe.members().flat_map(config::client_urls).collect();
     let cluster = recipe.cluster.name.as_str();
-    layer.text(
+    layer.add_text(
         "env",
         ENV.render(context! { cluster, endpoints => endpoints.join(",") })?,
     )?;
@@ -162,14 +162,14 @@ fn add_etcd(
         endpoint => endpoints.first(),
         address => first.address.to_string(),
         http => recipe.members().find_map(config::http_url),
-        kubeadm => kubeadm::takes(recipe),
+        kubeadm => kubeadm::supports_etcd_version(recipe),
         oldest => kubeadm::OLDEST.to_string(),
-        copies => copies_rows(recipe),
+        copies => copied_file_rows(recipe),
         members => members.join(", "),
         quorum => Quorum::of(recipe.members().count()).to_string(),
         ..listed
     })?;
-    layer.text("README.md", readme)?;
+    layer.add_text("README.md", readme)?;
     add_prometheus(layer, recipe, issuing)?;
     kubeadm::add(layer, recipe, issuing, &endpoints)
 }
@@ -208,7 +208,7 @@ fn add_ssh(
             );
         }
     }
-    layer.text("ssh_known_hosts", lines)?;
+    layer.add_text("ssh_known_hosts", lines)?;
     groups.retain(|(_, nodes)| !nodes.is_empty());
     let groups: Vec<Value> = groups
         .into_iter()
@@ -219,7 +219,7 @@ fn add_ssh(
         None => "systemctl is-system-running",
     };
     let cluster = recipe.cluster.name.as_str();
-    layer.text(
+    layer.add_text(
         "inventory.yml",
         INVENTORY.render(context! { cluster, groups, command })?,
     )
@@ -274,9 +274,9 @@ fn add_prometheus(
         majority => Quorum::of(recipe.members().count()).majority(),
         until => until.seconds(),
     };
-    layer.text(
+    layer.add_text(
         "prometheus/prometheus.yml",
         PROMETHEUS.render(values.clone())?,
     )?;
-    layer.text("prometheus/alerts.yml", ALERTS.render(values)?)
+    layer.add_text("prometheus/alerts.yml", ALERTS.render(values)?)
 }

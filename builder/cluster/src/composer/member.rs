@@ -3,7 +3,7 @@
 use super::Composer;
 use crate::config::JoinMode;
 use crate::layer::LayerTree;
-use crate::limits::Target;
+use crate::limits::LimitsTarget;
 use crate::lower_layers::KeyOwners;
 use crate::pod::{MANIFEST_PATH, Pod};
 use crate::{
@@ -16,16 +16,16 @@ use imgbuild_recipe::resolved::{MemberNode, Node, RunMode};
 impl Composer<'_> {
     /// Adds everything that makes a machine a cluster member: certificates, configuration, the unit
     /// or pod, and tools.
-    pub(super) fn member(
+    pub(super) fn add_member_files(
         &self,
         layer: &mut LayerTree,
         node: MemberNode<'_>,
         owners: KeyOwners<'_>,
         run: RunMode,
     ) -> Result<(), ComposeNodeError> {
-        let mut files = layout::files(&node.pki)?;
+        let mut files = layout::certificate_paths(&node.pki)?;
         if let Some(rights) = &self.recipe.rights {
-            (files.client_cert, files.client_key) = layout::administrator(&node.pki)?;
+            (files.client_cert, files.client_key) = layout::admin_paths(&node.pki)?;
             rights::add(layer, self.recipe, rights, node.etcd, &self.secrets)?;
         }
         let settings = config::settings(self.recipe, node, &files, &self.origin)?;
@@ -37,12 +37,12 @@ impl Composer<'_> {
                 layer,
                 &recipe,
                 own.unwrap_or(&node),
-                &self.issuing(),
+                &self.issue_context(),
                 owners,
             )?;
             forwarding::add(layer, self.recipe, &node, former)?;
         } else {
-            layout::add(layer, self.recipe, &node, &self.issuing(), owners)?;
+            layout::add(layer, self.recipe, &node, &self.issue_context(), owners)?;
         }
         let target = match (run, node.etcd.container_image()) {
             (RunMode::StaticPod, Some(image)) => {
@@ -55,20 +55,20 @@ impl Composer<'_> {
                     ids: owners.ids(),
                 };
                 pod.add(layer)?;
-                Target::Pod(MANIFEST_PATH)
+                LimitsTarget::Pod(MANIFEST_PATH)
             }
             _ => {
-                let text = unit::unit(self.recipe, node, &rendered)?;
-                layer.text(config::UNIT, text)?;
-                layer.enable("etcd.service", "/etc/systemd/system")?;
+                let text = unit::render_unit(self.recipe, node, &rendered)?;
+                layer.add_text(config::UNIT, text)?;
+                layer.enable_unit("etcd.service", "/etc/systemd/system")?;
                 match (&rendered.file, &rendered.environment_file) {
-                    (Some((path, _)), None) => Target::File(path),
-                    _ => Target::Environment,
+                    (Some((path, _)), None) => LimitsTarget::File(path),
+                    _ => LimitsTarget::Environment,
                 }
             }
         };
         if let Some((path, text)) = &rendered.file {
-            layer.text(path, text.clone())?;
+            layer.add_text(path, text.clone())?;
         }
         first_start::add(layer)?;
         limits::add(layer, self.recipe, node, target)?;
@@ -88,24 +88,24 @@ impl Composer<'_> {
         let Some((_, bin_dir)) = node.etcd_binaries() else {
             return Ok(());
         };
-        let wrapper = etcdctl::wrapper(self.recipe, node, bin_dir, files)?;
-        layer.file(etcdctl::WRAPPER, 0o755, crate::Owner::ROOT, wrapper)
+        let wrapper = etcdctl::render_wrapper(self.recipe, node, bin_dir, files)?;
+        layer.add_file(etcdctl::WRAPPER, 0o755, crate::Owner::ROOT, wrapper)
     }
 
     /// Builds the files of `node` for a machine that already has an operating system; see
     /// [`overlay`](crate::overlay). The result is as sensitive as the layer.
     ///
     /// # Errors
-    /// Fails like [`Composer::node`].
-    pub fn overlay(&self, node: MemberNode<'_>) -> Result<Tree, ComposeNodeError> {
+    /// Fails like [`Composer::build_node_layer`].
+    pub fn build_overlay(&self, node: MemberNode<'_>) -> Result<Tree, ComposeNodeError> {
         let mut layer = LayerTree::new(self.issuance.from);
         // A pod would require podman on that machine, and the UID of the etcd user.
-        self.member(
+        self.add_member_files(
             &mut layer,
             node,
             KeyOwners::Etcd(overlay::IDS),
             RunMode::Service,
         )?;
-        overlay::finish(layer, node.etcd, self.issuance.from)
+        overlay::from_layer(layer, node.etcd, self.issuance.from)
     }
 }

@@ -2,16 +2,16 @@ mod member;
 
 use crate::authorities::ServiceAuthorities;
 use crate::config::JoinMode;
-use crate::contents::Contents;
+use crate::contents::ContentResolver;
 use crate::layer::LayerTree;
 use crate::layout::{self, IssueContext};
-use crate::live::record::{CHECKS, Recorder};
+use crate::live::record::{CHECKS, LiveRulesRecorder};
 use crate::lower_layers::KeyOwners;
 use crate::network::Passphrases;
 use crate::render::context::Scope;
 use crate::render::credentials::SecretRef;
 use crate::secrets::{SecretFiles, SecretValues};
-use crate::sshd::Sshd;
+use crate::sshd::SshdConfig;
 use crate::{
     CLOCK_FLOOR, ClientRequest, ClusterSummary, ComposeNodeError, Issuance, LowerLayers,
     RecipeFiles, SystemIds, access, accounts, admin, clock, files, identity, kernel, logins,
@@ -25,7 +25,7 @@ use imgbuild_recipe::resolved::{Node, RunMode};
 /// Builds the node layers and the admin bundle of a cluster.
 ///
 /// The same recipe, secret, epoch, sources and lower layers produce identical output. Nodes are
-/// independent, so [`Composer::node`] may be called from multiple threads and for any subset of
+/// independent, so [`Composer::build_node_layer`] may be called from multiple threads and for any subset of
 /// nodes.
 pub struct Composer<'a> {
     recipe: &'a Recipe,
@@ -68,7 +68,7 @@ pub const CONFIG_TXT: &str = "usr/lib/imgbuild/config.txt";
 
 /// How the secrets in templates are rendered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Secrets {
+pub enum SecretRendering {
     Revealed,
     /// As placeholders, so that an error about the rendered text is safe to show.
     Masked,
@@ -88,7 +88,8 @@ impl<'a> Composer<'a> {
         sources: &'a RecipeFiles,
     ) -> Result<Self, ComposeNodeError> {
         let issuance = issuance.into();
-        let authority = |generation| layout::authority(recipe, secret, issuance.from, generation);
+        let authority =
+            |generation| layout::derive_authority(recipe, secret, issuance.from, generation);
         let trusted = issuance
             .keys
             .trusted()
@@ -178,7 +179,7 @@ impl<'a> Composer<'a> {
         &self.authority
     }
 
-    fn issuing(&self) -> IssueContext<'_> {
+    fn issue_context(&self) -> IssueContext<'_> {
         IssueContext {
             authority: &self.authority,
             trusted: &self.trusted,
@@ -191,49 +192,53 @@ impl<'a> Composer<'a> {
     }
 
     /// Returns the context for issuing certificates to external clients.
-    fn issuing_for_clients(&self) -> IssueContext<'_> {
+    fn client_issue_context(&self) -> IssueContext<'_> {
         IssueContext {
             authority: self.for_clients.as_ref().unwrap_or(&self.authority),
             trusted: &self.bundle,
             generation: self.issuance.keys.for_clients(),
-            ..self.issuing()
+            ..self.issue_context()
         }
     }
 
     /// Builds the layer of `node`, which must be in the recipe, on top of the layers `below`. The
     /// layer contains private keys, so never put it in a store or log its plain digest
-    /// ([`Composer::seal`] computes a safe one).
+    /// ([`Composer::keyed_digest`] computes a safe one).
     ///
     /// # Errors
     /// Returns [`ComposeNodeError`] if a path or name in the recipe cannot be used.
-    pub fn node(&self, node: &Node, below: &LowerLayers) -> Result<Tree, ComposeNodeError> {
-        self.node_with(node, below, Secrets::Revealed)
-    }
-
-    /// Like [`Composer::node`], with a choice of how templates render secrets.
-    ///
-    /// # Errors
-    /// Fails like [`Composer::node`]. With [`Secrets::Revealed`], the error may quote a secret.
-    pub fn node_with(
+    pub fn build_node_layer(
         &self,
         node: &Node,
         below: &LowerLayers,
-        secrets: Secrets,
+    ) -> Result<Tree, ComposeNodeError> {
+        self.build_node_layer_with(node, below, SecretRendering::Revealed)
+    }
+
+    /// Like [`Composer::build_node_layer`], with a choice of how templates render secrets.
+    ///
+    /// # Errors
+    /// Fails like [`Composer::build_node_layer`]. With [`SecretRendering::Revealed`], the error may quote a secret.
+    pub fn build_node_layer_with(
+        &self,
+        node: &Node,
+        below: &LowerLayers,
+        secrets: SecretRendering,
     ) -> Result<Tree, ComposeNodeError> {
         files::check_named(self.recipe, node, below)?;
         clock::check_zone(node, below)?;
         let mut layer = LayerTree::new(self.issuance.from);
         identity::add(&mut layer, self.recipe, node, self.secret)?;
         network::add(&mut layer, self.recipe, node, &self.passphrases, below)?;
-        let sshd = self.sshd(node)?;
-        let ssh_ports = sshd.as_ref().map(Sshd::ports).unwrap_or_default();
+        let sshd = self.sshd_config(node)?;
+        let ssh_ports = sshd.as_ref().map(SshdConfig::ports).unwrap_or_default();
         network::firewall::add(&mut layer, self.recipe, node, ssh_ports)?;
-        access::add(&mut layer, node, &self.issuing(), below)?;
+        access::add(&mut layer, node, &self.issue_context(), below)?;
         accounts::add(&mut layer, &node.system.accounts)?;
         match node.member() {
             Some(member) => {
                 let run = member.etcd.run;
-                self.member(&mut layer, member, KeyOwners::Users(below), run)?;
+                self.add_member_files(&mut layer, member, KeyOwners::Users(below), run)?;
                 // podman does not create directories for other users, and StateDirectory= only
                 // works under /var/lib.
                 let made: String = crate::data_dir::directories(member.etcd)
@@ -241,30 +246,30 @@ impl<'a> Composer<'a> {
                     .map(|dir| format!("d {} 0700 etcd etcd\n", dir.absolute()))
                     .collect();
                 if !made.is_empty() {
-                    layer.text("etc/tmpfiles.d/etcd.conf", made)?;
+                    layer.add_text("etc/tmpfiles.d/etcd.conf", made)?;
                 }
             }
             None => {
                 let owners = KeyOwners::Users(below);
-                layout::add(&mut layer, self.recipe, node, &self.issuing(), owners)?;
-                self.add_etcdctl(&mut layer, node, &layout::files(&node.pki)?)?;
+                layout::add(&mut layer, self.recipe, node, &self.issue_context(), owners)?;
+                self.add_etcdctl(&mut layer, node, &layout::certificate_paths(&node.pki)?)?;
             }
         }
-        layer.stamp(CLOCK_FLOOR, self.clock_floor())?;
+        layer.add_timestamp_file(CLOCK_FLOOR, self.clock_floor())?;
         // systemd sees this layer's /usr, which is newer than the base's after certificates are
         // renewed. Mark /etc as equally new (ConditionNeedsUpdate= in systemd.unit(5)).
-        layer.stamp("etc/.updated", self.clock_floor())?;
+        layer.add_timestamp_file("etc/.updated", self.clock_floor())?;
         trust::add(&mut layer, &self.trusted)?;
-        layer.text(REVISION_FILE, format!("{LAYER_REVISION}\n"))?;
+        layer.add_text(REVISION_FILE, format!("{LAYER_REVISION}\n"))?;
         reload::add(&mut layer, self.recipe, node)?;
-        let until = summary::node_until(self.recipe, node, &self.issuing())?;
-        layer.text(CERTIFICATES_UNTIL, format!("{until}\n"))?;
+        let until = summary::node_expiry(self.recipe, node, &self.issue_context())?;
+        layer.add_text(CERTIFICATES_UNTIL, format!("{until}\n"))?;
         if let Some(time) = self.packages_locked {
-            layer.text(PACKAGES_LOCKED, format!("{time}\n"))?;
+            layer.add_text(PACKAGES_LOCKED, format!("{time}\n"))?;
         }
         if !node.checks.is_empty() {
             let checks = node.checks.iter().map(|check| format!("{check}\n"));
-            layer.text(CHECKS, checks.collect::<String>())?;
+            layer.add_text(CHECKS, checks.collect::<String>())?;
         }
         crate::hooks::add(&mut layer, node)?;
         if !node.system.config_txt.is_empty() {
@@ -273,26 +278,28 @@ impl<'a> Composer<'a> {
                 .config_txt
                 .iter()
                 .map(|line| format!("{line}\n"));
-            layer.text(CONFIG_TXT, lines.collect())?;
+            layer.add_text(CONFIG_TXT, lines.collect())?;
         }
         if let Some(wished) = &self.recipe.updates {
             updates::add(&mut layer, self.recipe, node, wished, self.lock_time)?;
         }
-        let reveal = |secret: &SecretRef| secret.reveal(&self.secrets, &self.issuing());
+        let reveal = |secret: &SecretRef| secret.reveal(&self.secrets, &self.issue_context());
         let contents = match secrets {
-            Secrets::Revealed => self.masked(Scope::Node(node)).revealing(&reveal),
-            Secrets::Masked => self.masked(Scope::Node(node)),
+            SecretRendering::Revealed => self
+                .masked_contents(Scope::Node(node))
+                .with_revealed_secrets(&reveal),
+            SecretRendering::Masked => self.masked_contents(Scope::Node(node)),
         };
         let system = &node.system;
         kernel::add(&mut layer, &system.kernel)?;
-        let mut recorder = Recorder::new(&layer, system, below, &contents);
+        let mut recorder = LiveRulesRecorder::new(&layer, system, below, &contents);
         let generated = layer.entries().map(|(path, _)| path.clone()).collect();
         files::add(&mut layer, node, below, &contents)?;
         // After the files, because podman generates units from some of them.
         recorder.add_units(&mut layer)?;
         units::check_named(
             &mut layer,
-            reload::units(self.recipe, node),
+            reload::units_to_reload(self.recipe, node),
             below,
             &contents,
         )?;
@@ -304,12 +311,12 @@ impl<'a> Composer<'a> {
         if let Some((_, bin_dir)) = node.etcd_binaries() {
             for dir in bin_dir.ancestors().chain([bin_dir.clone()]) {
                 let is_special = |meta: &Meta| (meta.mode, meta.uid, meta.gid) != (0o755, 0, 0);
-                if let Some(meta) = below.directory(&dir).filter(is_special) {
-                    layer.directory_as(dir, meta);
+                if let Some(meta) = below.directory_meta(&dir).filter(is_special) {
+                    layer.add_directory_with_meta(dir, meta);
                 }
             }
         }
-        layer.inherit_directories(|dir| below.directory(dir));
+        layer.inherit_directories(|dir| below.directory_meta(dir));
         logins::add(&mut layer, node, below)?;
         crate::disks::add(&mut layer, self.recipe, node, below)?;
         state::add(&mut layer, system, below, &generated)?;
@@ -321,14 +328,15 @@ impl<'a> Composer<'a> {
     /// Returns warnings about the recipe's files in `layer`, which was built for `node`.
     ///
     /// # Errors
-    /// Fails like [`Composer::node`].
+    /// Fails like [`Composer::build_node_layer`].
     pub fn file_warnings(
         &self,
         node: &Node,
         below: &LowerLayers,
         layer: &Tree,
     ) -> Result<Vec<String>, ComposeNodeError> {
-        let mut found = permissions::warnings(node, below, &self.masked(Scope::Node(node)))?;
+        let mut found =
+            permissions::warnings(node, below, &self.masked_contents(Scope::Node(node)))?;
         found.extend(network::precedence::warnings(
             self.recipe,
             node,
@@ -344,8 +352,11 @@ impl<'a> Composer<'a> {
     ///
     /// # Errors
     /// Returns [`ComposeNodeError::Sshd`] for settings that cannot work.
-    pub fn sshd<'n>(&self, node: &'n Node) -> Result<Option<Sshd<'n>>, ComposeNodeError> {
-        Sshd::read(node, &self.masked(Scope::Node(node)))
+    pub fn sshd_config<'n>(
+        &self,
+        node: &'n Node,
+    ) -> Result<Option<SshdConfig<'n>>, ComposeNodeError> {
+        SshdConfig::read(node, &self.masked_contents(Scope::Node(node)))
     }
 
     pub const fn sources(&self) -> &RecipeFiles {
@@ -353,16 +364,16 @@ impl<'a> Composer<'a> {
     }
 
     fn ssh_port(&self, node: &Node) -> Option<u16> {
-        self.sshd(node).ok()??.unusual_port()
+        self.sshd_config(node).ok()??.unusual_port()
     }
 
-    fn masked<'s>(&'s self, scope: Scope<'s>) -> Contents<'s> {
-        Contents::masked(self.sources, self.recipe, scope)
+    fn masked_contents<'s>(&'s self, scope: Scope<'s>) -> ContentResolver<'s> {
+        ContentResolver::masked(self.sources, self.recipe, scope)
     }
 
     /// Whether any of the node's templates uses a secret.
     pub fn uses_secrets(&self, node: &Node) -> bool {
-        let mut all = self.masked(Scope::Node(node)).all_of(node);
+        let mut all = self.masked_contents(Scope::Node(node)).resolve_all(node);
         all.any(|data| data.is_ok_and(|data| data.uses_secrets))
     }
 
@@ -372,7 +383,11 @@ impl<'a> Composer<'a> {
     /// # Errors
     /// Returns [`ComposeNodeError`] if a referenced file was not read, or a user conflicts with the
     /// layers `below`.
-    pub fn accounts(&self, node: &Node, below: &LowerLayers) -> Result<String, ComposeNodeError> {
+    pub fn sysusers_lines(
+        &self,
+        node: &Node,
+        below: &LowerLayers,
+    ) -> Result<String, ComposeNodeError> {
         let mut lines = String::new();
         let is_read = |path: &TreePath| {
             ["etc/sysusers.d", "usr/lib/sysusers.d"]
@@ -381,7 +396,7 @@ impl<'a> Composer<'a> {
         };
         let files = node.system.files.iter();
         for file in files.filter(|file| file.content.data().is_none() || is_read(&file.path)) {
-            for entry in self.masked(Scope::Node(node)).entries(file)? {
+            for entry in self.masked_contents(Scope::Node(node)).entries(file)? {
                 if let Kind::File(body) = &entry.kind
                     && is_read(&entry.path)
                 {
@@ -390,29 +405,29 @@ impl<'a> Composer<'a> {
                 }
             }
         }
-        let own = accounts::lines(node, below, &lines)?;
+        let own = accounts::sysusers_lines(node, below, &lines)?;
         Ok(lines + &own)
     }
 
     /// Returns a node's certificates and keys at their paths in its layer. File ownership is
     /// unspecified.
-    pub fn certificates(&self, node: &Node) -> Result<Tree, ComposeNodeError> {
+    pub fn certificate_tree(&self, node: &Node) -> Result<Tree, ComposeNodeError> {
         let mut layer = LayerTree::new(self.issuance.from);
         let ids = SystemIds {
             etcd: crate::Owner::ROOT,
         };
         let owners = KeyOwners::Etcd(ids);
-        layout::add(&mut layer, self.recipe, node, &self.issuing(), owners)?;
+        layout::add(&mut layer, self.recipe, node, &self.issue_context(), owners)?;
         Ok(layer.into_tree())
     }
 
     /// Builds the generated files of the admin bundle, at the root of the tree.
     ///
     /// # Errors
-    /// Fails like [`Composer::node`].
-    pub fn admin(&self) -> Result<Tree, ComposeNodeError> {
+    /// Fails like [`Composer::build_node_layer`].
+    pub fn build_admin_files(&self) -> Result<Tree, ComposeNodeError> {
         let mut layer = LayerTree::new(self.issuance.from);
-        let issuing = self.issuing_for_clients();
+        let issuing = self.client_issue_context();
         admin::add(&mut layer, self.recipe, &issuing, &|node| {
             self.ssh_port(node)
         })?;
@@ -422,15 +437,17 @@ impl<'a> Composer<'a> {
     /// Builds the whole admin bundle, including the recipe's `[[admin.file]]` sections.
     ///
     /// # Errors
-    /// Fails like [`Composer::node`].
+    /// Fails like [`Composer::build_node_layer`].
     pub fn admin_bundle(&self) -> Result<Tree, ComposeNodeError> {
         let mut layer = LayerTree::new(self.issuance.from);
-        let issuing = self.issuing_for_clients();
+        let issuing = self.client_issue_context();
         admin::add(&mut layer, self.recipe, &issuing, &|node| {
             self.ssh_port(node)
         })?;
         let reveal = |secret: &SecretRef| secret.reveal(&self.secrets, &issuing);
-        let contents = self.masked(Scope::Admin).revealing(&reveal);
+        let contents = self
+            .masked_contents(Scope::Admin)
+            .with_revealed_secrets(&reveal);
         admin::add_files(&mut layer, self.recipe, &contents)?;
         Ok(layer.into_tree())
     }
@@ -440,14 +457,14 @@ impl<'a> Composer<'a> {
     /// generation trusts no other.
     ///
     /// # Errors
-    /// Fails like [`Composer::node`].
-    pub fn administrator(&self) -> Result<Issued, ComposeNodeError> {
-        admin::administrator(self.recipe, &self.issuing())
+    /// Fails like [`Composer::build_node_layer`].
+    pub fn issue_admin_certificate(&self) -> Result<Issued, ComposeNodeError> {
+        admin::issue_admin_certificate(self.recipe, &self.issue_context())
     }
 
     /// Returns a digest of a node's layer that is safe to store. It is keyed with the secret, so it
     /// cannot be used to confirm guesses about the keys inside.
-    pub fn seal(&self, layer: &Tree) -> Digest {
+    pub fn keyed_digest(&self, layer: &Tree) -> Digest {
         let label = KeyLabel::new(["node-layer"]);
         self.secret.keyed_digest(&label, layer.digest().as_bytes())
     }
@@ -473,15 +490,18 @@ impl<'a> Composer<'a> {
 
     /// Issues a client certificate that is not in the recipe. Its key depends only on the common
     /// name, so it can be reissued.
-    pub fn client(&self, wanted: &ClientRequest<'_>) -> Result<Issued, ComposeNodeError> {
-        wanted.issue(self.recipe, &self.issuing_for_clients())
+    pub fn issue_client_certificate(
+        &self,
+        wanted: &ClientRequest<'_>,
+    ) -> Result<Issued, ComposeNodeError> {
+        wanted.issue(self.recipe, &self.client_issue_context())
     }
 
     /// Returns the cluster summary.
     ///
     /// # Errors
     /// Returns [`ComposeNodeError::Validity`] if a validity period extends beyond 2106.
-    pub fn facts(&self) -> Result<ClusterSummary, ComposeNodeError> {
-        ClusterSummary::of(self.recipe, &self.issuing())
+    pub fn summary(&self) -> Result<ClusterSummary, ComposeNodeError> {
+        ClusterSummary::of(self.recipe, &self.issue_context())
     }
 }

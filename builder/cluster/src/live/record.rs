@@ -2,7 +2,7 @@
 
 use super::rules::{LIVE_RULES, LiveRules, PathRule, UnitStates};
 use super::unit_state::{UnitIndex, UnitKind};
-use crate::contents::Contents;
+use crate::contents::ContentResolver;
 use crate::layer::{LayerTree, Owner};
 use crate::lower_layers::LowerLayers;
 use crate::sshd::ROOT_KEYS;
@@ -26,7 +26,7 @@ const REREAD: [&str; 5] = [
 ];
 
 /// Follows a node layer while the recipe's units and files are added to it.
-pub(crate) struct Recorder<'a> {
+pub(crate) struct LiveRulesRecorder<'a> {
     /// The layer without them.
     generated: LayerTree,
     /// The layer with only the files, from which podman may generate units.
@@ -36,15 +36,15 @@ pub(crate) struct Recorder<'a> {
     rules: LiveRules,
     system: &'a System,
     below: &'a LowerLayers,
-    contents: &'a Contents<'a>,
+    contents: &'a ContentResolver<'a>,
 }
 
-impl<'a> Recorder<'a> {
+impl<'a> LiveRulesRecorder<'a> {
     pub(crate) fn new(
         generated: &LayerTree,
         system: &'a System,
         below: &'a LowerLayers,
-        contents: &'a Contents<'a>,
+        contents: &'a ContentResolver<'a>,
     ) -> Self {
         Self {
             generated: generated.clone(),
@@ -62,7 +62,7 @@ impl<'a> Recorder<'a> {
         self.without_units.clone_from(layer);
         units::add(layer, &self.system.units, self.below, self.contents)?;
         for (path, entry) in layer.entries() {
-            if !self.without_units.has(path)
+            if !self.without_units.contains(path)
                 && let Some(unit) = affected_unit(path, &entry.kind)
             {
                 self.unit_files.insert(path.to_string(), unit.to_owned());
@@ -84,12 +84,12 @@ impl<'a> Recorder<'a> {
         self.add_generated(layer);
         let json = format!("{}\n", serde_json::json!(self.rules));
         // It names files in private directories.
-        layer.file(LIVE_RULES, 0o600, Owner::ROOT, json)
+        layer.add_file(LIVE_RULES, 0o600, Owner::ROOT, json)
     }
 
     fn add_sections(&mut self, layer: &mut LayerTree) -> Result<(), ComposeNodeError> {
         // Indexing parses every service, which most nodes do not need.
-        let files = units::files(layer, self.below, self.contents);
+        let files = units::unit_files(layer, self.below, self.contents);
         let with = LazyCell::new(|| UnitIndex::new(files));
         for file in self.system.files.iter().filter(|file| !file.public) {
             let rule = match &file.readers {
@@ -100,12 +100,12 @@ impl<'a> Recorder<'a> {
                 self.rules.paths.insert(path.to_string(), rule.clone());
             }
         }
-        let files = units::files(&mut self.without_units, self.below, self.contents);
+        let files = units::unit_files(&mut self.without_units, self.below, self.contents);
         let without = LazyCell::new(|| UnitIndex::new(files));
         for (path, unit) in &self.unit_files {
             let states = UnitStates {
-                with: with.state(unit)?,
-                without: without.state(unit)?,
+                with: with.unit_state(unit)?,
+                without: without.unit_state(unit)?,
             };
             self.rules.units.insert(unit.clone(), states);
             self.rules
@@ -124,13 +124,15 @@ impl<'a> Recorder<'a> {
             .entries(file)?
             .into_iter()
             .map(|entry| entry.path);
-        Ok(paths.filter(|path| !self.generated.has(path)).collect())
+        Ok(paths
+            .filter(|path| !self.generated.contains(path))
+            .collect())
     }
 
     fn add_generated(&mut self, layer: &LayerTree) {
         for (path, _) in layer.entries() {
             // In a persistent directory, generated files always follow the image. In /var they do not.
-            let is_managed = self.generated.has(path) && !path.is_within("var");
+            let is_managed = self.generated.contains(path) && !path.is_within("var");
             let rule = if path.as_str() == state::INVENTORY
                 || self.system.is_persistent(path) && !is_managed
             {
@@ -173,7 +175,7 @@ fn readers_rule(
 ) -> Result<PathRule, ComposeNodeError> {
     let (mut restart, mut reload) = (Vec::new(), Vec::new());
     for unit in readers.restart.iter().chain(&readers.reload) {
-        if units.state(unit.as_str())?.kind == UnitKind::Job {
+        if units.unit_state(unit.as_str())?.kind == UnitKind::Job {
             continue;
         }
         if readers.restart.contains(unit) || !units.may_reload(unit.as_str())? {

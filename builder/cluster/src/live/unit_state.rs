@@ -69,7 +69,7 @@ impl<F: UnitFiles> UnitIndex<F> {
         }
     }
 
-    pub(super) fn state(&self, unit: &str) -> Result<UnitState, AliasLoopError> {
+    pub(super) fn unit_state(&self, unit: &str) -> Result<UnitState, AliasLoopError> {
         let is_supported = matches!(unit.rsplit('.').next(), Some("service" | "timer" | "path"));
         let definition = find(&self.files, unit)?;
         let enabled = match &definition {
@@ -84,7 +84,7 @@ impl<F: UnitFiles> UnitIndex<F> {
             _ if NameParts::of(unit).is_some_and(|parts| parts.is_template()) => UnitKind::Template,
             None => UnitKind::Missing,
             Some(Definition::Masked) => UnitKind::Masked,
-            Some(Definition::Unit { file, .. }) => self.kind(unit, &file, enabled),
+            Some(Definition::Unit { file, .. }) => self.classify_unit(unit, &file, enabled),
         };
         Ok(UnitState { kind, enabled })
     }
@@ -115,7 +115,7 @@ impl<F: UnitFiles> UnitIndex<F> {
         })
     }
 
-    fn kind(&self, unit: &str, file: &UnitFile, enabled: bool) -> UnitKind {
+    fn classify_unit(&self, unit: &str, file: &UnitFile, enabled: bool) -> UnitKind {
         let is_early = file.value("Unit", "DefaultDependencies").is_some()
             && !file.is_true("Unit", "DefaultDependencies");
         let is_oneshot = file.value("Service", "Type") == Some("oneshot");

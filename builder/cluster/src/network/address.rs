@@ -18,7 +18,7 @@ pub(super) fn add(layer: &mut LayerTree, node: &Node) -> Result<(), ComposeNodeE
         IpAddr::V6(address) => format!("{:032x}", address.to_bits()),
     };
     let line = format!("{} {pattern}\n", node.address);
-    layer.text("usr/lib/imgbuild/address", line)?;
+    layer.add_text("usr/lib/imgbuild/address", line)?;
     let path = "usr/lib/imgbuild/has-address";
-    layer.file(path, 0o755, Owner::ROOT, HAS_ADDRESS)
+    layer.add_file(path, 0o755, Owner::ROOT, HAS_ADDRESS)
 }

@@ -17,7 +17,7 @@ const CARD_ADDRESS: &str = include_str!("../../../../overlays/node/card-address"
 const CARD_ADDRESS_UNIT: Template = overlay!("node/card-address.service");
 
 /// Returns the names and contents of the files. Interfaces with an address get theirs from `links`.
-pub(super) fn files(network: &Network) -> Result<Vec<(String, String)>, ComposeNodeError> {
+pub(super) fn render_files(network: &Network) -> Result<Vec<(String, String)>, ComposeNodeError> {
     let mut files = Vec::new();
     for bundle in &network.bundles {
         let (kind, mode) = match bundle.kind {
@@ -32,14 +32,14 @@ pub(super) fn files(network: &Network) -> Result<Vec<(String, String)>, ComposeN
         let text = BUNDLE.render(context! { name, kind, mode, card_address })?;
         files.push((format!("10-{name}.netdev"), text));
         for interface in &bundle.interfaces {
-            files.push(port(network, interface, Some(bundle))?);
+            files.push(render_port(network, interface, Some(bundle))?);
         }
         let is_inner = network
             .bundles
             .iter()
             .any(|other| other.interfaces.contains(&bundle.name));
         if !is_inner && !has_address(network, &bundle.name) {
-            files.push(port(network, &bundle.name, None)?);
+            files.push(render_port(network, &bundle.name, None)?);
         }
     }
     Ok(files)
@@ -67,11 +67,11 @@ pub(super) fn add_card_addresses(
         return Ok(());
     }
     let program = "usr/lib/imgbuild/card-address";
-    layer.file(program, 0o755, Owner::ROOT, CARD_ADDRESS)?;
+    layer.add_file(program, 0o755, Owner::ROOT, CARD_ADDRESS)?;
     let path = format!("etc/systemd/system/{UNIT}");
-    layer.text(&path, CARD_ADDRESS_UNIT.render(context! { devices })?)?;
+    layer.add_text(&path, CARD_ADDRESS_UNIT.render(context! { devices })?)?;
     let link = format!("etc/systemd/system/systemd-networkd.service.wants/{UNIT}");
-    layer.link(&link, &format!("/{path}"))
+    layer.add_link(&link, &format!("/{path}"))
 }
 
 /// Whether DHCP is used on a bundle, on one of its VLANs, or on the bridge that contains it.
@@ -93,7 +93,7 @@ fn has_address(network: &Network, name: &InterfaceName) -> bool {
 }
 
 /// Renders the file for an interface without an address, optionally as a member of `bundle`.
-fn port(
+fn render_port(
     network: &Network,
     interface: &InterfaceName,
     bundle: Option<&InterfaceBundle>,

@@ -20,10 +20,10 @@ pub(super) fn add(layer: &mut LayerTree, network: &Network) -> Result<(), Compos
     let values = context! { cards };
     // After 80-net-setup-link.rules, which applies .link files.
     let rules = "etc/udev/rules.d/81-imgbuild-card-names.rules";
-    layer.text(rules, RULES.render(values.clone())?)?;
-    layer.file("usr/lib/imgbuild/card-names", 0o755, Owner::ROOT, SCRIPT)?;
+    layer.add_text(rules, RULES.render(values.clone())?)?;
+    layer.add_file("usr/lib/imgbuild/card-names", 0o755, Owner::ROOT, SCRIPT)?;
     let unit = "etc/systemd/system/imgbuild-card-names@.service";
-    layer.text(unit, UNIT.render(values)?)?;
+    layer.add_text(unit, UNIT.render(values)?)?;
     let link = "etc/systemd/system/systemd-networkd.service.wants/imgbuild-card-names@boot.service";
-    layer.link(link, &format!("/{unit}"))
+    layer.add_link(link, &format!("/{unit}"))
 }

@@ -58,13 +58,13 @@ struct RuleGroup {
 
 impl RuleGroup {
     /// Accepts TCP to `ports` from `networks`. Returns `None` if either is empty.
-    fn tcp(about: &str, mut ports: Vec<u16>, networks: &[IpNet]) -> Option<Self> {
+    fn accept_tcp(about: &str, mut ports: Vec<u16>, networks: &[IpNet]) -> Option<Self> {
         ports.sort_unstable();
         ports.dedup();
         let lines = ports
             .iter()
             .flat_map(|port| {
-                addresses("saddr", networks)
+                address_matches("saddr", networks)
                     .into_iter()
                     .map(move |(_, source)| format!("{source}tcp dport {port} accept"))
             })
@@ -78,7 +78,7 @@ impl RuleGroup {
 
 /// Returns one match of `field` per family, such as `ip saddr { … } `, each with its family.
 /// Overlapping networks are merged, because nftables sets reject overlaps.
-fn addresses(field: &str, networks: &[IpNet]) -> Vec<(&'static str, String)> {
+fn address_matches(field: &str, networks: &[IpNet]) -> Vec<(&'static str, String)> {
     let v4: Vec<Ipv4Net> = networks
         .iter()
         .filter_map(|net| match net {
@@ -116,12 +116,16 @@ fn addresses(field: &str, networks: &[IpNet]) -> Vec<(&'static str, String)> {
 }
 
 /// Returns the alternative matches for one side of a rule, each with the family that it implies.
-fn side(end: &TrafficMatch, interface: &str, address: &str) -> Vec<(Option<&'static str>, String)> {
+fn side_matches(
+    end: &TrafficMatch,
+    interface: &str,
+    address: &str,
+) -> Vec<(Option<&'static str>, String)> {
     if end.is_any() {
         return vec![(None, String::new())];
     }
     let interfaces = end.interfaces.iter();
-    let networks = addresses(address, &end.networks).into_iter();
+    let networks = address_matches(address, &end.networks).into_iter();
     interfaces
         .map(|name| (None, format!("{interface} \"{name}\" ")))
         .chain(networks.map(|(family, text)| (Some(family), text)))
@@ -144,8 +148,7 @@ fn port_match(port: &OpenPort) -> String {
     }
 }
 
-/// Translates one of the recipe's rules.
-fn translate(recipe: &Recipe, section: &str, rule: &FirewallRule) -> RuleGroup {
+fn translate_rule(recipe: &Recipe, section: &str, rule: &FirewallRule) -> RuleGroup {
     let mut ports: Vec<String> = rule.ports.iter().map(port_match).collect();
     if ports.is_empty() {
         ports.push(String::new());
@@ -156,8 +159,8 @@ fn translate(recipe: &Recipe, section: &str, rule: &FirewallRule) -> RuleGroup {
         "accept".to_owned()
     };
     let mut lines = Vec::new();
-    for (one, from) in side(&recipe.resolve_traffic(&rule.from), "iifname", "saddr") {
-        for (other, to) in side(&recipe.resolve_traffic(&rule.to), "oifname", "daddr") {
+    for (one, from) in side_matches(&recipe.resolve_traffic(&rule.from), "iifname", "saddr") {
+        for (other, to) in side_matches(&recipe.resolve_traffic(&rule.to), "oifname", "daddr") {
             if one.zip(other).is_none_or(|(one, other)| one == other) {
                 lines.extend(
                     ports
@@ -174,7 +177,7 @@ fn translate(recipe: &Recipe, section: &str, rule: &FirewallRule) -> RuleGroup {
 }
 
 /// Returns the rules of the forward chain. The first that matches decides about masquerading.
-fn forwarded(recipe: &Recipe, network: &Network, firewall: &Firewall) -> Vec<RuleGroup> {
+fn forward_rules(recipe: &Recipe, network: &Network, firewall: &Firewall) -> Vec<RuleGroup> {
     let bridges = network
         .bundles
         .iter()
@@ -187,13 +190,13 @@ fn forwarded(recipe: &Recipe, network: &Network, firewall: &Firewall) -> Vec<Rul
             )],
         });
     let rules = firewall.forward.iter();
-    let rules = rules.map(|rule| translate(recipe, "forward", rule));
+    let rules = rules.map(|rule| translate_rule(recipe, "forward", rule));
     rules.chain(bridges).collect()
 }
 
 /// Returns the quoted names of the interfaces that lead out of the node. They never count as those
 /// of containers, whatever they are called.
-fn own_interfaces(network: &Network) -> String {
+fn external_interfaces(network: &Network) -> String {
     let extras = network.extra.iter().map(|one| (&one.interface, one.vlan));
     let mut names: BTreeSet<String> = extras
         .chain([(&network.interface, network.vlan)])
@@ -211,7 +214,7 @@ fn own_interfaces(network: &Network) -> String {
 }
 
 /// Returns the sysctl.d(5) lines that turn on forwarding for the families that the rules match.
-fn forwarding(recipe: &Recipe, firewall: &Firewall) -> String {
+fn forwarding_sysctls(recipe: &Recipe, firewall: &Firewall) -> String {
     let is_used = |family: fn(&TrafficMatch) -> bool| {
         let mut rules = firewall.forward.iter();
         rules.any(|rule| {
@@ -238,23 +241,23 @@ pub(crate) fn add(
     let Some(firewall) = &node.firewall else {
         return Ok(());
     };
-    let rules = ruleset(recipe, node, firewall, ssh_ports)?;
-    layer.text("etc/nftables.conf", rules)?;
-    let settings = forwarding(recipe, firewall);
+    let rules = render_ruleset(recipe, node, firewall, ssh_ports)?;
+    layer.add_text("etc/nftables.conf", rules)?;
+    let settings = forwarding_sysctls(recipe, firewall);
     if !settings.is_empty() {
-        layer.text("etc/sysctl.d/20-firewall.conf", settings)?;
+        layer.add_text("etc/sysctl.d/20-firewall.conf", settings)?;
     }
     let path = "etc/systemd/system/nftables.service.d/imgbuild.conf";
-    layer.text(path, UNIT_OVERRIDE.to_owned())?;
+    layer.add_text(path, UNIT_OVERRIDE.to_owned())?;
     // nftables.service is ordered before the network, so the rules load first.
-    layer.link(
+    layer.add_link(
         "etc/systemd/system/sysinit.target.wants/nftables.service",
         "/usr/lib/systemd/system/nftables.service",
     )
 }
 
 /// Renders the node's `/etc/nftables.conf`.
-fn ruleset(
+fn render_ruleset(
     recipe: &Recipe,
     node: &Node,
     firewall: &Firewall,
@@ -291,11 +294,23 @@ fn ruleset(
             .map(|at| at.port())
             .chain(ports(&listeners.metrics))
             .collect();
-        rules.extend(RuleGroup::tcp("etcd's members.", peer_ports, &peers));
-        rules.extend(RuleGroup::tcp("etcd's clients.", client_ports, &clients));
-        rules.extend(RuleGroup::tcp("etcd's metrics.", metrics_ports, &clients));
+        rules.extend(RuleGroup::accept_tcp("etcd's members.", peer_ports, &peers));
+        rules.extend(RuleGroup::accept_tcp(
+            "etcd's clients.",
+            client_ports,
+            &clients,
+        ));
+        rules.extend(RuleGroup::accept_tcp(
+            "etcd's metrics.",
+            metrics_ports,
+            &clients,
+        ));
     }
-    rules.extend(RuleGroup::tcp("The ssh server.", ssh_ports, &firewall.ssh));
+    rules.extend(RuleGroup::accept_tcp(
+        "The ssh server.",
+        ssh_ports,
+        &firewall.ssh,
+    ));
     if !firewall.open.is_empty() {
         let lines = firewall.open.iter();
         rules.push(RuleGroup {
@@ -306,15 +321,15 @@ fn ruleset(
         });
     }
     let input = firewall.input.iter();
-    rules.extend(input.map(|rule| translate(recipe, "input", rule)));
+    rules.extend(input.map(|rule| translate_rule(recipe, "input", rule)));
     let masquerades = firewall.forward.iter().any(|rule| rule.masquerade);
     RULESET.render(context! {
         node => node.name.as_str(),
         input => rules,
-        forward => forwarded(recipe, &node.network, firewall),
+        forward => forward_rules(recipe, &node.network, firewall),
         containers => firewall.containers.then(|| [&ENGINES[..], &PODS].concat()),
         pods => PODS,
-        own_interfaces => own_interfaces(&node.network),
+        own_interfaces => external_interfaces(&node.network),
         masquerade => masquerades.then_some(MASQUERADE_MARK),
     })
 }

@@ -69,11 +69,11 @@ impl Link<'_> {
 }
 
 /// Returns the kernel's name for the link with the node's main address.
-pub(super) fn name(network: &Network) -> String {
-    own(network).name()
+pub(super) fn main_link_name(network: &Network) -> String {
+    main_link(network).name()
 }
 
-fn own(network: &Network) -> Link<'_> {
+fn main_link(network: &Network) -> Link<'_> {
     Link {
         interface: &network.interface,
         mac: network.mac,
@@ -83,7 +83,7 @@ fn own(network: &Network) -> Link<'_> {
     }
 }
 
-fn links(network: &Network) -> Vec<Link<'_>> {
+fn list_links(network: &Network) -> Vec<Link<'_>> {
     let extras = network.extra.iter().map(|extra| Link {
         interface: &extra.interface,
         mac: extra.mac,
@@ -91,15 +91,15 @@ fn links(network: &Network) -> Vec<Link<'_>> {
         mtu: extra.mtu,
         kind: LinkKind::Extra(extra),
     });
-    std::iter::once(own(network)).chain(extras).collect()
+    std::iter::once(main_link(network)).chain(extras).collect()
 }
 
 /// Returns the names and contents of the files.
-pub(super) fn files(
+pub(super) fn render_files(
     recipe: &Recipe,
     node: &Node,
 ) -> Result<Vec<(String, String)>, ComposeNodeError> {
-    let all = links(&node.network);
+    let all = list_links(&node.network);
     let mut files = Vec::new();
     for link in &all {
         let name = link.name();
@@ -116,10 +116,10 @@ pub(super) fn files(
             }
         };
         for cloud in routed_clouds(recipe, node, link) {
-            let text = text(node, link, &vlans, Some(cloud))?;
+            let text = render_network_file(node, link, &vlans, Some(cloud))?;
             files.push((format!("05-{name}-{}.network", cloud.name), text));
         }
-        let text = text(node, link, &vlans, None)?;
+        let text = render_network_file(node, link, &vlans, None)?;
         files.push((format!("10-{name}.network"), text));
     }
     // Add files for interfaces that only carry VLANs.
@@ -195,7 +195,7 @@ fn template_defaults() -> Value {
     }
 }
 
-fn text(
+fn render_network_file(
     node: &Node,
     link: &Link<'_>,
     vlans: &[String],
@@ -224,17 +224,17 @@ fn text(
     let own = match &link.kind {
         LinkKind::Cluster(addressing) => {
             let routed = cloud.is_some() || network.neighbours == Neighbours::Routed;
-            cluster_values(node, *addressing, routed)
+            main_link_values(node, *addressing, routed)
         }
         LinkKind::Extra(extra) => context! {
-            routes => routes(node, Interface::Extra(extra), extra.networks()),
+            routes => link_routes(node, Interface::Extra(extra), extra.networks()),
             ..extra_values(&extra.addressing, link.mtu)
         },
     };
     INTERFACE.render(context! { ..own, ..common, ..template_defaults() })
 }
 
-fn cluster_values(node: &Node, addressing: Addressing, routed: bool) -> Value {
+fn main_link_values(node: &Node, addressing: Addressing, routed: bool) -> Value {
     let router = node.network.router(&node.subnet).filter(|_| routed);
     // On a routed network, only the router is on the link.
     let own = match router {
@@ -264,19 +264,19 @@ fn cluster_values(node: &Node, addressing: Addressing, routed: bool) -> Value {
         ipv4_only => !node.has_ipv6(),
         ra => ra.map(|accepts| if accepts { "yes" } else { "no" }),
         further => further.iter().map(ToString::to_string).collect::<Vec<_>>(),
-        routes => routes(node, Interface::Own, &networks),
+        routes => link_routes(node, Interface::Own, &networks),
         addresses => [format!("{}/{}", node.address, own.prefix_len())],
         on_link => is_on_link(gateway, &[own]),
         router => router.map(|router| router.to_string()),
         subnet => node.subnet.to_string(),
         gateway => gateway.map(|gateway| gateway.to_string()),
         dns,
-        domains => domains(&node.network),
+        domains => search_domains(&node.network),
     }
 }
 
 /// Returns the routes with a gateway on the given interface, which is in `networks`.
-fn routes(node: &Node, link: Interface<'_>, networks: &[IpNet]) -> Vec<Value> {
+fn link_routes(node: &Node, link: Interface<'_>, networks: &[IpNet]) -> Vec<Value> {
     let network = &node.network;
     network
         .routes
@@ -330,7 +330,7 @@ fn extra_values(addressing: &ExtraAddressing, mtu: Option<Mtu>) -> Value {
 }
 
 /// Returns the DNS search domains: the recipe's, or else the node's own domain.
-pub(super) fn domains(network: &Network) -> Option<String> {
+pub(super) fn search_domains(network: &Network) -> Option<String> {
     let own = network.domain.iter().filter(|_| network.search.is_empty());
     let all: Vec<String> = network
         .search

@@ -38,19 +38,19 @@ pub(crate) fn add(
     below: &LowerLayers,
 ) -> Result<(), ComposeNodeError> {
     let network = &node.network;
-    let files = links::files(recipe, node)?.into_iter();
-    for (name, text) in files.chain(bundles::files(network)?) {
-        layer.text(&format!("etc/systemd/network/{name}"), text)?;
+    let files = links::render_files(recipe, node)?.into_iter();
+    for (name, text) in files.chain(bundles::render_files(network)?) {
+        layer.add_text(&format!("etc/systemd/network/{name}"), text)?;
     }
     add_resolver(layer, network)?;
     if !network.ntp.is_empty() {
         let servers: Vec<String> = network.ntp.iter().map(ToString::to_string).collect();
         let text = TIMESYNCD.render(context! { servers => servers.join(" ") })?;
-        layer.text("etc/systemd/timesyncd.conf.d/imgbuild.conf", text)?;
+        layer.add_text("etc/systemd/timesyncd.conf.d/imgbuild.conf", text)?;
         if below.kind(&TreePath::new(CHRONY_SOURCES)?).is_some() {
             let lines = servers.iter().map(|name| format!("server {name} iburst\n"));
             let path = format!("{CHRONY_SOURCES}/imgbuild.sources");
-            layer.text(&path, lines.collect())?;
+            layer.add_text(&path, lines.collect())?;
         }
     }
     if let Some(own) = &network.wifi {
@@ -64,21 +64,21 @@ pub(crate) fn add(
 /// Adds `/etc/resolv.conf`, using the recipe's name servers if it sets any and DHCP otherwise.
 fn add_resolver(layer: &mut LayerTree, network: &Network) -> Result<(), ComposeNodeError> {
     if network.addressing == Addressing::Dhcp && network.dns.is_empty() {
-        layer.file("usr/lib/imgbuild/resolv", 0o755, Owner::ROOT, RESOLV)?;
+        layer.add_file("usr/lib/imgbuild/resolv", 0o755, Owner::ROOT, RESOLV)?;
         let units = "etc/systemd/system";
-        layer.text(
+        layer.add_text(
             &format!("{units}/imgbuild-resolv.service"),
             RESOLV_SERVICE.to_owned(),
         )?;
-        layer.text(
+        layer.add_text(
             &format!("{units}/imgbuild-resolv.path"),
             RESOLV_PATH.to_owned(),
         )?;
-        layer.enable("imgbuild-resolv.service", "/etc/systemd/system")?;
-        layer.enable("imgbuild-resolv.path", "/etc/systemd/system")?;
-        return layer.link("etc/resolv.conf", "/run/imgbuild/resolv.conf");
+        layer.enable_unit("imgbuild-resolv.service", "/etc/systemd/system")?;
+        layer.enable_unit("imgbuild-resolv.path", "/etc/systemd/system")?;
+        return layer.add_link("etc/resolv.conf", "/run/imgbuild/resolv.conf");
     }
-    let link = links::name(network);
+    let link = links::main_link_name(network);
     let mut text: String = network
         .dns
         .iter()
@@ -88,11 +88,11 @@ fn add_resolver(layer: &mut LayerTree, network: &Network) -> Result<(), ComposeN
             server => format!("nameserver {server}\n"),
         })
         .collect();
-    if let Some(domains) = links::domains(network) {
+    if let Some(domains) = links::search_domains(network) {
         text.push_str(&format!("search {domains}\n"));
     }
     if text.is_empty() {
         return Ok(());
     }
-    layer.text("etc/resolv.conf", text)
+    layer.add_text("etc/resolv.conf", text)
 }

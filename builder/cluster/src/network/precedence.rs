@@ -62,26 +62,35 @@ pub(crate) fn warnings(
     if node.system.files.is_empty() {
         return Ok(Vec::new());
     }
-    let generated = [links::files(recipe, node)?, bundles::files(&node.network)?].concat();
+    let generated = [
+        links::render_files(recipe, node)?,
+        bundles::render_files(&node.network)?,
+    ]
+    .concat();
     let generated = generated
         .iter()
         .map(|(name, _)| format!("{}/{name}", DIRS[0]));
-    let (files, drop_ins) = read(layer, &generated.collect());
-    let main = format!("10-{}.network", links::name(&node.network));
-    let mut found: Vec<String> = files.values().filter_map(incomplete).collect();
-    found.extend((drop_ins.iter()).filter_map(|it| misplaced(it, &files, below, &main)));
+    let (files, drop_ins) = read_network_files(layer, &generated.collect());
+    let main = format!("10-{}.network", links::main_link_name(&node.network));
+    let mut found: Vec<String> = files.values().filter_map(incomplete_file_warning).collect();
+    found.extend(
+        (drop_ins.iter()).filter_map(|it| misplaced_drop_in_warning(it, &files, below, &main)),
+    );
     found.extend(
         files
             .values()
             .flat_map(|file| missing_devices(file, &files)),
     );
-    for interface in interfaces(&files) {
-        found.extend(displaced(&interface, &files));
+    for interface in known_interfaces(&files) {
+        found.extend(displacement_warnings(&interface, &files));
     }
     Ok(found)
 }
 
-fn read<'a>(layer: &'a Tree, generated: &BTreeSet<String>) -> (NetworkFiles<'a>, Vec<DropIn<'a>>) {
+fn read_network_files<'a>(
+    layer: &'a Tree,
+    generated: &BTreeSet<String>,
+) -> (NetworkFiles<'a>, Vec<DropIn<'a>>) {
     let (mut files, mut drop_ins) = (NetworkFiles::new(), Vec::new());
     for (path, entry) in layer.iter() {
         let inner = |dir: &&str| path.as_str().strip_prefix(dir)?.strip_prefix('/');
@@ -115,7 +124,7 @@ fn read<'a>(layer: &'a Tree, generated: &BTreeSet<String>) -> (NetworkFiles<'a>,
     (files, drop_ins)
 }
 
-fn incomplete(NetworkFile { path, settings, .. }: &NetworkFile<'_>) -> Option<String> {
+fn incomplete_file_warning(NetworkFile { path, settings, .. }: &NetworkFile<'_>) -> Option<String> {
     let lacks = |key| settings.value("NetDev", key).is_none();
     let instead = match path.name().rsplit('.').next()? {
         "network" | "link" if settings.keys("Match").is_empty() => {
@@ -134,7 +143,7 @@ fn missing_devices(file: &NetworkFile<'_>, files: &NetworkFiles<'_>) -> Vec<Stri
     ];
     (keys.into_iter())
         .flat_map(|key| file.settings.values("Network", key))
-        .filter(|name| device(files, name).is_none())
+        .filter(|name| find_netdev(files, name).is_none())
         .map(|name| {
             format!(
                 "/{} or its drop-in refers to {name}, which networkd ignores: \
@@ -145,13 +154,13 @@ fn missing_devices(file: &NetworkFile<'_>, files: &NetworkFiles<'_>) -> Vec<Stri
         .collect()
 }
 
-fn device<'a>(files: &'a NetworkFiles<'_>, name: &str) -> Option<&'a UnitFile> {
+fn find_netdev<'a>(files: &'a NetworkFiles<'_>, name: &str) -> Option<&'a UnitFile> {
     let mut all = files.values().map(|file| &file.settings);
     all.find(|file| file.value("NetDev", "Name") == Some(name))
 }
 
 /// `main` is the file with the node's address.
-fn misplaced(
+fn misplaced_drop_in_warning(
     drop_in: &DropIn<'_>,
     files: &NetworkFiles<'_>,
     below: &LowerLayers,
@@ -165,7 +174,8 @@ fn misplaced(
     let settings = UnitFile::parse(text);
     let needs_address = settings.has("Route")
         || (["Gateway", "DNS", "NTP"].iter()).any(|key| settings.value("Network", key).is_some());
-    let is_packaged = (DIRS.iter()).any(|dir| below.text(&format!("{dir}/{extends}")).is_some());
+    let is_packaged =
+        (DIRS.iter()).any(|dir| below.read_text(&format!("{dir}/{extends}")).is_some());
     let advice = format!("for the interface with the node's address, move it to {main}.d");
     let why = match files.get(extends) {
         _ if settings == UnitFile::default() => return None,
@@ -179,7 +189,7 @@ fn misplaced(
     Some(format!("/{path} will not take effect: {why}"))
 }
 
-fn interfaces(files: &NetworkFiles<'_>) -> Vec<KnownInterface> {
+fn known_interfaces(files: &NetworkFiles<'_>) -> Vec<KnownInterface> {
     let names: BTreeSet<String> = files
         .values()
         .flat_map(NetworkFile::interface_names)
@@ -187,7 +197,7 @@ fn interfaces(files: &NetworkFiles<'_>) -> Vec<KnownInterface> {
     let interface = |name: String| {
         let own = files.get(format!("10-{name}.network").as_str());
         let mac = own.and_then(|file| file.settings.value("Match", "MACAddress"));
-        let kind = device(files, &name).and_then(|file| file.value("NetDev", "Kind"));
+        let kind = find_netdev(files, &name).and_then(|file| file.value("NetDev", "Kind"));
         KnownInterface {
             mac: mac.map(str::to_owned),
             kind: kind.map(str::to_owned),
@@ -197,7 +207,7 @@ fn interfaces(files: &NetworkFiles<'_>) -> Vec<KnownInterface> {
     names.into_iter().map(interface).collect()
 }
 
-fn displaced(interface: &KnownInterface, files: &NetworkFiles<'_>) -> Vec<String> {
+fn displacement_warnings(interface: &KnownInterface, files: &NetworkFiles<'_>) -> Vec<String> {
     let mut found = Vec::new();
     let mut earlier: Option<(&NetworkFile<'_>, Matches)> = None;
     for file in files
@@ -208,7 +218,12 @@ fn displaced(interface: &KnownInterface, files: &NetworkFiles<'_>) -> Vec<String
             (Matches::Yes, Some((first, certainty)))
                 if !(first.is_generated && file.is_generated) =>
             {
-                found.push(describe(&interface.name, first, certainty, file));
+                found.push(describe_displacement(
+                    &interface.name,
+                    first,
+                    certainty,
+                    file,
+                ));
             }
             (Matches::Yes, None) => earlier = Some((file, Matches::Yes)),
             // With an address of its own, such a file is probably meant for a different card.
@@ -221,7 +236,7 @@ fn displaced(interface: &KnownInterface, files: &NetworkFiles<'_>) -> Vec<String
     found
 }
 
-fn describe(
+fn describe_displacement(
     name: &str,
     first: &NetworkFile<'_>,
     certainty: Matches,

@@ -52,7 +52,7 @@ impl Passphrase {
         let mut key = Zeroizing::new(String::new());
         // 256 bits take one SHA-1 block and part of a second.
         for block in [1_u8, 2] {
-            for byte in self.block(ssid, block) {
+            for byte in self.pbkdf2_block(ssid, block) {
                 key.push_str(&format!("{byte:02x}"));
             }
         }
@@ -60,7 +60,7 @@ impl Passphrase {
         key
     }
 
-    fn block(&self, ssid: &Ssid, number: u8) -> [u8; 20] {
+    fn pbkdf2_block(&self, ssid: &Ssid, number: u8) -> [u8; 20] {
         // HMAC accepts keys of any length.
         let Ok(keyed) = Hmac::<Sha1>::new_from_slice(self.0.as_bytes()) else {
             return [0; 20];
@@ -100,30 +100,30 @@ pub(super) fn add(
         .get(&wifi.passphrase)
         .ok_or_else(|| ComposeNodeError::NoPassphrase(node.name.clone()))?;
     let interface = &wifi.interface;
-    layer.file(
+    layer.add_file(
         &format!("etc/wpa_supplicant/wpa_supplicant-{interface}.conf"),
         0o600,
         Owner::ROOT,
-        configuration(node, wifi, passphrase)?,
+        render_supplicant_config(node, wifi, passphrase)?,
     )?;
     let unit = format!("wpa_supplicant@{interface}.service");
-    layer.text(
+    layer.add_text(
         &format!("etc/systemd/system/{unit}.d/imgbuild.conf"),
         OVERRIDE.to_owned(),
     )?;
-    layer.link(
+    layer.add_link(
         &format!("etc/systemd/system/multi-user.target.wants/{unit}"),
         "/usr/lib/systemd/system/wpa_supplicant@.service",
     )?;
     // Set the kernel's regulatory domain before anything requests a channel.
     let country = wifi.country;
-    layer.text(
+    layer.add_text(
         "etc/modprobe.d/imgbuild-wifi.conf",
         format!("options cfg80211 ieee80211_regdom={country}\n"),
     )
 }
 
-fn configuration(
+fn render_supplicant_config(
     node: &Node,
     wifi: &Wifi,
     passphrase: &Passphrase,
@@ -144,7 +144,7 @@ fn configuration(
     CONFIGURATION.render(context! {
         node => node.name.as_str(),
         country => wifi.country.to_string(),
-        ssid => ssid(&wifi.ssid),
+        ssid => format_ssid(&wifi.ssid),
         hidden => wifi.hidden,
         sae => wifi.security != WifiSecurity::Wpa2,
         key_mgmt,
@@ -154,7 +154,7 @@ fn configuration(
 }
 
 /// Formats an SSID for wpa_supplicant: quoted if it needs no escaping, and in hex otherwise.
-fn ssid(name: &Ssid) -> String {
+fn format_ssid(name: &Ssid) -> String {
     let text = name.as_str();
     let plain = |byte: u8| matches!(byte, b' '..=b'~') && !matches!(byte, b'"' | b'\\');
     if text.bytes().all(plain) {
@@ -207,7 +207,7 @@ mod tests {
 
     #[test]
     fn ssids_with_special_characters_are_hex_encoded() {
-        let shown = |text: &str| ssid(&text.parse().unwrap());
+        let shown = |text: &str| format_ssid(&text.parse().unwrap());
         assert_eq!(shown("my home"), "\"my home\"");
         assert_eq!(shown("a\"b"), "612262");
         assert_eq!(shown("é"), "c3a9");

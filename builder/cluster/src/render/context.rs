@@ -1,6 +1,6 @@
 //! The variables of templates, named as the recipe's keys.
 
-use super::credentials::{SecretRef, pki, public_keys, secrets};
+use super::credentials::{SecretRef, pki_item, public_keys, secrets_item};
 use super::items;
 use crate::config;
 use imgbuild_base::TreePath;
@@ -11,7 +11,7 @@ use ipnet::IpNet;
 use minijinja::Value;
 use std::net::IpAddr;
 
-type Item = items::Item<SecretRef>;
+type ContextItem = items::TemplateItem<SecretRef>;
 
 /// The destination of a rendered file, which decides what its template may use.
 #[derive(Clone, Copy, Debug)]
@@ -38,79 +38,98 @@ pub(crate) fn may_read(template: &[u8], name: &str) -> bool {
 }
 
 /// Returns the variables of `template`. `path` is that of its `[[file]]`, if it has one.
-pub(crate) fn of(
+pub(crate) fn build(
     recipe: &Recipe,
     scope: Scope<'_>,
     path: Option<&TreePath>,
     template: &[u8],
-) -> Item {
-    let file = path.map_or(Item::Absent, |path| {
-        Item::map([
-            ("path", Item::text(path.absolute())),
-            ("name", Item::text(path.name())),
+) -> ContextItem {
+    let file = path.map_or(ContextItem::Absent, |path| {
+        ContextItem::map([
+            ("path", ContextItem::text(path.absolute())),
+            ("name", ContextItem::text(path.name())),
         ])
     });
     let (own, own_vars) = match scope {
-        Scope::Node(own) => (node(recipe, own), &own.system.vars),
+        Scope::Node(own) => (node_item(recipe, own), &own.system.vars),
         Scope::Admin => {
             let hint =
                 "the admin bundle is not specific to a node: use `nodes[0]`, or loop over `nodes`";
-            (Item::Refused(hint.to_owned()), &recipe.vars)
+            (ContextItem::Refused(hint.to_owned()), &recipe.vars)
         }
-        Scope::Public => return public(recipe, file),
+        Scope::Public => return public_context(recipe, file),
     };
-    let cluster = Item::map([
-        ("name", Item::text(&recipe.cluster.name)),
-        ("subnet", from_subnet(recipe, Item::text)),
+    let cluster = ContextItem::map([
+        ("name", ContextItem::text(&recipe.cluster.name)),
+        ("subnet", from_subnet(recipe, ContextItem::text)),
         (
             "prefix_length",
-            from_subnet(recipe, |subnet| Item::value(subnet.prefix_len())),
+            from_subnet(recipe, |subnet| ContextItem::value(subnet.prefix_len())),
         ),
     ]);
     // These grow with the cluster, and every node renders every template.
-    let if_read = |name, make: &dyn Fn() -> Item| {
+    let if_read = |name, make: &dyn Fn() -> ContextItem| {
         (
             name,
             if may_read(template, name) {
                 make()
             } else {
-                Item::Absent
+                ContextItem::Absent
             },
         )
     };
-    let nodes = || Item::List(recipe.nodes.iter().map(|one| node(recipe, one)).collect());
-    let members = || Item::List(recipe.members().map(|one| node(recipe, one.node)).collect());
-    Item::map([
+    let nodes = || {
+        ContextItem::List(
+            recipe
+                .nodes
+                .iter()
+                .map(|one| node_item(recipe, one))
+                .collect(),
+        )
+    };
+    let members = || {
+        ContextItem::List(
+            recipe
+                .members()
+                .map(|one| node_item(recipe, one.node))
+                .collect(),
+        )
+    };
+    ContextItem::map([
         ("cluster", cluster),
         ("node", own),
         if_read("nodes", &nodes),
         if_read("members", &members),
-        if_read("etcd", &|| etcd(recipe, scope)),
-        ("pki", pki(recipe, scope.node())),
-        ("secret", secrets(recipe, scope.node())),
+        if_read("etcd", &|| etcd_item(recipe, scope)),
+        ("pki", pki_item(recipe, scope.node())),
+        ("secret", secrets_item(recipe, scope.node())),
         ("public_key", public_keys(recipe, scope.node())),
         ("file", file),
-        ("vars", vars(own_vars)),
+        ("vars", vars_item(own_vars)),
     ])
 }
 
 /// Returns the values that are the same on all nodes and reveal nothing about them.
-fn public(recipe: &Recipe, file: Item) -> Item {
+fn public_context(recipe: &Recipe, file: ContextItem) -> ContextItem {
     let refused = || {
         let hint = "a public file is released and shared by all nodes, so it cannot contain a \
                     secret or a node's value: remove `public = true`";
-        Item::Refused(hint.to_owned())
+        ContextItem::Refused(hint.to_owned())
     };
     let of_nodes = || recipe.nodes.iter().map(|node| &node.system.vars);
     let vars = of_nodes().flat_map(Vars::iter).map(|(name, value)| {
         let is_shared = of_nodes().all(|vars| vars.get(name) == recipe.vars.get(name));
         (
             name.to_owned(),
-            if is_shared { var(value) } else { refused() },
+            if is_shared {
+                var_item(value)
+            } else {
+                refused()
+            },
         )
     });
-    let cluster = Item::map([
-        ("name", Item::text(&recipe.cluster.name)),
+    let cluster = ContextItem::map([
+        ("name", ContextItem::text(&recipe.cluster.name)),
         ("subnet", refused()),
         ("prefix_length", refused()),
     ]);
@@ -126,9 +145,9 @@ fn public(recipe: &Recipe, file: Item) -> Item {
     let shared = [
         ("file", file),
         ("cluster", cluster),
-        ("vars", Item::OpenMap(vars.collect())),
+        ("vars", ContextItem::OpenMap(vars.collect())),
     ];
-    Item::map(
+    ContextItem::map(
         private
             .map(|name| (name, refused()))
             .into_iter()
@@ -137,22 +156,22 @@ fn public(recipe: &Recipe, file: Item) -> Item {
 }
 
 /// Derives a value from the cluster's subnet, if there is one.
-fn from_subnet(recipe: &Recipe, derive: impl FnOnce(IpNet) -> Item) -> Item {
+fn from_subnet(recipe: &Recipe, derive: impl FnOnce(IpNet) -> ContextItem) -> ContextItem {
     let hint = "the recipe has no `network.subnet`: loop over `nodes` for their addresses, and \
                 number them in each node's `vars`";
     recipe
         .subnet
-        .map_or_else(|| Item::Unset(hint.to_owned()), derive)
+        .map_or_else(|| ContextItem::Unset(hint.to_owned()), derive)
 }
 
-fn node(recipe: &Recipe, node: &Node) -> Item {
+fn node_item(recipe: &Recipe, node: &Node) -> ContextItem {
     let index = recipe.nodes.iter().position(|one| one.name == node.name);
     let bits = |address: IpAddr| match address {
         IpAddr::V4(address) => address.to_bits().into(),
         IpAddr::V6(address) => address.to_bits(),
     };
     let host_number = from_subnet(recipe, |subnet| {
-        Item::value(bits(node.address) & bits(subnet.hostmask()))
+        ContextItem::value(bits(node.address) & bits(subnet.hostmask()))
     });
     let gateway = match node.network.addressing {
         Addressing::Static { gateway } => gateway,
@@ -162,29 +181,35 @@ fn node(recipe: &Recipe, node: &Node) -> Item {
     let member = node.member();
     let client_url = member.and_then(|member| config::client_urls(member).next());
     let peer_url = member.and_then(|member| config::peer_urls(member).next());
-    Item::map([
-        ("name", Item::text(&node.name)),
-        ("hostname", Item::text(&node.hostname)),
-        ("address", Item::text(node.address)),
-        ("index", index.map_or(Item::Absent, Item::value)),
+    ContextItem::map([
+        ("name", ContextItem::text(&node.name)),
+        ("hostname", ContextItem::text(&node.hostname)),
+        ("address", ContextItem::text(node.address)),
+        (
+            "index",
+            index.map_or(ContextItem::Absent, ContextItem::value),
+        ),
         ("host_number", host_number),
-        ("member", Item::value(member.is_some())),
-        ("arch", Item::text(node.machine().arch.debian())),
-        ("interface", Item::text(&node.network.interface)),
-        ("link", Item::text(link)),
-        ("gateway", Item::optional(gateway)),
-        ("dns", Item::texts(&node.network.dns)),
-        ("domain", Item::optional(node.network.domain.as_ref())),
-        ("client_url", Item::optional(client_url)),
-        ("peer_url", Item::optional(peer_url)),
+        ("member", ContextItem::value(member.is_some())),
+        ("arch", ContextItem::text(node.machine().arch.debian())),
+        ("interface", ContextItem::text(&node.network.interface)),
+        ("link", ContextItem::text(link)),
+        ("gateway", ContextItem::optional(gateway)),
+        ("dns", ContextItem::texts(&node.network.dns)),
+        (
+            "domain",
+            ContextItem::optional(node.network.domain.as_ref()),
+        ),
+        ("client_url", ContextItem::optional(client_url)),
+        ("peer_url", ContextItem::optional(peer_url)),
         ("public_key", public_keys(recipe, Some(node))),
-        ("vars", vars(&node.system.vars)),
+        ("vars", vars_item(&node.system.vars)),
     ])
 }
 
-fn etcd(recipe: &Recipe, scope: Scope<'_>) -> Item {
+fn etcd_item(recipe: &Recipe, scope: Scope<'_>) -> ContextItem {
     if recipe.members().next().is_none() {
-        return Item::Refused("the recipe sets `cluster.etcd = false`".to_owned());
+        return ContextItem::Refused("the recipe sets `cluster.etcd = false`".to_owned());
     }
     let endpoints: Vec<String> = recipe.members().flat_map(config::client_urls).collect();
     let hosts = (endpoints.iter()).map(|url| url.trim_start_matches("https://"));
@@ -192,24 +217,24 @@ fn etcd(recipe: &Recipe, scope: Scope<'_>) -> Item {
         Scope::Node(node) => format!("/{}/{}", node.pki.layout.dir(), node.pki.files.ca),
         Scope::Admin | Scope::Public => "ca.crt".to_owned(),
     };
-    Item::map([
-        ("endpoints", Item::texts(&endpoints)),
-        ("hosts", Item::texts(hosts)),
-        ("ca", Item::text(ca)),
+    ContextItem::map([
+        ("endpoints", ContextItem::texts(&endpoints)),
+        ("hosts", ContextItem::texts(hosts)),
+        ("ca", ContextItem::text(ca)),
     ])
 }
 
-fn vars(vars: &Vars) -> Item {
+fn vars_item(vars: &Vars) -> ContextItem {
     let entries = vars
         .iter()
-        .map(|(name, value)| (name.to_owned(), var(value)));
-    Item::OpenMap(entries.collect())
+        .map(|(name, value)| (name.to_owned(), var_item(value)));
+    ContextItem::OpenMap(entries.collect())
 }
 
-fn var(value: &Var) -> Item {
+fn var_item(value: &Var) -> ContextItem {
     match value {
-        Var::List(items) => Item::List(items.iter().map(var).collect()),
-        Var::Table(entries) => vars(entries),
-        scalar => Item::Value(Value::from_serialize(scalar)),
+        Var::List(items) => ContextItem::List(items.iter().map(var_item).collect()),
+        Var::Table(entries) => vars_item(entries),
+        scalar => ContextItem::Value(Value::from_serialize(scalar)),
     }
 }

@@ -11,7 +11,7 @@ use imgbuild_recipe::resolved::{Node, PkiClient, Secret, ServiceAuthority};
 use minijinja::Value;
 use std::collections::BTreeMap;
 
-type Item = items::Item<SecretRef>;
+type ContextItem = items::TemplateItem<SecretRef>;
 
 /// Identifies a value that needs the cluster's secret or one of the user's.
 pub(crate) enum SecretRef {
@@ -38,10 +38,10 @@ impl SecretRef {
                 let pair = secrets.get(secret, node.as_ref())?;
                 pair.public().unwrap_or_default().into()
             }
-            Self::ClientCertificate(client) => issuing.client(client)?.pem().into(),
-            Self::ClientKey(client) => issuing.client(client)?.key.expose().into(),
+            Self::ClientCertificate(client) => issuing.issue_client(client)?.pem().into(),
+            Self::ClientKey(client) => issuing.issue_client(client)?.key.expose().into(),
             Self::Bundle(name) => {
-                let trusted = issuing.under(name.as_ref())?.trusted;
+                let trusted = issuing.for_authority(name.as_ref())?.trusted;
                 trusted
                     .iter()
                     .map(Certificate::pem)
@@ -52,14 +52,14 @@ impl SecretRef {
     }
 }
 
-pub(super) fn secrets(recipe: &Recipe, node: Option<&Node>) -> Item {
-    Item::map(recipe.secrets.iter().map(|secret| {
+pub(super) fn secrets_item(recipe: &Recipe, node: Option<&Node>) -> ContextItem {
+    ContextItem::map(recipe.secrets.iter().map(|secret| {
         let item = match node {
-            None if secret.per_node => Item::Refused(
+            None if secret.per_node => ContextItem::Refused(
                 "each node has its own value, and the admin bundle is not specific to a node"
                     .to_owned(),
             ),
-            _ => Item::Secret(SecretRef::Value(
+            _ => ContextItem::Secret(SecretRef::Value(
                 secret.clone(),
                 node.map(|node| node.name.clone()),
             )),
@@ -68,15 +68,15 @@ pub(super) fn secrets(recipe: &Recipe, node: Option<&Node>) -> Item {
     }))
 }
 
-pub(super) fn public_keys(recipe: &Recipe, node: Option<&Node>) -> Item {
+pub(super) fn public_keys(recipe: &Recipe, node: Option<&Node>) -> ContextItem {
     let pairs = recipe.secrets.iter().filter(|secret| secret.is_key_pair());
-    Item::map(pairs.map(|secret| {
+    ContextItem::map(pairs.map(|secret| {
         let item = match node {
-            None if secret.per_node => Item::Refused(
+            None if secret.per_node => ContextItem::Refused(
                 "each node has its own key: use `nodes[0].public_key`, or loop over `nodes`"
                     .to_owned(),
             ),
-            _ => Item::Derived(SecretRef::PublicKey(
+            _ => ContextItem::Derived(SecretRef::PublicKey(
                 secret.clone(),
                 node.map(|node| node.name.clone()),
             )),
@@ -85,32 +85,32 @@ pub(super) fn public_keys(recipe: &Recipe, node: Option<&Node>) -> Item {
     }))
 }
 
-pub(super) fn pki(recipe: &Recipe, node: Option<&Node>) -> Item {
+pub(super) fn pki_item(recipe: &Recipe, node: Option<&Node>) -> ContextItem {
     let clients = recipe.pki.clients.iter().map(|client| &client.name);
     let servers = recipe.pki.servers.iter().map(|server| &server.name);
-    let mut items: BTreeMap<String, Item> = clients
+    let mut items: BTreeMap<String, ContextItem> = clients
         .chain(servers)
-        .map(|name| (name.to_string(), Item::Absent))
+        .map(|name| (name.to_string(), ContextItem::Absent))
         .collect();
     items.extend(match node {
-        Some(node) => on_node(recipe, node),
-        None => in_bundle(recipe),
+        Some(node) => node_pki_items(recipe, node),
+        None => bundle_pki_items(recipe),
     });
-    Item::map(items)
+    ContextItem::map(items)
 }
 
-fn on_node(recipe: &Recipe, node: &Node) -> BTreeMap<String, Item> {
+fn node_pki_items(recipe: &Recipe, node: &Node) -> BTreeMap<String, ContextItem> {
     let cluster_ca = format!("/{}/{}", node.pki.layout.dir(), node.pki.files.ca);
     let paths = |cert: Option<String>, key: Option<String>, ca: &str| {
         let hint = "`imgbuild renew` would not renew a copy of it on a node: use the path instead";
-        let copies =
-            ["cert_pem", "key_pem", "ca_pem"].map(|name| (name, Item::Refused(hint.to_owned())));
+        let copies = ["cert_pem", "key_pem", "ca_pem"]
+            .map(|name| (name, ContextItem::Refused(hint.to_owned())));
         let paths = [
-            ("cert", Item::optional(cert)),
-            ("key", Item::optional(key)),
-            ("ca", Item::text(ca)),
+            ("cert", ContextItem::optional(cert)),
+            ("key", ContextItem::optional(key)),
+            ("ca", ContextItem::text(ca)),
         ];
-        Item::map(paths.into_iter().chain(copies))
+        ContextItem::map(paths.into_iter().chain(copies))
     };
     let mut items = BTreeMap::new();
     for pair in recipe.pki.pairs_of(&node.name) {
@@ -120,7 +120,7 @@ fn on_node(recipe: &Recipe, node: &Node) -> BTreeMap<String, Item> {
         let hint = "a [[pki.client]] and a [[pki.server]] have this name: rename one of them";
         items
             .entry(pair.name.to_string())
-            .and_modify(|item| *item = Item::Refused(hint.to_owned()))
+            .and_modify(|item| *item = ContextItem::Refused(hint.to_owned()))
             .or_insert_with(|| paths(Some(pair.cert_path()), Some(pair.key_path()), &ca));
     }
     for authority in &recipe.pki.authorities {
@@ -131,35 +131,38 @@ fn on_node(recipe: &Recipe, node: &Node) -> BTreeMap<String, Item> {
     }
     items
         .entry("ca".to_owned())
-        .or_insert(Item::text(cluster_ca));
+        .or_insert(ContextItem::text(cluster_ca));
     items
 }
 
-fn in_bundle(recipe: &Recipe) -> BTreeMap<String, Item> {
+fn bundle_pki_items(recipe: &Recipe) -> BTreeMap<String, ContextItem> {
     let trusted = |authority: Option<&ServiceAuthority>| {
         let file = authority.map_or("ca.crt".to_owned(), ServiceAuthority::bundle_name);
         let bundle = SecretRef::Bundle(authority.map(|authority| authority.name.clone()));
-        [("ca", Item::text(file)), ("ca_pem", Item::Derived(bundle))]
+        [
+            ("ca", ContextItem::text(file)),
+            ("ca_pem", ContextItem::Derived(bundle)),
+        ]
     };
     let clients = recipe.pki.clients.iter().filter(|client| client.admin);
     let clients = clients.map(|client| {
         let (name, signer) = (&client.name, client.authority.as_ref());
         let signer = signer.and_then(|signer| recipe.pki.service_authority(signer));
         let own = [
-            ("cert", Item::text(format_args!("{name}.crt"))),
-            ("key", Item::text(format_args!("{name}.key"))),
+            ("cert", ContextItem::text(format_args!("{name}.crt"))),
+            ("key", ContextItem::text(format_args!("{name}.key"))),
             (
                 "cert_pem",
-                Item::Derived(SecretRef::ClientCertificate(client.clone())),
+                ContextItem::Derived(SecretRef::ClientCertificate(client.clone())),
             ),
             (
                 "key_pem",
-                Item::Secret(SecretRef::ClientKey(client.clone())),
+                ContextItem::Secret(SecretRef::ClientKey(client.clone())),
             ),
         ];
         (
             name.to_string(),
-            Item::map(own.into_iter().chain(trusted(signer))),
+            ContextItem::map(own.into_iter().chain(trusted(signer))),
         )
     });
     let authorities = recipe.pki.authorities.iter();
@@ -167,10 +170,10 @@ fn in_bundle(recipe: &Recipe) -> BTreeMap<String, Item> {
         .map(|authority| {
             (
                 authority.name.to_string(),
-                Item::map(trusted(Some(authority))),
+                ContextItem::map(trusted(Some(authority))),
             )
         })
         .chain(clients)
-        .chain([("ca".to_owned(), Item::text("ca.crt"))])
+        .chain([("ca".to_owned(), ContextItem::text("ca.crt"))])
         .collect()
 }

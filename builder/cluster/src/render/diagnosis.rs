@@ -2,15 +2,15 @@
 
 use super::filters;
 use super::limits;
-use super::session::{Miss, MissReason, Session};
-use super::source::Prepared;
+use super::session::{FailedLookup, MissReason, RenderSession};
+use super::source::PreparedTemplate;
 use imgbuild_recipe::{RecipeErrors, closest_match};
 use minijinja::{Error, ErrorKind};
 use std::ops::Range;
 use std::sync::Arc;
 
 /// Checks that a template is text of acceptable size, and removes its byte order mark.
-pub(super) fn text<'a>(name: &str, source: &'a [u8]) -> Result<&'a str, RecipeErrors> {
+pub(super) fn decode_template<'a>(name: &str, source: &'a [u8]) -> Result<&'a str, RecipeErrors> {
     let refuse = |message| {
         let help = "to copy the file unchanged, use `source` instead of `template`";
         RecipeErrors::in_template(name, "", 0..0, [message, "not a template", help])
@@ -33,18 +33,18 @@ pub(super) fn without_details(name: &str, source: &str, span: Range<usize>) -> R
 }
 
 /// Explains `error` or, without one, the session's fatal miss.
-pub(super) fn explain(
+pub(super) fn explain_error(
     name: &str,
     source: &str,
     span: Range<usize>,
     error: Option<&Error>,
-    session: &Arc<Session>,
+    session: &Arc<RenderSession>,
 ) -> RecipeErrors {
     let miss = session.fatal_miss().or_else(|| {
         let error = error?;
-        let lines = lines_of(source, &span);
+        let lines = extend_to_lines(source, &span);
         session.recent_misses().into_iter().find(|miss| {
-            let is_cause = miss.parent.is_empty() || is_about_undefined(error);
+            let is_cause = miss.parent.is_empty() || is_undefined_error(error);
             // A computed name, as in `vars.ports[name]`, is not in the text.
             let is_indexed = !miss.parent.is_empty()
                 && source[lines.clone()].contains(&format!("{}[", miss.parent));
@@ -53,7 +53,11 @@ pub(super) fn explain(
     });
     let (span, [message, label, help]) = match (miss, error) {
         (Some(miss), _) => {
-            let places = [span.clone(), lines_of(source, &span), 0..source.len()];
+            let places = [
+                span.clone(),
+                extend_to_lines(source, &span),
+                0..source.len(),
+            ];
             let word = (places.iter()).find_map(|place| find_word(source, place, &miss.name));
             (word.unwrap_or(span), describe_miss(&miss))
         }
@@ -67,7 +71,7 @@ pub(super) fn explain(
     RecipeErrors::in_template(name, source, span, [&message, &label, &help])
 }
 
-fn is_about_undefined(error: &Error) -> bool {
+fn is_undefined_error(error: &Error) -> bool {
     let mentions_it = error
         .detail()
         .is_some_and(|text| text.contains("undefined"));
@@ -75,24 +79,31 @@ fn is_about_undefined(error: &Error) -> bool {
 }
 
 /// Returns the range of an error, its line if it has none, or else the start of the template.
-pub(super) fn span(source: &str, prepared: &Prepared, error: Option<&Error>) -> Range<usize> {
+pub(super) fn error_span(
+    source: &str,
+    prepared: &PreparedTemplate,
+    error: Option<&Error>,
+) -> Range<usize> {
     let line = || {
         let before = prepared
             .text
             .split_inclusive('\n')
             .take(error?.line()?.saturating_sub(1));
         let start = before.map(str::len).sum();
-        Some(lines_of(source, &prepared.original(start..start)))
+        Some(extend_to_lines(
+            source,
+            &prepared.original_range(start..start),
+        ))
     };
     let range = error
         .and_then(Error::range)
-        .map(|range| prepared.original(range));
+        .map(|range| prepared.original_range(range));
     let range = range.filter(|range| !range.is_empty() && source.get(range.clone()).is_some());
     range.or_else(line).unwrap_or(0..0)
 }
 
 /// Extends `span` to whole lines.
-fn lines_of(source: &str, span: &Range<usize>) -> Range<usize> {
+fn extend_to_lines(source: &str, span: &Range<usize>) -> Range<usize> {
     let start = source[..span.start].rfind('\n').map_or(0, |at| at + 1);
     let rest = &source[span.end..];
     start..span.end + rest.find('\n').unwrap_or(rest.len())
@@ -115,11 +126,11 @@ fn find_word(source: &str, within: &Range<usize>, word: &str) -> Option<Range<us
 
 /// Returns the message, the label and the hint.
 fn describe_miss(
-    Miss {
+    FailedLookup {
         parent,
         name,
         reason,
-    }: &Miss,
+    }: &FailedLookup,
 ) -> [String; 3] {
     let path = |name: &str| match parent.as_str() {
         "" => name.to_owned(),
@@ -160,7 +171,7 @@ fn describe_miss(
 }
 
 /// Returns the message, the label and the hint. `code` is the underlined text.
-fn describe_error(error: &Error, code: &str, session: &Arc<Session>) -> [String; 3] {
+fn describe_error(error: &Error, code: &str, session: &Arc<RenderSession>) -> [String; 3] {
     let message = match error.detail() {
         Some(detail) => format!("{}: {detail}", error.kind()),
         None => error.kind().to_string(),
@@ -188,7 +199,7 @@ fn describe_error(error: &Error, code: &str, session: &Arc<Session>) -> [String;
         ),
         ErrorKind::UnknownFilter => {
             let name = code.split(['(', ' ']).next().unwrap_or(code);
-            let names = filters::names(session);
+            let names = filters::filter_names(session);
             let help = match closest_match(name, names.iter().copied()) {
                 Some(near) => format!("did you mean `{near}`?"),
                 None => format!("the filters are {}", names.join(", ")),

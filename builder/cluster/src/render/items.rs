@@ -1,6 +1,6 @@
 //! The tree of values that a template can read, and its conversion to minijinja's values.
 
-use super::session::{Miss, MissReason, Session, placeholder};
+use super::session::{FailedLookup, MissReason, RenderSession, placeholder};
 use indexmap::IndexMap;
 use minijinja::value::{Enumerator, Object};
 use minijinja::{Error, ErrorKind, Value};
@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// A value in a template's context. `S` identifies a secret.
-pub(crate) enum Item<S> {
+pub(crate) enum TemplateItem<S> {
     Value(Value),
     List(Vec<Self>),
     /// A map with fixed names: any other name is an error.
@@ -27,14 +27,14 @@ pub(crate) enum Item<S> {
     Derived(S),
 }
 
-fn dotted(parent: &str, name: &str) -> String {
+fn join_path(parent: &str, name: &str) -> String {
     match parent {
         "" => name.to_owned(),
         _ => format!("{parent}.{name}"),
     }
 }
 
-impl<S> Item<S> {
+impl<S> TemplateItem<S> {
     pub(crate) fn value(value: impl Into<Value>) -> Self {
         Self::Value(value.into())
     }
@@ -58,7 +58,7 @@ impl<S> Item<S> {
 
     /// Returns the secrets in this map and the maps in it, with their dotted paths and whether
     /// they are private.
-    pub(super) fn secrets(&self) -> Vec<(String, &S, bool)> {
+    pub(super) fn list_secrets(&self) -> Vec<(String, &S, bool)> {
         let mut found = Vec::new();
         let mut pending = vec![(String::new(), self)];
         while let Some((path, item)) = pending.pop() {
@@ -66,8 +66,9 @@ impl<S> Item<S> {
                 Self::Secret(secret) => found.push((path, secret, true)),
                 Self::Derived(secret) => found.push((path, secret, false)),
                 Self::Map(entries) | Self::OpenMap(entries) => {
-                    pending
-                        .extend((entries.iter()).map(|(name, item)| (dotted(&path, name), item)));
+                    pending.extend(
+                        (entries.iter()).map(|(name, item)| (join_path(&path, name), item)),
+                    );
                 }
                 Self::List(items) => pending.extend(
                     (items.iter().enumerate()).map(|(at, item)| (format!("{path}[{at}]"), item)),
@@ -81,29 +82,29 @@ impl<S> Item<S> {
     /// Converts the context. Secrets that are not among the `revealed` become placeholders.
     pub(super) fn to_value(
         &self,
-        session: &Arc<Session>,
+        session: &Arc<RenderSession>,
         revealed: &BTreeMap<String, Value>,
     ) -> Value {
-        self.slot(String::new(), session, revealed)
+        self.to_slot(String::new(), session, revealed)
             .into_value(session)
     }
 
-    fn slot(
+    fn to_slot(
         &self,
         path: String,
-        session: &Arc<Session>,
+        session: &Arc<RenderSession>,
         revealed: &BTreeMap<String, Value>,
-    ) -> Slot {
+    ) -> ContextSlot {
         match self {
-            Self::Value(value) => Slot::Value(value.clone()),
+            Self::Value(value) => ContextSlot::Value(value.clone()),
             Self::List(items) => {
                 let slots = (items.iter().enumerate())
-                    .map(|(at, item)| item.slot(format!("{path}[{at}]"), session, revealed));
-                Slot::Value(slots.map(|slot| slot.into_value(session)).collect())
+                    .map(|(at, item)| item.to_slot(format!("{path}[{at}]"), session, revealed));
+                ContextSlot::Value(slots.map(|slot| slot.into_value(session)).collect())
             }
             Self::Map(entries) | Self::OpenMap(entries) => {
                 let slots = entries.iter().map(|(name, item)| {
-                    let slot = item.slot(dotted(&path, name), session, revealed);
+                    let slot = item.to_slot(join_path(&path, name), session, revealed);
                     (name.clone(), slot)
                 });
                 let mut slots: IndexMap<_, _> = slots.collect();
@@ -111,26 +112,26 @@ impl<S> Item<S> {
                 if !is_open || session.edition.is_first() {
                     slots.sort_keys();
                 }
-                Slot::Value(Value::from_object(WatchedMap {
+                ContextSlot::Value(Value::from_object(WatchedMap {
                     slots,
                     is_open,
                     path,
                     session: Arc::clone(session),
                 }))
             }
-            Self::Absent => Slot::Absent(None),
-            Self::Unset(hint) => Slot::Absent(Some(hint.clone())),
-            Self::Refused(hint) => Slot::Refused(hint.clone()),
+            Self::Absent => ContextSlot::Absent(None),
+            Self::Unset(hint) => ContextSlot::Absent(Some(hint.clone())),
+            Self::Refused(hint) => ContextSlot::Refused(hint.clone()),
             Self::Secret(_) | Self::Derived(_) => match revealed.get(&path) {
-                Some(value) => Slot::Value(value.clone()),
-                None => Slot::Masked(path),
+                Some(value) => ContextSlot::Value(value.clone()),
+                None => ContextSlot::Masked(path),
             },
         }
     }
 }
 
 #[derive(Clone)]
-enum Slot {
+enum ContextSlot {
     Value(Value),
     Absent(Option<String>),
     Refused(String),
@@ -138,8 +139,8 @@ enum Slot {
     Masked(String),
 }
 
-impl Slot {
-    fn into_value(self, session: &Session) -> Value {
+impl ContextSlot {
+    fn into_value(self, session: &RenderSession) -> Value {
         match self {
             Self::Value(value) => value,
             Self::Absent(_) | Self::Refused(_) => Value::UNDEFINED,
@@ -154,9 +155,9 @@ impl Slot {
 /// A map that reports its lookups to the session.
 struct WatchedMap {
     path: String,
-    slots: IndexMap<String, Slot>,
+    slots: IndexMap<String, ContextSlot>,
     is_open: bool,
-    session: Arc<Session>,
+    session: Arc<RenderSession>,
 }
 
 impl std::fmt::Debug for WatchedMap {
@@ -166,7 +167,7 @@ impl std::fmt::Debug for WatchedMap {
 }
 
 impl WatchedMap {
-    fn slot(&self, name: &str) -> Option<&Slot> {
+    fn find_slot(&self, name: &str) -> Option<&ContextSlot> {
         // A hyphen cannot follow a dot in Jinja, so an underscore stands for it.
         let hyphenated = || {
             let mut slots = self.slots.iter().filter(|_| !self.is_open);
@@ -180,9 +181,9 @@ impl Object for WatchedMap {
     fn get_value(self: &Arc<Self>, key: &Value) -> Option<Value> {
         let name = key.as_str()?;
         let is_root = self.path.is_empty();
-        let (reason, is_error) = match self.slot(name) {
-            Some(Slot::Absent(hint)) => (MissReason::Absent(hint.clone()), false),
-            Some(Slot::Refused(hint)) => (MissReason::Refused(hint.clone()), true),
+        let (reason, is_error) = match self.find_slot(name) {
+            Some(ContextSlot::Absent(hint)) => (MissReason::Absent(hint.clone()), false),
+            Some(ContextSlot::Refused(hint)) => (MissReason::Refused(hint.clone()), true),
             Some(slot) => return Some(slot.clone().into_value(&self.session)),
             None if is_root && self.session.is_local(name) => return None,
             None => {
@@ -190,7 +191,7 @@ impl Object for WatchedMap {
                 (MissReason::Unknown(known), !self.is_open)
             }
         };
-        let miss = Miss {
+        let miss = FailedLookup {
             parent: self.path.clone(),
             name: name.to_owned(),
             reason,
@@ -205,7 +206,8 @@ impl Object for WatchedMap {
     }
 
     fn enumerate(self: &Arc<Self>) -> Enumerator {
-        let present = (self.slots.iter()).filter(|(_, slot)| !matches!(slot, Slot::Absent(_)));
+        let present =
+            (self.slots.iter()).filter(|(_, slot)| !matches!(slot, ContextSlot::Absent(_)));
         Enumerator::Values(present.map(|(name, _)| name.as_str().into()).collect())
     }
 }

@@ -20,51 +20,51 @@ const DATA: usize = 128 << 20;
 /// The size charged for each value, in addition to its text.
 const VALUE: usize = 64;
 
-pub(super) fn exceeded() -> Error {
+pub(super) fn limit_error() -> Error {
     ErrorKind::OutOfFuel.into()
 }
 
 /// Counts the data that a template handles, since a single instruction can process any amount.
 #[derive(Debug, Default)]
-pub(super) struct Budget(AtomicUsize);
+pub(super) struct DataBudget(AtomicUsize);
 
-impl Budget {
+impl DataBudget {
     /// Charges for `value` and everything in it, and calls `check` on each of these values.
     pub(super) fn charge(
         &self,
         value: &Value,
         check: &dyn Fn(&Value) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        self.walk(value, check, DEPTH)
+        self.charge_recursively(value, check, DEPTH)
     }
 
     /// Charges for work that is comparable to handling `size` bytes.
-    pub(super) fn spend(&self, size: usize) -> Result<(), Error> {
+    pub(super) fn charge_bytes(&self, size: usize) -> Result<(), Error> {
         if size > DATA || self.0.fetch_add(size, Ordering::Relaxed) > DATA {
-            return Err(exceeded());
+            return Err(limit_error());
         }
         Ok(())
     }
 
-    fn walk(
+    fn charge_recursively(
         &self,
         value: &Value,
         check: &dyn Fn(&Value) -> Result<(), Error>,
         depth: usize,
     ) -> Result<(), Error> {
         let size = value.as_bytes().map_or(0, <[u8]>::len);
-        self.spend(VALUE + size)?;
+        self.charge_bytes(VALUE + size)?;
         if size > OUTPUT || depth == 0 {
-            return Err(exceeded());
+            return Err(limit_error());
         }
         check(value)?;
         match value.kind() {
             ValueKind::Seq | ValueKind::Iterable => value
                 .try_iter()?
-                .try_for_each(|item| self.walk(&item, check, depth - 1)),
-            ValueKind::Map => value
-                .try_iter()?
-                .try_for_each(|key| self.walk(&value.get_item(&key)?, check, depth - 1)),
+                .try_for_each(|item| self.charge_recursively(&item, check, depth - 1)),
+            ValueKind::Map => value.try_iter()?.try_for_each(|key| {
+                self.charge_recursively(&value.get_item(&key)?, check, depth - 1)
+            }),
             _ => Ok(()),
         }
     }
@@ -72,16 +72,16 @@ impl Budget {
 
 /// A buffer that accepts at most [`OUTPUT`] bytes.
 #[derive(Default)]
-pub(super) struct Output(Vec<u8>);
+pub(super) struct BoundedOutput(Vec<u8>);
 
-impl Output {
+impl BoundedOutput {
     pub(super) fn into_text(self) -> String {
         // Templates write only strings, so nothing is lost.
         String::from_utf8_lossy(&self.0).into_owned()
     }
 }
 
-impl io::Write for Output {
+impl io::Write for BoundedOutput {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if self.0.len() + bytes.len() > OUTPUT {
             return Err(io::ErrorKind::FileTooLarge.into());

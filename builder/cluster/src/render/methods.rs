@@ -7,11 +7,11 @@ use minijinja::{Environment, Error, ErrorKind, State, Value};
 
 pub(super) fn register(environment: &mut Environment<'_>, edition: Edition) {
     environment.set_unknown_method_callback(move |state, value, name, args| {
-        method(state, value, name, args, edition)
+        call_method(state, value, name, args, edition)
     });
 }
 
-fn method(
+fn call_method(
     state: &State<'_, '_>,
     value: &Value,
     name: &str,

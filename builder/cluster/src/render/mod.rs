@@ -26,19 +26,19 @@ mod tests;
 mod values;
 
 use crate::ComposeNodeError;
-use items::Item;
+use items::TemplateItem;
 use minijinja::{AutoEscape, Environment, UndefinedBehavior, Value};
-use session::Session;
-pub(crate) use session::{Settings, placeholder};
-use source::Prepared;
+use session::RenderSession;
+pub(crate) use session::{RenderSettings, placeholder};
+use source::PreparedTemplate;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Derives the value of a secret.
-pub(crate) type Reveal<'a, S> = &'a dyn Fn(&S) -> Result<Value, ComposeNodeError>;
+pub(crate) type SecretResolver<'a, S> = &'a dyn Fn(&S) -> Result<Value, ComposeNodeError>;
 
 #[derive(Clone, Debug)]
-pub(crate) struct Rendered {
+pub(crate) struct RenderedTemplate {
     pub(crate) text: String,
     pub(crate) uses_secrets: bool,
     /// Also set by public values that are derived from secrets.
@@ -50,20 +50,20 @@ pub(crate) struct Rendered {
 pub(crate) fn render<S>(
     name: &str,
     source: &[u8],
-    context: &Item<S>,
-    settings: Settings<'_>,
-    reveal: Option<Reveal<'_, S>>,
-) -> Result<Rendered, ComposeNodeError> {
-    let source = diagnosis::text(name, source).map_err(ComposeNodeError::Render)?;
-    let source = &*source::line_endings(source, settings.edition);
+    context: &TemplateItem<S>,
+    settings: RenderSettings<'_>,
+    reveal: Option<SecretResolver<'_, S>>,
+) -> Result<RenderedTemplate, ComposeNodeError> {
+    let source = diagnosis::decode_template(name, source).map_err(ComposeNodeError::Render)?;
+    let source = &*source::normalize_line_endings(source, settings.edition);
     let prepared =
-        Prepared::new(name, source, settings.edition).map_err(ComposeNodeError::Render)?;
-    let secrets = context.secrets();
+        PreparedTemplate::new(name, source, settings.edition).map_err(ComposeNodeError::Render)?;
+    let secrets = context.list_secrets();
     let mut revealed = BTreeMap::new();
     loop {
-        let session = Arc::new(Session::new(source, settings));
+        let session = Arc::new(RenderSession::new(source, settings));
         let result = render_once(&prepared, context.to_value(&session, &revealed), &session);
-        let masked = session.masked();
+        let masked = session.masked_secrets();
         if let Some(reveal) = reveal
             && !masked.is_empty()
         {
@@ -77,16 +77,16 @@ pub(crate) fn render<S>(
             .iter()
             .any(|(path, _, is_private)| *is_private && is_used(path));
         return match result {
-            Ok(text) if session.fatal_miss().is_none() => Ok(Rendered {
+            Ok(text) if session.fatal_miss().is_none() => Ok(RenderedTemplate {
                 text,
                 uses_secrets,
                 follows_secrets: secrets.iter().any(|(path, ..)| is_used(path)),
             }),
             result => {
                 let error = result.err();
-                let span = diagnosis::span(source, &prepared, error.as_ref());
+                let span = diagnosis::error_span(source, &prepared, error.as_ref());
                 Err(ComposeNodeError::Render(if revealed.is_empty() {
-                    diagnosis::explain(name, source, span, error.as_ref(), &session)
+                    diagnosis::explain_error(name, source, span, error.as_ref(), &session)
                 } else {
                     diagnosis::without_details(name, source, span)
                 }))
@@ -96,9 +96,9 @@ pub(crate) fn render<S>(
 }
 
 fn render_once(
-    source: &Prepared,
+    source: &PreparedTemplate,
     context: Value,
-    session: &Arc<Session>,
+    session: &Arc<RenderSession>,
 ) -> Result<String, minijinja::Error> {
     let mut environment = Environment::new();
     environment.set_undefined_behavior(UndefinedBehavior::Strict);
@@ -115,7 +115,7 @@ fn render_once(
 
     let text = program::run(&environment, source, context, session.edition)?;
     Ok(if session.has_output() {
-        source.finish(text)
+        source.restore_trailing_newlines(text)
     } else {
         text
     })

@@ -1,8 +1,8 @@
 //! Gives operators the meaning that they have in Ansible, and counts their work against the budget.
 
-use super::session::Session;
+use super::session::RenderSession;
 use super::source::UNFOLDED;
-use super::values::{self, invalid, printable};
+use super::values::{self, check_printable, invalid_operation};
 use imgbuild_recipe::resolved::Edition;
 use minijinja::machinery::Instruction;
 use minijinja::value::{Kwargs, ValueKind};
@@ -10,10 +10,10 @@ use minijinja::{Environment, Error, State, Value, context, escape_formatter, fun
 use std::sync::Arc;
 
 /// Checks or converts the two operands of an operator.
-type Operands = fn(&Session, [Value; 2]) -> Result<[Value; 2], Error>;
+type OperandFilter = fn(&RenderSession, [Value; 2]) -> Result<[Value; 2], Error>;
 
 /// Returns the instructions to run instead of `instruction`, if it needs to change.
-pub(super) fn adapt<'s>(
+pub(super) fn rewrite_instruction<'s>(
     instruction: &Instruction<'s>,
     edition: Edition,
 ) -> Option<Vec<Instruction<'s>>> {
@@ -44,14 +44,14 @@ pub(super) fn adapt<'s>(
     })
 }
 
-/// Adds the filters that [`adapt`] uses, and the way values are printed.
-pub(super) fn register(environment: &mut Environment<'_>, session: &Arc<Session>) {
-    let all: [(&str, Operands); 5] = [
-        ("__measured", left_measured),
-        ("__texts", texts),
-        ("__ordered", ordered),
-        ("__divisible", divisible),
-        ("__searchable", searchable),
+/// Adds the filters that [`rewrite_instruction`] uses, and the way values are printed.
+pub(super) fn register(environment: &mut Environment<'_>, session: &Arc<RenderSession>) {
+    let all: [(&str, OperandFilter); 5] = [
+        ("__measured", charge_left_operand),
+        ("__texts", operands_to_text),
+        ("__ordered", make_comparable),
+        ("__divisible", make_divisor_positive),
+        ("__searchable", check_searchable),
     ];
     for (name, operands) in all {
         let session = Arc::clone(session);
@@ -61,13 +61,13 @@ pub(super) fn register(environment: &mut Environment<'_>, session: &Arc<Session>
         });
     }
     environment.add_filter(UNFOLDED.trim_matches(['|', ' ']), |value: Value| value);
-    environment.add_filter("__forwards", forwards);
+    environment.add_filter("__forwards", normalize_slice);
     environment.add_filter("__remainder", remainder);
     environment.add_filter("__or_empty", or_empty);
     if session.edition.is_first() {
-        environment.add_filter("__sorted", values::sorted);
+        environment.add_filter("__sorted", values::sort_map);
         environment.add_function("dict", |map: Option<Value>, more: Kwargs| {
-            values::sorted(&functions::dict(map, more)?)
+            values::sort_map(&functions::dict(map, more)?)
         });
     }
 
@@ -78,8 +78,8 @@ pub(super) fn register(environment: &mut Environment<'_>, session: &Arc<Session>
             return Ok(());
         }
         session.record_output();
-        session.budget.charge(value, &printable)?;
-        escape_formatter(output, state, &values::text(value, session.edition))
+        session.budget.charge(value, &check_printable)?;
+        escape_formatter(output, state, &values::to_text(value, session.edition))
     });
 }
 
@@ -94,41 +94,44 @@ fn or_empty(value: Value) -> Value {
 
 /// Without this, doubling a string forty times would exhaust the memory in a few steps.
 /// Looking into the right operand too would count as reading all that is appended to a list.
-fn left_measured(session: &Session, operands: [Value; 2]) -> Result<[Value; 2], Error> {
+fn charge_left_operand(session: &RenderSession, operands: [Value; 2]) -> Result<[Value; 2], Error> {
     session.budget.charge(&operands[0], &|_| Ok(()))?;
     Ok(operands)
 }
 
-fn measured(session: &Session, operands: [Value; 2]) -> Result<[Value; 2], Error> {
+fn charge_operands(session: &RenderSession, operands: [Value; 2]) -> Result<[Value; 2], Error> {
     for operand in &operands {
         session.budget.charge(operand, &|_| Ok(()))?;
     }
     Ok(operands)
 }
 
-fn texts(session: &Session, operands: [Value; 2]) -> Result<[Value; 2], Error> {
-    Ok(measured(session, operands)?.map(|value| values::text(&value, session.edition)))
+fn operands_to_text(session: &RenderSession, operands: [Value; 2]) -> Result<[Value; 2], Error> {
+    Ok(charge_operands(session, operands)?.map(|value| values::to_text(&value, session.edition)))
 }
 
-pub(super) fn ordered(session: &Session, operands: [Value; 2]) -> Result<[Value; 2], Error> {
+pub(super) fn make_comparable(
+    session: &RenderSession,
+    operands: [Value; 2],
+) -> Result<[Value; 2], Error> {
     // Booleans, slices and sums of lists have their own types, which would decide the order.
-    let operands = measured(session, operands)?.map(|value| match value.kind() {
+    let operands = charge_operands(session, operands)?.map(|value| match value.kind() {
         ValueKind::Bool => u8::from(value.is_true()).into(),
         ValueKind::Iterable => value.try_iter().into_iter().flatten().collect(),
         _ => value,
     });
     // `secret.pin | int` is still text while the secret is masked.
     let mut texts = operands.iter().filter_map(Value::as_str);
-    if !texts.any(|text| session.placeholder_in(text).is_some()) {
+    if !texts.any(|text| session.find_placeholder(text).is_some()) {
         values::check_order(&operands[0], &operands[1])?;
     }
     Ok(operands)
 }
 
 /// minijinja would find the number 80 in "8080".
-fn searchable(_: &Session, [item, container]: [Value; 2]) -> Result<[Value; 2], Error> {
+fn check_searchable(_: &RenderSession, [item, container]: [Value; 2]) -> Result<[Value; 2], Error> {
     if container.kind() == ValueKind::String && item.kind() != ValueKind::String {
-        return Err(invalid(format!(
+        return Err(invalid_operation(format!(
             "cannot search for {} in a string",
             item.kind()
         )));
@@ -138,7 +141,12 @@ fn searchable(_: &Session, [item, container]: [Value; 2]) -> Result<[Value; 2], 
 
 /// Turns a backward slice, whose bounds minijinja gets wrong, into one of the reversed value.
 /// Returns the operands last to first.
-fn forwards(value: Value, start: Value, stop: Value, step: Value) -> Result<Vec<Value>, Error> {
+fn normalize_slice(
+    value: Value,
+    start: Value,
+    stop: Value,
+    step: Value,
+) -> Result<Vec<Value>, Error> {
     let Some(step @ ..0) = step.as_i64() else {
         return Ok(vec![step, stop, start, value]);
     };
@@ -156,15 +164,15 @@ fn forwards(value: Value, start: Value, stop: Value, step: Value) -> Result<Vec<
 }
 
 /// Makes the divisor positive, because only then does minijinja round down.
-fn divisible(_: &Session, operands: [Value; 2]) -> Result<[Value; 2], Error> {
-    let negate = |value: Value| match values::number(&value) {
+fn make_divisor_positive(_: &RenderSession, operands: [Value; 2]) -> Result<[Value; 2], Error> {
+    let negate = |value: Value| match values::to_number(&value) {
         Some(number) if !value.is_integer() => Value::from(-number),
         _ => value
             .as_i64()
             .map_or(value, |number| Value::from(-i128::from(number))),
     };
-    match values::number(&operands[1]) {
-        Some(0.0) => Err(invalid("division by zero")),
+    match values::to_number(&operands[1]) {
+        Some(0.0) => Err(invalid_operation("division by zero")),
         Some(..0.0) => Ok(operands.map(negate)),
         _ => Ok(operands),
     }
@@ -180,8 +188,8 @@ fn remainder(state: &State<'_, '_>, left: Value, right: Value) -> Result<Value, 
         };
         return state.apply_filter("format", &[vec![left], arguments].concat());
     }
-    match (values::number(&left), values::number(&right)) {
-        (_, Some(0.0)) => Err(invalid("division by zero")),
+    match (values::to_number(&left), values::to_number(&right)) {
+        (_, Some(0.0)) => Err(invalid_operation("division by zero")),
         _ if left.is_integer() && right.is_integer() => {
             let (left, right) = (i128::try_from(left)?, i128::try_from(right)?);
             let rest = left.wrapping_rem_euclid(right);
@@ -194,7 +202,7 @@ fn remainder(state: &State<'_, '_>, left: Value, right: Value) -> Result<Value, 
         (Some(left), Some(right)) => Ok(Value::from(
             (left * right.signum()).rem_euclid(right).copysign(right),
         )),
-        _ => Err(invalid(format!(
+        _ => Err(invalid_operation(format!(
             "cannot use % with {} and {}",
             left.kind(),
             right.kind()

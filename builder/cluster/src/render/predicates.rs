@@ -1,8 +1,8 @@
 //! Jinja's tests, as in `value is string`.
 
 use super::operators;
-use super::session::Session;
-use super::values::{self, defined, invalid};
+use super::session::RenderSession;
+use super::values::{self, check_defined, invalid_operation};
 use minijinja::value::{Rest, ValueKind};
 use minijinja::{Environment, Error, Value};
 use std::sync::{Arc, LazyLock};
@@ -16,13 +16,13 @@ const OTHER: &str = "eq equalto == ne != in sameas none true false boolean numbe
 /// Provides minijinja's built-in tests.
 static ORIGINAL: LazyLock<Environment<'static>> = LazyLock::new(Environment::new);
 
-pub(super) fn register(environment: &mut Environment<'_>, session: &Arc<Session>) {
+pub(super) fn register(environment: &mut Environment<'_>, session: &Arc<RenderSession>) {
     for group in [ORDERING, NUMERIC, OTHER] {
         for name in group.split(' ') {
             let session = Arc::clone(session);
             environment.add_test(name, move |args: Rest<Value>| {
-                let args = checked(group, args.0, &session)?;
-                match args.first().and_then(|value| as_in_python(name, value)) {
+                let args = check_arguments(group, args.0, &session)?;
+                match args.first().and_then(|value| run_python_test(name, value)) {
                     Some(result) if !session.edition.is_first() => Ok(result),
                     _ => ORIGINAL.empty_state().perform_test(name, &args),
                 }
@@ -31,29 +31,33 @@ pub(super) fn register(environment: &mut Environment<'_>, session: &Arc<Session>
     }
 }
 
-fn checked(group: &str, args: Vec<Value>, session: &Session) -> Result<Vec<Value>, Error> {
+fn check_arguments(
+    group: &str,
+    args: Vec<Value>,
+    session: &RenderSession,
+) -> Result<Vec<Value>, Error> {
     let is_number = |arg: &Value| match arg.as_str() {
-        Some(text) => session.placeholder_in(text).is_some(),
+        Some(text) => session.find_placeholder(text).is_some(),
         None => arg.is_number(),
     };
     let is_strict = !session.edition.is_first();
     if is_strict {
-        args.iter().try_for_each(defined)?;
+        args.iter().try_for_each(check_defined)?;
     }
     match (group, &args[..]) {
         (ORDERING, [left, right]) => {
-            operators::ordered(session, [left.clone(), right.clone()]).map(Vec::from)
+            operators::make_comparable(session, [left.clone(), right.clone()]).map(Vec::from)
         }
-        (NUMERIC, [_, divisor]) if !divisor.is_true() => Err(invalid("division by zero")),
-        (NUMERIC, _) if is_strict && !args.iter().all(is_number) => {
-            Err(invalid("expected a number; convert the value with `| int`"))
-        }
+        (NUMERIC, [_, divisor]) if !divisor.is_true() => Err(invalid_operation("division by zero")),
+        (NUMERIC, _) if is_strict && !args.iter().all(is_number) => Err(invalid_operation(
+            "expected a number; convert the value with `| int`",
+        )),
         _ => Ok(args),
     }
 }
 
 /// Performs the tests that minijinja defines differently.
-fn as_in_python(name: &str, value: &Value) -> Option<bool> {
+fn run_python_test(name: &str, value: &Value) -> Option<bool> {
     let has = |case: fn(char) -> bool| value.as_str().map(|text| text.contains(case));
     Some(match name {
         "number" => matches!(value.kind(), ValueKind::Number | ValueKind::Bool),

@@ -1,9 +1,10 @@
 //! Compiles and runs a template.
 //!
 //! minijinja has no hooks for operators, so their instructions are replaced by those of
-//! [`operators::adapt`]. The replacements go to the end of the program, so that all jumps stay valid.
+//! [`operators::rewrite_instruction`]. The replacements go to the end of the program, so that all
+//! jumps stay valid.
 
-use super::source::Prepared;
+use super::source::PreparedTemplate;
 use super::{limits, operators};
 use imgbuild_recipe::resolved::Edition;
 use minijinja::machinery::{
@@ -16,7 +17,7 @@ const NAME: &str = "<template>";
 
 pub(super) fn run(
     environment: &Environment<'_>,
-    source: &Prepared,
+    source: &PreparedTemplate,
     context: Value,
     edition: Edition,
 ) -> Result<String, Error> {
@@ -24,7 +25,7 @@ pub(super) fn run(
     generator.compile_stmt(&parse(&source.text, NAME, SyntaxConfig, source.whitespace)?);
     let (mut main, mut blocks) = generator.finish();
     for code in blocks.values_mut().chain([&mut main]) {
-        adapt(code, edition);
+        rewrite_instructions(code, edition);
     }
 
     // The budget limits the size of the text while it grows.
@@ -42,13 +43,13 @@ pub(super) fn run(
     result.map(|_| text)
 }
 
-fn adapt(code: &mut Instructions<'_>, edition: Edition) {
+fn rewrite_instructions(code: &mut Instructions<'_>, edition: Edition) {
     let end = code.add(Instruction::Jump(u32::MAX));
     let mut last = end;
     for at in 0..end {
         let (span, line) = (code.get_span(at), code.get_line(at).unwrap_or_default());
         if let Some(instruction) = code.get_mut(at)
-            && let Some(replacement) = operators::adapt(instruction, edition)
+            && let Some(replacement) = operators::rewrite_instruction(instruction, edition)
         {
             *instruction = Instruction::Jump(last + 1);
             for instruction in replacement.into_iter().chain([Instruction::Jump(at + 1)]) {

@@ -1,6 +1,6 @@
 //! Records what a template reads while it is rendered.
 
-use super::limits::Budget;
+use super::limits::DataBudget;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::Edition;
 use std::collections::{BTreeSet, VecDeque};
@@ -13,13 +13,13 @@ const RECENT: usize = 16;
 
 /// The parts of a recipe that affect rendering without being variables.
 #[derive(Clone, Copy)]
-pub(crate) struct Settings<'a> {
+pub(crate) struct RenderSettings<'a> {
     pub(crate) edition: Edition,
     /// The cluster's name, from which password hashes get their default salt.
     pub(crate) cluster: &'a str,
 }
 
-impl<'a> Settings<'a> {
+impl<'a> RenderSettings<'a> {
     pub(crate) fn of(recipe: &'a Recipe) -> Self {
         Self {
             edition: recipe.cluster.edition,
@@ -30,7 +30,7 @@ impl<'a> Settings<'a> {
 
 /// A lookup that found no value.
 #[derive(Clone, Debug)]
-pub(super) struct Miss {
+pub(super) struct FailedLookup {
     /// The dotted path of the map that was searched; empty for a top-level name.
     pub(super) parent: String,
     pub(super) name: String,
@@ -47,21 +47,21 @@ pub(super) enum MissReason {
 }
 
 #[derive(Debug)]
-pub(super) struct Session {
+pub(super) struct RenderSession {
     pub(super) edition: Edition,
     pub(super) cluster: String,
-    pub(super) budget: Budget,
+    pub(super) budget: DataBudget,
     /// The variables and macros of the template, which may be looked up before they are set.
     locals: BTreeSet<String>,
-    log: Mutex<Log>,
+    log: Mutex<SessionLog>,
 }
 
 #[derive(Debug, Default)]
-struct Log {
+struct SessionLog {
     masked: BTreeSet<String>,
     has_output: bool,
-    fatal: Option<Miss>,
-    recent: VecDeque<Miss>,
+    fatal: Option<FailedLookup>,
+    recent: VecDeque<FailedLookup>,
 }
 
 /// Returns the text that stands for the secret at the dotted `path`.
@@ -69,8 +69,8 @@ pub(crate) fn placeholder(path: &str) -> String {
     format!("<hidden:{path}>")
 }
 
-impl Session {
-    pub(super) fn new(source: &str, settings: Settings<'_>) -> Self {
+impl RenderSession {
+    pub(super) fn new(source: &str, settings: RenderSettings<'_>) -> Self {
         let words = source
             .split(|c: char| !c.is_alphanumeric() && c != '_')
             .filter(|word| !word.is_empty());
@@ -80,13 +80,13 @@ impl Session {
         Self {
             edition: settings.edition,
             cluster: settings.cluster.to_owned(),
-            budget: Budget::default(),
+            budget: DataBudget::default(),
             locals: locals.collect(),
             log: Mutex::default(),
         }
     }
 
-    fn log(&self) -> MutexGuard<'_, Log> {
+    fn lock_log(&self) -> MutexGuard<'_, SessionLog> {
         self.log.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -96,48 +96,48 @@ impl Session {
     }
 
     pub(super) fn record_output(&self) {
-        self.log().has_output = true;
+        self.lock_log().has_output = true;
     }
 
     /// Whether the template printed anything, if only an empty string.
     pub(super) fn has_output(&self) -> bool {
-        self.log().has_output
+        self.lock_log().has_output
     }
 
     pub(super) fn record_masked(&self, path: &str) {
-        self.log().masked.insert(path.to_owned());
+        self.lock_log().masked.insert(path.to_owned());
     }
 
     /// Returns the paths of the secrets that were read as placeholders.
-    pub(super) fn masked(&self) -> BTreeSet<String> {
-        self.log().masked.clone()
+    pub(super) fn masked_secrets(&self) -> BTreeSet<String> {
+        self.lock_log().masked.clone()
     }
 
     /// Returns a placeholder that occurs in `text`.
-    pub(super) fn placeholder_in(&self, text: &str) -> Option<String> {
-        let log = self.log();
+    pub(super) fn find_placeholder(&self, text: &str) -> Option<String> {
+        let log = self.lock_log();
         let mut placeholders = log.masked.iter().map(|path| placeholder(path));
         placeholders.find(|placeholder| text.contains(placeholder))
     }
 
     /// Records a lookup that the template may recover from, for example with `default`.
-    pub(super) fn record_miss(&self, miss: Miss) {
-        let mut log = self.log();
+    pub(super) fn record_miss(&self, miss: FailedLookup) {
+        let mut log = self.lock_log();
         log.recent.push_front(miss);
         log.recent.truncate(RECENT);
     }
 
     /// Records a lookup that is an error even if a filter such as `selectattr` ignores it.
-    pub(super) fn record_fatal_miss(&self, miss: Miss) {
-        self.log().fatal.get_or_insert(miss);
+    pub(super) fn record_fatal_miss(&self, miss: FailedLookup) {
+        self.lock_log().fatal.get_or_insert(miss);
     }
 
-    pub(super) fn fatal_miss(&self) -> Option<Miss> {
-        self.log().fatal.clone()
+    pub(super) fn fatal_miss(&self) -> Option<FailedLookup> {
+        self.lock_log().fatal.clone()
     }
 
     /// Returns the latest misses, newest first.
-    pub(super) fn recent_misses(&self) -> Vec<Miss> {
-        self.log().recent.iter().cloned().collect()
+    pub(super) fn recent_misses(&self) -> Vec<FailedLookup> {
+        self.lock_log().recent.iter().cloned().collect()
     }
 }

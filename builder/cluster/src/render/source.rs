@@ -14,18 +14,18 @@ const HEADER: &str = "#jinja2:";
 pub(super) const UNFOLDED: &str = "|__unfolded ";
 
 /// A range of the template, and its replacement.
-type Edit = (Range<usize>, &'static str);
-type Located<'s> = (Token<'s>, Range<usize>);
+type TextEdit = (Range<usize>, &'static str);
+type SpannedToken<'s> = (Token<'s>, Range<usize>);
 
-pub(super) struct Prepared {
+pub(super) struct PreparedTemplate {
     pub(super) text: String,
     pub(super) whitespace: WhitespaceConfig,
     /// In order, without overlaps.
-    edits: Vec<Edit>,
+    edits: Vec<TextEdit>,
 }
 
 /// Converts line endings to `\n`, as Jinja does.
-pub(super) fn line_endings(source: &str, edition: Edition) -> Cow<'_, str> {
+pub(super) fn normalize_line_endings(source: &str, edition: Edition) -> Cow<'_, str> {
     if edition.is_first() {
         source.into()
     } else {
@@ -33,19 +33,19 @@ pub(super) fn line_endings(source: &str, edition: Edition) -> Cow<'_, str> {
     }
 }
 
-impl Prepared {
+impl PreparedTemplate {
     pub(super) fn new(name: &str, source: &str, edition: Edition) -> Result<Self, RecipeErrors> {
-        let header = Header::parse(name, source)?;
+        let header = TemplateHeader::parse(name, source)?;
         let whitespace = WhitespaceConfig {
             keep_trailing_newline: edition.is_first(),
             lstrip_blocks: header.lstrip_blocks.unwrap_or(edition.is_first()),
             trim_blocks: header.trim_blocks.unwrap_or(true),
         };
-        let tokens = tokens(source);
+        let tokens = read_tokens(source);
         let mut edits = vec![(0..header.length, "")];
         edits.extend(unfold_literals(&tokens));
         if !edition.is_first() {
-            edits.extend(python_escapes(source, &tokens));
+            edits.extend(rewrite_python_escapes(source, &tokens));
             edits.extend(keep_breaks_after_raw(source, &tokens));
             if whitespace.trim_blocks && header.lstrip_blocks.is_none() {
                 edits.extend(unindent_tag_lines(source, &tokens));
@@ -67,7 +67,7 @@ impl Prepared {
     }
 
     /// Converts a range in `text` to one in the original template.
-    pub(super) fn original(&self, range: Range<usize>) -> Range<usize> {
+    pub(super) fn original_range(&self, range: Range<usize>) -> Range<usize> {
         let offset = |mut at: usize| {
             for (range, replacement) in &self.edits {
                 if at >= range.start {
@@ -80,7 +80,7 @@ impl Prepared {
     }
 
     /// Ends a result with at least as many line breaks as its template, as Ansible does.
-    pub(super) fn finish(&self, result: String) -> String {
+    pub(super) fn restore_trailing_newlines(&self, result: String) -> String {
         if self.whitespace.keep_trailing_newline {
             return result;
         }
@@ -91,13 +91,13 @@ impl Prepared {
 }
 
 #[derive(Default)]
-struct Header {
+struct TemplateHeader {
     length: usize,
     trim_blocks: Option<bool>,
     lstrip_blocks: Option<bool>,
 }
 
-impl Header {
+impl TemplateHeader {
     fn parse(name: &str, source: &str) -> Result<Self, RecipeErrors> {
         let mut header = Self::default();
         let line = source.split_inclusive('\n').next().unwrap_or_default();
@@ -136,7 +136,7 @@ impl Header {
 }
 
 /// Returns the tokens before the first syntax error, which the parser reports.
-fn tokens(source: &str) -> Vec<Located<'_>> {
+fn read_tokens(source: &str) -> Vec<SpannedToken<'_>> {
     let untrimmed = WhitespaceConfig {
         keep_trailing_newline: true,
         ..WhitespaceConfig::default()
@@ -149,7 +149,7 @@ fn tokens(source: &str) -> Vec<Located<'_>> {
 
 /// Inserts [`UNFOLDED`] before operators, and after the keys of maps. A filter binds more tightly
 /// than they do, so the expression keeps its meaning.
-fn unfold_literals(tokens: &[Located<'_>]) -> Vec<Edit> {
+fn unfold_literals(tokens: &[SpannedToken<'_>]) -> Vec<TextEdit> {
     use Token as T;
     let edits = tokens.windows(2).filter_map(|window| match window {
         // The names of a loop, as in `for (key, value) in`.
@@ -190,7 +190,7 @@ fn unfold_literals(tokens: &[Located<'_>]) -> Vec<Edit> {
 }
 
 /// Replaces the escapes in strings that have a different meaning in minijinja.
-fn python_escapes(source: &str, tokens: &[Located<'_>]) -> Vec<Edit> {
+fn rewrite_python_escapes(source: &str, tokens: &[SpannedToken<'_>]) -> Vec<TextEdit> {
     let mut edits = Vec::new();
     for (_, range) in tokens
         .iter()
@@ -213,7 +213,7 @@ fn python_escapes(source: &str, tokens: &[Located<'_>]) -> Vec<Edit> {
 
 /// Removes the indentation of lines that have only statements and comments. Jinja's
 /// `lstrip_blocks` would also remove it from lines that go on with text.
-fn unindent_tag_lines(source: &str, tokens: &[Located<'_>]) -> Vec<Edit> {
+fn unindent_tag_lines(source: &str, tokens: &[SpannedToken<'_>]) -> Vec<TextEdit> {
     let printed = tokens
         .iter()
         .filter(|(token, _)| matches!(token, Token::TemplateData(_) | Token::VariableStart))
@@ -236,7 +236,7 @@ fn unindent_tag_lines(source: &str, tokens: &[Located<'_>]) -> Vec<Edit> {
 }
 
 /// Jinja keeps the line break after a `{% raw %}` that follows text.
-fn keep_breaks_after_raw(source: &str, tokens: &[Located<'_>]) -> Vec<Edit> {
+fn keep_breaks_after_raw(source: &str, tokens: &[SpannedToken<'_>]) -> Vec<TextEdit> {
     let edits = tokens.iter().filter_map(|(token, range)| {
         let tag = source[..range.start].strip_suffix("%}")?;
         let before = tag

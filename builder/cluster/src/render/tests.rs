@@ -4,37 +4,42 @@ use std::cell::RefCell;
 use std::process::Command;
 
 const PASSWORD: &str = "s3cr3t";
-const SETTINGS: Settings<'_> = Settings {
+const SETTINGS: RenderSettings<'_> = RenderSettings {
     edition: Edition::Second,
     cluster: "home",
 };
 
-fn context(text: &str) -> Item<&'static str> {
-    let node = |name: &str| Item::map([("name", Item::text(name)), ("gateway", Item::Absent)]);
+fn context(text: &str) -> TemplateItem<&'static str> {
+    let node = |name: &str| {
+        TemplateItem::map([
+            ("name", TemplateItem::text(name)),
+            ("gateway", TemplateItem::Absent),
+        ])
+    };
     let vars = [
-        ("port", Item::value(5432)),
-        ("on", Item::value(true)),
-        ("text", Item::text(text)),
+        ("port", TemplateItem::value(5432)),
+        ("on", TemplateItem::value(true)),
+        ("text", TemplateItem::text(text)),
     ];
-    let secrets = ["db-admin", "unused"].map(|name| (name, Item::Secret(name)));
-    Item::map([
+    let secrets = ["db-admin", "unused"].map(|name| (name, TemplateItem::Secret(name)));
+    TemplateItem::map([
         ("node", node("a")),
-        ("nodes", Item::List(vec![node("a"), node("b")])),
+        ("nodes", TemplateItem::List(vec![node("a"), node("b")])),
         (
             "vars",
-            Item::OpenMap(vars.map(|(name, item)| (name.to_owned(), item)).into()),
+            TemplateItem::OpenMap(vars.map(|(name, item)| (name.to_owned(), item)).into()),
         ),
-        ("secret", Item::map(secrets)),
-        ("etcd", Item::Refused("no etcd".to_owned())),
+        ("secret", TemplateItem::map(secrets)),
+        ("etcd", TemplateItem::Refused("no etcd".to_owned())),
     ])
 }
 
-fn masked(source: &str) -> Result<Rendered, ComposeNodeError> {
+fn masked(source: &str) -> Result<RenderedTemplate, ComposeNodeError> {
     render("t.j2", source.as_bytes(), &context(""), SETTINGS, None)
 }
 
 /// Returns the underlined text, the message and the hint.
-fn failure(source: &str, result: Result<Rendered, ComposeNodeError>) -> (&str, String) {
+fn failure(source: &str, result: Result<RenderedTemplate, ComposeNodeError>) -> (&str, String) {
     let Err(ComposeNodeError::Render(errors)) = result else {
         panic!("{source}: {result:?}");
     };
@@ -294,7 +299,7 @@ fn password_hash_is_masked_and_depends_only_on_the_password_and_the_cluster() {
             "t",
             source.as_bytes(),
             &context(""),
-            Settings {
+            RenderSettings {
                 cluster,
                 ..SETTINGS
             },
@@ -339,7 +344,7 @@ fn edition_1_keeps_its_results_unless_they_were_wrong() {
         ),
         ("{{ '15' >= 17 }}", None),
     ] {
-        let settings = Settings {
+        let settings = RenderSettings {
             edition: Edition::First,
             ..SETTINGS
         };

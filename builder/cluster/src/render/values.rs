@@ -4,44 +4,46 @@ use imgbuild_recipe::resolved::Edition;
 use minijinja::value::ValueKind;
 use minijinja::{Error, ErrorKind, Value};
 
-pub(super) fn invalid(message: impl Into<String>) -> Error {
+pub(super) fn invalid_operation(message: impl Into<String>) -> Error {
     Error::new(ErrorKind::InvalidOperation, message.into())
 }
 
-pub(super) fn defined(value: &Value) -> Result<(), Error> {
+pub(super) fn check_defined(value: &Value) -> Result<(), Error> {
     match value.kind() {
         ValueKind::Undefined | ValueKind::Invalid => Err(ErrorKind::UndefinedError.into()),
         _ => Ok(()),
     }
 }
 
-pub(super) fn printable(value: &Value) -> Result<(), Error> {
+pub(super) fn check_printable(value: &Value) -> Result<(), Error> {
     if value.kind() == ValueKind::Bytes {
-        return Err(invalid("binary data must be encoded with `b64encode`"));
+        return Err(invalid_operation(
+            "binary data must be encoded with `b64encode`",
+        ));
     }
-    defined(value)
+    check_defined(value)
 }
 
 pub(super) fn is_list(value: &Value) -> bool {
     matches!(value.kind(), ValueKind::Seq | ValueKind::Iterable)
 }
 
-pub(super) fn number(value: &Value) -> Option<f64> {
+pub(super) fn to_number(value: &Value) -> Option<f64> {
     value.clone().try_into().ok()
 }
 
 /// Returns the keys and values of a map.
-pub(super) fn entries(map: &Value) -> Result<Vec<(Value, Value)>, Error> {
+pub(super) fn map_entries(map: &Value) -> Result<Vec<(Value, Value)>, Error> {
     let object = map.as_object().filter(|_| map.kind() == ValueKind::Map);
     let entries = object.and_then(|object| object.try_iter_pairs());
     entries
         .map(Iterator::collect)
-        .ok_or_else(|| invalid(format!("expected a table, found {}", map.kind())))
+        .ok_or_else(|| invalid_operation(format!("expected a table, found {}", map.kind())))
 }
 
 /// Sorts a map by its keys.
-pub(super) fn sorted(map: &Value) -> Result<Value, Error> {
-    let mut entries = entries(map)?;
+pub(super) fn sort_map(map: &Value) -> Result<Value, Error> {
+    let mut entries = map_entries(map)?;
     entries.sort_by(|(one, _), (other, _)| one.cmp(other));
     Ok(entries.into_iter().collect())
 }
@@ -58,25 +60,25 @@ pub(super) fn check_order(left: &Value, right: &Value) -> Result<(), Error> {
             deciding.map_or(Ok(()), |(left, right)| check_order(&left, &right))
         }
         (left, right) if left == right && left != ValueKind::Map => Ok(()),
-        (left, right) => Err(invalid(format!(
+        (left, right) => Err(invalid_operation(format!(
             "cannot compare {left} with {right}; convert them with `| int`, `| float` or `| string`"
         ))),
     }
 }
 
 /// Converts a value to a string. Undefined and binary values are left for the caller to handle.
-pub(super) fn text(value: &Value, edition: Edition) -> Value {
+pub(super) fn to_text(value: &Value, edition: Edition) -> Value {
     match value.kind() {
         ValueKind::Undefined | ValueKind::Invalid | ValueKind::String | ValueKind::Bytes => {
             value.clone()
         }
-        _ => literal(value, edition).into(),
+        _ => python_literal(value, edition).into(),
     }
 }
 
 /// Writes a value as Python does, except that booleans are written as in the recipe.
-fn literal(value: &Value, edition: Edition) -> String {
-    let inner = |value: Value| literal(&value, edition);
+fn python_literal(value: &Value, edition: Edition) -> String {
+    let inner = |value: Value| python_literal(&value, edition);
     match value.kind() {
         ValueKind::Bool => value.is_true().to_string(),
         ValueKind::Seq | ValueKind::Iterable => {
@@ -84,14 +86,14 @@ fn literal(value: &Value, edition: Edition) -> String {
             format!("[{}]", Vec::from_iter(items).join(", "))
         }
         ValueKind::Map => {
-            let entries = entries(value).into_iter().flatten();
+            let entries = map_entries(value).into_iter().flatten();
             let entries = entries.map(|(key, value)| format!("{}: {}", inner(key), inner(value)));
             format!("{{{}}}", Vec::from_iter(entries).join(", "))
         }
         ValueKind::String if edition.is_first() => format!("{value:?}"),
         ValueKind::String => string_literal(&value.to_string()),
         _ if edition.is_first() || value.is_integer() => value.to_string(),
-        _ => number(value).map_or_else(|| value.to_string(), float_literal),
+        _ => to_number(value).map_or_else(|| value.to_string(), float_literal),
     }
 }
 

@@ -1,6 +1,6 @@
 //! The addresses and ports on which sshd listens.
 
-use super::parse::Setting;
+use super::parse::SshdSetting;
 use crate::ComposeNodeError;
 use imgbuild_recipe::resolved::{ExtraAddressing, Node};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -8,22 +8,22 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 pub const DEFAULT_PORT: u16 = 22;
 
 /// Returns the sockets that sshd binds, except those on loopback.
-pub(super) fn sockets(
-    settings: &[Setting],
+pub(super) fn bound_sockets(
+    settings: &[SshdSetting],
     node: &Node,
 ) -> Result<Vec<SocketAddr>, ComposeNodeError> {
-    let all = |keyword: &'static str| settings.iter().filter(move |one| one.is(keyword));
+    let all = |keyword: &'static str| settings.iter().filter(move |one| one.has_keyword(keyword));
     let mut ports = all("Port")
-        .map(|setting| port(setting, setting.value()))
+        .map(|setting| parse_port(setting, setting.value()))
         .collect::<Result<Vec<u16>, _>>()?;
     if ports.is_empty() {
         ports.push(DEFAULT_PORT);
     }
     let mut hosts: Vec<(IpAddr, Option<u16>)> = Vec::new();
     for setting in all("ListenAddress") {
-        let (host, own_port) = split(setting.value());
-        let own_port = own_port.map(|text| port(setting, text)).transpose()?;
-        hosts.extend(address(host, node).map(|address| (address, own_port)));
+        let (host, own_port) = split_host_port(setting.value());
+        let own_port = own_port.map(|text| parse_port(setting, text)).transpose()?;
+        hosts.extend(resolve_host(host, node).map(|address| (address, own_port)));
     }
     if all("ListenAddress").next().is_none() {
         hosts.push((Ipv4Addr::UNSPECIFIED.into(), None));
@@ -49,7 +49,7 @@ pub(super) fn sockets(
 }
 
 /// Returns the addresses at which other machines reach `sockets`, the node's main address first.
-pub(super) fn reachable(sockets: &[SocketAddr], node: &Node) -> Vec<SocketAddr> {
+pub(super) fn reachable_addresses(sockets: &[SocketAddr], node: &Node) -> Vec<SocketAddr> {
     let network = &node.network;
     let extra = network.extra.iter().flat_map(|extra| extra.networks());
     let others: Vec<IpAddr> = network
@@ -81,16 +81,16 @@ pub(super) fn reachable(sockets: &[SocketAddr], node: &Node) -> Vec<SocketAddr> 
     known.chain(leased.copied()).collect()
 }
 
-fn port(setting: &Setting, text: &str) -> Result<u16, ComposeNodeError> {
+fn parse_port(setting: &SshdSetting, text: &str) -> Result<u16, ComposeNodeError> {
     let number = match text {
         "ssh" => Some(DEFAULT_PORT),
         number => number.parse().ok().filter(|&port| port != 0),
     };
-    number.ok_or_else(|| setting.refuse("has no valid port", "use a number from 1 to 65535"))
+    number.ok_or_else(|| setting.error("has no valid port", "use a number from 1 to 65535"))
 }
 
 /// Splits `host`, `host:port` or `[host]:port`.
-fn split(text: &str) -> (&str, Option<&str>) {
+fn split_host_port(text: &str) -> (&str, Option<&str>) {
     if let Some((host, rest)) = text.strip_prefix('[').and_then(|it| it.split_once(']')) {
         return (host, rest.strip_prefix(':'));
     }
@@ -101,7 +101,7 @@ fn split(text: &str) -> (&str, Option<&str>) {
 }
 
 /// Resolves a host as far as that is possible without a name server.
-fn address(host: &str, node: &Node) -> Option<IpAddr> {
+fn resolve_host(host: &str, node: &Node) -> Option<IpAddr> {
     let is_own = node.names().any(|name| name.to_string() == host);
     host.parse().ok().or(is_own.then_some(node.address))
 }

@@ -10,7 +10,7 @@ mod parse;
 
 pub use listen::DEFAULT_PORT;
 
-use crate::contents::Contents;
+use crate::contents::ContentResolver;
 use crate::layer::{LayerTree, Owner};
 use crate::lower_layers::LowerLayers;
 use crate::render::context::Scope;
@@ -20,7 +20,7 @@ use imgbuild_base::Kind;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::Node;
 use minijinja::context;
-use parse::{Files, Setting};
+use parse::{ConfigFiles, SshdSetting};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
@@ -82,9 +82,9 @@ fn is_config(path: &str) -> bool {
 }
 
 /// Returns the files and links that the recipe adds to a node, by path.
-fn own_files(
+fn recipe_files(
     node: &Node,
-    contents: &Contents<'_>,
+    contents: &ContentResolver<'_>,
 ) -> Result<BTreeMap<String, Kind>, ComposeNodeError> {
     let mut files = BTreeMap::new();
     if !may_be_configured(node) {
@@ -115,47 +115,51 @@ fn text_of(files: &BTreeMap<String, Kind>, path: &str) -> Option<String> {
 
 /// The configuration of one node's ssh server.
 #[derive(Debug)]
-pub struct Sshd<'a> {
+pub struct SshdConfig<'a> {
     node: &'a Node,
-    settings: Vec<Setting>,
+    settings: Vec<SshdSetting>,
     sockets: Vec<SocketAddr>,
     /// The recipe's own sshd_config, with its secrets masked.
     replacement: Option<String>,
     is_configured: bool,
 }
 
-impl<'a> Sshd<'a> {
+impl<'a> SshdConfig<'a> {
     /// Reads the configuration without the cluster's secret or CA. Returns `None` if the node has no ssh server, or
     /// if the configuration has errors, which only a build reports.
     pub fn find(recipe: &Recipe, sources: &RecipeFiles, node: &'a Node) -> Option<Self> {
-        Self::read(node, &Contents::masked(sources, recipe, Scope::Node(node))).ok()?
+        Self::read(
+            node,
+            &ContentResolver::masked(sources, recipe, Scope::Node(node)),
+        )
+        .ok()?
     }
 
     /// Reads and checks the configuration. Returns `None` if `[access]` needs no ssh server.
     pub(crate) fn read(
         node: &'a Node,
-        contents: &Contents<'_>,
+        contents: &ContentResolver<'_>,
     ) -> Result<Option<Self>, ComposeNodeError> {
         if node.access.ssh.is_none() {
             return Ok(None);
         }
-        let own = own_files(node, contents)?;
+        let own = recipe_files(node, contents)?;
         let read = |path: &str| match text_of(&own, path) {
             None if path == CONFIG => DEFAULTS.to_owned(),
             text => text.unwrap_or_default(),
         };
         let paths = own.keys().map(String::as_str).collect();
-        let settings = Files { paths, read: &read }.settings(CONFIG)?;
-        check::starts(&settings)?;
+        let settings = ConfigFiles { paths, read: &read }.read_settings(CONFIG)?;
+        check::check_starts(&settings)?;
         let sshd = Self {
             node,
-            sockets: listen::sockets(&settings, node)?,
+            sockets: listen::bound_sockets(&settings, node)?,
             settings,
             replacement: text_of(&own, CONFIG),
             is_configured: own.keys().any(|path| is_config(path)),
         };
         if node.access.deploy {
-            check::admits(&sshd.settings, DEPLOY_USER)?;
+            check::check_admits_user(&sshd.settings, DEPLOY_USER)?;
             sshd.check_reachable()?;
         }
         Ok(Some(sshd))
@@ -166,29 +170,33 @@ impl<'a> Sshd<'a> {
         self.is_configured
     }
 
-    fn first(&self, keyword: &str) -> Option<&Setting> {
-        self.settings.iter().find(|setting| setting.is(keyword))
+    fn first_setting(&self, keyword: &str) -> Option<&SshdSetting> {
+        self.settings
+            .iter()
+            .find(|setting| setting.has_keyword(keyword))
     }
 
     fn check_reachable(&self) -> Result<(), ComposeNodeError> {
-        let cause = self.first("ListenAddress").or(self.first("AddressFamily"));
+        let cause = self
+            .first_setting("ListenAddress")
+            .or(self.first_setting("AddressFamily"));
         let Some(setting) = cause.filter(|_| self.addresses().is_empty()) else {
             return Ok(());
         };
         let (name, address) = (&self.node.name, self.node.address);
         let family = if address.is_ipv4() { "inet" } else { "inet6" };
-        let instead = if setting.is("AddressFamily") {
+        let instead = if setting.has_keyword("AddressFamily") {
             format!("use `AddressFamily {family}`")
         } else {
             format!("add `ListenAddress {address}`, in a file for that node only")
         };
         let problem = format!("leaves no address at which `imgbuild deploy` can reach {name}");
-        Err(setting.refuse(&problem, &instead))
+        Err(setting.error(&problem, &instead))
     }
 
     /// Returns the addresses at which other machines reach the server.
     pub fn addresses(&self) -> Vec<SocketAddr> {
-        listen::reachable(&self.sockets, self.node)
+        listen::reachable_addresses(&self.sockets, self.node)
     }
 
     /// Returns the ports that the firewall must open.
@@ -204,8 +212,8 @@ impl<'a> Sshd<'a> {
     }
 
     /// Returns a warning if the recipe turns root logins off, since deploys are exempt from that.
-    pub fn warning(&self) -> Option<String> {
-        let setting = self.first("PermitRootLogin")?;
+    pub fn root_login_warning(&self) -> Option<String> {
+        let setting = self.first_setting("PermitRootLogin")?;
         (self.node.access.deploy && setting.value().eq_ignore_ascii_case("no")).then(|| {
             format!(
                 "`PermitRootLogin no` in /{} does not apply to `imgbuild deploy`: its key has no \
@@ -231,26 +239,30 @@ impl<'a> Sshd<'a> {
         // With these, a login as root could succeed and yet not run the agent.
         let mut obstacles = ["ChrootDirectory", "ForceCommand", "MaxSessions"].into_iter();
         if let Some(key) = deploy_key
-            && obstacles.all(|keyword| self.first(keyword).is_none())
+            && obstacles.all(|keyword| self.first_setting(keyword).is_none())
         {
             let keys = layer.text_of(ROOT_KEYS).unwrap_or_default();
-            layer.rewrite(ROOT_KEYS, keys + key)?;
+            layer.set_text(ROOT_KEYS, keys + key)?;
         }
         let has = |path: &str| layer.text_of(path).is_some();
         let is_loaded = |key: &str| {
-            let mut keys = self.settings.iter().filter(|one| one.is("HostKey"));
+            let mut keys = self
+                .settings
+                .iter()
+                .filter(|one| one.has_keyword("HostKey"));
             keys.any(|setting| setting.value().strip_prefix('/') == Some(key))
         };
         for key in std::iter::once(HOST_KEY).chain(OTHER_HOST_KEYS) {
             // A configuration that names its keys leaves out the others on purpose.
-            let is_wanted =
-                key == HOST_KEY || self.replacement.is_none() || self.first("HostKey").is_none();
+            let is_wanted = key == HOST_KEY
+                || self.replacement.is_none()
+                || self.first_setting("HostKey").is_none();
             if has(key) && is_wanted && !is_loaded(key) {
                 head += &format!("HostKey /{key}\n");
             }
         }
-        let reads_keys = |setting: &Setting| {
-            setting.is("AuthorizedKeysFile") || parse::includes(setting, USER_KEYS)
+        let reads_keys = |setting: &SshdSetting| {
+            setting.has_keyword("AuthorizedKeysFile") || parse::includes_path(setting, USER_KEYS)
         };
         if has(USER_KEYS) && !self.settings.iter().any(reads_keys) {
             head += &format!("Include /{USER_KEYS}\n");
@@ -259,15 +271,15 @@ impl<'a> Sshd<'a> {
             head = format!("# Added by imgbuild.\n{head}\n");
         }
         let text = layer.text_of(CONFIG).or_else(|| self.replacement.clone());
-        layer.rewrite(CONFIG, head + text.as_deref().unwrap_or(DEFAULTS))?;
+        layer.set_text(CONFIG, head + text.as_deref().unwrap_or(DEFAULTS))?;
 
         if let Some(port) = self.unusual_port() {
-            layer.text(PORT_FILE, format!("{port}\n"))?;
+            layer.add_text(PORT_FILE, format!("{port}\n"))?;
         }
         let mut addresses = self.sockets.iter().map(SocketAddr::ip);
         if addresses.any(|address| !address.is_unspecified()) {
             let path = "etc/systemd/system/ssh.service.d/imgbuild.conf";
-            layer.text(path, UNIT_OVERRIDE.to_owned())?;
+            layer.add_text(path, UNIT_OVERRIDE.to_owned())?;
         }
         Ok(())
     }
@@ -281,17 +293,17 @@ impl<'a> Sshd<'a> {
         if below.users().contains_key(DEPLOY_USER) {
             return Err(ComposeNodeError::DeployUser(DEPLOY_USER));
         }
-        let users = layer.text_of(PASSWD).or_else(|| below.text(PASSWD));
+        let users = layer.text_of(PASSWD).or_else(|| below.read_text(PASSWD));
         // It comes last, so that UID 0 is still shown as root. `*` needs no entry in shadow(5).
         let entry = format!("{DEPLOY_USER}:*:0:0:imgbuild deploy:/root:/bin/sh\n");
-        layer.rewrite(PASSWD, users.unwrap_or_default() + &entry)?;
+        layer.set_text(PASSWD, users.unwrap_or_default() + &entry)?;
         let neutral: Vec<String> = NEUTRAL
             .iter()
-            .filter(|(keyword, _)| self.first(keyword).is_some())
+            .filter(|(keyword, _)| self.first_setting(keyword).is_some())
             .map(|(keyword, value)| format!("{keyword} {value}"))
             .collect();
         let values = context! { user => DEPLOY_USER, agent => AGENT, keys => DEPLOY_KEYS, neutral };
-        layer.text(DEPLOY_CONFIG, DEPLOY_BLOCK.render(values)?)?;
-        layer.file(DEPLOY_KEYS, 0o600, Owner::ROOT, key.to_owned())
+        layer.add_text(DEPLOY_CONFIG, DEPLOY_BLOCK.render(values)?)?;
+        layer.add_file(DEPLOY_KEYS, 0o600, Owner::ROOT, key.to_owned())
     }
 }

@@ -9,7 +9,7 @@ const MAX_SETTINGS: usize = 100_000;
 
 /// One line of the configuration.
 #[derive(Clone, Debug)]
-pub(super) struct Setting {
+pub(super) struct SshdSetting {
     /// Path relative to the root.
     pub(super) file: String,
     pub(super) line: usize,
@@ -19,8 +19,8 @@ pub(super) struct Setting {
     pub(super) criteria: Vec<String>,
 }
 
-impl Setting {
-    pub(super) fn is(&self, keyword: &str) -> bool {
+impl SshdSetting {
+    pub(super) fn has_keyword(&self, keyword: &str) -> bool {
         self.keyword.eq_ignore_ascii_case(keyword)
     }
 
@@ -35,8 +35,7 @@ impl Setting {
         criteria.all(|word| word.eq_ignore_ascii_case("all"))
     }
 
-    /// Returns the error that rejects this line.
-    pub(super) fn refuse(&self, problem: &str, instead: &str) -> ComposeNodeError {
+    pub(super) fn error(&self, problem: &str, instead: &str) -> ComposeNodeError {
         let (keyword, arguments) = (&self.keyword, self.arguments.join(" "));
         ComposeNodeError::Sshd {
             file: self.file.clone(),
@@ -48,34 +47,34 @@ impl Setting {
 }
 
 /// The files that the configuration can consist of.
-pub(super) struct Files<'a> {
+pub(super) struct ConfigFiles<'a> {
     /// Paths relative to the root, sorted.
     pub(super) paths: Vec<&'a str>,
     pub(super) read: &'a dyn Fn(&str) -> String,
 }
 
-impl Files<'_> {
+impl ConfigFiles<'_> {
     /// Returns the settings of `file` and of the files that it includes.
-    pub(super) fn settings(&self, file: &str) -> Result<Vec<Setting>, ComposeNodeError> {
+    pub(super) fn read_settings(&self, file: &str) -> Result<Vec<SshdSetting>, ComposeNodeError> {
         let mut settings = Vec::new();
-        self.append(file, &[], 0, &mut settings)?;
+        self.append_settings(file, &[], 0, &mut settings)?;
         Ok(settings)
     }
 
-    fn append(
+    fn append_settings(
         &self,
         file: &str,
         outer: &[String],
         depth: usize,
-        settings: &mut Vec<Setting>,
+        settings: &mut Vec<SshdSetting>,
     ) -> Result<(), ComposeNodeError> {
         // A `Match` block ends with its file.
         let mut criteria = outer.to_vec();
         for (text, line) in (self.read)(file).lines().zip(1..) {
-            let Some((keyword, arguments)) = split(text) else {
+            let Some((keyword, arguments)) = split_line(text) else {
                 continue;
             };
-            let setting = Setting {
+            let setting = SshdSetting {
                 file: file.to_owned(),
                 line,
                 keyword,
@@ -83,15 +82,19 @@ impl Files<'_> {
                 criteria: criteria.clone(),
             };
             settings.push(setting.clone());
-            if setting.is("Match") {
+            if setting.has_keyword("Match") {
                 criteria = [outer, &setting.arguments].concat();
-            } else if setting.is("Include") {
+            } else if setting.has_keyword("Include") {
                 if depth == MAX_DEPTH || settings.len() > MAX_SETTINGS {
                     let problem = "includes itself, so sshd would fail to start";
-                    return Err(setting.refuse(problem, "remove the line"));
+                    return Err(setting.error(problem, "remove the line"));
                 }
-                for path in self.paths.iter().filter(|path| includes(&setting, path)) {
-                    self.append(path, &criteria, depth + 1, settings)?;
+                for path in self
+                    .paths
+                    .iter()
+                    .filter(|path| includes_path(&setting, path))
+                {
+                    self.append_settings(path, &criteria, depth + 1, settings)?;
                 }
             }
         }
@@ -100,19 +103,19 @@ impl Files<'_> {
 }
 
 /// Whether `setting` is an `Include` of the file at `path`.
-pub(super) fn includes(setting: &Setting, path: &str) -> bool {
+pub(super) fn includes_path(setting: &SshdSetting, path: &str) -> bool {
     let names = |pattern: &String| {
         let pattern = match pattern.strip_prefix('/') {
             Some(absolute) => absolute.to_owned(),
             None => format!("etc/ssh/{pattern}"),
         };
-        pattern.split('/').count() == path.split('/').count() && matches(&pattern, path)
+        pattern.split('/').count() == path.split('/').count() && matches_pattern(&pattern, path)
     };
-    setting.is("Include") && setting.arguments.iter().any(names)
+    setting.has_keyword("Include") && setting.arguments.iter().any(names)
 }
 
 /// Splits a line into its keyword and arguments. Returns `None` for comments and empty lines.
-fn split(line: &str) -> Option<(String, Vec<String>)> {
+fn split_line(line: &str) -> Option<(String, Vec<String>)> {
     let line = line.trim();
     if line.is_empty() || line.starts_with('#') {
         return None;
@@ -127,7 +130,7 @@ fn split(line: &str) -> Option<(String, Vec<String>)> {
 }
 
 /// Whether `text` matches a pattern with the wildcards `*` and `?`.
-pub(super) fn matches(pattern: &str, text: &str) -> bool {
+pub(super) fn matches_pattern(pattern: &str, text: &str) -> bool {
     let text = text.as_bytes();
     // Whether the pattern so far matches the first `n` bytes of the text.
     let mut reached = vec![false; text.len() + 1];
@@ -151,7 +154,10 @@ pub(super) fn matches(pattern: &str, text: &str) -> bool {
 pub(super) fn matches_list(list: &str, text: &str) -> bool {
     let excludes = |pattern: &str| {
         let negated = pattern.strip_prefix('!');
-        negated.is_some_and(|pattern| matches(pattern, text))
+        negated.is_some_and(|pattern| matches_pattern(pattern, text))
     };
-    !list.split(',').any(excludes) && list.split(',').any(|pattern| matches(pattern, text))
+    !list.split(',').any(excludes)
+        && list
+            .split(',')
+            .any(|pattern| matches_pattern(pattern, text))
 }

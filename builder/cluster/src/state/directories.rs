@@ -29,10 +29,10 @@ pub(crate) fn create_all(
 ) -> Result<(), ComposeNodeError> {
     for dir in path.ancestors().chain([path.clone()]) {
         match layer.kind(&dir).or_else(|| below.kind(&dir)) {
-            None => layer.directory(dir.as_str(), 0o755, Owner::ROOT)?,
+            None => layer.add_directory(dir.as_str(), 0o755, Owner::ROOT)?,
             Some(Kind::Directory) => {
                 if let Some(meta) = below.meta(&dir) {
-                    layer.directory_as(dir, meta);
+                    layer.add_directory_with_meta(dir, meta);
                 }
             }
             Some(other) => {
@@ -73,20 +73,20 @@ pub(super) fn set_permissions(
         } = directory;
         let existing = layer.meta_of(path);
         let mut owner = match user {
-            Some(user) => below.login(user.as_str())?,
+            Some(user) => below.resolve_login(user.as_str())?,
             None => existing.map_or(Owner::ROOT, |meta| Owner {
                 uid: meta.uid,
                 gid: meta.gid,
             }),
         };
         if let Some(group) = group {
-            owner.gid = below.owner("root", group.as_str())?.gid;
+            owner.gid = below.resolve_owner("root", group.as_str())?.gid;
         }
         let usual = existing.map_or(0o755, |meta| meta.mode);
         let bits = mode.map_or(usual, |mode| mode.bits());
         let is_temporary = *lifetime == Lifetime::Temporary;
         if !is_temporary {
-            layer.directory(path.as_str(), bits, owner)?;
+            layer.add_directory(path.as_str(), bits, owner)?;
         }
         if is_temporary || user.is_some() || group.is_some() || mode.is_some() {
             // A value with a colon applies only when the directory is created.
@@ -105,5 +105,5 @@ pub(super) fn set_permissions(
     if tmpfiles.is_empty() {
         return Ok(());
     }
-    layer.text(TMPFILES, tmpfiles)
+    layer.add_text(TMPFILES, tmpfiles)
 }

@@ -28,31 +28,31 @@ pub(super) fn add(
         })
         .collect();
     for account in &system.accounts {
-        let owner = below.login(account.name.as_str())?;
+        let owner = below.resolve_login(account.name.as_str())?;
         if account.can_log_in() {
             create_all(layer, &account.home, below)?;
         }
-        if layer.has(&account.home) {
-            own_directories(layer, system, account, owner)?;
+        if layer.contains(&account.home) {
+            chown_home_directories(layer, system, account, owner)?;
         }
         if account.can_log_in() {
             copy_skeleton(layer, &skeleton, &account.home, owner)?;
         }
         let usual = TreePath::new(&format!("var/home/{}", account.name))?;
         let is_nested = account.home.is_within(usual.as_str());
-        if layer.has(&account.home) && !is_nested && !layer.has(&usual) {
-            layer.link(usual.as_str(), &account.home.absolute())?;
+        if layer.contains(&account.home) && !is_nested && !layer.contains(&usual) {
+            layer.add_link(usual.as_str(), &account.home.absolute())?;
         }
         if account.linger {
             create_all(layer, &TreePath::new(LINGER)?, below)?;
-            layer.text(&format!("{LINGER}/{}", account.name), String::new())?;
+            layer.add_text(&format!("{LINGER}/{}", account.name), String::new())?;
         }
     }
     keep_mount_point(layer, system)
 }
 
 /// Gives the user the home directory, and those that were created for the recipe's files in it.
-fn own_directories(
+fn chown_home_directories(
     layer: &mut LayerTree,
     system: &System,
     account: &Account,
@@ -69,9 +69,9 @@ fn own_directories(
         .collect();
     for dir in implicit {
         let is_private = matches!(dir.name(), ".ssh" | ".gnupg");
-        layer.directory(dir.as_str(), if is_private { 0o700 } else { 0o755 }, owner)?;
+        layer.add_directory(dir.as_str(), if is_private { 0o700 } else { 0o755 }, owner)?;
     }
-    layer.directory(account.home.as_str(), 0o700, owner)
+    layer.add_directory(account.home.as_str(), 0o700, owner)
 }
 
 fn copy_skeleton(
@@ -83,14 +83,14 @@ fn copy_skeleton(
     for (name, entry) in skeleton {
         let path = home.join(name)?;
         let parent = path.parent().and_then(|parent| layer.kind(&parent));
-        if layer.has(&path) || parent != Some(&Kind::Directory) {
+        if layer.contains(&path) || parent != Some(&Kind::Directory) {
             continue;
         }
         let (path, mode) = (path.as_str(), entry.meta.mode);
         match &entry.kind {
-            Kind::Directory => layer.directory(path, mode, owner)?,
-            Kind::File(body) => layer.file(path, mode, owner, body.bytes().clone())?,
-            Kind::Symlink(target) => layer.link(path, target)?,
+            Kind::Directory => layer.add_directory(path, mode, owner)?,
+            Kind::File(body) => layer.add_file(path, mode, owner, body.bytes().clone())?,
+            Kind::Symlink(target) => layer.add_link(path, target)?,
             Kind::CharDevice { .. } => {}
         }
     }
@@ -105,7 +105,7 @@ fn keep_mount_point(layer: &mut LayerTree, system: &System) -> Result<(), Compos
             && (name.starts_with("home.") || name.starts_with("home-"))
     });
     if has_unit || has_fstab_entry(layer, "/home")? {
-        layer.directory("home", 0o755, Owner::ROOT)?;
+        layer.add_directory("home", 0o755, Owner::ROOT)?;
     }
     Ok(())
 }

@@ -55,5 +55,5 @@ pub(crate) fn add(
     if inventory.is_empty() {
         return Ok(());
     }
-    layer.file(INVENTORY, 0o600, Owner::ROOT, inventory)
+    layer.add_file(INVENTORY, 0o600, Owner::ROOT, inventory)
 }

@@ -41,23 +41,23 @@ pub(super) fn add(
         mounts.iter().any(|dir| path.is_within(dir.as_str()))
             && layer.kind(path) != Some(&Kind::Directory)
     });
-    let managed = list(managed);
-    layer.text(&format!("{LISTS}/managed"), managed)?;
-    let directories = list(mounts.iter().copied());
-    layer.text(&format!("{LISTS}/directories"), directories)?;
+    let managed = format_path_list(managed);
+    layer.add_text(&format!("{LISTS}/managed"), managed)?;
+    let directories = format_path_list(mounts.iter().copied());
+    layer.add_text(&format!("{LISTS}/directories"), directories)?;
     let service = format!("{ADMIN_DIR}/imgbuild-persist.service");
-    layer.text(&service, SERVICE.to_owned())?;
+    layer.add_text(&service, SERVICE.to_owned())?;
     for path in mounts {
         let unit = format!("{}.mount", escaped(path.as_str()));
         let file = format!("{ADMIN_DIR}/{unit}");
-        layer.text(&file, MOUNT.render(context! { path => path.absolute() })?)?;
+        layer.add_text(&file, MOUNT.render(context! { path => path.absolute() })?)?;
         // Only wanted: a failure should make the node unhealthy, not unreachable.
         let link = format!("{ADMIN_DIR}/local-fs.target.wants/{unit}");
-        layer.link(&link, &format!("/{file}"))?;
+        layer.add_link(&link, &format!("/{file}"))?;
     }
     Ok(())
 }
 
-fn list<'a>(paths: impl Iterator<Item = &'a TreePath>) -> String {
+fn format_path_list<'a>(paths: impl Iterator<Item = &'a TreePath>) -> String {
     paths.map(|path| format!("./{path}\n")).collect()
 }

@@ -10,7 +10,7 @@ fn warn_about(own: &str, path: &str, content: &str) -> String {
     let recipe = recipe("vm", "10.0.0.0/24", "", &own);
     with(&recipe, |composer| {
         let (node, below) = (&recipe.nodes[0], below());
-        let layer = composer.node(node, &below).unwrap();
+        let layer = composer.build_node_layer(node, &below).unwrap();
         composer
             .file_warnings(node, &below, &layer)
             .unwrap()

@@ -104,7 +104,7 @@ fn node_without_etcd_gets_only_the_ca_and_recipe_additions() {
     );
     let (summary, authority) = with(&recipe, |composer| {
         let authority = composer.authority().certificate().subject().to_owned();
-        (composer.facts().unwrap(), authority)
+        (composer.summary().unwrap(), authority)
     });
     assert_eq!(summary.quorum.to_string(), "No etcd.");
     assert!(authority.contains("cluster-ca"), "{authority}");
@@ -112,7 +112,9 @@ fn node_without_etcd_gets_only_the_ca_and_recipe_additions() {
 
 #[test]
 fn admin_bundle_matches_the_node_roles() {
-    let bundle = with(&without_etcd(), |composer| composer.admin().unwrap());
+    let bundle = with(&without_etcd(), |composer| {
+        composer.build_admin_files().unwrap()
+    });
     let expected = [
         "README.md",
         "app.crt",
@@ -128,7 +130,9 @@ fn admin_bundle_matches_the_node_roles() {
     assert!(!readme.contains("etcd"), "{readme}");
     assert!(text(&bundle, "inventory.yml").contains("\nnodes:\n  hosts:\n    ns1:\n"));
 
-    let bundle = with(&with_client(""), |composer| composer.admin().unwrap());
+    let bundle = with(&with_client(""), |composer| {
+        composer.build_admin_files().unwrap()
+    });
     let inventory = text(&bundle, "inventory.yml");
     let (members, clients) = inventory.split_once("\nclients:\n").unwrap();
     assert!(

@@ -162,7 +162,7 @@ const MACHINES: &str = r#"
 fn judge(recipe: &Recipe) -> String {
     let (node, dir) = (&recipe.nodes[0], tempfile::tempdir().unwrap());
     let network = &node.network;
-    let tree = with(recipe, |composer| composer.node(node, &below())).unwrap();
+    let tree = with(recipe, |composer| composer.build_node_layer(node, &below())).unwrap();
     write_files(&tree, &dir.path().join("n1"));
     if let Some(script) = tree.file("usr/lib/imgbuild/card-address") {
         fs_err::write(dir.path().join("card-address"), script).unwrap();
@@ -226,7 +226,7 @@ fn every_combination_builds_or_is_rejected_with_its_cause() {
     );
     for (text, recipe) in all {
         let built = with(&recipe, |composer| {
-            composer.node(&recipe.nodes[0], &below())
+            composer.build_node_layer(&recipe.nodes[0], &below())
         });
         assert!(built.is_ok(), "{:?}\n{text}", built.err());
     }
@@ -262,7 +262,7 @@ fn node_reports_whether_it_has_its_address() {
     ] {
         let recipe = crate::network::recipe("vm", subnet, "mode = \"dhcp\"", "");
         let tree = with(&recipe, |composer| {
-            composer.node(&recipe.nodes[0], &below())
+            composer.build_node_layer(&recipe.nodes[0], &below())
         })
         .unwrap();
         let dir = tempfile::tempdir().unwrap();

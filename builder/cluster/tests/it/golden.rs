@@ -148,7 +148,9 @@ fn overlay_has_only_root_owned_etcd_files() {
         (pi_2node(), "pi-2node.controller-0"),
     ] {
         let tree = with(&recipe, |composer| {
-            composer.overlay(recipe.nodes[0].member().unwrap()).unwrap()
+            composer
+                .build_overlay(recipe.nodes[0].member().unwrap())
+                .unwrap()
         });
         insta::assert_snapshot!(format!("{name}.overlay.list"), listing(&tree));
         let owners = text(&tree, "usr/local/lib/imgbuild/etcd-owners.conf");
@@ -160,7 +162,7 @@ fn overlay_has_only_root_owned_etcd_files() {
     );
     let tree = with(&elsewhere, |composer| {
         composer
-            .overlay(elsewhere.nodes[0].member().unwrap())
+            .build_overlay(elsewhere.nodes[0].member().unwrap())
             .unwrap()
     });
     for (path, line) in [
@@ -211,7 +213,7 @@ fn wal_has_a_parent_directory_that_etcd_owns() {
 #[test]
 fn admin_bundle() {
     let recipe = vm_3node();
-    let bundle = with(&recipe, |composer| composer.admin().unwrap());
+    let bundle = with(&recipe, |composer| composer.build_admin_files().unwrap());
     insta::assert_snapshot!("admin.list", listing(&bundle));
     insta::assert_snapshot!("admin.env", text(&bundle, "env"));
     insta::assert_snapshot!("admin.readme", text(&bundle, "README.md"));
@@ -222,7 +224,7 @@ fn admin_bundle() {
 fn prometheus_targets_follow_the_http_listener() {
     let targets = |n2: &str| {
         let recipe = vm_3node_where(n2);
-        let bundle = with(&recipe, |composer| composer.admin().unwrap());
+        let bundle = with(&recipe, |composer| composer.build_admin_files().unwrap());
         let file = text(&bundle, "prometheus/prometheus.yml");
         let (_, targets) = file.split_once("static_configs:\n").unwrap();
         let readme = text(&bundle, "README.md");
@@ -250,7 +252,7 @@ fn kubeadm_config_requires_a_supported_etcd_version() {
         ("source = \"debian\"", false),
     ] {
         let recipe = vm_3node_with(etcd, "");
-        let bundle = with(&recipe, |composer| composer.admin().unwrap());
+        let bundle = with(&recipe, |composer| composer.build_admin_files().unwrap());
         let file = |path: &str| bundle.file(path).is_some();
         assert_eq!(file("kubeadm/kubeadm.yaml"), takes, "{etcd}");
         assert!(file("kubeadm/pki/apiserver-etcd-client.crt"), "{etcd}");

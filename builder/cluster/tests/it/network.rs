@@ -31,7 +31,9 @@ pub(crate) fn recipe(board: &str, subnet: &str, network: &str, own: &str) -> Rec
 /// Builds the first node's layer.
 pub(crate) fn first(recipe: &Recipe, passphrases: &Passphrases) -> Tree {
     with_passphrases(recipe, passphrases, |composer| {
-        composer.node(&recipe.nodes[0], &below()).unwrap()
+        composer
+            .build_node_layer(&recipe.nodes[0], &below())
+            .unwrap()
     })
 }
 
@@ -165,7 +167,9 @@ fn configures_wifi() {
 fn wifi_node_requires_a_passphrase() {
     let recipe = recipe("raspberry-pi", V4, WIFI, "");
     let error = with(&recipe, |composer| {
-        composer.node(&recipe.nodes[0], &below()).unwrap_err()
+        composer
+            .build_node_layer(&recipe.nodes[0], &below())
+            .unwrap_err()
     });
     assert!(
         matches!(error, ComposeNodeError::NoPassphrase(_)),

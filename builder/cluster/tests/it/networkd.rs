@@ -59,7 +59,7 @@ fn with_machines(recipe: &Recipe, script: &str) -> String {
     let dir = tempfile::tempdir().unwrap();
     with(recipe, |composer| {
         for node in &recipe.nodes {
-            let tree = composer.node(node, &below()).unwrap();
+            let tree = composer.build_node_layer(node, &below()).unwrap();
             write_files(&tree, &dir.path().join(node.name.as_str()));
         }
     });

@@ -57,7 +57,7 @@ fn trusted(recipe: &Recipe) -> Vec<(Tree, String)> {
         .iter()
         .zip(layers(recipe))
         .map(|(node, (_, tree))| {
-            let files = layout::files(&node.pki).unwrap();
+            let files = layout::certificate_paths(&node.pki).unwrap();
             let ca = at(&tree, &files.ca);
             (tree, ca)
         })
@@ -141,7 +141,7 @@ fn host_name_can_differ_from_the_node_name() {
             "{name}: {output}"
         );
     }
-    let known = with(&recipe, |composer| composer.admin().unwrap());
+    let known = with(&recipe, |composer| composer.build_admin_files().unwrap());
     let known = text(&known, "ssh_known_hosts");
     assert!(
         known.contains("\nn2,rack-7,10.0.2.12 ssh-ed25519 "),
@@ -166,7 +166,7 @@ fn differently_configured_members_trust_each_other() {
         let dir = desk.path().join(name);
         fs::create_dir(&dir).unwrap();
         unpack(&tree, &dir);
-        let files = layout::files(&node.pki).unwrap();
+        let files = layout::certificate_paths(&node.pki).unwrap();
         nodes.push((node, dir, files));
     }
     let verify = |dir: &Path, ca: &str, certificate: &Path, more: &[&str]| {

@@ -38,7 +38,7 @@ fn users_and_roles_add_the_expected_files() {
     insta::assert_snapshot!("rights.wished", wished);
     let ctl = text(tree, "usr/local/sbin/etcdctl");
     assert!(ctl.contains("/etc/kubernetes/pki/root-client.key"), "{ctl}");
-    let readme = with(&recipe, |composer| composer.admin().unwrap());
+    let readme = with(&recipe, |composer| composer.build_admin_files().unwrap());
     let readme = text(&readme, "README.md");
     let clients = readme
         .lines()

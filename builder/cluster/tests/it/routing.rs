@@ -92,7 +92,7 @@ fn nodes_in_three_networks_admit_only_each_other_and_clients() {
     let dir = tempfile::tempdir().unwrap();
     with(&recipe, |composer| {
         for node in &recipe.nodes {
-            let tree = composer.node(node, &below()).unwrap();
+            let tree = composer.build_node_layer(node, &below()).unwrap();
             let files = dir.path().join(node.name.as_str());
             write_files(&tree, &files);
             assert_eq!(

@@ -17,9 +17,9 @@ fn compose(path: &str, content: &str) -> Result<(Vec<String>, Tree), String> {
     with(&recipe, |composer| {
         let node = &recipe.nodes[0];
         let tree = composer
-            .node(node, &below())
+            .build_node_layer(node, &below())
             .map_err(|error| error.to_string())?;
-        let addresses = composer.sshd(node).unwrap().unwrap().addresses();
+        let addresses = composer.sshd_config(node).unwrap().unwrap().addresses();
         Ok((addresses.iter().map(ToString::to_string).collect(), tree))
     })
 }

@@ -16,7 +16,9 @@ fn layer(rest: &str, node: usize) -> Tree {
     let recipe = recipe(rest);
     let below = below_with(&[("anna", 1000), ("app", 1007)]);
     with(&recipe, |composer| {
-        composer.node(&recipe.nodes[node], &below).unwrap()
+        composer
+            .build_node_layer(&recipe.nodes[node], &below)
+            .unwrap()
     })
 }
 
@@ -131,7 +133,7 @@ fn missing_groups_are_created_as_the_hint_says() {
         let user = "user = [{ name = \"anna\", groups = [\"gpio\", \"shadow\", \"spi\"] }]";
         let recipe = recipe(&format!("{user}\ngroup = [{groups}]"));
         with(&recipe, |composer| {
-            composer.accounts(&recipe.nodes[0], &below())
+            composer.sysusers_lines(&recipe.nodes[0], &below())
         })
     };
     assert_eq!(

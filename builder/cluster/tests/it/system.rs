@@ -24,7 +24,9 @@ fn layer(rest: &str) -> Tree {
 fn refused(rest: &str) -> ComposeNodeError {
     let recipe = recipe(rest);
     with(&recipe, |composer| {
-        composer.node(&recipe.nodes[0], &below()).unwrap_err()
+        composer
+            .build_node_layer(&recipe.nodes[0], &below())
+            .unwrap_err()
     })
 }
 
@@ -215,12 +217,12 @@ fn creates_user_accounts() {
     with(&recipe, |composer| {
         let node = &recipe.nodes[0];
         assert_eq!(
-            composer.accounts(node, &below()).unwrap(),
+            composer.sysusers_lines(node, &below()).unwrap(),
             "u anna 1000 - /var/home/anna /bin/sh\nm anna shadow\nm anna app\n\
              u app 1500 - /var/lib/app /bin/sh\n"
         );
         let made = below_with(&[("anna", 1000), ("app", 1500)]);
-        let tree = composer.node(node, &made).unwrap();
+        let tree = composer.build_node_layer(node, &made).unwrap();
         let shadow = text(&tree, "etc/shadow");
         // The ssh server rejects accounts with a password that starts with "!".
         assert!(shadow.contains("\nanna:*:20000:"), "{shadow}");
@@ -241,7 +243,7 @@ fn rejects_users_that_conflict_with_the_lower_layers() {
     let refused = |keys: &str, below: &LowerLayers| {
         let recipe = recipe(&format!("[[user]]\nname = \"anna\"\n{keys}\n"));
         with(&recipe, |composer| {
-            let made = composer.accounts(&recipe.nodes[0], below);
+            let made = composer.sysusers_lines(&recipe.nodes[0], below);
             made.unwrap_err().to_string()
         })
     };
@@ -270,7 +272,9 @@ fn time_zone_must_exist_in_tzdata() {
     let mut made = |zone: &str| {
         recipe.nodes[0].system.base.timezone = Some(zone.parse().unwrap());
         let made = with(&recipe, |composer| {
-            composer.node(&recipe.nodes[0], &below()).map(drop)
+            composer
+                .build_node_layer(&recipe.nodes[0], &below())
+                .map(drop)
         });
         made.map_err(|error| error.to_string())
     };

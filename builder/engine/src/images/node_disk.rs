@@ -70,7 +70,7 @@ impl<'a> NodeDisk<'a> {
         let tree = shared
             .stack
             .node_layer(project, composer, node, &|_| None)?;
-        let seal = composer.seal(&tree);
+        let seal = composer.keyed_digest(&tree);
         let name = format!("{NODE_LAYER_PREFIX}{}-{}.squashfs", node.name, seal.short());
         let mut key = Hasher::new();
         key.field(shared.key.as_bytes())
@@ -163,7 +163,7 @@ impl<'a> NodeDisk<'a> {
             layers: layers.cloned().collect(),
             own: self.tree.clone(),
             settings: match self.node.member() {
-                Some(member) => config::files(member.etcd).collect(),
+                Some(member) => config::startup_files(member.etcd).collect(),
                 None => BTreeSet::new(),
             },
             groups: self
@@ -174,7 +174,7 @@ impl<'a> NodeDisk<'a> {
             users: {
                 // A layer defines either all users or none.
                 let mut users = self.shared.users().clone();
-                users.extend(imgbuild_cluster::users(&self.tree));
+                users.extend(imgbuild_cluster::read_users(&self.tree));
                 users
             },
         })

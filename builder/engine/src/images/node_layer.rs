@@ -6,7 +6,7 @@ use crate::realise::StepError;
 use imgbuild_base::{
     Body, Classified, Epoch, ErrorClass, Events, Failure, NodeName, Tree, TreePath,
 };
-use imgbuild_cluster::{ClockError, ComposeNodeError, Composer, LowerLayers, Secrets};
+use imgbuild_cluster::{ClockError, ComposeNodeError, Composer, LowerLayers, SecretRendering};
 use imgbuild_etcd::PROGRAMS;
 use imgbuild_formats::squashfs;
 use imgbuild_pki::BootKeys;
@@ -74,11 +74,11 @@ pub(crate) fn compose(
     events: &Events,
 ) -> Result<Tree, NodeLayerError> {
     let attempt = |secrets| compose_with(project, composer, node, outline, below, secrets, events);
-    attempt(Secrets::Revealed).map_err(|error| match error {
+    attempt(SecretRendering::Revealed).map_err(|error| match error {
         // These do not quote the rendered text.
         NodeLayerError::Compose(ComposeNodeError::Render(_) | ComposeNodeError::SecretFile(..))
         | NodeLayerError::Clock(_) => error,
-        _ if composer.uses_secrets(node) => attempt(Secrets::Masked)
+        _ if composer.uses_secrets(node) => attempt(SecretRendering::Masked)
             .err()
             .unwrap_or_else(|| NodeLayerError::RejectedSecret(node.name.clone())),
         _ => error,
@@ -119,16 +119,16 @@ fn compose_with(
     node: &Node,
     outline: &Tree,
     below: &LowerLayers,
-    secrets: Secrets,
+    secrets: SecretRendering,
     events: &Events,
 ) -> Result<Tree, NodeLayerError> {
     let composed = |below: &LowerLayers| {
         composer
-            .node_with(node, below, secrets)
+            .build_node_layer_with(node, below, secrets)
             .and_then(|tree| Ok((composer.file_warnings(node, below, &tree)?, tree)))
             .map_err(|error| underline_compose_error(project, node, error))
     };
-    let accounts = composer.accounts(node, below)?;
+    let accounts = composer.sysusers_lines(node, below)?;
     let (mut warnings, mut tree) = if accounts.trim().is_empty() {
         composed(below)?
     } else {

@@ -12,7 +12,7 @@ use crate::project::Project;
 use crate::realise::{Realisation, StepError};
 use crate::steps::boot_files::{BootDigests, MakeBootFiles};
 use imgbuild_base::{AccountIds, AnyError, ByteSize, Digest, Hasher, NodeName, Tree};
-use imgbuild_cluster::budget::Budget;
+use imgbuild_cluster::budget::DiskBudget;
 use imgbuild_formats::Library;
 use imgbuild_pki::BootKeys;
 use imgbuild_recipe::resolved::{DiskSize, Firmware, Machine};
@@ -33,7 +33,7 @@ pub struct SharedDisk {
     pub(super) stack: Stack,
     pub(super) boot_keys: Option<Arc<BootKeys>>,
     options: layout::LayoutOptions,
-    budget: Option<Budget>,
+    budget: Option<DiskBudget>,
     boot: StepHandle<MakeBootFiles>,
     boot_digests: BootDigests,
     run: Arc<Realisation>,

@@ -1,7 +1,7 @@
 //! Chooses an image size that is large enough for the node to boot, and warns if etcd needs more.
 
 use imgbuild_base::{AnyError, ByteSize, Failure};
-use imgbuild_cluster::budget::{self, Budget};
+use imgbuild_cluster::budget::{self, DiskBudget};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{DiskSize, NodeImage};
 
@@ -42,7 +42,7 @@ pub(super) fn least_state(
     let least = match image.size {
         _ if recipe.members().all(|node| node.image != image) => SYSTEM_STATE,
         DiskSize::AtLeast(size) if size > FORMER_DEFAULT => {
-            Budget::with_quota(DEFAULT_QUOTA).partition_size()
+            DiskBudget::with_quota(DEFAULT_QUOTA).partition_size()
         }
         _ => MEMBER_STATE,
     };
@@ -58,17 +58,17 @@ pub(super) fn largest_budget(
     recipe: &Recipe,
     image: NodeImage,
     kernel_args: &[String],
-) -> Option<Budget> {
+) -> Option<DiskBudget> {
     let is_limited = holds_state(image, kernel_args) && image.size != DiskSize::Fit;
     recipe
         .members()
         .filter(|node| is_limited && node.image == image)
-        .map(|node| Budget::of(recipe, node))
+        .map(|node| DiskBudget::of(recipe, node))
         .max_by_key(|budget| budget.partition_size())
 }
 
 /// Returns a warning if `budget` does not fit into the `state` bytes of an image.
-pub(super) fn check_budget(budget: Budget, image: ByteSize, state: ByteSize) -> Option<String> {
+pub(super) fn check_budget(budget: DiskBudget, image: ByteSize, state: ByteSize) -> Option<String> {
     let missing = budget.partition_size().get().checked_sub(state.get())?;
     let needed = (image.get().saturating_add(missing)).next_multiple_of(SIZE_INCREMENT.get()) >> 20;
     let (effect, alternative) = if budget.quota > budget::min_quota() {
@@ -140,7 +140,7 @@ mod tests {
     fn warning_names_a_size_that_is_enough() {
         let check = |quota, mib| {
             let state = ByteSize::mib(mib - 122);
-            check_budget(Budget::with_quota(quota), ByteSize::mib(mib), state)
+            check_budget(DiskBudget::with_quota(quota), ByteSize::mib(mib), state)
         };
         let small = check(budget::min_quota(), 384).unwrap();
         assert!(small.ends_with("at least \"640M\""), "{small}");

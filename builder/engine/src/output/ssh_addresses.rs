@@ -3,7 +3,7 @@
 
 use super::put_file;
 use imgbuild_cluster::Composer;
-use imgbuild_cluster::sshd::{DEFAULT_PORT, Sshd};
+use imgbuild_cluster::sshd::{DEFAULT_PORT, SshdConfig};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::Node;
 use std::io;
@@ -16,8 +16,8 @@ const FILE: &str = ".ssh-addresses";
 
 /// Returns the addresses at which a node may listen: the recipe's, those recorded in `out`, and the
 /// default.
-pub fn candidates(sshd: Option<&Sshd<'_>>, node: &Node, out: &Path) -> Vec<SocketAddr> {
-    let current = sshd.map(Sshd::addresses).unwrap_or_default();
+pub fn candidates(sshd: Option<&SshdConfig<'_>>, node: &Node, out: &Path) -> Vec<SocketAddr> {
+    let current = sshd.map(SshdConfig::addresses).unwrap_or_default();
     let text = fs_err::read_to_string(out.join(FILE)).unwrap_or_default();
     let recorded = text.lines().filter_map(|line| {
         let [name, main, address] = line.split(' ').collect::<Vec<_>>()[..] else {
@@ -40,7 +40,7 @@ pub fn candidates(sshd: Option<&Sshd<'_>>, node: &Node, out: &Path) -> Vec<Socke
 pub fn record(composer: &Composer<'_>, recipe: &Recipe, out: &Path) -> io::Result<()> {
     let mut text = String::new();
     for node in &recipe.nodes {
-        let sshd = composer.sshd(node).ok().flatten();
+        let sshd = composer.sshd_config(node).ok().flatten();
         for address in candidates(sshd.as_ref(), node, out) {
             if address != default(node) {
                 text += &format!("{} {} {address}\n", node.name, node.address);

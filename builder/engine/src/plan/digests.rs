@@ -1,7 +1,7 @@
 //! Digests of the local files in a node's layer, which let `imgbuild why` report their changes.
 
 use imgbuild_base::{Digest, Hasher, Kind};
-use imgbuild_cluster::{Contents, RecipeFiles, Scope};
+use imgbuild_cluster::{ContentResolver, RecipeFiles, Scope};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{ContentSource, FileContent, Node};
 use std::collections::BTreeMap;
@@ -13,7 +13,7 @@ pub(super) fn public_digests(
     recipe: &Recipe,
     node: &Node,
 ) -> BTreeMap<String, String> {
-    let contents = Contents::masked(sources, recipe, Scope::Node(node));
+    let contents = ContentResolver::masked(sources, recipe, Scope::Node(node));
     let files = || (node.system.files.iter()).filter(|file| file.mode().is_public());
     let units = (node.system.units.iter()).filter_map(|unit| unit.action.content());
     let singles = files().filter_map(|file| file.content.data()).chain(units);
@@ -21,7 +21,7 @@ pub(super) fn public_digests(
         if let ContentSource::Source(path) = content {
             return Some((path.to_string(), sources.digest(path)?.to_string()));
         }
-        let (path, data) = (content.source()?, contents.data(content).ok()?);
+        let (path, data) = (content.source()?, contents.resolve(content).ok()?);
         (!data.uses_secrets).then(|| (path.to_string(), Digest::of(&data.bytes).to_string()))
     });
     let trees = files().filter_map(|file| {

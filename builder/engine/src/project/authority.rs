@@ -68,9 +68,9 @@ pub fn check(
     with_quick_keys(&mut project.recipe);
     let (secret, sources) = (ClusterSecret::from_bytes([0; 32]), RecipeFiles::default());
     let composer = composer(&project, given, &secret, epoch.into(), &sources)?;
-    composer.admin()?;
+    composer.build_admin_files()?;
     for node in &project.recipe.nodes {
-        composer.certificates(node)?;
+        composer.certificate_tree(node)?;
     }
     let validity = composer.authority().certificate().validity();
     Ok(Some(validity.not_after()))

@@ -53,7 +53,7 @@ impl Project {
         let others = uploads.map(|upload| &upload.credentials).chain(of_admin);
         let read = self.read_sources(&recipe.nodes, others.chain(&overlays).collect());
         ReadSources {
-            files: read.files.for_one_recipe(),
+            files: read.files.with_render_cache(),
             ..read
         }
     }

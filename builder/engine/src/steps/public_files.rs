@@ -28,6 +28,8 @@ impl LayerSource for PublicSections {
 
     fn files(&self, run: &Realisation) -> Result<Tree, StepError> {
         let base = LowerLayers::new(run.outline(&self.base)?)?;
-        self.files.tree(&base, MTIME).map_err(StepError::Public)
+        self.files
+            .build_tree(&base, MTIME)
+            .map_err(StepError::Public)
     }
 }

@@ -100,14 +100,14 @@ fn show(terminal: &Terminal, project: &Project, composer: &Composer<'_>) -> Resu
         );
         authorities.extend_from_slice(bundle);
     }
-    let admin = composer.admin()?;
+    let admin = composer.build_admin_files()?;
     let trees = project.recipe.nodes.iter().map(|node| {
-        let tree = composer.certificates(node)?;
+        let tree = composer.certificate_tree(node)?;
         Ok::<_, AnyError>((node.name.to_string(), "/", tree))
     });
     for found in std::iter::once(Ok(("admin".to_owned(), "", admin))).chain(trees) {
         let (place, root, tree) = found?;
-        for (path, certificate) in imgbuild_cluster::leaves(&tree, &authorities) {
+        for (path, certificate) in imgbuild_cluster::leaf_certificates(&tree, &authorities) {
             let certificate =
                 certificate.map_err(|error| Failure::Other.error(with_causes(&error)))?;
             rows.push(row(&place, format!("{root}{path}"), &certificate));
@@ -175,7 +175,7 @@ fn client(
     wanted: &ClientRequest<'_>,
     out: &Path,
 ) -> Result<()> {
-    let issued = composer.client(wanted)?;
+    let issued = composer.issue_client_certificate(wanted)?;
     let until = issued.certificate.validity().not_after();
     let name = file_name(wanted.common_name)?;
     if days_left(until) < 0 {

@@ -6,7 +6,7 @@ use crate::messages::Message;
 use crate::messages::explain::ShownFile;
 use crate::terminal::Terminal;
 use imgbuild_base::{AnyError, Failure, Kind, TreePath};
-use imgbuild_cluster::{Contents, FileEntry, RecipeFiles, Scope};
+use imgbuild_cluster::{ContentResolver, FileEntry, RecipeFiles, Scope};
 use imgbuild_recipe::resolved::{ContentSource, Node, UnitChange};
 use imgbuild_recipe::values::FileMode;
 use imgbuild_recipe::{Recipe, closest_match};
@@ -64,7 +64,7 @@ fn of_admin(recipe: &Recipe, sources: &RecipeFiles, inner: &str) -> Result<Shown
             .collect();
         return Err(not_found("the admin bundle", &path, &known));
     };
-    let data = Contents::masked(sources, recipe, Scope::Admin).data(&file.content)?;
+    let data = ContentResolver::masked(sources, recipe, Scope::Admin).resolve(&file.content)?;
     Ok(ShownFile {
         text: text(&path, &data.bytes, Some(&file.content), FileMode::PRIVATE)?,
         path,
@@ -111,7 +111,7 @@ fn of_node(
     node: &Node,
     path: &str,
 ) -> Result<Option<ShownFile>> {
-    let contents = Contents::masked(sources, recipe, Scope::Node(node));
+    let contents = ContentResolver::masked(sources, recipe, Scope::Node(node));
     let shown = |path: String, mode: FileMode, text: String| {
         Some(ShownFile {
             path,
@@ -123,7 +123,7 @@ fn of_node(
     let by_name = format!("{UNITS}/{path}");
     let mut units = node.system.units.iter().filter_map(unit_file);
     if let Some((path, content)) = units.find(|(own, _)| own == path || *own == by_name) {
-        let data = contents.data(content)?;
+        let data = contents.resolve(content)?;
         let mode = data.default_mode();
         let text = text(&path, &data.bytes, Some(content), mode)?;
         return Ok(shown(path, mode, text));

@@ -3,7 +3,7 @@
 use crate::messages::{self, Message};
 use crate::terminal::{Terminal, table};
 use imgbuild_base::{ByteSize, Untrusted, counted, quoted};
-use imgbuild_cluster::Exchange;
+use imgbuild_cluster::RotationStage;
 use imgbuild_engine::build::ADMIN;
 use imgbuild_engine::locking::create::{LockOutcome, LockReport};
 use imgbuild_engine::project::request::Request;
@@ -233,18 +233,18 @@ pub(super) fn copies(copies: &[messages::deploy::Copies]) -> String {
 }
 
 /// Returns the user's next step in replacing the CA, if any.
-pub(super) const fn next_for_ca(exchange: Exchange) -> Option<&'static str> {
+pub(super) const fn next_for_ca(exchange: RotationStage) -> Option<&'static str> {
     match exchange {
-        Exchange::Offered => Some(
+        RotationStage::Offered => Some(
             "all members trust both the old and the new CA, and still present certificates from the old \
              one. Distribute the new files to all clients: they work both before and after the switch. \
              Then switch the members to the new CA: `imgbuild renew NAME --ca --switch`",
         ),
-        Exchange::Switched => Some(
+        RotationStage::Switched => Some(
             "members now present certificates from the new CA, and still accept client certificates \
              from the old one. Once all clients have new certificates, run `imgbuild renew NAME --ca \
              --finish`",
         ),
-        Exchange::Settled | Exchange::Introduced | Exchange::Withdrawn => None,
+        RotationStage::Settled | RotationStage::Introduced | RotationStage::Withdrawn => None,
     }
 }

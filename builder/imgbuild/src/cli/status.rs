@@ -192,7 +192,7 @@ fn add_age_findings(
 fn elsewhere(recipe: &Recipe, lock: Option<&Lock>, name: &str, status: &mut messages::Status) {
     /// Warn this many days before the copies expire.
     const EXPIRY_WARNING_DAYS: u64 = 30;
-    status.copies = admin::copies(recipe).iter().map(Into::into).collect();
+    status.copies = admin::list_copies(recipe).iter().map(Into::into).collect();
     let Some(lock) = lock else { return };
     let days = recipe
         .pki
@@ -225,7 +225,7 @@ fn elsewhere(recipe: &Recipe, lock: Option<&Lock>, name: &str, status: &mut mess
             remedy: format!("finish the replacement with `imgbuild renew {name} --boot-key`"),
         });
     }
-    if let Some(next) = stage::next_for_ca(lock.keys().exchange()) {
+    if let Some(next) = stage::next_for_ca(lock.keys().rotation_stage()) {
         status.to_do.push(messages::ToDo {
             urgent: false,
             finding: "the CA is being replaced".to_owned(),

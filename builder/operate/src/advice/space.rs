@@ -5,7 +5,7 @@ use super::finding::{Advice, ExpectedCluster, Urgency};
 use crate::node::{EtcdDisk, NodeState, Quota, QuotaLimit};
 use crate::survey::{Survey, SurveyedMember};
 use imgbuild_base::ByteSize;
-use imgbuild_cluster::budget::{self, Budget};
+use imgbuild_cluster::budget::{self, DiskBudget};
 use std::path::Path;
 
 const MIB: u64 = 1 << 20;
@@ -138,7 +138,11 @@ fn check_inodes(name: &str, state: &NodeState) -> Option<Advice> {
 /// Reports a member of an older version whose machine is too small for etcd's defaults.
 fn check_limits(member: &SurveyedMember, state: &NodeState, recipe: &str) -> Option<Advice> {
     let database = ByteSize::bytes(member.answer.as_ref().ok()?.status.size);
-    let lacking = if state.state.0 < Budget::without_limits(database).file_system_size().get() {
+    let lacking = if state.state.0
+        < DiskBudget::without_limits(database)
+            .file_system_size()
+            .get()
+    {
         "disk space"
     } else if state.memory.0 < SMALL_MEMORY {
         "memory"

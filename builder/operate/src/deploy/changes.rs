@@ -179,7 +179,7 @@ impl Changes {
     /// etcd reads its trusted CAs only at startup.
     fn add_trust(&mut self, layers: &LayerComparison<'_>) -> Result<(), UntrustedCa> {
         let [old, new] = [layers.old, &layers.new]
-            .map(|layer| trust::of(layer.paths.keys().map(String::as_str)));
+            .map(|layer| trust::trusted_keys(layer.paths.keys().map(String::as_str)));
         if !layers.is_member() || old == new {
             return Ok(());
         }

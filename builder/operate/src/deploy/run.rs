@@ -87,7 +87,7 @@ impl DeployOutcome {
             .secret()
             .read(request.secret_record(), &request.events)?;
         let new = build::renew_admin(request, &secret)?;
-        let mut copies = admin::copies(&request.project.recipe);
+        let mut copies = admin::list_copies(&request.project.recipe);
         for copies in &mut copies {
             copies.files.retain(|file| new.contains(file));
         }

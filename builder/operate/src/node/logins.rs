@@ -2,7 +2,7 @@
 //! generation that it runs, so they can change in the middle of a deploy, and again in a rollback.
 
 use imgbuild_cluster::RecipeFiles;
-use imgbuild_cluster::sshd::{self, Sshd};
+use imgbuild_cluster::sshd::{self, SshdConfig};
 use imgbuild_engine::output::ssh_addresses;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::Node;
@@ -50,8 +50,8 @@ impl Logins {
     /// Collects the logins of the recipe, and of earlier builds into `out`.
     pub(crate) fn new(recipe: &Recipe, sources: &RecipeFiles, out: &Path) -> Self {
         let nodes = recipe.nodes.iter().map(|node| {
-            let server = Sshd::find(recipe, sources, node);
-            let user = if server.as_ref().is_some_and(Sshd::is_configured) {
+            let server = SshdConfig::find(recipe, sources, node);
+            let user = if server.as_ref().is_some_and(SshdConfig::is_configured) {
                 sshd::DEPLOY_USER
             } else {
                 ROOT

@@ -7,7 +7,7 @@
 
 use crate::support::tools::pypi;
 use crate::support::{must, scratch};
-use imgbuild_cluster::{ComposeNodeError, Contents, RecipeFiles, Scope};
+use imgbuild_cluster::{ComposeNodeError, ContentResolver, RecipeFiles, Scope};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::ContentSource;
 use imgbuild_recipe::values::SourcePath;
@@ -70,8 +70,8 @@ fn by_ansible(templates: &[&String]) -> Vec<Outcome> {
 fn by_imgbuild(recipe: &Recipe, template: &str) -> Outcome {
     let path: SourcePath = "case.j2".parse().unwrap();
     let files = RecipeFiles::new([(path.clone(), template.to_owned().into())].into());
-    let contents = Contents::masked(&files, recipe, Scope::Node(&recipe.nodes[0]));
-    match contents.data(&ContentSource::Template(path)) {
+    let contents = ContentResolver::masked(&files, recipe, Scope::Node(&recipe.nodes[0]));
+    match contents.resolve(&ContentSource::Template(path)) {
         Ok(data) => Ok(String::from_utf8(data.bytes.to_vec()).unwrap()),
         Err(ComposeNodeError::Render(errors)) => {
             let error = &errors.mistakes()[0];

@@ -35,7 +35,9 @@ fn members_reject_clients_signed_by_the_parent_ca() {
     let (recipe, secret, files) = (recipe("", ""), secret(), RecipeFiles::default());
     let composer =
         Composer::with_authority(&recipe, &secret, now.into(), &files, authority).unwrap();
-    let overlay = composer.overlay(recipe.members().next().unwrap()).unwrap();
+    let overlay = composer
+        .build_overlay(recipe.members().next().unwrap())
+        .unwrap();
     unpack(&overlay, &path("node"));
 
     let mut etcd = start(&recipe, dir.path());

@@ -88,7 +88,7 @@ fn recipe_options_do_not_open_the_peer_port_to_clients() {
     let (secret, files) = (secret(), RecipeFiles::default());
     let composer = Composer::new(&by_name, &secret, Epoch::from_u32(today()), &files).unwrap();
     let issue = |common_name| {
-        composer.client(&ClientRequest {
+        composer.issue_client_certificate(&ClientRequest {
             common_name,
             organisation: None,
             authority: None,

@@ -86,7 +86,7 @@ impl Case {
         let (secret, sources, node) = (secret(), RecipeFiles::default(), &recipe.nodes[0]);
         let composer = Composer::new(&recipe, &secret, Epoch::from_u32(1_800_000_000), &sources)?;
         let mut outline = OUTLINE.clone();
-        let accounts = composer.accounts(node, &LowerLayers::new(outline.clone())?)?;
+        let accounts = composer.sysusers_lines(node, &LowerLayers::new(outline.clone())?)?;
         if !accounts.is_empty() {
             let made = imgbuild_system::with_accounts(&outline, &accounts, &AccountIds::default())?;
             for (path, entry) in made.iter() {
@@ -94,7 +94,7 @@ impl Case {
             }
         }
         let below = LowerLayers::new(outline.clone())?;
-        let layer = composer.node(node, &below)?;
+        let layer = composer.build_node_layer(node, &below)?;
         let own = NodeFiles::new(&outline, &[], &layer);
         let review = own.review(&node.system);
         let mut found = composer.file_warnings(node, &below, &layer)?;

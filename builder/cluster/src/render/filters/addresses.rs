@@ -1,6 +1,6 @@
 //! Filters for IP addresses and networks.
 
-use crate::render::values::invalid;
+use crate::render::values::invalid_operation;
 use ipnet::IpNet;
 use minijinja::Error;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -13,8 +13,9 @@ pub(super) fn with_port(host: &str, port: u16) -> String {
     }
 }
 
-fn network(text: &str) -> Result<IpNet, Error> {
-    let expected = |_| invalid(format!("{text:?} is not a network such as 10.244.0.0/16"));
+fn parse_network(text: &str) -> Result<IpNet, Error> {
+    let expected =
+        |_| invalid_operation(format!("{text:?} is not a network such as 10.244.0.0/16"));
     text.parse().map_err(expected)
 }
 
@@ -30,14 +31,15 @@ fn address_at(network: IpNet, offset: u128) -> Option<IpAddr> {
 }
 
 pub(super) fn nthhost(text: &str, number: u64) -> Result<String, Error> {
-    let address = address_at(network(text)?, number.into());
-    let address = address.ok_or_else(|| invalid(format!("{text} has no address {number}")))?;
+    let address = address_at(parse_network(text)?, number.into());
+    let address =
+        address.ok_or_else(|| invalid_operation(format!("{text} has no address {number}")))?;
     Ok(address.to_string())
 }
 
 /// Divides a network into subnets of the given prefix length, and returns the one at `index`.
 pub(super) fn ipsubnet(text: &str, prefix: u8, index: u64) -> Result<String, Error> {
-    let network = network(text)?;
+    let network = parse_network(text)?;
     let subnet = || {
         let host_bits = network.max_prefix_len().checked_sub(prefix)?;
         let offset = 1_u128
@@ -46,5 +48,7 @@ pub(super) fn ipsubnet(text: &str, prefix: u8, index: u64) -> Result<String, Err
         let subnet = IpNet::new(address_at(network, offset)?, prefix).ok()?;
         network.contains(&subnet).then(|| subnet.to_string())
     };
-    subnet().ok_or_else(|| invalid(format!("{text} has no /{prefix} subnet with index {index}")))
+    subnet().ok_or_else(|| {
+        invalid_operation(format!("{text} has no /{prefix} subnet with index {index}"))
+    })
 }

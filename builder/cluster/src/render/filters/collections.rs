@@ -1,6 +1,6 @@
 //! Filters for lists and tables.
 
-use crate::render::values::{self, defined, entries, invalid, is_list};
+use crate::render::values::{self, check_defined, invalid_operation, is_list, map_entries};
 use imgbuild_recipe::resolved::Edition;
 use indexmap::IndexMap;
 use minijinja::value::{Enumerator, Kwargs, Object, ObjectRepr, Rest, ValueKind, from_args};
@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Follows a dotted path. The result is undefined if any part is missing.
-fn lookup(item: &Value, path: &str) -> Value {
+fn look_up_path(item: &Value, path: &str) -> Value {
     path.split('.').fold(item.clone(), |value, part| {
         let key = part
             .parse::<usize>()
@@ -19,12 +19,12 @@ fn lookup(item: &Value, path: &str) -> Value {
 }
 
 /// Returns the attribute of an item, or the item itself if there is no `path`.
-fn attribute(item: &Value, path: Option<&str>) -> Result<Value, Error> {
+fn get_attribute(item: &Value, path: Option<&str>) -> Result<Value, Error> {
     let Some(path) = path else {
         return Ok(item.clone());
     };
-    let value = lookup(item, path);
-    defined(&value).map_err(|_| {
+    let value = look_up_path(item, path);
+    check_defined(&value).map_err(|_| {
         Error::new(
             ErrorKind::UndefinedError,
             format!("an item has no `{path}`"),
@@ -33,16 +33,20 @@ fn attribute(item: &Value, path: Option<&str>) -> Result<Value, Error> {
     Ok(value)
 }
 
-fn attributes(items: &Value, path: Option<&str>) -> Result<Vec<Value>, Error> {
+fn get_attributes(items: &Value, path: Option<&str>) -> Result<Vec<Value>, Error> {
     items
         .try_iter()?
-        .map(|item| attribute(&item, path))
+        .map(|item| get_attribute(&item, path))
         .collect()
 }
 
 /// Returns the value by which an item is sorted or compared.
-fn key(item: &Value, path: Option<&str>, case_sensitive: Option<bool>) -> Result<Value, Error> {
-    let value = attribute(item, path)?;
+fn sort_key(
+    item: &Value,
+    path: Option<&str>,
+    case_sensitive: Option<bool>,
+) -> Result<Value, Error> {
+    let value = get_attribute(item, path)?;
     Ok(match value.as_str() {
         Some(text) if case_sensitive != Some(true) => text.to_lowercase().into(),
         _ => value,
@@ -61,7 +65,9 @@ pub(super) fn sort(
     });
     let mut keyed = Vec::new();
     for item in items.try_iter()? {
-        let keys = paths.iter().map(|path| key(&item, *path, case_sensitive));
+        let keys = paths
+            .iter()
+            .map(|path| sort_key(&item, *path, case_sensitive));
         keyed.push((keys.collect::<Result<Value, _>>()?, item));
     }
     keyed.sort_by(|(one, _), (other, _)| {
@@ -86,7 +92,7 @@ pub(super) fn dictsort(
     let index = ["key", "value"]
         .iter()
         .position(|word| *word == by.unwrap_or("key"));
-    let index = index.ok_or_else(|| invalid("`by` must be key or value"))?;
+    let index = index.ok_or_else(|| invalid_operation("`by` must be key or value"))?;
     sort(
         &filters::items(map)?,
         reverse,
@@ -95,7 +101,7 @@ pub(super) fn dictsort(
     )
 }
 
-pub(super) fn extreme<const LARGEST: bool>(
+pub(super) fn min_or_max<const LARGEST: bool>(
     items: &Value,
     case_sensitive: Option<bool>,
     path: Option<String>,
@@ -112,7 +118,7 @@ pub(super) fn unique(
     let mut first = BTreeSet::new();
     let mut kept = Vec::new();
     for item in items.try_iter()? {
-        if first.insert(key(&item, path.as_deref(), case_sensitive)?) {
+        if first.insert(sort_key(&item, path.as_deref(), case_sensitive)?) {
             kept.push(item);
         }
     }
@@ -148,8 +154,9 @@ pub(super) fn groupby(
 ) -> Result<Value, Error> {
     let mut groups = BTreeMap::new();
     for item in items.try_iter()? {
-        let name = attribute(&item, Some(&path)).or_else(|error| default.clone().ok_or(error))?;
-        let group = groups.entry(key(&name, None, case_sensitive)?);
+        let name =
+            get_attribute(&item, Some(&path)).or_else(|error| default.clone().ok_or(error))?;
+        let group = groups.entry(sort_key(&name, None, case_sensitive)?);
         group.or_insert((name, Vec::new())).1.push(item);
     }
     for (one, next) in groups.keys().zip(groups.keys().skip(1)) {
@@ -171,7 +178,7 @@ pub(super) fn sum(
         state,
         start
             .into_iter()
-            .chain(attributes(items, path.as_deref())?)
+            .chain(get_attributes(items, path.as_deref())?)
             .collect(),
     )
 }
@@ -182,10 +189,10 @@ pub(super) fn join(
     path: Option<String>,
     edition: Edition,
 ) -> Result<String, Error> {
-    let items = attributes(items, path.as_deref())?;
+    let items = get_attributes(items, path.as_deref())?;
     let texts = items
         .iter()
-        .map(|item| values::text(item, edition).to_string());
+        .map(|item| values::to_text(item, edition).to_string());
     Ok(Vec::from_iter(texts).join(&separator.unwrap_or_default()))
 }
 
@@ -198,7 +205,7 @@ pub(super) fn map(
     let Some(filter) = args.first().and_then(Value::as_str) else {
         return filters::map(state, items, args);
     };
-    defined(&items)?;
+    check_defined(&items)?;
     items
         .try_iter()?
         .map(|item| state.apply_filter(filter, &[&[item], &args[1..]].concat()))
@@ -212,7 +219,7 @@ pub(super) fn select<const KEEP: bool>(
     test: Option<&str>,
     args: Rest<Value>,
 ) -> Result<Vec<Value>, Error> {
-    defined(&items)?;
+    check_defined(&items)?;
     let items: Vec<Value> = items.try_iter()?.collect();
     let passed = test_all(state, &items, test, &args)?;
     Ok(items
@@ -230,7 +237,10 @@ pub(super) fn selectattr<const KEEP: bool>(
     test: Option<&str>,
     args: Rest<Value>,
 ) -> Result<Vec<Value>, Error> {
-    let values: Vec<Value> = items.try_iter()?.map(|item| lookup(&item, &path)).collect();
+    let values: Vec<Value> = items
+        .try_iter()?
+        .map(|item| look_up_path(&item, &path))
+        .collect();
     let passed = test_all(state, &values, test, &args)?;
     Ok(items
         .try_iter()?
@@ -289,7 +299,7 @@ pub(super) fn combine(args: Rest<Value>) -> Result<Value, Error> {
 type ListMerge = fn(&[Value], &[Value]) -> Vec<Value>;
 
 fn list_merge(name: &str) -> Result<ListMerge, Error> {
-    fn without(old: &[Value], new: &[Value]) -> Vec<Value> {
+    fn list_difference(old: &[Value], new: &[Value]) -> Vec<Value> {
         old.iter()
             .filter(|item| !new.contains(item))
             .cloned()
@@ -300,10 +310,10 @@ fn list_merge(name: &str) -> Result<ListMerge, Error> {
         "keep" => |old, _| old.to_vec(),
         "append" => |old, new| [old, new].concat(),
         "prepend" => |old, new| [new, old].concat(),
-        "append_rp" => |old, new| [&without(old, new), new].concat(),
-        "prepend_rp" => |old, new| [new, &without(old, new)].concat(),
+        "append_rp" => |old, new| [&list_difference(old, new), new].concat(),
+        "prepend_rp" => |old, new| [new, &list_difference(old, new)].concat(),
         _ => {
-            return Err(invalid(
+            return Err(invalid_operation(
                 "`list_merge` must be replace, keep, append, prepend, append_rp or prepend_rp",
             ));
         }
@@ -321,8 +331,8 @@ impl Merger {
         if old == new {
             return Ok(new.clone());
         }
-        let mut merged: IndexMap<Value, Value> = entries(old)?.into_iter().collect();
-        for (key, new) in entries(new)? {
+        let mut merged: IndexMap<Value, Value> = map_entries(old)?.into_iter().collect();
+        for (key, new) in map_entries(new)? {
             let value = match merged.get(&key) {
                 Some(old)
                     if self.is_recursive && [old.kind(), new.kind()] == [ValueKind::Map; 2] =>

@@ -1,7 +1,7 @@
 //! Filters that write JSON.
 
 use crate::render::limits;
-use crate::render::values::{self, invalid, is_list};
+use crate::render::values::{self, invalid_operation, is_list};
 use minijinja::value::ValueKind;
 use minijinja::{Error, Value};
 use serde::Serialize as _;
@@ -9,8 +9,8 @@ use serde_json::ser::{CompactFormatter, Formatter, PrettyFormatter, Serializer};
 use std::io;
 
 /// `to_json` and `tojson` in edition 1.
-pub(super) fn compact(value: &Value, indent: Option<u8>) -> Result<String, Error> {
-    write(value, indent, CompactFormatter)
+pub(super) fn to_compact_json(value: &Value, indent: Option<u8>) -> Result<String, Error> {
+    write_json(value, indent, CompactFormatter)
 }
 
 pub(super) fn to_json(
@@ -20,12 +20,14 @@ pub(super) fn to_json(
     ensure_ascii: Option<bool>,
 ) -> Result<String, Error> {
     let value = if sort_keys == Some(true) {
-        &sorted(value)?
+        &sort_maps(value)?
     } else {
         value
     };
-    let json = write(value, indent, Spaced)?;
-    Ok(escape(&json, |c| c > '~' && ensure_ascii != Some(false)))
+    let json = write_json(value, indent, SpacedFormatter)?;
+    Ok(escape_json(&json, |c| {
+        c > '~' && ensure_ascii != Some(false)
+    }))
 }
 
 pub(super) fn to_nice_json(
@@ -44,9 +46,10 @@ pub(super) fn to_nice_json(
 
 /// Jinja's variant, which is safe inside HTML.
 pub(super) fn tojson(value: &Value, indent: Option<u8>) -> Result<String, Error> {
-    Ok(escape(&to_json(value, indent, Some(true), None)?, |c| {
-        "<>&'".contains(c)
-    }))
+    Ok(escape_json(
+        &to_json(value, indent, Some(true), None)?,
+        |c| "<>&'".contains(c),
+    ))
 }
 
 /// Writes YAML's flow style, which fits on one line and thus at any indentation.
@@ -54,11 +57,15 @@ pub(super) fn to_yaml(value: &Value) -> Result<String, Error> {
     // JSON allows these in strings, but YAML rejects them or reads them as line breaks.
     let is_special =
         |c: char| c.is_control() || matches!(c, '\u{2028}' | '\u{2029}' | '\u{fffe}' | '\u{ffff}');
-    Ok(escape(&compact(value, None)?, is_special))
+    Ok(escape_json(&to_compact_json(value, None)?, is_special))
 }
 
-fn write(value: &Value, indent: Option<u8>, one_line: impl Formatter) -> Result<String, Error> {
-    let mut output = limits::Output::default();
+fn write_json(
+    value: &Value,
+    indent: Option<u8>,
+    one_line: impl Formatter,
+) -> Result<String, Error> {
+    let mut output = limits::BoundedOutput::default();
     let written = match indent {
         None => value.serialize(&mut Serializer::with_formatter(&mut output, one_line)),
         Some(width) => {
@@ -67,11 +74,11 @@ fn write(value: &Value, indent: Option<u8>, one_line: impl Formatter) -> Result<
             value.serialize(&mut Serializer::with_formatter(&mut output, formatter))
         }
     };
-    written.map_err(|error| invalid(format!("cannot write JSON: {error}")))?;
+    written.map_err(|error| invalid_operation(format!("cannot write JSON: {error}")))?;
     Ok(output.into_text())
 }
 
-fn escape(json: &str, is_special: impl Fn(char) -> bool) -> String {
+fn escape_json(json: &str, is_special: impl Fn(char) -> bool) -> String {
     let mut escaped = String::with_capacity(json.len());
     for c in json.chars() {
         if is_special(c) {
@@ -88,13 +95,13 @@ fn escape(json: &str, is_special: impl Fn(char) -> bool) -> String {
 }
 
 /// Sorts the maps at all levels.
-pub(super) fn sorted(value: &Value) -> Result<Value, Error> {
+pub(super) fn sort_maps(value: &Value) -> Result<Value, Error> {
     if is_list(value) {
-        value.try_iter()?.map(|item| sorted(&item)).collect()
+        value.try_iter()?.map(|item| sort_maps(&item)).collect()
     } else if value.kind() == ValueKind::Map {
-        let entries = values::entries(&values::sorted(value)?)?.into_iter();
+        let entries = values::map_entries(&values::sort_map(value)?)?.into_iter();
         entries
-            .map(|(key, value)| Ok((key, sorted(&value)?)))
+            .map(|(key, value)| Ok((key, sort_maps(&value)?)))
             .collect()
     } else {
         Ok(value.clone())
@@ -102,9 +109,9 @@ pub(super) fn sorted(value: &Value) -> Result<Value, Error> {
 }
 
 /// Python's format: a space follows each comma and colon.
-struct Spaced;
+struct SpacedFormatter;
 
-impl Formatter for Spaced {
+impl Formatter for SpacedFormatter {
     fn begin_array_value<W: io::Write + ?Sized>(
         &mut self,
         to: &mut W,

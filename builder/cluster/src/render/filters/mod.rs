@@ -11,42 +11,42 @@ mod table;
 mod yaml;
 
 use super::limits;
-use super::session::Session;
-use super::values::{self, defined, invalid, printable};
+use super::session::RenderSession;
+use super::values::{self, check_defined, check_printable, invalid_operation};
 use imgbuild_recipe::resolved::Edition;
 use minijinja::value::{Rest, ValueKind};
 use minijinja::{Environment, Error, ErrorKind, State, Value};
 use std::sync::Arc;
 use table::Filter;
 
-pub(super) fn names(session: &Arc<Session>) -> Vec<&'static str> {
-    table::all(session).into_keys().collect()
+pub(super) fn filter_names(session: &Arc<RenderSession>) -> Vec<&'static str> {
+    table::all_filters(session).into_keys().collect()
 }
 
-pub(super) fn register(environment: &mut Environment<'_>, session: &Arc<Session>) {
-    for (name, filter) in table::all(session) {
+pub(super) fn register(environment: &mut Environment<'_>, session: &Arc<RenderSession>) {
+    for (name, filter) in table::all_filters(session) {
         let session = Arc::clone(session);
         environment.add_filter(name, move |state: &State<'_, '_>, args: Rest<Value>| {
-            apply(name, &filter, state, args.0, &session)
+            apply_filter(name, &filter, state, args.0, &session)
         });
     }
 }
 
-fn apply(
+fn apply_filter(
     name: &str,
     filter: &Filter,
     state: &State<'_, '_>,
     args: Vec<Value>,
-    session: &Session,
+    session: &RenderSession,
 ) -> Result<Value, Error> {
-    let args = by_position(args, filter.parameters)?;
+    let args = to_positional(args, filter.parameters)?;
     // Many of Jinja's filters would turn an undefined value into an empty string.
     let check: &dyn Fn(&Value) -> Result<(), Error> = match name {
         // These only choose an argument. Looking into it would count as reading its secrets.
         "d" | "default" | "ternary" => return filter.function.call(state, &args),
         "map" | "reject" | "select" => &|_| Ok(()),
-        "b64encode" | "length" => &defined,
-        _ => &printable,
+        "b64encode" | "length" => &check_defined,
+        _ => &check_printable,
     };
     for arg in &args {
         session.budget.charge(arg, check)?;
@@ -59,7 +59,10 @@ fn apply(
         result => result,
     };
     let input = args.first().and_then(Value::as_str);
-    match (result, input.and_then(|text| session.placeholder_in(text))) {
+    match (
+        result,
+        input.and_then(|text| session.find_placeholder(text)),
+    ) {
         (Ok(_), Some(placeholder)) if name == "b64encode" => Ok(placeholder.into()),
         // The real secret may well be a number, or base64.
         (Err(error), Some(placeholder))
@@ -73,12 +76,12 @@ fn apply(
 
 /// Moves keyword arguments to their positions, with `none` in the gaps. minijinja would pass them
 /// all as one table in the next position.
-fn by_position(mut args: Vec<Value>, parameters: &[&str]) -> Result<Vec<Value>, Error> {
+fn to_positional(mut args: Vec<Value>, parameters: &[&str]) -> Result<Vec<Value>, Error> {
     let Some(keywords) = args.pop_if(|last| last.is_kwargs() && !parameters.is_empty()) else {
         return Ok(args);
     };
     let given = args.len();
-    for (name, value) in values::entries(&keywords)? {
+    for (name, value) in values::map_entries(&keywords)? {
         let at = parameters
             .iter()
             .position(|known| name.as_str() == Some(known));
@@ -86,7 +89,7 @@ fn by_position(mut args: Vec<Value>, parameters: &[&str]) -> Result<Vec<Value>, 
             .map(|at| at + 1)
             .filter(|at| *at >= given)
             .ok_or_else(|| {
-                invalid(format!(
+                invalid_operation(format!(
                     "unexpected argument `{name}`; this filter takes {}",
                     parameters.join(", ")
                 ))
@@ -108,12 +111,12 @@ fn with_texts(name: &str, args: &[Value], edition: Edition) -> Vec<Value> {
             "urlencode" | "pprint" => arg.kind() == ValueKind::Bool,
             _ => false,
         };
-        match (name == "format").then(|| values::entries(arg)) {
-            _ if is_text => values::text(arg, edition),
+        match (name == "format").then(|| values::map_entries(arg)) {
+            _ if is_text => values::to_text(arg, edition),
             Some(Ok(entries)) => {
                 let flag = |value: Value| {
                     if value.kind() == ValueKind::Bool {
-                        values::text(&value, edition)
+                        values::to_text(&value, edition)
                     } else {
                         value
                     }
@@ -154,7 +157,7 @@ fn check_growth(name: &str, args: &[Value]) -> Result<(), Error> {
         _ => return Ok(()),
     };
     if count.saturating_mul(size) > limits::OUTPUT {
-        return Err(limits::exceeded());
+        return Err(limits::limit_error());
     }
     Ok(())
 }

@@ -3,8 +3,8 @@
 //! The default salt follows from the cluster's name, so that builds are reproducible. It must not
 //! follow from the password: it would be a fast hash of it.
 
-use crate::render::session::Session;
-use crate::render::values::invalid;
+use crate::render::session::RenderSession;
+use crate::render::values::invalid_operation;
 use base64ct::{Base64Bcrypt, Base64ShaCrypt, Encoding as _};
 use imgbuild_base::Hasher;
 use minijinja::value::from_args;
@@ -14,7 +14,7 @@ use sha_crypt::{Params, sha256_crypt, sha512_crypt};
 /// In bytes, as in libxcrypt.
 const LONGEST_PASSWORD: usize = 511;
 
-type Arguments<'a> = (
+type HashArguments<'a> = (
     &'a str,
     Option<&'a str>,
     Option<&'a str>,
@@ -23,27 +23,33 @@ type Arguments<'a> = (
 );
 
 #[derive(Clone, Copy, PartialEq)]
-enum Scheme {
+enum HashScheme {
     Sha256,
     Sha512,
     Bcrypt,
 }
 
-pub(super) fn hash(args: &[Value], session: &Session) -> Result<String, Error> {
+pub(super) fn hash(args: &[Value], session: &RenderSession) -> Result<String, Error> {
     let (args, ident) = args.split_at(args.len().min(5));
-    let (password, scheme, salt, salt_size, rounds): Arguments<'_> = from_args(args)?;
+    let (password, scheme, salt, salt_size, rounds): HashArguments<'_> = from_args(args)?;
     let (ident,): (Option<&str>,) = from_args(ident)?;
     // The default numbers of rounds are Ansible's.
     let (scheme, salt_sizes, default_rounds, valid_rounds) = match scheme.unwrap_or("sha512") {
-        "sha512" | "sha512_crypt" => (Scheme::Sha512, 1..=16, 656_000, 1000..=10_000_000),
-        "sha256" | "sha256_crypt" => (Scheme::Sha256, 1..=16, 535_000, 1000..=10_000_000),
-        "bcrypt" | "blowfish" => (Scheme::Bcrypt, 22..=22, 12, 4..=16),
-        _ => return Err(invalid("the hash type must be sha512, sha256 or bcrypt")),
+        "sha512" | "sha512_crypt" => (HashScheme::Sha512, 1..=16, 656_000, 1000..=10_000_000),
+        "sha256" | "sha256_crypt" => (HashScheme::Sha256, 1..=16, 535_000, 1000..=10_000_000),
+        "bcrypt" | "blowfish" => (HashScheme::Bcrypt, 22..=22, 12, 4..=16),
+        _ => {
+            return Err(invalid_operation(
+                "the hash type must be sha512, sha256 or bcrypt",
+            ));
+        }
     };
     let rounds = rounds.unwrap_or(default_rounds);
     if !valid_rounds.contains(&rounds) {
         let (least, most) = valid_rounds.into_inner();
-        return Err(invalid(format!("`rounds` must be {least} to {most}")));
+        return Err(invalid_operation(format!(
+            "`rounds` must be {least} to {most}"
+        )));
     }
     let size = salt_size.unwrap_or(*salt_sizes.end());
     let salt = salt.map_or_else(|| default_salt(&session.cluster, size), str::to_owned);
@@ -52,32 +58,32 @@ pub(super) fn hash(args: &[Value], session: &Session) -> Result<String, Error> {
             .chars()
             .all(|c| c.is_ascii_alphanumeric() || "./".contains(c))
     {
-        return Err(invalid(
+        return Err(invalid_operation(
             "a salt consists of letters, digits, '.' and '/': up to 16, or 22 for bcrypt",
         ));
     }
     if !matches!(
         (scheme, ident),
-        (_, None) | (Scheme::Bcrypt, Some("2a" | "2b" | "2y"))
+        (_, None) | (HashScheme::Bcrypt, Some("2a" | "2b" | "2y"))
     ) {
-        return Err(invalid(
+        return Err(invalid_operation(
             "`ident` is only for bcrypt, and must be 2a, 2b or 2y",
         ));
     }
-    if let Some(placeholder) = session.placeholder_in(password) {
+    if let Some(placeholder) = session.find_placeholder(password) {
         return Ok(placeholder);
     }
     if password.len() > LONGEST_PASSWORD || password.contains('\0') {
-        return Err(invalid(
+        return Err(invalid_operation(
             "the password is too long, or contains a NUL character",
         ));
     }
-    if scheme == Scheme::Bcrypt {
-        session.budget.spend(128 << rounds)?;
-        bcrypt(password, &salt, rounds, ident.unwrap_or("2b"))
+    if scheme == HashScheme::Bcrypt {
+        session.budget.charge_bytes(128 << rounds)?;
+        hash_bcrypt(password, &salt, rounds, ident.unwrap_or("2b"))
     } else {
-        session.budget.spend(rounds as usize)?;
-        sha(scheme, password, &salt, rounds)
+        session.budget.charge_bytes(rounds as usize)?;
+        hash_sha_crypt(scheme, password, &salt, rounds)
     }
 }
 
@@ -91,21 +97,28 @@ fn default_salt(cluster: &str, size: usize) -> String {
         .collect()
 }
 
-fn bcrypt(password: &str, salt: &str, cost: u32, ident: &str) -> Result<String, Error> {
+fn hash_bcrypt(password: &str, salt: &str, cost: u32, ident: &str) -> Result<String, Error> {
     // The padding lets the decoder accept any value in the salt's four unused bits.
     let bytes = Base64Bcrypt::decode_vec(&format!("{salt}..")).unwrap_or_default();
-    let salt = bytes.first_chunk().ok_or_else(|| invalid("invalid salt"))?;
+    let salt = bytes
+        .first_chunk()
+        .ok_or_else(|| invalid_operation("invalid salt"))?;
     let hash = bcrypt::hash_with_salt(password, cost, *salt)
-        .map_err(|error| invalid(error.to_string()))?;
+        .map_err(|error| invalid_operation(error.to_string()))?;
     Ok(hash
         .format_for_version(bcrypt::Version::TwoB)
         .replacen("2b", ident, 1))
 }
 
 /// The library's own formatting cannot take a salt as text.
-fn sha(scheme: Scheme, password: &str, salt: &str, rounds: u32) -> Result<String, Error> {
-    let params = Params::new(rounds).map_err(|error| invalid(error.to_string()))?;
-    let (id, turn, digest) = if scheme == Scheme::Sha256 {
+fn hash_sha_crypt(
+    scheme: HashScheme,
+    password: &str,
+    salt: &str,
+    rounds: u32,
+) -> Result<String, Error> {
+    let params = Params::new(rounds).map_err(|error| invalid_operation(error.to_string()))?;
+    let (id, turn, digest) = if scheme == HashScheme::Sha256 {
         (
             5,
             1,

@@ -1,7 +1,7 @@
 //! `regex_replace`, with the syntax and the results of Python's `re.sub`.
 
 use crate::render::limits;
-use crate::render::values::invalid;
+use crate::render::values::invalid_operation;
 use fancy_regex::{Expander, Regex};
 use minijinja::value::{Rest, from_args};
 use minijinja::{Error, Value};
@@ -18,11 +18,13 @@ pub(super) fn replace(
         Option<usize>,
         Option<usize>,
     ) = from_args(&options)?;
-    let failed = |error: fancy_regex::Error| invalid(format!("regular expression: {error}"));
+    let failed =
+        |error: fancy_regex::Error| invalid_operation(format!("regular expression: {error}"));
     let flags = [(ignorecase, "(?i)"), (multiline, "(?m)")]
         .map(|(is_set, flag)| if is_set == Some(true) { flag } else { "" });
-    let regex = Regex::new(&(flags.concat() + &translate(pattern, text))).map_err(failed)?;
-    let replacement = unescape(replacement.unwrap_or_default())?;
+    let regex =
+        Regex::new(&(flags.concat() + &translate_pattern(pattern, text))).map_err(failed)?;
+    let replacement = unescape_replacement(replacement.unwrap_or_default())?;
     let expander = Expander::python();
     check_groups(&replacement, &regex)?;
 
@@ -36,7 +38,7 @@ pub(super) fn replace(
             .len()
             .saturating_mul(replacement.matches('\\').count());
         if growth.max(result.len()) > limits::OUTPUT {
-            return Err(limits::exceeded());
+            return Err(limits::limit_error());
         }
         result.push_str(text.get(copied..found.start).unwrap_or_default());
         result.push_str(&expander.expansion(&replacement, &groups));
@@ -49,7 +51,7 @@ pub(super) fn replace(
         }
     }
     match mandatory {
-        Some(expected @ 1..) if expected != replaced => Err(invalid(format!(
+        Some(expected @ 1..) if expected != replaced => Err(invalid_operation(format!(
             "expected {expected} matches, found {replaced}"
         ))),
         _ => Ok(result + &text[copied..]),
@@ -57,7 +59,7 @@ pub(super) fn replace(
 }
 
 /// Rewrites the parts of a pattern that have a different meaning in Rust.
-fn translate(pattern: &str, text: &str) -> String {
+fn translate_pattern(pattern: &str, text: &str) -> String {
     let (mut result, mut chars, mut in_class) = (String::new(), pattern.chars().peekable(), false);
     while let Some(c) = chars.next() {
         match c {
@@ -84,12 +86,12 @@ fn translate(pattern: &str, text: &str) -> String {
 }
 
 /// Resolves the escapes in a replacement that [`Expander`] does not support.
-fn unescape(replacement: &str) -> Result<String, Error> {
+fn unescape_replacement(replacement: &str) -> Result<String, Error> {
     let (mut result, mut chars) = (String::new(), replacement.chars());
     while let Some(c) = chars.next() {
         match c {
             '\0'..='\x07' => {
-                return Err(invalid(
+                return Err(invalid_operation(
                     r"'\1' is a control character; write '\\1' for a group",
                 ));
             }
@@ -100,7 +102,7 @@ fn unescape(replacement: &str) -> Result<String, Error> {
                 Some(next @ ('\\' | 'g' | '1'..='9')) => result.extend([c, next]),
                 Some(next) if !next.is_ascii_alphanumeric() => result.extend([c, c, next]),
                 _ => {
-                    return Err(invalid(
+                    return Err(invalid_operation(
                         r"unknown escape in the replacement; groups are '\\1', '\\g<0>' or '\\g<name>'",
                     ));
                 }
@@ -124,7 +126,9 @@ fn check_groups(replacement: &str, regex: &Regex) -> Result<(), Error> {
         let group = group.unwrap_or_default();
         let mut groups = regex.capture_names().enumerate();
         if !groups.any(|(number, name)| name == Some(group) || group.parse() == Ok(number)) {
-            return Err(invalid(format!("the pattern has no group `{group}`")));
+            return Err(invalid_operation(format!(
+                "the pattern has no group `{group}`"
+            )));
         }
     }
     Ok(())

@@ -1,6 +1,6 @@
 //! Filters for booleans, numbers and optional values.
 
-use crate::render::values::{self, defined, invalid};
+use crate::render::values::{self, check_defined, invalid_operation};
 use imgbuild_recipe::resolved::Edition;
 use minijinja::{Error, Value};
 
@@ -9,7 +9,7 @@ pub(super) fn bool(value: &Value, edition: Edition) -> Result<bool, Error> {
         "true" | "yes" | "on" | "1" => Ok(true),
         "false" | "no" | "off" | "0" => Ok(false),
         _ if edition.is_first() || !value.is_true() => Ok(value.is_true()),
-        _ => Err(invalid(
+        _ => Err(invalid_operation(
             "`bool` expects true, yes, on or 1, or false, no, off or 0",
         )),
     }
@@ -22,7 +22,7 @@ pub(super) fn ternary(
     no: Value,
     none: Option<Value>,
 ) -> Result<Value, Error> {
-    defined(condition)?;
+    check_defined(condition)?;
     Ok(match none {
         Some(none) if condition.is_none() => none,
         _ if condition.is_true() => yes,
@@ -36,8 +36,8 @@ pub(super) fn round(
     precision: Option<u8>,
     method: Option<&str>,
 ) -> Result<Value, Error> {
-    let not_a_number = || invalid(format!("cannot round {}", value.kind()));
-    let number = values::number(&value).ok_or_else(not_a_number)?;
+    let not_a_number = || invalid_operation(format!("cannot round {}", value.kind()));
+    let number = values::to_number(&value).ok_or_else(not_a_number)?;
     let digits = precision.unwrap_or_default();
     let scale = (0..digits).fold(1.0, |scale, _| scale * 10.0);
     Ok(Value::from(match method.unwrap_or("common") {
@@ -48,6 +48,10 @@ pub(super) fn round(
             .unwrap_or(number),
         "ceil" => (number * scale).ceil() / scale,
         "floor" => (number * scale).floor() / scale,
-        _ => return Err(invalid("the method must be common, ceil or floor")),
+        _ => {
+            return Err(invalid_operation(
+                "the method must be common, ceil or floor",
+            ));
+        }
     }))
 }

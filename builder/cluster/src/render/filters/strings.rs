@@ -1,6 +1,6 @@
 //! Filters for text.
 
-use crate::render::values::{self, invalid, is_list};
+use crate::render::values::{self, invalid_operation, is_list};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use imgbuild_recipe::resolved::Edition;
 use minijinja::value::ValueKind;
@@ -15,7 +15,7 @@ pub(super) fn b64encode(value: &Value) -> String {
 
 pub(super) fn b64decode(text: &str) -> Result<Value, Error> {
     let bytes = BASE64_STANDARD.decode(text.trim());
-    let bytes = bytes.map_err(|_| invalid("the value is not base64"))?;
+    let bytes = bytes.map_err(|_| invalid_operation("the value is not base64"))?;
     Ok(match String::from_utf8(bytes) {
         Ok(text) => text.into(),
         Err(error) => Value::from_bytes(error.into_bytes()),
@@ -31,10 +31,12 @@ pub(super) fn quote(value: &Value, edition: Edition) -> Result<String, Error> {
             .collect();
         return Ok(words?.join(" "));
     }
-    let text = values::text(value, edition).to_string();
+    let text = values::to_text(value, edition).to_string();
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "_@%+=:,./-".contains(c);
     if text.contains('\0') {
-        Err(invalid("a shell word cannot contain a NUL character"))
+        Err(invalid_operation(
+            "a shell word cannot contain a NUL character",
+        ))
     } else if edition.is_first() {
         Ok(imgbuild_base::quoted(text))
     } else if text.is_empty() || value.is_none() {
@@ -107,7 +109,7 @@ pub(super) fn title(text: &str) -> String {
 /// Encodes text as a path, and a table or a list of pairs as a query.
 pub(super) fn urlencode(value: &Value) -> Result<String, Error> {
     let path = |value: &Value| {
-        filters::urlencode(&values::text(value, Edition::Second))
+        filters::urlencode(&values::to_text(value, Edition::Second))
             .map(|text| text.replace("%7E", "~"))
     };
     let pairs = match value.kind() {
@@ -118,7 +120,7 @@ pub(super) fn urlencode(value: &Value) -> Result<String, Error> {
     let mut query = Vec::new();
     for pair in pairs.try_iter()? {
         let [name, value] = &Vec::from_iter(pair.try_iter()?)[..] else {
-            return Err(invalid("expected pairs of a name and a value"));
+            return Err(invalid_operation("expected pairs of a name and a value"));
         };
         query.push(format!("{}={}", path(name)?, path(value)?));
     }

@@ -1,7 +1,7 @@
 //! The list of filters. Their names and parameters are those of Jinja and Ansible.
 
 use super::{addresses, collections, json, password, regex, scalars, strings, yaml};
-use crate::render::session::Session;
+use crate::render::session::RenderSession;
 use minijinja::value::Rest;
 use minijinja::{Value, filters};
 use std::collections::BTreeMap;
@@ -25,7 +25,7 @@ macro_rules! table {
     (@ $name:ident $function:expr) => { $function };
 }
 
-pub(super) fn all(session: &Arc<Session>) -> BTreeMap<&'static str, Filter> {
+pub(super) fn all_filters(session: &Arc<RenderSession>) -> BTreeMap<&'static str, Filter> {
     let (edition, session) = (session.edition, Arc::clone(session));
     let mut all = BTreeMap::from(table! {
         abs, attr, capitalize, chain, first, float, format, int, items, last, length, lines, list,
@@ -63,8 +63,8 @@ pub(super) fn all(session: &Arc<Session>) -> BTreeMap<&'static str, Filter> {
             dictsort, escape, groupby, indent, max, min, reject, rejectattr, replace, round, select,
             selectattr, sort, sum, title, unique, urlencode,
             e => filters::escape,
-            to_json(indent) => json::compact,
-            tojson(indent) => json::compact,
+            to_json(indent) => json::to_compact_json,
+            tojson(indent) => json::to_compact_json,
         }
     } else {
         table! {
@@ -73,8 +73,8 @@ pub(super) fn all(session: &Arc<Session>) -> BTreeMap<&'static str, Filter> {
             escape => strings::escape,
             groupby(attribute default case_sensitive) => collections::groupby,
             indent(width first blank) => strings::indent,
-            max(case_sensitive attribute) => collections::extreme::<true>,
-            min(case_sensitive attribute) => collections::extreme::<false>,
+            max(case_sensitive attribute) => collections::min_or_max::<true>,
+            min(case_sensitive attribute) => collections::min_or_max::<false>,
             reject => collections::select::<false>,
             rejectattr => collections::selectattr::<false>,
             replace(old new count) => strings::replace,

@@ -2,7 +2,7 @@
 
 use super::json;
 use crate::render::limits;
-use crate::render::values::{self, invalid, is_list};
+use crate::render::values::{self, invalid_operation, is_list};
 use fancy_regex::Regex;
 use imgbuild_recipe::resolved::Edition;
 use libyaml_safer::{Emitter, Encoding, Event, MappingStyle, ScalarStyle, SequenceStyle};
@@ -36,9 +36,9 @@ pub(super) fn to_nice_yaml(
     let value = if sort_keys == Some(false) {
         value
     } else {
-        &json::sorted(value)?
+        &json::sort_maps(value)?
     };
-    let mut output = limits::Output::default();
+    let mut output = limits::BoundedOutput::default();
     let mut emitter = Emitter::new();
     emitter.set_output(&mut output);
     emitter.set_unicode(true);
@@ -47,7 +47,7 @@ pub(super) fn to_nice_yaml(
     let mut emit = |event| {
         emitter
             .emit(event)
-            .map_err(|error| invalid(format!("cannot write YAML: {error}")))
+            .map_err(|error| invalid_operation(format!("cannot write YAML: {error}")))
     };
     emit(Event::stream_start(Encoding::Utf8))?;
     emit(Event::document_start(
@@ -55,13 +55,16 @@ pub(super) fn to_nice_yaml(
         &[],
         explicit_start != Some(true),
     ))?;
-    walk(value, &mut emit)?;
+    emit_value(value, &mut emit)?;
     emit(Event::document_end(true))?;
     emit(Event::stream_end())?;
     Ok(output.into_text())
 }
 
-fn walk(value: &Value, emit: &mut dyn FnMut(Event) -> Result<(), Error>) -> Result<(), Error> {
+fn emit_value(
+    value: &Value,
+    emit: &mut dyn FnMut(Event) -> Result<(), Error>,
+) -> Result<(), Error> {
     if is_list(value) {
         emit(Event::sequence_start(
             None,
@@ -69,22 +72,24 @@ fn walk(value: &Value, emit: &mut dyn FnMut(Event) -> Result<(), Error>) -> Resu
             true,
             SequenceStyle::Block,
         ))?;
-        value.try_iter()?.try_for_each(|item| walk(&item, emit))?;
+        value
+            .try_iter()?
+            .try_for_each(|item| emit_value(&item, emit))?;
         emit(Event::sequence_end())
     } else if value.kind() == ValueKind::Map {
         emit(Event::mapping_start(None, None, true, MappingStyle::Block))?;
-        for (key, value) in values::entries(value)? {
-            walk(&key, emit)?;
-            walk(&value, emit)?;
+        for (key, value) in values::map_entries(value)? {
+            emit_value(&key, emit)?;
+            emit_value(&value, emit)?;
         }
         emit(Event::mapping_end())
     } else {
-        emit(scalar(value))
+        emit(scalar_event(value))
     }
 }
 
-fn scalar(value: &Value) -> Event {
-    let text = values::text(value, Edition::Second).to_string();
+fn scalar_event(value: &Value) -> Event {
+    let text = values::to_text(value, Edition::Second).to_string();
     let needs_quotes =
         value.kind() == ValueKind::String && NOT_A_STRING.is_match(&text).unwrap_or(true);
     let text = match value.kind() {

@@ -257,7 +257,7 @@ pub fn layers(recipe: &Recipe) -> Vec<(String, Tree)> {
             .map(|node| {
                 (
                     node.name.to_string(),
-                    composer.node(node, &below()).unwrap(),
+                    composer.build_node_layer(node, &below()).unwrap(),
                 )
             })
             .collect()

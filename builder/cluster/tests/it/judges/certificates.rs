@@ -191,7 +191,9 @@ fn reloaded_unit_must_exist() {
     let server = "[[pki.server]]\nname = \"web\"\ndir = \"/etc/web\"\nreload = [\"nginx.service\"]";
     let recipe = vm_3node_with("", server);
     let error = with(&recipe, |composer| {
-        composer.node(&recipe.nodes[0], &below()).unwrap_err()
+        composer
+            .build_node_layer(&recipe.nodes[0], &below())
+            .unwrap_err()
     });
     assert!(
         error.to_string().starts_with("no such unit nginx.service"),
@@ -206,10 +208,12 @@ fn key_can_be_owned_by_any_existing_user() {
     let recipe = vm_3node_with("", client);
     with(&recipe, |composer| {
         let made = below_with(&[("prometheus", 110)]);
-        let tree = composer.node(&recipe.nodes[0], &made).unwrap();
+        let tree = composer.build_node_layer(&recipe.nodes[0], &made).unwrap();
         let key = tree.at("etc/prometheus/prometheus.key").unwrap().meta;
         assert_eq!((key.mode, key.uid, key.gid), (0o640, 110, 110));
-        let error = composer.node(&recipe.nodes[0], &below()).unwrap_err();
+        let error = composer
+            .build_node_layer(&recipe.nodes[0], &below())
+            .unwrap_err();
         assert!(error.to_string().starts_with("no such user prometheus"));
     });
 }
@@ -254,7 +258,7 @@ fn supports_custom_file_names_and_client_certificates() {
     }
     assert!(layers[1].1.at("etc/kubernetes/ssl/etcd-key.pem").is_some());
 
-    let bundle = with(&recipe, |composer| composer.admin().unwrap());
+    let bundle = with(&recipe, |composer| composer.build_admin_files().unwrap());
     let readme = text(&bundle, "README.md");
     assert!(
         readme.contains("| `backup.crt`, `backup.key` | another client certificate (user `root`)"),
@@ -265,7 +269,7 @@ fn supports_custom_file_names_and_client_certificates() {
         text(&layers[1].1, &format!("{at}.crt")),
         "one certificate, wherever it is"
     );
-    let facts = with(&recipe, |composer| composer.facts().unwrap());
+    let facts = with(&recipe, |composer| composer.summary().unwrap());
     assert_eq!(facts.certificates_until, Epoch::from_u32(NOW + 30 * 86_400));
     assert_ne!(text(&bundle, "backup.key"), text(&bundle, "client.key"));
 }
@@ -306,7 +310,7 @@ fn shared_certificate_is_valid_for_all_members() {
 #[test]
 fn admin_certificate_verifies_and_foreign_one_does_not() {
     let recipe = vm_3node();
-    let bundle = with(&recipe, |composer| composer.admin().unwrap());
+    let bundle = with(&recipe, |composer| composer.build_admin_files().unwrap());
     let desk = unpack_to_temp(&bundle);
     let client = ["-purpose", "sslclient"];
     let (taken, output) = verify(desk.path(), "ca.crt", "client.crt", &client);
@@ -324,7 +328,9 @@ fn admin_certificate_verifies_and_foreign_one_does_not() {
     let ca = text(&node, "etc/kubernetes/pki/etcd/ca.crt");
     assert_eq!(ca, text(&bundle, "ca.crt"));
 
-    let other = with(&pi_2node(), |composer| composer.admin().unwrap());
+    let other = with(&pi_2node(), |composer| {
+        composer.build_admin_files().unwrap()
+    });
     fs::write(desk.path().join("client.crt"), text(&other, "client.crt")).unwrap();
     assert!(!verify(desk.path(), "ca.crt", "client.crt", &client).0);
 }
@@ -337,7 +343,7 @@ fn ssh_host_keys_match_known_hosts() {
     let key = "etc/ssh/ssh_host_ed25519_key";
     let public = ok(node.path(), "ssh-keygen", &["-y", "-f", key]);
     assert_eq!(public.trim(), text(&tree, &format!("{key}.pub")).trim());
-    let bundle = with(&recipe, |composer| composer.admin().unwrap());
+    let bundle = with(&recipe, |composer| composer.build_admin_files().unwrap());
     let admin = unpack_to_temp(&bundle);
     let found = ok(
         admin.path(),

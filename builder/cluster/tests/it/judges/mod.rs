@@ -157,7 +157,7 @@ fn caller_can_override_etcdctl_defaults() {
 #[test]
 fn admin_environment_points_at_its_own_directory() {
     let recipe = vm_3node();
-    let bundle = with(&recipe, |composer| composer.admin().unwrap());
+    let bundle = with(&recipe, |composer| composer.build_admin_files().unwrap());
     let desk = unpack_to_temp(&bundle);
     let here = fs::canonicalize(desk.path()).unwrap();
     let line = ". ./env && echo $ETCDCTL_KEY && test -r $ETCDCTL_KEY";
@@ -201,7 +201,7 @@ fn ca_private_key_is_in_no_layer_or_bundle() {
         let mut trees = layers(&recipe);
         trees.push((
             "admin".into(),
-            with(&recipe, |composer| composer.admin().unwrap()),
+            with(&recipe, |composer| composer.build_admin_files().unwrap()),
         ));
         let contains = |hay: &[u8]| {
             needles
@@ -256,9 +256,11 @@ fn layers_are_deterministic() {
         };
         assert_eq!(digests(), digests());
         with(&recipe, |composer| {
-            let tree = composer.node(&recipe.nodes[0], &below()).unwrap();
-            assert_ne!(composer.seal(&tree), tree.digest());
-            assert_eq!(composer.seal(&tree), composer.seal(&tree));
+            let tree = composer
+                .build_node_layer(&recipe.nodes[0], &below())
+                .unwrap();
+            assert_ne!(composer.keyed_digest(&tree), tree.digest());
+            assert_eq!(composer.keyed_digest(&tree), composer.keyed_digest(&tree));
         });
     }
 }
@@ -327,7 +329,10 @@ fn rejects_unsuitable_directories() {
         let mut recipe = vm_3node();
         change(&mut recipe);
         with(&recipe, |composer| {
-            composer.node(&recipe.nodes[0], &below()).err().unwrap()
+            composer
+                .build_node_layer(&recipe.nodes[0], &below())
+                .err()
+                .unwrap()
         })
     };
     assert!(matches!(
@@ -349,7 +354,7 @@ fn rejects_unsuitable_directories() {
 #[test]
 fn summary_reports_quorum_warnings_and_expiry() {
     with(&pi_2node(), |composer| {
-        let facts = composer.facts().unwrap();
+        let facts = composer.summary().unwrap();
         assert_eq!(facts.quorum.tolerance(), 0);
         // For having two members, no name server, and no gateway.
         assert_eq!(facts.warnings.len(), 3);

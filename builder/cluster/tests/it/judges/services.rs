@@ -89,11 +89,14 @@ fn issued(recipe: &Recipe, keys: KeyGenerations) -> TempDir {
     let from = Epoch::from_u32(NOW);
     let composer = Composer::new(recipe, &secret, Issuance { from, keys }, &sources).unwrap();
     for node in &recipe.nodes {
-        let tree = composer.certificates(node).unwrap();
+        let tree = composer.certificate_tree(node).unwrap();
         unpack(&tree, &dir.path().join(node.name.as_str()));
     }
     fs::create_dir(dir.path().join("admin")).unwrap();
-    unpack(&composer.admin().unwrap(), &dir.path().join("admin"));
+    unpack(
+        &composer.build_admin_files().unwrap(),
+        &dir.path().join("admin"),
+    );
     dir
 }
 
@@ -157,7 +160,7 @@ fn additional_ca_signs_its_clients_and_servers() {
     }
 
     let until = with(&recipe, |composer| {
-        composer.facts().unwrap().certificates_until
+        composer.summary().unwrap().certificates_until
     });
     assert_eq!(until.seconds(), u64::from(NOW) + 100 * 86_400);
 }

@@ -42,9 +42,9 @@ pub(super) fn write(
         .into_par_iter()
         .filter_map(Node::member)
         .map(|member| {
-            let (node, tree) = (member.node, composer.overlay(member)?);
+            let (node, tree) = (member.node, composer.build_overlay(member)?);
             let etcd = assembly.etcd_layer(&node.name)?;
-            let key = key(secret, etcd, composer.seal(&tree));
+            let key = key(secret, etcd, composer.keyed_digest(&tree));
             Ok((
                 OutputFile::of(request, out, ImageFormat::Overlay, node, key),
                 (etcd, tree),
@@ -96,7 +96,7 @@ fn etcd_part(etcd: &LayerFile) -> Result<Vec<u8>, AnyError> {
         squashfs::read(etcd.body.bytes()).map_err(|error| Failure::Storage.error(error))?;
     // With an overlay, etcd runs as a systemd unit rather than in a container.
     tree.retain(|path, _| !path.is_within(container::STORE_HOME));
-    overlay::leave_out_common(&mut tree);
+    overlay::omit_common_files(&mut tree);
     archive::part(&tree).map_err(unfit)
 }
 

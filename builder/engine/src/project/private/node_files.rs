@@ -3,7 +3,7 @@
 use super::inputs::{PrivateInputs, has_cluster_secret};
 use crate::project::Project;
 use imgbuild_base::{AnyError, Events, Failure, Kind, TreePath};
-use imgbuild_cluster::{Contents, FileEntry, RecipeFiles, Scope};
+use imgbuild_cluster::{ContentResolver, FileEntry, RecipeFiles, Scope};
 use imgbuild_recipe::NodeFileError;
 use imgbuild_recipe::content::is_open_key;
 use imgbuild_recipe::resolved::{ContentSource, FileContent, Node, UserFile};
@@ -193,7 +193,7 @@ fn for_each_file(
         } else {
             Scope::Node(node)
         };
-        let contents = Contents::masked(sources, recipe, scope);
+        let contents = ContentResolver::masked(sources, recipe, scope);
         for file in node.system.files.iter().filter(|it| it.public == public) {
             // Only templates differ between nodes, and the others may be large.
             let seen = seen.entry(&file.path).or_default();
@@ -215,7 +215,7 @@ fn for_each_file(
         }
         for unit in node.system.units.iter().filter(|it| it.public == public) {
             if let Some((path, content)) = unit.file()
-                && let Ok(data) = contents.data(content)
+                && let Ok(data) = contents.resolve(content)
             {
                 let mode = data.default_mode();
                 visit(&NodeFile {
