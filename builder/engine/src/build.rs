@@ -161,7 +161,7 @@ fn write_enrolment(assembly: &Assembly<'_>, out: &OutDir) -> Result<(), AnyError
         return Ok(());
     };
     make_private_dir(&out.path().join(boot_keys::DIRECTORY))?;
-    for (name, bytes) in signed::enrolment(keys)? {
+    for (name, bytes) in signed::enrolment_files(keys)? {
         out.put_with_mode(&format!("{}/{name}", boot_keys::DIRECTORY), &bytes, 0o644)?;
     }
     Ok(())

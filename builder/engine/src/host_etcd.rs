@@ -16,7 +16,7 @@ use imgbuild_golang::HostPlatform;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::EtcdSource;
 use imgbuild_system::Overlays;
-use imgbuild_system::prune::{Keep, PruneOptions};
+use imgbuild_system::prune::{KeepRules, PruneOptions};
 use std::error::Error;
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt as _;
@@ -107,7 +107,7 @@ fn packaged<const N: usize>(
         modules: false,
         firmware: false,
     };
-    let keep = Arc::new(Keep::of_base(&Overlays::builtin(), options).map_err(unavailable)?);
+    let keep = Arc::new(KeepRules::for_base(&Overlays::builtin(), options).map_err(unavailable)?);
     let mut graph = StepGraph::default();
     let mut steps = Vec::new();
     for package in client.packages(lock)? {

@@ -10,7 +10,7 @@ use std::path::Path;
 pub fn of_card(path: &Path) -> Option<PiBoards> {
     let card = Opened::new(Medium::open(path, LARGEST).ok()?).ok()?;
     let config = card.text("config.txt").ok()??;
-    PiBoards::of_card(config.as_bytes(), |name| {
+    PiBoards::from_card(config.as_bytes(), |name| {
         card.files().any(|(path, _)| path.as_str() == name)
     })
 }

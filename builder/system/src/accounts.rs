@@ -15,7 +15,7 @@ const FIRST: u32 = 300;
 const COUNT: u32 = 400;
 
 /// Whether a number is in one of the ranges for the recipe's accounts.
-pub fn is_of_recipe(id: u32) -> bool {
+pub fn is_in_recipe_range(id: u32) -> bool {
     (FIRST..FIRST + COUNT).contains(&id) || id >= 1000
 }
 
@@ -42,7 +42,7 @@ pub fn with_accounts(tree: &Tree, lines: &str, pinned: &AccountIds) -> Result<Tr
     let mut taken: Vec<u32> = AccountLine::parse_all(&all)
         .filter_map(AccountLine::id)
         .collect();
-    let pinned = usable(pinned, &AccountIds::of(&files), lines);
+    let pinned = usable_pins(pinned, &AccountIds::of(&files), lines);
     taken.extend(
         pinned
             .users
@@ -78,7 +78,7 @@ pub fn with_accounts(tree: &Tree, lines: &str, pinned: &AccountIds) -> Result<Tr
 }
 
 /// Returns the pins that conflict neither with existing accounts nor with numbers in `lines`.
-fn usable(pinned: &AccountIds, existing: &AccountIds, lines: &str) -> AccountIds {
+fn usable_pins(pinned: &AccountIds, existing: &AccountIds, lines: &str) -> AccountIds {
     let explicit: Vec<(&str, u32)> = lines
         .lines()
         .filter_map(|line| {

@@ -22,14 +22,14 @@ const PADDING: &str = "kernel/x86/alignment";
 
 /// Returns the firmware that `modules` request and `system` has, with paths below `to`. Links are
 /// replaced by their targets.
-pub(crate) fn requested_by<'a>(
+pub(crate) fn firmware_for_modules<'a>(
     modules: impl IntoIterator<Item = &'a KernelModule>,
     system: &Tree,
     to: &str,
 ) -> Vec<(TreePath, Entry)> {
     modules
         .into_iter()
-        .flat_map(|module| module.values("firmware"))
+        .flat_map(|module| module.modinfo_values("firmware"))
         .filter_map(|name| {
             let entry = system.get(&resolve(system, &format!("{FIRMWARE}/{name}"))?)?;
             Some((TreePath::new(&format!("{to}/{name}")).ok()?, entry.clone()))
@@ -64,7 +64,7 @@ impl Microcode {
 
     /// Appends the uncompressed archive that Linux looks for at the start of the initramfs
     /// (Documentation/arch/x86/microcode.rst).
-    pub(crate) fn write(&self, epoch: Epoch, out: &mut Vec<u8>) -> Result<(), CpioError> {
+    pub(crate) fn write_archive(&self, epoch: Epoch, out: &mut Vec<u8>) -> Result<(), CpioError> {
         let path = |name: String| TreePath::new(&name).map_err(|_| CpioError::Name { name });
         let mut tree = Tree::new();
         tree.put_dir(path(PADDING.to_owned())?, Meta::root(0o755, epoch));

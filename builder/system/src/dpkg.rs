@@ -8,7 +8,7 @@ use std::fmt::Write as _;
 
 /// Builds the database for `packages`. Files that are absent from `tree`, the composed root, are
 /// not listed.
-pub(crate) fn database(packages: &[UnpackedDeb], tree: &Tree, epoch: Epoch) -> Tree {
+pub(crate) fn build_database(packages: &[UnpackedDeb], tree: &Tree, epoch: Epoch) -> Tree {
     let mut stanzas = BTreeMap::new();
     let mut database = Tree::new();
     let mut put = |name: &str, text: String| {
@@ -20,7 +20,7 @@ pub(crate) fn database(packages: &[UnpackedDeb], tree: &Tree, epoch: Epoch) -> T
         let control = package.control();
         let field = |name| control.get(name).unwrap_or("");
         let (name, arch) = (field("Package"), field("Architecture"));
-        stanzas.insert(name.to_owned(), stanza(package, tree));
+        stanzas.insert(name.to_owned(), status_stanza(package, tree));
 
         let mut list = "/.\n".to_owned();
         for path in package.paths().filter(|path| tree.get(path).is_some()) {
@@ -41,7 +41,7 @@ pub(crate) fn database(packages: &[UnpackedDeb], tree: &Tree, epoch: Epoch) -> T
 }
 
 /// Returns a package's `status` stanza: its control file with the status inserted after the name.
-fn stanza(package: &UnpackedDeb, tree: &Tree) -> String {
+fn status_stanza(package: &UnpackedDeb, tree: &Tree) -> String {
     let text = package.control().as_str().trim_end();
     let (first, rest) = text.split_once('\n').unwrap_or((text, ""));
     let mut stanza = format!("{first}\nStatus: install ok installed\n{rest}\n");

@@ -1,25 +1,25 @@
 //! Finds an image's driver for a device.
 
 use crate::compose::{BaseSystem, MODULES};
-use crate::kmod::{built_in, canonical};
+use crate::kmod::{builtin_modules, canonical_name};
 use globset::Glob;
 use std::collections::BTreeSet;
 
 /// The devices that an image supports. Queries take the content of a `modalias` file in /sys.
 #[derive(Clone, Debug)]
 pub struct Drivers {
-    aliases: Vec<Alias>,
+    aliases: Vec<ModuleAlias>,
     initramfs: BTreeSet<String>,
     built_in: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug)]
-struct Alias {
+struct ModuleAlias {
     pattern: String,
     module: String,
 }
 
-impl Alias {
+impl ModuleAlias {
     fn matches(&self, modalias: &str) -> bool {
         // The literal prefix rules out most of the thousands of patterns without compiling them.
         let prefix = self.pattern.split(['*', '?', '[']).next().unwrap_or("");
@@ -32,7 +32,7 @@ impl Drivers {
     pub fn of(system: &BaseSystem) -> Self {
         let modules = &system.kernel.modules;
         let aliases = modules.all.iter().flat_map(|module| {
-            module.values("alias").map(|pattern| Alias {
+            module.modinfo_values("alias").map(|pattern| ModuleAlias {
                 pattern: pattern.to_owned(),
                 module: module.name.clone(),
             })
@@ -45,7 +45,7 @@ impl Drivers {
                 .chain(&modules.found)
                 .cloned()
                 .collect(),
-            built_in: built_in(
+            built_in: builtin_modules(
                 &system.tree,
                 &format!("{MODULES}/{}", system.kernel.version),
             ),
@@ -53,7 +53,7 @@ impl Drivers {
     }
 
     /// Returns a module that the initramfs loads for the device.
-    pub fn in_initramfs(&self, modalias: &str) -> Option<&str> {
+    pub fn initramfs_module(&self, modalias: &str) -> Option<&str> {
         self.aliases
             .iter()
             .find(|alias| self.initramfs.contains(&alias.module) && alias.matches(modalias))
@@ -61,7 +61,7 @@ impl Drivers {
     }
 
     /// Returns a module that the running system loads for the device.
-    pub fn in_system(&self, modalias: &str) -> Option<&str> {
+    pub fn system_module(&self, modalias: &str) -> Option<&str> {
         self.aliases
             .iter()
             .find(|alias| alias.matches(modalias))
@@ -70,7 +70,7 @@ impl Drivers {
 
     /// Whether a module is part of the kernel itself, which does not list its devices.
     pub fn is_built_in(&self, module: &str) -> bool {
-        self.built_in.contains(&canonical(module))
+        self.built_in.contains(&canonical_name(module))
     }
 }
 
@@ -92,13 +92,13 @@ mod tests {
         }
         let drivers = Drivers::of(&system);
         assert_eq!(
-            drivers.in_initramfs("usb:v0BDAd0100ic08in00"),
+            drivers.initramfs_module("usb:v0BDAd0100ic08in00"),
             Some("virtio_blk")
         );
-        assert_eq!(drivers.in_system("usb:v0BDAd0300ic08in00"), None);
+        assert_eq!(drivers.system_module("usb:v0BDAd0300ic08in00"), None);
         let card = "pci:v000010ECd00008168sv00001043";
-        assert_eq!(drivers.in_system(card), Some("virtio_net"));
-        assert_eq!(drivers.in_initramfs(card), None);
+        assert_eq!(drivers.system_module(card), Some("virtio_net"));
+        assert_eq!(drivers.initramfs_module(card), None);
         assert!(drivers.is_built_in("ext4") && !drivers.is_built_in("virtio-net"));
     }
 }

@@ -10,7 +10,7 @@ use object::read::elf::{Dyn, FileHeader, ProgramHeader};
 
 /// A summary of an ELF file's dynamic section.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Dynamic {
+pub(crate) struct DynamicSection {
     /// Target machine, as an ELF `EM_` constant.
     pub(crate) machine: u16,
     /// The library's soname.
@@ -24,7 +24,7 @@ pub(crate) struct Dynamic {
 }
 
 /// Returns the ELF machine type for an architecture.
-pub(crate) const fn machine(arch: Arch) -> u16 {
+pub(crate) const fn machine_type(arch: Arch) -> u16 {
     match arch {
         Arch::Amd64 => EM_X86_64,
         Arch::Arm64 => EM_AARCH64,
@@ -35,20 +35,20 @@ pub(crate) const fn machine(arch: Arch) -> u16 {
 /// Parses a file's dynamic section. Returns `None` if the file is not a dynamically linked ELF
 /// file, or if its names add up to more than the file size. A linker stores each name once, whereas
 /// many entries that share one long name could use unbounded memory.
-pub(crate) fn dynamic(bytes: &[u8]) -> Option<Dynamic> {
+pub(crate) fn parse_dynamic(bytes: &[u8]) -> Option<DynamicSection> {
     match bytes.get(..5)? {
-        [0x7F, b'E', b'L', b'F', 1] => read::<FileHeader32<Endianness>>(bytes),
-        [0x7F, b'E', b'L', b'F', 2] => read::<FileHeader64<Endianness>>(bytes),
+        [0x7F, b'E', b'L', b'F', 1] => read_dynamic::<FileHeader32<Endianness>>(bytes),
+        [0x7F, b'E', b'L', b'F', 2] => read_dynamic::<FileHeader64<Endianness>>(bytes),
         _ => None,
     }
 }
 
-fn read<E: FileHeader<Endian = Endianness>>(bytes: &[u8]) -> Option<Dynamic> {
+fn read_dynamic<E: FileHeader<Endian = Endianness>>(bytes: &[u8]) -> Option<DynamicSection> {
     let header = E::parse(bytes).ok()?;
     let endian = header.endian().ok()?;
-    let mut found = Dynamic {
+    let mut found = DynamicSection {
         machine: header.e_machine(endian),
-        ..Dynamic::default()
+        ..DynamicSection::default()
     };
     for segment in header.program_headers(endian, bytes).ok()? {
         if let Ok(Some(path)) = segment.interpreter(endian, bytes) {

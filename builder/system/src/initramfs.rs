@@ -136,7 +136,7 @@ pub fn build(
     }
     let early = modules.early.iter().map(|name| format!("{name}.ko\n"));
     put("modules/order", plain, early.collect::<String>().into());
-    for (name, text) in kmod::for_busybox(modules) {
+    for (name, text) in kmod::busybox_indexes(modules) {
         put(&format!("modules/{name}"), plain, text.into());
     }
     if let Ok(path) = TreePath::new(&format!("lib/modules/{}", base.kernel.version)) {
@@ -144,7 +144,9 @@ pub fn build(
     }
     if base.features.contains(&Feature::Physical) {
         let drivers = modules.found.iter().filter_map(|name| modules.get(name));
-        for (path, entry) in device_firmware::requested_by(drivers, &base.tree, "lib/firmware") {
+        for (path, entry) in
+            device_firmware::firmware_for_modules(drivers, &base.tree, "lib/firmware")
+        {
             tree.put(path, entry);
         }
     }
@@ -186,7 +188,7 @@ fn with_libraries(
         if files.insert(path, bytes.clone()).is_some() {
             continue;
         }
-        let dynamic = elf::dynamic(bytes).unwrap_or_default();
+        let dynamic = elf::parse_dynamic(bytes).unwrap_or_default();
         open.extend(
             dynamic
                 .interpreter
@@ -214,7 +216,7 @@ pub fn pack(
     cpio::write_newc(&tree, &mut archive)?;
     let mut packed = Vec::new();
     for microcode in &base.kernel.microcode {
-        microcode.write(epoch, &mut packed)?;
+        microcode.write_archive(epoch, &mut packed)?;
     }
     packed.extend(cpio::compress_zstd(&archive, LEVEL)?);
     Ok(packed)

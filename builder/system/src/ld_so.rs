@@ -24,13 +24,13 @@ const ENTRY: usize = 24;
 const LITTLE_ENDIAN: u8 = 2;
 
 /// Returns the configured directories in search order.
-pub(crate) fn directories(tree: &Tree) -> Vec<String> {
+pub(crate) fn configured_directories(tree: &Tree) -> Vec<String> {
     let mut found = Vec::new();
-    read(tree, CONFIGURATION, MAX_INCLUDE_DEPTH, &mut found);
+    read_config(tree, CONFIGURATION, MAX_INCLUDE_DEPTH, &mut found);
     found
 }
 
-fn read(tree: &Tree, file: &str, depth: usize, found: &mut Vec<String>) {
+fn read_config(tree: &Tree, file: &str, depth: usize, found: &mut Vec<String>) {
     let Some(text) = resolve(tree, file).and_then(|path| tree.file(path.as_str())) else {
         return;
     };
@@ -39,9 +39,9 @@ fn read(tree: &Tree, file: &str, depth: usize, found: &mut Vec<String>) {
         match line.strip_prefix("include") {
             Some(patterns) if patterns.starts_with(char::is_whitespace) => {
                 let patterns = patterns.split_whitespace();
-                for path in patterns.flat_map(|pattern| matching(tree, pattern)) {
+                for path in patterns.flat_map(|pattern| expand_glob(tree, pattern)) {
                     if depth > 0 {
-                        read(tree, path.as_str(), depth - 1, found);
+                        read_config(tree, path.as_str(), depth - 1, found);
                     }
                 }
             }
@@ -53,7 +53,7 @@ fn read(tree: &Tree, file: &str, depth: usize, found: &mut Vec<String>) {
     }
 }
 
-fn matching(tree: &Tree, pattern: &str) -> Vec<TreePath> {
+fn expand_glob(tree: &Tree, pattern: &str) -> Vec<TreePath> {
     let pattern = pattern.trim_start_matches('/');
     let glob = GlobBuilder::new(pattern).literal_separator(true).build();
     let Ok(glob) = glob.map(|glob| glob.compile_matcher()) else {
@@ -74,10 +74,10 @@ fn matching(tree: &Tree, pattern: &str) -> Vec<TreePath> {
 }
 
 /// Builds `ld.so.cache` for the libraries in a root file system.
-pub(crate) fn cache(tree: &Tree, arch: Arch) -> Vec<u8> {
-    let mut libraries = libraries(tree, arch);
+pub(crate) fn build_cache(tree: &Tree, arch: Arch) -> Vec<u8> {
+    let mut libraries = loadable_libraries(tree, arch);
     // The sort is stable, so libraries with the same name stay in search order.
-    libraries.sort_by(|(one, _), (other, _)| compare(other, one));
+    libraries.sort_by(|(one, _), (other, _)| compare_library_names(other, one));
     let strings_at = HEAD + libraries.len() * ENTRY;
     let mut entries = Vec::new();
     let mut strings = Vec::new();
@@ -86,18 +86,18 @@ pub(crate) fn cache(tree: &Tree, arch: Arch) -> Vec<u8> {
             let at = strings_at + strings.len();
             strings.extend_from_slice(text.as_bytes());
             strings.push(0);
-            number(at)
+            encode_u32(at)
         };
         let (name, path) = (put(name), put(path));
-        entries.extend(kind(arch).to_le_bytes());
+        entries.extend(entry_flags(arch).to_le_bytes());
         entries.extend(name);
         entries.extend(path);
         // The obsolete kernel version field and the hardware capability mask.
         entries.extend([0; 12]);
     }
     let mut cache = MAGIC.to_vec();
-    cache.extend(number(libraries.len()));
-    cache.extend(number(strings.len()));
+    cache.extend(encode_u32(libraries.len()));
+    cache.extend(encode_u32(strings.len()));
     cache.push(LITTLE_ENDIAN);
     cache.resize(HEAD, 0);
     cache.extend(entries);
@@ -106,7 +106,7 @@ pub(crate) fn cache(tree: &Tree, arch: Arch) -> Vec<u8> {
 }
 
 /// A file in one of the linker's directories that is named like a library.
-struct Candidate<'a> {
+struct LibraryCandidate<'a> {
     /// The directory as the configuration names it.
     dir: String,
     path: TreePath,
@@ -114,7 +114,7 @@ struct Candidate<'a> {
     content: &'a [u8],
 }
 
-impl Candidate<'_> {
+impl LibraryCandidate<'_> {
     fn location(&self) -> String {
         format!("{}/{}", self.dir, self.path.name())
     }
@@ -129,12 +129,12 @@ fn standard_directories(arch: Arch) -> [String; 3] {
 }
 
 fn search_path(tree: &Tree, arch: Arch) -> impl Iterator<Item = String> + use<> {
-    directories(tree)
+    configured_directories(tree)
         .into_iter()
         .chain(standard_directories(arch))
 }
 
-fn candidates(tree: &Tree, dirs: impl Iterator<Item = String>) -> Vec<Candidate<'_>> {
+fn list_candidates(tree: &Tree, dirs: impl Iterator<Item = String>) -> Vec<LibraryCandidate<'_>> {
     let mut seen = BTreeSet::new();
     let mut found = Vec::new();
     for dir in dirs {
@@ -146,7 +146,7 @@ fn candidates(tree: &Tree, dirs: impl Iterator<Item = String>) -> Vec<Candidate<
                 && let Some(file) = resolve(tree, path.as_str())
                 && let Some(content) = tree.file(file.as_str())
             {
-                found.push(Candidate {
+                found.push(LibraryCandidate {
                     dir: dir.clone(),
                     path: path.clone(),
                     is_link: matches!(entry.kind, Kind::Symlink(_)),
@@ -164,15 +164,15 @@ pub(crate) fn is_library_name(name: &str) -> bool {
 
 /// Returns the name and path of each library that can be loaded by name, in search order. Empty
 /// files count, because they stand for the libraries of lower layers in an outline.
-fn libraries(tree: &Tree, arch: Arch) -> Vec<(String, String)> {
-    let is_loadable = |file: &Candidate<'_>| {
+fn loadable_libraries(tree: &Tree, arch: Arch) -> Vec<(String, String)> {
+    let is_loadable = |file: &LibraryCandidate<'_>| {
         file.content.is_empty()
-            || elf::dynamic(file.content).is_some_and(|dynamic| {
+            || elf::parse_dynamic(file.content).is_some_and(|dynamic| {
                 let is_own_name = dynamic.name.is_none_or(|own| own == file.path.name());
-                dynamic.machine == elf::machine(arch) && (file.is_link || is_own_name)
+                dynamic.machine == elf::machine_type(arch) && (file.is_link || is_own_name)
             })
     };
-    candidates(tree, search_path(tree, arch))
+    list_candidates(tree, search_path(tree, arch))
         .into_iter()
         .filter(is_loadable)
         .map(|file| (file.path.name().to_owned(), file.location()))
@@ -181,11 +181,11 @@ fn libraries(tree: &Tree, arch: Arch) -> Vec<(String, String)> {
 
 /// Returns the links from sonames to libraries that ldconfig(8) would create, with their targets.
 pub(crate) fn missing_links(tree: &Tree, arch: Arch) -> BTreeMap<TreePath, String> {
-    let mut files = candidates(tree, search_path(tree, arch));
+    let mut files = list_candidates(tree, search_path(tree, arch));
     // The newest version comes last and wins.
-    files.sort_by(|one, other| compare(one.path.name(), other.path.name()));
-    let link = |file: &Candidate<'_>| {
-        let soname = elf::dynamic(file.content)?.name?;
+    files.sort_by(|one, other| compare_library_names(one.path.name(), other.path.name()));
+    let link = |file: &LibraryCandidate<'_>| {
+        let soname = elf::parse_dynamic(file.content)?.name?;
         let link = file.path.parent()?.join(&soname).ok()?;
         let is_missing = !soname.contains('/') && tree.get(&link).is_none();
         is_missing.then(|| (link, file.path.name().to_owned()))
@@ -196,10 +196,10 @@ pub(crate) fn missing_links(tree: &Tree, arch: Arch) -> BTreeMap<TreePath, Strin
 /// Whether a configured directory has a library that the linker would not find.
 pub(crate) fn is_outdated(tree: &Tree, arch: Arch) -> bool {
     let standard = standard_directories(arch).map(|dir| resolve(tree, &dir));
-    let others = directories(tree)
+    let others = configured_directories(tree)
         .into_iter()
         .filter(|dir| !standard.contains(&resolve(tree, dir)));
-    let files = candidates(tree, others);
+    let files = list_candidates(tree, others);
     if files.is_empty() {
         return false;
     }
@@ -213,12 +213,12 @@ pub(crate) fn is_outdated(tree: &Tree, arch: Arch) -> bool {
 }
 
 /// Encodes an offset or a count. A cache is always far smaller than four gigabytes.
-fn number(value: usize) -> [u8; 4] {
+fn encode_u32(value: usize) -> [u8; 4] {
     u32::try_from(value).unwrap_or(u32::MAX).to_le_bytes()
 }
 
 /// Returns the entry flags, which identify glibc and the architecture's ABI.
-const fn kind(arch: Arch) -> u32 {
+const fn entry_flags(arch: Arch) -> u32 {
     match arch {
         Arch::Amd64 => 0x0303,
         Arch::Arm64 => 0x0a03,
@@ -228,13 +228,13 @@ const fn kind(arch: Arch) -> u32 {
 
 /// Compares names in the order that the dynamic linker expects: runs of digits compare numerically
 /// and sort after all other characters.
-fn compare(one: &str, other: &str) -> Ordering {
+fn compare_library_names(one: &str, other: &str) -> Ordering {
     let (mut one, mut other) = (one.bytes().peekable(), other.bytes().peekable());
     loop {
         let order = match (one.peek().copied(), other.peek().copied()) {
             (None, None) => return Ordering::Equal,
             (Some(a), Some(b)) if a.is_ascii_digit() && b.is_ascii_digit() => {
-                value(&mut one).cmp(&value(&mut other))
+                take_number(&mut one).cmp(&take_number(&mut other))
             }
             (Some(a), _) if a.is_ascii_digit() => Ordering::Greater,
             (_, Some(b)) if b.is_ascii_digit() => Ordering::Less,
@@ -250,7 +250,7 @@ fn compare(one: &str, other: &str) -> Ordering {
     }
 }
 
-fn value(text: &mut Peekable<Bytes<'_>>) -> u64 {
+fn take_number(text: &mut Peekable<Bytes<'_>>) -> u64 {
     let mut value: u64 = 0;
     while let Some(digit) = text.next_if(u8::is_ascii_digit) {
         value = value
@@ -345,7 +345,7 @@ mod tests {
         run(Command::new("/sbin/ldconfig").arg("-r").arg(root.path()));
         let theirs = listed(&root.path().join(CACHE));
         let own = root.path().join("own.cache");
-        fs_err::write(&own, cache(&tree, Arch::Amd64)).unwrap();
+        fs_err::write(&own, build_cache(&tree, Arch::Amd64)).unwrap();
         assert_eq!(listed(&own), theirs);
         assert_eq!(theirs.len(), 5, "{theirs:#?}");
     }
@@ -359,7 +359,7 @@ mod tests {
             "libc.so",
             "libcap.so.2",
         ];
-        names.sort_by(|one, other| compare(one, other));
+        names.sort_by(|one, other| compare_library_names(one, other));
         assert_eq!(
             names,
             [
@@ -378,7 +378,7 @@ mod tests {
         let path = TreePath::new(CONFIGURATION).unwrap();
         let text = "include /etc/ld.so.conf\n/a:/b, c\n";
         tree.put_file(path, Meta::root(0o644, Epoch::ZERO), text);
-        let found = directories(&tree);
+        let found = configured_directories(&tree);
         assert_eq!(found.len(), 2 * (MAX_INCLUDE_DEPTH + 1));
         assert_eq!(found[..2], ["/a", "/b"]);
     }

@@ -3,13 +3,13 @@
 //!
 //! The pipeline:
 //! 1. [`packages::PackageSelection`] lists the packages to install and to exclude for a board.
-//! 2. [`prune::Keep`] determines which files to leave out of an image.
+//! 2. [`prune::KeepRules`] determines which files to leave out of an image.
 //! 3. [`compose()`] installs the packages as dpkg would, interpreting their maintainer scripts
 //!    ([`imgbuild_scripts`]), and adapts the result for a node. Among other things, it prunes the
 //!    base packages, disables their units, and selects and indexes kernel modules ([`kmod`]).
 //! 4. [`check`] finds libraries, units and users that are missing because too much was pruned. Node
 //!    layers are checked against the base's [`outline()`].
-//! 5. [`boot::make`] packs the initramfs and the other boot files.
+//! 5. [`boot::build`] packs the initramfs and the other boot files.
 //!
 //! All files that are not from Debian come from [`Overlays`], a compiled-in, overridable copy of
 //! the repository's `overlays/` directory.
@@ -39,7 +39,7 @@ mod triggers;
 pub mod units;
 mod users;
 
-pub use accounts::{is_of_recipe, with_accounts};
+pub use accounts::{is_in_recipe_range, with_accounts};
 pub use base_outline::outline;
 pub use compose::{
     BaseRequest, BaseSystem, ComposeError, EfiPrograms, InstalledKernel, PackageChoices,

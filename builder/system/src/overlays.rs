@@ -192,7 +192,7 @@ impl Overlays {
 
     /// Returns the trimmed lines of a list file with their line numbers, skipping comments and
     /// empty lines.
-    pub(crate) fn list(&self, path: &str) -> Result<Vec<(usize, &str)>, OverlayError> {
+    pub(crate) fn list_lines(&self, path: &str) -> Result<Vec<(usize, &str)>, OverlayError> {
         Ok(self
             .text(path)?
             .lines()
@@ -204,12 +204,12 @@ impl Overlays {
 
     /// Returns the files under `base/etc` and `base/usr`, to be overlaid on the packages. They are
     /// owned by root, with mode 0755 if they start with `#!` and 0644 otherwise.
-    pub fn base(&self, epoch: Epoch) -> Tree {
+    pub fn base_tree(&self, epoch: Epoch) -> Tree {
         self.system_files("base/", epoch)
     }
 
     /// Returns the base layer files that are specific to the Raspberry Pi.
-    pub(crate) fn raspberry_pi(&self, epoch: Epoch) -> Tree {
+    pub(crate) fn raspberry_pi_files(&self, epoch: Epoch) -> Tree {
         self.system_files("pi/", epoch)
     }
 
@@ -277,7 +277,7 @@ mod tests {
 
     #[test]
     fn scripts_are_executable() {
-        let base = Overlays::builtin().base(Epoch::ZERO);
+        let base = Overlays::builtin().base_tree(Epoch::ZERO);
         let mode = |path| base.at(path).unwrap().meta.mode;
         assert_eq!(mode("usr/lib/imgbuild/report"), 0o755);
         assert_eq!(mode("etc/fstab"), 0o644);

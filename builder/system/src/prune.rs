@@ -26,7 +26,7 @@ pub struct PruneOptions {
 
 /// The rules that determine which package files are kept.
 #[derive(Clone, Debug)]
-pub struct Keep {
+pub struct KeepRules {
     lines: Vec<(FilterAction, Glob)>,
     digest: Digest,
     /// Compiled on first use, since a build whose packages are already unpacked does not need it.
@@ -63,19 +63,19 @@ impl FilterAction {
     }
 }
 
-impl Keep {
+impl KeepRules {
     /// Loads the rules for packages that only the base needs.
     ///
     /// # Errors
     /// Returns an [`OverlayError`] if a list is missing or a line is not `keep PATTERN`,
     /// `drop PATTERN` or `after PATTERN`.
-    pub fn of_base(overlays: &Overlays, options: PruneOptions) -> Result<Self, OverlayError> {
+    pub fn for_base(overlays: &Overlays, options: PruneOptions) -> Result<Self, OverlayError> {
         Self::read(overlays, &[BASE], options)
     }
 
     /// Loads the rules for requested packages and their dependencies, which lose only their
     /// documentation.
-    pub fn of_named(overlays: &Overlays, options: PruneOptions) -> Result<Self, OverlayError> {
+    pub fn for_requested(overlays: &Overlays, options: PruneOptions) -> Result<Self, OverlayError> {
         Self::read(overlays, &[], options)
     }
 
@@ -87,7 +87,7 @@ impl Keep {
         let mut lines = Vec::new();
         let documentation = (!options.docs).then_some(DOCUMENTATION);
         for file in lists.iter().copied().chain(documentation) {
-            let list = overlays.list(file)?.into_iter();
+            let list = overlays.list_lines(file)?.into_iter();
             lines.extend(list.map(|(line, text)| (file, line, text)));
         }
         if options.modules {
@@ -107,7 +107,7 @@ impl Keep {
             hasher.field(text);
             let (verdict, pattern) = FilterAction::parse(text)
                 .ok_or_else(|| wrong(format!("{text:?} is not `keep …`, `drop …` or `after …`")))?;
-            let pattern = glob(pattern).map_err(|error| wrong(error.to_string()))?;
+            let pattern = compile_glob(pattern).map_err(|error| wrong(error.to_string()))?;
             parsed.push((verdict, pattern));
         }
         Ok(Self {
@@ -121,7 +121,7 @@ impl Keep {
     ///
     /// # Errors
     /// Returns an [`OverlayError`] if the patterns exceed the limits of the glob library.
-    pub fn judge(&self) -> Result<&FileFilter, OverlayError> {
+    pub fn filter(&self) -> Result<&FileFilter, OverlayError> {
         let judge = self.judge.get_or_init(|| FileFilter::new(&self.lines));
         judge.as_ref().map_err(Clone::clone)
     }
@@ -147,23 +147,23 @@ impl FileFilter {
         Ok(Self { patterns, verdicts })
     }
 
-    fn verdict(&self, path: &TreePath) -> FilterAction {
+    fn action_for(&self, path: &TreePath) -> FilterAction {
         let last = self.patterns.matches(path.as_str()).into_iter().max();
         last.map_or(FilterAction::Keep, |index| self.verdicts[index])
     }
 
     /// Whether the file, at its merged-`/usr` path, is unpacked.
     pub fn is_unpacked(&self, path: &TreePath) -> bool {
-        self.verdict(path) != FilterAction::Drop
+        self.action_for(path) != FilterAction::Drop
     }
 
     /// Whether the file ends up in the image.
-    pub fn stays(&self, path: &TreePath) -> bool {
-        self.verdict(path) == FilterAction::Keep
+    pub fn keeps(&self, path: &TreePath) -> bool {
+        self.action_for(path) == FilterAction::Keep
     }
 }
 
-fn glob(pattern: &str) -> Result<Glob, globset::Error> {
+fn compile_glob(pattern: &str) -> Result<Glob, globset::Error> {
     GlobBuilder::new(pattern)
         .literal_separator(true)
         .empty_alternates(true)
@@ -176,8 +176,8 @@ mod tests {
 
     #[test]
     fn last_matching_rule_wins() {
-        let keep = Keep::of_base(&Overlays::builtin(), PruneOptions::default()).unwrap();
-        let kept = |path: &str| keep.judge().unwrap().stays(&TreePath::new(path).unwrap());
+        let keep = KeepRules::for_base(&Overlays::builtin(), PruneOptions::default()).unwrap();
+        let kept = |path: &str| keep.filter().unwrap().keeps(&TreePath::new(path).unwrap());
         for path in [
             "usr/bin/mount",
             "usr/share/doc/mount/copyright",
@@ -210,18 +210,18 @@ mod tests {
     #[test]
     fn modules_option_keeps_all_modules() {
         let overlays = Overlays::builtin();
-        let plain = Keep::of_base(&overlays, PruneOptions::default()).unwrap();
+        let plain = KeepRules::for_base(&overlays, PruneOptions::default()).unwrap();
         let options = PruneOptions {
             modules: true,
             ..PruneOptions::default()
         };
-        let all = Keep::of_base(&overlays, options).unwrap();
+        let all = KeepRules::for_base(&overlays, options).unwrap();
         let module = TreePath::new("usr/lib/modules/6.12/kernel/sound/core/snd.ko.xz").unwrap();
         let manual = TreePath::new("usr/share/man/man8/mount.8.gz").unwrap();
         assert!(
-            !plain.judge().unwrap().stays(&module)
-                && all.judge().unwrap().stays(&module)
-                && !all.judge().unwrap().stays(&manual)
+            !plain.filter().unwrap().keeps(&module)
+                && all.filter().unwrap().keeps(&module)
+                && !all.filter().unwrap().keeps(&manual)
         );
         assert_ne!(plain.digest(), all.digest());
     }
@@ -236,7 +236,7 @@ mod tests {
             "# one\nremove usr\n",
         );
         overlays.replace(own);
-        let error = Keep::of_base(&overlays, PruneOptions::default()).unwrap_err();
+        let error = KeepRules::for_base(&overlays, PruneOptions::default()).unwrap_err();
         assert!(
             matches!(error, OverlayError::Line { line: 2, .. }),
             "{error}"
@@ -246,19 +246,19 @@ mod tests {
     #[test]
     fn pruned_files_can_remain_visible_to_scripts() {
         let overlays = Overlays::builtin();
-        let base = Keep::of_base(&overlays, PruneOptions::default()).unwrap();
-        let base = base.judge().unwrap();
+        let base = KeepRules::for_base(&overlays, PruneOptions::default()).unwrap();
+        let base = base.filter().unwrap();
         let script = TreePath::new("etc/init.d/cron").unwrap();
-        assert!(base.is_unpacked(&script) && !base.stays(&script));
-        let named = Keep::of_named(&overlays, PruneOptions::default()).unwrap();
-        let named = named.judge().unwrap();
+        assert!(base.is_unpacked(&script) && !base.keeps(&script));
+        let named = KeepRules::for_requested(&overlays, PruneOptions::default()).unwrap();
+        let named = named.filter().unwrap();
         let manual = TreePath::new("usr/share/man/man8/cron.8.gz").unwrap();
-        assert!(named.stays(&script) && !named.is_unpacked(&manual));
+        assert!(named.keeps(&script) && !named.is_unpacked(&manual));
         let options = PruneOptions {
             docs: true,
             ..PruneOptions::default()
         };
-        let documented = Keep::of_named(&overlays, options).unwrap();
-        assert!(documented.judge().unwrap().stays(&manual));
+        let documented = KeepRules::for_requested(&overlays, options).unwrap();
+        assert!(documented.filter().unwrap().keeps(&manual));
     }
 }

@@ -43,23 +43,24 @@ impl<'a> RequestedPackages<'a> {
     }
 
     /// Whether `package` is in the requested set.
-    pub(crate) fn has(&self, package: &str) -> bool {
+    pub(crate) fn contains(&self, package: &str) -> bool {
         self.packages.contains(package)
     }
 
     /// Whether a requested package ships `path`.
-    pub(crate) fn ships(&self, path: &TreePath) -> bool {
+    pub(crate) fn ships_path(&self, path: &TreePath) -> bool {
         self.paths.contains(path)
     }
 
     /// Whether only the base needs `path`. False for files that scripts create.
-    pub(crate) fn is_of_base(&self, path: &TreePath) -> bool {
-        self.base_paths.contains(path) && !self.ships(path)
+    pub(crate) fn is_only_in_base(&self, path: &TreePath) -> bool {
+        self.base_paths.contains(path) && !self.ships_path(path)
     }
 
     /// Whether a requested package ships `path`, or `path` is a script-created symlink to a file
     /// that one ships.
-    pub(crate) fn owns(&self, tree: &Tree, path: &TreePath) -> bool {
-        self.ships(path) || resolve(tree, path.as_str()).is_some_and(|real| self.ships(&real))
+    pub(crate) fn owns_path(&self, tree: &Tree, path: &TreePath) -> bool {
+        self.ships_path(path)
+            || resolve(tree, path.as_str()).is_some_and(|real| self.ships_path(&real))
     }
 }

@@ -3,7 +3,7 @@
 use imgbuild_base::{Kind, Tree, TreePath, follow_links};
 
 /// Applies an upper layer to `tree`. As in overlayfs, the device 0:0 removes a file.
-pub(crate) fn stack(tree: &mut Tree, layer: &Tree) {
+pub(crate) fn apply_layer(tree: &mut Tree, layer: &Tree) {
     for (path, entry) in layer.iter() {
         match entry.kind {
             Kind::CharDevice { major: 0, minor: 0 } => drop(tree.remove(path)),
@@ -19,7 +19,7 @@ pub fn resolve(tree: &Tree, path: &str) -> Option<TreePath> {
 }
 
 /// Like [`resolve`], but treats missing components as directories.
-pub(crate) fn destination(tree: &Tree, path: &str) -> Option<TreePath> {
+pub(crate) fn resolve_allowing_missing(tree: &Tree, path: &str) -> Option<TreePath> {
     follow_links(path, |path| {
         Some(tree.get(path).map_or(&Kind::Directory, |it| &it.kind))
     })

@@ -1,7 +1,7 @@
 //! A small but complete set of packages for tests. Kernel modules are built with the host's C
 //! compiler and carry the same metadata as real ones, so that depmod can process them.
 
-use crate::prune::{Keep, PruneOptions};
+use crate::prune::{KeepRules, PruneOptions};
 use crate::{BaseRequest, BaseSystem, Board, Overlays, PackageChoices, compose};
 use bytes::Bytes;
 use imgbuild_base::{Arch, Epoch};
@@ -131,7 +131,7 @@ fn built_in() -> String {
     let overlays = Overlays::builtin();
     let mut text = String::new();
     for board in [Board::Vm, Board::RaspberryPi] {
-        for want in crate::kmod::wanted(&overlays, board, &BTreeSet::new()).unwrap() {
+        for want in crate::kmod::wanted_modules(&overlays, board, &BTreeSet::new()).unwrap() {
             if !files
                 .iter()
                 .any(|(file, _)| file.ends_with(&format!("/{}.ko", want.name)))
@@ -176,8 +176,8 @@ pub(crate) fn deb(name: &str, files: &[(&str, Bytes)]) -> UnpackedDeb {
         .unwrap();
     assert!(status.success());
     let bytes = fs_err::read(dir.path().join("out.deb")).unwrap();
-    let keep = Keep::of_base(&Overlays::builtin(), PruneOptions::default()).unwrap();
-    let judge = keep.judge().unwrap();
+    let keep = KeepRules::for_base(&Overlays::builtin(), PruneOptions::default()).unwrap();
+    let judge = keep.filter().unwrap();
     unpack(&bytes, &|path| judge.is_unpacked(path)).unwrap()
 }
 

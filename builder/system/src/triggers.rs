@@ -2,7 +2,7 @@
 //! Debian, an administrator would run update-ca-certificates(8) or ldconfig(8).
 
 use crate::ld_so;
-use crate::resolve::stack;
+use crate::resolve::apply_layer;
 use imgbuild_base::{Arch, Digest, Entry, Epoch, Kind, Meta, PathError, Tree, TreePath};
 use imgbuild_scripts::install::update_certificates;
 use std::collections::BTreeSet;
@@ -39,26 +39,26 @@ pub enum TriggerError {
 /// Returns [`TriggerError`] if Debian's tool would fail.
 pub fn run_triggers(below: &Tree, layer: &mut Tree, arch: Arch) -> Result<(), TriggerError> {
     let mut whole = below.clone();
-    stack(&mut whole, layer);
-    let mut node = Layers { whole, layer };
+    apply_layer(&mut whole, layer);
+    let mut node = LayerStack { whole, layer };
     node.update_libraries(arch)?;
     node.update_locale()?;
     node.update_certificates(arch)
 }
 
-struct Layers<'a> {
+struct LayerStack<'a> {
     /// The node layer on top of the lower ones.
     whole: Tree,
     layer: &'a mut Tree,
 }
 
-impl Layers<'_> {
-    fn now(&self) -> Epoch {
+impl LayerStack<'_> {
+    fn current_time(&self) -> Epoch {
         let etc = self.whole.at("etc");
         etc.map_or(Epoch::ZERO, |entry| entry.meta.mtime)
     }
 
-    fn add(&mut self, path: TreePath, entry: Entry) {
+    fn add_entry(&mut self, path: TreePath, entry: Entry) {
         if self.layer.get(&path).is_some() {
             return;
         }
@@ -75,14 +75,17 @@ impl Layers<'_> {
 
     fn add_file(&mut self, path: &str, content: Vec<u8>) -> Result<(), PathError> {
         let kind = Kind::File(imgbuild_base::Body::new(content));
-        let meta = Meta::root(0o644, self.now());
-        self.add(TreePath::new(path)?, Entry { meta, kind });
+        let meta = Meta::root(0o644, self.current_time());
+        self.add_entry(TreePath::new(path)?, Entry { meta, kind });
         Ok(())
     }
 
     fn add_link(&mut self, path: TreePath, target: String) {
-        let (meta, kind) = (Meta::root(0o777, self.now()), Kind::Symlink(target));
-        self.add(path, Entry { meta, kind });
+        let (meta, kind) = (
+            Meta::root(0o777, self.current_time()),
+            Kind::Symlink(target),
+        );
+        self.add_entry(path, Entry { meta, kind });
     }
 
     fn update_libraries(&mut self, arch: Arch) -> Result<(), PathError> {
@@ -96,7 +99,7 @@ impl Layers<'_> {
         for (link, target) in ld_so::missing_links(&self.whole, arch) {
             self.add_link(link, target);
         }
-        self.add_file(ld_so::CACHE, ld_so::cache(&self.whole, arch))
+        self.add_file(ld_so::CACHE, ld_so::build_cache(&self.whole, arch))
     }
 
     /// On Debian, /etc/default/locale is a link to /etc/locale.conf, which systemd reads. A recipe
@@ -144,12 +147,12 @@ impl Layers<'_> {
             return Ok(());
         }
         let before = self.whole.clone();
-        let after = update_certificates(before.clone(), self.now(), arch)
+        let after = update_certificates(before.clone(), self.current_time(), arch)
             .map_err(TriggerError::Certificates)?;
         let trusted = TreePath::new(TRUSTED)?;
         for (path, entry) in after.below(&trusted) {
             if before.get(path).is_none_or(|old| old.kind != entry.kind) {
-                self.add(path.clone(), entry.clone());
+                self.add_entry(path.clone(), entry.clone());
             }
         }
         // A layer cannot remove a link of a lower one, but it can make it lead nowhere.

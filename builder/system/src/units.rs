@@ -16,9 +16,9 @@ pub enum UnitsError {
 }
 
 /// The unit files of a tree.
-pub(crate) struct UnitsOf<'a>(pub(crate) &'a Tree);
+pub(crate) struct TreeUnits<'a>(pub(crate) &'a Tree);
 
-impl UnitFiles for UnitsOf<'_> {
+impl UnitFiles for TreeUnits<'_> {
     fn entry(&self, path: &str) -> Option<UnitEntry> {
         match &self.0.at(path)?.kind {
             Kind::File(body) => Some(UnitEntry::File(
@@ -43,24 +43,24 @@ impl UnitFiles for UnitsOf<'_> {
 
 /// Whether the unit is defined or masked.
 pub(crate) fn exists(tree: &Tree, unit: &str) -> bool {
-    matches!(find(&UnitsOf(tree), unit), Ok(Some(_)))
+    matches!(find(&TreeUnits(tree), unit), Ok(Some(_)))
 }
 
 /// Returns a unit's settings, or `None` if it is missing or masked.
 pub(crate) fn settings(tree: &Tree, unit: &str) -> Option<UnitFile> {
-    match find(&UnitsOf(tree), unit) {
+    match find(&TreeUnits(tree), unit) {
         Ok(Some(Definition::Unit { file, .. })) => Some(file),
         _ => None,
     }
 }
 
 pub fn is_masked(tree: &Tree, unit: &str) -> bool {
-    find(&UnitsOf(tree), unit) == Ok(Some(Definition::Masked))
+    find(&TreeUnits(tree), unit) == Ok(Some(Definition::Masked))
 }
 
 /// Enables a unit and the units listed in its `Also=`.
 pub fn enable_unit(tree: &mut Tree, unit: &str, epoch: Epoch) -> Result<(), UnitsError> {
-    for link in enable(&UnitsOf(tree), unit)? {
+    for link in enable(&TreeUnits(tree), unit)? {
         let at = TreePath::new(&link.path).map_err(|_| UnitsError::Name(unit.to_owned()))?;
         tree.put_link(at, link.target, epoch);
     }
@@ -79,7 +79,7 @@ pub fn mask(tree: &mut Tree, unit: &str, epoch: Epoch) -> Result<(), UnitsError>
 }
 
 /// Returns the path and unit name of every link that enables a unit.
-pub(crate) fn started(tree: &Tree) -> Vec<(TreePath, String)> {
+pub(crate) fn enabled_links(tree: &Tree) -> Vec<(TreePath, String)> {
     let mut found = Vec::new();
     for (at, _) in tree.iter() {
         let Some(dir) = at.parent() else { continue };
@@ -140,7 +140,7 @@ mod tests {
                 "etc/systemd/system/z.target.requires/a.service -> /usr/lib/systemd/system/a.service",
             ]
         );
-        assert_eq!(started(&tree).len(), 4);
+        assert_eq!(enabled_links(&tree).len(), 4);
     }
 
     #[test]

@@ -9,7 +9,7 @@ pub(crate) const FIRST: &str = "u etcd 999 \"etcd\" /var/lib/etcd /usr/sbin/nolo
 
 /// Replaces `/bin/bash` with `/bin/sh` as the login shell if bash is not installed. base-passwd
 /// assigns bash to root, but an image may omit it.
-pub(crate) fn mend_shells(tree: &mut Tree) {
+pub(crate) fn fix_shells(tree: &mut Tree) {
     let Some(text) = tree.file("etc/passwd") else {
         return;
     };
@@ -43,12 +43,12 @@ mod tests {
         tree.put_file(path("etc/passwd"), Meta::root(0o644, Epoch::ZERO), accounts);
         let mut with = tree.clone();
         with.put_file(path("bin/bash"), Meta::root(0o755, Epoch::ZERO), "");
-        mend_shells(&mut with);
+        fix_shells(&mut with);
         assert_eq!(
             with.file("etc/passwd").unwrap().as_ref(),
             accounts.as_bytes()
         );
-        mend_shells(&mut tree);
+        fix_shells(&mut tree);
         let mended = accounts.replace("/bin/bash", "/bin/sh");
         assert_eq!(tree.file("etc/passwd").unwrap().as_ref(), mended.as_bytes());
     }

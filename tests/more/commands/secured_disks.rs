@@ -146,6 +146,6 @@ fn refuses_to_sign_a_stub_newer_than_the_tested_version() {
         Meta::root(0o644, Epoch::ZERO),
         fs_err::read(dir.join("newer")).unwrap(),
     );
-    let error = signed::files(&unsigned, &[], &keys).unwrap_err();
+    let error = signed::sign_files(&unsigned, &[], &keys).unwrap_err();
     assert_says(&error.to_string(), &["cannot sign systemd-stub 261"]);
 }

@@ -159,8 +159,8 @@ fn compose_with(
     // The recipe can only be at fault if it defines files or units.
     let system = &node.system;
     if !system.files.is_empty() || !system.units.is_empty() {
-        let review = own.review(system);
-        let found = [own.mistakes(), review.errors.clone()].concat();
+        let review = own.review_services(system);
+        let found = [own.find_errors(), review.errors.clone()].concat();
         if let Some(mistakes) = project.underline(&node.name, &found) {
             return Err(NodeLayerError::Recipe(mistakes));
         }
@@ -187,7 +187,7 @@ pub(super) fn squash(
     squashfs::write(tree, &squashfs::SquashOptions::new(epoch), &mut bytes)?;
     let mut layer = LayerFile::own(name, bytes.into_inner());
     if let Some(keys) = keys {
-        let signed = signed::layer(layer.body.bytes().to_vec(), keys);
+        let signed = signed::sign_layer(layer.body.bytes().to_vec(), keys);
         layer.body = Body::new(signed.map_err(StepError::Signing)?);
     }
     Ok(layer)

@@ -203,7 +203,7 @@ impl SharedDisk {
             return Ok(boot);
         };
         let layers: Vec<&[u8]> = layers.iter().map(|layer| &layer.body.bytes()[..]).collect();
-        signed::files(&boot, &layers, keys).map_err(StepError::Signing)
+        signed::sign_files(&boot, &layers, keys).map_err(StepError::Signing)
     }
 }
 

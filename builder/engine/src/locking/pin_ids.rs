@@ -9,7 +9,7 @@ use crate::resources::{ResourceOptions, Resources};
 use imgbuild_base::{AccountIds, AnyError, Events, IdTable, NodeName};
 use imgbuild_debian::lock::LockedPackage;
 use imgbuild_recipe::resolved::Node;
-use imgbuild_system::is_of_recipe;
+use imgbuild_system::is_in_recipe_range;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -168,7 +168,7 @@ pub fn adopt_ids(
         }
         let own = lock.ids.recipe.of(node);
         let is_own = |name: &str, id| {
-            is_of_recipe(id) || own.users.get(name).or(own.groups.get(name)).is_some()
+            is_in_recipe_range(id) || own.users.get(name).or(own.groups.get(name)).is_some()
         };
         of_packages.insert(node.clone(), ids.filter(|name, id| !is_own(name, id)));
         of_recipe.insert(node.clone(), ids.filter(is_own));

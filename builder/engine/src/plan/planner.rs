@@ -28,9 +28,9 @@ use imgbuild_formats::squashfs::Level;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{Encryption, EtcdSource, Machine, Node, NodeGroup, NodeImage};
 use imgbuild_recipe::values::ModuleName;
-use imgbuild_system::kmod::{self, ModulesOfPackages};
+use imgbuild_system::kmod::{self, ModulePatterns};
 use imgbuild_system::packages::Feature;
-use imgbuild_system::prune::{Keep, PruneOptions};
+use imgbuild_system::prune::{KeepRules, PruneOptions};
 use imgbuild_system::{Overlays, PackageChoices};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -66,10 +66,10 @@ pub(super) struct Planner<'a> {
     group: NodeGroup<'a>,
     debian: &'a Debian,
     overlays: Arc<Overlays>,
-    keep: Arc<Keep>,
-    keep_whole: Arc<Keep>,
-    keep_of_kernel: Arc<Keep>,
-    keep_of_firmware: Arc<Keep>,
+    keep: Arc<KeepRules>,
+    keep_whole: Arc<KeepRules>,
+    keep_of_kernel: Arc<KeepRules>,
+    keep_of_firmware: Arc<KeepRules>,
     features: BTreeSet<Feature>,
     modules: Vec<ModuleName>,
     squash: Squash,
@@ -96,21 +96,21 @@ impl<'a> Planner<'a> {
             modules: false,
             firmware: false,
         };
-        let keep = Keep::of_base(&overlays, wishes)?;
+        let keep = KeepRules::for_base(&overlays, wishes)?;
         let mut nodes = group.nodes.iter();
         let keep_of_firmware = PruneOptions {
             firmware: nodes.any(|node| !node.system.config_txt.is_empty()),
             ..wishes
         };
-        let keep_of_firmware = Keep::of_base(&overlays, keep_of_firmware)?;
-        let keep_whole = Keep::of_named(&overlays, wishes)?;
+        let keep_of_firmware = KeepRules::for_base(&overlays, keep_of_firmware)?;
+        let keep_whole = KeepRules::for_requested(&overlays, wishes)?;
         let named = debian.whole.iter().map(ToString::to_string);
-        let of_packages = ModulesOfPackages::new(&overlays, &named.collect())?;
+        let of_packages = ModulePatterns::new(&overlays, &named.collect())?;
         wishes.modules = !modules.is_empty()
             || !of_packages.is_empty()
             || has_foreign_kernel(recipe, debian)
             || recipe.image.is_physical(machine);
-        let keep_of_kernel = Keep::of_base(&overlays, wishes)?;
+        let keep_of_kernel = KeepRules::for_base(&overlays, wishes)?;
         Ok(Self {
             input,
             machine,
@@ -451,7 +451,7 @@ fn modules(
     overlays: &Overlays,
 ) -> Result<Vec<ModuleName>, PlanError> {
     let mut modules = BTreeSet::new();
-    let of_board = kmod::wanted(overlays, machine.board, &BTreeSet::new())?;
+    let of_board = kmod::wanted_modules(overlays, machine.board, &BTreeSet::new())?;
     for node in &group.nodes {
         let kernel = &node.system.kernel;
         let is_needed = |name: &&ModuleName| {

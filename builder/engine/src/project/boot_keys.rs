@@ -48,7 +48,7 @@ pub fn of_secret(
 pub fn export(project: &Project, secret: &ClusterSecret) -> Result<PrivateText, AnyError> {
     let keys = of_secret(project, &project.matching_lock()?, secret)?.ok_or_else(unused)?;
     // The platform key is not exported, so the file must include its signatures.
-    signed::enrolment(&keys)?;
+    signed::enrolment_files(&keys)?;
     keys.signing_pem()
 }
 

@@ -131,7 +131,7 @@ fn check(project: &Project, package: &OwnPackage<'_>, control: &Stanza) -> Resul
 /// Checks the architecture of the package's programs. Their libraries are checked with the base system.
 fn check_binaries(package: &OwnPackage<'_>, files: &Tree, events: &Events) -> Result<(), AnyError> {
     let arch = package.machine.arch;
-    for found in Binaries::of(files).foreign(arch) {
+    for found in Binaries::of(files).find_wrong_arch(arch) {
         let problem = format!("{}: {}", package.source, found.problem);
         if !found.is_warning {
             let error = Failure::Recipe.error(problem);

@@ -89,7 +89,7 @@ impl StoredStep for MakeBootFiles {
 
     fn make(&self, base: Arc<BaseSystem>, run: &Realisation) -> Result<Products, StepError> {
         let system = self.base.work();
-        let boot = boot::make(
+        let boot = boot::build(
             &base,
             &boot::BootOptions {
                 board: system.board,
@@ -107,7 +107,7 @@ impl StoredStep for MakeBootFiles {
         let mut products = Products::default()
             .object(BOOT, &packed)
             .value(BOOT_TREE, boot.files.digest());
-        if let Some(boards) = boot::PiBoards::of_boot_files(&boot.files) {
+        if let Some(boards) = boot::PiBoards::from_boot_files(&boot.files) {
             products = products.value(BOARDS, boards);
         }
         Ok(match &boot.loader {

@@ -5,7 +5,7 @@ use super::unpack::UnpackPackage;
 use crate::graph::{StepGraph, StepHandle};
 use imgbuild_debian::lock::LockedPackage;
 use imgbuild_system::Overlays;
-use imgbuild_system::prune::{Keep, PruneOptions};
+use imgbuild_system::prune::{KeepRules, PruneOptions};
 use std::sync::Arc;
 
 /// Returns a fake package whose digest is derived from its name and version.
@@ -32,7 +32,7 @@ pub(crate) fn fetch_and_unpack(
     let fetch = graph.add(name, 1, package(name, version));
     let unpack = UnpackPackage {
         package: fetch.clone(),
-        keep: Arc::new(Keep::of_base(&Overlays::builtin(), PruneOptions::default()).unwrap()),
+        keep: Arc::new(KeepRules::for_base(&Overlays::builtin(), PruneOptions::default()).unwrap()),
     };
     let unpack = graph.add(name, 1, unpack);
     (graph, fetch, unpack)

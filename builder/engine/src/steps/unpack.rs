@@ -8,7 +8,7 @@ use imgbuild_base::Epoch;
 use imgbuild_debian::deb::{self, UnpackedDeb};
 use imgbuild_store::VerifiedObject;
 use imgbuild_system::ComposeError;
-use imgbuild_system::prune::Keep;
+use imgbuild_system::prune::KeepRules;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -19,7 +19,7 @@ const PACKAGE: &str = "package";
 #[derive(Debug)]
 pub struct UnpackPackage {
     pub package: StepHandle<FetchPackage>,
-    pub keep: Arc<Keep>,
+    pub keep: Arc<KeepRules>,
 }
 
 impl Step for UnpackPackage {
@@ -53,7 +53,7 @@ impl StoredStep for UnpackPackage {
     }
 
     fn make(&self, file: VerifiedObject, run: &Realisation) -> Result<Products, StepError> {
-        let judge = self.keep.judge().map_err(ComposeError::from)?;
+        let judge = self.keep.filter().map_err(ComposeError::from)?;
         // Run on the pool that compresses layers, which would otherwise compete for this CPU, since
         // most of a build waits for the kernel package. Fewer threads also retain less freed
         // memory.

@@ -5,7 +5,7 @@ use super::ssh::RescueSystem;
 use imgbuild_base::{AnyError, Arch, Failure, Untrusted};
 use imgbuild_recipe::resolved::{Addressing, CpuVendor, Firmware, ImageSpec, Node};
 use imgbuild_system::Drivers;
-use imgbuild_system::kmod::canonical;
+use imgbuild_system::kmod::canonical_name;
 use std::net::IpAddr;
 
 const SCRIPT: &str = include_str!("../../../../overlays/install/machine");
@@ -65,7 +65,7 @@ impl Machine {
                 ["intel"] => machine.is_intel = true,
                 ["driver", name, module, ref modalias @ ..] => machine.devices.push(Device {
                     leads_to: name.to_owned(),
-                    module: canonical(module),
+                    module: canonical_name(module),
                     modalias: modalias.join(" "),
                 }),
                 ["card", name, mac] => machine.cards.push(NetworkCard {
@@ -124,8 +124,9 @@ impl Machine {
         image: &ImageSpec,
         drivers: &Drivers,
     ) -> Result<(), AnyError> {
-        let missing =
-            self.missing_modules(disk, drivers, |alias| drivers.in_initramfs(alias).is_some());
+        let missing = self.missing_modules(disk, drivers, |alias| {
+            drivers.initramfs_module(alias).is_some()
+        });
         require_modules(&format!("the disk {disk}"), &missing, image)
     }
 
@@ -145,7 +146,7 @@ impl Machine {
         };
         let missing = |card: &NetworkCard| {
             self.missing_modules(&card.name, drivers, |alias| {
-                drivers.in_system(alias).is_some()
+                drivers.system_module(alias).is_some()
             })
         };
         let cards = Cards {

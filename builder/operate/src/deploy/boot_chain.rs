@@ -138,7 +138,7 @@ fn next_db(
 fn sign(lists: &[SignatureList], keys: &BootKeys) -> Result<Vec<u8>, AnyError> {
     let seconds = UNIX_EPOCH.elapsed().map_or(0, |since| since.as_secs());
     let time = Epoch::try_from(seconds).map_err(|error| Failure::Other.error(error))?;
-    signed::update(
+    signed::sign_update(
         VariableUpdate {
             variable: KeyVariable::Db,
             time,

@@ -134,7 +134,7 @@ impl Renewal {
             .map_err(|error| Failure::Other.error(with_causes(&error)))?;
         Ok(Self {
             layer: match &system.boot_keys {
-                Some(keys) => Body::new(signed::layer(layer.bytes().to_vec(), keys)?),
+                Some(keys) => Body::new(signed::sign_layer(layer.bytes().to_vec(), keys)?),
                 None => layer,
             },
             is_whole: false,

@@ -44,7 +44,7 @@ pub(super) fn write(
         disk.content()?;
     }
     let mut files = Vec::new();
-    for (name, bytes) in signed::enrolment(keys)? {
+    for (name, bytes) in signed::enrolment_files(keys)? {
         files.push(staging.put(path(&format!("{DIRECTORY}/{name}"))?, &bytes)?);
     }
     files.push(staging.put(path(BOOT_SIGNATURES)?, keys.public_pem().as_bytes())?);

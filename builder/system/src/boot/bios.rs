@@ -36,7 +36,7 @@ pub enum BiosError {
 }
 
 /// Assembles the GRUB loader, which depends only on the GRUB package.
-pub(super) fn loader(folder: &Tree) -> Result<GrubLoader, BiosError> {
+pub(super) fn assemble_loader(folder: &Tree) -> Result<GrubLoader, BiosError> {
     let files: GrubFiles<'_> = folder
         .iter()
         .filter_map(|(path, entry)| match &entry.kind {

@@ -29,7 +29,7 @@ pub const LABEL: &str = "BOOT";
 
 /// The files and boot code that a board needs to boot.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Boot {
+pub struct BootAssets {
     /// The files of the boot partition.
     pub files: Tree,
     /// The BIOS boot loader, if BIOS boot is enabled.
@@ -37,18 +37,22 @@ pub struct Boot {
 }
 
 /// Builds the boot files for a board.
-pub fn make(base: &BaseSystem, options: &BootOptions<'_>) -> Result<Boot, BootError> {
+pub fn build(base: &BaseSystem, options: &BootOptions<'_>) -> Result<BootAssets, BootError> {
     let initramfs = initramfs::pack(base, options.arch, options.overlays, options.epoch)?;
     match options.board {
-        Board::Vm => vm(base, options, initramfs),
-        Board::RaspberryPi => Ok(Boot {
-            files: raspberry_pi::files(base, options, initramfs)?,
+        Board::Vm => build_for_vm(base, options, initramfs),
+        Board::RaspberryPi => Ok(BootAssets {
+            files: raspberry_pi::build_files(base, options, initramfs)?,
             loader: None,
         }),
     }
 }
 
-fn vm(base: &BaseSystem, options: &BootOptions<'_>, initramfs: Vec<u8>) -> Result<Boot, BootError> {
+fn build_for_vm(
+    base: &BaseSystem,
+    options: &BootOptions<'_>,
+    initramfs: Vec<u8>,
+) -> Result<BootAssets, BootError> {
     let serial = match options.arch {
         _ if !options.serial_console => "",
         Arch::Arm64 => " console=ttyAMA0,115200",
@@ -63,11 +67,11 @@ fn vm(base: &BaseSystem, options: &BootOptions<'_>, initramfs: Vec<u8>) -> Resul
     };
     let mut loader = None;
     if options.bios {
-        loader = Some(bios::loader(&base.grub)?);
-        files.put(bios::SCRIPT, options.overlays.bytes("vm/grub.cfg")?.clone());
+        loader = Some(bios::assemble_loader(&base.grub)?);
+        files.put_file(bios::SCRIPT, options.overlays.bytes("vm/grub.cfg")?.clone());
         let environment = grub::environment(&Choice::confirmed(0), FIRST_START, FIRST_START);
-        files.put(grub::ENVIRONMENT, environment);
-        files.put(
+        files.put_file(grub::ENVIRONMENT, environment);
+        files.put_file(
             FIRST_START,
             grub::start_file(KERNEL, INITRAMFS, &command_line)?,
         );
@@ -78,11 +82,11 @@ fn vm(base: &BaseSystem, options: &BootOptions<'_>, initramfs: Vec<u8>) -> Resul
         initramfs: INITRAMFS,
     };
     uefi::put_first_entry(&mut files, kernel, &command_line);
-    files.put(VM_COMMAND_LINE, format!("{command_line}\n"));
-    files.put(KERNEL, base.kernel.image.clone());
+    files.put_file(VM_COMMAND_LINE, format!("{command_line}\n"));
+    files.put_file(KERNEL, base.kernel.image.clone());
     uefi::hide_kernel_from_refind(&mut files);
-    files.put(INITRAMFS, initramfs);
-    Ok(Boot {
+    files.put_file(INITRAMFS, initramfs);
+    Ok(BootAssets {
         files: files.tree,
         loader,
     })
@@ -124,7 +128,7 @@ mod tests {
         let words = ["imgbuild.wait=9".to_owned()];
         let base = testing::base();
         let made = |arch| {
-            make(&base, &options(Board::RaspberryPi, arch, &overlays, &words))
+            build(&base, &options(Board::RaspberryPi, arch, &overlays, &words))
                 .unwrap()
                 .files
         };
@@ -168,13 +172,13 @@ mod tests {
             ..options(Board::RaspberryPi, Arch::Arm64, &overlays, &[])
         };
         let mut base = testing::base();
-        let error = make(&base, &options).unwrap_err();
+        let error = build(&base, &options).unwrap_err();
         assert!(error.is_recipe_error());
         assert!(error.to_string().contains("overlay debians"), "{error}");
         let path = TreePath::new("overlays/debians.dtbo").unwrap();
         let meta = imgbuild_base::Meta::root(0o644, Epoch::ZERO);
         base.firmware.put_file(path, meta, "theirs");
-        let tree = make(&base, &options).unwrap().files;
+        let tree = build(&base, &options).unwrap().files;
         let config = String::from_utf8(tree.file("config.txt").unwrap().to_vec()).unwrap();
         assert!(
             config.ends_with("\ngpu_mem=16\ndtoverlay=mine,speed=1\ndtoverlay=debians\n"),
@@ -187,7 +191,7 @@ mod tests {
         );
         assert!(tree.at("debians.dtbo").is_none());
         options.config = &[];
-        let tree = make(&testing::base(), &options).unwrap().files;
+        let tree = build(&testing::base(), &options).unwrap().files;
         assert!(tree.at("overlays/debians.dtbo").is_none());
     }
 
@@ -196,7 +200,7 @@ mod tests {
         let overlays = Overlays::builtin();
         let mut base = testing::base();
         let made = |base: &BaseSystem, arch| {
-            let boot = make(base, &options(Board::Vm, arch, &overlays, &[])).unwrap();
+            let boot = build(base, &options(Board::Vm, arch, &overlays, &[])).unwrap();
             let efi: Vec<String> = boot
                 .files
                 .iter()
@@ -243,7 +247,7 @@ mod tests {
         let mut base = testing::base();
         base.efi = None;
         base.firmware = Tree::new();
-        let error = make(&base, &options(Board::Vm, Arch::Amd64, &overlays, &[])).unwrap_err();
+        let error = build(&base, &options(Board::Vm, Arch::Amd64, &overlays, &[])).unwrap_err();
         assert!(
             matches!(
                 error,
@@ -254,7 +258,7 @@ mod tests {
             ),
             "{error}"
         );
-        let error = make(
+        let error = build(
             &base,
             &options(Board::RaspberryPi, Arch::Arm64, &overlays, &[]),
         )

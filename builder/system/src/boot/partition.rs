@@ -13,7 +13,7 @@ pub(super) struct BootPartition {
 }
 
 impl BootPartition {
-    pub(super) fn put(&mut self, path: &str, bytes: impl Into<Bytes>) {
+    pub(super) fn put_file(&mut self, path: &str, bytes: impl Into<Bytes>) {
         if let Ok(path) = TreePath::new(path) {
             self.tree
                 .put_file(path, Meta::root(0o644, self.epoch), bytes);

@@ -37,18 +37,18 @@ const LONGEST_COMMAND_LINE: usize = 2048 - 64;
 const NEWEST_STUB: u32 = 257;
 
 /// Wraps an error that is not caused by the recipe.
-fn fault(error: impl Into<Box<dyn Error + Send + Sync>>) -> AnyError {
+fn internal_error(error: impl Into<Box<dyn Error + Send + Sync>>) -> AnyError {
     Failure::Other.error(error)
 }
 
 /// Signs the `unsigned` boot files for the given shared layers, lowest first.
-pub fn files(unsigned: &Tree, layers: &[&[u8]], keys: &BootKeys) -> Result<Tree, AnyError> {
+pub fn sign_files(unsigned: &Tree, layers: &[&[u8]], keys: &BootKeys) -> Result<Tree, AnyError> {
     let file = |path: &str| {
         unsigned
             .file(path)
-            .ok_or_else(|| fault(format!("the boot files have no {path}")))
+            .ok_or_else(|| internal_error(format!("the boot files have no {path}")))
     };
-    let stub = EfiProgram::parse(file(STUB)?).map_err(fault)?;
+    let stub = EfiProgram::parse(file(STUB)?).map_err(internal_error)?;
     check_stub(&stub)?;
     let (kernel, initramfs) = (file(KERNEL)?, file(INITRAMFS)?);
     let words = String::from_utf8_lossy(file(VM_COMMAND_LINE)?);
@@ -67,18 +67,21 @@ pub fn files(unsigned: &Tree, layers: &[&[u8]], keys: &BootKeys) -> Result<Tree,
             .at(KERNEL)
             .map_or(Epoch::ZERO, |entry| entry.meta.mtime),
     };
-    files.put(UNIFIED_KERNEL, program(&unified.map_err(fault)?, keys)?);
+    files.put_file(
+        UNIFIED_KERNEL,
+        sign_program(&unified.map_err(internal_error)?, keys)?,
+    );
     for path in LOADERS {
         if let Some(loader) = unsigned.file(path) {
-            files.put(path, program(loader, keys)?);
+            files.put_file(path, sign_program(loader, keys)?);
         }
     }
     put_first_entry(&mut files, KernelFiles::Unified(UNIFIED_KERNEL), &words);
-    files.put(VM_COMMAND_LINE, format!("{words}\n"));
-    files.put("loader/loader.conf", LOADER_CONF);
-    for (name, bytes) in enrolment(keys)? {
+    files.put_file(VM_COMMAND_LINE, format!("{words}\n"));
+    files.put_file("loader/loader.conf", LOADER_CONF);
+    for (name, bytes) in enrolment_files(keys)? {
         if name.ends_with(".auth") {
-            files.put(&format!("loader/keys/auto/{name}"), bytes);
+            files.put_file(&format!("loader/keys/auto/{name}"), bytes);
         }
     }
     Ok(files.tree)
@@ -114,7 +117,8 @@ fn command_line(
     let mut words: Vec<String> = words.split_ascii_whitespace().map(str::to_owned).collect();
     words.push(format!("{SIGNER_WORD}{}", keys.signer()));
     for layer in layers {
-        let trailer = Trailer::read(*layer).ok_or_else(|| fault("a layer has no hash tree"))?;
+        let trailer =
+            Trailer::read(*layer).ok_or_else(|| internal_error("a layer has no hash tree"))?;
         words.push(format!("{LAYER_WORD}{}", trailer.root));
     }
     let mut hasher = Hasher::new();
@@ -130,15 +134,15 @@ fn command_line(
     Ok(line)
 }
 
-fn program(unsigned: &[u8], keys: &BootKeys) -> Result<Vec<u8>, AnyError> {
-    let program = EfiProgram::parse(unsigned).map_err(fault)?;
+fn sign_program(unsigned: &[u8], keys: &BootKeys) -> Result<Vec<u8>, AnyError> {
+    let program = EfiProgram::parse(unsigned).map_err(internal_error)?;
     program
         .with_signature(&keys.sign_program(program.digest())?)
-        .map_err(fault)
+        .map_err(internal_error)
 }
 
 /// Appends a hash tree and a signature to a node layer.
-pub fn layer(mut squashfs: Vec<u8>, keys: &BootKeys) -> Result<Vec<u8>, AnyError> {
+pub fn sign_layer(mut squashfs: Vec<u8>, keys: &BootKeys) -> Result<Vec<u8>, AnyError> {
     let root = verity::append_tree(&mut squashfs);
     let signed = Some(LayerSignature {
         signature: keys.sign(root.line().as_bytes())?,
@@ -154,16 +158,16 @@ pub fn layer(mut squashfs: Vec<u8>, keys: &BootKeys) -> Result<Vec<u8>, AnyError
 
 /// Returns the named enrolment files for `PK`, `KEK` and `db`: `.auth` for firmware and `.der` for
 /// clouds.
-pub fn enrolment(keys: &BootKeys) -> Result<Vec<(String, Vec<u8>)>, AnyError> {
+pub fn enrolment_files(keys: &BootKeys) -> Result<Vec<(String, Vec<u8>)>, AnyError> {
     let mut files = Vec::new();
     for variable in KeyVariable::ALL {
         let der = match variable {
             KeyVariable::Pk | KeyVariable::Kek => keys.platform_certificate().der(),
             KeyVariable::Db => keys.certificate().der(),
         };
-        let lists = &[SignatureList::of_certificate(der).map_err(fault)?];
+        let lists = &[SignatureList::of_certificate(der).map_err(internal_error)?];
         let time = BootKeys::VALID_FROM;
-        let auth = update(
+        let auth = sign_update(
             VariableUpdate {
                 variable,
                 time,
@@ -178,8 +182,8 @@ pub fn enrolment(keys: &BootKeys) -> Result<Vec<(String, Vec<u8>)>, AnyError> {
 }
 
 /// Signs a variable update and returns it as an `.auth` file.
-pub fn update(update: VariableUpdate<'_>, keys: &BootKeys) -> Result<Vec<u8>, AnyError> {
+pub fn sign_update(update: VariableUpdate<'_>, keys: &BootKeys) -> Result<Vec<u8>, AnyError> {
     update
         .with_signature(&keys.sign_variable(&update.message())?)
-        .map_err(fault)
+        .map_err(internal_error)
 }

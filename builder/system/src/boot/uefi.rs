@@ -19,7 +19,7 @@ pub(super) fn put_first_entry(
     command_line: &str,
 ) {
     let path = entry_path(0, BootAttempts::Unlimited);
-    files.put(&path, entry(0, kernel, command_line));
+    files.put_file(&path, entry(0, kernel, command_line));
 }
 
 /// Makes rEFInd start systemd-boot. Some providers boot servers through it, and it would otherwise
@@ -27,7 +27,7 @@ pub(super) fn put_first_entry(
 /// name, and also that copy if it is not a program (`HasSignedCounterpart` in its scan.c).
 pub(super) fn hide_kernel_from_refind(files: &mut BootPartition) {
     let text = "This file makes rEFInd start the boot loader instead of the kernel.\r\n";
-    files.put(&format!("{KERNEL}.efi.signed"), text);
+    files.put_file(&format!("{KERNEL}.efi.signed"), text);
 }
 
 /// Installs the boot loader at the firmware's default path (UEFI 3.5.1.1).
@@ -47,14 +47,14 @@ pub(super) fn put_programs(
         package: "systemd-boot-efi",
     })?;
     if let Some(stub) = &programs.stub {
-        files.put(STUB, stub.clone());
+        files.put_file(STUB, stub.clone());
     }
     match &programs.shim {
         Some(shim) => {
-            files.put(first, shim.clone());
-            files.put(second, programs.loader.clone());
+            files.put_file(first, shim.clone());
+            files.put_file(second, programs.loader.clone());
         }
-        None => files.put(first, programs.loader.clone()),
+        None => files.put_file(first, programs.loader.clone()),
     }
     Ok(())
 }

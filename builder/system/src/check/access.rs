@@ -1,7 +1,7 @@
 //! Warns if a service's user cannot read a file that the recipe writes for the service.
 
 use super::own::{NodeFiles, ServiceReview};
-use crate::units::{self, UnitsOf};
+use crate::units::{self, TreeUnits};
 use imgbuild_base::{AccountLine, Kind, Meta, Tree, TreePath};
 use imgbuild_recipe::resolved::System;
 use imgbuild_systemd::{UNIT_DIRS, UnitFile, UnitFiles as _};
@@ -51,7 +51,7 @@ impl ProcessIds {
         (is_limited && !capabilities.contains("CAP_DAC_")).then_some(ids)
     }
 
-    fn may(&self, permission: u16, meta: Meta) -> bool {
+    fn has_permission(&self, permission: u16, meta: Meta) -> bool {
         let shift = match (self.uid == Some(meta.uid), self.groups.contains(&meta.gid)) {
             (true, _) => 6,
             (false, true) => 3,
@@ -61,10 +61,13 @@ impl ProcessIds {
     }
 
     /// Returns the file, or a directory above it, whose mode prevents reading it.
-    fn obstacle(&self, tree: &Tree, file: &TreePath) -> Option<TreePath> {
+    fn find_unreadable(&self, tree: &Tree, file: &TreePath) -> Option<TreePath> {
         let dirs = file.ancestors().map(|dir| (dir, SEARCH));
         dirs.chain([(file.clone(), READ)])
-            .find(|(path, needed)| tree.get(path).is_some_and(|it| !self.may(*needed, it.meta)))
+            .find(|(path, needed)| {
+                tree.get(path)
+                    .is_some_and(|it| !self.has_permission(*needed, it.meta))
+            })
             .map(|(path, _)| path)
     }
 }
@@ -80,23 +83,24 @@ pub(super) fn check(own: &NodeFiles<'_>, system: &System, review: &mut ServiceRe
         .filter(|(_, entry)| matches!(entry.kind, Kind::File(_)))
         .filter(|(path, _)| system.files.iter().any(|file| file.covers(path)))
         .filter(|(path, entry)| {
-            entry.meta.mode & 0o040 == 0 || ProcessIds::default().obstacle(tree, path).is_some()
+            entry.meta.mode & 0o040 == 0
+                || ProcessIds::default().find_unreadable(tree, path).is_some()
         })
         .map(|(path, _)| path)
         .collect();
     if private.is_empty() {
         return;
     }
-    let services = services(tree);
+    let services = list_services(tree);
     for (unit, service) in &services {
         let Some(ids) = ProcessIds::of(tree, service) else {
             continue;
         };
         let user = service.value("Service", "User");
         for &path in &private {
-            let is_needed = opens(service, path)
+            let is_needed = passes_path_to_user(service, path)
                 || is_named_after(path, unit, user) && !has_other_reader(own, &services, path);
-            if is_needed && let Some(obstacle) = ids.obstacle(tree, path) {
+            if is_needed && let Some(obstacle) = ids.find_unreadable(tree, path) {
                 let instead = match user.filter(|_| ids.uid.is_some()) {
                     None => "pass it with LoadCredential=".to_owned(),
                     Some(user) if obstacle == *path => {
@@ -107,7 +111,7 @@ pub(super) fn check(own: &NodeFiles<'_>, system: &System, review: &mut ServiceRe
                     }
                 };
                 let user = user.unwrap_or("a dynamic user");
-                review.warn(
+                review.add_warning(
                     path,
                     format!("{unit} runs as {user}, and cannot read /{path}"),
                     instead,
@@ -118,12 +122,12 @@ pub(super) fn check(own: &NodeFiles<'_>, system: &System, review: &mut ServiceRe
 }
 
 /// Returns the services that have a file, without aliases, and the enabled instances.
-fn services(tree: &Tree) -> Vec<(String, UnitFile)> {
-    let started = units::started(tree).into_iter();
+fn list_services(tree: &Tree) -> Vec<(String, UnitFile)> {
+    let started = units::enabled_links(tree).into_iter();
     let mut names: BTreeSet<String> = started.map(|(_, unit)| unit).collect();
     for dir in UNIT_DIRS {
         let is_file = |name: &String| tree.file(&format!("{dir}/{name}")).is_some();
-        names.extend(UnitsOf(tree).names(dir).into_iter().filter(is_file));
+        names.extend(TreeUnits(tree).names(dir).into_iter().filter(is_file));
     }
     (names.into_iter())
         .filter(|name| name.ends_with(".service") && !name.contains("@."))
@@ -131,7 +135,7 @@ fn services(tree: &Tree) -> Vec<(String, UnitFile)> {
         .collect()
 }
 
-fn mentions(text: &str, path: &TreePath) -> bool {
+fn mentions_path(text: &str, path: &TreePath) -> bool {
     let mut words = text.split([' ', '\n', '=', ':', ',', '"', '\'']);
     words.any(|word| {
         word.trim_start_matches(['-', '@', '+', '!'])
@@ -141,7 +145,7 @@ fn mentions(text: &str, path: &TreePath) -> bool {
 }
 
 /// Whether a command that runs as the service's user is given the path.
-fn opens(service: &UnitFile, path: &TreePath) -> bool {
+fn passes_path_to_user(service: &UnitFile, path: &TreePath) -> bool {
     let mut keys = vec!["ExecStart", "Environment"];
     if !service.is_true("Service", "PermissionsStartOnly") {
         keys.extend([
@@ -159,7 +163,7 @@ fn opens(service: &UnitFile, path: &TreePath) -> bool {
                 .trim_start_matches(['-', '@', ':'])
                 .starts_with(['+', '!'])
         })
-        .any(|line| mentions(line, path))
+        .any(|line| mentions_path(line, path))
 }
 
 /// Most programs find their configuration in /etc/NAME or /etc/NAME.conf without an argument.
@@ -178,8 +182,8 @@ fn has_other_reader(own: &NodeFiles<'_>, services: &[(String, UnitFile)], path: 
     let names_it = |service: &UnitFile| {
         let keys = service.keys("Service").into_iter();
         keys.flat_map(|key| service.values("Service", key))
-            .any(|line| mentions(line, path))
+            .any(|line| mentions_path(line, path))
     };
     services.iter().any(|(_, service)| names_it(service))
-        || (own.texts()).any(|(_, text)| text.starts_with("#!") && mentions(text, path))
+        || (own.text_files()).any(|(_, text)| text.starts_with("#!") && mentions_path(text, path))
 }

@@ -7,7 +7,7 @@ use imgbuild_systemd::{UNIT_DIRS, UnitFile};
 use std::collections::BTreeSet;
 
 /// Returns the first field of each line in a passwd-style file.
-pub(super) fn names(tree: &Tree, file: &str) -> BTreeSet<String> {
+pub(super) fn read_names(tree: &Tree, file: &str) -> BTreeSet<String> {
     let text = tree.file(file).cloned().unwrap_or_default();
     let text = String::from_utf8_lossy(&text).into_owned();
     AccountLine::parse_all(&text)
@@ -18,9 +18,9 @@ pub(super) fn names(tree: &Tree, file: &str) -> BTreeSet<String> {
 /// Search directories for tmpfiles.d(5).
 const TMPFILES: [&str; 2] = ["etc/tmpfiles.d", "usr/lib/tmpfiles.d"];
 
-pub(super) fn missing(tree: &Tree) -> Vec<Finding> {
-    let users = names(tree, "etc/passwd");
-    let groups = names(tree, "etc/group");
+pub(super) fn find_missing(tree: &Tree) -> Vec<Finding> {
+    let users = read_names(tree, "etc/passwd");
+    let groups = read_names(tree, "etc/group");
     let mut found = Vec::new();
     let mut look = |file: &str, user: Option<&str>, group: Option<&str>| {
         let open = |name: &&str| {
@@ -66,7 +66,7 @@ pub(super) fn missing(tree: &Tree) -> Vec<Finding> {
         if tmpfiles {
             for line in text.lines() {
                 // type, path, mode, user, group
-                if let [_, _, _, user, rest @ ..] = &words(line)[..] {
+                if let [_, _, _, user, rest @ ..] = &split_words(line)[..] {
                     let group = rest.first().map(|group| group.trim_start_matches(':'));
                     look(path.as_str(), Some(user.trim_start_matches(':')), group);
                 }
@@ -77,7 +77,7 @@ pub(super) fn missing(tree: &Tree) -> Vec<Finding> {
 }
 
 /// Splits a line on whitespace, honouring double quotes. A line that starts with `#` is a comment.
-fn words(line: &str) -> Vec<String> {
+fn split_words(line: &str) -> Vec<String> {
     let mut words = Vec::new();
     let mut rest = line.trim_start();
     let comment = rest.starts_with('#');

@@ -52,7 +52,7 @@ fn is_on_path(path: &TreePath) -> bool {
         .is_some_and(|dir| PROGRAM_DIRS.contains(&dir.as_str()))
 }
 
-fn summary(path: &TreePath, mode: u16, bytes: &[u8]) -> Option<Binary> {
+fn parse_binary(path: &TreePath, mode: u16, bytes: &[u8]) -> Option<Binary> {
     let header = bytes.strip_prefix(b"\x7fELF")?.first_chunk::<16>()?;
     let number = |at: usize| match header[1] {
         2 => u16::from_be_bytes([header[at], header[at + 1]]),
@@ -67,7 +67,7 @@ fn summary(path: &TreePath, mode: u16, bytes: &[u8]) -> Option<Binary> {
     {
         return None;
     }
-    let dynamic = elf::dynamic(bytes).unwrap_or_default();
+    let dynamic = elf::parse_dynamic(bytes).unwrap_or_default();
     // Plugins such as Node's `.node` files need libraries, but no interpreter.
     let is_plugin = dynamic.interpreter.is_none() && !dynamic.needed.is_empty();
     Some(Binary {
@@ -92,7 +92,10 @@ fn machine_name(machine: u16) -> String {
 impl Binaries {
     pub fn of(tree: &Tree) -> Self {
         let found = tree.iter().filter_map(|(path, entry)| match &entry.kind {
-            Kind::File(body) => Some((path.clone(), summary(path, entry.meta.mode, body.bytes())?)),
+            Kind::File(body) => Some((
+                path.clone(),
+                parse_binary(path, entry.meta.mode, body.bytes())?,
+            )),
             _ => None,
         });
         Self(found.collect())
@@ -103,8 +106,8 @@ impl Binaries {
     }
 
     /// Returns the files that were built for a different architecture.
-    pub fn foreign(&self, arch: Arch) -> Vec<BinaryProblem> {
-        let machine = elf::machine(arch);
+    pub fn find_wrong_arch(&self, arch: Arch) -> Vec<BinaryProblem> {
+        let machine = elf::machine_type(arch);
         let native = || self.0.iter().filter(|(_, one)| one.machine == machine);
         let names: BTreeSet<&str> = native().map(|(path, _)| path.name()).collect();
         let dirs: BTreeSet<_> = native().map(|(path, _)| path.parent()).collect();
@@ -145,16 +148,16 @@ impl Binaries {
     /// Returns all problems of these files in the system `whole`, of which `base` is the part from
     /// packages. Both may be outlines.
     pub fn check(&self, whole: &Tree, base: &Tree, arch: Arch) -> Vec<BinaryProblem> {
-        let mut problems = self.foreign(arch);
+        let mut problems = self.find_wrong_arch(arch);
         let native = || {
             self.0
                 .iter()
-                .filter(|(_, one)| one.machine == elf::machine(arch))
+                .filter(|(_, one)| one.machine == elf::machine_type(arch))
         };
         let mut open: Vec<_> = native().map(|file| (file, file.1.is_program)).collect();
         // Programs are taken first, so that their libraries count as needed at startup.
         open.sort_by_key(|(_, is_started)| *is_started);
-        let (packaged, brought) = (libraries(base), libraries(whole));
+        let (packaged, brought) = (index_libraries(base), index_libraries(whole));
         let mut seen = BTreeSet::new();
         while let Some(((path, binary), is_started)) = open.pop() {
             if !seen.insert(path) {
@@ -163,17 +166,19 @@ impl Binaries {
             if let Some(interpreter) = binary.interpreter.as_ref().filter(|_| binary.is_program)
                 && resolve(whole, interpreter).is_none()
             {
-                problems.push(no_interpreter(path, interpreter));
+                problems.push(missing_interpreter_problem(path, interpreter));
                 continue;
             }
             for library in &binary.needed {
-                if let Some(found) = binary.find(path, library, whole, arch) {
+                if let Some(found) = binary.find_library(path, library, whole, arch) {
                     open.extend(self.0.get_key_value(&found).map(|file| (file, is_started)));
                 } else if !packaged.contains_key(library.as_str()) {
                     let elsewhere = brought.get(library.as_str()).copied();
                     // A program that loads a library has often loaded its neighbours already.
                     if binary.is_program || elsewhere.is_none() {
-                        problems.push(no_library(path, library, elsewhere, is_started, arch));
+                        problems.push(missing_library_problem(
+                            path, library, elsewhere, is_started, arch,
+                        ));
                     }
                 }
             }
@@ -184,7 +189,13 @@ impl Binaries {
 
 impl Binary {
     /// Searches where ld.so(8) does without its cache, which lists only the packages' libraries.
-    fn find(&self, path: &TreePath, library: &str, tree: &Tree, arch: Arch) -> Option<TreePath> {
+    fn find_library(
+        &self,
+        path: &TreePath,
+        library: &str,
+        tree: &Tree,
+        arch: Arch,
+    ) -> Option<TreePath> {
         let origin = path.parent().map_or(String::new(), |dir| dir.absolute());
         let expand = |text: &str| {
             text.replace("${ORIGIN}", &origin)
@@ -209,14 +220,14 @@ fn library_dirs(arch: Arch) -> [String; 2] {
 }
 
 /// Returns the shared libraries in any directory, by file name.
-fn libraries(tree: &Tree) -> BTreeMap<&str, &TreePath> {
+fn index_libraries(tree: &Tree) -> BTreeMap<&str, &TreePath> {
     tree.iter()
         .map(|(path, _)| (path.name(), path))
         .filter(|(name, _)| name.contains(".so"))
         .collect()
 }
 
-fn no_interpreter(path: &TreePath, interpreter: &str) -> BinaryProblem {
+fn missing_interpreter_problem(path: &TreePath, interpreter: &str) -> BinaryProblem {
     let instead = if interpreter.contains("ld-musl") {
         "use a static build or one for glibc, or add \"musl\" to `image.packages`"
     } else {
@@ -235,7 +246,7 @@ fn no_interpreter(path: &TreePath, interpreter: &str) -> BinaryProblem {
     }
 }
 
-fn no_library(
+fn missing_library_problem(
     path: &TreePath,
     library: &str,
     elsewhere: Option<&TreePath>,

@@ -25,7 +25,7 @@ const SEARCH_PATH: [&str; 4] = ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin"
 
 pub(super) fn check(own: &NodeFiles<'_>) -> Vec<NodeFileError> {
     let mut found = Vec::new();
-    for (path, unit) in own_units(own.layer) {
+    for (path, unit) in layer_units(own.layer) {
         let Some(settings) = units::settings(&own.whole, &unit) else {
             continue;
         };
@@ -37,7 +37,7 @@ pub(super) fn check(own: &NodeFiles<'_>) -> Vec<NodeFileError> {
             });
         };
         if let Some(other) = activated_unit(&unit, &settings)
-            && !exists(&own.whole, &other)
+            && !unit_exists(&own.whole, &other)
         {
             say(
                 format!("{unit} starts {other}, which the node does not have"),
@@ -63,7 +63,7 @@ pub(super) fn check(own: &NodeFiles<'_>) -> Vec<NodeFileError> {
             }
         }
         if unit.ends_with(".service") {
-            for (problem, instead) in of_service(own, &unit, &settings) {
+            for (problem, instead) in check_service(own, &unit, &settings) {
                 say(problem, instead);
             }
         }
@@ -76,8 +76,8 @@ pub(super) fn missing_requirements(
     unit: &str,
     settings: &UnitFile,
 ) -> Vec<(String, String)> {
-    requirements(settings)
-        .filter(|(_, other)| !exists(tree, other))
+    required_units(settings)
+        .filter(|(_, other)| !unit_exists(tree, other))
         .map(|(key, other)| {
             (
                 format!(
@@ -90,7 +90,7 @@ pub(super) fn missing_requirements(
 }
 
 /// Returns the unit files without which a unit does not start, each with the key that names it.
-pub(super) fn requirements(settings: &UnitFile) -> impl Iterator<Item = (&'static str, String)> {
+pub(super) fn required_units(settings: &UnitFile) -> impl Iterator<Item = (&'static str, String)> {
     ["Requires", "Requisite", "BindsTo"]
         .into_iter()
         .flat_map(|key| {
@@ -103,7 +103,7 @@ pub(super) fn requirements(settings: &UnitFile) -> impl Iterator<Item = (&'stati
 }
 
 /// Returns the units that the layer defines or overrides, each with the file responsible.
-pub(super) fn own_units(layer: &Tree) -> Vec<(TreePath, String)> {
+pub(super) fn layer_units(layer: &Tree) -> Vec<(TreePath, String)> {
     layer
         .iter()
         .filter_map(|(path, entry)| {
@@ -118,7 +118,7 @@ pub(super) fn own_units(layer: &Tree) -> Vec<(TreePath, String)> {
 }
 
 /// Whether the unit exists as a unit file or an init script.
-pub(super) fn exists(tree: &Tree, unit: &str) -> bool {
+pub(super) fn unit_exists(tree: &Tree, unit: &str) -> bool {
     let script = unit.strip_suffix(".service");
     units::exists(tree, unit)
         || script.is_some_and(|name| tree.at(&format!("etc/init.d/{name}")).is_some())
@@ -154,7 +154,7 @@ fn activated_unit(unit: &str, settings: &UnitFile) -> Option<String> {
     (!other.contains('%')).then_some(other)
 }
 
-pub(super) fn of_service(
+pub(super) fn check_service(
     own: &NodeFiles<'_>,
     unit: &str,
     settings: &UnitFile,

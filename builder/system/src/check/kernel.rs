@@ -63,7 +63,7 @@ pub(super) fn check(own: &NodeFiles<'_>) -> Vec<NodeFileError> {
             continue;
         };
         let text = || String::from_utf8_lossy(body.bytes()).into_owned();
-        let wanted = wanted(path, text);
+        let wanted = needed_modules(path, text);
         let mut say = |problem: String, instead: String| {
             found.push(NodeFileError {
                 path: path.clone(),
@@ -77,7 +77,7 @@ pub(super) fn check(own: &NodeFiles<'_>) -> Vec<NodeFileError> {
             program,
         } in wanted
         {
-            let modules = modules.get_or_insert_with(|| modules_of(&own.whole));
+            let modules = modules.get_or_insert_with(|| module_names(&own.whole));
             if !modules.contains(&module) {
                 say(
                     format!(
@@ -105,7 +105,7 @@ struct NeededModule {
     program: Option<(&'static str, &'static str)>,
 }
 
-fn wanted(path: &TreePath, text: impl Fn() -> String) -> Vec<NeededModule> {
+fn needed_modules(path: &TreePath, text: impl Fn() -> String) -> Vec<NeededModule> {
     let of_file_system = |name: &str| {
         let mut known = FILE_SYSTEMS.iter();
         let (_, module, program) = known.find(|(known, ..)| *known == name)?;
@@ -161,7 +161,7 @@ fn wanted(path: &TreePath, text: impl Fn() -> String) -> Vec<NeededModule> {
 }
 
 /// Returns the names of all kernel modules in the image.
-fn modules_of(tree: &Tree) -> BTreeSet<String> {
+fn module_names(tree: &Tree) -> BTreeSet<String> {
     let Ok(dir) = TreePath::new("usr/lib/modules") else {
         return BTreeSet::new();
     };

@@ -1,7 +1,7 @@
 //! Checks the libraries and interpreters that ELF files need.
 
 use super::finding::Finding;
-use crate::elf::{self, Dynamic};
+use crate::elf::{self, DynamicSection};
 use crate::ld_so;
 use crate::resolve::resolve;
 use imgbuild_base::{Arch, Kind, Tree, TreePath};
@@ -9,14 +9,14 @@ use rayon::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The result of resolving an ELF file's dependencies.
-struct Linked {
+struct LinkResult {
     interpreter: Option<String>,
     found: Vec<TreePath>,
     missing: Vec<String>,
 }
 
 /// Returns all missing libraries and interpreters.
-pub(super) fn missing(tree: &Tree, arch: Arch) -> BTreeSet<Finding> {
+pub(super) fn find_missing(tree: &Tree, arch: Arch) -> BTreeSet<Finding> {
     let files: Vec<_> = tree
         .iter()
         .filter_map(|(path, entry)| match &entry.kind {
@@ -25,15 +25,15 @@ pub(super) fn missing(tree: &Tree, arch: Arch) -> BTreeSet<Finding> {
             _ => None,
         })
         .collect();
-    let standard = standard(tree, arch);
-    let linked: BTreeMap<&TreePath, Linked> = files
+    let standard = system_search_path(tree, arch);
+    let linked: BTreeMap<&TreePath, LinkResult> = files
         .par_iter()
-        .filter_map(|(path, body)| Some((*path, elf::dynamic(body.bytes())?)))
+        .filter_map(|(path, body)| Some((*path, elf::parse_dynamic(body.bytes())?)))
         // Skip files for other architectures, such as emulator firmware and debugger samples.
-        .filter(|(_, dynamic)| dynamic.machine == elf::machine(arch))
-        .map(|(path, dynamic)| (path, link(tree, &standard, path, dynamic)))
+        .filter(|(_, dynamic)| dynamic.machine == elf::machine_type(arch))
+        .map(|(path, dynamic)| (path, resolve_dependencies(tree, &standard, path, dynamic)))
         .collect();
-    let started = started(&linked);
+    let started = loaded_at_startup(&linked);
     let names: BTreeSet<&str> = linked.keys().map(|path| path.name()).collect();
     let mut findings = BTreeSet::new();
     for (path, linked) in &linked {
@@ -59,7 +59,7 @@ pub(super) fn missing(tree: &Tree, arch: Arch) -> BTreeSet<Finding> {
 }
 
 /// Returns all programs and the libraries that they load at startup.
-fn started<'a>(linked: &'a BTreeMap<&'a TreePath, Linked>) -> BTreeSet<&'a TreePath> {
+fn loaded_at_startup<'a>(linked: &'a BTreeMap<&'a TreePath, LinkResult>) -> BTreeSet<&'a TreePath> {
     let mut open: Vec<&TreePath> = linked
         .iter()
         .filter(|(_, linked)| linked.interpreter.is_some())
@@ -76,19 +76,23 @@ fn started<'a>(linked: &'a BTreeMap<&'a TreePath, Linked>) -> BTreeSet<&'a TreeP
     started
 }
 
-/// Returns the system-wide library search path.
-fn standard(tree: &Tree, arch: Arch) -> Vec<String> {
+fn system_search_path(tree: &Tree, arch: Arch) -> Vec<String> {
     let standard = [
         format!("usr/lib/{}", arch.triplet()),
         "usr/lib".to_owned(),
         "usr/lib64".to_owned(),
     ];
-    let configured = ld_so::directories(tree);
+    let configured = ld_so::configured_directories(tree);
     configured.into_iter().chain(standard).collect()
 }
 
 /// Resolves a file's dependencies as ld.so(8) does.
-fn link(tree: &Tree, standard: &[String], path: &TreePath, dynamic: Dynamic) -> Linked {
+fn resolve_dependencies(
+    tree: &Tree,
+    standard: &[String],
+    path: &TreePath,
+    dynamic: DynamicSection,
+) -> LinkResult {
     let origin = path.parent().map_or(String::new(), |dir| dir.absolute());
     let own = dynamic.search.iter().map(|dir| {
         dir.replace("${ORIGIN}", &origin)
@@ -97,7 +101,7 @@ fn link(tree: &Tree, standard: &[String], path: &TreePath, dynamic: Dynamic) -> 
     // A program that loads a library from a private directory also searches that directory.
     let beside = dynamic.interpreter.is_none().then(|| origin.clone());
     let dirs: Vec<String> = own.chain(standard.iter().cloned()).chain(beside).collect();
-    let mut linked = Linked {
+    let mut linked = LinkResult {
         interpreter: dynamic.interpreter,
         found: Vec::new(),
         missing: Vec::new(),

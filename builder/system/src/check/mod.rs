@@ -37,11 +37,11 @@ use std::collections::BTreeSet;
 /// # Errors
 /// Returns a [`CheckError`] that lists all missing required dependencies.
 pub fn check(tree: &Tree, arch: Arch) -> Result<Vec<Finding>, CheckError> {
-    let mut findings = libraries::missing(tree, arch);
+    let mut findings = libraries::find_missing(tree, arch);
     findings.extend(missing_units(tree));
-    findings.extend(programs::missing(tree));
-    findings.extend(pam::missing(tree, arch));
-    findings.extend(accounts::missing(tree));
+    findings.extend(programs::find_missing(tree));
+    findings.extend(pam::find_missing(tree, arch));
+    findings.extend(accounts::find_missing(tree));
     let (warnings, errors): (Vec<_>, Vec<_>) = findings.into_iter().partition(Finding::is_warning);
     if errors.is_empty() {
         Ok(warnings)
@@ -52,11 +52,11 @@ pub fn check(tree: &Tree, arch: Arch) -> Result<Vec<Finding>, CheckError> {
 
 impl NodeFiles<'_> {
     /// Returns the unmet requirements of the files in the layer, each attributed to its file.
-    pub fn mistakes(&self) -> Vec<NodeFileError> {
+    pub fn find_errors(&self) -> Vec<NodeFileError> {
         let mut found = halves::check(self);
         found.extend(readers::check(self));
         found.extend(kernel::check(self));
-        let accounts = accounts::missing(&self.whole).into_iter();
+        let accounts = accounts::find_missing(&self.whole).into_iter();
         found.extend(accounts.filter_map(|finding| {
             let (Finding::User { file, .. } | Finding::Group { file, .. }) = &finding else {
                 return None;
@@ -74,7 +74,7 @@ impl NodeFiles<'_> {
     }
 
     /// Checks that the recipe's units, mounts and containers would start, and can read their files.
-    pub fn review(&self, system: &System) -> ServiceReview {
+    pub fn review_services(&self, system: &System) -> ServiceReview {
         let mut review = ServiceReview::default();
         settings::check(self, system, &mut review);
         mounts::check(self, &mut review);
@@ -90,8 +90,8 @@ impl NodeFiles<'_> {
     /// # Errors
     /// Returns a [`CheckError`] that lists everything that is missing.
     pub fn check(&self) -> Result<(), CheckError> {
-        let findings = missing_units(&self.whole).chain(accounts::missing(&self.whole));
-        let programs = programs::missing(&self.whole).into_iter();
+        let findings = missing_units(&self.whole).chain(accounts::find_missing(&self.whole));
+        let programs = programs::find_missing(&self.whole).into_iter();
         let findings: BTreeSet<Finding> = findings
             .chain(programs.filter(|finding| !finding.is_warning()))
             .collect();
@@ -104,7 +104,7 @@ impl NodeFiles<'_> {
 }
 
 fn missing_units(tree: &Tree) -> impl Iterator<Item = Finding> {
-    units::started(tree)
+    units::enabled_links(tree)
         .into_iter()
         .filter(|(_, unit)| !units::exists(tree, unit))
         .map(|(link, unit)| Finding::Unit {
@@ -132,7 +132,7 @@ mod tests {
         let mut tree = Tree::new();
         // Use the test binary as a sample dynamically linked program.
         let own = fs_err::read(std::env::current_exe().unwrap()).unwrap();
-        let dynamic = elf::dynamic(&own).unwrap();
+        let dynamic = elf::parse_dynamic(&own).unwrap();
         put(&mut tree, "usr/bin/own", own);
         put(&mut tree, "etc/passwd", "root:x:0:0::/:/bin/sh\n");
         put(&mut tree, "etc/group", "root:x:0:\n");

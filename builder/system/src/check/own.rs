@@ -1,6 +1,6 @@
 //! A node layer merged with the layers below it.
 
-use crate::resolve::stack;
+use crate::resolve::apply_layer;
 use imgbuild_base::{Epoch, Kind, Meta, Tree, TreePath};
 use imgbuild_recipe::NodeFileError;
 
@@ -19,12 +19,12 @@ impl<'a> NodeFiles<'a> {
         for path in programs {
             whole.put_file(path.clone(), Meta::root(0o755, Epoch::ZERO), "");
         }
-        stack(&mut whole, layer);
+        apply_layer(&mut whole, layer);
         Self { whole, layer }
     }
 
     /// Iterates over the text files of the node layer.
-    pub(super) fn texts(&self) -> impl Iterator<Item = (&'a TreePath, &'a str)> {
+    pub(super) fn text_files(&self) -> impl Iterator<Item = (&'a TreePath, &'a str)> {
         self.layer
             .iter()
             .filter_map(|(path, entry)| match &entry.kind {
@@ -44,7 +44,12 @@ pub struct ServiceReview {
 }
 
 impl ServiceReview {
-    pub(super) fn refuse(&mut self, path: &TreePath, problem: String, instead: impl Into<String>) {
+    pub(super) fn add_error(
+        &mut self,
+        path: &TreePath,
+        problem: String,
+        instead: impl Into<String>,
+    ) {
         let (path, instead) = (path.clone(), instead.into());
         self.errors.push(NodeFileError {
             path,
@@ -53,7 +58,12 @@ impl ServiceReview {
         });
     }
 
-    pub(super) fn warn(&mut self, path: &TreePath, problem: String, instead: impl Into<String>) {
+    pub(super) fn add_warning(
+        &mut self,
+        path: &TreePath,
+        problem: String,
+        instead: impl Into<String>,
+    ) {
         let (path, instead) = (path.clone(), instead.into());
         self.warnings.push(NodeFileError {
             path,

@@ -47,7 +47,7 @@ fn mistakes(files: &[(&str, &str)]) -> Vec<String> {
         "d /var/lib/made 0755 root root\n",
     ));
     let layer = tree(files);
-    let found = NodeFiles::new(&tree(&below), &[], &layer).mistakes();
+    let found = NodeFiles::new(&tree(&below), &[], &layer).find_errors();
     found
         .into_iter()
         .map(|one| format!("{}; {}", one.problem, one.instead))

@@ -8,7 +8,7 @@ const SERVICES: &str = "etc/pam.d";
 
 /// Returns the configured modules that do not exist. Like PAM, it ignores lines that start with
 /// `-`. If the tree has no modules at all, PAM is not in use and nothing is reported.
-pub(super) fn missing(tree: &Tree, arch: Arch) -> BTreeSet<Finding> {
+pub(super) fn find_missing(tree: &Tree, arch: Arch) -> BTreeSet<Finding> {
     let mut findings = BTreeSet::new();
     let Ok(services) = TreePath::new(SERVICES) else {
         return findings;
@@ -62,7 +62,7 @@ mod tests {
              auth [success=1 default=ignore] pam_unix.so nullok\nauth required pam_deny.so\n",
         );
         put("usr/lib/x86_64-linux-gnu/security/pam_unix.so", "");
-        let found = missing(&tree, Arch::Amd64);
+        let found = find_missing(&tree, Arch::Amd64);
         let found: Vec<String> = found.iter().map(ToString::to_string).collect();
         assert_eq!(found, ["/etc/pam.d/a calls pam_deny.so"]);
     }

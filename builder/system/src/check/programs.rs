@@ -11,14 +11,14 @@ use std::collections::BTreeSet;
 const PROGRAMS: [&str; 4] = ["usr/bin", "usr/sbin", "usr/local/bin", "usr/local/sbin"];
 
 /// Returns all missing programs and interpreters.
-pub(super) fn missing(tree: &Tree) -> BTreeSet<Finding> {
+pub(super) fn find_missing(tree: &Tree) -> BTreeSet<Finding> {
     let mut findings = BTreeSet::new();
     let mut started = BTreeSet::new();
-    for (_, unit) in units::started(tree) {
+    for (_, unit) in units::enabled_links(tree) {
         let Some(settings) = units::settings(tree, &unit) else {
             continue;
         };
-        for program in programs(&settings) {
+        for program in required_programs(&settings) {
             match resolve(tree, &program) {
                 Some(path) => drop(started.insert(path)),
                 None => {
@@ -35,7 +35,7 @@ pub(super) fn missing(tree: &Tree) -> BTreeSet<Finding> {
             .is_some_and(|dir| PROGRAMS.contains(&dir.as_str()));
         if let Kind::File(body) = &entry.kind
             && (is_called || is_program)
-            && let Some(interpreter) = interpreter(body.bytes())
+            && let Some(interpreter) = parse_shebang(body.bytes())
             && resolve(tree, &interpreter).is_none()
         {
             let file = path.as_str().to_owned();
@@ -52,7 +52,7 @@ pub(super) fn missing(tree: &Tree) -> BTreeSet<Finding> {
 /// Returns the programs, given by absolute path, that a service needs to start
 /// (systemd.service(5)). Excludes programs that are allowed to fail and those whose absence makes
 /// systemd skip the unit.
-fn programs(unit: &UnitFile) -> Vec<String> {
+fn required_programs(unit: &UnitFile) -> Vec<String> {
     let conditions: Vec<&str> = unit
         .values("Unit", "ConditionPathExists")
         .into_iter()
@@ -73,7 +73,7 @@ fn programs(unit: &UnitFile) -> Vec<String> {
 }
 
 /// Parses the interpreter from a script's shebang line.
-fn interpreter(content: &[u8]) -> Option<String> {
+fn parse_shebang(content: &[u8]) -> Option<String> {
     let first = content.strip_prefix(b"#!")?.split(|byte| *byte == b'\n');
     let line = String::from_utf8_lossy(first.into_iter().next()?).into_owned();
     let mut words = line.split_whitespace();
@@ -109,7 +109,10 @@ mod tests {
             "/usr/lib/systemd/system/a.service",
             Epoch::ZERO,
         );
-        let found: Vec<String> = missing(&tree).iter().map(ToString::to_string).collect();
+        let found: Vec<String> = find_missing(&tree)
+            .iter()
+            .map(ToString::to_string)
+            .collect();
         assert_eq!(
             found,
             [

@@ -3,8 +3,8 @@
 use super::mounts::is_mount_point;
 use super::own::{NodeFiles, ServiceReview};
 use super::{accounts, halves, settings};
-use crate::resolve::{destination, resolve};
-use crate::units::{self, UnitsOf};
+use crate::resolve::{resolve, resolve_allowing_missing};
+use crate::units::{self, TreeUnits};
 use imgbuild_base::{Kind, TreePath};
 use imgbuild_recipe::resolved::{Account, Lifetime, System};
 use imgbuild_systemd::{ADMIN_DIR, Quadlet, QuadletFile, Quadlets, UnitFile, UnitName};
@@ -16,7 +16,7 @@ pub(super) fn check(own: &NodeFiles<'_>, system: &System, review: &mut ServiceRe
     if !own.layer.iter().any(|(path, _)| is_for_podman(path)) {
         return;
     }
-    let files = UnitsOf(&own.whole);
+    let files = TreeUnits(&own.whole);
     let mut managers = vec![(None, Quadlets::of_system(&files))];
     for user in &system.accounts {
         managers.push((
@@ -45,9 +45,9 @@ pub(super) fn check(own: &NodeFiles<'_>, system: &System, review: &mut ServiceRe
         }
     }
     let managers: Vec<Quadlets> = managers.into_iter().map(|(_, all)| all).collect();
-    for (path, text) in own.texts().filter(|(path, _)| is_for_podman(path)) {
-        if let Some(instead) = unread(own, path, text, &managers) {
-            review.warn(path, format!("/{path} will not take effect"), instead);
+    for (path, text) in own.text_files().filter(|(path, _)| is_for_podman(path)) {
+        if let Some(instead) = unread_file_hint(own, path, text, &managers) {
+            review.add_warning(path, format!("/{path} will not take effect"), instead);
         }
     }
 }
@@ -57,7 +57,7 @@ fn is_for_podman(path: &TreePath) -> bool {
 }
 
 /// Returns a hint if the generator does not read a file that is meant for it.
-fn unread(
+fn unread_file_hint(
     own: &NodeFiles<'_>,
     path: &TreePath,
     text: &str,
@@ -115,9 +115,9 @@ impl GeneratedService<'_> {
                     .user
                     .is_some_and(|user| !path.is_within(user.home.as_str()));
             if is_shared {
-                return review.warn(path, format!("/{path} generates no service"), instead);
+                return review.add_warning(path, format!("/{path} generates no service"), instead);
             }
-            return review.refuse(path, problem, instead);
+            return review.add_error(path, problem, instead);
         }
         let service = match self.user {
             Some(user) => {
@@ -130,8 +130,8 @@ impl GeneratedService<'_> {
         };
         // Otherwise it is masked.
         if let Some(service) = service {
-            for (problem, instead) in halves::of_service(own, unit, &service) {
-                review.warn(path, problem, instead);
+            for (problem, instead) in halves::check_service(own, unit, &service) {
+                review.add_warning(path, problem, instead);
             }
             settings::check_later_commands(own, path, unit, review);
             self.check_name(review);
@@ -146,19 +146,19 @@ impl GeneratedService<'_> {
             own, path, unit, ..
         } = self;
         for (problem, instead) in halves::missing_requirements(&own.whole, unit, service) {
-            review.refuse(path, problem, instead);
+            review.add_error(path, problem, instead);
         }
-        for target in settings::targets(service) {
+        for target in settings::install_targets(service) {
             settings::check_target(own, path, unit, &target, review);
         }
         settings::check_order(own, vec![(path.clone(), unit.clone())], review);
         for (key, file) in [("User", "etc/passwd"), ("Group", "etc/group")] {
             if let Some(name) = service.value("Service", key)
                 && name.starts_with(char::is_alphabetic)
-                && !accounts::names(&own.whole, file).contains(name)
+                && !accounts::read_names(&own.whole, file).contains(name)
             {
                 let problem = format!("{unit} has {key}={name}, which the node does not have");
-                review.warn(path, problem, "move the line to the [Container] section");
+                review.add_warning(path, problem, "move the line to the [Container] section");
             }
         }
     }
@@ -167,7 +167,7 @@ impl GeneratedService<'_> {
         let (path, name) = (&self.path, &user.name);
         for other in settings::missing_for_user(self.own, &user.home, &self.service) {
             if self.all.generating(&other).is_none() {
-                review.warn(
+                review.add_warning(
                     path,
                     format!(
                         "/{path} refers to {other}, which does not exist in a systemd user instance"
@@ -180,7 +180,7 @@ impl GeneratedService<'_> {
             || !user.linger && path.is_within(user.home.as_str())
         {
             let problem = format!("/{path} runs only while {name} is logged in");
-            review.warn(path, problem, "set `linger = true` in the [[user]]");
+            review.add_warning(path, problem, "set `linger = true` in the [[user]]");
         }
     }
 
@@ -195,7 +195,7 @@ impl GeneratedService<'_> {
             self.all.generating(unit).map(|first| &first.path)
         };
         if let Some(rival) = rival.filter(|rival| **rival != self.file.path) {
-            review.warn(
+            review.add_warning(
                 path,
                 format!("/{path} and /{rival} both define {unit}, so one of them is ignored"),
                 "rename one, or turn it into a drop-in",
@@ -213,7 +213,7 @@ impl GeneratedService<'_> {
         } = self;
         let stem = unit.trim_end_matches("service");
         let is_used = || {
-            own.texts()
+            own.text_files()
                 .filter(|(other, _)| *other != path)
                 // imgbuild's own records name every unit.
                 .filter(|(other, _)| !other.as_str().starts_with("usr/lib/imgbuild/"))
@@ -229,11 +229,11 @@ impl GeneratedService<'_> {
             && self.user.is_none()
             && !unit.contains("@.")
             && file.value("Pod").is_none()
-            && settings::targets(&self.service).is_empty()
+            && settings::install_targets(&self.service).is_empty()
             && !self.system.units.iter().any(|it| it.name.as_str() == unit)
             && !is_used()
         {
-            review.warn(
+            review.add_warning(
                 path,
                 format!("nothing starts {unit}"),
                 format!(
@@ -245,9 +245,9 @@ impl GeneratedService<'_> {
     }
 
     /// Resolves a path, unless it is unknown until the node runs or is on a separate disk.
-    fn locate(&self, path: &str) -> Option<TreePath> {
+    fn resolve_path(&self, path: &str) -> Option<TreePath> {
         let home = self.user.map_or("root", |user| user.home.as_str());
-        let path = destination(&self.own.whole, &path.replace("%h", home))?;
+        let path = resolve_allowing_missing(&self.own.whole, &path.replace("%h", home))?;
         let is_disk = |dir: TreePath| {
             dir.as_str() != "var"
                 && is_mount_point(&self.own.whole, &dir)
@@ -267,7 +267,7 @@ impl GeneratedService<'_> {
         source.is_some_and(|source| source.starts_with("/var/persist/"))
     }
 
-    fn persists(&self, path: &TreePath) -> bool {
+    fn is_persistent(&self, path: &TreePath) -> bool {
         let mut dirs = self.system.directories.iter();
         dirs.any(|dir| dir.lifetime == Lifetime::Persistent && path.is_within(dir.path.as_str()))
     }
@@ -281,12 +281,17 @@ impl GeneratedService<'_> {
 
     fn check_inputs(&self, service: &UnitFile, review: &mut ServiceReview) {
         let Self { path, unit, .. } = self;
-        for input in self.file.inputs().iter().filter_map(|it| self.locate(it)) {
+        for input in self
+            .file
+            .inputs()
+            .iter()
+            .filter_map(|it| self.resolve_path(it))
+        {
             if !self.is_provided(&input, service) {
                 let problem = format!(
                     "{unit} reads /{input}, which the node does not have: it would not start"
                 );
-                review.warn(path, problem, "add it as a [[file]]");
+                review.add_warning(path, problem, "add it as a [[file]]");
             }
         }
     }
@@ -296,14 +301,14 @@ impl GeneratedService<'_> {
             own, path, unit, ..
         } = self;
         for mount in self.file.bind_mounts() {
-            let Some(source) = self.locate(&mount.source) else {
+            let Some(source) = self.resolve_path(&mount.source) else {
                 continue;
             };
             let is_file = own
                 .whole
                 .get(&source)
                 .is_some_and(|it| it.kind != Kind::Directory);
-            let lasts = source.is_within("var") || self.persists(&source);
+            let lasts = source.is_within("var") || self.is_persistent(&source);
             let persist = if mount.is_writable && !lasts {
                 " and `persist = true`"
             } else {
@@ -314,12 +319,12 @@ impl GeneratedService<'_> {
                 let problem = format!(
                     "{unit} mounts /{source}, which the node does not have: it would not start"
                 );
-                review.warn(path, problem, format!("add a [[file]], or {section}"));
+                review.add_warning(path, problem, format!("add a [[file]], or {section}"));
             } else if mount.is_writable && !lasts && !is_file {
                 let problem = format!(
                     "{unit} can write to /{source}, which is in RAM and is reset at every reboot"
                 );
-                review.warn(
+                review.add_warning(
                     path,
                     problem,
                     format!("mount it with `:ro`, or add {section}"),

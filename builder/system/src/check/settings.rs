@@ -1,9 +1,9 @@
 //! Warns about units that systemd loads, but does not run as written.
 
-use super::halves::{exists, needs_unit_file, own_units, requirements};
+use super::halves::{layer_units, needs_unit_file, required_units, unit_exists};
 use super::own::{NodeFiles, ServiceReview};
 use crate::resolve::resolve;
-use crate::units::{self, UnitsOf};
+use crate::units::{self, TreeUnits};
 use imgbuild_base::TreePath;
 use imgbuild_recipe::resolved::System;
 use imgbuild_systemd::{
@@ -19,20 +19,20 @@ const USER_DIRS: [&str; 4] = [
 ];
 
 pub(super) fn check(own: &NodeFiles<'_>, system: &System, review: &mut ServiceReview) {
-    for (path, text) in own.texts() {
+    for (path, text) in own.text_files() {
         if path.as_str().contains("/systemd/") {
             check_lines(path, text, review);
         }
     }
     let is_own = |unit: &str| system.units.iter().any(|it| it.name.as_str() == unit);
-    for (link, unit) in units::started(own.layer) {
+    for (link, unit) in units::enabled_links(own.layer) {
         if let Some(dir) = link.parent().filter(|_| is_own(&unit))
             && let Some((target, _)) = dir.name().rsplit_once('.')
         {
             check_target(own, &link, &unit, target, review);
         }
     }
-    let mut units = own_units(own.layer);
+    let mut units = layer_units(own.layer);
     units.retain(|(_, unit)| is_own(unit));
     for (path, unit) in &units {
         check_later_commands(own, path, unit, review);
@@ -60,7 +60,7 @@ pub(super) fn check_later_commands(
                 .any(|dir| program.starts_with(dir));
             if is_in_image && resolve(&own.whole, &program).is_none() {
                 let problem = format!("{unit} has {key}={program}, which the node does not have");
-                review.warn(path, problem, "add its package to `image.packages`");
+                review.add_warning(path, problem, "add its package to `image.packages`");
             }
         }
     }
@@ -81,7 +81,7 @@ fn check_lines(path: &TreePath, text: &str, review: &mut ServiceReview) {
         return;
     };
     for error in ignored_lines(syntax, text) {
-        review.warn(
+        review.add_warning(
             path,
             format!("/{path}, {error}"),
             error.instead.unwrap_or_default(),
@@ -93,7 +93,7 @@ fn check_lines(path: &TreePath, text: &str, review: &mut ServiceReview) {
         && !text.is_empty()
         && let Err(error) = imgbuild_systemd::check(&unit, text, false)
     {
-        review.warn(
+        review.add_warning(
             path,
             format!(
                 "/{path}, line {}: systemd would reject or ignore it",
@@ -113,8 +113,8 @@ pub(super) fn check_target(
     review: &mut ServiceReview,
 ) {
     let needs_file = needs_unit_file(target) || !target.contains(['.', '%']);
-    if needs_file && !exists(&own.whole, target) {
-        review.warn(
+    if needs_file && !unit_exists(&own.whole, target) {
+        review.add_warning(
             path,
             format!("{unit} is wanted by {target}, which the node does not have"),
             "to start it at boot, use multi-user.target",
@@ -128,10 +128,10 @@ pub(super) fn check_order(
     review: &mut ServiceReview,
 ) {
     let (paths, names): (Vec<_>, Vec<_>) = units.into_iter().unzip();
-    if let Some(cycle) = ordering_cycle(&UnitsOf(&own.whole), &names)
+    if let Some(cycle) = ordering_cycle(&TreeUnits(&own.whole), &names)
         && let Some((path, _)) = paths.iter().zip(&names).find(|(_, it)| cycle.contains(it))
     {
-        review.warn(
+        review.add_warning(
             path,
             format!(
                 "systemd would skip one of these units, which form an ordering cycle: {}",
@@ -143,7 +143,7 @@ pub(super) fn check_order(
 }
 
 /// Returns the units that start this one, according to its `[Install]` section.
-pub(super) fn targets(settings: &UnitFile) -> Vec<String> {
+pub(super) fn install_targets(settings: &UnitFile) -> Vec<String> {
     ["WantedBy", "RequiredBy"]
         .map(|key| settings.words("Install", key))
         .concat()
@@ -160,8 +160,8 @@ pub(super) fn missing_for_user(
         let mut dirs = own_dirs.iter().map(String::as_str).chain(USER_DIRS);
         dirs.any(|dir| own.whole.at(&format!("{dir}/{unit}")).is_some())
     };
-    let mut named = targets(settings);
-    named.extend(requirements(settings).map(|(_, unit)| unit));
+    let mut named = install_targets(settings);
+    named.extend(required_units(settings).map(|(_, unit)| unit));
     named.retain(|unit| {
         let is_instance = NameParts::of(unit).is_some_and(|parts| parts.is_instance());
         unit != "default.target" && !is_instance && !has_file(unit)

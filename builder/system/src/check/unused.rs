@@ -71,38 +71,42 @@ impl NodeFiles<'_> {
                 continue;
             };
             let text = || String::from_utf8_lossy(body.bytes());
-            let hint = self.unprocessed(path).map(str::to_owned).or_else(|| {
-                if path.is_within(LOCAL_CERTIFICATES) || path.is_within(DEBIAN_CERTIFICATES) {
-                    self.untrusted(path, &text())
-                } else if entry.meta.mode & 0o004 == 0 {
-                    // The remaining warnings quote the file, which may contain secrets.
-                    None
-                } else if path.as_str().contains("/udev/rules.d/") {
-                    self.missing_helper(&text())
-                } else if path.as_str() == "etc/locale.conf" {
-                    self.missing_locale(&text())
-                } else {
-                    None
-                }
-            });
+            let hint = self
+                .unprocessed_file_hint(path)
+                .map(str::to_owned)
+                .or_else(|| {
+                    if path.is_within(LOCAL_CERTIFICATES) || path.is_within(DEBIAN_CERTIFICATES) {
+                        self.untrusted_certificate_hint(path, &text())
+                    } else if entry.meta.mode & 0o004 == 0 {
+                        // The remaining warnings quote the file, which may contain secrets.
+                        None
+                    } else if path.as_str().contains("/udev/rules.d/") {
+                        self.missing_helper(&text())
+                    } else if path.as_str() == "etc/locale.conf" {
+                        self.missing_locale(&text())
+                    } else {
+                        None
+                    }
+                });
             let path = path.absolute();
             found.extend(hint.map(|hint| format!("{path} will not take effect: {hint}")));
         }
         found
     }
 
-    fn has(&self, path: &str) -> bool {
+    fn path_exists(&self, path: &str) -> bool {
         resolve(&self.whole, path).is_some()
     }
 
-    fn unprocessed(&self, path: &TreePath) -> Option<&'static str> {
+    fn unprocessed_file_hint(&self, path: &TreePath) -> Option<&'static str> {
         let (_, program, hint) = SOURCES.iter().find(|(dir, ..)| path.is_within(dir))?;
-        let is_enabled_script =
-            path.is_within("etc/init.d") && self.has(&format!("etc/rc2.d/S01{}", path.name()));
-        (!program.is_some_and(|program| self.has(program)) && !is_enabled_script).then_some(hint)
+        let is_enabled_script = path.is_within("etc/init.d")
+            && self.path_exists(&format!("etc/rc2.d/S01{}", path.name()));
+        (!program.is_some_and(|program| self.path_exists(program)) && !is_enabled_script)
+            .then_some(hint)
     }
 
-    fn untrusted(&self, path: &TreePath, text: &str) -> Option<String> {
+    fn untrusted_certificate_hint(&self, path: &TreePath, text: &str) -> Option<String> {
         let is_pem = text.contains("-----BEGIN CERTIFICATE-----");
         let list = self
             .whole
@@ -124,7 +128,7 @@ impl NodeFiles<'_> {
     }
 
     fn missing_helper(&self, rules: &str) -> Option<String> {
-        let program = udev_programs(rules).find(|program| !self.has(program))?;
+        let program = udev_programs(rules).find(|program| !self.path_exists(program))?;
         Some(format!(
             "it calls {program}, which is missing; add its package to `image.packages`"
         ))
@@ -135,8 +139,8 @@ impl NodeFiles<'_> {
         let locale = line?.trim().trim_matches('"');
         let language = locale.split('.').next()?;
         let is_there = matches!(language, "" | "C" | "POSIX")
-            || self.has("usr/sbin/locale-gen")
-            || self.has("usr/lib/locale/en_US.utf8");
+            || self.path_exists("usr/sbin/locale-gen")
+            || self.path_exists("usr/lib/locale/en_US.utf8");
         (!is_there).then(|| format!("{LOCALES}, and list {locale} in /etc/locale.gen"))
     }
 }

@@ -1,7 +1,7 @@
 //! Warns about words in the recipe's files and units that refer to something the node lacks. This is
 //! a plain search, whatever the file's format.
 
-use super::halves::own_units;
+use super::halves::layer_units;
 use super::own::{NodeFiles, ServiceReview};
 use crate::resolve::resolve;
 use imgbuild_base::TreePath;
@@ -27,12 +27,12 @@ const PLUGIN_DIRS: [&str; 5] = [
 ];
 
 pub(super) fn check(own: &NodeFiles<'_>, system: &System, review: &mut ServiceReview) {
-    let mut units = own_units(own.layer);
+    let mut units = layer_units(own.layer);
     units.retain(|(_, unit)| system.units.iter().any(|it| it.name.as_str() == unit));
     let is_of_recipe = |path: &TreePath| {
         system.files.iter().any(|file| file.covers(path)) || units.iter().any(|it| it.0 == *path)
     };
-    for (path, text) in own.texts() {
+    for (path, text) in own.text_files() {
         if SEARCHED.iter().any(|dir| path.is_within(dir)) && is_of_recipe(path) {
             check_text(own, path, text, review);
         }
@@ -45,7 +45,7 @@ fn check_text(own: &NodeFiles<'_>, path: &TreePath, text: &str, review: &mut Ser
         let has_plugin =
             |dir: &&str| resolve(&own.whole, &format!("{dir}/cli-plugins/{plugin}")).is_some();
         if lines().any(|line| line.contains(words)) && !PLUGIN_DIRS.iter().any(has_plugin) {
-            review.warn(
+            review.add_warning(
                 path,
                 format!("/{path} runs `{words}`, a plugin that the node does not have"),
                 format!("add \"{plugin}\" to `image.packages`"),
@@ -54,7 +54,7 @@ fn check_text(own: &NodeFiles<'_>, path: &TreePath, text: &str, review: &mut Ser
     }
     let mut words = lines().flat_map(|line| line.split(|c: char| !c.is_ascii_alphanumeric()));
     if let Some(name) = words.find(|word| is_predictable_name(word) && !is_assigned(own, word)) {
-        review.warn(
+        review.add_warning(
             path,
             format!("/{path} mentions {name}, but nodes have no interface {name}"),
             "use eth0, eth1 and so on, or `{{ node.link }}` in a template",
@@ -88,7 +88,7 @@ fn is_assigned(own: &NodeFiles<'_>, name: &str) -> bool {
         format!("AlternativeName={name}"),
         format!("NAME=\"{name}\""),
     ];
-    own.texts()
+    own.text_files()
         .filter(|(path, _)| {
             let mut endings = [".link", ".netdev", ".rules"].into_iter();
             endings.any(|ending| path.name().ends_with(ending))

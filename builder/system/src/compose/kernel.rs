@@ -3,7 +3,7 @@
 use super::error::ComposeError;
 use super::request::BaseRequest;
 use crate::device_firmware::{self, FIRMWARE, Microcode};
-use crate::kmod::{self, Modules, ModulesOfPackages, WantedModule};
+use crate::kmod::{self, ModulePatterns, Modules, WantedModule};
 use crate::packages::Feature;
 use crate::resolve::resolve;
 use bytes::Bytes;
@@ -101,15 +101,15 @@ pub(super) fn take_kernel(
         }
     }
 
-    let mut wanted = kmod::wanted(request.overlays, request.board, request.features)?;
-    wanted.extend(request.modules.iter().map(WantedModule::of_recipe));
+    let mut wanted = kmod::wanted_modules(request.overlays, request.board, request.features)?;
+    wanted.extend(request.modules.iter().map(WantedModule::from_recipe));
     if request.features.contains(&Feature::Physical) {
         wanted.extend(kmod::disk_drivers(tree, &version, request.modules));
     }
-    let of_packages = ModulesOfPackages::with_ciphers(request.overlays, &request.choices.named)?;
-    wanted.extend(of_packages.of(tree, &version));
+    let of_packages = ModulePatterns::with_ciphers(request.overlays, &request.choices.named)?;
+    wanted.extend(of_packages.find_in(tree, &version));
     if request.all_modules {
-        wanted.extend(kmod::of_servers(tree, &version, request.overlays)?);
+        wanted.extend(kmod::server_modules(tree, &version, request.overlays)?);
     }
     let modules = kmod::select(tree, &version, &wanted)?;
     let microcode = Microcode::collect(tree, request.features).ok_or(ComposeError::Missing {
@@ -134,7 +134,9 @@ pub(super) fn driver_firmware(
 ) -> Tree {
     let mut files = Tree::new();
     if features.contains(&Feature::Physical) {
-        for (path, entry) in device_firmware::requested_by(&kernel.modules.all, tree, FIRMWARE) {
+        for (path, entry) in
+            device_firmware::firmware_for_modules(&kernel.modules.all, tree, FIRMWARE)
+        {
             files.put(path, entry);
         }
     }

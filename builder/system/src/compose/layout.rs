@@ -25,7 +25,7 @@ pub(super) fn make_directories(tree: &mut Tree, epoch: Epoch) {
         ("var/tmp", 0o1777),
     ];
     for (path, mode) in FOLDERS {
-        tree.put_dir(known(path), Meta::root(mode, epoch));
+        tree.put_dir(literal_path(path), Meta::root(mode, epoch));
     }
     // Debian may ship directories at these paths, but on a node they are located elsewhere.
     for (path, target) in [
@@ -34,11 +34,11 @@ pub(super) fn make_directories(tree: &mut Tree, epoch: Epoch) {
         ("boot", "run/initramfs/boot"),
     ] {
         tree.retain(|found, _| !found.is_within(path));
-        tree.put_link(known(path), target, epoch);
+        tree.put_link(literal_path(path), target, epoch);
     }
-    tree.put_link(known("etc/mtab"), "../proc/self/mounts", epoch);
+    tree.put_link(literal_path("etc/mtab"), "../proc/self/mounts", epoch);
     // /run holds runtime state, which does not belong in the image.
-    let run = known("run");
+    let run = literal_path("run");
     tree.retain(|path, _| *path == run || !path.is_within("run"));
 }
 
@@ -56,7 +56,7 @@ pub(super) fn drop_hardware_names(tree: &mut Tree, packages: &[UnpackedDeb]) {
 /// Removes iproute2's only Python script if it cannot run, so that not every build warns about it.
 pub(super) fn drop_routel(tree: &mut Tree) {
     if tree.at("usr/bin/python3").is_none() {
-        tree.remove(&known("usr/bin/routel"));
+        tree.remove(&literal_path("usr/bin/routel"));
     }
 }
 
@@ -77,7 +77,7 @@ pub(super) fn drop_empty_folders(tree: &mut Tree, named: &RequestedPackages<'_>)
         !matches!(entry.kind, Kind::Directory)
             || used.contains(path)
             || !prunable(path)
-            || named.ships(path)
+            || named.ships_path(path)
     });
 }
 
@@ -86,15 +86,15 @@ pub(super) fn drop_empty_folders(tree: &mut Tree, named: &RequestedPackages<'_>)
 pub(super) fn mark_updated(tree: &mut Tree, epoch: Epoch) {
     let text = format!("TIMESTAMP_NSEC={}000000000\n", epoch.seconds());
     for path in ["etc/.updated", "var/.updated"] {
-        tree.put_file(known(path), Meta::root(0o644, epoch), text.clone());
+        tree.put_file(literal_path(path), Meta::root(0o644, epoch), text.clone());
     }
-    if let Some(usr) = tree.get_mut(&known("usr")) {
+    if let Some(usr) = tree.get_mut(&literal_path("usr")) {
         usr.meta.mtime = epoch;
     }
 }
 
 /// Parses a path literal, and panics if it is invalid.
-pub(super) fn known(text: &'static str) -> TreePath {
+pub(super) fn literal_path(text: &'static str) -> TreePath {
     match TreePath::new(text) {
         Ok(path) => path,
         Err(error) => unreachable!("invalid hard-coded path: {error}"),

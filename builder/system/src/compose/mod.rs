@@ -16,7 +16,7 @@ pub use kernel::{EfiPrograms, InstalledKernel};
 pub use request::{BaseRequest, PackageChoices};
 
 use crate::packages::Feature;
-use crate::prune::{Keep, PruneOptions};
+use crate::prune::{KeepRules, PruneOptions};
 use crate::requested_packages::RequestedPackages;
 use crate::{Board, OverlayError, dpkg, ld_so, units, users};
 use bytes::Bytes;
@@ -24,7 +24,7 @@ use imgbuild_base::{AccountIds, Arch, Epoch, Kind, Meta, Tree, TreePath};
 use imgbuild_debian::deb::UnpackedDeb;
 use imgbuild_scripts::install::{self, Installed, Problem, install};
 use kernel::take_folder;
-use layout::known;
+use layout::literal_path;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The package whose scripts copy the firmware, kernel and command line to the boot partition on a
@@ -119,27 +119,27 @@ pub fn compose(request: &BaseRequest<'_>) -> Result<BaseSystem, ComposeError> {
     let firmware = take_folder(&mut tree, "usr/lib/raspi-firmware");
     kernel::put_modules(&mut tree, &kernel, epoch)?;
     services::disable_unrequested_units(&named, &mut tree);
-    let mut services = services::enabled(&tree, &named);
+    let mut services = services::enabled_units(&tree, &named);
     let driver_firmware = kernel::driver_firmware(&tree, &kernel, request.features);
-    let cut = prune(&mut tree, &named, request)?;
-    put_own(&mut tree, driver_firmware, &named);
+    let cut = prune_base_packages(&mut tree, &named, request)?;
+    put_own_files(&mut tree, driver_firmware, &named);
     // base-files generates this from a template. It is the first file that most recipes add, so
     // remove Debian's legal notice rather than make them declare an override.
-    tree.remove(&known("etc/motd"));
+    tree.remove(&literal_path("etc/motd"));
     layout::drop_hardware_names(&mut tree, packages);
     layout::drop_routel(&mut tree);
     services::remove_generators(&mut tree);
     layout::make_directories(&mut tree, epoch);
     state::link_home(&mut tree, epoch);
-    put_own(&mut tree, overlays.base(epoch), &named);
+    put_own_files(&mut tree, overlays.base_tree(epoch), &named);
     if request.board == Board::RaspberryPi {
-        put_own(&mut tree, overlays.raspberry_pi(epoch), &named);
+        put_own_files(&mut tree, overlays.raspberry_pi_files(epoch), &named);
     }
     python::add_cache(&mut tree, overlays, request.features, epoch)?;
-    users::mend_shells(&mut tree);
+    users::fix_shells(&mut tree);
     services::set_up(&mut tree, &named, request)?;
     services.retain(|unit| !units::is_masked(&tree, unit));
-    let database = dpkg::database(packages, &tree, epoch);
+    let database = dpkg::build_database(packages, &tree, epoch);
     put_all(&mut tree, database);
     layout::drop_empty_folders(&mut tree, &named);
     layout::mark_updated(&mut tree, epoch);
@@ -149,8 +149,8 @@ pub fn compose(request: &BaseRequest<'_>) -> Result<BaseSystem, ComposeError> {
         for (link, target) in ld_so::missing_links(&tree, request.arch) {
             tree.put_link(link, target, epoch);
         }
-        let cache = ld_so::cache(&tree, request.arch);
-        tree.put_file(known(ld_so::CACHE), Meta::root(0o644, epoch), cache);
+        let cache = ld_so::build_cache(&tree, request.arch);
+        tree.put_file(literal_path(ld_so::CACHE), Meta::root(0o644, epoch), cache);
     }
     Ok(BaseSystem {
         tree,
@@ -169,7 +169,7 @@ pub fn compose(request: &BaseRequest<'_>) -> Result<BaseSystem, ComposeError> {
 
 /// Removes unneeded files of the base packages. Returns the removed paths that packages ship, each
 /// with its package.
-fn prune(
+fn prune_base_packages(
     tree: &mut Tree,
     named: &RequestedPackages<'_>,
     request: &BaseRequest<'_>,
@@ -180,8 +180,8 @@ fn prune(
         modules: true,
         firmware: false,
     };
-    let keep = Keep::of_base(request.overlays, options)?;
-    let keep = keep.judge()?;
+    let keep = KeepRules::for_base(request.overlays, options)?;
+    let keep = keep.filter()?;
     let shipped: BTreeSet<&TreePath> = packages.iter().flat_map(UnpackedDeb::paths).collect();
     // If base-files is requested in full, also keep the files that scripts generate.
     // Services rely on the logs and caches that their scripts create, with their owners.
@@ -190,16 +190,16 @@ fn prune(
             && (path.is_within("var/log") || path.is_within("var/cache"))
     };
     let is_made = |path: &TreePath| {
-        (named.has("base-files") || is_service_state(path)) && !shipped.contains(path)
+        (named.contains("base-files") || is_service_state(path)) && !shipped.contains(path)
     };
-    let has_init_scripts = !services::of_init_scripts(tree, named).is_empty();
+    let has_init_scripts = !services::init_script_units(tree, named).is_empty();
     let is_needed =
         |path: &TreePath| has_init_scripts && path.as_str() == services::INIT_SCRIPT_GENERATOR;
     let mut gone = BTreeSet::new();
     for (path, entry) in tree.iter() {
         let is_directory = matches!(entry.kind, Kind::Directory);
-        let stays = keep.stays(path) || is_made(path) || is_needed(path);
-        if !is_directory && !stays && !named.owns(tree, path) {
+        let stays = keep.keeps(path) || is_made(path) || is_needed(path);
+        if !is_directory && !stays && !named.owns_path(tree, path) {
             gone.insert(path.clone());
         }
     }
@@ -217,8 +217,8 @@ fn prune(
 }
 
 /// Overlays our own files on the base packages, except on files owned by requested packages.
-fn put_own(tree: &mut Tree, mut own: Tree, named: &RequestedPackages<'_>) {
-    own.retain(|path, entry| matches!(entry.kind, Kind::Directory) || !named.owns(tree, path));
+fn put_own_files(tree: &mut Tree, mut own: Tree, named: &RequestedPackages<'_>) {
+    own.retain(|path, entry| matches!(entry.kind, Kind::Directory) || !named.owns_path(tree, path));
     put_all(tree, own);
 }
 

@@ -1,7 +1,7 @@
 //! Gives Python a bytecode cache. Debian compiles modules when they are installed, which would
 //! require running Python during the build.
 
-use super::layout::known;
+use super::layout::literal_path;
 use crate::packages::Feature;
 use crate::{OverlayError, Overlays};
 use imgbuild_base::{Epoch, Meta, Tree};
@@ -35,8 +35,12 @@ pub(super) fn add_cache(
     );
     let meta = Meta::root(0o644, epoch);
     let module = overlays.bytes("base/imgbuild_bytecode.py")?;
-    tree.put_file(known(MODULE), meta, module.clone());
-    tree.put_file(known(HOOK), meta, hook);
-    tree.put_file(known(TMPFILES), meta, format!("d {dir} 1733 root root\n"));
+    tree.put_file(literal_path(MODULE), meta, module.clone());
+    tree.put_file(literal_path(HOOK), meta, hook);
+    tree.put_file(
+        literal_path(TMPFILES),
+        meta,
+        format!("d {dir} 1733 root root\n"),
+    );
     Ok(())
 }

@@ -8,7 +8,7 @@ use imgbuild_recipe::values::ModuleName;
 use std::collections::{BTreeMap, BTreeSet};
 
 #[cfg(doc)]
-use crate::prune::Keep;
+use crate::prune::KeepRules;
 
 /// Parameters for composing a base layer.
 #[derive(Clone, Copy, Debug)]
@@ -19,7 +19,7 @@ pub struct BaseRequest<'a> {
     pub epoch: Epoch,
     pub overlays: &'a Overlays,
     pub features: &'a BTreeSet<Feature>,
-    /// The packages, unpacked with [`Keep`].
+    /// The packages, unpacked with [`KeepRules`].
     pub packages: &'a [UnpackedDeb],
     /// The recipe's package settings.
     pub choices: &'a PackageChoices,

@@ -19,7 +19,7 @@ pub(super) fn disable_unrequested_units(named: &RequestedPackages<'_>, tree: &mu
         let unit = resolve(tree, path.as_str());
         let is_unit = |unit: &TreePath| UNIT_DIRS.iter().any(|dir| unit.is_within(dir));
         path.is_within(ADMIN_DIR)
-            && unit.is_some_and(|unit| is_unit(&unit) && named.is_of_base(&unit))
+            && unit.is_some_and(|unit| is_unit(&unit) && named.is_only_in_base(&unit))
     };
     let links: Vec<TreePath> = tree
         .iter()
@@ -46,12 +46,12 @@ pub(super) fn remove_generators(tree: &mut Tree) {
 }
 
 /// Returns the units enabled so far, excluding those that packages enable statically.
-pub(super) fn enabled(tree: &Tree, named: &RequestedPackages<'_>) -> BTreeSet<String> {
-    units::started(tree)
+pub(super) fn enabled_units(tree: &Tree, named: &RequestedPackages<'_>) -> BTreeSet<String> {
+    units::enabled_links(tree)
         .into_iter()
         .filter(|(link, _)| link.is_within(ADMIN_DIR))
         .map(|(_, unit)| unit)
-        .chain(of_init_scripts(tree, named))
+        .chain(init_script_units(tree, named))
         .collect()
 }
 
@@ -61,7 +61,7 @@ pub(super) const INIT_SCRIPT_GENERATOR: &str =
 
 /// Returns the units that systemd-sysv-generator(8) will create for requested packages: one per
 /// init script that is enabled in any of runlevels 2 to 5 and has no native unit.
-pub(super) fn of_init_scripts(tree: &Tree, named: &RequestedPackages<'_>) -> BTreeSet<String> {
+pub(super) fn init_script_units(tree: &Tree, named: &RequestedPackages<'_>) -> BTreeSet<String> {
     let runlevels = (2..=5).map(|level| format!("etc/rc{level}.d"));
     let starts = |path: &&TreePath| path.name().starts_with('S');
     let mut found = BTreeSet::new();
@@ -72,7 +72,7 @@ pub(super) fn of_init_scripts(tree: &Tree, named: &RequestedPackages<'_>) -> BTr
             .filter_map(|path| resolve(tree, path.as_str()))
         {
             let unit = format!("{}.service", script.name());
-            if !named.is_of_base(&script) && !units::exists(tree, &unit) {
+            if !named.is_only_in_base(&script) && !units::exists(tree, &unit) {
                 found.insert(unit);
             }
         }
@@ -87,11 +87,12 @@ pub(super) fn set_up(
     request: &BaseRequest<'_>,
 ) -> Result<(), ComposeError> {
     let epoch = request.epoch;
-    for (line, text) in request.overlays.list(LIST)? {
+    for (line, text) in request.overlays.list_lines(LIST)? {
         let words: Vec<&str> = text.split_whitespace().collect();
         let mut halves = words.splitn(2, |word| *word == "unless");
         let words = halves.next().unwrap_or_default();
-        let holds = |word: &&str| named.has(word) || *word == "all-modules" && request.all_modules;
+        let holds =
+            |word: &&str| named.contains(word) || *word == "all-modules" && request.all_modules;
         let is_void = halves.next().unwrap_or_default().iter().any(holds);
         match words {
             ["enable" | "mask", _] if is_void => {}

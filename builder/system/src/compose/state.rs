@@ -1,7 +1,7 @@
 //! Prepares the packages' files under `/var`. On a node, the state partition is mounted over
 //! `/var`, and `sync-state` in `overlays/base` copies them to it.
 
-use super::layout::known;
+use super::layout::literal_path;
 use crate::units;
 use imgbuild_base::{Epoch, Kind, Meta, Tree, TreePath};
 use std::collections::BTreeSet;
@@ -17,34 +17,38 @@ const ORDER: &str = "usr/lib/systemd/system/imgbuild-var.service.d/early-units.c
 
 /// Moves /home to the state partition.
 pub(super) fn link_home(tree: &mut Tree, epoch: Epoch) {
-    let (home, var) = (known("home"), known("var"));
+    let (home, var) = (literal_path("home"), literal_path("var"));
     let moved: Vec<_> = tree
         .below(&home)
         .filter_map(|(path, entry)| Some((var.join(path.as_str()).ok()?, entry.clone())))
         .collect();
     tree.retain(|path, _| !path.is_within("home"));
-    tree.put_dir(known("var/home"), Meta::root(0o755, epoch));
+    tree.put_dir(literal_path("var/home"), Meta::root(0o755, epoch));
     for (path, entry) in moved {
         tree.put(path, entry);
     }
     tree.put_link(home, "var/home", epoch);
     // It would report at every boot that /home is not a directory.
-    tree.remove(&known("usr/lib/tmpfiles.d/home.conf"));
+    tree.remove(&literal_path("usr/lib/tmpfiles.d/home.conf"));
 }
 
 /// Writes the tmpfiles entries that recreate missing directories at every boot, and the link to
 /// dpkg's database.
 pub(super) fn put_list(tree: &mut Tree, epoch: Epoch) {
     let mut list = "# Directories that packages have in /var.\n".to_owned();
-    for (path, entry) in tree.below(&known("var")) {
+    for (path, entry) in tree.below(&literal_path("var")) {
         if entry.kind == Kind::Directory && !path.is_within(DATABASE) {
             let Meta { mode, uid, gid, .. } = entry.meta;
             // With colons, an existing directory keeps its mode and owner.
-            let _ = writeln!(list, "d {} :{mode:04o} :{uid} :{gid}", quoted(path));
+            let _ = writeln!(
+                list,
+                "d {} :{mode:04o} :{uid} :{gid}",
+                quote_for_tmpfiles(path)
+            );
         }
     }
     let _ = writeln!(list, "L+ /{DATABASE} - - - - {DATABASE_MOUNT}");
-    tree.put_file(known(LIST), Meta::root(0o644, epoch), list);
+    tree.put_file(literal_path(LIST), Meta::root(0o644, epoch), list);
 }
 
 /// Makes early services wait for the copy. On Debian, /var is complete at `local-fs.target`, so
@@ -64,12 +68,12 @@ pub(super) fn order_early_units(tree: &mut Tree, services: &BTreeSet<String>, ep
     }
     if !lines.is_empty() {
         let text = format!("[Unit]\n{lines}");
-        tree.put_file(known(ORDER), Meta::root(0o644, epoch), text);
+        tree.put_file(literal_path(ORDER), Meta::root(0o644, epoch), text);
     }
 }
 
 /// Escapes a path for tmpfiles.d(5), where `%` starts a specifier and spaces separate fields.
-fn quoted(path: &TreePath) -> String {
+fn quote_for_tmpfiles(path: &TreePath) -> String {
     let text = path.absolute().replace('\\', "\\\\").replace('%', "%%");
     if text.contains([' ', '"', '\'']) {
         format!("\"{}\"", text.replace('"', "\\\""))
@@ -110,9 +114,9 @@ mod tests {
     fn lists_directories_of_var_including_homes() {
         let mut tree = Tree::new();
         let meta = Meta::root(0o750, Epoch::ZERO).owned_by(7, 8);
-        tree.put_dir(known("var/lib/100% b"), meta);
-        tree.put_dir(known("home/app"), meta);
-        tree.put_file(known("var/lib/dpkg/status"), meta, "x");
+        tree.put_dir(literal_path("var/lib/100% b"), meta);
+        tree.put_dir(literal_path("home/app"), meta);
+        tree.put_file(literal_path("var/lib/dpkg/status"), meta, "x");
         link_home(&mut tree, Epoch::ZERO);
         put_list(&mut tree, Epoch::ZERO);
         assert_eq!(

@@ -1,7 +1,7 @@
 use super::index::{self, IndexEntries, ModuleIndexError};
-use super::module::key_values;
+use super::module::parse_key_values;
 use super::select::soft_dependencies;
-use super::{KernelModule, Modules, canonical};
+use super::{KernelModule, Modules, canonical_name};
 use imgbuild_base::Tree;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -20,7 +20,7 @@ pub fn depmod(
             .cloned()
             .unwrap_or_default()
     };
-    let ranks = ranks(&String::from_utf8_lossy(&list("modules.order")));
+    let ranks = parse_module_order(&String::from_utf8_lossy(&list("modules.order")));
     let mut sorted: Vec<(u32, &KernelModule)> = modules
         .all
         .iter()
@@ -50,40 +50,45 @@ pub fn depmod(
     for (rank, module) in &sorted {
         let name = &module.name;
         let mut line = format!("{}:", module.file);
-        for need in needs(modules, &places, module) {
+        for need in transitive_dependencies(modules, &places, module) {
             let _ = write!(line, " {}", need.file);
         }
         let _ = writeln!(dep, "{line}");
-        add(&mut dep_index, name.clone(), *rank, line);
-        for text in module.values("alias") {
+        add_entry(&mut dep_index, name.clone(), *rank, line);
+        for text in module.modinfo_values("alias") {
             let _ = writeln!(alias, "alias {text} {name}");
-            add(&mut alias_index, normalised(text), *rank, name.clone());
+            add_entry(&mut alias_index, normalise_alias(text), *rank, name.clone());
         }
         for symbol in &module.exports {
             let _ = writeln!(symbols, "alias symbol:{symbol} {name}");
-            add(
+            add_entry(
                 &mut symbol_index,
                 format!("symbol:{symbol}"),
                 *rank,
                 name.clone(),
             );
         }
-        for text in module.values("softdep") {
+        for text in module.modinfo_values("softdep") {
             let _ = writeln!(softdep, "softdep {name} {text}");
         }
-        if let Some(line) = device(module) {
+        if let Some(line) = devname_line(module) {
             let _ = writeln!(devname, "{line}");
         }
     }
 
     let mut built_in = IndexEntries::new();
-    for name in super::select::built_in(tree, &dir) {
-        add(&mut built_in, name, 0, String::new());
+    for name in super::select::builtin_modules(tree, &dir) {
+        add_entry(&mut built_in, name, 0, String::new());
     }
     let mut built_in_alias = IndexEntries::new();
-    for (key, text) in key_values(&list("modules.builtin.modinfo")) {
+    for (key, text) in parse_key_values(&list("modules.builtin.modinfo")) {
         if let Some((name, "alias")) = key.split_once('.') {
-            add(&mut built_in_alias, normalised(&text), 0, canonical(name));
+            add_entry(
+                &mut built_in_alias,
+                normalise_alias(&text),
+                0,
+                canonical_name(name),
+            );
         }
     }
 
@@ -104,7 +109,7 @@ pub fn depmod(
 /// Generates `modules.dep` and `modules.alias` for busybox's modprobe, with modules stored next to
 /// them as `NAME.ko`. busybox does not support soft dependencies, so they are listed as regular
 /// ones.
-pub fn for_busybox(modules: &Modules) -> [(&'static str, String); 2] {
+pub fn busybox_indexes(modules: &Modules) -> [(&'static str, String); 2] {
     let (mut dep, mut alias) = (String::new(), String::new());
     for name in &modules.found {
         let Some(module) = modules.get(name) else {
@@ -132,14 +137,14 @@ pub fn for_busybox(modules: &Modules) -> [(&'static str, String); 2] {
             let _ = write!(dep, " {need}.ko");
         }
         dep.push('\n');
-        for text in module.values("alias") {
+        for text in module.modinfo_values("alias") {
             let _ = writeln!(alias, "alias {text} {name}");
         }
     }
     [("modules.dep", dep), ("modules.alias", alias)]
 }
 
-fn add(index: &mut IndexEntries, key: String, priority: u32, value: String) {
+fn add_entry(index: &mut IndexEntries, key: String, priority: u32, value: String) {
     let values = index.entry(key).or_default();
     if !values.iter().any(|(_, found)| *found == value) {
         values.push((priority, value));
@@ -147,12 +152,12 @@ fn add(index: &mut IndexEntries, key: String, priority: u32, value: String) {
 }
 
 /// Returns the position of each module in `modules.order`, by canonical name.
-fn ranks(order: &str) -> BTreeMap<String, u32> {
+fn parse_module_order(order: &str) -> BTreeMap<String, u32> {
     order
         .lines()
         .filter_map(|line| {
             let file = line.rsplit('/').next()?;
-            Some(canonical(file.split('.').next()?))
+            Some(canonical_name(file.split('.').next()?))
         })
         .zip(0..)
         .collect()
@@ -163,7 +168,7 @@ type ModulePositions<'a> = BTreeMap<&'a str, usize>;
 
 /// Returns a module's transitive dependencies, each before its own dependencies, since kmod loads
 /// from the end.
-fn needs<'a>(
+fn transitive_dependencies<'a>(
     modules: &'a Modules,
     places: &ModulePositions<'_>,
     module: &KernelModule,
@@ -187,7 +192,7 @@ fn needs<'a>(
 
 /// Normalises an alias for lookup: hyphens become underscores, except in a character class such as
 /// `[a-f]`.
-fn normalised(alias: &str) -> String {
+fn normalise_alias(alias: &str) -> String {
     let mut in_set = false;
     alias
         .chars()
@@ -200,10 +205,10 @@ fn normalised(alias: &str) -> String {
 
 /// Returns a module's `modules.devname` line, if its aliases give both a device name and device
 /// numbers.
-fn device(module: &KernelModule) -> Option<String> {
+fn devname_line(module: &KernelModule) -> Option<String> {
     let mut node = None;
     let mut numbers = None;
-    for alias in module.values("alias") {
+    for alias in module.modinfo_values("alias") {
         if let Some(name) = alias.strip_prefix("devname:") {
             node = Some(name);
         }

@@ -51,7 +51,7 @@ pub fn write(entries: &IndexEntries) -> Result<Vec<u8>, ModuleIndexError> {
         values.sort();
         items.push((key.as_bytes(), values));
     }
-    let root = node(&mut out, &items, 0)?;
+    let root = write_node(&mut out, &items, 0)?;
     out[8..12].copy_from_slice(&root.to_be_bytes());
     Ok(out)
 }
@@ -60,7 +60,11 @@ type IndexItem<'a> = (&'a [u8], Vec<&'a (u32, String)>);
 
 /// Writes the node for `items`, which share their first `depth` bytes, and returns a reference to
 /// it.
-fn node(out: &mut Vec<u8>, items: &[IndexItem<'_>], depth: usize) -> Result<u32, ModuleIndexError> {
+fn write_node(
+    out: &mut Vec<u8>,
+    items: &[IndexItem<'_>],
+    depth: usize,
+) -> Result<u32, ModuleIndexError> {
     // The items are sorted, so the common prefix of the first and last is common to all.
     let shared = match items {
         [] => depth,
@@ -78,7 +82,7 @@ fn node(out: &mut Vec<u8>, items: &[IndexItem<'_>], depth: usize) -> Result<u32,
 
     let mut children = Vec::new();
     for group in below.chunk_by(|a, b| a.0[shared] == b.0[shared]) {
-        children.push((group[0].0[shared], node(out, group, shared + 1)?));
+        children.push((group[0].0[shared], write_node(out, group, shared + 1)?));
     }
 
     let offset = u32::try_from(out.len()).map_err(|_| ModuleIndexError::TooLarge)?;

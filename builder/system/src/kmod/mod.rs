@@ -16,16 +16,16 @@ mod select;
 #[cfg(test)]
 mod tests;
 
-pub use depmod::{depmod, for_busybox};
+pub use depmod::{busybox_indexes, depmod};
 pub use module::{KernelModule, ModuleError};
-pub use packages::ModulesOfPackages;
-pub(crate) use select::built_in;
+pub use packages::ModulePatterns;
+pub(crate) use select::builtin_modules;
 pub use select::{
-    LoadStage, ModuleRequester, Modules, SelectError, WantedModule, disk_drivers, of_servers,
-    select, wanted,
+    LoadStage, ModuleRequester, Modules, SelectError, WantedModule, disk_drivers, select,
+    server_modules, wanted_modules,
 };
 
 /// Normalises a module name by replacing hyphens with underscores, as the kernel does.
-pub fn canonical(name: &str) -> String {
+pub fn canonical_name(name: &str) -> String {
     name.replace('-', "_")
 }

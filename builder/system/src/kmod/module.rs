@@ -1,4 +1,4 @@
-use super::canonical;
+use super::canonical_name;
 use bytes::Bytes;
 use imgbuild_base::{ByteSize, TreePath};
 use imgbuild_formats::compress::Codec;
@@ -44,7 +44,7 @@ pub(super) fn name_of(path: &TreePath) -> Option<String> {
     let stem = [".ko", ".ko.xz", ".ko.zst"]
         .iter()
         .find_map(|suffix| name.strip_suffix(suffix))?;
-    Some(canonical(stem))
+    Some(canonical_name(stem))
 }
 
 impl KernelModule {
@@ -55,7 +55,7 @@ impl KernelModule {
             .and_then(|path| name_of(&path))
             .ok_or_else(|| ModuleError::Suffix(file.to_owned()))?;
         let elf = match codec_of(file) {
-            Some(codec) => decompress(file, codec, bytes)?,
+            Some(codec) => decompress_module(file, codec, bytes)?,
             None => bytes.clone(),
         };
         let elf_error = |source| ModuleError::Elf {
@@ -64,9 +64,9 @@ impl KernelModule {
         };
         let contents = match object::FileKind::parse(elf.as_ref()).map_err(elf_error)? {
             object::FileKind::Elf32 => {
-                contents::<object::elf::FileHeader32<object::Endianness>>(&elf)
+                read_elf_contents::<object::elf::FileHeader32<object::Endianness>>(&elf)
             }
-            _ => contents::<object::elf::FileHeader64<object::Endianness>>(&elf),
+            _ => read_elf_contents::<object::elf::FileHeader64<object::Endianness>>(&elf),
         };
         let (info, exports) = contents
             .map_err(elf_error)?
@@ -83,7 +83,7 @@ impl KernelModule {
     }
 
     /// Returns the values of a `.modinfo` key.
-    pub fn values<'a>(&'a self, key: &'a str) -> impl Iterator<Item = &'a str> {
+    pub fn modinfo_values<'a>(&'a self, key: &'a str) -> impl Iterator<Item = &'a str> {
         self.info
             .iter()
             .filter(move |(found, _)| found == key)
@@ -92,10 +92,10 @@ impl KernelModule {
 
     /// Returns the canonical names of the hard dependencies recorded by the kernel build.
     pub fn depends(&self) -> impl Iterator<Item = String> {
-        self.values("depends")
+        self.modinfo_values("depends")
             .flat_map(|list| list.split(','))
             .filter(|name| !name.is_empty())
-            .map(canonical)
+            .map(canonical_name)
     }
 }
 
@@ -110,7 +110,7 @@ fn codec_of(file: &str) -> Option<Codec> {
     }
 }
 
-fn decompress(file: &str, codec: Codec, bytes: &[u8]) -> Result<Bytes, ModuleError> {
+fn decompress_module(file: &str, codec: Codec, bytes: &[u8]) -> Result<Bytes, ModuleError> {
     let failed = |source| ModuleError::Decompress {
         file: file.to_owned(),
         source,
@@ -129,14 +129,14 @@ fn decompress(file: &str, codec: Codec, bytes: &[u8]) -> Result<Bytes, ModuleErr
 }
 
 /// The strings of `.modinfo` and the exported symbols.
-type Contents = (Vec<(String, String)>, Vec<String>);
+type ModuleContents = (Vec<(String, String)>, Vec<String>);
 
 /// Reads `.modinfo` and the exported symbols. Returns `None` if the symbol names add up to more
 /// than the file size, since many symbols that share one long name could use unbounded memory.
-fn contents<E: FileHeader>(elf: &[u8]) -> Result<Option<Contents>, object::Error> {
+fn read_elf_contents<E: FileHeader>(elf: &[u8]) -> Result<Option<ModuleContents>, object::Error> {
     let file = ElfFile::<E>::parse(elf)?;
     let info = match file.section_by_name(".modinfo") {
-        Some(section) => key_values(section.data()?),
+        Some(section) => parse_key_values(section.data()?),
         None => Vec::new(),
     };
     let mut left = elf.len();
@@ -153,7 +153,7 @@ fn contents<E: FileHeader>(elf: &[u8]) -> Result<Option<Contents>, object::Error
 }
 
 /// Parses NUL-terminated `key=value` strings.
-pub(super) fn key_values(bytes: &[u8]) -> Vec<(String, String)> {
+pub(super) fn parse_key_values(bytes: &[u8]) -> Vec<(String, String)> {
     bytes
         .split(|&byte| byte == 0)
         .filter_map(|text| std::str::from_utf8(text).ok()?.split_once('='))

@@ -16,19 +16,19 @@ const OF_ESSENTIAL: &str = "base-files";
 /// Glob patterns for the modules that a set of packages needs. A pattern matches module names, or
 /// paths under `kernel/` if it contains a slash.
 #[derive(Clone, Debug)]
-pub struct ModulesOfPackages {
+pub struct ModulePatterns {
     names: GlobSet,
     paths: GlobSet,
 }
 
-impl ModulesOfPackages {
+impl ModulePatterns {
     /// Loads the patterns listed for `packages`.
     ///
     /// # Errors
     /// Returns an [`OverlayError`] if the list is missing or a line has no valid pattern.
     pub fn new(overlays: &Overlays, packages: &BTreeSet<String>) -> Result<Self, OverlayError> {
         let (mut names, mut paths) = (GlobSetBuilder::new(), GlobSetBuilder::new());
-        for (line, text) in overlays.list(LIST)? {
+        for (line, text) in overlays.list_lines(LIST)? {
             let wrong = |problem: String| OverlayError::Line {
                 file: LIST.to_owned(),
                 line,
@@ -45,7 +45,7 @@ impl ModulesOfPackages {
                 let glob = if is_path {
                     Glob::new(module)
                 } else {
-                    Glob::new(&super::canonical(module))
+                    Glob::new(&super::canonical_name(module))
                 };
                 let patterns = if is_path { &mut paths } else { &mut names };
                 patterns.add(glob.map_err(|error| wrong(error.to_string()))?);
@@ -87,7 +87,7 @@ impl ModulesOfPackages {
     }
 
     /// Returns the matching modules of the given kernel version.
-    pub fn of(&self, tree: &Tree, version: &str) -> Vec<WantedModule> {
+    pub fn find_in(&self, tree: &Tree, version: &str) -> Vec<WantedModule> {
         let Ok(dir) = TreePath::new(&format!("usr/lib/modules/{version}/kernel")) else {
             return Vec::new();
         };
@@ -100,7 +100,7 @@ impl ModulesOfPackages {
                 let name = name_of(path)?;
                 matches(path, &name).then_some(name)
             })
-            .map(WantedModule::of_package)
+            .map(WantedModule::from_package)
             .collect()
     }
 }
@@ -125,10 +125,10 @@ mod tests {
         }
         let of = |packages: &[&str]| -> Vec<String> {
             let packages = packages.iter().map(|name| (*name).to_owned()).collect();
-            let found = ModulesOfPackages::new(&Overlays::builtin(), &packages).unwrap();
+            let found = ModulePatterns::new(&Overlays::builtin(), &packages).unwrap();
             assert_eq!(found.is_empty(), packages.contains("bash"));
             found
-                .of(&tree, "6")
+                .find_in(&tree, "6")
                 .into_iter()
                 .map(|module| module.name)
                 .collect()
@@ -146,8 +146,8 @@ mod tests {
         tree.put_file(path, Meta::root(0o644, Epoch::ZERO), "");
         for (package, expected) in [("base-files", 1), ("cifs-utils", 1), ("curl", 0)] {
             let packages = BTreeSet::from([package.to_owned()]);
-            let found = ModulesOfPackages::with_ciphers(&Overlays::builtin(), &packages).unwrap();
-            assert_eq!(found.of(&tree, "6").len(), expected, "{package}");
+            let found = ModulePatterns::with_ciphers(&Overlays::builtin(), &packages).unwrap();
+            assert_eq!(found.find_in(&tree, "6").len(), expected, "{package}");
         }
     }
 }

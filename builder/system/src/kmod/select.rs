@@ -1,7 +1,7 @@
 use super::module::name_of;
-use super::{KernelModule, ModuleError, canonical};
+use super::{KernelModule, ModuleError, canonical_name};
 use crate::packages::Feature;
-use crate::prune::{Keep, PruneOptions};
+use crate::prune::{KeepRules, PruneOptions};
 use crate::{Board, OverlayError, Overlays};
 use imgbuild_base::{Kind, Tree, TreePath};
 use imgbuild_recipe::values::ModuleName;
@@ -43,7 +43,7 @@ pub enum ModuleRequester {
 
 impl WantedModule {
     /// Creates an optional module to be loaded by the running system.
-    fn spare(name: String, origin: ModuleRequester) -> Self {
+    fn optional(name: String, origin: ModuleRequester) -> Self {
         Self {
             name,
             stage: LoadStage::Late,
@@ -52,16 +52,16 @@ impl WantedModule {
         }
     }
 
-    pub fn of_recipe(name: &ModuleName) -> Self {
+    pub fn from_recipe(name: &ModuleName) -> Self {
         Self {
             optional: false,
-            ..Self::spare(canonical(name.as_str()), ModuleRequester::Recipe)
+            ..Self::optional(canonical_name(name.as_str()), ModuleRequester::Recipe)
         }
     }
 
     /// Creates an optional module on behalf of a package.
-    pub(super) fn of_package(name: String) -> Self {
-        Self::spare(name, ModuleRequester::Packages)
+    pub(super) fn from_package(name: String) -> Self {
+        Self::optional(name, ModuleRequester::Packages)
     }
 }
 
@@ -71,7 +71,7 @@ impl WantedModule {
 /// # Errors
 /// Returns an [`OverlayError`] if the list is missing or a line does not match
 /// `early|found|late NAME [?] [for FEATURE]`.
-pub fn wanted(
+pub fn wanted_modules(
     overlays: &Overlays,
     board: Board,
     features: &BTreeSet<Feature>,
@@ -81,7 +81,7 @@ pub fn wanted(
         Board::RaspberryPi => "pi/modules.txt",
     };
     let mut list = Vec::new();
-    for (line, text) in overlays.list(file)? {
+    for (line, text) in overlays.list_lines(file)? {
         let mut words: Vec<&str> = text.split_whitespace().collect();
         let mut wished = true;
         if let [.., "for", feature] = words[..]
@@ -113,7 +113,7 @@ pub fn wanted(
         };
         if wished {
             list.push(WantedModule {
-                name: canonical(name),
+                name: canonical_name(name),
                 stage,
                 optional,
                 origin: ModuleRequester::Board,
@@ -142,13 +142,13 @@ const DISK_DRIVERS: [&str; 12] = [
 /// Selects the disk drivers among `names` for the initramfs. Other modules must load later, when
 /// their options in /etc/modprobe.d apply.
 pub fn disk_drivers(tree: &Tree, version: &str, names: &[ModuleName]) -> Vec<WantedModule> {
-    let shipped = Shipped::new(tree, version);
+    let shipped = ShippedModules::new(tree, version);
     let dirs = DISK_DRIVERS.map(|dir| format!("{}/kernel/drivers/{dir}", shipped.dir));
     names
         .iter()
         .map(|name| WantedModule {
             stage: LoadStage::Found,
-            ..WantedModule::of_recipe(name)
+            ..WantedModule::from_recipe(name)
         })
         .filter(|module| {
             let file = shipped.files.get(&module.name);
@@ -161,20 +161,20 @@ pub fn disk_drivers(tree: &Tree, version: &str, names: &[ModuleName]) -> Vec<Wan
 ///
 /// # Errors
 /// Returns an [`OverlayError`] if the list cannot be read.
-pub fn of_servers(
+pub fn server_modules(
     tree: &Tree,
     version: &str,
     overlays: &Overlays,
 ) -> Result<Vec<WantedModule>, OverlayError> {
-    let keep = Keep::of_base(overlays, PruneOptions::default())?;
-    let keep = keep.judge()?;
+    let keep = KeepRules::for_base(overlays, PruneOptions::default())?;
+    let keep = keep.filter()?;
     let dir = format!("usr/lib/modules/{version}/kernel");
     Ok(tree
         .iter()
         .map(|(path, _)| path)
-        .filter(|path| path.is_within(&dir) && keep.stays(path))
+        .filter(|path| path.is_within(&dir) && keep.keeps(path))
         .filter_map(name_of)
-        .map(|name| WantedModule::spare(name, ModuleRequester::Servers))
+        .map(|name| WantedModule::optional(name, ModuleRequester::Servers))
         .collect())
 }
 
@@ -217,7 +217,7 @@ impl Modules {
 }
 
 /// The modules shipped in a kernel package.
-struct Shipped<'a> {
+struct ShippedModules<'a> {
     tree: &'a Tree,
     dir: String,
     files: BTreeMap<String, &'a TreePath>,
@@ -225,9 +225,9 @@ struct Shipped<'a> {
 }
 
 /// Parsed modules, by canonical name.
-type Read = BTreeMap<String, KernelModule>;
+type ParsedModules = BTreeMap<String, KernelModule>;
 
-impl<'a> Shipped<'a> {
+impl<'a> ShippedModules<'a> {
     fn new(tree: &'a Tree, version: &str) -> Self {
         let dir = format!("usr/lib/modules/{version}");
         let files = tree
@@ -235,7 +235,7 @@ impl<'a> Shipped<'a> {
             .filter(|(path, entry)| path.is_within(&dir) && matches!(entry.kind, Kind::File(_)))
             .filter_map(|(path, _)| Some((name_of(path)?, path)))
             .collect();
-        let built_in = built_in(tree, &dir);
+        let built_in = builtin_modules(tree, &dir);
         Self {
             tree,
             dir,
@@ -244,21 +244,22 @@ impl<'a> Shipped<'a> {
         }
     }
 
-    fn has(&self, name: &String) -> bool {
+    fn contains(&self, name: &String) -> bool {
         self.files.contains_key(name) || self.built_in.contains(name)
     }
 
     /// Reads modules and their dependencies breadth-first, decompressing each level in parallel.
     /// Unless `whole` is set, the ELF data is discarded, since thousands of modules would dominate
     /// memory use.
-    fn read(
+    fn read_with_dependencies(
         &self,
-        read: &mut Read,
+        read: &mut ParsedModules,
         names: impl Iterator<Item = String>,
         whole: bool,
     ) -> Result<(), ModuleError> {
-        let is_new =
-            |read: &Read, name: &String| self.files.contains_key(name) && !read.contains_key(name);
+        let is_new = |read: &ParsedModules, name: &String| {
+            self.files.contains_key(name) && !read.contains_key(name)
+        };
         let mut wave: BTreeSet<String> = names.filter(|name| is_new(read, name)).collect();
         while !wave.is_empty() {
             let paths = wave.par_iter().filter_map(|name| self.files.get(name));
@@ -286,16 +287,16 @@ impl<'a> Shipped<'a> {
         Ok(())
     }
 
-    /// Reads modules like [`Self::read`], and with them all that they may use.
+    /// Reads modules like [`Self::read_with_dependencies`], and with them all that they may use.
     fn read_with_companions(
         &self,
-        read: &mut Read,
+        read: &mut ParsedModules,
         names: impl Iterator<Item = String>,
     ) -> Result<(), ModuleError> {
         let mut seen = BTreeSet::new();
         let mut wave: BTreeSet<String> = names.collect();
         while !wave.is_empty() {
-            self.read(read, wave.iter().cloned(), false)?;
+            self.read_with_dependencies(read, wave.iter().cloned(), false)?;
             let next: Vec<String> = wave
                 .iter()
                 .filter_map(|name| read.get(name))
@@ -308,13 +309,13 @@ impl<'a> Shipped<'a> {
     }
 
     /// Returns the dependencies missing from the kernel, each with the module that needs it.
-    fn lacking(&self, read: &Read) -> Vec<(String, String)> {
+    fn missing_dependencies(&self, read: &ParsedModules) -> Vec<(String, String)> {
         read.values()
             .flat_map(|module| {
                 let needs = module.depends();
                 needs.map(|need| (need, module.name.clone()))
             })
-            .filter(|(need, _)| !self.has(need))
+            .filter(|(need, _)| !self.contains(need))
             .collect()
     }
 }
@@ -325,11 +326,11 @@ impl<'a> Shipped<'a> {
 /// # Errors
 /// [`SelectError`]: all that is missing at once.
 pub fn select(tree: &Tree, version: &str, wanted: &[WantedModule]) -> Result<Modules, SelectError> {
-    let shipped = Shipped::new(tree, version);
+    let shipped = ShippedModules::new(tree, version);
     let absent = |of: ModuleRequester| -> Vec<String> {
         let names: BTreeSet<String> = wanted
             .iter()
-            .filter(|want| want.origin == of && !want.optional && !shipped.has(&want.name))
+            .filter(|want| want.origin == of && !want.optional && !shipped.contains(&want.name))
             .map(|want| want.name.clone())
             .collect();
         names.into_iter().collect()
@@ -348,9 +349,9 @@ pub fn select(tree: &Tree, version: &str, wanted: &[WantedModule]) -> Result<Mod
             .filter(move |want| chosen(want))
             .map(|want| want.name.clone())
     };
-    let mut read = Read::new();
-    shipped.read(&mut read, names(|want| want.stage != LoadStage::Late), true)?;
-    shipped.read(
+    let mut read = ParsedModules::new();
+    shipped.read_with_dependencies(&mut read, names(|want| want.stage != LoadStage::Late), true)?;
+    shipped.read_with_dependencies(
         &mut read,
         names(|want| want.origin == ModuleRequester::Board),
         false,
@@ -363,7 +364,7 @@ pub fn select(tree: &Tree, version: &str, wanted: &[WantedModule]) -> Result<Mod
     });
     shipped.read_with_companions(&mut read, of_recipe)?;
     let lacking = shipped
-        .lacking(&read)
+        .missing_dependencies(&read)
         .into_iter()
         .map(|(need, module)| format!("{need} (needed by {module})"));
     let missing: BTreeSet<String> = absent(ModuleRequester::Board)
@@ -376,14 +377,14 @@ pub fn select(tree: &Tree, version: &str, wanted: &[WantedModule]) -> Result<Mod
             names: missing.into_iter().collect(),
         });
     }
-    shipped.read(
+    shipped.read_with_dependencies(
         &mut read,
         names(|want| want.origin == ModuleRequester::Servers),
         false,
     )?;
     // Drop modules that depend on one that was pruned as unnecessary for servers.
     let mut gone: BTreeSet<String> = shipped
-        .lacking(&read)
+        .missing_dependencies(&read)
         .into_iter()
         .map(|(_, module)| module)
         .collect();
@@ -397,15 +398,15 @@ pub fn select(tree: &Tree, version: &str, wanted: &[WantedModule]) -> Result<Mod
 
     let mut order = LoadOrder::new(&read);
     for want in wanted.iter().filter(|want| want.stage == LoadStage::Early) {
-        order.add(&want.name);
+        order.add_module(&want.name);
     }
     let early = order.names.clone();
     for want in wanted.iter().filter(|want| want.stage == LoadStage::Found) {
-        order.add(&want.name);
+        order.add_module(&want.name);
     }
     let found = order.names[early.len()..].to_vec();
     for name in read.keys() {
-        order.add(name);
+        order.add_module(name);
     }
     let order = order.names;
     let all = order.iter().filter_map(|name| read.remove(name)).collect();
@@ -414,13 +415,13 @@ pub fn select(tree: &Tree, version: &str, wanted: &[WantedModule]) -> Result<Mod
 
 /// A topological order of modules by hard and soft dependencies.
 struct LoadOrder<'a> {
-    modules: &'a Read,
+    modules: &'a ParsedModules,
     seen: BTreeSet<String>,
     names: Vec<String>,
 }
 
 impl<'a> LoadOrder<'a> {
-    fn new(modules: &'a Read) -> Self {
+    fn new(modules: &'a ParsedModules) -> Self {
         Self {
             modules,
             seen: BTreeSet::new(),
@@ -430,7 +431,7 @@ impl<'a> LoadOrder<'a> {
 
     /// Adds a module after its dependencies. Cycles, which a valid kernel does not have, are broken
     /// at the first repeated module.
-    fn add(&mut self, name: &str) {
+    fn add_module(&mut self, name: &str) {
         let Some(module) = self.modules.get(name) else {
             return;
         };
@@ -438,7 +439,7 @@ impl<'a> LoadOrder<'a> {
             return;
         }
         for need in soft_dependencies(module).chain(module.depends()) {
-            self.add(&need);
+            self.add_module(&need);
         }
         self.names.push(name.to_owned());
     }
@@ -446,23 +447,30 @@ impl<'a> LoadOrder<'a> {
 
 /// Returns the modules to load before this one if they exist (`softdep=pre: a b post: c`).
 pub(super) fn soft_dependencies(module: &KernelModule) -> impl Iterator<Item = String> {
-    module.values("softdep").flat_map(|text| {
+    module.modinfo_values("softdep").flat_map(|text| {
         let pre = text.split("post:").next().unwrap_or("");
         let names = pre.split("pre:").nth(1).unwrap_or("");
-        names.split_whitespace().map(canonical).collect::<Vec<_>>()
+        names
+            .split_whitespace()
+            .map(canonical_name)
+            .collect::<Vec<_>>()
     })
 }
 
 /// Returns all soft and weak dependencies. Some, like the ciphers of cifs, are marked neither `pre:`
 /// nor `post:`: modprobe ignores them, and the module requests them later.
 fn list_companions(module: &KernelModule) -> impl Iterator<Item = String> {
-    let lists = module.values("softdep").chain(module.values("weakdep"));
+    let lists = module
+        .modinfo_values("softdep")
+        .chain(module.modinfo_values("weakdep"));
     let words = lists.flat_map(str::split_whitespace);
-    words.filter(|word| !word.ends_with(':')).map(canonical)
+    words
+        .filter(|word| !word.ends_with(':'))
+        .map(canonical_name)
 }
 
 /// Returns the canonical names listed in `modules.builtin`.
-pub(crate) fn built_in(tree: &Tree, dir: &str) -> BTreeSet<String> {
+pub(crate) fn builtin_modules(tree: &Tree, dir: &str) -> BTreeSet<String> {
     let text = tree
         .file(&format!("{dir}/modules.builtin"))
         .map(|bytes| String::from_utf8_lossy(bytes).into_owned())
@@ -481,7 +489,7 @@ mod tests {
         let overlays = Overlays::builtin();
         let names = |board, features: &[Feature]| -> Vec<String> {
             let features = features.iter().copied().collect();
-            let wanted = wanted(&overlays, board, &features).unwrap();
+            let wanted = wanted_modules(&overlays, board, &features).unwrap();
             wanted.into_iter().map(|module| module.name).collect()
         };
         for (board, feature, module) in [
@@ -505,7 +513,7 @@ mod tests {
             "late x for nothing",
         );
         overlays.replace(own);
-        let error = wanted(&overlays, Board::Vm, &BTreeSet::new()).unwrap_err();
+        let error = wanted_modules(&overlays, Board::Vm, &BTreeSet::new()).unwrap_err();
         assert!(
             error
                 .to_string()

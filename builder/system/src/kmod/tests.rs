@@ -30,7 +30,7 @@ fn indexed() -> (Tree, Vec<(&'static str, Vec<u8>)>) {
     let mut wanted = Vec::new();
     for (file, bytes) in testing::modules() {
         order.push_str(&format!("kernel/{file}\n"));
-        let name = canonical(file.rsplit('/').next().unwrap().trim_end_matches(".ko"));
+        let name = canonical_name(file.rsplit('/').next().unwrap().trim_end_matches(".ko"));
         wanted.push(want(&name, LoadStage::Late));
         put(format!("{dir}/kernel/{file}"), bytes);
     }
@@ -87,7 +87,7 @@ fn recipes_modules_bring_all_their_soft_dependencies() {
         let module = testing::module(&[&info[0], &info[1]], &[], &[]);
         tree.put_file(path, Meta::root(0o644, Epoch::ZERO), module);
     }
-    let wanted = [WantedModule::of_recipe(&"cifs".parse().unwrap())];
+    let wanted = [WantedModule::from_recipe(&"cifs".parse().unwrap())];
     let modules = select(&tree, VERSION, &wanted).unwrap();
     let names: Vec<&str> = modules.all.iter().map(|it| it.name.as_str()).collect();
     assert_eq!(names, ["cifs", "ctr", "gcm"]);
@@ -209,7 +209,7 @@ fn server_modules_are_those_kept_by_prune_txt() {
     put("sound/core/snd.ko", "");
     put("drivers/usb/misc/speaker.ko", "lost");
     put("drivers/usb/misc/lamp.ko", "speaker");
-    let wanted = of_servers(&tree, VERSION, &Overlays::builtin()).unwrap();
+    let wanted = server_modules(&tree, VERSION, &Overlays::builtin()).unwrap();
     let modules = select(&tree, VERSION, &wanted).unwrap();
     let names: BTreeSet<&str> = modules.all.iter().map(|one| one.name.as_str()).collect();
     assert!(

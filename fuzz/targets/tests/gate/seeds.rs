@@ -99,7 +99,7 @@ fn signed() -> Vec<(&'static str, Vec<u8>)> {
         .unwrap();
     let program = EfiProgram::parse(&program).unwrap();
     let signature = keys.sign_program(program.digest()).unwrap();
-    let (_, auth) = signed::enrolment(&keys).unwrap().remove(0);
+    let (_, auth) = signed::enrolment_files(&keys).unwrap().remove(0);
     let list = auth.len() - keys.platform_certificate().der().len() - 44;
     vec![
         (
@@ -108,7 +108,7 @@ fn signed() -> Vec<(&'static str, Vec<u8>)> {
         ),
         (
             "signed/layer",
-            signed::layer(b"hsqs".to_vec(), &keys).unwrap(),
+            signed::sign_layer(b"hsqs".to_vec(), &keys).unwrap(),
         ),
         ("signed/list", auth[list..].to_vec()),
     ]

@@ -161,7 +161,7 @@ fn refused_switch_changes_nothing() {
     let node = Machine::Uefi.node();
     let (base, own) = (layer(&[]), layer(&[("srv/app/conf", "new")]));
     let keys = Machine::Signed.system(0, 0).boot_keys.unwrap();
-    let signed = imgbuild_system::boot::signed::layer(squash(&own), &keys).unwrap();
+    let signed = imgbuild_system::boot::signed::sign_layer(squash(&own), &keys).unwrap();
     let mut altered = signed.clone();
     // A digit of the root hash, in the trailer's first line.
     altered[signed.len() - 4096 + 40] ^= 1;

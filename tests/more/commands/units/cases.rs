@@ -96,10 +96,10 @@ impl Case {
         let below = LowerLayers::new(outline.clone())?;
         let layer = composer.build_node_layer(node, &below)?;
         let own = NodeFiles::new(&outline, &[], &layer);
-        let review = own.review(&node.system);
+        let review = own.review_services(&node.system);
         let mut found = composer.file_warnings(node, &below, &layer)?;
         for (level, all) in [
-            ("error", own.mistakes()),
+            ("error", own.find_errors()),
             ("error", review.errors),
             ("warning", review.warnings),
         ] {

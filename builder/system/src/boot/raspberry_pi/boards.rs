@@ -1,7 +1,7 @@
 //! The Raspberry Pi models that a card supports.
 
 use super::device_trees::{PI_2, PI_2_V1_2};
-use super::firmware::{for_all_boards, is_same_file};
+use super::firmware::{is_same_file, unfiltered_lines};
 use imgbuild_base::Tree;
 use imgbuild_recipe::values::ConfigLine;
 use std::fmt;
@@ -26,11 +26,11 @@ pub struct PiBoards(Vec<&'static str>);
 impl PiBoards {
     /// Returns the models supported by a card with this `config.txt` and these files, or `None` if
     /// there are none.
-    pub fn of_card(config: &[u8], has_file: impl Fn(&str) -> bool) -> Option<Self> {
+    pub fn from_card(config: &[u8], has_file: impl Fn(&str) -> bool) -> Option<Self> {
         let config = String::from_utf8_lossy(config);
         let lines: Vec<ConfigLine> = config.lines().flat_map(str::parse).collect();
         let setting = |key| {
-            for_all_boards(&lines)
+            unfiltered_lines(&lines)
                 .filter(|line| line.key() == key)
                 .last()
                 .map(ConfigLine::value)
@@ -60,26 +60,26 @@ impl PiBoards {
 
     /// Returns the models supported by these boot files, or `None` if they are for a virtual
     /// machine.
-    pub fn of_boot_files(files: &Tree) -> Option<Self> {
-        Self::of_card(files.file("config.txt")?, |name| files.file(name).is_some())
+    pub fn from_boot_files(files: &Tree) -> Option<Self> {
+        Self::from_card(files.file("config.txt")?, |name| files.file(name).is_some())
     }
 }
 
 impl fmt::Display for PiBoards {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Raspberry Pi {}", alternatives(&self.0))?;
+        write!(f, "Raspberry Pi {}", join_with_or(&self.0))?;
         let excluded: Vec<&str> = ["4", "5"]
             .into_iter()
             .filter(|newer| !self.0.iter().any(|model| model.starts_with(newer)))
             .collect();
         if !excluded.is_empty() {
-            write!(f, " (not {})", alternatives(&excluded))?;
+            write!(f, " (not {})", join_with_or(&excluded))?;
         }
         Ok(())
     }
 }
 
-fn alternatives(models: &[&str]) -> String {
+fn join_with_or(models: &[&str]) -> String {
     match models {
         [first @ .., last] if !first.is_empty() => format!("{} or {last}", first.join(", ")),
         _ => models.concat(),
@@ -94,7 +94,7 @@ mod tests {
     fn forced_device_tree_selects_a_single_model() {
         let named = |config: &str| {
             let config = format!("arm_64bit=1\n{config}");
-            let boards = PiBoards::of_card(config.as_bytes(), |tree| tree != PI_2);
+            let boards = PiBoards::from_card(config.as_bytes(), |tree| tree != PI_2);
             boards.unwrap().to_string()
         };
         let line = "device_tree=bcm2712-d-rpi-5-b.dtb\n";

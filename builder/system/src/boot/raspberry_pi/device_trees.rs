@@ -30,24 +30,24 @@ pub(super) fn put(
     }
     for (path, entry) in trees.iter() {
         if let Kind::File(body) = &entry.kind {
-            files.put(path.name(), body.bytes().clone());
+            files.put_file(path.name(), body.bytes().clone());
         }
     }
     if let (Some(tree), None) = (trees.file(PI_2), trees.file(PI_2_V1_2)) {
-        let tree = for_pi_2_v1_2(tree).ok_or(BootError::DamagedDeviceTree(PI_2))?;
-        files.put(PI_2_V1_2, tree);
+        let tree = renumber_pi_2_cpus(tree).ok_or(BootError::DamagedDeviceTree(PI_2))?;
+        files.put_file(PI_2_V1_2, tree);
     }
     // Add the overlay even if this kernel does not support the Pi 5: a deploy may install one that
     // does, but deploys never install overlays.
     if options.arch == Arch::Arm64 {
         let overlay = options.overlays.bytes("pi/bcm2712d0.dtbo")?;
-        files.put(&overlay_path("bcm2712d0"), overlay.clone());
+        files.put_file(&overlay_path("bcm2712d0"), overlay.clone());
     }
     for name in options.config.iter().filter_map(ConfigLine::overlay) {
         let path = overlay_path(name);
         let own = options.device_trees.get(name);
         match own.or_else(|| base.firmware.file(&path)) {
-            Some(overlay) => files.put(&path, overlay.clone()),
+            Some(overlay) => files.put_file(&path, overlay.clone()),
             None if files.tree.file(&path).is_some() => {}
             None => {
                 return Err(BootError::NoDeviceTree {
@@ -76,7 +76,7 @@ fn overlay_names(firmware: &Tree) -> Vec<&str> {
 /// Renumbers the CPUs in the Pi 2 device tree: the BCM2836 numbers them from 0xf00, the BCM2837
 /// from 0. Linux uses only one CPU if the boot CPU's ID is missing from the tree
 /// (`arm_dt_init_cpu_maps` in arch/arm/kernel/devtree.c).
-fn for_pi_2_v1_2(tree: &[u8]) -> Option<Vec<u8>> {
+fn renumber_pi_2_cpus(tree: &[u8]) -> Option<Vec<u8>> {
     let mut patched = tree.to_vec();
     for number in 0..4_u32 {
         let value = fdt::find_property(tree, &["cpus", &format!("cpu@{number}")], "reg")?;

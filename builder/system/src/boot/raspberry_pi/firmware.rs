@@ -23,7 +23,7 @@ const DEFAULT_FILES: [&str; 9] = [
 ];
 
 /// Returns the additional firmware files that a line selects, for both the Pi 2 or 3 and the Pi 4.
-fn selected_by(line: &ConfigLine) -> Vec<&str> {
+fn files_selected_by(line: &ConfigLine) -> Vec<&str> {
     match (line.key(), line.value()) {
         (_, "0") => Vec::new(),
         ("start_x", _) => vec!["start_x.elf", "fixup_x.dat", "start4x.elf", "fixup4x.dat"],
@@ -53,7 +53,7 @@ pub(super) fn put(
             package: "raspi-firmware",
         });
     }
-    let selected: Vec<&str> = lines.iter().flat_map(selected_by).collect();
+    let selected: Vec<&str> = lines.iter().flat_map(files_selected_by).collect();
     for (path, entry) in package.iter() {
         let name = path.as_str();
         if let Kind::File(body) = &entry.kind
@@ -61,7 +61,7 @@ pub(super) fn put(
                 || name.starts_with("LICENCE")
                 || selected.iter().any(|file| is_same_file(file, name)))
         {
-            files.put(name, body.bytes().clone());
+            files.put_file(name, body.bytes().clone());
         }
     }
     Ok(())
@@ -70,10 +70,12 @@ pub(super) fn put(
 /// Rejects any line that selects a file missing from the card.
 pub(super) fn check_named_files(card: &Tree, lines: &[ConfigLine]) -> Result<(), BootError> {
     // Under a filter such as `[pi5]`, a device tree may be meant for a board that this kernel does not support.
-    let trees = for_all_boards(lines).filter(|line| line.key() == "device_tree");
-    let firmware = lines
-        .iter()
-        .flat_map(|line| selected_by(line).into_iter().map(move |file| (line, file)));
+    let trees = unfiltered_lines(lines).filter(|line| line.key() == "device_tree");
+    let firmware = lines.iter().flat_map(|line| {
+        files_selected_by(line)
+            .into_iter()
+            .map(move |file| (line, file))
+    });
     let is_on_card = |file| {
         card.iter()
             .any(|(path, _)| is_same_file(file, path.as_str()))
@@ -94,7 +96,7 @@ pub(super) fn is_same_file(name: &str, path: &str) -> bool {
 }
 
 /// Returns the lines that are not restricted by a filter. A filter applies until `[all]`.
-pub(super) fn for_all_boards(lines: &[ConfigLine]) -> impl Iterator<Item = &ConfigLine> {
+pub(super) fn unfiltered_lines(lines: &[ConfigLine]) -> impl Iterator<Item = &ConfigLine> {
     let mut is_filtered = false;
     lines.iter().filter(move |line| {
         if line.as_str().starts_with('[') {

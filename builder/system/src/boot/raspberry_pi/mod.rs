@@ -17,14 +17,14 @@ use imgbuild_formats::boot_partition::{FIRST_START, INITRAMFS, KERNEL, PI_COMMAN
 use imgbuild_recipe::values::ConfigLine;
 
 /// Formats the `config.txt` lines from the recipe.
-fn own_lines(lines: &[ConfigLine]) -> String {
+fn format_recipe_lines(lines: &[ConfigLine]) -> String {
     let head = (!lines.is_empty()).then_some("# From `image.config_txt` in the recipe.\n");
     let lines = lines.iter().map(|line| format!("{line}\n"));
     head.map(str::to_owned).into_iter().chain(lines).collect()
 }
 
 /// Builds the files of the boot partition.
-pub(super) fn files(
+pub(super) fn build_files(
     base: &BaseSystem,
     options: &BootOptions<'_>,
     initramfs: Vec<u8>,
@@ -44,12 +44,12 @@ pub(super) fn files(
         minijinja::context!(arch),
     )?;
     let command_line = command_line(options, "pi/cmdline.txt")?;
-    let own = own_lines(options.config);
+    let own = format_recipe_lines(options.config);
     let start = start_file(KERNEL, INITRAMFS, PI_COMMAND_LINE);
-    files.put("config.txt", format!("{start}{config}{own}"));
-    files.put(FIRST_START, start);
-    files.put(PI_COMMAND_LINE, format!("{command_line}\n"));
-    files.put(KERNEL, base.kernel.image.clone());
-    files.put(INITRAMFS, initramfs);
+    files.put_file("config.txt", format!("{start}{config}{own}"));
+    files.put_file(FIRST_START, start);
+    files.put_file(PI_COMMAND_LINE, format!("{command_line}\n"));
+    files.put_file(KERNEL, base.kernel.image.clone());
+    files.put_file(INITRAMFS, initramfs);
     Ok(files.tree)
 }
