@@ -4,7 +4,7 @@ use crate::kept_downloads::KeptDownloads;
 use crate::lock::Lock;
 use imgbuild_base::{AnyError, Digest, Events, Failure};
 use imgbuild_cache::Cache;
-use imgbuild_etcd::Locations;
+use imgbuild_etcd::ReleaseMirrors;
 use imgbuild_fetch::mirrors::{
     self, Archive, Mirror, MirrorConfig, MirrorError, MirrorOrigin, SnapshotTime,
 };
@@ -55,7 +55,7 @@ pub struct Resources {
     /// URLs of the recipe's third-party repositories, by name.
     pub repositories: BTreeMap<String, Location>,
     /// Download locations of etcd releases.
-    pub etcd: Locations,
+    pub etcd: ReleaseMirrors,
     /// Whether network access is forbidden.
     pub offline: bool,
     pub jobs: NonZeroUsize,
@@ -92,8 +92,8 @@ impl Resources {
             ..FetchOptions::default()
         };
         let etcd = match &options.etcd_mirror {
-            Some(base) => Locations::at([base.as_str()]),
-            None => Locations::upstream(),
+            Some(base) => ReleaseMirrors::from_bases([base.as_str()]),
+            None => ReleaseMirrors::upstream(),
         };
         let repositories = recipe
             .repositories

@@ -128,7 +128,7 @@ impl EtcdBinaries {
 
     /// Returns the time of the newest commit recorded in the binaries' build information. It
     /// depends only on the binaries, so it changes only when they do.
-    pub fn time(&self) -> Epoch {
+    pub fn newest_commit_time(&self) -> Epoch {
         let newest = self
             .iter()
             .filter_map(|(_, bytes)| BuildInfo::of(bytes).ok())
@@ -138,14 +138,14 @@ impl EtcdBinaries {
     }
 
     /// Renders the origin note: JSON with the source and the SHA-256 of each binary.
-    pub fn note(&self) -> String {
+    pub fn origin_note(&self) -> String {
         #[derive(Serialize)]
-        struct Note<'a> {
+        struct OriginNote<'a> {
             arch: Arch,
             origin: &'a BinaryOrigin,
             programs: BTreeMap<&'a str, Digest>,
         }
-        let note = Note {
+        let note = OriginNote {
             arch: self.arch,
             origin: &self.origin,
             programs: self
@@ -173,7 +173,7 @@ impl EtcdBinaries {
             tree.put(dir.join(name)?, entry);
         }
         let meta = Meta::root(0o644, epoch);
-        tree.put_file(TreePath::new(EtcdNote::PATH)?, meta, self.note());
+        tree.put_file(TreePath::new(EtcdNote::PATH)?, meta, self.origin_note());
         Ok(tree)
     }
 }

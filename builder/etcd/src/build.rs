@@ -29,7 +29,7 @@ pub struct BuildLock {
     pub go: GoLock,
 }
 
-/// Returns the modules of a version, for [`request`].
+/// Returns the modules of a version, for [`resolve_request`].
 pub fn modules(version: EtcdVersion) -> Vec<(String, String)> {
     let mut modules: Vec<_> = PACKAGES
         .iter()
@@ -40,7 +40,7 @@ pub fn modules(version: EtcdVersion) -> Vec<(String, String)> {
 }
 
 /// Builds the request that locks these [`modules`].
-pub fn request(modules: &[(String, String)]) -> ResolveRequest<'_> {
+pub fn resolve_request(modules: &[(String, String)]) -> ResolveRequest<'_> {
     ResolveRequest {
         main: MAIN,
         modules,
@@ -85,7 +85,7 @@ mod tests {
     #[test]
     fn request_includes_every_binary() {
         let modules = modules(EtcdVersion::new(3, 6, 16));
-        let request = request(&modules);
+        let request = resolve_request(&modules);
         assert!(
             crate::PROGRAMS
                 .iter()

@@ -50,7 +50,7 @@ pub enum ContainerError {
 }
 
 /// Builds the image store, with etcd's image tagged `name` and a pause image that runs `pause`.
-pub fn store(
+pub fn build_store(
     binaries: &EtcdBinaries,
     pause: &Bytes,
     name: ImageReference,
@@ -59,11 +59,11 @@ pub fn store(
     let arch = binaries.arch();
     let mut root = Tree::new();
     for (program, bytes) in binaries.iter() {
-        standalone(program, bytes, arch)?;
+        check_standalone(program, bytes, arch)?;
         let path = TreePath::new(BIN)?.join(program)?;
         root.put_file(path, Meta::root(0o755, epoch), bytes.clone());
     }
-    standalone(PAUSE_PACKAGE, pause, arch)?;
+    check_standalone(PAUSE_PACKAGE, pause, arch)?;
     let mut waiting = Tree::new();
     let path = TreePath::new("pause")?;
     waiting.put_file(path, Meta::root(0o755, epoch), pause.clone());
@@ -83,7 +83,7 @@ pub fn store(
     Ok(oci::store(&images, &TreePath::new(STORE)?, epoch)?)
 }
 
-fn standalone(program: &str, bytes: &Bytes, expected: Arch) -> Result<(), ContainerError> {
+fn check_standalone(program: &str, bytes: &Bytes, expected: Arch) -> Result<(), ContainerError> {
     let name = || program.to_owned();
     let found = elf::inspect(bytes).map_err(|error| ContainerError::Elf(name(), error))?;
     if !found.is_static {
@@ -118,7 +118,7 @@ mod tests {
     fn made(is_static: bool, pause: Arch) -> Result<Tree, ContainerError> {
         let pause = program(pause, true).into();
         let name = "localhost/etcd:3.6.16".parse().unwrap();
-        store(&binaries(is_static), &pause, name, Epoch::ZERO)
+        build_store(&binaries(is_static), &pause, name, Epoch::ZERO)
     }
 
     #[test]

@@ -16,7 +16,7 @@ pub const DIRECTORY: &str = "usr/bin";
 ///
 /// # Errors
 /// Returns [`BinariesError`] if a binary is missing or has the wrong architecture.
-pub fn binaries(
+pub fn extract_binaries(
     tree: &Tree,
     arch: Arch,
     packages: BTreeMap<String, Digest>,
@@ -45,9 +45,9 @@ mod tests {
             let bytes = program(Arch::Armhf, false);
             tree.put_file(path, Meta::root(0o755, Epoch::ZERO), bytes);
         }
-        assert!(binaries(&tree, Arch::Armhf, BTreeMap::new()).is_ok());
+        assert!(extract_binaries(&tree, Arch::Armhf, BTreeMap::new()).is_ok());
         tree.remove(&TreePath::new("usr/bin/etcdutl").unwrap());
-        let error = binaries(&tree, Arch::Armhf, BTreeMap::new())
+        let error = extract_binaries(&tree, Arch::Armhf, BTreeMap::new())
             .map(|_| ())
             .unwrap_err();
         assert_eq!(error, BinariesError::Missing("etcdutl"));

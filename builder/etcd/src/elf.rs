@@ -30,13 +30,13 @@ pub enum ElfError {
 /// Reads the header and the program headers of a little-endian executable.
 pub fn inspect(bytes: &[u8]) -> Result<Executable, ElfError> {
     match FileKind::parse(bytes) {
-        Ok(FileKind::Elf32) => read::<FileHeader32<LittleEndian>>(bytes, 32),
-        Ok(FileKind::Elf64) => read::<FileHeader64<LittleEndian>>(bytes, 64),
+        Ok(FileKind::Elf32) => read_headers::<FileHeader32<LittleEndian>>(bytes, 32),
+        Ok(FileKind::Elf64) => read_headers::<FileHeader64<LittleEndian>>(bytes, 64),
         _ => Err(ElfError::NoElf),
     }
 }
 
-fn read<H: FileHeader<Endian = LittleEndian>>(
+fn read_headers<H: FileHeader<Endian = LittleEndian>>(
     bytes: &[u8],
     bits: u8,
 ) -> Result<Executable, ElfError> {

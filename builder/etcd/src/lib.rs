@@ -19,4 +19,4 @@ pub mod reproduce;
 
 pub use binaries::{BinariesError, BinaryOrigin, EtcdBinaries, PROGRAMS};
 pub use build::BuildLock;
-pub use release::{EtcdReleaseError, Locations, PinnedArchive, ReleaseLock};
+pub use release::{EtcdReleaseError, PinnedArchive, ReleaseLock, ReleaseMirrors};

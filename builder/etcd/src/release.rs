@@ -18,7 +18,7 @@ const MAX_BINARY_SIZE: u64 = 256 << 20;
 
 /// Base URLs of upstream's releases, each with one directory per tag.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Locations(Vec<String>);
+pub struct ReleaseMirrors(Vec<String>);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -66,7 +66,7 @@ pub enum EtcdReleaseError {
     Io(#[from] io::Error),
 }
 
-impl Locations {
+impl ReleaseMirrors {
     pub fn upstream() -> Self {
         Self(vec![
             "https://github.com/etcd-io/etcd/releases/download".to_owned(),
@@ -75,7 +75,7 @@ impl Locations {
     }
 
     /// Uses custom locations, tried in order. Each must mirror upstream's layout.
-    pub fn at(bases: impl IntoIterator<Item = impl Into<String>>) -> Self {
+    pub fn from_bases(bases: impl IntoIterator<Item = impl Into<String>>) -> Self {
         let trim = |base: String| base.trim_end_matches('/').to_owned();
         Self(bases.into_iter().map(|base| trim(base.into())).collect())
     }
@@ -104,7 +104,7 @@ pub fn archive_name(version: EtcdVersion, arch: Arch) -> Result<String, EtcdRele
 pub fn resolve(
     version: EtcdVersion,
     arches: &[Arch],
-    locations: &Locations,
+    locations: &ReleaseMirrors,
     fetch: Fetch<'_>,
     scratch: &Path,
 ) -> Result<ReleaseLock, EtcdReleaseError> {
@@ -118,7 +118,7 @@ pub fn resolve(
         match fetch(&url, &to) {
             Ok(()) => {
                 let text = fs_err::read_to_string(&to)?;
-                let sums = parse_sums(version, &text)?;
+                let sums = parse_checksums(version, &text)?;
                 let archives = names
                     .iter()
                     .map(|(arch, name)| match sums.get(name) {
@@ -141,7 +141,7 @@ pub fn resolve(
 }
 
 /// Parses sha256sum output: 64 hex digits, two spaces (or a space and `*`), and a name.
-fn parse_sums(
+fn parse_checksums(
     version: EtcdVersion,
     text: &str,
 ) -> Result<BTreeMap<String, Digest>, EtcdReleaseError> {
@@ -201,7 +201,7 @@ impl ReleaseLock {
                 found,
             });
         }
-        let programs = programs(&archive, bytes)?;
+        let programs = extract_binaries(&archive, bytes)?;
         let origin = BinaryOrigin::Release {
             version: self.version,
             archive,
@@ -212,7 +212,10 @@ impl ReleaseLock {
 }
 
 /// Extracts the binaries from an archive with a single top-level directory named after it.
-fn programs(archive: &str, bytes: &[u8]) -> Result<BTreeMap<String, Bytes>, EtcdReleaseError> {
+fn extract_binaries(
+    archive: &str,
+    bytes: &[u8],
+) -> Result<BTreeMap<String, Bytes>, EtcdReleaseError> {
     let refuse = |why: String| EtcdReleaseError::Archive {
         archive: archive.to_owned(),
         why,
@@ -376,8 +379,8 @@ mod tests {
             Ok(fs_err::write(to, text)?)
         };
         let version = EtcdVersion::new(3, 6, 16);
-        let upstream = Locations::upstream();
-        let get = |arches: &[Arch], locations: &Locations| {
+        let upstream = ReleaseMirrors::upstream();
+        let get = |arches: &[Arch], locations: &ReleaseMirrors| {
             resolve(version, arches, locations, &fetch, dir.path())
         };
         let found = get(&[Arch::Arm64], &upstream).unwrap();
@@ -387,7 +390,11 @@ mod tests {
         assert!(matches!(error, EtcdReleaseError::Sums { .. }), "{error}");
         let error = get(&[Arch::Armhf], &upstream).unwrap_err();
         assert!(matches!(error, EtcdReleaseError::NoArchive(_)), "{error}");
-        let error = get(&[Arch::Arm64], &Locations::at(["http://[::1]/"])).unwrap_err();
+        let error = get(
+            &[Arch::Arm64],
+            &ReleaseMirrors::from_bases(["http://[::1]/"]),
+        )
+        .unwrap_err();
         let text = error.to_string();
         assert!(
             text.contains("no route") && text.contains("\"debian\""),
@@ -397,14 +404,15 @@ mod tests {
 
     #[test]
     fn custom_locations_use_the_upstream_layout() {
-        let urls = Locations::at(["http://mirror/etcd/"]).urls(EtcdVersion::new(3, 6, 16), "x");
+        let urls = ReleaseMirrors::from_bases(["http://mirror/etcd/"])
+            .urls(EtcdVersion::new(3, 6, 16), "x");
         assert_eq!(urls, ["http://mirror/etcd/v3.6.16/x"]);
     }
 
     proptest! {
         #[test]
         fn checksum_parser_never_panics(text in "([0-9a-f]{62,65}[ *]{1,3}[a-z./]{0,5}\n){0,3}.{0,20}") {
-            let _ = parse_sums(EtcdVersion::new(3, 6, 16), &text);
+            let _ = parse_checksums(EtcdVersion::new(3, 6, 16), &text);
         }
 
         #[test]

@@ -1,8 +1,8 @@
 //! Checks that upstream's etcd binaries can be reproduced from upstream's source.
 //!
-//! Upstream's archive records how it was built ([`Upstream`]). The binaries are rebuilt with the
-//! same Go version, modules and flags, in the sandbox used for `etcd.source = "build"`, and then
-//! compared. Downloads and build results are kept in the store.
+//! Upstream's archive records how it was built ([`UpstreamBuild`]). The binaries are rebuilt with
+//! the same Go version, modules and flags, in the sandbox used for `etcd.source = "build"`, and
+//! then compared. Downloads and build results are kept in the store.
 
 use crate::graph::{StepGraph, StepHandle};
 use crate::lock::{EtcdLock, Lock};
@@ -15,7 +15,7 @@ use crate::steps::reproduce::{
     AssembleRepository, CompileAsUpstream, DiscoverToolchain, UpstreamToolchain,
 };
 use imgbuild_base::{AnyError, Arch, Digest, EtcdVersion, Events, Failure};
-use imgbuild_etcd::reproduce::{BinaryComparison, Upstream};
+use imgbuild_etcd::reproduce::{BinaryComparison, UpstreamBuild};
 use imgbuild_etcd::{BuildLock, EtcdReleaseError, ReleaseLock, release};
 use imgbuild_golang::{GoVersion, HostPlatform};
 
@@ -26,7 +26,7 @@ pub struct Reproduced {
     pub version: EtcdVersion,
     /// File name and SHA-256 of upstream's archive.
     pub archive: (String, Digest),
-    pub upstream: Upstream,
+    pub upstream: UpstreamBuild,
     pub programs: Vec<BinaryComparison>,
 }
 
@@ -65,8 +65,8 @@ pub fn reproduce(
     })?;
     let theirs = release.unpack(arch, file.bytes()).map_err(unusable)?;
     let unlike = |error| Failure::Verify.error(error);
-    let upstream = Upstream::of(&theirs).map_err(unlike)?;
-    for limit in upstream.limits() {
+    let upstream = UpstreamBuild::of(&theirs).map_err(unlike)?;
+    for limit in upstream.limitations() {
         events.warn(limit);
     }
     let compile = plan(&mut graph, lock, &upstream, arch)?;
@@ -121,7 +121,7 @@ fn resolve_current_release(
 fn plan(
     graph: &mut StepGraph,
     lock: &BuildLock,
-    upstream: &Upstream,
+    upstream: &UpstreamBuild,
     arch: Arch,
 ) -> Result<StepHandle<CompileAsUpstream>, StepError> {
     let toolchain = toolchain(graph, lock, upstream.go)?;
@@ -136,7 +136,7 @@ fn plan(
         arch,
         flags: upstream.flags(),
         commit: upstream.commit.clone(),
-        top: upstream.top(),
+        top: upstream.root_module(),
     };
     Ok(graph.add(lock.version.to_string(), ANY_COST, compile))
 }

@@ -74,7 +74,7 @@ impl EtcdPinner<'_> {
             &subject,
             old,
             &|_| None,
-            |resolver| Ok((resolver.modules(&build::request(&modules))?, ())),
+            |resolver| Ok((resolver.modules(&build::resolve_request(&modules))?, ())),
         )
         .map_err(|source| LockingError::Modules { version, source })?;
         Ok(EtcdLock::Build(BuildLock { version, go }))

@@ -210,7 +210,7 @@ fn packaged(
         let name = format!("{}={}", locked.name, locked.version);
         digests.insert(name, locked.sha256);
     }
-    Ok(debian::binaries(&tree, arch, digests)?)
+    Ok(debian::extract_binaries(&tree, arch, digests)?)
 }
 
 impl Realisation {

@@ -80,7 +80,7 @@ impl StoredStep for WriteEtcdLayer {
             (None, ProvideEtcd::Debian { packages, .. }) => {
                 newest(run.packages(packages)?.iter().map(Arc::as_ref))
             }
-            (None, _) => binaries.time(),
+            (None, _) => binaries.newest_commit_time(),
         };
         Ok(LayerInputs {
             binaries,
@@ -102,7 +102,7 @@ impl StoredStep for WriteEtcdLayer {
                 .file(container::PAUSE_PROGRAM)
                 .cloned()
                 .ok_or(StepError::NoPauseProgram)?;
-            tree.merge(container::store(&binaries, &pause, image, epoch)?)?;
+            tree.merge(container::build_store(&binaries, &pause, image, epoch)?)?;
         }
         let layer = run.squash(&tree, self.squash)?;
         Ok(Products::default().object(LAYER, &layer))

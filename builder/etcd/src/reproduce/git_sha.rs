@@ -13,14 +13,14 @@ const LENGTHS: std::ops::RangeInclusive<usize> = 7..=12;
 /// it. Otherwise looks for the only candidate that is absent from `other`, a binary that does not
 /// use the variable. Returns `None` unless exactly one candidate matches.
 pub(super) fn find(program: &[u8], other: &[u8], revision: Option<&str>) -> Option<String> {
-    let found = candidates(program);
+    let found = find_candidates(program);
     let mut fit: Vec<String> = match revision {
         Some(revision) => found
             .into_iter()
             .filter(|text| revision.starts_with(text.as_str()))
             .collect(),
         None => {
-            let others = candidates(other);
+            let others = find_candidates(other);
             let own = found.into_iter().filter(|text| !others.contains(text));
             // Decimal numbers also match, and only about one hash in thirty has no letter.
             own.filter(|text| text.bytes().any(|byte| byte.is_ascii_lowercase()))
@@ -35,7 +35,7 @@ pub(super) fn find(program: &[u8], other: &[u8], revision: Option<&str>) -> Opti
 }
 
 /// Returns every NUL-terminated hex string with the length of a short hash.
-fn candidates(program: &[u8]) -> BTreeSet<String> {
+fn find_candidates(program: &[u8]) -> BTreeSet<String> {
     let hex = |byte: &u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
     let mut found = BTreeSet::new();
     let mut digits = 0;
@@ -83,7 +83,7 @@ mod tests {
             behind in proptest::collection::vec(any::<u8>(), 0..40),
         ) {
             let program = [before.as_bytes(), sha.as_bytes(), b"\0", &behind].concat();
-            prop_assert!(candidates(&program).contains(&sha));
+            prop_assert!(find_candidates(&program).contains(&sha));
             let revision = format!("{sha:0<40}");
             let _ = find(&program, &behind, Some(&revision));
         }

@@ -4,7 +4,7 @@
 //! binary's directory of a repository clone, with `-trimpath -installsuffix=cgo`, `CGO_ENABLED=0`
 //! and linker flags that strip symbols and set the short commit hash. The remaining inputs are
 //! recorded in upstream's binaries ([`BuildInfo`]): the Go version, the stamped commit and the
-//! modules. [`Upstream`] reads them and reports where a local build differs.
+//! modules. [`UpstreamBuild`] reads them and reports where a local build differs.
 
 mod git_sha;
 mod place;
@@ -49,7 +49,7 @@ const DEVEL: &str = "(devel)";
 
 /// The settings that upstream built its binaries with.
 #[derive(Clone, Debug)]
-pub struct Upstream {
+pub struct UpstreamBuild {
     infos: BTreeMap<&'static str, BuildInfo>,
     pub go: GoVersion,
     /// The commit stamped into the binaries, if any.
@@ -87,7 +87,7 @@ pub struct BinaryComparison {
     pub differences: Vec<BuildDifference>,
 }
 
-impl Upstream {
+impl UpstreamBuild {
     /// Reads the build settings from the binaries of a release.
     pub fn of(binaries: &EtcdBinaries) -> Result<Self, UpstreamError> {
         let mut infos = BTreeMap::new();
@@ -138,14 +138,14 @@ impl Upstream {
 
     /// Returns the repository's root module, if go used it to derive the versions of the binaries'
     /// main modules.
-    pub fn top(&self) -> Option<&'static str> {
+    pub fn root_module(&self) -> Option<&'static str> {
         let versions = self.infos.values().map(|info| info.main.version.as_str());
         let found = |version: &str| !version.is_empty() && version != DEVEL;
         versions.into_iter().any(found).then_some(ROOT_MODULE)
     }
 
     /// Lists the aspects of upstream's build that cannot be reproduced here.
-    pub fn limits(&self) -> Vec<String> {
+    pub fn limitations(&self) -> Vec<String> {
         let mut limits = Vec::new();
         if self.git_sha.is_none() {
             limits.push(
@@ -197,7 +197,7 @@ impl Upstream {
                 name,
                 upstream: Digest::of(content),
                 here: Digest::of(&own.bytes),
-                place: place::place(content, &own.bytes),
+                place: place::find_first_difference(content, &own.bytes),
                 differences: theirs.differences(&info),
             });
         }
@@ -216,7 +216,7 @@ mod tests {
 
     #[test]
     fn flags_and_limits_follow_the_upstream_build() {
-        let mut upstream = Upstream {
+        let mut upstream = UpstreamBuild {
             infos: BTreeMap::new(),
             go: GoVersion::new(1, 26, 10),
             commit: None,
@@ -227,7 +227,10 @@ mod tests {
             upstream.flags(),
             ["-trimpath", "-installsuffix=cgo", &linker]
         );
-        assert_eq!((upstream.top(), upstream.limits().len()), (None, 0));
+        assert_eq!(
+            (upstream.root_module(), upstream.limitations().len()),
+            (None, 0)
+        );
 
         let mut info = BuildInfo::default();
         info.main.version = "v3.6.16".to_owned();
@@ -239,7 +242,7 @@ mod tests {
         upstream.git_sha = None;
         assert_eq!(upstream.flags()[2], "-ldflags=-s -w");
         assert_eq!(
-            (upstream.top(), upstream.limits().len()),
+            (upstream.root_module(), upstream.limitations().len()),
             (Some(ROOT_MODULE), 2)
         );
     }

@@ -17,7 +17,7 @@ pub struct FirstDifference {
 
 /// Finds the first difference between two files, or `None` if they are identical. Non-ELF files
 /// have no sections.
-pub(super) fn place(first: &[u8], second: &[u8]) -> Option<FirstDifference> {
+pub(super) fn find_first_difference(first: &[u8], second: &[u8]) -> Option<FirstDifference> {
     let mut bytes = first.iter().zip(second);
     let at = bytes.position(|(first, second)| first != second);
     let at = match at {
@@ -26,7 +26,7 @@ pub(super) fn place(first: &[u8], second: &[u8]) -> Option<FirstDifference> {
         Some(at) => at,
     };
     let offset = at as u64;
-    let (one, two) = (sections(first), sections(second));
+    let (one, two) = (read_sections(first), read_sections(second));
     let section = one.iter().find(|(_, (from, bytes))| {
         let len = bytes.len() as u64;
         (*from..from.saturating_add(len)).contains(&offset)
@@ -49,7 +49,7 @@ pub(super) fn place(first: &[u8], second: &[u8]) -> Option<FirstDifference> {
 }
 
 /// Returns the offset and contents of every section that has data in the file.
-fn sections(program: &[u8]) -> BTreeMap<String, (u64, &[u8])> {
+fn read_sections(program: &[u8]) -> BTreeMap<String, (u64, &[u8])> {
     let Ok(file) = object::File::parse(program) else {
         return BTreeMap::new();
     };
@@ -72,17 +72,20 @@ mod tests {
     #[test]
     fn reports_the_offset_and_section_of_a_changed_byte() {
         let own = fs_err::read(std::env::current_exe().unwrap()).unwrap();
-        assert_eq!(place(&own, &own), None);
-        let (from, text) = sections(&own)[".text"];
+        assert_eq!(find_first_difference(&own, &own), None);
+        let (from, text) = read_sections(&own)[".text"];
         let at = usize::try_from(from).unwrap() + text.len() / 2;
         let mut other = own.clone();
         other[at] ^= 1;
-        let found = place(&own, &other).unwrap();
+        let found = find_first_difference(&own, &other).unwrap();
         assert_eq!(found.offset, at as u64);
         assert_eq!(found.section.as_deref(), Some(".text"));
         assert_eq!(found.sections, [".text"]);
         other.truncate(at);
-        assert_eq!(place(&own, &other).unwrap().offset, at as u64);
+        assert_eq!(
+            find_first_difference(&own, &other).unwrap().offset,
+            at as u64
+        );
     }
 
     proptest! {
@@ -91,7 +94,7 @@ mod tests {
             first in proptest::collection::vec(any::<u8>(), 0..80),
             second in proptest::collection::vec(any::<u8>(), 0..80),
         ) {
-            let found = place(&first, &second);
+            let found = find_first_difference(&first, &second);
             prop_assert_eq!(found.is_none(), first == second);
             if let Some(FirstDifference { offset, .. }) = found {
                 let at = usize::try_from(offset).unwrap();

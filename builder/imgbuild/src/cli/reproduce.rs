@@ -57,7 +57,7 @@ fn message(done: &Reproduced) -> Reproduce {
         commit: commit(done).map(str::to_owned),
         flags: done.upstream.flags(),
         identical: done.is_identical(),
-        limits: done.upstream.limits(),
+        limits: done.upstream.limitations(),
         programs: done.programs.iter().map(program).collect(),
     }
 }
