@@ -1,17 +1,17 @@
 //! Top-level steps of a build, from a recipe to its images.
 
-use crate::built::Built;
+use crate::built::BuildOutput;
 use crate::checks::compare;
 use crate::images::assembly::Assembly;
 use crate::images::formats;
 use crate::images::node_disk::{NodeDisk, NodeSystem};
 use crate::images::summary;
-use crate::lock::selection::missing_for_users;
+use crate::lock::selection::describe_missing_for_users;
 use crate::output::gitignore::{PrivateFile, keep_out_of_git};
 use crate::output::node_history::NodeHistory;
 use crate::output::{OutDir, make_private_dir};
-use crate::plan::Plan;
-use crate::project::request::Request;
+use crate::plan::BuildPlan;
+use crate::project::request::BuildRequest;
 use crate::project::secret_choice::compare_with_lock;
 use crate::project::{boot_keys, passphrase};
 use imgbuild_base::event::Unit;
@@ -25,19 +25,19 @@ use std::collections::BTreeSet;
 use std::time::Instant;
 
 /// Builds the images of a request.
-pub fn build(request: &Request) -> Result<Built, AnyError> {
-    build_into(request, Destination::Kept)
+pub fn build(request: &BuildRequest) -> Result<BuildOutput, AnyError> {
+    build_into(request, OutputUse::Kept)
 }
 
 /// The fate of a build's output.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Destination {
+enum OutputUse {
     Kept,
     Temporary,
 }
 
 /// Plans a build, with the errors and warnings that need no secret.
-pub(crate) fn plan_checked(request: &Request) -> Result<Plan, AnyError> {
+pub(crate) fn plan_checked(request: &BuildRequest) -> Result<BuildPlan, AnyError> {
     check_overlay(request)?;
     let plan = request.plan()?;
     if !plan.platforms.is_empty() {
@@ -50,7 +50,7 @@ pub(crate) fn plan_checked(request: &Request) -> Result<Plan, AnyError> {
 }
 
 /// Warns about the ssh servers and the CA.
-pub(crate) fn warn_about_access(request: &Request, composer: &Composer<'_>) {
+pub(crate) fn warn_about_access(request: &BuildRequest, composer: &Composer<'_>) {
     let nodes = request.project.recipe.nodes.iter();
     let mut servers = nodes.filter_map(|node| composer.sshd_config(node).ok()?);
     if let Some(warning) = servers.find_map(|sshd| sshd.root_login_warning()) {
@@ -64,7 +64,7 @@ pub(crate) fn warn_about_access(request: &Request, composer: &Composer<'_>) {
     }
 }
 
-fn build_into(request: &Request, destination: Destination) -> Result<Built, AnyError> {
+fn build_into(request: &BuildRequest, destination: OutputUse) -> Result<BuildOutput, AnyError> {
     let started = Instant::now();
     let plan = plan_checked(request)?;
     let passphrases = if request.formats.iter().any(|format| format.has_system()) {
@@ -74,12 +74,12 @@ fn build_into(request: &Request, destination: Destination) -> Result<Built, AnyE
     };
     let secret_files = request.secret_files()?;
     let mut out = OutDir::open(&request.out, &request.events)?;
-    if destination == Destination::Kept {
+    if destination == OutputUse::Kept {
         keep_out_of_git(PrivateFile::Directory(&request.out), &request.events);
     }
     let record = request.secret_record();
     let file = request.secret();
-    let (secret, new_secret) = file.read_or_make(record.clone(), &request.events)?;
+    let (secret, new_secret) = file.read_or_create(record.clone(), &request.events)?;
     file.keep_out_of_git(&request.events);
     // A secret for this one build, as in CI, is not meant to be the lock's.
     if !request.new_secret || file.path() == request.project.secret_path() {
@@ -113,7 +113,7 @@ fn build_into(request: &Request, destination: Destination) -> Result<Built, AnyE
     summary::write(&assembly, secret.fingerprint(), &mut out)?;
     let path = out.path().to_owned();
     out.finish()?;
-    Ok(Built {
+    Ok(BuildOutput {
         name: request.project.name().to_owned(),
         recipe: request.project.recipe.clone(),
         out: path,
@@ -132,7 +132,7 @@ fn build_into(request: &Request, destination: Destination) -> Result<Built, AnyE
 
 /// Records the nodes' names and addresses, and warns if they have changed. Call it before the admin
 /// bundle is replaced, which is the only record of a released version.
-fn record_nodes(request: &Request) -> Result<(), AnyError> {
+fn record_nodes(request: &BuildRequest) -> Result<(), AnyError> {
     let history = NodeHistory::read(&request.project.recipe, &request.out);
     if let Some(warning) = history.describe_changes(request.project.name()) {
         request.events.warn(warning);
@@ -140,11 +140,11 @@ fn record_nodes(request: &Request) -> Result<(), AnyError> {
     Ok(history.write(&request.out)?)
 }
 
-fn warn_about_users(request: &Request) -> Result<(), AnyError> {
+fn warn_about_users(request: &BuildRequest) -> Result<(), AnyError> {
     let mut effects = BTreeSet::new();
     for (machine, debian) in request.lock.machines() {
         let is_locked = |name: &str| debian.packages.iter().any(|one| one.name.as_str() == name);
-        let missing = missing_for_users(&request.project.recipe, machine, is_locked);
+        let missing = describe_missing_for_users(&request.project.recipe, machine, is_locked);
         effects.extend(missing.map_err(|error| Failure::Other.error(error))?);
     }
     for effect in effects {
@@ -169,7 +169,7 @@ fn write_enrolment(assembly: &Assembly<'_>, out: &OutDir) -> Result<(), AnyError
 
 /// Rejects the overlay format if no selected node is a member, since an overlay archive only serves
 /// to make a machine a member.
-fn check_overlay(request: &Request) -> Result<(), AnyError> {
+fn check_overlay(request: &BuildRequest) -> Result<(), AnyError> {
     let nodes = request.nodes();
     let has_member = nodes.iter().any(|node| node.member().is_some());
     if has_member || !request.formats.contains(&ImageFormat::Overlay) {
@@ -188,7 +188,10 @@ pub const ADMIN: &str = "admin";
 
 /// Writes the admin bundle to the output directory. Returns the paths of new or changed files,
 /// since other machines may hold copies of them.
-pub fn renew_admin(request: &Request, secret: &ClusterSecret) -> Result<Vec<String>, AnyError> {
+pub fn renew_admin(
+    request: &BuildRequest,
+    secret: &ClusterSecret,
+) -> Result<Vec<String>, AnyError> {
     let admin = request
         .composer(secret)?
         .with_secret_files(request.secret_files()?)
@@ -216,29 +219,29 @@ pub fn renew_admin(request: &Request, secret: &ClusterSecret) -> Result<Vec<Stri
 
 /// Returns the disks of the selected nodes. Requires an existing cluster secret and writes only to
 /// the store.
-pub fn node_disks(request: &Request) -> Result<Vec<NodeDisk<'_>>, AnyError> {
+pub fn node_disks(request: &BuildRequest) -> Result<Vec<NodeDisk<'_>>, AnyError> {
     let secret = request
         .secret()
         .read(request.secret_record(), &request.events)?;
-    disks(request, &secret, &JoinMode::Founds)
+    assemble_disks(request, &secret, &JoinMode::Founds)
 }
 
 /// Returns the system that each selected node runs after a build. If `origin` is that of a new
 /// cluster, this matches the built images.
-pub fn systems(
-    request: &Request,
+pub fn node_systems(
+    request: &BuildRequest,
     secret: &ClusterSecret,
     origin: &JoinMode,
 ) -> Result<Vec<NodeSystem>, AnyError> {
-    let disks = disks(request, secret, origin)?;
+    let disks = assemble_disks(request, secret, origin)?;
     Ok(disks
         .iter()
         .map(NodeDisk::system)
         .collect::<Result<_, _>>()?)
 }
 
-fn disks<'a>(
-    request: &'a Request,
+fn assemble_disks<'a>(
+    request: &'a BuildRequest,
     secret: &ClusterSecret,
     origin: &JoinMode,
 ) -> Result<Vec<NodeDisk<'a>>, AnyError> {
@@ -255,7 +258,7 @@ fn disks<'a>(
 
 /// Rebuilds everything from the inputs, without cached results, and compares it with the first
 /// build.
-pub fn check(request: &Request, first: &Built) -> Result<(), AnyError> {
+pub fn check(request: &BuildRequest, first: &BuildOutput) -> Result<(), AnyError> {
     let task = request
         .events
         .start("building a second time", None, Unit::Items);
@@ -263,7 +266,7 @@ pub fn check(request: &Request, first: &Built) -> Result<(), AnyError> {
         .prefix("imgbuild-check-")
         .tempdir()?;
     let second = request.for_second_build(scratch.path())?;
-    let again = build_into(&second, Destination::Temporary)?;
+    let again = build_into(&second, OutputUse::Temporary)?;
     task.done();
     compare::images(first, &again)
 }

@@ -2,7 +2,7 @@
 
 use crate::graph::StepCount;
 use crate::output::names::OutputNames;
-use crate::project::expiry::Expiry;
+use crate::project::expiry::CertificateExpiry;
 use imgbuild_base::{Digest, Epoch, NodeName};
 use imgbuild_cluster::ClusterSummary;
 use imgbuild_recipe::Recipe;
@@ -40,13 +40,13 @@ pub struct OwningNode {
 }
 
 impl BuiltImage {
-    pub fn is_of(&self, node: &NodeName) -> bool {
+    pub fn belongs_to(&self, node: &NodeName) -> bool {
         self.owner.as_ref().is_some_and(|owner| owner.node == *node)
     }
 }
 
 #[derive(Debug)]
-pub struct Built {
+pub struct BuildOutput {
     pub name: String,
     pub recipe: Recipe,
     pub out: PathBuf,
@@ -59,7 +59,7 @@ pub struct Built {
     /// Path of the secret file, and whether this build created it.
     pub secret: (PathBuf, bool),
     pub facts: ClusterSummary,
-    pub expiry: Expiry,
+    pub expiry: CertificateExpiry,
     /// The time at which the packages were locked.
     pub packages_locked: Epoch,
     /// Number of steps run and reused.

@@ -117,12 +117,12 @@ impl Fleet {
 
     /// Returns a shard's clusters, sorted by name. Clusters are assigned largest first, each to the
     /// least loaded worker.
-    pub fn part(&self, shard: Shard) -> Vec<&Project> {
+    pub fn shard_projects(&self, shard: Shard) -> Vec<&Project> {
         let sizes = self
             .projects
             .iter()
             .map(|project| project.recipe.nodes.len());
-        let workers = spread(&sizes.collect::<Vec<_>>(), shard.count);
+        let workers = assign_to_workers(&sizes.collect::<Vec<_>>(), shard.count);
         self.projects
             .iter()
             .zip(workers)
@@ -152,8 +152,8 @@ impl Fleet {
     ///
     /// # Errors
     /// Fails if a cluster's checksums cannot be read or the record cannot be written.
-    pub fn record(&self, shard: Shard, out: &Path) -> Result<PathBuf, AnyError> {
-        let built = self.part(shard).into_iter().map(|project| {
+    pub fn write_record(&self, shard: Shard, out: &Path) -> Result<PathBuf, AnyError> {
+        let built = self.shard_projects(shard).into_iter().map(|project| {
             let sums = fs_err::read(out.join(project.name()).join(SUMS))?;
             Ok((project.name().to_owned(), Digest::of(&sums)))
         });
@@ -180,7 +180,7 @@ impl Fleet {
 }
 
 /// Returns the worker assigned to each of `sizes`.
-fn spread(sizes: &[usize], workers: NonZeroUsize) -> Vec<usize> {
+fn assign_to_workers(sizes: &[usize], workers: NonZeroUsize) -> Vec<usize> {
     let mut order: Vec<usize> = (0..sizes.len()).collect();
     // The sort is stable, so ties stay in alphabetical order.
     order.sort_by_key(|&piece| std::cmp::Reverse(sizes[piece]));
@@ -325,7 +325,7 @@ mod tests {
             workers in 1usize..9,
         ) {
             let workers = NonZeroUsize::new(workers).unwrap();
-            let whose = spread(&sizes, workers);
+            let whose = assign_to_workers(&sizes, workers);
             let load = |worker| {
                 sizes.iter().zip(&whose).filter(|(_, whose)| **whose == worker).map(|(size, _)| *size).sum::<usize>()
             };

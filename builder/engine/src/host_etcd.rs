@@ -6,7 +6,7 @@ use crate::lock::{EtcdLock, Lock};
 use crate::locking::host_client::HostClient;
 use crate::plan::programs;
 use crate::project::epoch;
-use crate::project::request::Request;
+use crate::project::request::BuildRequest;
 use crate::realise::Realisation;
 use crate::resources::{ResourceOptions, Resources};
 use crate::steps::fetch::FetchPackage;
@@ -33,32 +33,33 @@ pub fn etcdctl(
     events: &Events,
     dir: &Path,
 ) -> Result<Command, AnyError> {
-    let resources = Resources::of_lock(options, recipe, lock, events)?;
-    let host = host(recipe, &resources, &["etcd-client"], events)?;
+    let resources = Resources::for_lock(options, recipe, lock, events)?;
+    let host = client_for_host(recipe, &resources, &["etcd-client"], events)?;
     let source = recipe.etcd_sources().first().copied();
-    let [etcdctl] = provide(&host, lock, source, ["etcdctl"], dir)?;
+    let [etcdctl] = provide_programs(&host, lock, source, ["etcdctl"], dir)?;
     Ok(etcdctl)
 }
 
 /// Like [`etcdctl`], for `etcd` and `etcdutl`. They have the oldest version among the members, so
 /// that all can read their data.
-pub fn etcd_and_etcdutl(request: &Request, dir: &Path) -> Result<[Command; 2], AnyError> {
+pub fn etcd_and_etcdutl(request: &BuildRequest, dir: &Path) -> Result<[Command; 2], AnyError> {
     let recipe = &request.project.recipe;
     let packages = &["etcd-client", "etcd-server"];
-    let host = host(recipe, &request.resources, packages, &request.events)?;
+    let host = client_for_host(recipe, &request.resources, packages, &request.events)?;
     let oldest = recipe.members().min_by_key(|node| node.etcd.series());
     let source = oldest.map(|node| node.etcd.source);
-    provide(&host, &request.lock, source, ["etcd", "etcdutl"], dir)
+    provide_programs(&host, &request.lock, source, ["etcd", "etcdutl"], dir)
 }
 
-fn host<'a>(
+fn client_for_host<'a>(
     recipe: &'a Recipe,
     resources: &'a Resources,
     packages: &'a [&'a str],
     events: &'a Events,
 ) -> Result<HostClient<'a>, AnyError> {
-    let host = HostPlatform::current()
-        .ok_or_else(|| unavailable("etcd's binaries are not available for this architecture"))?;
+    let host = HostPlatform::current().ok_or_else(|| {
+        unavailable_error("etcd's binaries are not available for this architecture")
+    })?;
     Ok(HostClient {
         arch: host.arch(),
         packages,
@@ -69,34 +70,34 @@ fn host<'a>(
     })
 }
 
-fn provide<const N: usize>(
+fn provide_programs<const N: usize>(
     client: &HostClient<'_>,
     lock: &Lock,
     source: Option<EtcdSource>,
     names: [&'static str; N],
     dir: &Path,
 ) -> Result<[Command; N], AnyError> {
-    let source = source.ok_or_else(|| unavailable("the recipe has no etcd"))?;
-    let etcd = match lock.etcd(source).map_err(unavailable)? {
-        None => return packaged(client, lock, names, dir),
-        Some(EtcdLock::Release(locked)) => EtcdLock::Release(client.release(locked)?),
+    let source = source.ok_or_else(|| unavailable_error("the recipe has no etcd"))?;
+    let etcd = match lock.etcd(source).map_err(unavailable_error)? {
+        None => return install_debian_programs(client, lock, names, dir),
+        Some(EtcdLock::Release(locked)) => EtcdLock::Release(client.pin_release(locked)?),
         Some(compiled @ EtcdLock::Build(_)) => compiled.clone(),
     };
     let mut graph = StepGraph::default();
-    let programs = programs::provide(&mut graph, &etcd, client.arch).map_err(unavailable)?;
+    let programs = programs::provide(&mut graph, &etcd, client.arch).map_err(unavailable_error)?;
     let subject = format!("{}-{}", source.as_str(), client.arch.debian());
     let programs = graph.add(subject, 1, programs);
     let run = Realisation::new(client.resources, client.events);
     run.realise(&graph, &[programs.key().clone()].into())?;
     for name in names {
-        install(dir, name, run.program(&programs, name)?.bytes())?;
+        write_executable(dir, name, run.read_etcd_binary(&programs, name)?.bytes())?;
     }
     Ok(names.map(|name| Command::new(dir.join(name))))
 }
 
 /// Writes Debian's programs to `dir` together with Debian's C library, since the host's may be older
 /// or not glibc at all.
-fn packaged<const N: usize>(
+fn install_debian_programs<const N: usize>(
     client: &HostClient<'_>,
     lock: &Lock,
     names: [&str; N],
@@ -107,10 +108,11 @@ fn packaged<const N: usize>(
         modules: false,
         firmware: false,
     };
-    let keep = Arc::new(KeepRules::for_base(&Overlays::builtin(), options).map_err(unavailable)?);
+    let keep =
+        Arc::new(KeepRules::for_base(&Overlays::builtin(), options).map_err(unavailable_error)?);
     let mut graph = StepGraph::default();
     let mut steps = Vec::new();
-    for package in client.packages(lock)? {
+    for package in client.pin_packages(lock)? {
         let (name, cost) = (package.name.to_string(), package.size.get());
         let unpack = UnpackPackage {
             package: graph.add(&name, cost, FetchPackage { package }),
@@ -125,20 +127,21 @@ fn packaged<const N: usize>(
     )?;
     let libraries = format!("lib/{}", client.arch.triplet());
     let mut loader = None;
-    for package in run.packages(&steps)? {
+    for package in run.read_packages(&steps)? {
         for (path, entry) in package.tree().iter() {
             let (parent, name) = path.as_str().rsplit_once('/').unwrap_or_default();
             if let Kind::File(body) = &entry.kind
                 && (parent.ends_with(&libraries) || parent == "usr/bin" && names.contains(&name))
             {
-                let file = install(dir, name, body.bytes())?;
+                let file = write_executable(dir, name, body.bytes())?;
                 if name.starts_with("ld-linux") {
                     loader = Some(file);
                 }
             }
         }
     }
-    let loader = loader.ok_or_else(|| unavailable("Debian's libc6 contains no dynamic loader"))?;
+    let loader =
+        loader.ok_or_else(|| unavailable_error("Debian's libc6 contains no dynamic loader"))?;
     Ok(names.map(|name| {
         let mut command = Command::new(&loader);
         command.arg("--library-path").arg(dir).arg(dir.join(name));
@@ -146,7 +149,7 @@ fn packaged<const N: usize>(
     }))
 }
 
-fn install(dir: &Path, name: &str, bytes: &[u8]) -> Result<PathBuf, AnyError> {
+fn write_executable(dir: &Path, name: &str, bytes: &[u8]) -> Result<PathBuf, AnyError> {
     let path = dir.join(name);
     fs_err::write(&path, bytes)?;
     fs_err::set_permissions(&path, Permissions::from_mode(0o755))?;
@@ -154,7 +157,7 @@ fn install(dir: &Path, name: &str, bytes: &[u8]) -> Result<PathBuf, AnyError> {
 }
 
 /// Returns the error for when no matching client is available for the host.
-fn unavailable(why: impl Into<Box<dyn Error + Send + Sync>>) -> AnyError {
+fn unavailable_error(why: impl Into<Box<dyn Error + Send + Sync>>) -> AnyError {
     Failure::Other.error(why).hint(
         "install etcdctl yourself, for example from Debian's package etcd-client: imgbuild then uses \
          it",

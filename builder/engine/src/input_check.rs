@@ -4,7 +4,7 @@ use crate::build::{plan_checked, warn_about_access};
 use crate::images::node_layer::underline_compose_error;
 use crate::lock::Lock;
 use crate::project::private::check_private_files;
-use crate::project::request::{BuildOptions, Request};
+use crate::project::request::{BuildOptions, BuildRequest};
 use crate::project::secret::{SecretFile, SecretFileError};
 use crate::project::secret_choice::{compare_with_lock, find_record};
 use crate::project::{Project, local_content, passphrase, secret_files};
@@ -45,7 +45,7 @@ pub fn check_inputs(
         events,
         report: InputReport::default(),
     };
-    let lock = check.record(project.matching_lock());
+    let lock = check.record_result(project.matching_lock());
     check.check_files();
     let is_buildable = check.report.errors.is_empty();
     let secret = match secrets {
@@ -55,7 +55,7 @@ pub fn check_inputs(
     // A request stops at the first of the errors above.
     if is_buildable {
         let checked = check.check_request(resources, secret);
-        check.record(checked);
+        check.record_result(checked);
     }
     check.report
 }
@@ -68,7 +68,7 @@ struct InputCheck<'a> {
 }
 
 impl InputCheck<'_> {
-    fn record<T>(&mut self, result: Result<T, impl Into<AnyError>>) -> Option<T> {
+    fn record_result<T>(&mut self, result: Result<T, impl Into<AnyError>>) -> Option<T> {
         let error: AnyError = match result {
             Ok(value) => return Some(value),
             Err(error) => error.into(),
@@ -110,17 +110,17 @@ impl InputCheck<'_> {
         let (project, events) = (self.project, self.events);
         let file = SecretFile::new(&self.options.secret, project.secret_path());
         for secret in &project.recipe.secrets {
-            self.record(secret_files::read(project, [secret], &file, events));
+            self.record_result(secret_files::read(project, [secret], &file, events));
         }
         let nodes: Vec<_> = project.recipe.nodes.iter().collect();
-        self.record(passphrase::read(project, &nodes, events));
+        self.record_result(passphrase::read(project, &nodes, events));
         let out = self
             .options
             .out
             .clone()
             .unwrap_or_else(|| project.out_path());
         let record = lock.and_then(|lock| find_record(project, lock, &out, &file));
-        let secret = self.record(file.read_matching(record, events))??;
+        let secret = self.record_result(file.read_matching(record, events))??;
         if let Some(lock) = lock {
             compare_with_lock(project, lock, &file, &secret, events);
         }
@@ -132,7 +132,7 @@ impl InputCheck<'_> {
         resources: &ResourceOptions,
         secret: Option<ClusterSecret>,
     ) -> Result<(), AnyError> {
-        let request = Request::new(
+        let request = BuildRequest::new(
             self.project.clone(),
             resources,
             self.options,

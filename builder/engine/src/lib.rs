@@ -11,8 +11,8 @@
 //!
 //! This crate has no command line or terminal code. Options are plain structs
 //! ([`project::request::BuildOptions`], [`resources::ResourceOptions`]), progress is reported
-//! through [`imgbuild_base::Events`], results are returned as values ([`built::Built`]), and errors
-//! carry their failure kind ([`imgbuild_base::AnyError`]).
+//! through [`imgbuild_base::Events`], results are returned as values ([`built::BuildOutput`]), and
+//! errors carry their failure kind ([`imgbuild_base::AnyError`]).
 //!
 //! # Example
 //!

@@ -101,13 +101,13 @@ impl Resources {
             .map(|one| Ok((one.name.to_string(), one.url.as_str().parse()?)))
             .collect::<Result<_, LocationError>>();
         let fetcher = Fetcher::new(fetching, events)?;
-        log_in(&fetcher, recipe, events);
+        apply_netrc(&fetcher, recipe, events);
         Ok(Self {
             repositories: repositories.map_err(|error| Failure::Recipe.error(error))?,
             store,
             inputs: None,
             fetcher: Arc::new(fetcher),
-            mirrors: mirrors(options, recipe, snapshot)
+            mirrors: configure_mirrors(options, recipe, snapshot)
                 .map_err(|error| Failure::Fetch.error(error))?,
             etcd,
             offline: options.offline,
@@ -120,7 +120,7 @@ impl Resources {
     }
 
     /// Creates the resources for building from a lock, with the lock's snapshots as a last resort.
-    pub(crate) fn of_lock(
+    pub(crate) fn for_lock(
         options: &ResourceOptions,
         recipe: &Recipe,
         lock: &Lock,
@@ -144,7 +144,7 @@ impl Resources {
             .filter_map(|(_, debian)| debian.kernel_snapshot.as_ref())
         {
             let snapshot = SnapshotTime::Locked(time.clone());
-            let mut more = mirrors(options, recipe, Some(snapshot))
+            let mut more = configure_mirrors(options, recipe, Some(snapshot))
                 .map_err(|error| Failure::Fetch.error(error))?;
             more.retain(|mirror| !self.mirrors.contains(mirror));
             self.mirrors.extend(more);
@@ -166,7 +166,7 @@ impl Resources {
 
     /// Copies an input from the original store into a second build's store. A corrupt input counts
     /// as missing.
-    pub(crate) fn copy_of_input(
+    pub(crate) fn copy_input(
         &self,
         expected: &ExpectedObject<'_>,
     ) -> Result<Option<VerifiedObject>, StoreError> {
@@ -217,7 +217,11 @@ impl Resources {
     }
 
     /// Returns the candidate URLs of a file in the Debian archive.
-    pub fn debian(&self, archive: Archive, path: &str) -> Result<Vec<Location>, LocationError> {
+    pub fn debian_urls(
+        &self,
+        archive: Archive,
+        path: &str,
+    ) -> Result<Vec<Location>, LocationError> {
         mirrors::candidates(&self.mirrors, archive, [path])
     }
 }
@@ -242,7 +246,7 @@ pub fn store_path(option: Option<&Path>) -> Result<PathBuf, AnyError> {
 }
 
 /// Applies the user's netrc file to the servers that the recipe names.
-fn log_in(fetcher: &Fetcher, recipe: &Recipe, events: &Events) {
+fn apply_netrc(fetcher: &Fetcher, recipe: &Recipe, events: &Events) {
     let urls = recipe.input_urls().into_iter();
     let servers: Vec<Location> = urls.filter_map(|url| url.parse().ok()).collect();
     let Some(path) = netrc::path().filter(|path| !servers.is_empty() && path.exists()) else {
@@ -264,7 +268,7 @@ pub(crate) fn open_store(path: &Path, events: &Events) -> Result<Store, AnyError
     })
 }
 
-fn mirrors(
+fn configure_mirrors(
     options: &ResourceOptions,
     recipe: &Recipe,
     snapshot: Option<SnapshotTime>,
@@ -276,7 +280,11 @@ fn mirrors(
             .iter()
             .map(|mirror| mirror.as_str().to_owned())
             .collect(),
-        flag: options.mirrors.iter().map(|text| absolute(text)).collect(),
+        flag: options
+            .mirrors
+            .iter()
+            .map(|text| absolute_mirror(text))
+            .collect(),
         environment: std::env::var("IMGBUILD_MIRROR").ok(),
         settings: options.user_mirrors.clone(),
         host: mirrors::apt_mirrors(Path::new("/")),
@@ -289,7 +297,7 @@ fn mirrors(
 }
 
 /// Makes a mirror directory absolute. URLs are left unchanged.
-fn absolute(text: &str) -> String {
+fn absolute_mirror(text: &str) -> String {
     if text.contains("://") {
         return text.to_owned();
     }

@@ -7,7 +7,7 @@ use imgbuild_base::{AnyError, Events};
 use imgbuild_cluster::{ComposeNodeError, Composer, Issuance, RecipeFiles, sshd};
 use imgbuild_engine::project::Project;
 use imgbuild_engine::project::authority::{self, AuthorityFiles};
-use imgbuild_engine::project::epoch::Times;
+use imgbuild_engine::project::epoch::BuildTimes;
 use imgbuild_engine::project::secret::{SecretFile, SecretOptions};
 use imgbuild_engine::project::secret_record::SecretRecord;
 use imgbuild_pki::{Certificate, ClusterSecret};
@@ -62,8 +62,9 @@ impl<'a> ClusterKeys<'a> {
         events: &Events,
     ) -> Result<Self, AnyError> {
         let lock = project.matching_lock()?;
-        let times = Times::checked(&project.recipe, &lock, events)?;
-        let record = SecretRecord::of_output(out).or_else(|| SecretRecord::of_lock(project, &lock));
+        let times = BuildTimes::checked_for_recipe(&project.recipe, &lock, events)?;
+        let record =
+            SecretRecord::from_output(out).or_else(|| SecretRecord::from_lock(project, &lock));
         let secret = SecretFile::new(secret, project.secret_path())
             .read(record, events)
             .map_err(|error| AnyError::from(error).hint(hint))?;
@@ -82,7 +83,7 @@ impl<'a> ClusterKeys<'a> {
     }
 
     fn composer(&self, authority: &AuthorityFiles) -> Result<Composer<'_>, AnyError> {
-        authority::composer(
+        authority::create_composer(
             self.project,
             authority,
             &self.secret,

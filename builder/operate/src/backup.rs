@@ -7,13 +7,13 @@ use crate::survey::Survey;
 use imgbuild_base::AnyError;
 use imgbuild_engine::output::gitignore::{PrivateFile, keep_out_of_git};
 use imgbuild_engine::output::make_private_dir;
-use imgbuild_engine::project::request::Request;
+use imgbuild_engine::project::request::BuildRequest;
 use std::path::{Path, PathBuf};
 
 /// Saves a snapshot in the output directory, which is private already. Returns its path and the
 /// member it came from.
 pub(crate) fn save(
-    request: &Request,
+    request: &BuildRequest,
     client: &EtcdClient,
     survey: &Survey,
     name: &str,
@@ -26,7 +26,7 @@ pub(crate) fn save(
 }
 
 /// Returns the output directory, after creating it if necessary.
-pub(crate) fn output_dir(request: &Request) -> Result<&Path, AnyError> {
+pub(crate) fn output_dir(request: &BuildRequest) -> Result<&Path, AnyError> {
     let dir = &request.out;
     if !dir.exists() {
         make_private_dir(dir)?;

@@ -8,7 +8,7 @@ use crate::rollout::{RolloutContext, RolloutOptions};
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_engine::output::node_history::NodeHistory;
 use imgbuild_engine::output::ssh_addresses;
-use imgbuild_engine::project::request::Request;
+use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_pki::ClusterSecret;
 
 pub struct ClusterAccess {
@@ -22,7 +22,7 @@ impl ClusterAccess {
     /// Connects to the local cluster if one is running from the request's output directory,
     /// otherwise to the recipe's addresses. Fails if a requested node was built without
     /// `deploy = true`.
-    pub(crate) fn find(request: &Request) -> Result<Self, AnyError> {
+    pub(crate) fn find(request: &BuildRequest) -> Result<Self, AnyError> {
         if let Some(closed) = request.nodes().iter().find(|node| !node.access.deploy) {
             let error = Failure::Recipe.error(format!(
                 "{} was not built with `deploy = true`, so it cannot be changed while it runs",
@@ -36,7 +36,7 @@ impl ClusterAccess {
     }
 
     /// Derives the keys and locates the nodes, whether or not they accept deploys.
-    pub fn open(request: &Request) -> Result<Self, AnyError> {
+    pub fn open(request: &BuildRequest) -> Result<Self, AnyError> {
         let recipe = &request.project.recipe;
         let secret = request
             .secret()
@@ -61,7 +61,7 @@ impl ClusterAccess {
     /// Also looks for nodes at their former addresses, and accepts the host keys of their former names.
     pub(crate) fn follow_history(
         mut self,
-        request: &Request,
+        request: &BuildRequest,
         history: &NodeHistory,
     ) -> Result<Self, AnyError> {
         let recipe = &request.project.recipe;
@@ -91,7 +91,7 @@ impl ClusterAccess {
     /// Returns the request's nodes.
     pub(crate) fn nodes<'a>(
         &'a self,
-        request: &'a Request,
+        request: &'a BuildRequest,
     ) -> Result<Vec<RemoteNode<'a>>, NodeError> {
         let nodes = request.nodes().into_iter();
         nodes
@@ -101,7 +101,7 @@ impl ClusterAccess {
 
     pub(crate) fn rollout<'a>(
         &'a self,
-        request: &'a Request,
+        request: &'a BuildRequest,
         options: &'a RolloutOptions,
     ) -> RolloutContext<'a> {
         RolloutContext {

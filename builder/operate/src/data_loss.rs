@@ -3,14 +3,14 @@
 use crate::cluster_access::ClusterAccess;
 use crate::node::{DataInRam, NodeError, RemoteNode, ask_each};
 use imgbuild_base::{AnyError, Events, TreePath, Untrusted};
-use imgbuild_engine::project::request::Request;
+use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_recipe::can_persist;
 use std::fmt::Write as _;
 
 const MAX_LISTED: usize = 8;
 
 /// Warns about each of the request's nodes that responds.
-pub fn warn_about_request(request: &Request) -> Result<(), AnyError> {
+pub fn warn_about_request(request: &BuildRequest) -> Result<(), AnyError> {
     let access = ClusterAccess::find(request)?;
     let mut nodes = access.nodes(request)?;
     let answers = ask_each(&nodes, |node| node.probe().and_then(|()| node.boot_state()));
@@ -20,7 +20,7 @@ pub fn warn_about_request(request: &Request) -> Result<(), AnyError> {
     Ok(())
 }
 
-pub(crate) fn warn_about_nodes(request: &Request, nodes: &[RemoteNode<'_>]) {
+pub(crate) fn warn_about_nodes(request: &BuildRequest, nodes: &[RemoteNode<'_>]) {
     let disposable = &request.project.recipe.disposable;
     let answers = ask_each(nodes, |node| node.find_data_in_ram(disposable));
     for (node, answer) in nodes.iter().zip(answers) {

@@ -5,7 +5,7 @@ use crate::cluster_access::ClusterAccess;
 use crate::node::{Problem, RemoteNode};
 use crate::patience::{Waited, wait_for, with_progress};
 use imgbuild_base::{AnyError, Failure};
-use imgbuild_engine::project::request::Request;
+use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_recipe::resolved::Node;
 use std::time::Duration;
 
@@ -26,7 +26,7 @@ pub enum FirstBoot {
 /// Calls `reboot`, then waits up to `timeout` for the node's agent, and as long again for its
 /// health.
 pub fn reboot_and_wait(
-    request: &Request,
+    request: &BuildRequest,
     node: &Node,
     timeout: Duration,
     reboot: impl FnOnce() -> Result<(), AnyError>,

@@ -4,12 +4,12 @@ use crate::cluster_access::ClusterAccess;
 use crate::node::{FIRST_BOOT_TIMEOUT, RemoteNode, SshKeys};
 use imgbuild_base::AnyError;
 use imgbuild_cluster::HostKeyGenerations;
-use imgbuild_engine::project::request::Request;
+use imgbuild_engine::project::request::BuildRequest;
 
 /// Returns the host key generations to accept from now on: only the current one, unless that would
 /// lock out a node. Agents from released versions copy a new key but do not make the ssh server
 /// load it.
-pub(crate) fn revoke_old(request: &Request) -> Result<HostKeyGenerations, AnyError> {
+pub(crate) fn revoke_old(request: &BuildRequest) -> Result<HostKeyGenerations, AnyError> {
     let accepted = request.lock.keys().ssh;
     let current = accepted.current_only();
     let cluster = ClusterAccess::find(request)?;

@@ -73,7 +73,7 @@ impl InterruptedRestore {
         if let Some(Survivor { name, revision }) = survivor {
             write!(marker.file(), "{SURVIVOR_LINE}{name} {revision}")?;
         }
-        marker.keep()
+        marker.persist()
     }
 
     pub(crate) fn end(&self) -> io::Result<()> {

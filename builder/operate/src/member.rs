@@ -8,7 +8,7 @@ use crate::protection;
 use imgbuild_base::{AnyError, Failure, NodeName};
 use imgbuild_cluster::config::JoinMode;
 use imgbuild_engine::build;
-use imgbuild_engine::project::request::Request;
+use imgbuild_engine::project::request::BuildRequest;
 use std::collections::BTreeSet;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,7 +23,7 @@ pub enum MemberChange {
 }
 
 /// Changes the membership of the request's single node, and returns the resulting members.
-pub fn run(request: &Request, change: MemberChange) -> Result<BTreeSet<NodeName>, AnyError> {
+pub fn run(request: &BuildRequest, change: MemberChange) -> Result<BTreeSet<NodeName>, AnyError> {
     check_members(&request.project.recipe)?;
     let cluster = ClusterAccess::find(request)?;
     let membership = Membership {
@@ -54,7 +54,7 @@ pub fn run(request: &Request, change: MemberChange) -> Result<BTreeSet<NodeName>
     let mut systems = Vec::new();
     if newcomer.is_some() {
         for mode in [JoinMode::Founds, JoinMode::Joins(others)] {
-            systems.extend(build::systems(request, &cluster.secret, &mode)?);
+            systems.extend(build::node_systems(request, &cluster.secret, &mode)?);
         }
     }
     if let (Some(reached), Some(system)) = (&newcomer, systems.first()) {

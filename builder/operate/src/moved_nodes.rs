@@ -9,7 +9,7 @@ use crate::survey::{Survey, SurveyedMember};
 use imgbuild_base::{AnyError, Failure, Untrusted};
 use imgbuild_cluster::config::peer_urls;
 use imgbuild_engine::output::node_history::{MOVING_PAGE, NodeHistory, describe_former};
-use imgbuild_engine::project::request::Request;
+use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{MemberNode, Node};
 use std::collections::BTreeSet;
@@ -91,7 +91,7 @@ pub fn find_unmoved(
 /// Fails at once if one of `nodes` has a former name or address, and does not answer under its new
 /// one. Warns of other nodes that have not moved.
 pub(crate) fn check_moved(
-    request: &Request,
+    request: &BuildRequest,
     access: &ClusterAccess,
     survey: &Survey,
     nodes: &[&Node],

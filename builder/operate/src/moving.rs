@@ -23,9 +23,9 @@ use imgbuild_cluster::config::{FormerAddresses, JoinMode, peer_urls};
 use imgbuild_engine::build;
 use imgbuild_engine::images::node_disk::NodeSystem;
 use imgbuild_engine::output::node_history::{
-    Former, MOVING_PAGE, NodeHistory, describe_former, explain_fixed_name,
+    FormerIdentity, MOVING_PAGE, NodeHistory, describe_former, explain_fixed_name,
 };
-use imgbuild_engine::project::request::{Request, node_index};
+use imgbuild_engine::project::request::{BuildRequest, node_index};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{Addressing, Node};
 use std::net::IpAddr;
@@ -36,9 +36,9 @@ const SEARCH_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Moves the request's nodes. `given` has former names and addresses that no build has recorded.
 pub fn run(
-    request: &Request,
+    request: &BuildRequest,
     mut options: DeployOptions,
-    given: &[(String, Former)],
+    given: &[(String, FormerIdentity)],
     consent: Consent<'_>,
     report: Report<'_>,
 ) -> Result<(), AnyError> {
@@ -124,7 +124,7 @@ fn move_nodes(
 ) -> Result<(), AnyError> {
     let (request, access) = (cx.request, cx.access);
     let build_systems = |mode: &JoinMode| -> Result<Vec<NodeSystem>, AnyError> {
-        let mut systems = build::systems(request, &access.secret, mode)?;
+        let mut systems = build::node_systems(request, &access.secret, mode)?;
         systems.retain(|system| nodes.iter().any(|node| node.name == system.node));
         Ok(systems)
     };

@@ -5,7 +5,7 @@ use crate::node::{BootAttempts, BootState, NodeState, RemoteNode, ask_each};
 use crate::rollout::{Change, Impact, Rollout, RolloutOptions, RolloutProgress};
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_engine::output::{make_private_dir, put_text};
-use imgbuild_engine::project::request::Request;
+use imgbuild_engine::project::request::BuildRequest;
 use std::cell::RefCell;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -15,7 +15,7 @@ use std::time::Duration;
 const MAX_RESUME_AGE: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Reboots the request's nodes, and returns their names in that order.
-pub fn run(request: &Request, options: &RolloutOptions) -> Result<Vec<String>, AnyError> {
+pub fn run(request: &BuildRequest, options: &RolloutOptions) -> Result<Vec<String>, AnyError> {
     let access = ClusterAccess::find(request)?;
     let chosen = options.choose_nodes(request)?;
     let mut nodes = access.nodes(request)?;

@@ -9,7 +9,7 @@ use imgbuild_base::{AnyError, Failure};
 use imgbuild_cluster::{BootKeyGeneration, KeyGenerations, RotationStage};
 use imgbuild_engine::lock::Lock;
 use imgbuild_engine::output::put_text;
-use imgbuild_engine::project::request::{Request, RequestSource};
+use imgbuild_engine::project::request::{BuildRequest, RequestSource};
 use imgbuild_engine::project::{boot_keys, epoch};
 use imgbuild_recipe::resolved::PkiAuthority;
 
@@ -42,7 +42,7 @@ pub fn run(
     options: RenewOptions,
     report: Report<'_>,
 ) -> Result<(), AnyError> {
-    let project = source.project()?;
+    let project = source.load_project()?;
     let is_external = matches!(project.recipe.pki.authority, PkiAuthority::Own { .. });
     if options.ca.is_some() && is_external {
         let error =
@@ -113,9 +113,9 @@ pub fn boot_key(
     rollout: RolloutOptions,
     report: Report<'_>,
 ) -> Result<(), AnyError> {
-    let project = source.project()?;
+    let project = source.load_project()?;
     if project.recipe.image.secure_boot.is_debian() {
-        return Err(boot_keys::unused());
+        return Err(boot_keys::not_configured_error());
     }
     let lock = project.matching_lock()?;
     let before = lock.keys().boot.unwrap_or_default();
@@ -167,8 +167,8 @@ fn deploy(
     options: &DeployOptions,
     lock: &Lock,
     report: Report<'_>,
-) -> Result<(Request, DeployOutcome), AnyError> {
-    let project = source.project()?.with_lock(lock)?;
+) -> Result<(BuildRequest, DeployOutcome), AnyError> {
+    let project = source.load_project()?.with_lock(lock)?;
     let (path, text) = (project.lock_path()?, lock.to_text()?);
     let request = source.request_for(project)?;
     let record = || put_text(&path, &text);

@@ -6,7 +6,7 @@ use crate::patience::{Waited, wait_for};
 use crate::reboot;
 use crate::rollout::{Rollout, RolloutOptions};
 use imgbuild_base::{AnyError, Events, Failure};
-use imgbuild_engine::project::request::Request;
+use imgbuild_engine::project::request::BuildRequest;
 use std::time::Duration;
 
 /// The first version of the agent's protocol with the action `poweroff`.
@@ -14,7 +14,7 @@ const MIN_PROTOCOL: u32 = 3;
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Powers off the request's node, once the others have taken over its work. Returns its name.
-pub fn node(request: &Request, options: &RolloutOptions) -> Result<Vec<String>, AnyError> {
+pub fn node(request: &BuildRequest, options: &RolloutOptions) -> Result<Vec<String>, AnyError> {
     let access = ClusterAccess::find(request)?;
     let nodes = access.nodes(request)?;
     for node in &nodes {
@@ -28,7 +28,7 @@ pub fn node(request: &Request, options: &RolloutOptions) -> Result<Vec<String>, 
 
 /// Powers off all nodes that respond: the members last, because the others may need etcd in order
 /// to stop. Returns their names in that order.
-pub fn cluster(request: &Request) -> Result<Vec<String>, AnyError> {
+pub fn cluster(request: &BuildRequest) -> Result<Vec<String>, AnyError> {
     let access = ClusterAccess::find(request)?;
     let all = access.nodes(request)?;
     let (mut members, mut others, mut silent) = (Vec::new(), Vec::new(), Vec::new());

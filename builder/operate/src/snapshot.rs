@@ -87,7 +87,7 @@ pub fn save(
             "the snapshot of {at} is damaged: its SHA-256 does not match the one at its end"
         ))
     })?;
-    pending.keep_new().map_err(broken)?;
+    pending.persist_new().map_err(broken)?;
     Ok(Snapshot {
         member: member.to_owned(),
         revision,

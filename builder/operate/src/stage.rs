@@ -5,7 +5,7 @@ use imgbuild_base::ByteSize;
 use imgbuild_cluster::RotationStage;
 use imgbuild_cluster::admin::ClientCopies;
 use imgbuild_engine::locking::create::LockReport;
-use imgbuild_engine::project::request::Request;
+use imgbuild_engine::project::request::BuildRequest;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
@@ -22,7 +22,7 @@ pub enum Stage<'a> {
     /// The number of nodes that were changed.
     Updated(usize),
     /// The request's nodes have been deployed, or only inspected in a dry run.
-    Deployed(&'a Request, &'a DeployReport),
+    Deployed(&'a BuildRequest, &'a DeployReport),
     /// The CA rotation has reached this stage.
     CaReplaced(RotationStage),
 }

@@ -2,7 +2,7 @@
 //! in the lock, and compares them.
 
 use crate::checks::compare::Differences;
-use crate::project::request::Request;
+use crate::project::request::BuildRequest;
 use crate::realise::Realisation;
 use imgbuild_base::event::Unit;
 use imgbuild_base::{AnyError, Digest, Hasher};
@@ -12,7 +12,7 @@ use std::num::NonZeroUsize;
 
 /// Parameters for choosing the results to rebuild.
 #[derive(Clone, Debug)]
-pub struct Sample {
+pub struct AuditSample {
     /// Maximum number of results.
     pub count: NonZeroUsize,
     /// The same seed always selects the same results.
@@ -47,7 +47,7 @@ struct CachedResult {
 }
 
 /// Rebuilds a sample of the results that this request uses and that came from a cache.
-pub fn audit(request: &Request, sample: &Sample) -> Result<AuditReport, AnyError> {
+pub fn audit(request: &BuildRequest, sample: &AuditSample) -> Result<AuditReport, AnyError> {
     let plan = request.plan()?;
     let store = &request.resources.store;
     let mut taken = Vec::new();
@@ -87,7 +87,7 @@ pub fn audit(request: &Request, sample: &Sample) -> Result<AuditReport, AnyError
     let checked = taken
         .into_iter()
         .map(|one| {
-            let differences = compare(store, &one, own)?;
+            let differences = compare_results(store, &one, own)?;
             task.advance(1);
             Ok(RebuiltResult {
                 step: one.step,
@@ -111,7 +111,11 @@ fn sample_order(seed: &str, key: &StepKey) -> Digest {
 }
 
 /// Lists the differences between a cached result and its local rebuild.
-fn compare(store: &Store, taken: &CachedResult, own: &Store) -> Result<Vec<String>, StoreError> {
+fn compare_results(
+    store: &Store,
+    taken: &CachedResult,
+    own: &Store,
+) -> Result<Vec<String>, StoreError> {
     let CachedResult {
         key, step, result, ..
     } = taken;
@@ -126,8 +130,8 @@ fn compare(store: &Store, taken: &CachedResult, own: &Store) -> Result<Vec<Strin
         }
         let place = format!("{step}, {name}");
         match (store.output(result, name)?, own.output(&made, name)?) {
-            (Some(one), Some(two)) => found.objects(&place, one.bytes(), two.bytes()),
-            (one, _) => found.only(&place, one.is_some()),
+            (Some(one), Some(two)) => found.compare_objects(&place, one.bytes(), two.bytes()),
+            (one, _) => found.add_one_sided(&place, one.is_some()),
         }
     }
     let names: BTreeSet<&String> = result.values.keys().chain(made.values.keys()).collect();

@@ -1,6 +1,6 @@
 //! Compares two builds and reports each difference by image or archive, layer and path.
 
-use crate::built::{Built, BuiltImage};
+use crate::built::{BuildOutput, BuiltImage};
 use crate::images::archive;
 use crate::realise::packed_tree;
 use bytes::Bytes;
@@ -15,10 +15,10 @@ use std::path::Path;
 const MAX_REPORTED_PATHS: usize = 20;
 
 /// Compares all images and archives of two builds.
-pub(crate) fn images(first: &Built, second: &Built) -> Result<(), AnyError> {
+pub(crate) fn images(first: &BuildOutput, second: &BuildOutput) -> Result<(), AnyError> {
     let mut found = Differences::between("the first build", "the second build");
     for (one, two) in first.images.iter().zip(&second.images) {
-        differences(one, two, &mut found)?;
+        compare_image(one, two, &mut found)?;
     }
     if found.lines.is_empty() {
         Ok(())
@@ -51,12 +51,12 @@ impl Differences {
         }
     }
 
-    fn add(&mut self, line: String) {
+    fn add_line(&mut self, line: String) {
         self.lines.push(line);
     }
 
     /// Records the paths that differ between two trees.
-    fn trees(&mut self, place: &str, one: &Tree, two: &Tree) {
+    fn compare_trees(&mut self, place: &str, one: &Tree, two: &Tree) {
         let mut paths: Vec<_> = one.iter().chain(two.iter()).map(|(path, _)| path).collect();
         paths.sort();
         paths.dedup();
@@ -68,89 +68,89 @@ impl Differences {
             }
             found += 1;
             if found > MAX_REPORTED_PATHS {
-                return self.add(format!("{place}: and other differences"));
+                return self.add_line(format!("{place}: and other differences"));
             }
             let (Some(a), Some(b)) = (a, b) else {
-                self.only(&format!("{place}/{path}"), a.is_some());
+                self.add_one_sided(&format!("{place}/{path}"), a.is_some());
                 continue;
             };
             match (&a.kind, &b.kind) {
                 (Kind::File(a), Kind::File(b)) if a != b => {
-                    self.files(&format!("{place}/{path}"), a.bytes(), b.bytes());
+                    self.compare_files(&format!("{place}/{path}"), a.bytes(), b.bytes());
                 }
                 (a, b) if a != b => {
                     let (a, b) = (a.describe(), b.describe());
-                    self.add(format!(
+                    self.add_line(format!(
                         "{place}/{path}: {a} instead of {b}, or a different target"
                     ));
                 }
-                _ => self.add(format!("{place}/{path}: {:?} versus {:?}", a.meta, b.meta)),
+                _ => self.add_line(format!("{place}/{path}: {:?} versus {:?}", a.meta, b.meta)),
             }
         }
     }
 
     /// Records how two files differ, descending into them if they are layers.
-    fn files(&mut self, place: &str, one: &Bytes, two: &Bytes) {
+    fn compare_files(&mut self, place: &str, one: &Bytes, two: &Bytes) {
         if place.ends_with(".squashfs") {
-            self.layers(place, one, two)
+            self.compare_layers(place, one, two)
         } else {
-            self.bytes(place, one, two)
+            self.compare_bytes(place, one, two)
         }
     }
 
     /// Records how two layers differ.
-    fn layers(&mut self, place: &str, one: &Bytes, two: &Bytes) {
+    fn compare_layers(&mut self, place: &str, one: &Bytes, two: &Bytes) {
         let [first, second] = self.sides;
         match (squashfs::read(one), squashfs::read(two)) {
-            (Ok(one), Ok(two)) if one != two => return self.trees(place, &one, &two),
-            (Err(error), _) => self.add(format!("{place}: in {first}: {error}")),
-            (_, Err(error)) => self.add(format!("{place}: in {second}: {error}")),
+            (Ok(one), Ok(two)) if one != two => return self.compare_trees(place, &one, &two),
+            (Err(error), _) => self.add_line(format!("{place}: in {first}: {error}")),
+            (_, Err(error)) => self.add_line(format!("{place}: in {second}: {error}")),
             (Ok(_), Ok(_)) => {}
         }
-        self.bytes(place, one, two);
+        self.compare_bytes(place, one, two);
     }
 
     /// Records how two step outputs differ, detecting their format.
-    pub(crate) fn objects(&mut self, place: &str, one: &Bytes, two: &Bytes) {
+    pub(crate) fn compare_objects(&mut self, place: &str, one: &Bytes, two: &Bytes) {
         if squashfs::read(two).is_ok() {
-            return self.layers(place, one, two);
+            return self.compare_layers(place, one, two);
         }
         match (packed_tree::decode(one), packed_tree::decode(two)) {
-            (Ok(a), Ok(b)) if a != b => self.trees(place, &a, &b),
-            _ => self.bytes(place, one, two),
+            (Ok(a), Ok(b)) if a != b => self.compare_trees(place, &a, &b),
+            _ => self.compare_bytes(place, one, two),
         }
     }
 
     /// Records an item that exists on only one side.
-    pub(crate) fn only(&mut self, place: &str, in_first: bool) {
+    pub(crate) fn add_one_sided(&mut self, place: &str, in_first: bool) {
         let [first, second] = self.sides;
         let which = if in_first { first } else { second };
-        self.add(format!("{place}: only in {which}"));
+        self.add_line(format!("{place}: only in {which}"));
     }
 
     /// Records the first difference between two files, treated as opaque bytes.
-    fn bytes(&mut self, place: &str, one: &[u8], two: &[u8]) {
-        self.add(format!("{place}: {}", first_difference(one, two)));
+    fn compare_bytes(&mut self, place: &str, one: &[u8], two: &[u8]) {
+        self.add_line(format!("{place}: {}", first_difference(one, two)));
     }
 }
 
-fn differences(one: &BuiltImage, two: &BuiltImage, found: &mut Differences) -> io::Result<()> {
+fn compare_image(one: &BuiltImage, two: &BuiltImage, found: &mut Differences) -> io::Result<()> {
     if let (Some(a), Some(b)) = (&one.block_map, &two.block_map) {
-        let (a, b) = (read(a)?, read(b)?);
+        let (a, b) = (read_bytes(a)?, read_bytes(b)?);
         if a != b {
-            found.bytes(&format!("{}.bmap", one.name), &a, &b);
+            found.compare_bytes(&format!("{}.bmap", one.name), &a, &b);
         }
     }
     if are_equal(&one.path, &two.path)? {
         return Ok(());
     }
-    let (a, b) = (read(&one.path)?, read(&two.path)?);
+    let (a, b) = (read_bytes(&one.path)?, read_bytes(&two.path)?);
     let inside = match one.format {
         ImageFormat::Img => boot_files,
-        ImageFormat::Overlay => archived,
+        ImageFormat::Overlay => read_archive,
         // Other formats are not unpacked.
         _ => {
-            found.files(&one.name, &a, &b);
+            found.compare_files(&one.name, &a, &b);
             return Ok(());
         }
     };
@@ -161,11 +161,11 @@ fn differences(one: &BuiltImage, two: &BuiltImage, found: &mut Differences) -> i
         .map_or(&*one.name, |(node, _)| node);
     let before = found.lines.len();
     if let (Some(a), Some(b)) = (inside(&a), inside(&b)) {
-        found.trees(name, &a, &b);
+        found.compare_trees(name, &a, &b);
     }
     if found.lines.len() == before {
         let first = first_difference(&a, &b);
-        found.add(format!("{name}: outside any file, {first}"));
+        found.add_line(format!("{name}: outside any file, {first}"));
     }
     Ok(())
 }
@@ -186,12 +186,12 @@ fn are_equal(one: &Path, two: &Path) -> io::Result<bool> {
     }
 }
 
-fn read(path: &Path) -> io::Result<Bytes> {
+fn read_bytes(path: &Path) -> io::Result<Bytes> {
     fs_err::read(path).map(Bytes::from)
 }
 
 /// Returns the files in an archive, or `None` if it is too corrupt to read.
-fn archived(archive: &Bytes) -> Option<Tree> {
+fn read_archive(archive: &Bytes) -> Option<Tree> {
     archive::read(archive).ok()
 }
 
@@ -285,10 +285,10 @@ mod tests {
         let one = archive_of(dir.path(), "a", "same");
         let mut found = Differences::between("one", "the other");
         let same = archive_of(dir.path(), "b", "same");
-        differences(&one, &same, &mut found).unwrap();
+        compare_image(&one, &same, &mut found).unwrap();
         assert!(found.lines.is_empty(), "{found:?}");
         let other = archive_of(dir.path(), "c", "sane");
-        differences(&one, &other, &mut found).unwrap();
+        compare_image(&one, &other, &mut found).unwrap();
         assert_eq!(found.lines, ["etcd-0/etc/etcd/key: first at byte 2"]);
     }
 }

@@ -5,8 +5,8 @@ use crate::graph;
 use crate::graph::StepName;
 use crate::images::summary::{self, Description};
 use crate::output::{self, DESCRIPTION};
-use crate::plan::Plan;
-use crate::project::request::Request;
+use crate::plan::BuildPlan;
+use crate::project::request::BuildRequest;
 use crate::steps::node;
 use imgbuild_base::AnyError;
 use imgbuild_recipe::resolved::{ImageFormat, Node};
@@ -17,7 +17,7 @@ use std::path::PathBuf;
 ///
 /// # Errors
 /// Fails if the plan, the secret or the store cannot be read.
-pub fn images(request: &Request) -> Result<Option<Vec<PathBuf>>, AnyError> {
+pub fn find_reusable(request: &BuildRequest) -> Result<Option<Vec<PathBuf>>, AnyError> {
     // Neither the plan nor the certificates cover a passphrase, a service's secret or CA, or a
     // signing key, which may have been revoked.
     let recipe = &request.project.recipe;
@@ -27,7 +27,7 @@ pub fn images(request: &Request) -> Result<Option<Vec<PathBuf>>, AnyError> {
     }
     let plan = request.plan()?;
     let at_hand = graph::stored_steps(&plan.graph, &request.resources)?;
-    let needed = plan.graph.needed_beside(&plan.goals(), &at_hand);
+    let needed = plan.graph.needed_steps_given(&plan.goals(), &at_hand);
     if needed.is_empty() || !is_same_authority(request)? {
         return Ok(None);
     }
@@ -38,12 +38,12 @@ pub fn images(request: &Request) -> Result<Option<Vec<PathBuf>>, AnyError> {
     let nodes = request.nodes();
     Ok(nodes
         .iter()
-        .map(|node| image(request, &plan, &last, node))
+        .map(|node| find_reusable_image(request, &plan, &last, node))
         .collect())
 }
 
 /// Whether the last build's certificates were signed by the CA derived from the current secret.
-fn is_same_authority(request: &Request) -> Result<bool, AnyError> {
+fn is_same_authority(request: &BuildRequest) -> Result<bool, AnyError> {
     let secret = request
         .secret()
         .read(request.secret_record(), &request.events)?;
@@ -53,13 +53,18 @@ fn is_same_authority(request: &Request) -> Result<bool, AnyError> {
     Ok(last.is_ok_and(|last| last.contains(now.trim())))
 }
 
-fn image(request: &Request, plan: &Plan, last: &Description, node: &Node) -> Option<PathBuf> {
+fn find_reusable_image(
+    request: &BuildRequest,
+    plan: &BuildPlan,
+    last: &Description,
+    node: &Node,
+) -> Option<PathBuf> {
     let step = StepName::new(node::DISK, node.name.as_str()).to_string();
-    let now = summary::record(plan.graph.find(&step)?);
+    let now = summary::step_record(plan.graph.find(&step)?);
     let same = last.steps.get(&step)? == &now;
     let path = output::unchanged_image(
         &request.out,
-        &request.names.file(&node.name, ImageFormat::Img),
+        &request.names.file_name(&node.name, ImageFormat::Img),
     )?;
     same.then_some(path)
 }

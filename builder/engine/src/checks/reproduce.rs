@@ -22,7 +22,7 @@ use imgbuild_golang::{GoVersion, HostPlatform};
 const MIRROR_HINT: &str =
     "this needs upstream's archive; to fetch it from another location, pass --etcd-mirror URL";
 
-pub struct Reproduced {
+pub struct ReproductionReport {
     pub version: EtcdVersion,
     /// File name and SHA-256 of upstream's archive.
     pub archive: (String, Digest),
@@ -30,7 +30,7 @@ pub struct Reproduced {
     pub programs: Vec<BinaryComparison>,
 }
 
-impl Reproduced {
+impl ReproductionReport {
     /// Whether all binaries are bit-for-bit identical.
     pub fn is_identical(&self) -> bool {
         self.programs.iter().all(|one| one.place.is_none())
@@ -43,8 +43,8 @@ pub fn reproduce(
     arch: Arch,
     resources: &Resources,
     events: &Events,
-) -> Result<Reproduced, AnyError> {
-    let lock = built_from_source(lock)?;
+) -> Result<ReproductionReport, AnyError> {
+    let lock = first_source_build(lock)?;
     let release = resolve_current_release(lock.version, arch, resources)?;
     let run = Realisation::new(resources, events);
     let mut graph = StepGraph::default();
@@ -69,10 +69,10 @@ pub fn reproduce(
     for limit in upstream.limitations() {
         events.warn(limit);
     }
-    let compile = plan(&mut graph, lock, &upstream, arch)?;
+    let compile = plan_upstream_build(&mut graph, lock, &upstream, arch)?;
     run.realise(&graph, &[compile.key().clone()].into())?;
     let programs = run.programs_as_upstream(&compile)?;
-    Ok(Reproduced {
+    Ok(ReproductionReport {
         version: lock.version,
         archive: (archive.name, archive.sha256),
         programs: upstream.compare(&theirs, &programs).map_err(unlike)?,
@@ -84,8 +84,8 @@ pub fn reproduce(
 const ANY_COST: u64 = 1;
 
 /// Returns the lock of the first etcd that is built from source.
-fn built_from_source(lock: &Lock) -> Result<&BuildLock, AnyError> {
-    lock.etcds()
+fn first_source_build(lock: &Lock) -> Result<&BuildLock, AnyError> {
+    lock.pinned_etcds()
         .find_map(|etcd| match etcd {
             EtcdLock::Build(lock) => Some(lock),
             EtcdLock::Release(_) => None,
@@ -118,13 +118,13 @@ fn resolve_current_release(
 }
 
 /// Adds the steps that compile etcd the way upstream did.
-fn plan(
+fn plan_upstream_build(
     graph: &mut StepGraph,
     lock: &BuildLock,
     upstream: &UpstreamBuild,
     arch: Arch,
 ) -> Result<StepHandle<CompileAsUpstream>, StepError> {
-    let toolchain = toolchain(graph, lock, upstream.go)?;
+    let toolchain = select_toolchain(graph, lock, upstream.go)?;
     let repository = AssembleRepository {
         version: lock.version,
         known: lock.go.go_sum.clone(),
@@ -143,7 +143,7 @@ fn plan(
 
 /// Selects the Go toolchain: the locked one if it matches upstream's version, otherwise one
 /// verified against Go's checksum database.
-fn toolchain(
+fn select_toolchain(
     graph: &mut StepGraph,
     lock: &BuildLock,
     version: GoVersion,

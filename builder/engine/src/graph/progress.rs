@@ -1,7 +1,7 @@
 //! Shows one progress line or bar per step kind, from the start of its first step to the end of its
 //! last.
 
-use crate::graph::{Kind, SharedStep};
+use crate::graph::{SharedStep, StepKind};
 use imgbuild_base::Events;
 use imgbuild_base::event::{Task, Unit};
 use std::collections::BTreeMap;
@@ -10,7 +10,7 @@ use std::sync::{Mutex, PoisonError};
 /// Progress of each step kind.
 pub(super) struct StepProgress {
     events: Events,
-    kinds: Mutex<BTreeMap<Kind, KindProgress>>,
+    kinds: Mutex<BTreeMap<StepKind, KindProgress>>,
 }
 
 struct KindProgress {
@@ -22,14 +22,14 @@ struct KindProgress {
 /// A running step. Dropping it without calling [`done`](RunningStep::done) marks it as failed.
 pub(super) struct RunningStep<'a> {
     progress: &'a StepProgress,
-    kind: Kind,
+    kind: StepKind,
     done: bool,
 }
 
 impl StepProgress {
     /// Creates a tracker for the steps in `needed`.
     pub(super) fn new(needed: &[&dyn SharedStep], events: &Events) -> Self {
-        let mut kinds: BTreeMap<Kind, KindProgress> = BTreeMap::new();
+        let mut kinds: BTreeMap<StepKind, KindProgress> = BTreeMap::new();
         for step in needed {
             let work = kinds.entry(step.view().kind()).or_insert(KindProgress {
                 total: 0,
@@ -45,13 +45,16 @@ impl StepProgress {
         }
     }
 
-    pub(super) fn begin(&self, kind: Kind) -> RunningStep<'_> {
+    pub(super) fn begin(&self, kind: StepKind) -> RunningStep<'_> {
         let mut kinds = self.kinds.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(work) = kinds.get_mut(&kind)
             && work.task.is_none()
         {
             let total = (work.total > 1).then_some(work.total);
-            work.task = Some(self.events.start(kind.doing(), total, Unit::Items));
+            work.task = Some(
+                self.events
+                    .start(kind.progress_message(), total, Unit::Items),
+            );
         }
         RunningStep {
             progress: self,
@@ -60,7 +63,7 @@ impl StepProgress {
         }
     }
 
-    fn end(&self, kind: Kind, done: bool) {
+    fn end(&self, kind: StepKind, done: bool) {
         let mut kinds = self.kinds.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(work) = kinds.get_mut(&kind) else {
             return;
@@ -81,7 +84,7 @@ impl StepProgress {
 }
 
 impl RunningStep<'_> {
-    pub(super) fn done(mut self) {
+    pub(super) fn finish(mut self) {
         self.done = true;
     }
 }

@@ -7,22 +7,23 @@ use std::num::NonZeroUsize;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 
 /// Index of a step among those to run.
-pub(super) type Position = usize;
+pub(super) type StepIndex = usize;
 
 /// Scheduling data for a step.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Job {
     /// Indices of the inputs that also need to run. All are lower than this step's index.
-    pub(super) inputs: BTreeSet<Position>,
+    pub(super) inputs: BTreeSet<StepIndex>,
     pub(super) cost: u64,
-    /// Whether the step runs outside the queue, which is then notified with [`Queue::done`].
+    /// Whether the step runs outside the queue, which is then notified with
+    /// [`StepQueue::mark_done`].
     pub(super) is_external: bool,
 }
 
 /// Mutable state of the queue.
 struct QueueState<E> {
     /// Ordered by critical path cost.
-    ready: BinaryHeap<(u64, Reverse<Position>)>,
+    ready: BinaryHeap<(u64, Reverse<StepIndex>)>,
     /// Number of unfinished inputs of each step, or `None` once the step is ready.
     missing: Vec<Option<usize>>,
     left: usize,
@@ -32,16 +33,16 @@ struct QueueState<E> {
 }
 
 /// A work queue shared by all worker threads.
-pub(super) struct Queue<E> {
+pub(super) struct StepQueue<E> {
     jobs: Vec<Job>,
-    users: Vec<Vec<Position>>,
+    users: Vec<Vec<StepIndex>>,
     /// Cost of each step plus its most expensive chain of dependents.
     ahead: Vec<u64>,
     state: Mutex<QueueState<E>>,
     changed: Condvar,
 }
 
-impl<E: Send> Queue<E> {
+impl<E: Send> StepQueue<E> {
     /// Creates a queue from `jobs`, which must be in dependency order.
     pub(super) fn new(jobs: Vec<Job>) -> Self {
         let mut users = vec![Vec::new(); jobs.len()];
@@ -70,7 +71,7 @@ impl<E: Send> Queue<E> {
         };
         let mut state = queue.lock();
         for place in 0..queue.jobs.len() {
-            queue.offer(&mut state, place);
+            queue.enqueue_if_ready(&mut state, place);
         }
         drop(state);
         queue
@@ -81,7 +82,7 @@ impl<E: Send> Queue<E> {
     pub(super) fn run(
         &self,
         jobs: NonZeroUsize,
-        work: impl Fn(Position) -> Result<(), E> + Sync,
+        work: impl Fn(StepIndex) -> Result<(), E> + Sync,
         beside: impl FnOnce() -> Result<(), E> + Send,
     ) -> Result<(), E> {
         std::thread::scope(|scope| {
@@ -94,9 +95,9 @@ impl<E: Send> Queue<E> {
             for _ in 0..jobs.get() {
                 scope.spawn(|| {
                     let _guard = PanicGuard(self);
-                    while let Some(id) = self.next() {
+                    while let Some(id) = self.next_ready() {
                         match work(id) {
-                            Ok(()) => self.done(id),
+                            Ok(()) => self.mark_done(id),
                             Err(error) => self.fail(error),
                         }
                     }
@@ -110,14 +111,14 @@ impl<E: Send> Queue<E> {
     }
 
     /// Marks a step as done, which unblocks its dependents.
-    pub(super) fn done(&self, place: Position) {
+    pub(super) fn mark_done(&self, place: StepIndex) {
         let mut state = self.lock();
         state.left -= 1;
         for &user in &self.users[place] {
             if let Some(count) = &mut state.missing[user] {
                 *count -= 1;
             }
-            self.offer(&mut state, user);
+            self.enqueue_if_ready(&mut state, user);
         }
         drop(state);
         self.changed.notify_all();
@@ -129,7 +130,7 @@ impl<E: Send> Queue<E> {
     }
 
     /// Marks a step as ready if all of its inputs are done.
-    fn offer(&self, state: &mut QueueState<E>, place: Position) {
+    fn enqueue_if_ready(&self, state: &mut QueueState<E>, place: StepIndex) {
         if state.missing[place] == Some(0) {
             state.missing[place] = None;
             if !self.jobs[place].is_external {
@@ -139,7 +140,7 @@ impl<E: Send> Queue<E> {
     }
 
     /// Waits for the next ready step. Returns `None` once all are done or one has failed.
-    fn next(&self) -> Option<Position> {
+    fn next_ready(&self) -> Option<StepIndex> {
         let mut state = self.lock();
         loop {
             if state.broken || state.error.is_some() || state.left == 0 {
@@ -161,7 +162,7 @@ impl<E: Send> Queue<E> {
 }
 
 /// Wakes the other threads if this one panics.
-struct PanicGuard<'q, E: Send>(&'q Queue<E>);
+struct PanicGuard<'q, E: Send>(&'q StepQueue<E>);
 
 impl<E: Send> Drop for PanicGuard<'_, E> {
     fn drop(&mut self) {
@@ -176,7 +177,7 @@ impl<E: Send> Drop for PanicGuard<'_, E> {
 mod tests {
     use super::*;
 
-    fn job(inputs: &[Position], cost: u64) -> Job {
+    fn job(inputs: &[StepIndex], cost: u64) -> Job {
         Job {
             inputs: inputs.iter().copied().collect(),
             cost,
@@ -192,7 +193,7 @@ mod tests {
     #[test]
     fn runs_inputs_first_and_prefers_the_critical_path() {
         let order = |jobs| {
-            let queue: Queue<()> = Queue::new(jobs);
+            let queue: StepQueue<()> = StepQueue::new(jobs);
             let ran = Mutex::new(Vec::new());
             let work = |place| {
                 ran.lock().unwrap().push(place);
@@ -212,14 +213,14 @@ mod tests {
     fn waits_for_external_steps() {
         let mut jobs = diamond();
         jobs[0].is_external = true;
-        let queue: Queue<()> = Queue::new(jobs);
+        let queue: StepQueue<()> = StepQueue::new(jobs);
         let ran = Mutex::new(Vec::new());
         let work = |place| {
             ran.lock().unwrap().push(place);
             Ok(())
         };
         let beside = || {
-            queue.done(0);
+            queue.mark_done(0);
             Ok(())
         };
         queue
@@ -230,7 +231,7 @@ mod tests {
 
     #[test]
     fn stops_at_first_error() {
-        let queue = Queue::new(diamond());
+        let queue = StepQueue::new(diamond());
         let work = |place| if place == 2 { Err("broken") } else { Ok(()) };
         let two = NonZeroUsize::new(2).unwrap();
         assert_eq!(queue.run(two, work, || Ok(())), Err("broken"));
@@ -241,7 +242,7 @@ mod tests {
         // Run on a separate thread so that a hang fails the test.
         let (ended, end) = std::sync::mpsc::channel();
         std::thread::spawn(move || {
-            let queue: Queue<()> = Queue::new(diamond());
+            let queue: StepQueue<()> = StepQueue::new(diamond());
             let work = |place| {
                 assert_ne!(place, 2, "broken");
                 Ok(())

@@ -10,21 +10,21 @@ use std::collections::{BTreeMap, BTreeSet};
 impl Realisation {
     /// Imports what the cache offers for `goals`, and returns the steps that must still run
     /// locally.
-    pub(super) fn needed<'g>(
+    pub(super) fn import_and_list_needed<'g>(
         &self,
         graph: &'g StepGraph,
         goals: &BTreeSet<StepKey>,
     ) -> Result<Vec<&'g dyn SharedStep>, StepError> {
         let Some(cache) = &self.resources.cache else {
-            let needed = graph.needed(goals, |steps| self.are_at_hand(steps))?;
-            return self.may_be_made(needed);
+            let needed = graph.needed_steps(goals, |steps| self.are_available(steps))?;
+            return self.check_local_builds_allowed(needed);
         };
         // Steps already looked up in the cache, to avoid repeating queries.
         let mut asked = BTreeSet::new();
         loop {
             let mut offers = BTreeMap::new();
-            let needed = graph.needed(goals, |steps| {
-                let mut at_hand = self.are_at_hand(steps)?;
+            let needed = graph.needed_steps(goals, |steps| {
+                let mut at_hand = self.are_available(steps)?;
                 let missing: Vec<&StepKey> = steps
                     .iter()
                     .zip(&at_hand)
@@ -42,20 +42,20 @@ impl Realisation {
                 Ok::<_, StepError>(at_hand)
             })?;
             if offers.is_empty() {
-                let needed = self.may_be_made(needed)?;
-                return if self.take_inputs(cache, &needed)? {
-                    graph.needed(goals, |steps| self.are_at_hand(steps))
+                let needed = self.check_local_builds_allowed(needed)?;
+                return if self.import_inputs(cache, &needed)? {
+                    graph.needed_steps(goals, |steps| self.are_available(steps))
                 } else {
                     Ok(needed)
                 };
             }
-            self.take_over(cache, &offers)?;
+            self.import_results(cache, &offers)?;
         }
     }
 
     /// Fails if local builds are forbidden and `needed` includes a step that should have come from
     /// a cache.
-    fn may_be_made<'g>(
+    fn check_local_builds_allowed<'g>(
         &self,
         needed: Vec<&'g dyn SharedStep>,
     ) -> Result<Vec<&'g dyn SharedStep>, StepError> {
@@ -69,13 +69,13 @@ impl Realisation {
         }
     }
 
-    fn are_at_hand(&self, steps: &[&dyn SharedStep]) -> Result<Vec<bool>, StepError> {
+    fn are_available(&self, steps: &[&dyn SharedStep]) -> Result<Vec<bool>, StepError> {
         steps.iter().map(|step| self.is_stored(*step)).collect()
     }
 
     /// Imports the offered results into the store. Any that turn out to be unavailable are built
     /// locally.
-    fn take_over(
+    fn import_results(
         &self,
         cache: &Cache,
         offers: &BTreeMap<StepKey, SignedResult>,
@@ -94,9 +94,10 @@ impl Realisation {
     }
 
     /// Imports pinned inputs from the cache, and returns whether any were found.
-    fn take_inputs(&self, cache: &Cache, needed: &[&dyn SharedStep]) -> Result<bool, StepError> {
-        let names = inputs(needed);
-        let wanted: Vec<ExpectedObject<'_>> = names.iter().map(NamedInput::expected).collect();
+    fn import_inputs(&self, cache: &Cache, needed: &[&dyn SharedStep]) -> Result<bool, StepError> {
+        let names = pinned_inputs(needed);
+        let wanted: Vec<ExpectedObject<'_>> =
+            names.iter().map(NamedInput::expected_object).collect();
         if wanted.is_empty() {
             return Ok(false);
         }
@@ -111,7 +112,7 @@ impl Realisation {
     }
 
     /// Uploads the results and the inputs that they needed to the cache, if pushing is enabled.
-    pub(super) fn publish(
+    pub(super) fn push_to_cache(
         &self,
         graph: &StepGraph,
         needed: &[&dyn SharedStep],
@@ -126,8 +127,9 @@ impl Realisation {
                 results.push((step.key.clone(), result));
             }
         }
-        let names = inputs(needed);
-        let inputs: Vec<ExpectedObject<'_>> = names.iter().map(NamedInput::expected).collect();
+        let names = pinned_inputs(needed);
+        let inputs: Vec<ExpectedObject<'_>> =
+            names.iter().map(NamedInput::expected_object).collect();
         Ok(cache.publish(self.store(), &results, &inputs)?)
     }
 }
@@ -139,7 +141,7 @@ struct NamedInput {
 }
 
 impl NamedInput {
-    fn expected(&self) -> ExpectedObject<'_> {
+    fn expected_object(&self) -> ExpectedObject<'_> {
         ExpectedObject {
             digest: self.digest,
             len: None,
@@ -149,7 +151,7 @@ impl NamedInput {
 }
 
 /// Returns the pinned files among `steps`.
-fn inputs(steps: &[&dyn SharedStep]) -> Vec<NamedInput> {
+fn pinned_inputs(steps: &[&dyn SharedStep]) -> Vec<NamedInput> {
     steps
         .iter()
         .filter_map(|step| match step.stored_as() {

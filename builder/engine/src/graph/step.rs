@@ -1,6 +1,6 @@
 //! Steps: units of work whose results can be cached because all their inputs are known in advance.
 
-use crate::identity::{Facts, Kind, StepHandle, StepView};
+use crate::identity::{StepFacts, StepHandle, StepKind, StepView};
 use crate::realise::StepError;
 use crate::realise::realisation::{FixedOutput, Realisation};
 use imgbuild_base::Digest;
@@ -11,15 +11,15 @@ use std::fmt::Debug;
 /// A unit of work. Its fields hold everything needed to run it, including typed handles to its
 /// inputs. The result must not contain secrets, since it may be stored and published.
 pub trait Step: Debug + Send + Sync + Sized + 'static {
-    const KIND: Kind;
+    const KIND: StepKind;
 
     /// Returns [`Self::KIND`]. Override this if the label depends on the step.
-    fn kind(&self) -> Kind {
+    fn kind(&self) -> StepKind {
         Self::KIND
     }
 
     /// Records every parameter and input that determines the result, apart from the kind.
-    fn describe(&self, facts: &mut Facts);
+    fn describe(&self, facts: &mut StepFacts);
 
     /// Returns how the result is kept in the local store.
     fn stored_as(&self) -> StoredAs {

@@ -1,7 +1,7 @@
 //! The dependency graph of a build's steps.
 
 use super::step::{SharedStep, Step};
-use crate::identity::{Facts, Input, Kind, StepHandle, StepName, StepView};
+use crate::identity::{StepFacts, StepHandle, StepInput, StepKind, StepName, StepView};
 use imgbuild_base::NodeName;
 use imgbuild_store::StepKey;
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,10 +26,10 @@ impl StepGraph {
         cost: u64,
         work: S,
     ) -> StepHandle<S> {
-        let mut facts = Facts::default();
+        let mut facts = StepFacts::default();
         work.describe(&mut facts);
         let name = StepName::new(work.kind(), subject);
-        let (step, is_new) = self.named(name, cost, facts, work);
+        let (step, is_new) = self.register_name(name, cost, facts, work);
         if is_new {
             self.shared.push(Arc::new(step.clone()));
         }
@@ -38,10 +38,10 @@ impl StepGraph {
 
     /// Adds a per-node step. Its result contains keys or goes to the output directory, so it is
     /// never stored and is in the graph only for display.
-    pub fn add_for_node(&mut self, kind: Kind, node: &NodeName, facts: Facts) -> Input {
+    pub fn add_for_node(&mut self, kind: StepKind, node: &NodeName, facts: StepFacts) -> StepInput {
         let name = StepName::new(kind, node.as_str());
-        let (step, is_new) = self.named(name, 0, facts, ());
-        let input = step.input();
+        let (step, is_new) = self.register_name(name, 0, facts, ());
+        let input = step.as_input();
         if is_new {
             self.node.push(step);
         }
@@ -49,11 +49,11 @@ impl StepGraph {
     }
 
     /// Returns a handle under the name registered for its key, and whether the key is new.
-    fn named<W>(
+    fn register_name<W>(
         &mut self,
         name: StepName,
         cost: u64,
-        facts: Facts,
+        facts: StepFacts,
         work: W,
     ) -> (StepHandle<W>, bool) {
         let key = facts.key(name.kind());
@@ -81,7 +81,7 @@ impl StepGraph {
 
     /// Returns the shared steps that must run for `goals`, in dependency order, given that the
     /// results in `at_hand` are available.
-    pub fn needed_beside(
+    pub fn needed_steps_given(
         &self,
         goals: &BTreeSet<StepKey>,
         at_hand: &BTreeSet<StepKey>,
@@ -90,7 +90,7 @@ impl StepGraph {
             let steps = steps.iter().map(|step| at_hand.contains(step.view().key));
             Ok::<_, Infallible>(steps.collect())
         };
-        let Ok(needed) = self.needed(goals, are_at_hand);
+        let Ok(needed) = self.needed_steps(goals, are_at_hand);
         needed
     }
 
@@ -100,7 +100,7 @@ impl StepGraph {
     ///
     /// # Errors
     /// Propagates errors from `are_at_hand`.
-    pub fn needed<E>(
+    pub fn needed_steps<E>(
         &self,
         goals: &BTreeSet<StepKey>,
         mut are_at_hand: impl FnMut(&[&dyn SharedStep]) -> Result<Vec<bool>, E>,
@@ -156,7 +156,7 @@ mod tests {
         let needed = |at_hand: &[&StepKey]| {
             let goals = [unpack.key().clone()].into();
             let at_hand = at_hand.iter().map(|key| (*key).clone()).collect();
-            names(&graph.needed_beside(&goals, &at_hand))
+            names(&graph.needed_steps_given(&goals, &at_hand))
         };
         assert_eq!(needed(&[]), ["fetch:libc6", "unpack:libc6"]);
         assert_eq!(needed(&[fetch.key()]), ["unpack:libc6"]);

@@ -2,11 +2,11 @@
 //! the remaining steps.
 
 use super::progress::StepProgress;
-use super::queue::{Job, Position, Queue};
+use super::queue::{Job, StepIndex, StepQueue};
 use crate::graph::{SharedStep, StepGraph, StepView, StoredAs};
 use crate::realise::fetching::{FetchedFile, StoreSink};
 use crate::realise::package_download;
-use crate::realise::timing::ran;
+use crate::realise::timing::report_finished;
 use crate::realise::{Realisation, StepError};
 use crate::resources::Resources;
 use imgbuild_base::{Digest, Events};
@@ -83,9 +83,9 @@ impl Realisation {
         graph: &StepGraph,
         goals: &BTreeSet<StepKey>,
     ) -> Result<StepCount, StepError> {
-        let needed = self.needed(graph, goals)?;
+        let needed = self.import_and_list_needed(graph, goals)?;
         self.run_all(&needed)?;
-        self.publish(graph, &needed)?;
+        self.push_to_cache(graph, &needed)?;
         let run: BTreeSet<&StepKey> = needed.iter().map(|step| step.view().key).collect();
         let is_cached = |step: &&Arc<dyn SharedStep>| {
             step.stored_as() != StoredAs::Nothing && !run.contains(step.view().key)
@@ -98,24 +98,28 @@ impl Realisation {
 
     fn run_all(&self, needed: &[&dyn SharedStep]) -> Result<(), StepError> {
         let progress = StepProgress::new(needed, &self.events);
-        let queue = Queue::new(jobs(needed));
+        let queue = StepQueue::new(to_jobs(needed));
         queue.run(
             self.resources.jobs.saturating_mul(THREADS_PER_SLOT),
             |place| {
                 let step = needed[place];
                 let under_way = progress.begin(step.view().kind());
                 step.run(self)?;
-                under_way.done();
+                under_way.finish();
                 Ok(())
             },
-            || self.fetch(needed, &queue),
+            || self.fetch_packages(needed, &queue),
         )
     }
 
     /// Fetches packages, unblocking each one's dependents as soon as it arrives.
-    fn fetch(&self, needed: &[&dyn SharedStep], queue: &Queue<StepError>) -> Result<(), StepError> {
+    fn fetch_packages(
+        &self,
+        needed: &[&dyn SharedStep],
+        queue: &StepQueue<StepError>,
+    ) -> Result<(), StepError> {
         let mut items = Vec::new();
-        let mut waiting: BTreeMap<Digest, Vec<Position>> = BTreeMap::new();
+        let mut waiting: BTreeMap<Digest, Vec<StepIndex>> = BTreeMap::new();
         for (place, step) in needed.iter().enumerate() {
             let Some(package) = step.package() else {
                 continue;
@@ -127,9 +131,9 @@ impl Realisation {
                 len: Some(package.size.get()),
                 what: &what,
             };
-            match self.resources.copy_of_input(&expected)? {
-                Some(object) => self.fetched(object, &mut waiting, queue),
-                None => items.push(package_download::item(package, self)?),
+            match self.resources.copy_input(&expected)? {
+                Some(object) => self.on_fetched(object, &mut waiting, queue),
+                None => items.push(package_download::fetch_item(package, self)?),
             }
         }
         if items.is_empty() {
@@ -141,30 +145,30 @@ impl Realisation {
             let fetching = scope.spawn(move || self.resources.fetcher.fetch_all(items, sink));
             for FetchedFile { object, began } in receiver {
                 for place in waiting.get(&object.digest()).into_iter().flatten() {
-                    ran(&self.events, needed[*place].view().name, began);
+                    report_finished(&self.events, needed[*place].view().name, began);
                 }
-                self.fetched(object, &mut waiting, queue);
+                self.on_fetched(object, &mut waiting, queue);
             }
             match fetching.join() {
                 Ok(fetched) => fetched.map(drop).map_err(|error| {
                     let packages = needed.iter().filter_map(|step| step.package());
-                    package_download::failed(error, packages)
+                    package_download::explain_fetch_error(error, packages)
                 }),
                 Err(panic) => std::panic::resume_unwind(panic),
             }
         })
     }
 
-    fn fetched(
+    fn on_fetched(
         &self,
         object: VerifiedObject,
-        waiting: &mut BTreeMap<Digest, Vec<Position>>,
-        queue: &Queue<StepError>,
+        waiting: &mut BTreeMap<Digest, Vec<StepIndex>>,
+        queue: &StepQueue<StepError>,
     ) {
         let places = waiting.remove(&object.digest());
-        self.hand_over(object);
+        self.hold_download(object);
         for place in places.into_iter().flatten() {
-            queue.done(place);
+            queue.mark_done(place);
         }
     }
 
@@ -173,7 +177,11 @@ impl Realisation {
     ///
     /// # Errors
     /// Fails if the store cannot be written to.
-    pub(crate) fn protect(&self, graph: &StepGraph, root: &StoreRoot) -> Result<(), StepError> {
+    pub(crate) fn protect_from_gc(
+        &self,
+        graph: &StepGraph,
+        root: &StoreRoot,
+    ) -> Result<(), StepError> {
         if self.store().is_read_only() {
             return Ok(());
         }
@@ -195,9 +203,9 @@ impl Realisation {
 }
 
 /// Converts the steps to run into queue jobs.
-fn jobs(needed: &[&dyn SharedStep]) -> Vec<Job> {
+fn to_jobs(needed: &[&dyn SharedStep]) -> Vec<Job> {
     let views = || needed.iter().map(|step| step.view());
-    let places: BTreeMap<&StepKey, Position> = views()
+    let places: BTreeMap<&StepKey, StepIndex> = views()
         .enumerate()
         .map(|(place, view)| (view.key, place))
         .collect();

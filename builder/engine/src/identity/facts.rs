@@ -1,6 +1,6 @@
 //! The parameters and inputs that determine a step's result, and the key derived from them.
 
-use super::kind::Kind;
+use super::kind::StepKind;
 use super::name::StepName;
 use imgbuild_base::{Digest, Hasher};
 use imgbuild_store::StepKey;
@@ -10,31 +10,31 @@ use std::fmt::Display;
 /// A step's parameters and inputs. Both the step's key and the output of `imgbuild why` are derived
 /// from this one description.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Facts {
-    all: Vec<(&'static str, Fact)>,
-    tools: Vec<Input>,
+pub struct StepFacts {
+    all: Vec<(&'static str, StepFact)>,
+    tools: Vec<StepInput>,
 }
 
 /// A single parameter or group of inputs.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Fact {
+enum StepFact {
     Text(String),
     List(Vec<String>),
     Digest(Digest),
-    Inputs(Vec<Input>),
+    Inputs(Vec<StepInput>),
 }
 
 /// A step whose result is an input to another step.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Input {
+pub struct StepInput {
     pub name: StepName,
     pub key: StepKey,
 }
 
-impl Facts {
+impl StepFacts {
     /// Adds a single-valued parameter.
     pub fn text(&mut self, name: &'static str, value: impl Display) -> &mut Self {
-        self.add(name, Fact::Text(value.to_string()))
+        self.add_fact(name, StepFact::Text(value.to_string()))
     }
 
     /// Adds an ordered list parameter.
@@ -44,42 +44,42 @@ impl Facts {
         values: impl IntoIterator<Item = impl Display>,
     ) -> &mut Self {
         let values = values.into_iter().map(|value| value.to_string());
-        self.add(name, Fact::List(values.collect()))
+        self.add_fact(name, StepFact::List(values.collect()))
     }
 
     /// Adds content identified by its digest.
     pub fn digest(&mut self, name: &'static str, digest: Digest) -> &mut Self {
-        self.add(name, Fact::Digest(digest))
+        self.add_fact(name, StepFact::Digest(digest))
     }
 
     /// Adds an ordered list of input steps.
     pub fn inputs(
         &mut self,
         role: &'static str,
-        inputs: impl IntoIterator<Item = Input>,
+        inputs: impl IntoIterator<Item = StepInput>,
     ) -> &mut Self {
-        self.add(role, Fact::Inputs(inputs.into_iter().collect()))
+        self.add_fact(role, StepFact::Inputs(inputs.into_iter().collect()))
     }
 
-    fn add(&mut self, name: &'static str, fact: Fact) -> &mut Self {
+    fn add_fact(&mut self, name: &'static str, fact: StepFact) -> &mut Self {
         self.all.push((name, fact));
         self
     }
 
     /// Adds a step that must run first but does not affect the key, because the expected result is
     /// already known.
-    pub fn tool(&mut self, input: Input) -> &mut Self {
+    pub fn tool(&mut self, input: StepInput) -> &mut Self {
         self.tools.push(input);
         self
     }
 
     /// Iterates over all steps that must run first.
-    pub fn all_inputs(&self) -> impl Iterator<Item = &Input> {
+    pub fn all_inputs(&self) -> impl Iterator<Item = &StepInput> {
         self.all
             .iter()
             .flat_map(|(_, fact)| match fact {
-                Fact::Inputs(inputs) => &inputs[..],
-                Fact::Text(_) | Fact::List(_) | Fact::Digest(_) => &[],
+                StepFact::Inputs(inputs) => &inputs[..],
+                StepFact::Text(_) | StepFact::List(_) | StepFact::Digest(_) => &[],
             })
             .chain(&self.tools)
     }
@@ -99,7 +99,7 @@ impl Facts {
     /// Fields and lists are length-prefixed, so no two descriptions have the same encoding.
     /// Changing the encoding requires bumping the number in the first field, which invalidates
     /// every result.
-    pub(crate) fn key(&self, kind: Kind) -> StepKey {
+    pub(crate) fn key(&self, kind: StepKind) -> StepKey {
         let mut hasher = Hasher::new();
         hasher
             .field("imgbuild step 2")
@@ -109,21 +109,21 @@ impl Facts {
         for (name, fact) in &self.all {
             hasher.field(name);
             match fact {
-                Fact::Text(text) => {
+                StepFact::Text(text) => {
                     hasher.field("text").field(text);
                 }
-                Fact::List(values) => {
+                StepFact::List(values) => {
                     hasher.field("list").field(values.len().to_string());
                     for value in values {
                         hasher.field(value);
                     }
                 }
-                Fact::Digest(digest) => {
+                StepFact::Digest(digest) => {
                     hasher.field("digest").field(digest.as_bytes());
                 }
-                Fact::Inputs(inputs) => {
+                StepFact::Inputs(inputs) => {
                     hasher.field("inputs").field(inputs.len().to_string());
-                    for Input { key, .. } in inputs {
+                    for StepInput { key, .. } in inputs {
                         hasher
                             .field(key.kind().as_str())
                             .field(key.digest().as_bytes());
@@ -135,14 +135,16 @@ impl Facts {
     }
 
     /// Returns the facts for display: parameter values and input keys, by name.
-    pub fn shown(&self) -> BTreeMap<String, String> {
+    pub fn display_values(&self) -> BTreeMap<String, String> {
         let mut shown = BTreeMap::new();
         for (name, fact) in &self.all {
             match fact {
-                Fact::Text(text) => drop(shown.insert((*name).to_owned(), text.clone())),
-                Fact::List(values) => drop(shown.insert((*name).to_owned(), values.join(" "))),
-                Fact::Digest(digest) => drop(shown.insert((*name).to_owned(), digest.to_string())),
-                Fact::Inputs(inputs) => {
+                StepFact::Text(text) => drop(shown.insert((*name).to_owned(), text.clone())),
+                StepFact::List(values) => drop(shown.insert((*name).to_owned(), values.join(" "))),
+                StepFact::Digest(digest) => {
+                    drop(shown.insert((*name).to_owned(), digest.to_string()))
+                }
+                StepFact::Inputs(inputs) => {
                     let inputs = inputs.iter();
                     shown.extend(
                         inputs
@@ -164,21 +166,21 @@ mod tests {
     use crate::steps::unpack::UnpackPackage;
     use proptest::prelude::*;
 
-    fn key(fill: impl for<'a> FnOnce(&'a mut Facts) -> &'a mut Facts) -> Digest {
-        let mut facts = Facts::default();
+    fn key(fill: impl for<'a> FnOnce(&'a mut StepFacts) -> &'a mut StepFacts) -> Digest {
+        let mut facts = StepFacts::default();
         fill(&mut facts);
         // A fixed version, so that only a change of the encoding changes the key.
-        let kind = Kind {
+        let kind = StepKind {
             version: 2,
             ..ComposeBase::KIND
         };
         facts.key(kind).digest()
     }
 
-    fn input(text: &str) -> Input {
-        let mut facts = Facts::default();
+    fn input(text: &str) -> StepInput {
+        let mut facts = StepFacts::default();
         facts.text("sha256", text);
-        Input {
+        StepInput {
             name: StepName::new(FetchPackage::KIND, text),
             key: facts.key(FetchPackage::KIND),
         }
@@ -235,12 +237,12 @@ mod tests {
 
     #[test]
     fn key_depends_on_kind_but_not_on_input_names() {
-        let facts = Facts::default();
+        let facts = StepFacts::default();
         assert_ne!(
             facts.key(FetchPackage::KIND),
             facts.key(UnpackPackage::KIND)
         );
-        let other = Input {
+        let other = StepInput {
             name: StepName::new(FetchPackage::KIND, "another name"),
             ..input("x")
         };

@@ -1,19 +1,19 @@
 //! Handles to the steps in a graph: their work, name and result key.
 
-use super::facts::{Facts, Input};
-use super::kind::Kind;
+use super::facts::{StepFacts, StepInput};
+use super::kind::StepKind;
 use super::name::StepName;
 use imgbuild_store::StepKey;
 use std::sync::Arc;
 
 /// A step in a graph. Cheap to clone, and compared by key.
 #[derive(Debug)]
-pub struct StepHandle<W>(Arc<Inner<W>>);
+pub struct StepHandle<W>(Arc<HandleData<W>>);
 
 #[derive(Debug)]
-struct Inner<W> {
+struct HandleData<W> {
     work: W,
-    facts: Facts,
+    facts: StepFacts,
     name: StepName,
     key: StepKey,
     cost: u64,
@@ -24,21 +24,21 @@ struct Inner<W> {
 pub struct StepView<'a> {
     pub name: &'a StepName,
     pub key: &'a StepKey,
-    pub facts: &'a Facts,
+    pub facts: &'a StepFacts,
     /// Estimated amount of work, in bytes.
     pub cost: u64,
 }
 
 impl StepView<'_> {
-    pub fn kind(&self) -> Kind {
+    pub fn kind(&self) -> StepKind {
         self.name.kind()
     }
 }
 
 impl<W> StepHandle<W> {
     /// Creates a handle. `cost` is the estimated amount of work in bytes.
-    pub(crate) fn new(work: W, cost: u64, facts: Facts, name: StepName, key: StepKey) -> Self {
-        Self(Arc::new(Inner {
+    pub(crate) fn new(work: W, cost: u64, facts: StepFacts, name: StepName, key: StepKey) -> Self {
+        Self(Arc::new(HandleData {
             work,
             facts,
             name,
@@ -52,7 +52,7 @@ impl<W> StepHandle<W> {
     }
 
     /// Returns the parameters and inputs that determine the result.
-    pub fn facts(&self) -> &Facts {
+    pub fn facts(&self) -> &StepFacts {
         &self.0.facts
     }
 
@@ -75,8 +75,8 @@ impl<W> StepHandle<W> {
     }
 
     /// Returns a reference to this step for use as an input.
-    pub fn input(&self) -> Input {
-        Input {
+    pub fn as_input(&self) -> StepInput {
+        StepInput {
             name: self.0.name.clone(),
             key: self.0.key.clone(),
         }

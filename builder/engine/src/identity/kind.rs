@@ -1,11 +1,9 @@
 //! Step kinds.
 
-use imgbuild_store::StepKind;
-
 /// A category of step. Steps of one kind are counted and displayed together. Each kind is defined
 /// next to its step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Kind {
+pub struct StepKind {
     /// Name used in `graph`, `why` and the store.
     pub(crate) name: &'static str,
     /// Bump this when the same parameters and inputs would produce different bytes. That
@@ -30,19 +28,19 @@ pub enum ResultStorage {
     Output,
 }
 
-impl Kind {
+impl StepKind {
     pub const fn name(self) -> &'static str {
         self.name
     }
 
     /// Returns the progress message for all steps of this kind.
-    pub const fn doing(self) -> &'static str {
+    pub const fn progress_message(self) -> &'static str {
         self.doing.0
     }
 
     /// Returns the store's name for this kind.
-    pub const fn store_kind(self) -> StepKind {
-        StepKind::known(self.name)
+    pub const fn store_kind(self) -> imgbuild_store::StepKind {
+        imgbuild_store::StepKind::known(self.name)
     }
 
     pub const fn is_shared(self) -> bool {

@@ -1,24 +1,24 @@
 //! Step names.
 
-use super::kind::Kind;
+use super::kind::StepKind;
 use std::fmt;
 
 /// A step's name, unique in its graph: `kind:subject`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct StepName {
-    kind: Kind,
+    kind: StepKind,
     subject: String,
 }
 
 impl StepName {
-    pub fn new(kind: Kind, subject: impl Into<String>) -> Self {
+    pub fn new(kind: StepKind, subject: impl Into<String>) -> Self {
         Self {
             kind,
             subject: subject.into(),
         }
     }
 
-    pub const fn kind(&self) -> Kind {
+    pub const fn kind(&self) -> StepKind {
         self.kind
     }
 
@@ -28,7 +28,7 @@ impl StepName {
     }
 
     /// Returns the step's progress message, as a gerund phrase.
-    pub fn doing(&self) -> String {
+    pub fn progress_message(&self) -> String {
         self.kind.doing.1.replace("{}", &self.subject)
     }
 }

@@ -13,34 +13,34 @@ use tar::{EntryType, Header};
 const END: [u8; 1024] = [0; 1024];
 
 /// Compresses a tree's entries in path order. Another part must follow.
-pub(crate) fn part(tree: &Tree) -> io::Result<Vec<u8>> {
-    compress(&entries(tree)?)
+pub(crate) fn compress_part(tree: &Tree) -> io::Result<Vec<u8>> {
+    gzip_bytes(&tar_entries(tree)?)
 }
 
 /// Compresses a tree's entries, followed by the end-of-archive marker.
 pub(crate) fn last_part(tree: &Tree) -> io::Result<Vec<u8>> {
-    let mut bytes = entries(tree)?;
+    let mut bytes = tar_entries(tree)?;
     bytes.extend(END);
-    compress(&bytes)
+    gzip_bytes(&bytes)
 }
 
-fn compress(bytes: &[u8]) -> io::Result<Vec<u8>> {
+fn gzip_bytes(bytes: &[u8]) -> io::Result<Vec<u8>> {
     let mut gzip = GzBuilder::new().write(Vec::new(), Compression::default());
     gzip.write_all(bytes)?;
     gzip.finish()
 }
 
-fn entries(tree: &Tree) -> io::Result<Vec<u8>> {
+fn tar_entries(tree: &Tree) -> io::Result<Vec<u8>> {
     let mut tar = tar::Builder::new(Vec::new());
     for (path, entry) in tree.iter() {
-        append(&mut tar, path, entry)?;
+        append_entry(&mut tar, path, entry)?;
     }
     let mut bytes = tar.into_inner()?;
     bytes.truncate(bytes.len().saturating_sub(END.len()));
     Ok(bytes)
 }
 
-fn append(tar: &mut tar::Builder<Vec<u8>>, path: &TreePath, entry: &Entry) -> io::Result<()> {
+fn append_entry(tar: &mut tar::Builder<Vec<u8>>, path: &TreePath, entry: &Entry) -> io::Result<()> {
     let Meta {
         mode,
         uid,
@@ -135,7 +135,7 @@ mod tests {
 
     #[test]
     fn concatenated_parts_form_one_archive() {
-        let mut archive = part(&tree("a")).unwrap();
+        let mut archive = compress_part(&tree("a")).unwrap();
         archive.extend(last_part(&tree("b")).unwrap());
         let mut both = tree("a");
         both.merge(tree("b")).unwrap();

@@ -9,9 +9,9 @@ use crate::images::layout::LayerFile;
 use crate::images::node_disk::NodeDisk;
 use crate::images::shared_disk::SharedDisk;
 use crate::images::shared_layer::SharedLayer;
-use crate::plan::Plan;
-use crate::project::request::Request;
-use crate::realise::timing::timed;
+use crate::plan::BuildPlan;
+use crate::project::request::BuildRequest;
+use crate::realise::timing::run_timed;
 use crate::realise::{Realisation, StepError};
 use crate::steps::node;
 use imgbuild_base::{AnyError, Arch, NodeName};
@@ -24,8 +24,8 @@ use std::sync::Arc;
 /// All content shared between nodes, built and available in the store.
 #[derive(Debug)]
 pub struct Assembly<'a> {
-    request: &'a Request,
-    plan: Plan,
+    request: &'a BuildRequest,
+    plan: BuildPlan,
     run: Arc<Realisation>,
     /// In the same order as the plan's platforms.
     shared: Vec<Arc<SharedDisk>>,
@@ -42,8 +42,8 @@ impl<'a> Assembly<'a> {
     /// # Errors
     /// Returns the error of the first step that fails.
     pub fn realise(
-        request: &'a Request,
-        plan: Plan,
+        request: &'a BuildRequest,
+        plan: BuildPlan,
         boot_keys: Option<Arc<BootKeys>>,
     ) -> Result<Self, StepError> {
         let run = Arc::new(Realisation::new(&request.resources, &request.events));
@@ -51,7 +51,7 @@ impl<'a> Assembly<'a> {
         let steps = run
             .realise(&plan.graph, &plan.goals())
             .map_err(|error| project.underline_step(error))?;
-        run.protect(&plan.graph, &plan.root)?;
+        run.protect_from_gc(&plan.graph, &plan.root)?;
         let mut etcd = BTreeMap::new();
         for node in &project.recipe.nodes {
             if let Some(layer) = plan.etcd_layer_of.get(&node.name) {
@@ -78,7 +78,7 @@ impl<'a> Assembly<'a> {
         })
     }
 
-    pub const fn request(&self) -> &'a Request {
+    pub const fn request(&self) -> &'a BuildRequest {
         self.request
     }
 
@@ -86,7 +86,7 @@ impl<'a> Assembly<'a> {
         self.boot_keys.as_deref()
     }
 
-    pub const fn plan(&self) -> &Plan {
+    pub const fn plan(&self) -> &BuildPlan {
         &self.plan
     }
 
@@ -154,8 +154,8 @@ impl<'a> Assembly<'a> {
     ///
     /// # Errors
     /// Fails if the rebuild fails or produces a different layer.
-    pub fn read(&self, layer: &SharedLayer) -> Result<LayerFile, StepError> {
-        self.run.layer(layer)
+    pub fn read_layer(&self, layer: &SharedLayer) -> Result<LayerFile, StepError> {
+        self.run.read_layer(layer)
     }
 
     /// Assembles the disks of the selected nodes.
@@ -177,7 +177,7 @@ impl<'a> Assembly<'a> {
                     let shared = self.shared_disk(&node.name)?;
                     NodeDisk::new(project, node, shared, composer, secret, epoch)
                 };
-                timed(&self.request.events, &step, make).map_err(|error| {
+                run_timed(&self.request.events, &step, make).map_err(|error| {
                     let doing = format!("the layer of {}", node.name);
                     AnyError::from(error).while_doing(doing)
                 })

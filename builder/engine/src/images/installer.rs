@@ -32,17 +32,17 @@ pub(super) const SCRIPTS: [(&str, &str); 3] = [
 /// The busybox commands that only the installer uses.
 const COMMANDS: [&str; 3] = ["blockdev", "poweroff", "timeout"];
 
-pub(super) fn fault(error: impl Into<Box<dyn Error + Send + Sync>>) -> AnyError {
+pub(super) fn internal_error(error: impl Into<Box<dyn Error + Send + Sync>>) -> AnyError {
     Failure::Other.error(error)
 }
 
-pub(super) fn path(text: &str) -> Result<TreePath, AnyError> {
-    TreePath::new(text).map_err(fault)
+pub(super) fn parse_path(text: &str) -> Result<TreePath, AnyError> {
+    TreePath::new(text).map_err(internal_error)
 }
 
-fn file<'a>(tree: &'a Tree, name: &str) -> Result<&'a Bytes, AnyError> {
+fn boot_file<'a>(tree: &'a Tree, name: &str) -> Result<&'a Bytes, AnyError> {
     tree.file(name)
-        .ok_or_else(|| fault(format!("the boot files lack {name}")))
+        .ok_or_else(|| internal_error(format!("the boot files lack {name}")))
 }
 
 pub(super) struct Installer {
@@ -63,13 +63,13 @@ pub(super) struct BiosLoader {
 
 impl Installer {
     pub(super) fn of(disk: &NodeDisk<'_>, epoch: Epoch) -> Result<Self, AnyError> {
-        let boot = disk.boot()?;
-        let options = String::from_utf8_lossy(file(boot, VM_COMMAND_LINE)?);
+        let boot = disk.boot_files()?;
+        let options = String::from_utf8_lossy(boot_file(boot, VM_COMMAND_LINE)?);
         let options = format!("{} rdinit=/install/init", options.trim());
 
-        let mut initramfs = file(boot, INITRAMFS)?.to_vec();
+        let mut initramfs = boot_file(boot, INITRAMFS)?.to_vec();
         initramfs.resize(initramfs.len().next_multiple_of(4), 0);
-        cpio::write_newc(&archive(disk, epoch)?, &mut initramfs).map_err(fault)?;
+        cpio::write_newc(&installer_files(disk, epoch)?, &mut initramfs).map_err(internal_error)?;
         initramfs.resize(initramfs.len().next_multiple_of(2048), 0);
         let initramfs = Bytes::from(initramfs);
 
@@ -80,14 +80,14 @@ impl Installer {
             "title Install {name}\nlinux /{KERNEL}\ninitrd /{INITRAMFS}\noptions {options}\n"
         );
         let meta = Meta::root(0o644, epoch);
-        files.put_file(path("loader/entries/install.conf")?, meta, entry);
-        files.put_file(path(INITRAMFS)?, meta, initramfs.clone());
+        files.put_file(parse_path("loader/entries/install.conf")?, meta, entry);
+        files.put_file(parse_path(INITRAMFS)?, meta, initramfs.clone());
         Ok(Self {
             files,
-            kernel: file(boot, KERNEL)?.clone(),
+            kernel: boot_file(boot, KERNEL)?.clone(),
             initramfs,
             bios: match disk.node.image.firmware {
-                Firmware::Hybrid => Some(bios_loader(&disk.base()?.grub, &options)?),
+                Firmware::Hybrid => Some(bios_loader(&disk.base_system()?.grub, &options)?),
                 Firmware::Uefi => None,
             },
         })
@@ -95,7 +95,7 @@ impl Installer {
 }
 
 /// Returns the files that `overlays/install/init` describes.
-fn archive(disk: &NodeDisk<'_>, epoch: Epoch) -> Result<Tree, AnyError> {
+fn installer_files(disk: &NodeDisk<'_>, epoch: Epoch) -> Result<Tree, AnyError> {
     let plan = disk.install_plan()?;
     let wanted = disk.node.install_disk.as_ref().map_or("", DiskId::as_str);
     let line = |text: &str| Bytes::from(format!("{text}\n"));
@@ -111,19 +111,19 @@ fn archive(disk: &NodeDisk<'_>, epoch: Epoch) -> Result<Tree, AnyError> {
     let meta = Meta::root(0o700, epoch);
     for (name, bytes) in scripts.into_iter().chain(data) {
         checksums.push(format!("{}  /{name}\n", Digest::of(&bytes)));
-        tree.put_file(path(name)?, meta, bytes);
+        tree.put_file(parse_path(name)?, meta, bytes);
     }
-    tree.put_file(path("install/SHA256SUMS")?, meta, checksums.concat());
+    tree.put_file(parse_path("install/SHA256SUMS")?, meta, checksums.concat());
     add_keyboard_drivers(&mut tree, disk, meta)?;
     for command in COMMANDS {
-        tree.put_link(path(&format!("bin/{command}"))?, "busybox", epoch);
+        tree.put_link(parse_path(&format!("bin/{command}"))?, "busybox", epoch);
     }
     Ok(tree)
 }
 
 fn add_keyboard_drivers(tree: &mut Tree, disk: &NodeDisk<'_>, meta: Meta) -> Result<(), AnyError> {
-    let (base, mut order) = (disk.base()?, Vec::new());
-    for module in imgbuild_system::read_keyboard_drivers(&base).map_err(fault)? {
+    let (base, mut order) = (disk.base_system()?, Vec::new());
+    for module in imgbuild_system::read_keyboard_drivers(&base).map_err(internal_error)? {
         // Otherwise the generic driver leaves many keyboards to drivers that no image has.
         let options = if module.name == "hid" {
             " ignore_special_drivers=1"
@@ -132,12 +132,12 @@ fn add_keyboard_drivers(tree: &mut Tree, disk: &NodeDisk<'_>, meta: Meta) -> Res
         };
         order.push(format!("{}.ko{options}\n", module.name));
         tree.put_file(
-            path(&format!("modules/{}.ko", module.name))?,
+            parse_path(&format!("modules/{}.ko", module.name))?,
             meta,
             module.elf,
         );
     }
-    tree.put_file(path("install/keyboards")?, meta, order.concat());
+    tree.put_file(parse_path("install/keyboards")?, meta, order.concat());
     Ok(())
 }
 
@@ -149,14 +149,14 @@ fn bios_loader(grub_files: &Tree, options: &str) -> Result<BiosLoader, AnyError>
             _ => None,
         })
         .collect();
-    let cdboot = file(grub_files, "cdboot.img")?;
+    let cdboot = boot_file(grub_files, "cdboot.img")?;
     let features = LoaderFeatures {
         modules: &["biosdisk", "iso9660", "linux"],
-        commands: &start_file(KERNEL, INITRAMFS, options).map_err(fault)?,
+        commands: &start_file(KERNEL, INITRAMFS, options).map_err(internal_error)?,
         prefix: "/",
         sector: (iso9660::BIOS_IMAGE + cdboot.len() as u64) / SECTOR,
     };
-    let loader = grub::assemble(&files, &features).map_err(fault)?;
+    let loader = grub::assemble(&files, &features).map_err(internal_error)?;
     Ok(BiosLoader {
         code: loader.code,
         cd_image: [&cdboot[..], &loader.core].concat(),

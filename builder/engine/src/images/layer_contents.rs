@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 const DPKG_STATUS: &str = "var/lib/dpkg/status";
 
 /// Returns the layer with this digest, if it was built with this store and is still in it.
-pub fn stored(resources: &Resources, digest: Digest) -> Option<Bytes> {
+pub fn read_from_store(resources: &Resources, digest: Digest) -> Option<Bytes> {
     let expected = ExpectedObject {
         digest,
         len: None,
@@ -22,13 +22,13 @@ pub fn stored(resources: &Resources, digest: Digest) -> Option<Bytes> {
 }
 
 /// Returns the `wanted` files of a layer, or `None` if it cannot be read.
-pub fn files(layer: &[u8], wanted: impl Fn(&TreePath) -> bool) -> Option<Tree> {
+pub fn read_files(layer: &[u8], wanted: impl Fn(&TreePath) -> bool) -> Option<Tree> {
     squashfs::read_where(&layer, &ReadLimits::GENEROUS, |path, _| wanted(path)).ok()
 }
 
 /// Returns the versions of a base layer's packages, by name.
-pub fn packages(layer: &[u8]) -> Option<BTreeMap<String, String>> {
-    let tree = files(layer, |path| path.as_str() == DPKG_STATUS)?;
+pub fn package_versions(layer: &[u8]) -> Option<BTreeMap<String, String>> {
+    let tree = read_files(layer, |path| path.as_str() == DPKG_STATUS)?;
     let status = control::text(tree.file(DPKG_STATUS)?).ok()?;
     control::stanzas(status)
         .map(|stanza| {

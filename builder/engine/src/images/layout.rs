@@ -27,7 +27,7 @@ use std::ops::Range;
 
 /// An error in laying out part of a disk. These indicate a bug in the builder, since the recipe
 /// cannot cause them.
-type LayoutFault = Box<dyn Error + Send + Sync>;
+type LayoutError = Box<dyn Error + Send + Sync>;
 
 /// Returns the offset of the boot partition.
 const fn boot_start(board: Board) -> ByteSize {
@@ -39,7 +39,7 @@ const fn boot_start(board: Board) -> ByteSize {
 }
 
 /// Returns the space needed after the boot partition for the backup GPT.
-const fn tail(board: Board) -> ByteSize {
+const fn backup_gpt_size(board: Board) -> ByteSize {
     match board {
         Board::Vm => ByteSize::mib(1),
         Board::RaspberryPi => ByteSize::bytes(0),
@@ -62,7 +62,7 @@ const NODE_LAYER_ALIGNMENT: usize = 64 << 10;
 
 impl LayerFile {
     /// Creates a padded node layer.
-    pub fn own(name: String, mut squashfs: Vec<u8>) -> Self {
+    pub fn for_node(name: String, mut squashfs: Vec<u8>) -> Self {
         squashfs.resize(squashfs.len().next_multiple_of(NODE_LAYER_ALIGNMENT), 0);
         Self {
             name,
@@ -74,7 +74,7 @@ impl LayerFile {
 
 /// The layout of a node's disk.
 #[derive(Clone, Debug)]
-pub struct Disk {
+pub struct DiskLayout {
     pub image: DiskImage,
     /// Byte offset of the node-specific part. Everything before it is identical for all nodes of a
     /// cluster.
@@ -109,24 +109,25 @@ pub struct SharedContent {
 }
 
 /// Lays out a disk with the node layer `own`, or with space reserved for one if `own` is `None`.
-pub fn disk(
+pub fn lay_out_disk(
     options: &LayoutOptions,
     shared: &SharedContent,
     own: Option<&LayerFile>,
-) -> Result<Disk, AnyError> {
-    let fault = |error: LayoutFault| Failure::Other.error(error);
-    let (volume_size, volume) = volume(options, shared, own).map_err(fault)?;
+) -> Result<DiskLayout, AnyError> {
+    let fault = |error: LayoutError| Failure::Other.error(error);
+    let (volume_size, volume) = lay_out_volume(options, shared, own).map_err(fault)?;
     let start = boot_start(options.board);
-    let least = ByteSize::bytes(start.get() + volume_size.get() + tail(options.board).get());
+    let least =
+        ByteSize::bytes(start.get() + volume_size.get() + backup_gpt_size(options.board).get());
     let size = super::size::choose(options.image.size, least, options.least_state)?;
-    let table = table(options, shared, size, volume_size).map_err(fault)?;
+    let table = partition_table(options, shared, size, volume_size).map_err(fault)?;
     let own = start.get() + volume.last;
     let files = volume
         .extents
         .into_iter()
         .map(|extent| extent.shifted(start.get()));
     let image = DiskImage::new(size, table.into_iter().chain(files));
-    Ok(Disk {
+    Ok(DiskLayout {
         image: image.map_err(|error| Failure::Other.error(error))?,
         own,
         state: ByteSize::bytes(size.get() - least.get()),
@@ -134,22 +135,22 @@ pub fn disk(
 }
 
 /// Lays out the boot partition and returns it with its size.
-fn volume(
+fn lay_out_volume(
     options: &LayoutOptions,
     shared: &SharedContent,
     own: Option<&LayerFile>,
-) -> Result<(ByteSize, fat::FatVolume), LayoutFault> {
-    let (files, last) = files(options, shared, own)?;
+) -> Result<(ByteSize, fat::FatVolume), LayoutError> {
+    let (files, last) = boot_partition_files(options, shared, own)?;
     let room = match own {
         Some(_) => 0,
         None => NODE_LAYER_ALIGNMENT as u64,
     };
-    let room = ByteSize::bytes(reserve(options, shared).get() + room);
+    let room = ByteSize::bytes(update_reserve(options, shared).get() + room);
     let size = fat::min_size(&files, room)?;
     let layout = fat::layout_growable(
         &files,
         &fat::VolumeOptions {
-            volume_id: number(identity(&options.cluster), 0),
+            volume_id: identity_u32(disk_identity(&options.cluster), 0),
             label: "BOOT".parse()?,
             size,
             epoch: options.epoch,
@@ -173,7 +174,7 @@ fn max_size(options: &LayoutOptions, size: ByteSize) -> ByteSize {
 
 /// Returns the space reserved for updates. Unless the recipe sets it, this is enough for a second
 /// copy of the system, so that a new one fits next to the running one.
-fn reserve(options: &LayoutOptions, shared: &SharedContent) -> ByteSize {
+fn update_reserve(options: &LayoutOptions, shared: &SharedContent) -> ByteSize {
     let boot = shared.boot.iter().map(|(_, entry)| match &entry.kind {
         Kind::File(body) => body.bytes().len(),
         _ => 0,
@@ -186,11 +187,11 @@ fn reserve(options: &LayoutOptions, shared: &SharedContent) -> ByteSize {
 
 /// Returns the boot partition's files, and its node-specific paths: the layer directory and the
 /// node layer.
-fn files(
+fn boot_partition_files(
     options: &LayoutOptions,
     shared: &SharedContent,
     own: Option<&LayerFile>,
-) -> Result<(Tree, Vec<TreePath>), LayoutFault> {
+) -> Result<(Tree, Vec<TreePath>), LayoutError> {
     let mut files = shared.boot.clone();
     let directory = TreePath::new(LAYERS)?;
     let mut last = vec![directory.clone()];
@@ -208,24 +209,24 @@ fn files(
     Ok((files, last))
 }
 
-fn table(
+fn partition_table(
     options: &LayoutOptions,
     shared: &SharedContent,
     size: ByteSize,
     volume: ByteSize,
-) -> Result<Vec<Extent>, LayoutFault> {
-    let identity = identity(&options.cluster);
+) -> Result<Vec<Extent>, LayoutError> {
+    let identity = disk_identity(&options.cluster);
     let first = boot_start(options.board).get() / SECTOR;
     let sectors = volume.get() / SECTOR;
     match options.board {
-        Board::Vm => gpt(
+        Board::Vm => build_gpt(
             size,
             first..first + sectors,
             shared.loader.as_ref(),
             identity,
         ),
         Board::RaspberryPi => Ok(mbr::MbrTable {
-            signature: number(identity, 4),
+            signature: identity_u32(identity, 4),
             partitions: vec![mbr::MbrPartition {
                 active: true,
                 kind: mbr::FAT32,
@@ -239,12 +240,12 @@ fn table(
 
 /// Builds a VM's GPT. For BIOS boot, a partition for the loader's core image is added in the gap
 /// before the boot partition. It is listed second so that the boot partition is always partition 1.
-fn gpt(
+fn build_gpt(
     size: ByteSize,
     boot: Range<u64>,
     loader: Option<&GrubLoader>,
     identity: Digest,
-) -> Result<Vec<Extent>, LayoutFault> {
+) -> Result<Vec<Extent>, LayoutError> {
     let partition = |kind, name: &str, sectors: Range<u64>| gpt::GptPartition {
         kind,
         guid: Guid::derived(name, identity),
@@ -270,13 +271,13 @@ fn gpt(
 }
 
 /// Returns the digest from which a cluster's disk identifiers are derived.
-fn identity(cluster: &ClusterName) -> Digest {
+fn disk_identity(cluster: &ClusterName) -> Digest {
     let mut hasher = Hasher::new();
     hasher.field("imgbuild disk").field(cluster.as_str());
     hasher.finish()
 }
 
-fn number(identity: Digest, at: usize) -> u32 {
+fn identity_u32(identity: Digest, at: usize) -> u32 {
     let bytes = identity.as_bytes();
     u32::from_le_bytes([bytes[at], bytes[at + 1], bytes[at + 2], bytes[at + 3]])
 }

@@ -2,7 +2,7 @@
 //!
 //! The disk is kept in memory and is only ever written to the output directory.
 
-use crate::images::layout::{Disk, LayerFile};
+use crate::images::layout::{DiskLayout, LayerFile};
 use crate::images::node_layer::{self, NodeLayerError};
 use crate::images::shared_disk::SharedDisk;
 use crate::project::Project;
@@ -33,7 +33,7 @@ pub struct NodeDisk<'a> {
     pub(crate) key: Digest,
     shared: Arc<SharedDisk>,
     /// Assembled on first use.
-    disk: OnceLock<Disk>,
+    disk: OnceLock<DiskLayout>,
     digest: OnceLock<Digest>,
     block_map: OnceLock<String>,
 }
@@ -78,7 +78,7 @@ impl<'a> NodeDisk<'a> {
             .field(seal.as_bytes());
         Ok(Self {
             node,
-            layer: node_layer::squash(name, &tree, epoch, shared.boot_keys.as_deref())?,
+            layer: node_layer::pack_layer(name, &tree, epoch, shared.boot_keys.as_deref())?,
             tree,
             key: secret.keyed_digest(&KeyLabel::new(["disk"]), key.finish().as_bytes()),
             shared: Arc::clone(shared),
@@ -92,7 +92,7 @@ impl<'a> NodeDisk<'a> {
     ///
     /// # Errors
     /// Fails if the size in the recipe is too small or the content cannot be read.
-    pub fn disk(&self) -> Result<&Disk, AnyError> {
+    pub fn disk(&self) -> Result<&DiskLayout, AnyError> {
         if let Some(disk) = self.disk.get() {
             return Ok(disk);
         }
@@ -107,7 +107,7 @@ impl<'a> NodeDisk<'a> {
     }
 
     /// Returns the disk, grown to the size computed by `rounded`.
-    pub(crate) fn rounded(
+    pub(crate) fn rounded_image(
         &self,
         rounded: impl FnOnce(ByteSize) -> ByteSize,
     ) -> Result<DiskImage, AnyError> {
@@ -136,15 +136,15 @@ impl<'a> NodeDisk<'a> {
 
     /// Returns the drivers of the node's kernel.
     pub fn drivers(&self) -> Result<Drivers, StepError> {
-        Ok(Drivers::of(&*self.base()?))
+        Ok(Drivers::of(&*self.base_system()?))
     }
 
-    pub(super) fn base(&self) -> Result<Arc<BaseSystem>, StepError> {
-        self.shared.base()
+    pub(super) fn base_system(&self) -> Result<Arc<BaseSystem>, StepError> {
+        self.shared.base_system()
     }
 
     /// Returns the board's boot files.
-    pub(super) fn boot(&self) -> Result<&Tree, StepError> {
+    pub(super) fn boot_files(&self) -> Result<&Tree, StepError> {
         Ok(&self.shared.content()?.boot)
     }
 
@@ -193,7 +193,7 @@ impl<'a> NodeDisk<'a> {
 }
 
 /// Returns the disks whose machines support `format`.
-pub(super) fn fitting<'d, 'a>(
+pub(super) fn disks_for_format<'d, 'a>(
     disks: &'d [NodeDisk<'a>],
     format: ImageFormat,
 ) -> Vec<&'d NodeDisk<'a>> {
@@ -205,7 +205,7 @@ pub(super) fn fitting<'d, 'a>(
 
 /// Assembles the disks that need to be written. Shared content is read from the store once, and
 /// only here, so up-to-date files cause no reads.
-pub(super) fn read_disks<'a>(disks: &[&'a NodeDisk<'_>]) -> Result<Vec<&'a Disk>, AnyError> {
+pub(super) fn read_disks<'a>(disks: &[&'a NodeDisk<'_>]) -> Result<Vec<&'a DiskLayout>, AnyError> {
     for one in disks {
         one.shared.content()?;
     }

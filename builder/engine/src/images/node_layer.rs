@@ -109,7 +109,7 @@ pub(crate) fn underline_compose_error(
         }),
         _ => None,
     };
-    let mistakes = project.underline(&node.name, found.as_slice());
+    let mistakes = project.locate_node_errors(&node.name, found.as_slice());
     mistakes.map_or(NodeLayerError::Compose(error), NodeLayerError::Recipe)
 }
 
@@ -161,7 +161,7 @@ fn compose_with(
     if !system.files.is_empty() || !system.units.is_empty() {
         let review = own.review_services(system);
         let found = [own.find_errors(), review.errors.clone()].concat();
-        if let Some(mistakes) = project.underline(&node.name, &found) {
+        if let Some(mistakes) = project.locate_node_errors(&node.name, &found) {
             return Err(NodeLayerError::Recipe(mistakes));
         }
         // Errors remain only if no section could be found for them.
@@ -177,7 +177,7 @@ fn compose_with(
 }
 
 /// Packs `tree` into a squashfs layer file called `name`.
-pub(super) fn squash(
+pub(super) fn pack_layer(
     name: String,
     tree: &Tree,
     epoch: Epoch,
@@ -185,7 +185,7 @@ pub(super) fn squash(
 ) -> Result<LayerFile, NodeLayerError> {
     let mut bytes = Cursor::new(Vec::new());
     squashfs::write(tree, &squashfs::SquashOptions::new(epoch), &mut bytes)?;
-    let mut layer = LayerFile::own(name, bytes.into_inner());
+    let mut layer = LayerFile::for_node(name, bytes.into_inner());
     if let Some(keys) = keys {
         let signed = signed::sign_layer(layer.body.bytes().to_vec(), keys);
         layer.body = Body::new(signed.map_err(StepError::Signing)?);

@@ -3,11 +3,11 @@
 //! The content is identified by digests. It is read and hashed only when an output file needs it.
 
 use crate::graph::StepHandle;
-use crate::images::layout::{self, Disk, LayerFile, SharedContent};
+use crate::images::layout::{self, DiskLayout, LayerFile, SharedContent};
 use crate::images::shared_layer::SharedLayer;
-use crate::images::size::{check_budget, largest_budget, least_state};
-use crate::images::stack::Stack;
-use crate::plan::{Plan, PlatformSteps};
+use crate::images::size::{check_budget, largest_budget, min_state_size};
+use crate::images::stack::LayerStack;
+use crate::plan::{BuildPlan, PlatformSteps};
 use crate::project::Project;
 use crate::realise::{Realisation, StepError};
 use crate::steps::boot_files::{BootDigests, MakeBootFiles};
@@ -30,7 +30,7 @@ pub struct SharedDisk {
     pub key: Digest,
     /// A description of the Raspberry Pi models that the disk boots on.
     pub boards: Option<String>,
-    pub(super) stack: Stack,
+    pub(super) stack: LayerStack,
     pub(super) boot_keys: Option<Arc<BootKeys>>,
     options: layout::LayoutOptions,
     budget: Option<DiskBudget>,
@@ -46,7 +46,7 @@ impl SharedDisk {
     /// finished.
     pub(super) fn new(
         project: &Project,
-        plan: &Plan,
+        plan: &BuildPlan,
         (number, steps): (usize, &PlatformSteps),
         run: &Arc<Realisation>,
         boot_keys: Option<Arc<BootKeys>>,
@@ -56,16 +56,17 @@ impl SharedDisk {
         for layer in &steps.content {
             parts.extend(run.part_outlines(&layer.step)?);
         }
-        let stack = Stack::new(run.outline(&steps.outline)?, parts, &run.events)?;
+        let stack = LayerStack::new(run.read_outline(&steps.outline)?, parts, &run.events)?;
         let mut nodes = recipe.nodes.iter();
         if let Some(node) = nodes.find(|node| plan.platform_of.get(&node.name) == Some(&number)) {
             stack.check(project, node, &|_| None)?;
         }
-        let boot_digests =
-            BootDigests::of(&run.result(&steps.boot)?).ok_or_else(|| StepError::Incomplete {
+        let boot_digests = BootDigests::of(&run.step_result(&steps.boot)?).ok_or_else(|| {
+            StepError::Incomplete {
                 step: steps.boot.name().to_string(),
                 what: "digest".to_owned(),
-            })?;
+            }
+        })?;
         let layers = steps
             .layers
             .iter()
@@ -75,7 +76,7 @@ impl SharedDisk {
             cluster: recipe.cluster.name.clone(),
             board: steps.image.machine.board,
             image: steps.image,
-            least_state: least_state(
+            least_state: min_state_size(
                 recipe,
                 steps.image,
                 &steps.boot.work().args,
@@ -89,8 +90,8 @@ impl SharedDisk {
             .filter(|(_, platform)| **platform == number);
         Ok(Self {
             nodes: nodes.map(|(name, _)| name.clone()).collect(),
-            key: key(&options, &layers, boot_digests, boot_keys.as_deref()),
-            boards: run.boards(&steps.boot)?,
+            key: disk_key(&options, &layers, boot_digests, boot_keys.as_deref()),
+            boards: run.supported_boards(&steps.boot)?,
             boot_keys,
             layers,
             stack,
@@ -118,8 +119,8 @@ impl SharedDisk {
     }
 
     /// Returns the base system. Unless this run has built it, it is composed again from the packages.
-    pub(super) fn base(&self) -> Result<Arc<BaseSystem>, StepError> {
-        self.run.base(&self.boot.work().base)
+    pub(super) fn base_system(&self) -> Result<Arc<BaseSystem>, StepError> {
+        self.run.base_system(&self.boot.work().base)
     }
 
     pub(super) const fn options(&self) -> &layout::LayoutOptions {
@@ -131,8 +132,8 @@ impl SharedDisk {
     ///
     /// # Errors
     /// Fails if the size in the recipe is too small or the content cannot be read.
-    pub fn without_node(&self) -> Result<Disk, AnyError> {
-        layout::disk(&self.options, self.content()?, None)
+    pub fn without_node(&self) -> Result<DiskLayout, AnyError> {
+        layout::lay_out_disk(&self.options, self.content()?, None)
     }
 
     /// Returns the disk with the node layer `own`. `size` overrides the size in the recipe.
@@ -140,13 +141,13 @@ impl SharedDisk {
         &self,
         own: &LayerFile,
         size: Option<ByteSize>,
-    ) -> Result<Disk, AnyError> {
+    ) -> Result<DiskLayout, AnyError> {
         let mut options = self.options.clone();
         if let Some(size) = size {
             options.image.size = DiskSize::Exactly(size);
             options.least_state = ByteSize::bytes(0);
         }
-        let disk = layout::disk(&options, self.content()?, Some(own))?;
+        let disk = layout::lay_out_disk(&options, self.content()?, Some(own))?;
         if let (Some(budget), None) = (self.budget, size)
             && let Some(warning) = check_budget(budget, disk.image.size(), disk.state)
         {
@@ -164,24 +165,24 @@ impl SharedDisk {
         if let Some(content) = self.content.get() {
             return Ok(content);
         }
-        let content = self.read()?;
+        let content = self.read_content()?;
         Ok(self.content.get_or_init(|| content))
     }
 
-    fn read(&self) -> Result<SharedContent, StepError> {
+    fn read_content(&self) -> Result<SharedContent, StepError> {
         std::thread::scope(|scope| {
             let layers: Vec<_> = self
                 .layers
                 .iter()
-                .map(|layer| scope.spawn(move || self.run.layer(layer)))
+                .map(|layer| scope.spawn(move || self.run.read_layer(layer)))
                 .collect();
             let boot = self.run.boot_files(&self.boot)?;
             if boot.digest() != self.boot_digests.tree {
                 let step = self.boot.name().to_string();
                 return Err(StepError::Changed { step });
             }
-            let loader = loader(&self.options, self.boot_digests)
-                .map(|_| self.run.loader(&self.boot))
+            let loader = bios_loader_digest(&self.options, self.boot_digests)
+                .map(|_| self.run.read_bios_loader(&self.boot))
                 .transpose()?;
             let layers: Vec<LayerFile> = layers
                 .into_iter()
@@ -191,14 +192,14 @@ impl SharedDisk {
                 })
                 .collect::<Result<_, _>>()?;
             Ok(SharedContent {
-                boot: self.signed(boot, &layers)?,
+                boot: self.sign_boot_files(boot, &layers)?,
                 layers,
                 loader,
             })
         })
     }
 
-    fn signed(&self, boot: Tree, layers: &[LayerFile]) -> Result<Tree, StepError> {
+    fn sign_boot_files(&self, boot: Tree, layers: &[LayerFile]) -> Result<Tree, StepError> {
         let Some(keys) = &self.boot_keys else {
             return Ok(boot);
         };
@@ -208,7 +209,7 @@ impl SharedDisk {
 }
 
 /// Returns the digest of the BIOS boot loader, if the recipe enables it.
-fn loader(options: &layout::LayoutOptions, boot: BootDigests) -> Option<Digest> {
+fn bios_loader_digest(options: &layout::LayoutOptions, boot: BootDigests) -> Option<Digest> {
     match options.image.firmware {
         Firmware::Hybrid => boot.loader,
         Firmware::Uefi => None,
@@ -218,7 +219,7 @@ fn loader(options: &layout::LayoutOptions, boot: BootDigests) -> Option<Digest> 
 /// Hashes all of a disk's inputs, to detect whether an image is up to date. The compressor version
 /// is included because other digests cover the content of node layers, but not their compressed
 /// bytes.
-fn key(
+fn disk_key(
     options: &layout::LayoutOptions,
     layers: &[SharedLayer],
     boot: BootDigests,
@@ -248,7 +249,7 @@ fn key(
     for layer in layers {
         hasher.field(&layer.name).field(layer.digest.as_bytes());
     }
-    if let Some(loader) = loader(options, boot) {
+    if let Some(loader) = bios_loader_digest(options, boot) {
         hasher.field("loader").field(loader.as_bytes());
     }
     if let Some(keys) = keys {

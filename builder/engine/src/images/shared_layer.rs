@@ -1,7 +1,7 @@
 //! Access to the shared layers in the store, and to the packages in them.
 
 use crate::images::layout::LayerFile;
-use crate::plan::Plan;
+use crate::plan::BuildPlan;
 use crate::realise::{Realisation, StepError};
 use crate::resources::Resources;
 use crate::steps::layer::PlannedLayer;
@@ -29,7 +29,7 @@ impl SharedLayer {
 
 impl Realisation {
     /// Reads a layer, rebuilding it if it is corrupt.
-    pub(crate) fn layer(&self, layer: &SharedLayer) -> Result<LayerFile, StepError> {
+    pub(crate) fn read_layer(&self, layer: &SharedLayer) -> Result<LayerFile, StepError> {
         let object = layer.planned.step.read(self)?;
         if object.digest() != layer.digest {
             let step = layer.planned.step.view().name.to_string();
@@ -62,8 +62,8 @@ impl Realisation {
 ///
 /// # Errors
 /// Returns the error of the first step that fails.
-pub fn packages(
-    plan: &Plan,
+pub fn unpack_packages(
+    plan: &BuildPlan,
     arch: Arch,
     resources: &Resources,
     events: &Events,
@@ -79,7 +79,7 @@ pub fn packages(
     steps
         .map(|step| {
             let locked = step.work().package.work().package.clone();
-            Ok((locked, run.package(step)?))
+            Ok((locked, run.read_package(step)?))
         })
         .collect()
 }

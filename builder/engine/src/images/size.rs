@@ -21,7 +21,7 @@ const GROWN_IMAGE_STATE: ByteSize = ByteSize::mib(256);
 const SIZE_INCREMENT: ByteSize = ByteSize::mib(128);
 
 /// Whether the image's size decides that of /var. A Pi's fills the rest of the card.
-fn holds_state(image: NodeImage, kernel_args: &[String]) -> bool {
+fn determines_state_size(image: NodeImage, kernel_args: &[String]) -> bool {
     let place = kernel_args
         .iter()
         .rev()
@@ -30,13 +30,13 @@ fn holds_state(image: NodeImage, kernel_args: &[String]) -> bool {
 }
 
 /// Returns the space that `image` must reserve for its nodes' state partition.
-pub(super) fn least_state(
+pub(super) fn min_state_size(
     recipe: &Recipe,
     image: NodeImage,
     kernel_args: &[String],
     container_images: ByteSize,
 ) -> ByteSize {
-    if !holds_state(image, kernel_args) {
+    if !determines_state_size(image, kernel_args) {
         return ByteSize::bytes(0);
     }
     let least = match image.size {
@@ -59,7 +59,7 @@ pub(super) fn largest_budget(
     image: NodeImage,
     kernel_args: &[String],
 ) -> Option<DiskBudget> {
-    let is_limited = holds_state(image, kernel_args) && image.size != DiskSize::Fit;
+    let is_limited = determines_state_size(image, kernel_args) && image.size != DiskSize::Fit;
     recipe
         .members()
         .filter(|node| is_limited && node.image == image)

@@ -20,7 +20,7 @@ pub(crate) type PackageFinder<'a> = &'a dyn Fn(&Finding) -> Option<String>;
 
 /// The outlines of a base layer and its content layers.
 #[derive(Debug)]
-pub(crate) struct Stack {
+pub(crate) struct LayerStack {
     base: Tree,
     parts: Vec<PartOutline>,
     /// The base and the artifacts. Public files are composed with the node layer instead, so that
@@ -30,7 +30,7 @@ pub(crate) struct Stack {
     events: Events,
 }
 
-impl Stack {
+impl LayerStack {
     pub(crate) fn ids(&self) -> AccountIds {
         AccountIds::of(&self.base)
     }
@@ -45,7 +45,7 @@ impl Stack {
             .iter()
             .filter(|part| part.origin != PartOrigin::PublicFiles)
         {
-            content_layer::add(&mut outline, &part.tree, &base);
+            content_layer::add_files(&mut outline, &part.tree, &base);
         }
         Ok(Self {
             below: LowerLayers::new(outline.clone())?,
@@ -69,22 +69,25 @@ impl Stack {
         }
         let mut whole = self.outline.clone();
         for part in &self.parts {
-            content_layer::add(&mut whole, &part.tree, &self.base);
+            content_layer::add_files(&mut whole, &part.tree, &self.base);
         }
         let arch = node.machine().arch;
         let mut mistakes = Vec::new();
         for (index, part) in self.parts.iter().enumerate() {
-            let mut found = self.collisions(node, part, &self.parts[..index]);
+            let mut found = self.find_collisions(node, part, &self.parts[..index]);
             if found.is_empty() && part.origin != PartOrigin::Release {
-                found = self.errors(part.binaries.check(&whole, &self.base, arch), find_package);
+                found = self.warn_and_collect_errors(
+                    part.binaries.check(&whole, &self.base, arch),
+                    find_package,
+                );
             }
             found.truncate(MOST_PROBLEMS);
             match &part.origin {
                 PartOrigin::Artifact(name) => {
-                    mistakes.extend(found.into_iter().map(|one| of_artifact(name, one)));
+                    mistakes.extend(found.into_iter().map(|one| artifact_problem(name, one)));
                 }
                 _ if found.is_empty() => {}
-                _ => return Err(in_files(project, node, found)),
+                _ => return Err(locate_in_file_sections(project, node, found)),
             }
         }
         if mistakes.is_empty() {
@@ -96,7 +99,7 @@ impl Stack {
 
     /// Returns the paths of `part` that already exist in the base, the etcd layer or `earlier`. Public
     /// files were checked against the base when their layer was written.
-    fn collisions(
+    fn find_collisions(
         &self,
         node: &Node,
         part: &PartOutline,
@@ -122,7 +125,7 @@ impl Stack {
                 (kind, "the base system or a package".to_owned())
             } else {
                 let mut earlier = earlier.iter();
-                earlier.find_map(|part| Some((other(&part.tree)?, label(&part.origin))))?
+                earlier.find_map(|part| Some((other(&part.tree)?, origin_label(&part.origin))))?
             };
             Some(NodeFileError {
                 path: path.clone(),
@@ -134,7 +137,7 @@ impl Stack {
     }
 
     /// Prints the warnings among `problems`, and returns the errors.
-    fn errors(
+    fn warn_and_collect_errors(
         &self,
         problems: Vec<BinaryProblem>,
         find_package: PackageFinder<'_>,
@@ -180,18 +183,18 @@ impl Stack {
                 problem: format!("{} is already provided by {name}", path.absolute()),
                 instead: "choose a different path, or set `replace = true`".to_owned(),
             };
-            return Err(in_files(project, node, vec![found]).into());
+            return Err(locate_in_file_sections(project, node, vec![found]).into());
         }
         let mut tree = composed?;
         self.check_hidden(project, node, &tree)?;
         let binaries = Binaries::of(&tree);
         if !binaries.is_empty() {
             let mut whole = self.outline.clone();
-            content_layer::add(&mut whole, &tree, &self.base);
+            content_layer::add_files(&mut whole, &tree, &self.base);
             let problems = binaries.check(&whole, &self.base, node.machine().arch);
-            let errors = self.errors(problems, find_package);
+            let errors = self.warn_and_collect_errors(problems, find_package);
             if !errors.is_empty() {
-                return Err(in_files(project, node, errors).into());
+                return Err(locate_in_file_sections(project, node, errors).into());
             }
         }
         for part in self
@@ -229,7 +232,7 @@ impl Stack {
                     ),
                     instead: "choose a different path".to_owned(),
                 };
-                return Err(project.underline_artifacts(vec![of_artifact(name, found)]));
+                return Err(project.underline_artifacts(vec![artifact_problem(name, found)]));
             }
         }
         Ok(())
@@ -256,14 +259,14 @@ fn is_replaced(node: &Node, path: &TreePath) -> bool {
     files.any(|file| (file.replace || file.content == FileContent::Removed) && file.covers(path))
 }
 
-fn label(origin: &PartOrigin) -> String {
+fn origin_label(origin: &PartOrigin) -> String {
     match origin {
         PartOrigin::Artifact(name) => format!("the layer of {name}"),
         PartOrigin::PublicFiles | PartOrigin::Release => "another layer".to_owned(),
     }
 }
 
-fn of_artifact(name: &ArtifactName, found: NodeFileError) -> ArtifactProblem {
+fn artifact_problem(name: &ArtifactName, found: NodeFileError) -> ArtifactProblem {
     ArtifactProblem {
         artifact: name.clone(),
         place: ArtifactPlace::Path(found.path),
@@ -273,8 +276,8 @@ fn of_artifact(name: &ArtifactName, found: NodeFileError) -> ArtifactProblem {
 }
 
 /// Underlines problems in the `[[file]]` sections that cause them.
-fn in_files(project: &Project, node: &Node, found: Vec<NodeFileError>) -> StepError {
-    match project.underline(&node.name, &found) {
+fn locate_in_file_sections(project: &Project, node: &Node, found: Vec<NodeFileError>) -> StepError {
+    match project.locate_node_errors(&node.name, &found) {
         Some(mistakes) => StepError::Recipe(mistakes),
         None => StepError::Files(found),
     }

@@ -3,7 +3,7 @@
 use crate::graph::StepView;
 use crate::images::assembly::Assembly;
 use crate::output::{DESCRIPTION, OutDir};
-use crate::plan::Plan;
+use crate::plan::BuildPlan;
 use imgbuild_base::Epoch;
 use imgbuild_pki::SecretFingerprint;
 use serde::{Deserialize, Serialize};
@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::io;
 
 /// Step records by step name.
-pub type Steps = BTreeMap<String, StepRecord>;
+pub type StepRecords = BTreeMap<String, StepRecord>;
 
 /// A step's key and the values that it was derived from.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,20 +34,20 @@ pub struct Description {
     pub epoch: Epoch,
     /// File name and SHA-256 of each shared layer, lowest first.
     pub layers: Vec<(String, String)>,
-    pub steps: Steps,
+    pub steps: StepRecords,
 }
 
-pub fn records(plan: &Plan) -> Steps {
+pub fn step_records(plan: &BuildPlan) -> StepRecords {
     let views = plan.graph.views();
     views
-        .map(|step| (step.name.to_string(), record(step)))
+        .map(|step| (step.name.to_string(), step_record(step)))
         .collect()
 }
 
-pub fn record(step: StepView<'_>) -> StepRecord {
+pub fn step_record(step: StepView<'_>) -> StepRecord {
     StepRecord {
         key: step.key.digest().to_string(),
-        decided_by: step.facts.shown(),
+        decided_by: step.facts.display_values(),
     }
 }
 
@@ -62,16 +62,16 @@ pub fn write(
         .images()
         .map(|(name, state)| format!("{}  {name}\n", state.sha256))
         .collect();
-    out.put("SHA256SUMS", sums.as_bytes())?;
+    out.put_if_changed("SHA256SUMS", sums.as_bytes())?;
     let description = Description {
         version: 1,
         recipe: assembly.request().project.name().to_owned(),
         secret_fingerprint: Some(secret.to_string()),
         epoch: plan.epoch,
         layers: assembly.list_layers(),
-        steps: records(plan),
+        steps: step_records(plan),
     };
     let mut text = serde_json::to_vec_pretty(&description)?;
     text.push(b'\n');
-    out.put(DESCRIPTION, &text)
+    out.put_if_changed(DESCRIPTION, &text)
 }

@@ -10,9 +10,9 @@ pub(crate) use systems::account_ids;
 
 use crate::graph::StepGraph;
 use crate::images::node_layer::NodeLayerError;
-use crate::images::stack::Stack;
+use crate::images::stack::LayerStack;
 use crate::lock::{Lock, ScriptProblem};
-use crate::plan::{Plan, PlanInput, SharedSystem};
+use crate::plan::{BuildPlan, PlanInput, SharedSystem};
 use crate::project::Project;
 use crate::project::authority::with_quick_keys;
 use crate::project::local_content;
@@ -47,7 +47,7 @@ fn with_package_hint(error: AnyError, packages: &BTreeSet<String>) -> AnyError {
 ///
 /// # Errors
 /// Fails if a build would fail.
-pub fn install(
+pub fn check_installation(
     project: &Project,
     mut lock: Lock,
     archive: &BTreeSet<String>,
@@ -71,7 +71,7 @@ pub fn install(
             cut: &base.cut,
         };
         check_system(system, base, &remedies, events)?;
-        let stacks = stacks(project, system, base, resources, events)?;
+        let stacks = preview_stacks(project, system, base, resources, events)?;
         accounts.extend(check_nodes(project, &lock, &sources, &stacks, &remedies)?);
         for warning in check::idle_jobs(&base.tree) {
             events.warn_once(warning);
@@ -83,7 +83,7 @@ pub fn install(
             .extend(base.problems.iter().map(ScriptProblem::of));
     }
 
-    lock.ids.recipe.record(recipe, &accounts);
+    lock.ids.recipe.pin_accounts(recipe, &accounts);
     Ok(lock)
 }
 
@@ -105,7 +105,7 @@ pub(crate) fn plan_systems<'a>(
         local: &local_content::read(project)?,
         owner: &project.root_owner(),
     };
-    Ok(Plan::systems(&input, nodes)?)
+    Ok(BuildPlan::base_systems_only(&input, nodes)?)
 }
 
 /// Checks that every debconf answer in the recipe matches a question in some node's packages.
@@ -142,9 +142,14 @@ fn check_system(
         Ok(warnings) => {
             // Missing optional dependencies are Debian's choice, but files that we stripped are our
             // responsibility.
-            for warning in warnings.into_iter().filter(|one| remedies.matters(one)) {
-                let packages: Vec<String> =
-                    remedies.of(std::iter::once(&warning)).into_iter().collect();
+            for warning in warnings
+                .into_iter()
+                .filter(|one| remedies.is_worth_reporting(one))
+            {
+                let packages: Vec<String> = remedies
+                    .suggest_for_all(std::iter::once(&warning))
+                    .into_iter()
+                    .collect();
                 let remedy = if packages.is_empty() {
                     String::new()
                 } else {
@@ -157,7 +162,7 @@ fn check_system(
             Ok(())
         }
         Err(incomplete) => {
-            let packages = remedies.of(incomplete.0.iter());
+            let packages = remedies.suggest_for_all(incomplete.0.iter());
             Err(with_package_hint(
                 Failure::Recipe.error(incomplete),
                 &packages,
@@ -167,15 +172,15 @@ fn check_system(
 }
 
 /// Groups a system's nodes by their artifacts, and stacks a preview of those on the system.
-fn stacks<'a>(
+fn preview_stacks<'a>(
     project: &Project,
     system: &SharedSystem<'a>,
     base: &BaseSystem,
     resources: &Resources,
     events: &Events,
-) -> Result<Vec<(Stack, Vec<&'a Node>)>, StepError> {
+) -> Result<Vec<(LayerStack, Vec<&'a Node>)>, StepError> {
     let run = Realisation::new(resources, events);
-    let mut stacks: Vec<(Stack, Vec<&Node>)> = Vec::new();
+    let mut stacks: Vec<(LayerStack, Vec<&Node>)> = Vec::new();
     for &node in &system.nodes {
         let is_alike = |other: &&Node| other.system.artifacts == node.system.artifacts;
         if let Some((_, nodes)) = stacks
@@ -193,7 +198,10 @@ fn stacks<'a>(
                 .map_err(|error| project.underline_step(error))?;
             parts.push(PartOutline::of(&part.origin, &files));
         }
-        stacks.push((Stack::new(outline(&base.tree), parts, events)?, vec![node]));
+        stacks.push((
+            LayerStack::new(outline(&base.tree), parts, events)?,
+            vec![node],
+        ));
     }
     Ok(stacks)
 }
@@ -204,7 +212,7 @@ fn check_nodes(
     project: &Project,
     lock: &Lock,
     sources: &RecipeFiles,
-    stacks: &[(Stack, Vec<&Node>)],
+    stacks: &[(LayerStack, Vec<&Node>)],
     remedies: &PackageSuggestions<'_>,
 ) -> Result<BTreeMap<NodeName, AccountIds>, AnyError> {
     let mut recipe = project.recipe.clone();
@@ -233,7 +241,11 @@ fn check_nodes(
         .with_passphrases(passphrases)
         .with_secret_files(secrets::placeholders(&recipe));
     let mut accounts = BTreeMap::new();
-    let find_package = |missing: &Finding| remedies.of(std::iter::once(missing)).pop_first();
+    let find_package = |missing: &Finding| {
+        remedies
+            .suggest_for_all(std::iter::once(missing))
+            .pop_first()
+    };
     let nodes = stacks
         .iter()
         .flat_map(|(stack, nodes)| nodes.iter().map(move |node| (stack, node)));
@@ -248,13 +260,15 @@ fn check_nodes(
         }
         if let Err(error) = layer {
             let packages = match &error {
-                NodeLayerError::Check(CheckError(findings)) => remedies.of(findings.iter()),
+                NodeLayerError::Check(CheckError(findings)) => {
+                    remedies.suggest_for_all(findings.iter())
+                }
                 NodeLayerError::Compose(ComposeNodeError::NoUnit(unit)) => {
                     let missing = Finding::Unit {
                         link: String::new(),
                         unit: unit.clone(),
                     };
-                    remedies.of(std::iter::once(&missing))
+                    remedies.suggest_for_all(std::iter::once(&missing))
                 }
                 _ => BTreeSet::new(),
             };

@@ -17,22 +17,27 @@ pub(super) struct PackageSuggestions<'a> {
 impl PackageSuggestions<'_> {
     /// Returns the packages that provide the missing items, or should do so by Debian's naming
     /// conventions.
-    pub(super) fn of<'f>(&self, findings: impl Iterator<Item = &'f Finding>) -> BTreeSet<String> {
-        findings.filter_map(|finding| self.one(finding)).collect()
+    pub(super) fn suggest_for_all<'f>(
+        &self,
+        findings: impl Iterator<Item = &'f Finding>,
+    ) -> BTreeSet<String> {
+        findings
+            .filter_map(|finding| self.suggest_for(finding))
+            .collect()
     }
 
     /// Whether a warning is worth reporting. Scripts and plugins whose interpreter or library is
     /// not a package dependency are rarely used, and Debian leaves installing it to the
     /// administrator.
-    pub(super) fn matters(&self, finding: &Finding) -> bool {
+    pub(super) fn is_worth_reporting(&self, finding: &Finding) -> bool {
         match finding {
-            Finding::Script { interpreter, .. } => self.cut_from(interpreter).is_some(),
-            Finding::Plugin { library, .. } => self.cut_from(library).is_some(),
+            Finding::Script { interpreter, .. } => self.package_pruned_from(interpreter).is_some(),
+            Finding::Plugin { library, .. } => self.package_pruned_from(library).is_some(),
             _ => true,
         }
     }
 
-    fn one(&self, finding: &Finding) -> Option<String> {
+    fn suggest_for(&self, finding: &Finding) -> Option<String> {
         let (path, names) = match finding {
             Finding::Library { library, .. } | Finding::Plugin { library, .. } => {
                 (library, library_packages(library))
@@ -43,18 +48,19 @@ impl PackageSuggestions<'_> {
             Finding::Program { program, .. } => (program, program_packages(program)),
             Finding::PamModule { module, .. } => (module, pam_packages(module)),
             Finding::Unit { unit, .. } => (unit, unit_packages(unit)),
-            Finding::User { user, .. } => return self.known(vec![user.clone()]),
-            Finding::Group { group, .. } => return self.known(vec![group.clone()]),
+            Finding::User { user, .. } => return self.first_available(vec![user.clone()]),
+            Finding::Group { group, .. } => return self.first_available(vec![group.clone()]),
         };
-        self.cut_from(path).or_else(|| self.known(names))
+        self.package_pruned_from(path)
+            .or_else(|| self.first_available(names))
     }
 
-    fn known(&self, names: Vec<String>) -> Option<String> {
+    fn first_available(&self, names: Vec<String>) -> Option<String> {
         names.into_iter().find(|name| self.archive.contains(name))
     }
 
     /// Returns the package that a file was stripped from, matching by path or by file name.
-    fn cut_from(&self, file: &str) -> Option<String> {
+    fn package_pruned_from(&self, file: &str) -> Option<String> {
         let is_it = |path: &TreePath| match file.strip_prefix('/') {
             Some(file) => path.as_str() == file || path.as_str().strip_prefix("usr/") == Some(file),
             None => path.name() == file,
@@ -165,7 +171,10 @@ mod tests {
             (wanted("avahi.service"), Some("avahi-daemon")),
             (module, Some("libpam-mount")),
         ] {
-            let found: Vec<String> = remedies.of([&finding].into_iter()).into_iter().collect();
+            let found: Vec<String> = remedies
+                .suggest_for_all([&finding].into_iter())
+                .into_iter()
+                .collect();
             let package: Vec<&str> = package.into_iter().collect();
             assert_eq!(found, package, "{finding}");
         }

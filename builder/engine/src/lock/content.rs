@@ -87,13 +87,13 @@ impl ContentLock {
         *self == Self::default()
     }
 
-    pub fn download(&self, name: &ArtifactName, url: &DownloadUrl) -> Option<&LockedDownload> {
+    pub fn find_download(&self, name: &ArtifactName, url: &DownloadUrl) -> Option<&LockedDownload> {
         let url = credentials::remove(url.as_str());
         let mut all = self.downloads.iter();
         all.find(|one| one.name == name.as_str() && credentials::remove(&one.url) == url)
     }
 
-    pub fn image(&self, image: &ContainerImage, arch: Arch) -> Option<&LockedImage> {
+    pub fn find_image(&self, image: &ContainerImage, arch: Arch) -> Option<&LockedImage> {
         let source = match &image.origin {
             ImageOrigin::Registry => None,
             ImageOrigin::Archive(path) => Some(path.to_string()),
@@ -105,7 +105,7 @@ impl ContentLock {
         })
     }
 
-    pub fn program(&self, name: &ArtifactName, program: &GoProgram) -> Option<&LockedProgram> {
+    pub fn find_program(&self, name: &ArtifactName, program: &GoProgram) -> Option<&LockedProgram> {
         let settings = program.lock_input();
         let mut all = self.programs.iter();
         all.find(|one| one.name == name.as_str() && one.settings == settings)

@@ -21,8 +21,10 @@ pub fn diff(old: Option<&Lock>, new: &Lock) -> Vec<LockChange> {
         .chain([new])
         .any(|lock| lock.machines().count() > 1);
     let is_plain = |machine| !is_mixed || machine == new.first_machine();
-    let before = old.map(|old| versions(old, &is_plain)).unwrap_or_default();
-    let after = versions(new, &is_plain);
+    let before = old
+        .map(|old| input_versions(old, &is_plain))
+        .unwrap_or_default();
+    let after = input_versions(new, &is_plain);
     let mut names: Vec<&String> = before.keys().chain(after.keys()).collect();
     names.sort();
     names.dedup();
@@ -38,7 +40,7 @@ pub fn diff(old: Option<&Lock>, new: &Lock) -> Vec<LockChange> {
 }
 
 /// Maps each input to its version. Digests distinguish different content with the same version.
-fn versions(lock: &Lock, is_plain: &dyn Fn(Machine) -> bool) -> BTreeMap<String, String> {
+fn input_versions(lock: &Lock, is_plain: &dyn Fn(Machine) -> bool) -> BTreeMap<String, String> {
     let packages = lock.machines().flat_map(|(machine, debian)| {
         let by_name = debian.packages.chunk_by(|a, b| a.name == b.name);
         by_name.map(move |all| {
@@ -55,7 +57,7 @@ fn versions(lock: &Lock, is_plain: &dyn Fn(Machine) -> bool) -> BTreeMap<String,
             (label, versions.join(", "))
         })
     });
-    let etcd = lock.etcds().enumerate().flat_map(|(at, etcd)| {
+    let etcd = lock.pinned_etcds().enumerate().flat_map(|(at, etcd)| {
         // If nodes use several etcd versions, label all but the first with their version.
         let of = |version: &dyn fmt::Display| match at {
             0 => String::new(),

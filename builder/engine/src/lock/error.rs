@@ -20,7 +20,7 @@ pub enum LockError {
     },
     #[error(transparent)]
     Encode(#[from] toml::ser::Error),
-    #[error("the lock does not match the recipe:{}", lines(.0))]
+    #[error("the lock does not match the recipe:{}", format_differences(.0))]
     OtherRecipe(Vec<InputDifference>),
     #[error(
         "the lock has no etcd {} from source {source_key:?}",
@@ -53,7 +53,7 @@ fn move_command(name: &str) -> String {
     format!("mv {} {}", quoted(name), quoted(format!("{name}.old")))
 }
 
-fn lines(differences: &[InputDifference]) -> String {
+fn format_differences(differences: &[InputDifference]) -> String {
     differences.iter().map(|one| format!("\n  {one}")).collect()
 }
 

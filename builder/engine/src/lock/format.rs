@@ -147,14 +147,18 @@ pub enum EtcdLock {
 
 impl Debian {
     /// Returns the packages of the given base layer.
-    pub fn of(&self, base: &BaseSpec, board: Board) -> Result<Vec<&LockedPackage>, LockError> {
+    pub fn base_packages(
+        &self,
+        base: &BaseSpec,
+        board: Board,
+    ) -> Result<Vec<&LockedPackage>, LockError> {
         if self.sets.is_empty() {
             return Ok(self.packages.iter().collect());
         }
         let set = self
             .sets
             .iter()
-            .find(|set| set.is_of(base, board))
+            .find(|set| set.matches_base(base, board))
             .ok_or_else(|| {
                 let wished = base.packages.iter().map(ToString::to_string);
                 LockError::NoSet(wished.collect())
@@ -173,7 +177,7 @@ impl Debian {
         base: &'d BaseSpec,
         board: Board,
     ) -> impl Iterator<Item = &'d LockedPackage> {
-        let own = self.of(base, board).unwrap_or_default();
+        let own = self.base_packages(base, board).unwrap_or_default();
         self.packages.iter().chain(own).filter(|package| {
             let chosen = base.versions.get(&package.name);
             chosen.is_none_or(|chosen| chosen.matches(&package.version.to_string()))
@@ -183,7 +187,7 @@ impl Debian {
 
 impl EtcdLock {
     /// Whether this entry matches a recipe's etcd source.
-    pub fn is(&self, source: EtcdSource) -> bool {
+    pub fn matches_source(&self, source: EtcdSource) -> bool {
         let (version, pinned) = match (self, source) {
             (Self::Release(lock), EtcdSource::Release { version }) => (version, lock.version),
             (Self::Build(lock), EtcdSource::Build { version }) => (version, lock.version),
@@ -265,7 +269,7 @@ impl Lock {
     /// bit-for-bit identical.
     pub fn renewed(self, now: Epoch) -> Self {
         Self {
-            certificates_before: self.replaced_at(now),
+            certificates_before: self.replaced_certificates_start(now),
             certificates: (now != self.epoch).then_some(now),
             ..self
         }
@@ -308,10 +312,11 @@ impl Lock {
     }
 
     /// Carries over the secret fingerprint, key state and account numbers from the cluster's previous lock.
-    pub fn of_same_cluster(self, old: Option<&Self>) -> Self {
+    pub fn with_cluster_state(self, old: Option<&Self>) -> Self {
         Self {
             secret: old.and_then(|old| old.secret.clone()),
-            certificates_before: old.and_then(|old| old.replaced_at(self.certificates())),
+            certificates_before: old
+                .and_then(|old| old.replaced_certificates_start(self.certificates_start())),
             keys: old.and_then(|old| old.keys),
             ids: old.map(|old| old.ids.clone()).unwrap_or_default(),
             ..self
@@ -325,9 +330,9 @@ impl Lock {
 
     /// Returns the start of validity of the certificates replaced at `now`. Repeating an
     /// interrupted renewal does not replace any that are in use.
-    fn replaced_at(&self, now: Epoch) -> Option<Epoch> {
+    fn replaced_certificates_start(&self, now: Epoch) -> Option<Epoch> {
         const DAY: u64 = 24 * 60 * 60;
-        let last = self.certificates();
+        let last = self.certificates_start();
         match self.certificates_before {
             Some(before) if now.seconds() < last.seconds() + DAY => Some(before),
             _ => Some(last).filter(|last| *last < now),
@@ -335,17 +340,17 @@ impl Lock {
     }
 
     /// Returns the start of the certificates' validity before their last renewal.
-    pub const fn certificates_before(&self) -> Option<Epoch> {
+    pub const fn previous_certificates_start(&self) -> Option<Epoch> {
         self.certificates_before
     }
 
     /// Returns the start of the certificates' validity.
-    pub fn certificates(&self) -> Epoch {
+    pub fn certificates_start(&self) -> Epoch {
         self.certificates.unwrap_or(self.epoch)
     }
 
     /// Iterates over every pinned etcd that does not come from Debian.
-    pub fn etcds(&self) -> impl Iterator<Item = &EtcdLock> {
+    pub fn pinned_etcds(&self) -> impl Iterator<Item = &EtcdLock> {
         self.etcd.iter().chain(&self.further_etcd)
     }
 
@@ -354,8 +359,8 @@ impl Lock {
         if source == EtcdSource::Debian {
             return Ok(None);
         }
-        self.etcds()
-            .find(|etcd| etcd.is(source))
+        self.pinned_etcds()
+            .find(|etcd| etcd.matches_source(source))
             .map(Some)
             .ok_or_else(|| LockError::NoEtcd {
                 version: source.version().map(|version| version.to_string()),

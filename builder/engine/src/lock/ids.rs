@@ -43,9 +43,9 @@ impl LockedIds {
     /// Gives the recipe's accounts their pinned numbers.
     pub(crate) fn apply(&self, recipe: &mut Recipe) {
         for node in &mut recipe.nodes {
-            let packages = self.packages.of(&node.name);
+            let packages = self.packages.for_node(&node.name);
             node.system
-                .pin_ids(packages.overlaid(&self.recipe.of(&node.name)));
+                .pin_ids(packages.overlaid(&self.recipe.for_node(&node.name)));
         }
     }
 
@@ -61,7 +61,7 @@ impl LockedIds {
             let groups = users.clone();
             (node.name.clone(), AccountIds { users, groups })
         });
-        self.recipe.record(&recipe, &found.collect());
+        self.recipe.pin_accounts(&recipe, &found.collect());
     }
 }
 
@@ -70,7 +70,7 @@ impl PinnedIds {
         self.users.is_empty() && self.groups.is_empty() && self.node.is_empty()
     }
 
-    pub(crate) fn of(&self, node: &NodeName) -> AccountIds {
+    pub(crate) fn for_node(&self, node: &NodeName) -> AccountIds {
         let common = AccountIds {
             users: self.users.clone(),
             groups: self.groups.clone(),
@@ -83,12 +83,12 @@ impl PinnedIds {
 
     /// Pins the accounts that were `found` on some of the recipe's nodes. The other nodes get the
     /// same numbers, unless they already use the name or the number.
-    pub(crate) fn record(&mut self, recipe: &Recipe, found: &BTreeMap<NodeName, AccountIds>) {
+    pub(crate) fn pin_accounts(&mut self, recipe: &Recipe, found: &BTreeMap<NodeName, AccountIds>) {
         let nodes = recipe.nodes.iter().map(|node| &node.name);
-        self.record_for(nodes, found);
+        self.pin_accounts_for(nodes, found);
     }
 
-    fn record_for<'n>(
+    fn pin_accounts_for<'n>(
         &mut self,
         nodes: impl Iterator<Item = &'n NodeName>,
         found: &BTreeMap<NodeName, AccountIds>,
@@ -97,7 +97,7 @@ impl PinnedIds {
             .map(|node| {
                 let found = found.get(node).cloned().unwrap_or_default();
                 let found = found.filter(|_, id| DYNAMIC.contains(&id));
-                (node, self.of(node).overlaid(&found))
+                (node, self.for_node(node).overlaid(&found))
             })
             .collect();
         let common = all.iter().fold(AccountIds::default(), |common, (_, own)| {
@@ -125,14 +125,17 @@ mod tests {
         };
         let mut pinned = PinnedIds::default();
         let mut record = |node: usize, text| {
-            pinned.record_for(nodes.iter(), &[(nodes[node].clone(), users(text))].into());
+            pinned.pin_accounts_for(nodes.iter(), &[(nodes[node].clone(), users(text))].into());
             pinned.clone()
         };
         record(0, "root=0 sshd=996");
         record(1, "dbus=996 sshd=995");
         let all = record(1, "postgres=101");
-        assert_eq!(all.of(&nodes[0]), users("sshd=996 postgres=101"));
-        assert_eq!(all.of(&nodes[1]), users("dbus=996 sshd=995 postgres=101"));
+        assert_eq!(all.for_node(&nodes[0]), users("sshd=996 postgres=101"));
+        assert_eq!(
+            all.for_node(&nodes[1]),
+            users("dbus=996 sshd=995 postgres=101")
+        );
         assert!(record(0, "dbus=996 sshd=995").node.is_empty());
     }
 }

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 /// cluster's.
 pub(crate) fn packages_of<'l>(lock: &'l Lock, node: &NodeName) -> Vec<&'l LockedPackage> {
     let debian = lock.debian(lock.first_machine());
-    let set = set_of(lock, node).or(debian.sets.first());
+    let set = find_package_set(lock, node).or(debian.sets.first());
     let has_etcd_layer =
         (lock.inputs.iter()).any(|(key, value)| key.ends_with("etcd.source") && value == "debian");
     debian
@@ -22,7 +22,7 @@ pub(crate) fn packages_of<'l>(lock: &'l Lock, node: &NodeName) -> Vec<&'l Locked
         .collect()
 }
 
-fn set_of<'l>(lock: &'l Lock, node: &NodeName) -> Option<&'l PackageSet> {
+fn find_package_set<'l>(lock: &'l Lock, node: &NodeName) -> Option<&'l PackageSet> {
     let own = |key: &str| lock.inputs.get(&format!("node.{node}.{key}"));
     let input = |key: &str| own(key).or_else(|| lock.inputs.get(key));
     let time_zones = (input("image.timezone") == Some("yes")).then_some("tzdata");

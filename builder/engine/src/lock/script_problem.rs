@@ -48,7 +48,7 @@ impl ScriptProblem {
         }
     }
 
-    pub(crate) fn is_of_same_script(&self, other: &Self) -> bool {
+    pub(crate) fn has_same_script(&self, other: &Self) -> bool {
         self.package == other.package && self.part == other.part && !self.is_obsolete()
     }
 

@@ -7,7 +7,7 @@ use imgbuild_system::packages::{self, Feature, PackageCriteria, PackageSelection
 use std::collections::BTreeSet;
 
 /// Returns the features of the nodes on `machine` that need additional packages.
-pub(crate) fn features(recipe: &Recipe, machine: Machine) -> BTreeSet<Feature> {
+pub(crate) fn required_features(recipe: &Recipe, machine: Machine) -> BTreeSet<Feature> {
     let (group, microcode) = (recipe.nodes_on(machine), recipe.image.microcode_of(machine));
     let all = [
         (Feature::Ssh, group.any_ssh()),
@@ -38,7 +38,7 @@ pub(crate) fn features(recipe: &Recipe, machine: Machine) -> BTreeSet<Feature> {
 ///
 /// # Errors
 /// Fails if the built-in lists cannot be read.
-pub(crate) fn selection(
+pub(crate) fn select_packages(
     recipe: &Recipe,
     machine: Machine,
     base: &BaseSpec,
@@ -47,7 +47,7 @@ pub(crate) fn selection(
         board: machine.board,
         arch: machine.arch,
         kernel: &base.kernel_package,
-        features: &features(recipe, machine),
+        features: &required_features(recipe, machine),
     };
     packages::select(&Overlays::builtin(), &criteria)
 }
@@ -59,7 +59,7 @@ const SUDO: &str = "sudo";
 /// Returns the packages that the recipe's users need, although the recipe does not name them.
 ///
 /// They are not among the lock's inputs, so that a lock without them stays valid.
-pub(crate) fn for_users<'a>(
+pub(crate) fn packages_for_users<'a>(
     recipe: &Recipe,
     base: &BaseSpec,
     selection: &'a PackageSelection,
@@ -79,16 +79,16 @@ pub(crate) fn for_users<'a>(
 }
 
 /// Describes what the recipe's users cannot do, because a package for them is not locked.
-pub(crate) fn missing_for_users(
+pub(crate) fn describe_missing_for_users(
     recipe: &Recipe,
     machine: Machine,
     is_locked: impl Fn(&str) -> bool,
 ) -> Result<Vec<&'static str>, PackagesError> {
     let mut needed = BTreeSet::new();
     for base in recipe.nodes_on(machine).bases() {
-        let selection = selection(recipe, machine, base)?;
+        let selection = select_packages(recipe, machine, base)?;
         needed.extend(
-            for_users(recipe, base, &selection)
+            packages_for_users(recipe, base, &selection)
                 .into_iter()
                 .map(str::to_owned),
         );

@@ -45,7 +45,7 @@ impl PackageSet {
     }
 
     /// Whether this set belongs to the given base layer.
-    pub(crate) fn is_of(&self, base: &BaseSpec, board: Board) -> bool {
+    pub(crate) fn matches_base(&self, base: &BaseSpec, board: Board) -> bool {
         let own = Self::new(base, board, BTreeSet::new());
         (&own.wished, &own.inputs) == (&self.wished, &self.inputs)
     }
@@ -60,22 +60,26 @@ pub(crate) struct BasePackages {
 
 /// The packages of all base layers, as stored in the lock.
 #[derive(Default)]
-pub(crate) struct Combined {
+pub(crate) struct CombinedPackages {
     pub(crate) packages: Vec<LockedPackage>,
     pub(crate) whole: BTreeSet<PackageName>,
     pub(crate) sets: Vec<PackageSet>,
 }
 
 /// Merges the resolved packages of all base layers.
-pub(crate) fn combine(
+pub(crate) fn combine_bases(
     board: Board,
     resolved: Vec<(&BaseSpec, BasePackages)>,
-) -> Result<Combined, LockError> {
+) -> Result<CombinedPackages, LockError> {
     let mut all: BTreeMap<PackageName, Vec<LockedPackage>> = BTreeMap::new();
-    let mut combined = Combined::default();
+    let mut combined = CombinedPackages::default();
     for (base, BasePackages { packages, whole }) in resolved {
         // Base layers with the same packages may differ in configuration.
-        if combined.sets.iter().any(|set| set.is_of(base, board)) {
+        if combined
+            .sets
+            .iter()
+            .any(|set| set.matches_base(base, board))
+        {
             continue;
         }
         let names = packages.iter().map(|package| package.name.clone());
@@ -84,7 +88,7 @@ pub(crate) fn combine(
         for package in packages {
             set.versions
                 .insert(package.name.clone(), package.version.clone());
-            add(all.entry(package.name.clone()).or_default(), package)?;
+            add_version(all.entry(package.name.clone()).or_default(), package)?;
         }
         combined.sets.push(set);
     }
@@ -99,7 +103,7 @@ pub(crate) fn combine(
 }
 
 /// Adds a package to its `known` versions, which stay sorted.
-fn add(known: &mut Vec<LockedPackage>, package: LockedPackage) -> Result<(), LockError> {
+fn add_version(known: &mut Vec<LockedPackage>, package: LockedPackage) -> Result<(), LockError> {
     if known.iter().any(|known| known.sha256 == package.sha256) {
         return Ok(());
     }

@@ -4,7 +4,7 @@ use super::pin_content::ContentPinner;
 use super::pin_etcd::EtcdPinner;
 use super::pin_ids::IdPinner;
 use super::repositories;
-use super::resolve::{Locked, Resolver, snapshot_time};
+use super::resolve::{ResolvedLock, Resolver, snapshot_time};
 use super::update_policy::UpdatePolicy;
 use crate::install_check;
 use crate::kept_downloads::KeptDownloads;
@@ -110,7 +110,11 @@ impl NewLock {
         };
         downloads.finish(&new);
         let new = new?;
-        authority::check(project, &AuthorityFiles::default(), new.certificates())?;
+        authority::check(
+            project,
+            &AuthorityFiles::default(),
+            new.certificates_start(),
+        )?;
         let outcome = match (
             project.written_lock()?.as_ref() == Some(&new),
             options.diff_only,
@@ -167,7 +171,7 @@ impl Locker<'_> {
     /// Changes only etcd and the certificates. Without a new etcd, this needs no network.
     fn keep_packages(&self, old: &Lock) -> Result<Lock, AnyError> {
         let recipe = &self.project.recipe;
-        let mut resources = Resources::of_lock(self.resources, recipe, old, self.events)?;
+        let mut resources = Resources::for_lock(self.resources, recipe, old, self.events)?;
         resources.downloads = Some(self.downloads.clone());
         let pinner = EtcdPinner {
             recipe,
@@ -177,7 +181,7 @@ impl Locker<'_> {
             events: self.events,
         };
         let etcds = pinner.pin()?;
-        let is_renewed = self.options.renew || !old.etcds().eq(&etcds);
+        let is_renewed = self.options.renew || !old.pinned_etcds().eq(&etcds);
         let mut lock = old.clone().with_etcds(recipe, etcds);
         if !self.options.diff_only {
             lock.ids.pin_users(recipe);
@@ -202,7 +206,7 @@ impl Locker<'_> {
         let mut resources =
             Resources::new(self.resources, &project.recipe, Some(snapshot), events)?;
         resources.downloads = Some(self.downloads.clone());
-        let keyring = keyring(options.keyring.as_deref())?;
+        let keyring = load_keyring(options.keyring.as_deref())?;
         let content = ContentPinner {
             project,
             old,
@@ -211,12 +215,12 @@ impl Locker<'_> {
             events,
         }
         .pin()?;
-        let mut others = repositories::indexes(project, &resources, now, events)?;
+        let mut others = repositories::fetch_indexes(project, &resources, now, events)?;
         for machine in project.recipe.machines() {
-            let local = own_packages::index(project, machine, &resources, events)?;
+            let local = own_packages::build_index(project, machine, &resources, events)?;
             others.entry(machine).or_default().extend(local);
         }
-        let Locked { mut lock, archive } = Resolver {
+        let ResolvedLock { mut lock, archive } = Resolver {
             others: &others,
             content: &content,
             recipe: &project.recipe,
@@ -248,9 +252,9 @@ impl Locker<'_> {
                 events,
             };
             pinner.pin(&mut lock, old, self.resources)?;
-            install_check::install(project, lock, &archive, &resources, events)?
+            install_check::check_installation(project, lock, &archive, &resources, events)?
         };
-        repositories::warn_of_deletion(&project.recipe, old, &new, events);
+        repositories::warn_about_deletion(&project.recipe, old, &new, events);
         if let Some(old) = old {
             note_new_limits(&project.recipe, old, events);
         }
@@ -285,7 +289,7 @@ fn note_new_limits(recipe: &Recipe, old: &Lock, events: &Events) {
 }
 
 /// Loads the archive signing keys from `file`, or the built-in ones by default.
-pub(super) fn keyring(file: Option<&Path>) -> Result<Keyring, AnyError> {
+pub(super) fn load_keyring(file: Option<&Path>) -> Result<Keyring, AnyError> {
     let wrong = |error: &dyn Error| Failure::Verify.error(with_causes(error));
     let keyring = match file {
         None => Keyring::builtin(),

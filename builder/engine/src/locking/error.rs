@@ -32,7 +32,7 @@ pub enum LockingError {
     /// A mirror URL with an invalid path.
     #[error(transparent)]
     Location(#[from] LocationError),
-    #[error("no mirror has the release of {suite}:{}", lines(tries))]
+    #[error("no mirror has the release of {suite}:{}", format_attempts(tries))]
     NoRelease {
         suite: SuiteName,
         /// The error from each mirror, in the order tried.
@@ -83,7 +83,7 @@ pub enum LockingError {
     Snapshot(Epoch),
 }
 
-fn lines(tries: &[(Location, InReleaseError)]) -> String {
+fn format_attempts(tries: &[(Location, InReleaseError)]) -> String {
     tries
         .iter()
         .map(|(place, error)| format!("\n  {place}: {}", with_causes(error)))

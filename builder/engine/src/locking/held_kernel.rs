@@ -26,7 +26,7 @@ fn is_boot_package(name: &str) -> bool {
 
 /// Returns the kernel metapackages, such as `linux-image-arm64`, and whether each comes from
 /// backports.
-fn flavours<'a>(
+fn kernel_metapackages<'a>(
     packages: impl IntoIterator<Item = &'a LockedPackage>,
 ) -> BTreeSet<(PackageName, bool)> {
     packages
@@ -85,12 +85,12 @@ fn hold_in_base(
 ) -> Option<PackageName> {
     // The old lock has no package set for this base if the recipe's other packages have changed.
     let mut held = old
-        .of(base, machine.board)
+        .base_packages(base, machine.board)
         .unwrap_or_else(|_| old.packages.iter().collect());
     held.retain(|package| is_boot_package(package.name.as_str()));
-    let wanted = flavours(&new.packages);
+    let wanted = kernel_metapackages(&new.packages);
     let is_current = |old: &&LockedPackage| new.packages.iter().any(|new| new.sha256 == old.sha256);
-    if wanted != flavours(held.iter().copied()) || held.iter().all(is_current) {
+    if wanted != kernel_metapackages(held.iter().copied()) || held.iter().all(is_current) {
         return None;
     }
     let (flavour, _) = wanted.into_iter().next()?;

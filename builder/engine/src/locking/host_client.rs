@@ -2,7 +2,7 @@
 //! other the client is looked up the way `imgbuild lock` would. The store remembers the result, and
 //! later runs need no network.
 
-use super::create::keyring;
+use super::create::load_keyring;
 use super::error::LockingError;
 use super::indexes::IndexSource;
 use crate::lock::{Debian, Lock};
@@ -39,11 +39,11 @@ pub(crate) struct HostClient<'a> {
 
 impl HostClient<'_> {
     /// Returns upstream's archive of the locked version.
-    pub(crate) fn release(&self, locked: &ReleaseLock) -> Result<ReleaseLock, AnyError> {
+    pub(crate) fn pin_release(&self, locked: &ReleaseLock) -> Result<ReleaseLock, AnyError> {
         if locked.archives.contains_key(&self.arch) {
             return Ok(locked.clone());
         }
-        self.remembered(locked, || {
+        self.cached_pin(locked, || {
             let scratch = self.resources.store.scratch()?;
             let fetch = fetch_to_file(&self.resources.fetcher);
             let arches: Vec<Arch> = locked.archives.keys().copied().chain([self.arch]).collect();
@@ -60,7 +60,7 @@ impl HostClient<'_> {
     }
 
     /// Returns Debian's packages of the client and its C library.
-    pub(crate) fn packages(&self, lock: &Lock) -> Result<Vec<LockedPackage>, AnyError> {
+    pub(crate) fn pin_packages(&self, lock: &Lock) -> Result<Vec<LockedPackage>, AnyError> {
         let has_client = |(_, debian): &(_, &Debian)| {
             let is_locked =
                 |name: &&str| debian.packages.iter().any(|one| one.name.as_str() == *name);
@@ -69,16 +69,16 @@ impl HostClient<'_> {
         let machines = lock.machines().filter(has_client);
         let nearest = machines.min_by_key(|(machine, _)| machine.arch != self.arch);
         let locked = nearest
-            .map(|(_, debian)| self.needed(&debian.packages))
+            .map(|(_, debian)| self.needed_packages(&debian.packages))
             .unwrap_or_default();
         if nearest.is_some_and(|(machine, _)| machine.arch == self.arch) {
             return Ok(locked);
         }
-        self.remembered(&locked, || {
+        self.cached_pin(&locked, || {
             let source = IndexSource {
                 recipe: self.recipe,
                 skip: &[],
-                keyring: &keyring(None)?,
+                keyring: &load_keyring(None)?,
                 resources: self.resources,
                 now: self.now,
                 events: self.events,
@@ -91,7 +91,7 @@ impl HostClient<'_> {
         &self,
         source: &IndexSource<'_>,
     ) -> Result<Vec<LockedPackage>, LockingError> {
-        let indexes = source.indexes(
+        let indexes = source.fetch_indexes(
             &source.current_releases()?,
             self.arch,
             &[ArchiveComponent::Main],
@@ -103,11 +103,11 @@ impl HostClient<'_> {
         }
         let options = ResolveOptions::new(self.arch);
         let found = resolve(&indexes.parse()?, &wanted, &options)?;
-        Ok(self.needed(&found.packages))
+        Ok(self.needed_packages(&found.packages))
     }
 
     /// Returns the pin that was found earlier for what is `locked`, or else runs `find`.
-    fn remembered<T: Serialize + DeserializeOwned>(
+    fn cached_pin<T: Serialize + DeserializeOwned>(
         &self,
         locked: &T,
         find: impl FnOnce() -> Result<T, AnyError>,
@@ -129,7 +129,7 @@ impl HostClient<'_> {
         serde_json::from_str(&pin).map_err(invalid)
     }
 
-    fn needed(&self, all: &[LockedPackage]) -> Vec<LockedPackage> {
+    fn needed_packages(&self, all: &[LockedPackage]) -> Vec<LockedPackage> {
         let is_needed = |name: &str| name == LIBC || self.packages.contains(&name);
         let needed = all.iter().filter(|it| is_needed(it.name.as_str()));
         needed.cloned().collect()

@@ -31,15 +31,15 @@ pub(super) struct IndexSource<'a> {
 }
 
 /// The current signed releases of a recipe's suites. They cover all architectures.
-pub(super) struct Releases {
+pub(super) struct SuiteReleases {
     all: Vec<((SuiteName, Archive), DebianRelease)>,
     /// The mirrors that are not known to be out of date.
     mirrors: Vec<Mirror>,
 }
 
-impl Releases {
+impl SuiteReleases {
     /// Returns the date of the newest release.
-    pub(super) fn newest(&self) -> Epoch {
+    pub(super) fn newest_date(&self) -> Epoch {
         let dates = self.all.iter().filter_map(|(_, release)| release.date());
         dates.max().unwrap_or(Epoch::ZERO)
     }
@@ -53,18 +53,18 @@ impl Releases {
 }
 
 /// The verified indexes of the archive for one architecture.
-pub(super) struct Indexes {
+pub(super) struct ArchiveIndexes {
     verified: Vec<VerifiedIndex>,
 }
 
-impl Indexes {
+impl ArchiveIndexes {
     pub(super) fn parse(&self) -> Result<Vec<Index<'_>>, PackageIndexError> {
         self.verified.iter().map(VerifiedIndex::parse).collect()
     }
 }
 
 /// The state of the search for one suite's release.
-struct Search<'a> {
+struct ReleaseSearch<'a> {
     suite: &'a SuiteName,
     archive: Archive,
     found: Option<DebianRelease>,
@@ -72,8 +72,8 @@ struct Search<'a> {
 }
 
 impl IndexSource<'_> {
-    pub(super) fn current_releases(&self) -> Result<Releases, LockingError> {
-        let mut suites = suites(self.recipe)?;
+    pub(super) fn current_releases(&self) -> Result<SuiteReleases, LockingError> {
+        let mut suites = recipe_suites(self.recipe)?;
         suites.retain(|(suite, _)| {
             let is_skipped = self.skip.iter().any(|skipped| skipped == suite.as_str());
             if is_skipped {
@@ -82,19 +82,19 @@ impl IndexSource<'_> {
             }
             !is_skipped
         });
-        let (releases, mirrors) = self.releases(&suites)?;
+        let (releases, mirrors) = self.fetch_releases(&suites)?;
         let all = suites.into_iter().zip(releases).collect();
-        Ok(Releases { all, mirrors })
+        Ok(SuiteReleases { all, mirrors })
     }
 
     /// Fetches the indexes of `components` in every suite.
-    pub(super) fn indexes(
+    pub(super) fn fetch_indexes(
         &self,
-        releases: &Releases,
+        releases: &SuiteReleases,
         arch: Arch,
         components: &[ArchiveComponent],
-    ) -> Result<Indexes, LockingError> {
-        let mut all = Indexes {
+    ) -> Result<ArchiveIndexes, LockingError> {
+        let mut all = ArchiveIndexes {
             verified: Vec::new(),
         };
         for ((suite, archive), release) in &releases.all {
@@ -119,13 +119,13 @@ impl IndexSource<'_> {
 
     /// Fetches each suite's release from the first mirror whose copy passes verification. Also
     /// returns the mirrors that are not known to be out of date.
-    fn releases(
+    fn fetch_releases(
         &self,
         suites: &[(SuiteName, Archive)],
     ) -> Result<(Vec<DebianRelease>, Vec<Mirror>), LockingError> {
-        let mut searches: Vec<Search<'_>> = suites
+        let mut searches: Vec<ReleaseSearch<'_>> = suites
             .iter()
-            .map(|(suite, archive)| Search {
+            .map(|(suite, archive)| ReleaseSearch {
                 suite,
                 archive: *archive,
                 found: None,
@@ -159,7 +159,7 @@ impl IndexSource<'_> {
     fn search_mirror(
         &self,
         mirror: &Mirror,
-        searches: &mut [Search<'_>],
+        searches: &mut [ReleaseSearch<'_>],
     ) -> Result<bool, LockingError> {
         let mut searches: Vec<_> = searches
             .iter_mut()
@@ -289,7 +289,7 @@ pub(super) fn fetch_index(
 }
 
 /// Returns the suites that a recipe's packages come from, each with its archive.
-fn suites(recipe: &Recipe) -> Result<Vec<(SuiteName, Archive)>, LockingError> {
+fn recipe_suites(recipe: &Recipe) -> Result<Vec<(SuiteName, Archive)>, LockingError> {
     let suite = recipe.image.suite.as_str();
     let from_backports = recipe.bases().iter().any(|base| {
         !base.backports.is_empty() || base.versions.values().any(|one| one.is_backport())

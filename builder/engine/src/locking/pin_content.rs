@@ -34,19 +34,19 @@ impl ContentPinner<'_> {
             let name = &artifact.name;
             match &artifact.source {
                 ArtifactSource::Program(program) => {
-                    if lock.program(name, program).is_none() {
-                        lock.programs.push(self.program(name, program)?);
+                    if lock.find_program(name, program).is_none() {
+                        lock.programs.push(self.pin_program(name, program)?);
                     }
                 }
                 ArtifactSource::Download(download) => {
-                    let pinned = self.download(name, download, &lock)?;
+                    let pinned = self.pin_download(name, download, &lock)?;
                     lock.downloads.push(pinned);
                 }
                 ArtifactSource::ContainerImage(image) => {
                     let recipe = &self.project.recipe;
                     for arch in recipe.archs() {
                         if recipe.nodes_with_arch(arch).artifacts().contains(&artifact) {
-                            lock.images.extend(self.image(name, image, arch)?);
+                            lock.images.extend(self.pin_image(name, image, arch)?);
                         }
                     }
                 }
@@ -61,9 +61,15 @@ impl ContentPinner<'_> {
         Ok(lock)
     }
 
-    fn program(&self, name: &ArtifactName, program: &GoProgram) -> Result<LockedProgram, AnyError> {
-        let old = self.old.and_then(|old| old.content.program(name, program));
-        let kept = old.filter(|_| !self.update.updates(name.as_str()));
+    fn pin_program(
+        &self,
+        name: &ArtifactName,
+        program: &GoProgram,
+    ) -> Result<LockedProgram, AnyError> {
+        let old = self
+            .old
+            .and_then(|old| old.content.find_program(name, program));
+        let kept = old.filter(|_| !self.update.should_update(name.as_str()));
         let pinner = ProgramPinner {
             project: self.project,
             resources: self.resources,
@@ -72,7 +78,7 @@ impl ContentPinner<'_> {
         pinner.pin(name, program, old, kept)
     }
 
-    fn image(
+    fn pin_image(
         &self,
         name: &ArtifactName,
         image: &ContainerImage,
@@ -86,9 +92,9 @@ impl ContentPinner<'_> {
             image: &image.name,
             arch,
         };
-        let is_updated = self.update.updates(image.name.reference.short_name());
+        let is_updated = self.update.should_update(image.name.reference.short_name());
         let kept = self.old.and_then(|old| {
-            let pin = old.content.image(image, arch);
+            let pin = old.content.find_image(image, arch);
             pin.filter(|pin| pin.arch.unwrap_or(old.first_machine().arch) == arch)
         });
         let label = |pin| LockedImage {
@@ -103,7 +109,7 @@ impl ContentPinner<'_> {
         }
     }
 
-    fn download(
+    fn pin_download(
         &self,
         name: &ArtifactName,
         download: &Download,
@@ -112,19 +118,19 @@ impl ContentPinner<'_> {
         let url = credentials::remove(download.url.as_str());
         let is_same_url = |one: &&LockedDownload| one.url == url;
         let old = self.old.map(|old| &old.content).and_then(|old| {
-            let own = old.download(name, &download.url);
+            let own = old.find_download(name, &download.url);
             own.or_else(|| old.downloads.iter().find(is_same_url))
         });
-        let kept = old.filter(|_| !self.update.updates(name.as_str()));
+        let kept = old.filter(|_| !self.update.should_update(name.as_str()));
         let known = kept
             .or_else(|| new.downloads.iter().find(is_same_url))
             .filter(|known| download.sha256.is_none_or(|wanted| wanted == known.sha256));
         let (sha256, size) = match known {
             Some(known) => (known.sha256, known.size),
             None => {
-                let file = self.fetch(name, download)?;
+                let file = self.fetch_and_verify(name, download)?;
                 let (sha256, size) = (file.digest(), file.bytes().len() as u64);
-                self.report(name, &url, old.map(|old| old.sha256), (sha256, size));
+                self.report_pin(name, &url, old.map(|old| old.sha256), (sha256, size));
                 (sha256, size)
             }
         };
@@ -137,7 +143,7 @@ impl ContentPinner<'_> {
         })
     }
 
-    fn report(&self, name: &ArtifactName, url: &str, old: Option<Digest>, new: (Digest, u64)) {
+    fn report_pin(&self, name: &ArtifactName, url: &str, old: Option<Digest>, new: (Digest, u64)) {
         let (sha256, size) = (new.0, ByteSize::bytes(new.1));
         match old {
             None => self
@@ -151,7 +157,11 @@ impl ContentPinner<'_> {
     }
 
     /// Returns the file, after comparing it with the recipe's checksum if there is one.
-    fn fetch(&self, name: &ArtifactName, download: &Download) -> Result<VerifiedObject, AnyError> {
+    fn fetch_and_verify(
+        &self,
+        name: &ArtifactName,
+        download: &Download,
+    ) -> Result<VerifiedObject, AnyError> {
         let mistake = |failure: Failure, place, problem, instead: &str| {
             let found = ArtifactProblem {
                 artifact: name.clone(),

@@ -25,18 +25,18 @@ impl EtcdPinner<'_> {
     pub(super) fn pin(&self) -> Result<Vec<EtcdLock>, LockingError> {
         let sources = self.recipe.etcd_sources().into_iter();
         sources
-            .filter_map(|source| self.etcd(source).transpose())
+            .filter_map(|source| self.pin_source(source).transpose())
             .collect()
     }
 
     /// Pins one etcd source. Returns `None` for the Debian package.
-    fn etcd(&self, source: EtcdSource) -> Result<Option<EtcdLock>, LockingError> {
+    fn pin_source(&self, source: EtcdSource) -> Result<Option<EtcdLock>, LockingError> {
         let Some(version) = source.version() else {
             return Ok(None);
         };
         let old = self
             .old
-            .and_then(|lock| lock.etcds().find(|old| old.is(source)));
+            .and_then(|lock| lock.pinned_etcds().find(|old| old.matches_source(source)));
         let mut archs = self.recipe.archs();
         archs.retain(|arch| {
             self.recipe
@@ -45,10 +45,10 @@ impl EtcdPinner<'_> {
                 .contains(&source)
         });
         match (source, old) {
-            (_, Some(EtcdLock::Release(old))) if !self.update.updates("etcd") => self
+            (_, Some(EtcdLock::Release(old))) if !self.update.should_update("etcd") => self
                 .extend_release(old, &archs)
                 .map(|lock| Some(EtcdLock::Release(lock))),
-            (_, Some(old)) if !self.update.updates("etcd") => Ok(Some(old.clone())),
+            (_, Some(old)) if !self.update.should_update("etcd") => Ok(Some(old.clone())),
             (EtcdSource::Build { .. }, _) => self.build_lock(version, old).map(Some),
             (EtcdSource::Release { .. }, _) => self
                 .release_lock(version, &archs)

@@ -4,8 +4,8 @@ use crate::graph::Step as _;
 use crate::kept_downloads::{discard_dir, is_failed_download};
 use crate::lock::{EtcdLock, Lock, LockedProgram};
 use crate::project::Project;
-use crate::project::local_content::go_module;
-use crate::realise::fetching::{adopt, fetch_through};
+use crate::project::local_content::read_go_module;
+use crate::realise::fetching::{fetch_through, import_file};
 use crate::resources::Resources;
 use crate::steps::go::{FetchToolchain, store_modules};
 use imgbuild_base::{AnyError, Digest, Events, Failure};
@@ -59,7 +59,7 @@ pub(super) fn pin<T>(
         ..StepResult::default()
     };
     for (host, bundle) in HostPlatform::ALL.iter().zip(&resolved.toolchains) {
-        let object = adopt(store, &bundle.path, bundle.digest)?;
+        let object = import_file(store, &bundle.path, bundle.digest)?;
         pinned
             .outputs
             .insert(host.to_string(), StepOutput::from(&object));
@@ -88,7 +88,7 @@ fn known_toolchain(
 ) -> Option<(ToolchainLock, PathBuf)> {
     let of_etcd = lock
         .into_iter()
-        .flat_map(Lock::etcds)
+        .flat_map(Lock::pinned_etcds)
         .filter_map(|etcd| match etcd {
             EtcdLock::Build(build) => Some(&build.go),
             EtcdLock::Release(_) => None,
@@ -147,7 +147,7 @@ impl ProgramPinner<'_> {
                 )
             }
             GoSource::Local(dir) => {
-                local = go_module(self.project, name, dir, program)?;
+                local = read_go_module(self.project, name, dir, program)?;
                 (ProgramSource::Local(&local), Some(local.requirements()))
             }
         };

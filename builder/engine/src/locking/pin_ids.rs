@@ -4,7 +4,7 @@ use crate::install_check::{self, plan_systems};
 use crate::lock::older_packages::packages_of;
 use crate::lock::{Debian, Lock};
 use crate::project::Project;
-use crate::project::request::Request;
+use crate::project::request::BuildRequest;
 use crate::resources::{ResourceOptions, Resources};
 use imgbuild_base::{AccountIds, AnyError, Events, IdTable, NodeName};
 use imgbuild_debian::lock::LockedPackage;
@@ -38,12 +38,12 @@ impl IdPinner<'_> {
             }
             self.pin_older(lock, old, options)?;
         }
-        self.allocate(lock)
+        self.allocate_ids(lock)
     }
 
     /// Pins the accounts that have no number yet, one base layer at a time, so that an account has
     /// the same number on all nodes.
-    fn allocate(&self, lock: &mut Lock) -> Result<(), AnyError> {
+    fn allocate_ids(&self, lock: &mut Lock) -> Result<(), AnyError> {
         let recipe = &self.project.recipe;
         let nodes = Vec::from_iter(&recipe.nodes);
         let (graph, systems) = plan_systems(self.project, lock, &nodes)?;
@@ -54,8 +54,8 @@ impl IdPinner<'_> {
             let pinned = lock
                 .ids
                 .recipe
-                .of(name)
-                .overlaid(&lock.ids.packages.of(name));
+                .for_node(name)
+                .overlaid(&lock.ids.packages.for_node(name));
             let ids = install_check::account_ids(
                 &graph,
                 &system.base,
@@ -67,7 +67,7 @@ impl IdPinner<'_> {
                 .nodes
                 .iter()
                 .map(|node| (node.name.clone(), ids.clone()));
-            lock.ids.packages.record(recipe, &found.collect());
+            lock.ids.packages.pin_accounts(recipe, &found.collect());
         }
         Ok(())
     }
@@ -80,7 +80,7 @@ impl IdPinner<'_> {
         options: &ResourceOptions,
     ) -> Result<(), AnyError> {
         let recipe = &self.project.recipe;
-        let old_resources = Resources::of_lock(options, recipe, old, self.events)?;
+        let old_resources = Resources::for_lock(options, recipe, old, self.events)?;
         let mut known: Vec<(Vec<&LockedPackage>, AccountIds)> = Vec::new();
         let mut found = BTreeMap::new();
         for node in recipe.nodes_with_arch(old.first_machine().arch).nodes {
@@ -89,7 +89,7 @@ impl IdPinner<'_> {
                 found.insert(node.name.clone(), ids.clone());
                 continue;
             }
-            let ids = self.unpinned(lock, node, &packages, &old_resources).or_else(|error| {
+            let ids = self.unpinned_ids(lock, node, &packages, &old_resources).or_else(|error| {
                 self.events.warn(format!(
                     "cannot install the previous lock's packages to find their UIDs, so newer versions \
                      are used ({error:#}). If a UID differs, `imgbuild deploy` reports it"
@@ -97,19 +97,19 @@ impl IdPinner<'_> {
                 let newer = packages.iter().filter_map(|old| {
                     lock.debian(node.machine()).packages.iter().find(|new| new.name == old.name)
                 });
-                self.unpinned(lock, node, &newer.collect::<Vec<_>>(), self.resources)
+                self.unpinned_ids(lock, node, &newer.collect::<Vec<_>>(), self.resources)
             });
             // An error in the new packages is reported when they are installed.
             let ids = ids.unwrap_or_default();
             found.insert(node.name.clone(), ids.clone());
             known.push((packages, ids));
         }
-        lock.ids.packages.record(recipe, &found);
+        lock.ids.packages.pin_accounts(recipe, &found);
         Ok(())
     }
 
     /// Returns the numbers that `packages` get without any pins.
-    fn unpinned(
+    fn unpinned_ids(
         &self,
         lock: &Lock,
         node: &Node,
@@ -138,7 +138,7 @@ impl IdPinner<'_> {
 /// Returns the request's lock with the numbers that nodes already use. Accounts that lose their
 /// number get a free one.
 pub fn adopt_ids(
-    request: &Request,
+    request: &BuildRequest,
     running: &BTreeMap<NodeName, AccountIds>,
 ) -> Result<Lock, AnyError> {
     let pinner = IdPinner {
@@ -154,28 +154,28 @@ pub fn adopt_ids(
         for node in &recipe.nodes {
             let packages = lock
                 .debian(node.machine())
-                .of(&node.system.base, node.machine().board)?;
-            let ids = pinner.unpinned(&lock, node, &packages, &request.resources)?;
+                .base_packages(&node.system.base, node.machine().board)?;
+            let ids = pinner.unpinned_ids(&lock, node, &packages, &request.resources)?;
             found.insert(node.name.clone(), ids);
         }
-        lock.ids.packages.record(recipe, &found);
+        lock.ids.packages.pin_accounts(recipe, &found);
     }
     let (mut of_packages, mut of_recipe) = (BTreeMap::new(), BTreeMap::new());
     for (node, ids) in running {
         let mut ids = ids.clone();
         if ids.groups.is_empty() {
-            ids.groups = likely_groups(&ids.users, &lock.ids.packages.of(node));
+            ids.groups = likely_groups(&ids.users, &lock.ids.packages.for_node(node));
         }
-        let own = lock.ids.recipe.of(node);
+        let own = lock.ids.recipe.for_node(node);
         let is_own = |name: &str, id| {
             is_in_recipe_range(id) || own.users.get(name).or(own.groups.get(name)).is_some()
         };
         of_packages.insert(node.clone(), ids.filter(|name, id| !is_own(name, id)));
         of_recipe.insert(node.clone(), ids.filter(is_own));
     }
-    lock.ids.packages.record(recipe, &of_packages);
-    lock.ids.recipe.record(recipe, &of_recipe);
-    pinner.allocate(&mut lock)?;
+    lock.ids.packages.pin_accounts(recipe, &of_packages);
+    lock.ids.recipe.pin_accounts(recipe, &of_recipe);
+    pinner.allocate_ids(&mut lock)?;
     lock.ids.pin_users(recipe);
     Ok(lock)
 }

@@ -5,7 +5,7 @@ use crate::project::Project;
 use crate::project::local_content::read_image;
 use crate::realise::fetching::fetch_one;
 use crate::resources::Resources;
-use crate::steps::container_image::{image_mistake, item, unusable};
+use crate::steps::container_image::{fetch_item, image_problem, unusable_image_problem};
 use imgbuild_base::event::Unit;
 use imgbuild_base::{AnyError, Arch, Classified as _, Digest, Events, Failure, with_causes};
 use imgbuild_fetch::FetchError;
@@ -36,17 +36,19 @@ impl ImagePinner<'_> {
             .events
             .start(format!("pinning {}", self.name), None, Unit::Items);
         let (host, name, _) = self.image.reference.parts();
-        let manifest = self.manifest().map_err(|error| {
+        let manifest = self.fetch_manifest().map_err(|error| {
             let (failure, mistake) = match error {
                 PullError::Fetch(error) => (
                     error.class().failure,
-                    image_mistake(
+                    image_problem(
                         self.name,
                         with_causes(&error),
                         &self.resources.fetcher.repository_hint(host, name, &error),
                     ),
                 ),
-                PullError::Image(error) => (Failure::Recipe, unusable(self.name, &error)),
+                PullError::Image(error) => {
+                    (Failure::Recipe, unusable_image_problem(self.name, &error))
+                }
             };
             AnyError::from(self.project.underline_artifacts(vec![mistake])).as_failure(failure)
         })?;
@@ -82,7 +84,7 @@ impl ImagePinner<'_> {
         })
     }
 
-    fn manifest(&self) -> Result<Manifest, PullError> {
+    fn fetch_manifest(&self) -> Result<Manifest, PullError> {
         let Resources { fetcher, store, .. } = self.resources;
         let (host, name, tag) = self.image.reference.parts();
         let (what, arch) = (self.image.reference.as_str(), self.arch);
@@ -101,7 +103,7 @@ impl ImagePinner<'_> {
             _ => Ok(bytes),
         })?;
         let fetch = |blob, place| {
-            let object = fetch_one(fetcher, store, item(what, blob, place))?;
+            let object = fetch_one(fetcher, store, fetch_item(what, blob, place))?;
             Ok::<_, PullError>(object.bytes().clone())
         };
         let manifest = Manifest::select(&top, arch, |blob| fetch(blob, by_digest(blob.digest)))?;

@@ -31,7 +31,7 @@ const ONLY_COMPONENT: &str = "main";
 const MAX_SKIPPED_SHOWN: usize = 10;
 
 /// A repository that is being read.
-struct Site<'a> {
+struct RepositoryReader<'a> {
     repository: &'a Repository,
     /// The repository's suite name in the lock.
     name: SuiteName,
@@ -45,7 +45,7 @@ struct Site<'a> {
 ///
 /// # Errors
 /// Fails if a repository cannot be read or is not signed by its key.
-pub(super) fn indexes(
+pub(super) fn fetch_indexes(
     project: &Project,
     resources: &Resources,
     now: Epoch,
@@ -54,11 +54,11 @@ pub(super) fn indexes(
     let mut all: BTreeMap<Machine, Vec<VerifiedIndex>> = BTreeMap::new();
     for repository in &project.recipe.repositories {
         let other = |error: LocationError| Failure::Recipe.error(error);
-        let site = Site {
+        let site = RepositoryReader {
             repository,
-            name: suite(repository)?,
+            name: suite_name(repository)?,
             base: repository.url.as_str().parse().map_err(other)?,
-            keyring: keyring(project, repository)?,
+            keyring: load_keyring(project, repository)?,
 
             resources,
             now,
@@ -67,21 +67,21 @@ pub(super) fn indexes(
         for machine in site.served_machines(&release, project.recipe.machines()) {
             all.entry(machine)
                 .or_default()
-                .extend(site.indexes(&release, machine.arch, events)?);
+                .extend(site.fetch_all_indexes(&release, machine.arch, events)?);
         }
     }
     Ok(all)
 }
 
-fn suite(repository: &Repository) -> Result<SuiteName, AnyError> {
+fn suite_name(repository: &Repository) -> Result<SuiteName, AnyError> {
     let name = repository.name.as_str().parse();
     name.map_err(|error: imgbuild_debian::lock::LockNameError| Failure::Recipe.error(error))
 }
 
 /// Loads a repository's signing keys.
-fn keyring(project: &Project, repository: &Repository) -> Result<Keyring, AnyError> {
+fn load_keyring(project: &Project, repository: &Repository) -> Result<Keyring, AnyError> {
     let file = &repository.signed_by;
-    let path = project.beside(&file.to_string());
+    let path = project.resolve_path(&file.to_string());
     if !path.exists() {
         let error = Failure::Recipe.error(format!(
             "{file}, the key of the repository {}, was not found next to the recipe",
@@ -99,9 +99,9 @@ fn keyring(project: &Project, repository: &Repository) -> Result<Keyring, AnyErr
     })
 }
 
-impl Site<'_> {
+impl RepositoryReader<'_> {
     fn checked_release(&self, events: &Events) -> Result<DebianRelease, AnyError> {
-        let release = self.release()?;
+        let release = self.fetch_release()?;
         let Repository { name, suite, .. } = self.repository;
         let called: Vec<&str> = ["Suite", "Codename"]
             .map(|field| release.field(field))
@@ -129,7 +129,7 @@ impl Site<'_> {
         let is_served = |machine: &Machine| {
             let components = self.repository.components.iter();
             components
-                .filter_map(|one| component(one.as_str()).ok())
+                .filter_map(|one| parse_component(one.as_str()).ok())
                 .all(|one| {
                     release.index(&one, machine.arch).is_ok()
                         || release.index_for_all(&one).is_some()
@@ -139,7 +139,7 @@ impl Site<'_> {
         if served.is_empty() { all } else { served }
     }
 
-    fn indexes(
+    fn fetch_all_indexes(
         &self,
         release: &DebianRelease,
         arch: Arch,
@@ -147,10 +147,10 @@ impl Site<'_> {
     ) -> Result<Vec<VerifiedIndex>, AnyError> {
         let mut all = Vec::new();
         if self.repository.suite.is_flat() {
-            all.push(release.flat_index(&component(ONLY_COMPONENT)?));
+            all.push(release.flat_index(&parse_component(ONLY_COMPONENT)?));
         }
         for one in &self.repository.components {
-            let component = component(one.as_str())?;
+            let component = parse_component(one.as_str())?;
             match (
                 release.index(&component, arch),
                 release.index_for_all(&component),
@@ -165,15 +165,16 @@ impl Site<'_> {
         }
         all.into_iter()
             .map(|forms| {
-                let (smallest, others) = forms.map_err(|error| self.refused(error))?;
-                let index = self.index(&smallest, &others)?;
-                self.warn_of_skipped(&index, events);
+                let (smallest, others) =
+                    forms.map_err(|error| self.explain_release_error(error))?;
+                let index = self.fetch_package_index(&smallest, &others)?;
+                self.warn_about_skipped(&index, events);
                 Ok(index)
             })
             .collect()
     }
 
-    fn warn_of_skipped(&self, index: &VerifiedIndex, events: &Events) {
+    fn warn_about_skipped(&self, index: &VerifiedIndex, events: &Events) {
         let (_, skipped) = index.parse_foreign();
         if skipped.is_empty() {
             return;
@@ -194,13 +195,18 @@ impl Site<'_> {
 
     /// Fetches a package index. Its packages are used only if Debian lacks them or the recipe
     /// requests them.
-    fn index(&self, smallest: &IndexRef, others: &[IndexRef]) -> Result<VerifiedIndex, AnyError> {
+    fn fetch_package_index(
+        &self,
+        smallest: &IndexRef,
+        others: &[IndexRef],
+    ) -> Result<VerifiedIndex, AnyError> {
         let by_name = |index: &IndexRef| IndexRef {
             not_automatic: true,
             ..index.clone()
         };
         let others: Vec<IndexRef> = others.iter().map(by_name).collect();
-        let places = |index: &IndexRef| index.paths().map(|path| self.place(path)).collect();
+        let places =
+            |index: &IndexRef| index.paths().map(|path| self.file_location(path)).collect();
         let index = fetch_index(self.resources, &by_name(smallest), &others, places);
         let name = &self.repository.name;
         index.map_err(|error| {
@@ -219,17 +225,17 @@ impl Site<'_> {
         })
     }
 
-    fn place(&self, path: &str) -> Result<Location, LocationError> {
+    fn file_location(&self, path: &str) -> Result<Location, LocationError> {
         match self.repository.suite.dir().as_str() {
             "" => self.base.join(path),
             dir => self.base.join(&format!("{dir}/{path}")),
         }
     }
 
-    fn get(&self, file: &str) -> Result<Unverified<bytes::Bytes>, FetchError> {
+    fn fetch_file(&self, file: &str) -> Result<Unverified<bytes::Bytes>, FetchError> {
         let what = format!("{file} of the repository {}", self.repository.name);
         let place = self
-            .place(file)
+            .file_location(file)
             .map_err(|error| FetchError::Setup(error.to_string()))?;
         let (bytes, _) = self
             .resources
@@ -239,20 +245,20 @@ impl Site<'_> {
     }
 
     /// Fetches and verifies the release file, with an inline or detached signature.
-    fn release(&self) -> Result<DebianRelease, AnyError> {
+    fn fetch_release(&self) -> Result<DebianRelease, AnyError> {
         let verify =
             |signed: SignedRelease<'_>| verify_foreign(signed, &self.keyring, self.now, &self.name);
-        let verified = match self.get("InRelease") {
+        let verified = match self.fetch_file("InRelease") {
             Ok(bytes) => bytes.verify(|bytes| verify(SignedRelease::Inline(&bytes))),
             Err(error) if error.is_missing() => {
-                let release = self.get("Release").map_err(|second| {
-                    self.unreachable(if second.is_missing() { &error } else { &second })
+                let release = self.fetch_file("Release").map_err(|second| {
+                    self.unreachable_error(if second.is_missing() { &error } else { &second })
                 })?;
-                let signatures = self.get("Release.gpg").map_err(|error| {
+                let signatures = self.fetch_file("Release.gpg").map_err(|error| {
                     if error.is_missing() {
-                        self.unsigned()
+                        self.unsigned_error()
                     } else {
-                        self.unreachable(&error)
+                        self.unreachable_error(&error)
                     }
                 })?;
                 release.verify(|release| {
@@ -264,12 +270,12 @@ impl Site<'_> {
                     })
                 })
             }
-            Err(error) => return Err(self.unreachable(&error)),
+            Err(error) => return Err(self.unreachable_error(&error)),
         };
-        verified.map_err(|error| self.refused(error))
+        verified.map_err(|error| self.explain_release_error(error))
     }
 
-    fn unsigned(&self) -> AnyError {
+    fn unsigned_error(&self) -> AnyError {
         Failure::Fetch
             .error(format!(
                 "the repository {} is not signed: it has Release, but neither InRelease nor Release.gpg",
@@ -278,7 +284,7 @@ impl Site<'_> {
             .hint("download the package, and set `source` to that file in a [[package]] section")
     }
 
-    fn unreachable(&self, error: &FetchError) -> AnyError {
+    fn unreachable_error(&self, error: &FetchError) -> AnyError {
         let hint = match (error.is_offline(), error.is_missing()) {
             (true, _) => "omit --offline: only the repository has the newest versions".to_owned(),
             (_, true) => format!(
@@ -293,7 +299,7 @@ impl Site<'_> {
     }
 
     /// Converts a release error into a message with a hint.
-    fn refused(&self, error: DebianReleaseError) -> AnyError {
+    fn explain_release_error(&self, error: DebianReleaseError) -> AnyError {
         let Repository {
             name, signed_by, ..
         } = self.repository;
@@ -344,13 +350,18 @@ impl Site<'_> {
     }
 }
 
-fn component(name: &str) -> Result<Component, AnyError> {
+fn parse_component(name: &str) -> Result<Component, AnyError> {
     let name = name.parse();
     name.map_err(|error: imgbuild_debian::lock::LockNameError| Failure::Recipe.error(error))
 }
 
 /// Warns that newly locked third-party packages may not stay available.
-pub(super) fn warn_of_deletion(recipe: &Recipe, old: Option<&Lock>, new: &Lock, events: &Events) {
+pub(super) fn warn_about_deletion(
+    recipe: &Recipe,
+    old: Option<&Lock>,
+    new: &Lock,
+    events: &Events,
+) {
     for Repository { name, .. } in &recipe.repositories {
         let is_old = |digest| {
             old.into_iter()

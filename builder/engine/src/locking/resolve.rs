@@ -40,7 +40,7 @@ pub struct Resolver<'a> {
 
 /// The result of resolution.
 #[derive(Debug)]
-pub struct Locked {
+pub struct ResolvedLock {
     /// Unless this is the old lock, its services and script problems are not filled in yet.
     pub lock: Lock,
     /// Names of all packages in the archive.
@@ -59,7 +59,7 @@ impl Resolver<'_> {
     ///
     /// The file timestamp changes only with the packages, so neither a renewal nor an etcd upgrade
     /// affects the lower layers.
-    pub fn lock(&self) -> Result<Locked, LockingError> {
+    pub fn lock(&self) -> Result<ResolvedLock, LockingError> {
         let mut archive = BTreeSet::new();
         let machines = self.resolve_machines(&mut archive)?;
         for (_, debian) in machines
@@ -74,11 +74,11 @@ impl Resolver<'_> {
             }
         }
         check_debian_etcd(self.recipe, &machines)?;
-        let lock = self.lock_of(machines)?;
-        Ok(Locked { lock, archive })
+        let lock = self.assemble_lock(machines)?;
+        Ok(ResolvedLock { lock, archive })
     }
 
-    fn lock_of(&self, mut machines: Vec<(Machine, Debian)>) -> Result<Lock, LockingError> {
+    fn assemble_lock(&self, mut machines: Vec<(Machine, Debian)>) -> Result<Lock, LockingError> {
         self.check_names(&machines)?;
         let pinner = EtcdPinner {
             old: self.old,
@@ -102,9 +102,9 @@ impl Resolver<'_> {
             .with_other_machines(machines)
             .with_content(self.content);
         let Some(old) = unchanged else {
-            return Ok(lock.of_same_cluster(self.old));
+            return Ok(lock.with_cluster_state(self.old));
         };
-        if old.etcds().eq(lock.etcds())
+        if old.pinned_etcds().eq(lock.pinned_etcds())
             && old.content == *self.content
             && old.check(self.recipe).is_ok()
         {
@@ -117,7 +117,7 @@ impl Resolver<'_> {
                 lock
             });
         }
-        Ok(lock.renewed(self.now).of_same_cluster(Some(old)))
+        Ok(lock.renewed(self.now).with_cluster_state(Some(old)))
     }
 
     /// Checks that every name to update is in the new or the previous lock.
@@ -154,7 +154,7 @@ impl Resolver<'_> {
             events: self.events,
         };
         let releases = source.current_releases()?;
-        let snapshot = snapshot_time(releases.newest())?;
+        let snapshot = snapshot_time(releases.newest_date())?;
         let mut all = Vec::new();
         for machine in self.recipe.machines() {
             let resolver = MachineResolver {

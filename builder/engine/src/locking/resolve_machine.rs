@@ -2,10 +2,10 @@
 
 use super::error::LockingError;
 use super::held_kernel;
-use super::indexes::{IndexSource, Indexes, Releases};
+use super::indexes::{ArchiveIndexes, IndexSource, SuiteReleases};
 use super::update_policy::UpdatePolicy;
-use crate::lock::selection::{for_users, selection};
-use crate::lock::sets::{BasePackages, combine};
+use crate::lock::selection::{packages_for_users, select_packages};
+use crate::lock::sets::{BasePackages, combine_bases};
 use crate::lock::{Debian, Lock};
 use imgbuild_base::event::Unit;
 use imgbuild_base::{Events, PackageOrigin};
@@ -22,7 +22,7 @@ pub(super) struct MachineResolver<'a> {
     pub(super) recipe: &'a Recipe,
     pub(super) machine: Machine,
     pub(super) source: &'a IndexSource<'a>,
-    pub(super) releases: &'a Releases,
+    pub(super) releases: &'a SuiteReleases,
     /// Indexes from outside Debian: third-party repositories and local packages.
     pub(super) others: &'a [VerifiedIndex],
     pub(super) old: Option<&'a Lock>,
@@ -38,11 +38,11 @@ impl MachineResolver<'_> {
         snapshot: &str,
         names: &mut BTreeSet<String>,
     ) -> Result<Debian, LockingError> {
-        let archive = self.archive(self.recipe.image.components_of(self.machine))?;
+        let archive = self.fetch_archive_indexes(self.recipe.image.components_of(self.machine))?;
         let task = self.events.start("resolving packages", None, Unit::Items);
-        let indexes = self.parse(&archive)?;
+        let indexes = self.parse_indexes(&archive)?;
         let bases = self.recipe.nodes_on(self.machine).bases().into_iter();
-        let resolved = bases.map(|base| Ok((base, self.packages(&indexes, base)?)));
+        let resolved = bases.map(|base| Ok((base, self.resolve_packages(&indexes, base)?)));
         let mut resolved = match resolved.collect::<Result<Vec<_>, LockingError>>() {
             Err(error @ LockingError::Resolve(_)) => {
                 if self.recipe.machines().len() > 1 {
@@ -51,7 +51,7 @@ impl MachineResolver<'_> {
                         self.machine
                     ));
                 }
-                return Err(self.in_other_components().unwrap_or(error));
+                return Err(self.missing_components_error().unwrap_or(error));
             }
             other => other?,
         };
@@ -67,7 +67,7 @@ impl MachineResolver<'_> {
                     self.events,
                 )
             });
-        let combined = combine(self.machine.board, resolved)?;
+        let combined = combine_bases(self.machine.board, resolved)?;
         let records = indexes.iter().flat_map(|index| &index.records);
         names.extend(records.map(|record| record.name.to_owned()));
         task.done();
@@ -84,7 +84,10 @@ impl MachineResolver<'_> {
     }
 
     /// Parses the Debian indexes and the additional ones.
-    fn parse<'i>(&'i self, archive: &'i Indexes) -> Result<Vec<Index<'i>>, LockingError> {
+    fn parse_indexes<'i>(
+        &'i self,
+        archive: &'i ArchiveIndexes,
+    ) -> Result<Vec<Index<'i>>, LockingError> {
         let mut indexes = archive.parse()?;
         for other in self.others {
             if self.is_foreign(&other.source().suite) {
@@ -107,13 +110,13 @@ impl MachineResolver<'_> {
 
     /// Returns an error naming the missing components, if enabling them would make all packages
     /// available.
-    fn in_other_components(&self) -> Option<LockingError> {
+    fn missing_components_error(&self) -> Option<LockingError> {
         let own = self.recipe.image.components_of(self.machine);
-        let archive = self.archive(&ArchiveComponent::ALL).ok()?;
-        let indexes = self.parse(&archive).ok()?;
+        let archive = self.fetch_archive_indexes(&ArchiveComponent::ALL).ok()?;
+        let indexes = self.parse_indexes(&archive).ok()?;
         let mut missing = BTreeMap::new();
         for base in self.recipe.nodes_on(self.machine).bases() {
-            for package in self.packages(&indexes, base).ok()?.packages {
+            for package in self.resolve_packages(&indexes, base).ok()?.packages {
                 let of = ArchiveComponent::ALL
                     .into_iter()
                     .find(|one| one.as_str() == package.component.as_str())
@@ -132,9 +135,12 @@ impl MachineResolver<'_> {
     }
 
     /// Fetches the indexes of `components` in every suite.
-    fn archive(&self, components: &[ArchiveComponent]) -> Result<Indexes, LockingError> {
+    fn fetch_archive_indexes(
+        &self,
+        components: &[ArchiveComponent],
+    ) -> Result<ArchiveIndexes, LockingError> {
         self.source
-            .indexes(self.releases, self.machine.arch, components)
+            .fetch_indexes(self.releases, self.machine.arch, components)
     }
 
     /// Resolves the packages of a base layer.
@@ -142,13 +148,13 @@ impl MachineResolver<'_> {
     /// The built-in exclusions apply to the builder's own packages, but not to those in the recipe
     /// or their dependencies. Resolution therefore runs twice: first without exclusions, to find
     /// what the recipe's packages need, and then with the exclusions that remain.
-    fn packages(
+    fn resolve_packages(
         &self,
         indexes: &[Index<'_>],
         base: &BaseSpec,
     ) -> Result<BasePackages, LockingError> {
         let selection =
-            selection(self.recipe, self.machine, base).map_err(LockingError::Selection)?;
+            select_packages(self.recipe, self.machine, base).map_err(LockingError::Selection)?;
         let debians = indexes
             .iter()
             .filter(|index| !self.is_foreign(&index.suite))
@@ -160,7 +166,7 @@ impl MachineResolver<'_> {
             .filter(|record| record.essential || standard.essential.contains(record.name))
             .filter(|record| !selection.is_replaced(record.name, is_named));
         let (mut wished, named) = requested_packages(essential, base)?;
-        for name in for_users(self.recipe, base, &selection) {
+        for name in packages_for_users(self.recipe, base, &selection) {
             let mut records = indexes.iter().flat_map(|index| &index.records);
             if records.any(|record| record.name == name) {
                 let name: PackageName = name.parse().map_err(LockingError::Wanted)?;
@@ -194,7 +200,7 @@ impl MachineResolver<'_> {
         let mut options = ResolveOptions {
             arch: self.machine.arch,
             exclude: BTreeSet::new(),
-            pins: self.pins(indexes, base)?,
+            pins: self.version_pins(indexes, base)?,
             versions: base.versions.clone(),
         };
         let mut whole = BTreeSet::new();
@@ -205,7 +211,8 @@ impl MachineResolver<'_> {
                     .iter()
                     .cloned()
                     .chain(roots.iter().map(Dependency::from));
-                let all = self.solve(indexes, &wanted.collect::<Vec<_>>(), &mut options)?;
+                let all =
+                    self.solve_with_fallback(indexes, &wanted.collect::<Vec<_>>(), &mut options)?;
                 whole = all.needed_by_first(wished.len());
                 let matters = |name: &PackageName| selection.recommended.contains(name.as_str());
                 let further = all.recommended(indexes, &all.needed_by_first(own), matters);
@@ -226,7 +233,9 @@ impl MachineResolver<'_> {
             .retain(|name| !roots.contains(name) && !whole.contains(name));
         roots.extend(whole.iter().cloned());
         let wanted: Vec<Dependency> = roots.iter().map(Dependency::from).collect();
-        let packages = self.solve(indexes, &wanted, &mut options)?.packages;
+        let packages = self
+            .solve_with_fallback(indexes, &wanted, &mut options)?
+            .packages;
         let mut told = base
             .backports
             .iter()
@@ -240,7 +249,7 @@ impl MachineResolver<'_> {
         Ok(BasePackages { packages, whole })
     }
 
-    fn solve(
+    fn solve_with_fallback(
         &self,
         indexes: &[Index<'_>],
         wanted: &[Dependency],
@@ -260,7 +269,7 @@ impl MachineResolver<'_> {
 
     /// Returns pins for the locked versions that are still available, and for packages that the
     /// recipe takes from backports, repositories or files.
-    fn pins(
+    fn version_pins(
         &self,
         indexes: &[Index<'_>],
         base: &BaseSpec,
@@ -290,7 +299,7 @@ impl MachineResolver<'_> {
         let mut pins: BTreeMap<_, _> = old
             .debian(self.machine)
             .versions_for(base, self.machine.board)
-            .filter(|package| !self.update.updates(package.name.as_str()))
+            .filter(|package| !self.update.should_update(package.name.as_str()))
             .filter(|package| available.contains(&(package.name.as_str(), package.sha256)))
             .map(|package| (package.name.clone(), Pin::Version(package.version.clone())))
             .collect();

@@ -15,7 +15,7 @@ pub enum UpdatePolicy {
 }
 
 impl UpdatePolicy {
-    pub(super) fn updates(&self, name: &str) -> bool {
+    pub(super) fn should_update(&self, name: &str) -> bool {
         match self {
             Self::Freeze | Self::Keep => false,
             Self::Update(names) => names.contains(name),

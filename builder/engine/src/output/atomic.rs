@@ -6,7 +6,7 @@
 //!
 //! The writer holds `flock(2)` on the partial file, so one without a lock was left by a killed run.
 
-use super::partial::Partial;
+use super::partial::PartialPath;
 use fs_err::os::unix::fs::OpenOptionsExt as _;
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 use rustix::io::Errno;
@@ -23,7 +23,7 @@ const MAX_LINKS: usize = 40;
 #[derive(Debug)]
 pub struct PendingFile {
     /// Declared before `file`, so that it is removed while the lock is still held.
-    partial: Partial,
+    partial: PartialPath,
     file: fs_err::File,
     target: PathBuf,
 }
@@ -33,14 +33,14 @@ impl PendingFile {
     pub fn begin(target: &Path) -> io::Result<Self> {
         let path = partial_path(target)?;
         loop {
-            let (partial, file) = match Partial::create(path.clone(), create_private) {
+            let (partial, file) = match PartialPath::create(path.clone(), create_private) {
                 Err(error) if error.kind() == ErrorKind::AlreadyExists => {
                     remove_leftover(target)?;
                     continue;
                 }
                 created => created?,
             };
-            if lock_at(&file, &path)? {
+            if lock_if_still_at(&file, &path)? {
                 return Ok(Self {
                     partial,
                     file,
@@ -57,16 +57,19 @@ impl PendingFile {
     }
 
     /// Moves the finished file into place, replacing any file or link of that name.
-    pub fn keep(self) -> io::Result<()> {
-        self.finish(|from, to| fs_err::rename(from, to))
+    pub fn persist(self) -> io::Result<()> {
+        self.sync_and_rename(|from, to| fs_err::rename(from, to))
     }
 
-    /// Like [`Self::keep`], but fails with `AlreadyExists` instead of replacing anything.
-    pub fn keep_new(self) -> io::Result<()> {
-        self.finish(rename_new)
+    /// Like [`Self::persist`], but fails with `AlreadyExists` instead of replacing anything.
+    pub fn persist_new(self) -> io::Result<()> {
+        self.sync_and_rename(rename_new)
     }
 
-    fn finish(self, rename: impl FnOnce(&Path, &Path) -> io::Result<()>) -> io::Result<()> {
+    fn sync_and_rename(
+        self,
+        rename: impl FnOnce(&Path, &Path) -> io::Result<()>,
+    ) -> io::Result<()> {
         self.file.sync_all()?;
         rename(self.partial.path(), &self.target)?;
         self.partial.forget();
@@ -83,7 +86,7 @@ impl PendingFile {
 
 /// Who may read a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Readers {
+pub enum FileVisibility {
     /// Keeps the existing mode. A new file is readable by everyone.
     Unchanged,
     Owner,
@@ -91,14 +94,14 @@ pub enum Readers {
 
 /// Replaces or creates a file that belongs to the user, such as a recipe, a lock or a secret.
 /// Follows symlinks, and keeps the mode and, if permitted, the owner and group.
-pub fn replace_file(path: &Path, content: &[u8], readers: Readers) -> io::Result<()> {
+pub fn replace_file(path: &Path, content: &[u8], readers: FileVisibility) -> io::Result<()> {
     let (path, old) = follow_links(path)?;
     let (mask, default) = match readers {
-        Readers::Unchanged => (0o777, 0o644),
-        Readers::Owner => (0o700, 0o600),
+        FileVisibility::Unchanged => (0o777, 0o644),
+        FileVisibility::Owner => (0o700, 0o600),
     };
     let Some(old) = old else {
-        return PendingFile::with_content(&path, content, default)?.keep();
+        return PendingFile::with_content(&path, content, default)?.persist();
     };
     if !old.is_file() {
         let text = format!("{} is not a regular file", path.display());
@@ -117,12 +120,12 @@ pub fn replace_file(path: &Path, content: &[u8], readers: Readers) -> io::Result
         mode &= 0o707 | ((mode & 0o007) << 3);
     }
     file.set_permissions(Permissions::from_mode(mode))?;
-    pending.keep()
+    pending.persist()
 }
 
 /// Calls [`replace_file`] for a text that needs no protection of its own.
 pub fn put_text(path: &Path, text: &str) -> io::Result<()> {
-    replace_file(path, text.as_bytes(), Readers::Unchanged)
+    replace_file(path, text.as_bytes(), FileVisibility::Unchanged)
 }
 
 /// Writes one of imgbuild's own outputs with exactly this mode, unless it already has that content.
@@ -132,12 +135,12 @@ pub fn put_file(dir: &Path, name: &str, content: &[u8], mode: u32) -> io::Result
     if has_content(&target, content) {
         return fs_err::set_permissions(&target, Permissions::from_mode(mode));
     }
-    PendingFile::with_content(&target, content, mode)?.keep()
+    PendingFile::with_content(&target, content, mode)?.persist()
 }
 
 /// Creates a new file. Fails with `AlreadyExists` if the file exists or is created concurrently.
 pub fn put_new_file(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
-    PendingFile::with_content(path, content, mode)?.keep_new()
+    PendingFile::with_content(path, content, mode)?.persist_new()
 }
 
 /// Creates a directory that only its owner can access. An existing directory keeps its mode.
@@ -180,7 +183,7 @@ pub(super) fn remove_leftover(target: &Path) -> io::Result<()> {
             }
             opened => opened?,
         };
-        if lock_at(&file, &path)? {
+        if lock_if_still_at(&file, &path)? {
             fs_err::remove_file(&path)?;
         }
         Ok(())
@@ -192,7 +195,7 @@ pub(super) fn remove_leftover(target: &Path) -> io::Result<()> {
 }
 
 /// Locks `file`, and returns whether it is still the one at `path`.
-fn lock_at(file: &fs_err::File, path: &Path) -> io::Result<bool> {
+fn lock_if_still_at(file: &fs_err::File, path: &Path) -> io::Result<bool> {
     // A file system without locks is still safe for one process at a time.
     let _ = file.file().lock();
     let now = match fs_err::symlink_metadata(path) {
@@ -275,12 +278,12 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("file");
         for (before, readers, content, after) in [
-            (0o600, Readers::Unchanged, "new", 0o600),
-            (0o664, Readers::Unchanged, "new", 0o664),
-            (0o444, Readers::Unchanged, "old", 0o444),
-            (0o644, Readers::Owner, "new", 0o600),
-            (0o644, Readers::Owner, "old", 0o600),
-            (0o400, Readers::Owner, "new", 0o400),
+            (0o600, FileVisibility::Unchanged, "new", 0o600),
+            (0o664, FileVisibility::Unchanged, "new", 0o664),
+            (0o444, FileVisibility::Unchanged, "old", 0o444),
+            (0o644, FileVisibility::Owner, "new", 0o600),
+            (0o644, FileVisibility::Owner, "old", 0o600),
+            (0o400, FileVisibility::Owner, "new", 0o400),
         ] {
             fs_err::write(&path, "old").unwrap();
             fs_err::set_permissions(&path, Permissions::from_mode(before)).unwrap();
@@ -340,7 +343,7 @@ mod tests {
         let path = dir.path().join("file");
         let pending = PendingFile::begin(&path).unwrap();
         fs_err::write(&path, "mine").unwrap();
-        let error = pending.keep_new().unwrap_err();
+        let error = pending.persist_new().unwrap_err();
         assert_eq!(error.kind(), ErrorKind::AlreadyExists);
         assert_eq!(text(&path), "mine");
         assert_eq!(fs_err::read_dir(dir.path()).unwrap().count(), 1);

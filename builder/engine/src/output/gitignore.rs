@@ -7,8 +7,8 @@
 //! `git init` often comes after the first build. So without a checkout, a path below the working
 //! directory gets its line in a `.gitignore` next to it, which works wherever the checkout will begin.
 
-use crate::output::permissions::word;
-use crate::output::{Readers, replace_file};
+use crate::output::permissions::shell_quote;
+use crate::output::{FileVisibility, replace_file};
 use ignore::Match;
 use ignore::gitignore::{Gitignore, GitignoreBuilder};
 use imgbuild_base::Events;
@@ -44,7 +44,7 @@ pub fn keep_out_of_git(private: PrivateFile<'_>, events: &Events) {
         return;
     }
     let (file, line) = place.file_and_line_to_add();
-    match place.add(&file, &line) {
+    match place.append_line(&file, &line) {
         _ if place.git.is_none() => {}
         Ok(()) => events.note(format!(
             "added `{line}` to {1}, so that git ignores {0}, which contains private keys",
@@ -56,7 +56,7 @@ pub fn keep_out_of_git(private: PrivateFile<'_>, events: &Events) {
              add the line `{line}` yourself, and do not commit {}",
             given.display(),
             file.display(),
-            word(given)
+            shell_quote(given)
         )),
     }
 }
@@ -78,7 +78,7 @@ pub(crate) fn warn_if_tracked(path: &Path, content: &[u8], events: &Events) {
             "git tracks the secret {} unencrypted: run `git rm --cached {}`, or encrypt it and add it \
              again. If it was ever pushed, treat it as leaked (see docs/security.md)",
             path.display(),
-            word(path)
+            shell_quote(path)
         ));
     }
 }
@@ -99,7 +99,7 @@ impl CheckoutPath {
             PrivateFile::File(path) | PrivateFile::NewSecret(path) => (path, false),
             PrivateFile::Directory(path) => (path, true),
         };
-        let path = resolve(path)?;
+        let path = canonicalize_partial(path)?;
         let mut above = path.ancestors().skip(1);
         let checkout = above.find_map(|dir| Some((dir, git_dir(dir)?)));
         let (top, git) = match checkout {
@@ -158,9 +158,9 @@ impl CheckoutPath {
             .ancestors()
             .skip(1)
             .map(|dir| self.top.join(dir))
-            .map(|dir| patterns(&dir, &dir.join(FILE)));
+            .map(|dir| load_patterns(&dir, &dir.join(FILE)));
         let exclude = self.git.iter();
-        let exclude = exclude.map(|git| patterns(&self.top, &git.join("info/exclude")));
+        let exclude = exclude.map(|git| load_patterns(&self.top, &git.join("info/exclude")));
         let (own, _) = GitignoreBuilder::new(&self.top).build_global();
         let whole = self.top.join(path);
         for patterns in nearest_first.chain(exclude).chain([own]) {
@@ -185,13 +185,13 @@ impl CheckoutPath {
         let seen = self.path.strip_prefix(dir).unwrap_or(&self.path);
         let line = match (self.is_dir, seen.extension()) {
             (false, Some(kind)) if kind == "secret" => "*.secret".to_owned(),
-            (false, _) => format!("/{}", escaped(seen)),
-            (true, _) => format!("/{}/", escaped(seen)),
+            (false, _) => format!("/{}", escape_pattern(seen)),
+            (true, _) => format!("/{}/", escape_pattern(seen)),
         };
         (self.top.join(dir).join(FILE), line)
     }
 
-    fn add(&self, file: &Path, line: &str) -> io::Result<()> {
+    fn append_line(&self, file: &Path, line: &str) -> io::Result<()> {
         let mut text = match fs_err::symlink_metadata(file) {
             // Git does not follow a symlinked `.gitignore`.
             Ok(about) if about.is_symlink() => {
@@ -209,7 +209,7 @@ impl CheckoutPath {
         }
         text.extend(line.as_bytes());
         text.push(b'\n');
-        replace_file(file, &text, Readers::Unchanged)?;
+        replace_file(file, &text, FileVisibility::Unchanged)?;
         if self.is_ignored() {
             Ok(())
         } else {
@@ -219,7 +219,7 @@ impl CheckoutPath {
 }
 
 /// Canonicalizes a path whose last components may not exist yet.
-fn resolve(path: &Path) -> Option<PathBuf> {
+fn canonicalize_partial(path: &Path) -> Option<PathBuf> {
     let path = std::path::absolute(path).ok()?;
     let there = path.ancestors().skip(1).find(|above| above.exists())?;
     let rest = path.strip_prefix(there).ok()?;
@@ -245,7 +245,7 @@ fn git_dir(dir: &Path) -> Option<PathBuf> {
 }
 
 /// Loads the patterns in `file`, relative to `dir`. A missing file or a symlink yields none.
-fn patterns(dir: &Path, file: &Path) -> Gitignore {
+fn load_patterns(dir: &Path, file: &Path) -> Gitignore {
     let mut builder = GitignoreBuilder::new(dir);
     let is_file = fs_err::symlink_metadata(file).is_ok_and(|about| about.is_file());
     if is_file {
@@ -256,7 +256,7 @@ fn patterns(dir: &Path, file: &Path) -> Gitignore {
 }
 
 /// Escapes a path so that it matches literally as a pattern.
-fn escaped(path: &Path) -> String {
+fn escape_pattern(path: &Path) -> String {
     let mut text = String::new();
     for char in path.to_string_lossy().chars() {
         if r"*?[]\ ".contains(char) {

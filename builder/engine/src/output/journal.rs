@@ -10,9 +10,9 @@ const FILE: &str = ".imgbuild-journal";
 
 /// The journal of a directory that this process has locked.
 #[derive(Debug)]
-pub(super) struct Journal(PathBuf);
+pub(super) struct BuildJournal(PathBuf);
 
-impl Journal {
+impl BuildJournal {
     /// Cleans up after an interrupted build.
     pub(super) fn open(dir: &Path) -> io::Result<Self> {
         let path = dir.join(FILE);
@@ -31,14 +31,14 @@ impl Journal {
     }
 
     /// Records a file that is about to be written.
-    pub(super) fn add(&self, name: &str) -> io::Result<()> {
+    pub(super) fn record_file(&self, name: &str) -> io::Result<()> {
         let mut options = fs_err::OpenOptions::new();
         let mut file = options.append(true).create(true).open(&self.0)?;
         file.write_all(format!("{name}\n").as_bytes())
     }
 }
 
-impl Drop for Journal {
+impl Drop for BuildJournal {
     fn drop(&mut self) {
         // The file does not exist if nothing was written.
         let _ = fs_err::remove_file(&self.0);

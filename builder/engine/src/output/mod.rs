@@ -20,11 +20,11 @@ pub mod permissions;
 pub mod ssh_addresses;
 
 pub use atomic::{
-    PendingFile, Readers, make_private_dir, put_file, put_new_file, put_text, replace_file,
+    FileVisibility, PendingFile, make_private_dir, put_file, put_new_file, put_text, replace_file,
     sync_directory_of,
 };
 
-use crate::output::journal::Journal;
+use crate::output::journal::BuildJournal;
 use crate::output::names::NameTemplate;
 use imgbuild_base::{AnyError, Digest, Events, Failure, Hasher, Kind, NodeName, Tree};
 use imgbuild_formats::bmap::RangeDigests;
@@ -49,7 +49,7 @@ pub struct OutDir {
     state: OutputState,
     events: Events,
     /// Declared before `_lock`, so that it is removed while the lock is still held.
-    journal: Journal,
+    journal: BuildJournal,
     _lock: File,
 }
 
@@ -90,7 +90,7 @@ pub struct ImageState {
 
 impl OutputState {
     /// Loads a directory's state file. If it cannot be read, the images are simply rewritten.
-    fn of(dir: &Path) -> Self {
+    fn load(dir: &Path) -> Self {
         let text = fs_err::read(dir.join(STATE)).ok();
         text.and_then(|text| serde_json::from_slice(&text).ok())
             .unwrap_or_default()
@@ -99,23 +99,23 @@ impl OutputState {
 
 impl ImageState {
     /// Whether the file still matches this state.
-    fn is_of(&self, path: &Path) -> bool {
+    fn matches_metadata(&self, path: &Path) -> bool {
         fs_err::symlink_metadata(path).is_ok_and(|now| {
             now.is_file()
                 && now.len() == self.size
-                && mtime(&now) == self.mtime
+                && mtime_nanos(&now) == self.mtime
                 && now.ino() == self.inode
                 && now.mode() & 0o777 == 0o600
         })
     }
 
     /// Whether the file has the content that was built, even if it has been copied or touched since.
-    fn has_content_of(&self, path: &Path) -> io::Result<bool> {
+    fn matches_content(&self, path: &Path) -> io::Result<bool> {
         let now = fs_err::symlink_metadata(path)?;
         if !now.is_file() || now.len() != self.size {
             return Ok(false);
         }
-        if self.is_of(path) {
+        if self.matches_metadata(path) {
             return Ok(true);
         }
         let mut hasher = Hasher::new();
@@ -128,13 +128,13 @@ impl ImageState {
 /// not modify the directory.
 pub(crate) fn unchanged_image(dir: &Path, name: &str) -> Option<PathBuf> {
     let path = dir.join(name);
-    let state = OutputState::of(dir).images.remove(name)?;
-    state.is_of(&path).then_some(path)
+    let state = OutputState::load(dir).images.remove(name)?;
+    state.matches_metadata(&path).then_some(path)
 }
 
 /// Returns the custom name template recorded in a directory, if any.
-pub(crate) fn template(dir: &Path) -> Option<NameTemplate> {
-    OutputState::of(dir).names?.parse().ok()
+pub(crate) fn recorded_template(dir: &Path) -> Option<NameTemplate> {
+    OutputState::load(dir).names?.parse().ok()
 }
 
 impl OutDir {
@@ -159,9 +159,9 @@ impl OutDir {
         build_lock::lock(&lock, &path.display().to_string(), events)?;
         Ok(Self {
             path: path.to_owned(),
-            state: OutputState::of(path),
+            state: OutputState::load(path),
             events: events.clone(),
-            journal: Journal::open(path)?,
+            journal: BuildJournal::open(path)?,
             _lock: lock,
         })
     }
@@ -171,9 +171,9 @@ impl OutDir {
     }
 
     /// Returns the state of image `name` if it was built with `key` and has not been modified.
-    pub fn unchanged(&self, name: &str, key: Digest) -> Option<&ImageState> {
+    pub fn unchanged_state(&self, name: &str, key: Digest) -> Option<&ImageState> {
         let state = self.state.images.get(name)?;
-        let same = state.key == key && state.is_of(&self.path.join(name));
+        let same = state.key == key && state.matches_metadata(&self.path.join(name));
         same.then_some(state)
     }
 
@@ -183,25 +183,25 @@ impl OutDir {
         name: &str,
         write: impl FnOnce(&fs_err::File) -> io::Result<T>,
     ) -> io::Result<T> {
-        let pending = self.begin(name)?;
+        let pending = self.begin_file(name)?;
         let value = write(pending.file())?;
-        pending.keep()?;
+        pending.persist()?;
         Ok(value)
     }
 
-    /// Starts writing a file. It appears under its final name only after [`PendingFile::keep`].
-    pub fn begin(&self, name: &str) -> io::Result<PendingFile> {
+    /// Starts writing a file. It appears under its final name only after [`PendingFile::persist`].
+    pub fn begin_file(&self, name: &str) -> io::Result<PendingFile> {
         let target = self.path.join(name);
         match target.parent() {
             Some(parent) if parent != self.path => make_private_dir(parent)?,
             _ => {}
         }
-        self.journal.add(name)?;
+        self.journal.record_file(name)?;
         PendingFile::begin(&target)
     }
 
     /// Records an image's state and owner, and returns its size in bytes.
-    pub fn remember(
+    pub fn record_image(
         &mut self,
         name: &str,
         owner: Option<&NodeName>,
@@ -216,7 +216,7 @@ impl OutDir {
             size: now.len(),
             content: known.and_then(|old| old.content),
             owner: owner.map(ToString::to_string),
-            mtime: mtime(&now),
+            mtime: mtime_nanos(&now),
             inode: now.ino(),
         };
         let size = state.size;
@@ -225,7 +225,7 @@ impl OutDir {
     }
 
     /// Returns an image's allocated size in bytes, calling `count` if it has not been recorded.
-    pub(crate) fn content<E>(
+    pub(crate) fn allocated_size<E>(
         &mut self,
         name: &str,
         count: impl FnOnce() -> Result<u64, E>,
@@ -242,13 +242,13 @@ impl OutDir {
     }
 
     /// Records the name template for node files.
-    pub fn remember_names(&mut self, template: &NameTemplate) {
+    pub fn record_names(&mut self, template: &NameTemplate) {
         let asked = (*template != NameTemplate::default()).then(|| template.to_string());
         self.state.names = asked;
     }
 
     /// Returns the hash state of the common prefix of the last images written.
-    pub const fn head(&self) -> Option<&PrefixDigest> {
+    pub const fn prefix_digest(&self) -> Option<&PrefixDigest> {
         self.state.head.as_ref()
     }
 
@@ -256,14 +256,14 @@ impl OutDir {
         &self.state.ranges
     }
 
-    pub fn remember_ranges(&mut self, ranges: Option<RangeDigests>) {
+    pub fn record_ranges(&mut self, ranges: Option<RangeDigests>) {
         if let Some(ranges) = ranges {
             self.state.ranges = ranges;
         }
     }
 
     /// Records the hash state of the common prefix of the images just written.
-    pub fn remember_head(&mut self, head: Option<PrefixDigest>) {
+    pub fn record_prefix_digest(&mut self, head: Option<PrefixDigest>) {
         if head.is_some() {
             self.state.head = head;
         }
@@ -277,7 +277,7 @@ impl OutDir {
                 continue;
             }
             let path = self.path.join(name);
-            match state.has_content_of(&path) {
+            match state.matches_content(&path) {
                 Ok(true) => fs_err::remove_file(&path)?,
                 Ok(false) => self.events.warn(format!(
                     "{} is obsolete, but has changed since it was built: delete it if you do not \
@@ -303,13 +303,13 @@ impl OutDir {
     }
 
     /// Writes a small file, unless it already has this content.
-    pub fn put(&self, name: &str, content: &[u8]) -> io::Result<()> {
+    pub fn put_if_changed(&self, name: &str, content: &[u8]) -> io::Result<()> {
         self.put_with_mode(name, content, 0o600)
     }
 
     pub(crate) fn put_with_mode(&self, name: &str, content: &[u8], mode: u32) -> io::Result<()> {
         if !atomic::has_content(&self.path.join(name), content) {
-            self.journal.add(name)?;
+            self.journal.record_file(name)?;
         }
         put_file(&self.path, name, content, mode)
     }
@@ -343,11 +343,11 @@ impl OutDir {
             let error = Failure::Other.error(error);
             error.while_doing("encoding the state of the output directory")
         })?;
-        Ok(self.put(STATE, &text)?)
+        Ok(self.put_if_changed(STATE, &text)?)
     }
 }
 
-fn mtime(meta: &std::fs::Metadata) -> i128 {
+fn mtime_nanos(meta: &std::fs::Metadata) -> i128 {
     i128::from(meta.mtime()) * 1_000_000_000 + i128::from(meta.mtime_nsec())
 }
 
@@ -362,14 +362,15 @@ mod tests {
         let mut out = OutDir::open(&dir.path().join("o"), &Events::none()).unwrap();
         let key = Digest::of(b"key");
         out.write("a.img", |mut file| file.write_all(b"x")).unwrap();
-        out.remember("a.img", None, key, Digest::of(b"x")).unwrap();
-        assert!(out.unchanged("a.img", key).is_some());
-        assert!(out.unchanged("a.img", Digest::of(b"other")).is_none());
+        out.record_image("a.img", None, key, Digest::of(b"x"))
+            .unwrap();
+        assert!(out.unchanged_state("a.img", key).is_some());
+        assert!(out.unchanged_state("a.img", Digest::of(b"other")).is_none());
         out.finish().unwrap();
         let out = OutDir::open(&dir.path().join("o"), &Events::none()).unwrap();
-        assert!(out.unchanged("a.img", key).is_some());
+        assert!(out.unchanged_state("a.img", key).is_some());
         fs_err::write(out.path().join("a.img"), "y").unwrap();
-        assert!(out.unchanged("a.img", key).is_none());
+        assert!(out.unchanged_state("a.img", key).is_none());
     }
 
     #[test]
@@ -393,7 +394,7 @@ mod tests {
         for name in names {
             out.write(name, |mut file| file.write_all(b"x")).unwrap();
             let digest = Digest::of(b"x");
-            out.remember(name, None, digest, digest).unwrap();
+            out.record_image(name, None, digest, digest).unwrap();
         }
         for (name, content) in [("copied", "x"), ("edited", "y")] {
             fs_err::write(path.join("new"), content).unwrap();

@@ -52,7 +52,7 @@ pub struct NameTemplate(Vec<TemplatePiece>);
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NameTemplateError {
-    #[error("unknown placeholder {{{0}}}: expected {known}", known = known())]
+    #[error("unknown placeholder {{{0}}}: expected {known}", known = list_placeholders())]
     Unknown(String),
     #[error("{0:?} has an unmatched brace: write, for example, {{cluster}}-{{node}}")]
     Brace(String),
@@ -60,7 +60,7 @@ pub enum NameTemplateError {
     File(#[from] FileNameError),
 }
 
-fn known() -> String {
+fn list_placeholders() -> String {
     Placeholder::ALL
         .map(|word| format!("{{{}}}", word.as_str()))
         .join(", ")
@@ -100,7 +100,9 @@ impl FromStr for NameTemplate {
         let template = Self(pieces);
         // Placeholders only expand to characters that are valid in file names, so any value will
         // do.
-        template.filled(|_| "word".to_owned()).parse::<FileName>()?;
+        template
+            .fill_with(|_| "word".to_owned())
+            .parse::<FileName>()?;
         Ok(template)
     }
 }
@@ -115,7 +117,7 @@ impl fmt::Display for NameTemplate {
 }
 
 impl NameTemplate {
-    fn filled(&self, value: impl Fn(Placeholder) -> String) -> String {
+    fn fill_with(&self, value: impl Fn(Placeholder) -> String) -> String {
         self.0
             .iter()
             .map(|piece| match piece {
@@ -126,11 +128,11 @@ impl NameTemplate {
     }
 
     /// Expands the template for `node`, using `called` for `{node}`.
-    pub fn name(&self, recipe: &Recipe, lock: &Lock, node: &Node, called: &str) -> String {
-        self.filled(|word| match word {
+    pub fn expand(&self, recipe: &Recipe, lock: &Lock, node: &Node, called: &str) -> String {
+        self.fill_with(|word| match word {
             Placeholder::Node => called.to_owned(),
             Placeholder::Cluster => recipe.cluster.name.to_string(),
-            Placeholder::Etcd => etcd(lock, node),
+            Placeholder::Etcd => etcd_version(lock, node),
             Placeholder::Arch => node.machine().arch.to_string(),
             Placeholder::Board => node.machine().board.as_str().to_owned(),
         })
@@ -138,7 +140,7 @@ impl NameTemplate {
 }
 
 /// Returns a node's etcd version, sanitised for use in a file name.
-fn etcd(lock: &Lock, node: &Node) -> String {
+fn etcd_version(lock: &Lock, node: &Node) -> String {
     let version = match node.etcd_binaries().map(|(source, _)| source.version()) {
         None => "none".to_owned(),
         Some(Some(version)) => version.to_string(),
@@ -197,7 +199,7 @@ impl OutputNames {
     /// # Errors
     /// Fails if a name is invalid or shared by two nodes.
     pub fn new(template: NameTemplate, recipe: &Recipe, lock: &Lock) -> Result<Self, AnyError> {
-        let name = |node: &Node, called: &str| template.name(recipe, lock, node, called);
+        let name = |node: &Node, called: &str| template.expand(recipe, lock, node, called);
         let of: BTreeMap<NodeName, String> = recipe
             .nodes
             .iter()
@@ -221,12 +223,12 @@ impl OutputNames {
         self.of.get(node).map_or(node.as_str(), String::as_str)
     }
 
-    pub fn file(&self, node: &NodeName, format: ImageFormat) -> String {
+    pub fn file_name(&self, node: &NodeName, format: ImageFormat) -> String {
         format!("{}{}", self.stem(node), format.suffix().unwrap_or_default())
     }
 
     /// Returns a sample file name for messages, with `NODE` as the node name.
-    pub fn example(&self, format: ImageFormat) -> String {
+    pub fn example_name(&self, format: ImageFormat) -> String {
         format!("{}{}", self.example, format.suffix().unwrap_or_default())
     }
 }

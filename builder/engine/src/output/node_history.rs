@@ -22,12 +22,12 @@ pub const MOVING_PAGE: &str = "docs/moving-nodes.md";
 
 /// An address or a name that a node had.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Former {
+pub enum FormerIdentity {
     Address(IpAddr),
     Name(NodeName),
 }
 
-impl FromStr for Former {
+impl FromStr for FormerIdentity {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
@@ -38,7 +38,7 @@ impl FromStr for Former {
     }
 }
 
-impl fmt::Display for Former {
+impl fmt::Display for FormerIdentity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Address(address) => address.fmt(f),
@@ -52,7 +52,7 @@ struct RecordedNode {
     name: NodeName,
     address: IpAddr,
     /// The newest first. Any of them may be in use: not every build reaches the nodes.
-    former: Vec<Former>,
+    former: Vec<FormerIdentity>,
 }
 
 impl RecordedNode {
@@ -66,10 +66,10 @@ impl RecordedNode {
     }
 
     /// Returns whether `former` differs from the current name and address.
-    fn add_former(&mut self, former: Former) -> bool {
+    fn add_former(&mut self, former: FormerIdentity) -> bool {
         let is_current = [
-            Former::Name(self.name.clone()),
-            Former::Address(self.address),
+            FormerIdentity::Name(self.name.clone()),
+            FormerIdentity::Address(self.address),
         ];
         let differs = !is_current.contains(&former);
         if differs {
@@ -85,7 +85,7 @@ impl RecordedNode {
 pub struct NodeHistory {
     nodes: Vec<RecordedNode>,
     /// The differences between the record and the recipe.
-    changes: BTreeMap<NodeName, Vec<Former>>,
+    changes: BTreeMap<NodeName, Vec<FormerIdentity>>,
 }
 
 impl NodeHistory {
@@ -112,7 +112,10 @@ impl NodeHistory {
                 for former in old.former.iter().rev() {
                     new.add_former(former.clone());
                 }
-                let mut last = vec![Former::Name(old.name.clone()), Former::Address(old.address)];
+                let mut last = vec![
+                    FormerIdentity::Name(old.name.clone()),
+                    FormerIdentity::Address(old.address),
+                ];
                 last.retain(|former| new.add_former(former.clone()));
                 if !last.is_empty() {
                     changes.insert(node.name.clone(), last);
@@ -137,15 +140,15 @@ impl NodeHistory {
     }
 
     /// Returns the node's former names and addresses, the newest first.
-    pub fn list_former(&self, node: &NodeName) -> &[Former] {
+    pub fn list_former(&self, node: &NodeName) -> &[FormerIdentity] {
         let found = self.nodes.iter().find(|it| it.name == *node);
         found.map_or(&[], |it| &it.former)
     }
 
     pub fn list_addresses(&self, node: &NodeName) -> Vec<IpAddr> {
         let addresses = self.list_former(node).iter().filter_map(|it| match it {
-            Former::Address(address) => Some(*address),
-            Former::Name(_) => None,
+            FormerIdentity::Address(address) => Some(*address),
+            FormerIdentity::Name(_) => None,
         });
         addresses.collect()
     }
@@ -154,13 +157,13 @@ impl NodeHistory {
     pub fn list_names(&self, node: &NodeName) -> Vec<&NodeName> {
         let is_free = |name: &NodeName| self.nodes.iter().all(|other| other.name != *name);
         let names = self.list_former(node).iter().filter_map(|it| match it {
-            Former::Name(name) if is_free(name) => Some(name),
+            FormerIdentity::Name(name) if is_free(name) => Some(name),
             _ => None,
         });
         names.collect()
     }
 
-    pub fn add_former(&mut self, node: &NodeName, former: Former) {
+    pub fn add_former(&mut self, node: &NodeName, former: FormerIdentity) {
         if let Some(found) = self.nodes.iter_mut().find(|it| it.name == *node) {
             found.add_former(former);
         }
@@ -190,10 +193,10 @@ impl NodeHistory {
 }
 
 /// Returns a clause such as `pi was named etcd-2 and was at 10.40.0.12`.
-pub fn describe_former(node: &NodeName, former: &[Former]) -> String {
+pub fn describe_former(node: &NodeName, former: &[FormerIdentity]) -> String {
     let clauses = former.iter().map(|former| match former {
-        Former::Name(name) => format!("was named {name}"),
-        Former::Address(address) => format!("was at {address}"),
+        FormerIdentity::Name(name) => format!("was named {name}"),
+        FormerIdentity::Address(address) => format!("was at {address}"),
     });
     format!("{node} {}", clauses.collect::<Vec<_>>().join(" and "))
 }

@@ -6,19 +6,19 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 static PARTIAL: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
 
-fn registered() -> MutexGuard<'static, Vec<PathBuf>> {
+fn lock_registry() -> MutexGuard<'static, Vec<PathBuf>> {
     PARTIAL.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Removes all unfinished paths before the process exits. Anything that cannot be removed is
 /// cleaned up by the next run.
 pub fn remove_all() {
-    for path in registered().iter() {
-        let _ = remove(path);
+    for path in lock_registry().iter() {
+        let _ = remove_path(path);
     }
 }
 
-fn remove(path: &Path) -> io::Result<()> {
+fn remove_path(path: &Path) -> io::Result<()> {
     if fs_err::symlink_metadata(path)?.is_dir() {
         fs_err::remove_dir_all(path)
     } else {
@@ -27,18 +27,18 @@ fn remove(path: &Path) -> io::Result<()> {
 }
 
 /// A file or directory that this process has created. It is removed when the run is interrupted or
-/// fails before [`Partial::keep`].
+/// fails before [`PartialPath::persist`].
 #[derive(Debug)]
-pub struct Partial {
+pub struct PartialPath {
     path: PathBuf,
     /// False once the path has been moved, after which another process may use the name.
     is_owned: bool,
 }
 
-impl Partial {
+impl PartialPath {
     /// Registers a path that this process has just created.
     pub fn new(path: PathBuf) -> Self {
-        Self::register(path, &mut registered())
+        Self::register(path, &mut lock_registry())
     }
 
     /// Calls `create` and registers the path if it succeeds, with no interrupt in between.
@@ -46,7 +46,7 @@ impl Partial {
         path: PathBuf,
         create: impl FnOnce(&Path) -> io::Result<T>,
     ) -> io::Result<(Self, T)> {
-        let mut all = registered();
+        let mut all = lock_registry();
         let created = create(&path)?;
         Ok((Self::register(path, &mut all), created))
     }
@@ -64,7 +64,7 @@ impl Partial {
     }
 
     /// Moves the finished file or directory into place.
-    pub fn keep(self, to: &Path) -> io::Result<()> {
+    pub fn persist(self, to: &Path) -> io::Result<()> {
         fs_err::rename(&self.path, to)?;
         self.forget();
         Ok(())
@@ -76,15 +76,15 @@ impl Partial {
     }
 }
 
-impl Drop for Partial {
+impl Drop for PartialPath {
     fn drop(&mut self) {
-        let mut all = registered();
+        let mut all = lock_registry();
         if let Some(at) = all.iter().position(|path| *path == self.path) {
             all.swap_remove(at);
         }
         if self.is_owned {
             // The next run cleans up if this fails.
-            let _ = remove(&self.path);
+            let _ = remove_path(&self.path);
         }
     }
 }

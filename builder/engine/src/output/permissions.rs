@@ -14,13 +14,13 @@ pub fn warn_if_shared(path: &Path, events: &Events) {
         events.warn(format!(
             "other users can read {}, which contains a secret: run chmod 600 {}",
             path.display(),
-            word(path)
+            shell_quote(path)
         ));
     }
 }
 
 /// Quotes a path for use as a shell argument.
-pub fn word(path: &Path) -> String {
+pub fn shell_quote(path: &Path) -> String {
     let text = path.to_string_lossy();
     let plain = |c: char| c.is_ascii_alphanumeric() || "/._-+=:,@%".contains(c);
     if !text.is_empty() && text.chars().all(plain) && !text.starts_with('-') {

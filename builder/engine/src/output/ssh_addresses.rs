@@ -28,7 +28,11 @@ pub fn candidates(sshd: Option<&SshdConfig<'_>>, node: &Node, out: &Path) -> Vec
         address.parse().ok().filter(|_| is_own)
     });
     let mut all = Vec::new();
-    for address in current.into_iter().chain(recorded).chain([default(node)]) {
+    for address in current
+        .into_iter()
+        .chain(recorded)
+        .chain([default_address(node)])
+    {
         if !all.contains(&address) {
             all.push(address);
         }
@@ -42,7 +46,7 @@ pub fn record(composer: &Composer<'_>, recipe: &Recipe, out: &Path) -> io::Resul
     for node in &recipe.nodes {
         let sshd = composer.sshd_config(node).ok().flatten();
         for address in candidates(sshd.as_ref(), node, out) {
-            if address != default(node) {
+            if address != default_address(node) {
                 text += &format!("{} {} {address}\n", node.name, node.address);
             }
         }
@@ -53,6 +57,6 @@ pub fn record(composer: &Composer<'_>, recipe: &Recipe, out: &Path) -> io::Resul
     put_file(out, FILE, text.as_bytes(), 0o644)
 }
 
-const fn default(node: &Node) -> SocketAddr {
+const fn default_address(node: &Node) -> SocketAddr {
     SocketAddr::new(node.address, DEFAULT_PORT)
 }

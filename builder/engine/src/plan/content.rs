@@ -16,7 +16,7 @@ use crate::steps::layer::{LayerName, PlannedLayer};
 use crate::steps::program::InstalledProgram;
 use crate::steps::public_files::PublicSections;
 use crate::steps::released_layer::ReleasedLayer;
-use crate::steps::squash::Squash;
+use crate::steps::squash::SquashSettings;
 use imgbuild_base::{Arch, ByteSize, Digest};
 use imgbuild_formats::oci::Blob;
 use imgbuild_recipe::resolved::{Artifact, ArtifactSource, ContainerImage, ImageOrigin, Node};
@@ -43,17 +43,17 @@ pub struct ContentLayer {
 }
 
 impl ContentLayer {
-    pub(super) fn planned(&self) -> PlannedLayer {
+    pub(super) fn to_planned(&self) -> PlannedLayer {
         PlannedLayer::new(self.name.clone(), self.step.clone())
     }
 }
 
-pub(super) fn layers(
+pub(super) fn plan_layers(
     graph: &mut StepGraph,
     input: &PlanInput<'_>,
     node: &Node,
     base: &StepHandle<WriteBaseLayer>,
-    squash: Squash,
+    squash: SquashSettings,
 ) -> Result<Vec<ContentLayer>, PlanError> {
     let limit = if squash.verity {
         MAX_SIGNED_LAYERS
@@ -61,11 +61,11 @@ pub(super) fn layers(
         MAX_LAYERS
     };
     let mut layers = Vec::new();
-    for (name, artifacts) in groups(&node.system.artifacts, limit) {
+    for (name, artifacts) in group_artifacts(&node.system.artifacts, limit) {
         let is_local = artifacts.iter().any(|artifact| artifact.source.is_local());
-        let parts = match released(input, node, &name).filter(|_| is_local) {
+        let parts = match released_part(input, node, &name).filter(|_| is_local) {
             Some(part) => vec![part?],
-            None => parts(graph, input, node.machine().arch, artifacts)?,
+            None => plan_parts(graph, input, node.machine().arch, artifacts)?,
         };
         layers.push((name, is_local, parts));
     }
@@ -78,7 +78,7 @@ pub(super) fn layers(
             }),
         });
         let name = LayerName::PUBLIC_FILES;
-        let part = released(input, node, &name).transpose()?.or(own);
+        let part = released_part(input, node, &name).transpose()?.or(own);
         layers.push((name, true, Vec::from_iter(part)));
     }
     let plan = |(name, is_local, parts): (LayerName, bool, Vec<ContentPart>)| {
@@ -107,7 +107,7 @@ fn unused_subject(graph: &StepGraph, subject: &str, node: &Node) -> String {
 }
 
 /// Adds the steps that provide the files of `artifacts`.
-pub(super) fn parts<'a>(
+pub(super) fn plan_parts<'a>(
     graph: &mut StepGraph,
     input: &PlanInput<'_>,
     arch: Arch,
@@ -116,13 +116,13 @@ pub(super) fn parts<'a>(
     let part = |artifact: &Artifact| {
         Ok(ContentPart {
             origin: PartOrigin::Artifact(artifact.name.clone()),
-            source: source(graph, input, arch, artifact)?,
+            source: plan_source(graph, input, arch, artifact)?,
         })
     };
     artifacts.into_iter().map(part).collect()
 }
 
-fn source(
+fn plan_source(
     graph: &mut StepGraph,
     input: &PlanInput<'_>,
     arch: Arch,
@@ -131,11 +131,11 @@ fn source(
     let name = &artifact.name;
     match &artifact.source {
         ArtifactSource::Program(program) => Ok(Arc::new(InstalledProgram {
-            program: go::compile(graph, input, arch, name, program)?,
+            program: go::plan_compile(graph, input, arch, name, program)?,
             bin_dir: program.bin_dir.clone(),
         })),
         ArtifactSource::Download(download) => {
-            let locked = input.lock.content.download(name, &download.url);
+            let locked = input.lock.content.find_download(name, &download.url);
             let locked = locked.ok_or_else(|| PlanError::NotLocked(name.clone()))?;
             let fetch = FetchDownload {
                 name: name.clone(),
@@ -169,7 +169,11 @@ fn image_content(
     image: &ContainerImage,
 ) -> Result<ImageContent, PlanError> {
     let not_locked = || PlanError::NotLocked(name.clone());
-    let locked = input.lock.content.image(image, arch).ok_or_else(not_locked);
+    let locked = input
+        .lock
+        .content
+        .find_image(image, arch)
+        .ok_or_else(not_locked);
     match &image.origin {
         ImageOrigin::Registry => {
             let mut fetch = |locked: &LockedBlob| {
@@ -198,7 +202,9 @@ fn image_content(
             let own = input.recipe.nodes_with_arch(arch).artifacts();
             let mut all = own.into_iter().chain(input.recipe.artifacts());
             let program = all.find(|one| one.name == *name).ok_or_else(not_locked)?;
-            Ok(ImageContent::Program(source(graph, input, arch, program)?))
+            Ok(ImageContent::Program(plan_source(
+                graph, input, arch, program,
+            )?))
         }
     }
 }
@@ -207,9 +213,13 @@ fn image_content(
 /// sometimes in addition to the compressed layers.
 pub(super) fn space_for_images(input: &PlanInput<'_>, node: &Node) -> ByteSize {
     let size = |artifact: &Artifact| match &artifact.source {
-        ArtifactSource::ContainerImage(image) => {
-            Some(input.lock.content.image(image, node.machine().arch)?.size)
-        }
+        ArtifactSource::ContainerImage(image) => Some(
+            input
+                .lock
+                .content
+                .find_image(image, node.machine().arch)?
+                .size,
+        ),
         _ => None,
     };
     let sizes = node.system.artifacts.iter().filter_map(size);
@@ -217,7 +227,7 @@ pub(super) fn space_for_images(input: &PlanInput<'_>, node: &Node) -> ByteSize {
 }
 
 /// Returns the release's copy of a layer, if a release is being rebuilt.
-fn released(
+fn released_part(
     input: &PlanInput<'_>,
     node: &Node,
     name: &LayerName,
@@ -229,7 +239,7 @@ fn released(
         .get(&node.name)
         .into_iter()
         .flatten();
-    Some(match files.find(|(file, _)| name.is_of_file(file)) {
+    Some(match files.find(|(file, _)| name.matches_file(file)) {
         Some((_, layer)) => Ok(ContentPart {
             origin: PartOrigin::Release,
             source: Arc::new(ReleasedLayer(layer.clone())),
@@ -239,7 +249,7 @@ fn released(
 }
 
 /// Distributes artifacts over at most `limit` layers.
-fn groups(artifacts: &[Artifact], limit: u8) -> Vec<(LayerName, Vec<&Artifact>)> {
+fn group_artifacts(artifacts: &[Artifact], limit: u8) -> Vec<(LayerName, Vec<&Artifact>)> {
     let mut sorted: Vec<&Artifact> = artifacts.iter().collect();
     sorted.sort_by_key(|artifact| &artifact.name);
     let mut groups: BTreeMap<usize, Vec<&Artifact>> = BTreeMap::new();
@@ -253,6 +263,6 @@ fn groups(artifacts: &[Artifact], limit: u8) -> Vec<(LayerName, Vec<&Artifact>)>
     }
     let named = groups
         .into_values()
-        .map(|all| (LayerName::of_artifacts(&all), all));
+        .map(|all| (LayerName::for_artifacts(&all), all));
     named.collect()
 }

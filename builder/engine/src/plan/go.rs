@@ -15,7 +15,7 @@ use imgbuild_recipe::values::{ArtifactName, GoSource};
 pub(super) const MAX_COST: u64 = u64::MAX;
 
 /// Adds the steps that fetch the toolchain and the modules of `lock`.
-pub(super) fn inputs(
+pub(super) fn plan_inputs(
     graph: &mut StepGraph,
     lock: &GoLock,
     subject: String,
@@ -32,7 +32,7 @@ pub(super) fn inputs(
 }
 
 /// Adds the steps that compile a recipe's program.
-pub(super) fn compile(
+pub(super) fn plan_compile(
     graph: &mut StepGraph,
     input: &PlanInput<'_>,
     arch: Arch,
@@ -43,7 +43,7 @@ pub(super) fn compile(
     let locked = input
         .lock
         .content
-        .program(name, program)
+        .find_program(name, program)
         .ok_or_else(not_locked)?;
     let mut lock = locked.go.clone();
     let mut local = None;
@@ -57,7 +57,7 @@ pub(super) fn compile(
         local = Some(module.clone());
     }
     let subject = unused_subject(graph, name);
-    let (toolchain, modules) = inputs(graph, &locked.go, subject.clone());
+    let (toolchain, modules) = plan_inputs(graph, &locked.go, subject.clone());
     let step = CompileProgram {
         name: name.clone(),
         module: locked.module.clone(),

@@ -21,7 +21,7 @@ pub struct LocalContent {
 }
 
 impl LocalContent {
-    pub(crate) fn released(layers: ReleasedLayers) -> Self {
+    pub(crate) fn from_release(layers: ReleasedLayers) -> Self {
         Self {
             released: Some(layers),
             ..Self::default()

@@ -49,7 +49,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The complete plan for a build.
 #[derive(Debug)]
-pub struct Plan {
+pub struct BuildPlan {
     pub graph: StepGraph,
     /// Timestamp of all content that is not shared.
     pub epoch: Epoch,
@@ -76,7 +76,7 @@ pub struct SharedSystem<'a> {
     pub content: BTreeMap<NodeName, Vec<ContentPart>>,
 }
 
-impl Plan {
+impl BuildPlan {
     /// Plans a build.
     ///
     /// # Errors
@@ -89,12 +89,12 @@ impl Plan {
         let mut etcd_layer_of = BTreeMap::new();
         for machine in input.recipe.machines() {
             let mut planner = Planner::new(input, machine, &mut graph)?;
-            packages.insert(machine, planner.packages());
+            packages.insert(machine, planner.plan_packages());
             for node in input.nodes.iter().filter(|node| node.machine() == machine) {
                 let etcd_layer = planner.etcd_layer(node)?;
                 let node_layer = planner.node_layer(node)?;
                 if planner.has_disks {
-                    let platform = planner.platform(node, etcd_layer.as_ref())?;
+                    let platform = planner.plan_platform(node, etcd_layer.as_ref())?;
                     add_disk(
                         planner.graph,
                         &node.name,
@@ -122,7 +122,7 @@ impl Plan {
             platforms,
             platform_of,
             etcd_layer_of,
-            root: root(input)?,
+            root: store_root(input)?,
         })
     }
 
@@ -130,7 +130,7 @@ impl Plan {
     ///
     /// # Errors
     /// Fails if the recipe or the lock is unusable.
-    pub fn systems<'a>(
+    pub fn base_systems_only<'a>(
         input: &PlanInput<'_>,
         nodes: &[&'a Node],
     ) -> Result<(StepGraph, Vec<SharedSystem<'a>>), PlanError> {
@@ -138,12 +138,16 @@ impl Plan {
         let mut systems: Vec<SharedSystem<'a>> = Vec::new();
         for machine in input.recipe.machines() {
             let mut planner = Planner::new(input, machine, &mut graph)?;
-            planner.packages();
+            planner.plan_packages();
             let nodes = if planner.has_disks { nodes } else { &[] };
             for &node in nodes.iter().filter(|node| node.machine() == machine) {
-                let base = planner.base(node)?;
-                let parts =
-                    content::parts(planner.graph, input, machine.arch, &node.system.artifacts)?;
+                let base = planner.plan_base(node)?;
+                let parts = content::plan_parts(
+                    planner.graph,
+                    input,
+                    machine.arch,
+                    &node.system.artifacts,
+                )?;
                 match systems.iter_mut().find(|system| system.base == base) {
                     Some(system) => {
                         system.nodes.push(node);
@@ -177,7 +181,7 @@ impl Plan {
 
 /// Returns the build's store root. Its coverage is complete only if it builds all nodes in all of
 /// the recipe's formats.
-fn root(input: &PlanInput<'_>) -> Result<StoreRoot, PlanError> {
+fn store_root(input: &PlanInput<'_>) -> Result<StoreRoot, PlanError> {
     let recipe = input.recipe;
     let has = |node: &Node| input.nodes.iter().any(|wanted| wanted.name == node.name);
     let formats: BTreeSet<ImageFormat> = recipe.image.formats.iter().copied().collect();

@@ -6,9 +6,9 @@ use super::error::PlanError;
 use super::go::MAX_COST;
 use super::input::PlanInput;
 use super::programs;
-use crate::graph::{Input, StepGraph, StepHandle};
+use crate::graph::{StepGraph, StepHandle, StepInput};
 use crate::lock::Debian;
-use crate::lock::selection::features;
+use crate::lock::selection::required_features;
 use crate::steps::base_layer::WriteBaseLayer;
 use crate::steps::boot_files::MakeBootFiles;
 use crate::steps::compose::ComposeBase;
@@ -18,7 +18,7 @@ use crate::steps::fetch::FetchPackage;
 use crate::steps::layer::{LayerName, PlannedLayer};
 use crate::steps::modules_layer::WriteModulesLayer;
 use crate::steps::node::add_node_layer;
-use crate::steps::squash::Squash;
+use crate::steps::squash::SquashSettings;
 use crate::steps::unpack::UnpackPackage;
 use bytes::Bytes;
 use imgbuild_base::{ByteSize, Digest, PackageOrigin, Pocket};
@@ -72,7 +72,7 @@ pub(super) struct Planner<'a> {
     keep_of_firmware: Arc<KeepRules>,
     features: BTreeSet<Feature>,
     modules: Vec<ModuleName>,
-    squash: Squash,
+    squash: SquashSettings,
     /// False if only overlay archives are built. They need no operating system, and run etcd as a
     /// unit instead of a pod.
     pub(super) has_disks: bool,
@@ -90,7 +90,7 @@ impl<'a> Planner<'a> {
         let recipe = input.recipe;
         let (group, debian) = (recipe.nodes_on(machine), input.lock.debian(machine));
         let overlays = Overlays::builtin();
-        let modules = modules(machine, &group, &overlays)?;
+        let modules = loaded_modules(machine, &group, &overlays)?;
         let mut wishes = PruneOptions {
             docs: group.bases().iter().any(|base| base.docs),
             modules: false,
@@ -120,9 +120,9 @@ impl<'a> Planner<'a> {
             keep_whole: Arc::new(keep_whole),
             keep_of_kernel: Arc::new(keep_of_kernel),
             keep_of_firmware: Arc::new(keep_of_firmware),
-            features: features(recipe, machine),
+            features: required_features(recipe, machine),
             modules,
-            squash: Squash {
+            squash: SquashSettings {
                 index: true,
                 level: Level::new(recipe.image.zstd_level).map_err(PlanError::Level)?,
                 epoch: input.shared,
@@ -136,7 +136,7 @@ impl<'a> Planner<'a> {
     }
 
     /// Adds the steps that fetch and unpack the lock's packages.
-    pub(super) fn packages(&mut self) -> Vec<StepHandle<UnpackPackage>> {
+    pub(super) fn plan_packages(&mut self) -> Vec<StepHandle<UnpackPackage>> {
         let mut planned = Vec::new();
         let debian = self.debian;
         let suffix = match self.machine {
@@ -174,37 +174,37 @@ impl<'a> Planner<'a> {
         planned
     }
 
-    pub(super) fn platform(
+    pub(super) fn plan_platform(
         &mut self,
         node: &Node,
         etcd_layer: Option<&PlannedLayer>,
     ) -> Result<PlatformSteps, PlanError> {
-        let base = self.base(node)?;
+        let base = self.plan_base(node)?;
         let base_layer = self.base_layer(&base);
         let mut layers = vec![
             PlannedLayer::new(LayerName::BASE, base_layer.clone()),
             PlannedLayer::new(LayerName::MODULES, self.modules_layer(&base)),
         ];
         layers.extend(etcd_layer.cloned());
-        let content = content::layers(self.graph, self.input, node, &base_layer, self.squash)?;
-        layers.extend(content.iter().map(ContentLayer::planned));
+        let content = content::plan_layers(self.graph, self.input, node, &base_layer, self.squash)?;
+        layers.extend(content.iter().map(ContentLayer::to_planned));
         // Generation 0 is stacked by file name, later generations and signed systems by this list.
         layers.sort_by(|a, b| a.name.cmp(&b.name));
         Ok(PlatformSteps {
             layers,
             content,
             outline: base_layer,
-            boot: self.boot(node, &base),
+            boot: self.plan_boot_files(node, &base),
             image: node.image,
             space_for_images: content::space_for_images(self.input, node),
         })
     }
 
-    pub(super) fn base(&mut self, node: &Node) -> Result<StepHandle<ComposeBase>, PlanError> {
+    pub(super) fn plan_base(&mut self, node: &Node) -> Result<StepHandle<ComposeBase>, PlanError> {
         let Machine { board, arch } = self.machine;
         let packages: Vec<&LockedPackage> = self
             .debian
-            .of(&node.system.base, board)?
+            .base_packages(&node.system.base, board)?
             .into_iter()
             .filter(|package| !self.is_etcd(package))
             .collect();
@@ -216,24 +216,24 @@ impl<'a> Planner<'a> {
             features: self.features.clone(),
             modules: self.modules.clone(),
             all_modules: self.group.has_all_modules(),
-            choices: self.choices(node, &packages),
+            choices: self.package_choices(node, &packages),
             known_problems: self.debian.problems.clone(),
             packages: packages
                 .iter()
                 .filter_map(|package| self.unpacked.get(&package.sha256).cloned())
                 .collect(),
         };
-        let subject = self.subject(arch.debian(), |other| self.has_same_base(other, node));
+        let subject = self.step_subject(arch.debian(), |other| self.has_same_base(other, node));
         Ok(self.graph.add(subject, BASE_COST, compose))
     }
 
     fn has_same_base(&self, one: &Node, other: &Node) -> bool {
         let ids = &self.input.lock.ids.packages;
-        one.system.base == other.system.base && ids.of(&one.name) == ids.of(&other.name)
+        one.system.base == other.system.base && ids.for_node(&one.name) == ids.for_node(&other.name)
     }
 
     /// Returns the recipe's package settings for a node.
-    fn choices(&self, node: &Node, packages: &[&LockedPackage]) -> PackageChoices {
+    fn package_choices(&self, node: &Node, packages: &[&LockedPackage]) -> PackageChoices {
         let base = &node.system.base;
         let whole = &self.debian.whole;
         let named = packages.iter().map(|package| &package.name);
@@ -249,7 +249,7 @@ impl<'a> Planner<'a> {
                 .map(|package| package.name.to_string())
                 .collect(),
             docs: base.docs,
-            ids: self.input.lock.ids.packages.of(&node.name),
+            ids: self.input.lock.ids.packages.for_node(&node.name),
             answers: answers
                 .map(|(question, answer)| (question.to_string(), answer.to_string()))
                 .collect(),
@@ -277,7 +277,11 @@ impl<'a> Planner<'a> {
         self.graph.add(base.name().subject(), BASE_COST, layer)
     }
 
-    fn boot(&mut self, node: &Node, base: &StepHandle<ComposeBase>) -> StepHandle<MakeBootFiles> {
+    fn plan_boot_files(
+        &mut self,
+        node: &Node,
+        base: &StepHandle<ComposeBase>,
+    ) -> StepHandle<MakeBootFiles> {
         let args = node.system.kernel.args.iter();
         let encrypt = Some(node.image.encrypt)
             .filter(Encryption::is_on)
@@ -293,7 +297,7 @@ impl<'a> Planner<'a> {
             device_trees: self.device_trees(node),
         };
         let board = self.machine.board;
-        let subject = self.subject(board.as_str(), |other| {
+        let subject = self.step_subject(board.as_str(), |other| {
             self.has_same_base(other, node)
                 && other.system.kernel.args == node.system.kernel.args
                 && other.image.encrypt == node.image.encrypt
@@ -320,16 +324,16 @@ impl<'a> Planner<'a> {
             return Ok(None);
         };
         let layer = WriteEtcdLayer {
-            programs: self.programs(source)?,
+            programs: self.plan_etcd_binaries(source)?,
             bin_dir: bin_dir.clone(),
-            container: self.container(node)?,
+            container: self.etcd_container(node)?,
             // Two versions of etcd share no blocks.
-            squash: Squash {
+            squash: SquashSettings {
                 index: false,
                 ..self.squash
             },
         };
-        let subject = self.subject(self.machine.arch.debian(), |other| {
+        let subject = self.step_subject(self.machine.arch.debian(), |other| {
             let run = |node: &Node| node.member().map(|member| member.etcd.run);
             (other.etcd_binaries(), run(other)) == (node.etcd_binaries(), run(node))
         });
@@ -337,7 +341,7 @@ impl<'a> Planner<'a> {
         Ok(Some(PlannedLayer::new(LayerName::ETCD, step)))
     }
 
-    fn container(&self, node: &Node) -> Result<Option<EtcdContainer>, PlanError> {
+    fn etcd_container(&self, node: &Node) -> Result<Option<EtcdContainer>, PlanError> {
         let member = node.member().filter(|_| self.has_disks);
         let image = member.and_then(|member| member.etcd.container_image());
         let Some(image) = image else {
@@ -358,7 +362,10 @@ impl<'a> Planner<'a> {
         }))
     }
 
-    fn programs(&mut self, source: EtcdSource) -> Result<StepHandle<ProvideEtcd>, PlanError> {
+    fn plan_etcd_binaries(
+        &mut self,
+        source: EtcdSource,
+    ) -> Result<StepHandle<ProvideEtcd>, PlanError> {
         let arch = self.machine.arch;
         let programs = match self.input.lock.etcd(source)? {
             Some(etcd) => programs::provide(self.graph, etcd, arch)?,
@@ -377,7 +384,7 @@ impl<'a> Planner<'a> {
             }
         };
         let subject = format!("{}-{}", source.as_str(), arch.debian());
-        let subject = self.subject(&subject, |other| {
+        let subject = self.step_subject(&subject, |other| {
             other.etcd_binaries().is_some_and(|(own, _)| own == source)
         });
         Ok(self.graph.add(subject, MAX_COST, programs))
@@ -386,7 +393,7 @@ impl<'a> Planner<'a> {
     /// Adds the step for a node layer, described by the node's settings and the digests of the
     /// files that it references. Files that are not world-readable on the node are omitted, because
     /// a digest could be used to confirm a guess of their content.
-    pub(super) fn node_layer(&mut self, node: &Node) -> Result<Input, PlanError> {
+    pub(super) fn node_layer(&mut self, node: &Node) -> Result<StepInput, PlanError> {
         let read = public_digests(self.input.sources, self.input.recipe, node);
         let describe = |source| PlanError::Describe {
             node: node.name.clone(),
@@ -411,7 +418,7 @@ impl<'a> Planner<'a> {
 
     /// Returns the subject of a step shared by several nodes: `plain`, suffixed with the name of
     /// the first node that uses the step unless that is the cluster's first node.
-    fn subject(&self, plain: &str, has_it: impl Fn(&Node) -> bool) -> String {
+    fn step_subject(&self, plain: &str, has_it: impl Fn(&Node) -> bool) -> String {
         let nodes = &self.input.recipe.nodes;
         match nodes
             .iter()
@@ -445,7 +452,7 @@ fn has_foreign_kernel(recipe: &Recipe, debian: &Debian) -> bool {
 }
 
 /// Returns the modules loaded by any node of a machine. Each of its base layers includes all of them.
-fn modules(
+fn loaded_modules(
     machine: Machine,
     group: &NodeGroup<'_>,
     overlays: &Overlays,

@@ -18,12 +18,12 @@ pub fn provide(
     arch: Arch,
 ) -> Result<ProvideEtcd, EtcdReleaseError> {
     match etcd {
-        EtcdLock::Release(lock) => released(graph, lock, arch),
-        EtcdLock::Build(lock) => Ok(compiled(graph, lock, arch)),
+        EtcdLock::Release(lock) => provide_from_release(graph, lock, arch),
+        EtcdLock::Build(lock) => Ok(provide_from_source(graph, lock, arch)),
     }
 }
 
-fn released(
+fn provide_from_release(
     graph: &mut StepGraph,
     lock: &ReleaseLock,
     arch: Arch,
@@ -39,8 +39,8 @@ fn released(
     })
 }
 
-fn compiled(graph: &mut StepGraph, lock: &BuildLock, arch: Arch) -> ProvideEtcd {
-    let (toolchain, modules) = go::inputs(graph, &lock.go, lock.version.to_string());
+fn provide_from_source(graph: &mut StepGraph, lock: &BuildLock, arch: Arch) -> ProvideEtcd {
+    let (toolchain, modules) = go::plan_inputs(graph, &lock.go, lock.version.to_string());
     ProvideEtcd::Build {
         modules,
         toolchain,

@@ -1,7 +1,7 @@
 //! The signing CA, either derived from the cluster secret or supplied by the user. A user's CA is
 //! read in place and never copied.
 
-use crate::output::permissions::word;
+use crate::output::permissions::shell_quote;
 use crate::project::Project;
 use imgbuild_base::{AnyError, Epoch, Failure};
 use imgbuild_cluster::{Composer, Issuance, RecipeFiles};
@@ -22,29 +22,32 @@ pub struct AuthorityFiles {
 }
 
 /// The files of a user-supplied CA.
-struct OwnFiles {
+struct UserCaFiles {
     cert: PathBuf,
     key: PathBuf,
 }
 
 /// Locates the user-supplied CA, if any. Flags override the recipe.
-fn own_files(project: &Project, given: &AuthorityFiles) -> Result<Option<OwnFiles>, AnyError> {
+fn locate_user_ca(
+    project: &Project,
+    given: &AuthorityFiles,
+) -> Result<Option<UserCaFiles>, AnyError> {
     let (cert, key) = match &project.recipe.pki.authority {
         PkiAuthority::Derived { .. } => (None, None),
         PkiAuthority::Own { cert, key } => (
-            Some(project.beside(cert.as_str())),
-            key.as_ref().map(|key| project.beside(key.as_str())),
+            Some(project.resolve_path(cert.as_str())),
+            key.as_ref().map(|key| project.resolve_path(key.as_str())),
         ),
     };
     match (given.cert.clone().or(cert), given.key.clone().or(key)) {
         (None, None) => Ok(None),
-        (Some(cert), Some(key)) => Ok(Some(OwnFiles { cert, key })),
-        (Some(_), None) => Err(missing("the key", "--ca-key")),
-        (None, Some(_)) => Err(missing("the certificate", "--ca-cert")),
+        (Some(cert), Some(key)) => Ok(Some(UserCaFiles { cert, key })),
+        (Some(_), None) => Err(missing_file_error("the key", "--ca-key")),
+        (None, Some(_)) => Err(missing_file_error("the certificate", "--ca-cert")),
     }
 }
 
-fn missing(what: &str, option: &str) -> AnyError {
+fn missing_file_error(what: &str, option: &str) -> AnyError {
     Failure::Recipe
         .error(format!("{what} of your own CA is missing"))
         .hint(format!(
@@ -60,14 +63,14 @@ pub fn check(
     given: &AuthorityFiles,
     epoch: Epoch,
 ) -> Result<Option<Epoch>, AnyError> {
-    let files = own_files(project, given).ok().flatten();
+    let files = locate_user_ca(project, given).ok().flatten();
     if !files.is_some_and(|files| files.cert.exists() && files.key.exists()) {
         return Ok(None);
     }
     let mut project = project.clone();
     with_quick_keys(&mut project.recipe);
     let (secret, sources) = (ClusterSecret::from_bytes([0; 32]), RecipeFiles::default());
-    let composer = composer(&project, given, &secret, epoch.into(), &sources)?;
+    let composer = create_composer(&project, given, &secret, epoch.into(), &sources)?;
     composer.build_admin_files()?;
     for node in &project.recipe.nodes {
         composer.certificate_tree(node)?;
@@ -101,7 +104,7 @@ pub(crate) fn with_quick_keys(recipe: &mut Recipe) {
 }
 
 /// Creates the composer for the project's cluster, with the CA selected by the recipe and `given`.
-pub fn composer<'a>(
+pub fn create_composer<'a>(
     project: &'a Project,
     given: &AuthorityFiles,
     secret: &'a ClusterSecret,
@@ -109,7 +112,7 @@ pub fn composer<'a>(
     sources: &'a RecipeFiles,
 ) -> Result<Composer<'a>, AnyError> {
     let recipe = &project.recipe;
-    let Some(files) = own_files(project, given)? else {
+    let Some(files) = locate_user_ca(project, given)? else {
         return Ok(Composer::new(recipe, secret, issuance, sources)?);
     };
     let cert = read_pem(&files.cert, |inside| (inside.certificate, "crt"))?;
@@ -126,14 +129,14 @@ pub fn composer<'a>(
 
 /// A shell command that extracts one part of a file, as the text before and after the file name,
 /// plus the file extension for that part.
-type Extraction = ((&'static str, &'static str), &'static str);
+type ExtractionCommand = ((&'static str, &'static str), &'static str);
 
 /// Reads a PEM file. If the PEM is embedded in a different format, `part` selects the extraction
 /// command to suggest. The text is zeroized on drop, because a user-supplied CA key is the only key
 /// that is not derived.
 pub(super) fn read_pem(
     file: &Path,
-    part: impl FnOnce(PemExtractionHint) -> Extraction,
+    part: impl FnOnce(PemExtractionHint) -> ExtractionCommand,
 ) -> Result<Zeroizing<String>, AnyError> {
     let bytes = Zeroizing::new(fs_err::read(file).map_err(|error| Failure::Recipe.error(error))?);
     // PKCS #12 is recognised by its version field, 3 (RFC 7292 4). Keys have 0 or 1 there.
@@ -147,18 +150,18 @@ pub(super) fn read_pem(
                 return Ok(text);
             };
             let ((before, behind), ending) = part(inside);
-            let (from, to) = (word(file), word(&file.with_extension(ending)));
+            let (from, to) = (shell_quote(file), shell_quote(&file.with_extension(ending)));
             let convert = format!("{before} {from}{behind} > {to}");
-            return Err(not_pem(file, inside.what, &convert));
+            return Err(not_pem_error(file, inside.what, &convert));
         }
     };
-    let (from, to) = (word(file), word(&file.with_extension("pem")));
+    let (from, to) = (shell_quote(file), shell_quote(&file.with_extension("pem")));
     let convert = format!("openssl {convert} -in {from} -out {to}");
-    Err(not_pem(file, what, &convert))
+    Err(not_pem_error(file, what, &convert))
 }
 
 /// Returns the error for a file that is not PEM, suggesting the `convert` command.
-fn not_pem(file: &Path, what: &str, convert: &str) -> AnyError {
+fn not_pem_error(file: &Path, what: &str, convert: &str) -> AnyError {
     Failure::Recipe
         .error(format!(
             "{} is not PEM, which begins with \"-----BEGIN\", but {what}",

@@ -15,7 +15,7 @@ use std::sync::Arc;
 pub const DIRECTORY: &str = "secure-boot";
 
 /// Returns the cluster's boot keys, or `None` if it uses Debian's signatures.
-pub fn of_secret(
+pub fn from_secret(
     project: &Project,
     lock: &Lock,
     secret: &ClusterSecret,
@@ -29,7 +29,8 @@ pub fn of_secret(
             lock.keys().boot.unwrap_or_default().replaced,
         )?,
         SecureBoot::Own { files: Some(files) } => {
-            let [cert, key] = [&files.cert, &files.key].map(|path| project.beside(path.as_str()));
+            let [cert, key] =
+                [&files.cert, &files.key].map(|path| project.resolve_path(path.as_str()));
             let doing = format!(
                 "reading your own signing key, {} and {}",
                 cert.display(),
@@ -46,7 +47,8 @@ pub fn of_secret(
 
 /// Exports a key file that can sign releases without the cluster secret.
 pub fn export(project: &Project, secret: &ClusterSecret) -> Result<PrivateText, AnyError> {
-    let keys = of_secret(project, &project.matching_lock()?, secret)?.ok_or_else(unused)?;
+    let keys = from_secret(project, &project.matching_lock()?, secret)?
+        .ok_or_else(not_configured_error)?;
     // The platform key is not exported, so the file must include its signatures.
     signed::enrolment_files(&keys)?;
     keys.signing_pem()
@@ -55,7 +57,7 @@ pub fn export(project: &Project, secret: &ClusterSecret) -> Result<PrivateText, 
 /// Reads a file created by [`export`].
 pub fn import(project: &Project, file: &Path, events: &Events) -> Result<Arc<BootKeys>, AnyError> {
     let SecureBoot::Own { files } = &project.recipe.image.secure_boot else {
-        return Err(unused());
+        return Err(not_configured_error());
     };
     let text = read_pem(file, |inside| (inside.key, "key"))?;
     warn_if_shared(file, events);
@@ -81,7 +83,7 @@ pub fn import(project: &Project, file: &Path, events: &Events) -> Result<Arc<Boo
 }
 
 /// Returns the error for a command that needs custom Secure Boot keys when the recipe has none.
-pub fn unused() -> AnyError {
+pub fn not_configured_error() -> AnyError {
     Failure::Recipe
         .error("the cluster has no Secure Boot keys of its own")
         .hint("set `secure_boot = \"own\"` in the recipe's [image]")

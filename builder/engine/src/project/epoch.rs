@@ -19,26 +19,26 @@ const MAX_SKEW_DAYS: u64 = 30;
 /// Fails if the value is not a valid timestamp.
 pub fn source_date_epoch() -> Result<Option<Epoch>, AnyError> {
     match std::env::var_os("SOURCE_DATE_EPOCH") {
-        Some(text) => parse(&text.to_string_lossy()),
+        Some(text) => parse_epoch(&text.to_string_lossy()),
         None => Ok(None),
     }
 }
 
-fn parse(text: &str) -> Result<Option<Epoch>, AnyError> {
+fn parse_epoch(text: &str) -> Result<Option<Epoch>, AnyError> {
     let text = text.trim();
     if text.is_empty() {
         return Ok(None);
     }
     let seconds: u64 = text.parse().map_err(|_| {
-        refused(format!(
+        invalid_epoch_error(format!(
             "SOURCE_DATE_EPOCH is {text:?}: expected seconds since 1970"
         ))
     })?;
-    Ok(Some(Epoch::try_from(seconds).map_err(refused)?))
+    Ok(Some(Epoch::try_from(seconds).map_err(invalid_epoch_error)?))
 }
 
 /// Returns the error for an unusable `SOURCE_DATE_EPOCH`.
-fn refused(why: impl Into<Box<dyn Error + Send + Sync>>) -> AnyError {
+fn invalid_epoch_error(why: impl Into<Box<dyn Error + Send + Sync>>) -> AnyError {
     let error = Failure::Other.error(why);
     error.hint("to use the lock's time: unset SOURCE_DATE_EPOCH")
 }
@@ -46,7 +46,7 @@ fn refused(why: impl Into<Box<dyn Error + Send + Sync>>) -> AnyError {
 /// The timestamps used in a build's outputs. Certificates have a separate one so that they can be
 /// renewed without changing anything else.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Times {
+pub struct BuildTimes {
     /// Timestamp of disks and their metadata.
     pub now: Epoch,
     /// Timestamp of all files in shared layers, if it differs from the lock's. By default these
@@ -58,7 +58,7 @@ pub struct Times {
     pub certificates: Epoch,
 }
 
-impl Times {
+impl BuildTimes {
     /// Uses `SOURCE_DATE_EPOCH` if it is set, and the lock's times otherwise.
     ///
     /// # Errors
@@ -67,7 +67,7 @@ impl Times {
         Ok(match source_date_epoch()? {
             Some(given) => Self::at(given, lock),
             None => Self {
-                certificates: lock.certificates(),
+                certificates: lock.certificates_start(),
                 ..Self::at(lock.epoch, lock)
             },
         })
@@ -84,9 +84,18 @@ impl Times {
 
     /// Like [`Self::of`], but warns if the time is far from the lock's, and fails if the
     /// certificates would have expired before the lock was created.
-    pub fn checked(recipe: &Recipe, lock: &Lock, events: &Events) -> Result<Self, AnyError> {
+    pub fn checked_for_recipe(
+        recipe: &Recipe,
+        lock: &Lock,
+        events: &Events,
+    ) -> Result<Self, AnyError> {
         let times = Self::of(lock)?;
-        judge(recipe, lock.certificates(), times.certificates, events)?;
+        check_against_lock(
+            recipe,
+            lock.certificates_start(),
+            times.certificates,
+            events,
+        )?;
         Ok(times)
     }
 
@@ -100,7 +109,7 @@ impl Times {
 }
 
 /// Returns this machine's time. It serves for warnings and refusals, and never affects an output.
-pub fn clock() -> Epoch {
+pub fn system_time() -> Epoch {
     let since = SystemTime::now().duration_since(UNIX_EPOCH);
     Epoch::try_from(since.map_or(0, |since| since.as_secs())).unwrap_or(Epoch::ZERO)
 }
@@ -110,7 +119,7 @@ pub fn now(events: &Events) -> Result<Epoch, AnyError> {
     let clock = SystemTime::now().duration_since(UNIX_EPOCH);
     if let Some(given) = source_date_epoch()? {
         let clock = clock.map_or(0, |since| since.as_secs());
-        if let Some(warning) = far_from_clock(given, clock) {
+        if let Some(warning) = clock_skew_warning(given, clock) {
             events.warn(warning);
         }
         return Ok(given);
@@ -127,7 +136,7 @@ pub fn now(events: &Events) -> Result<Epoch, AnyError> {
 
 /// Returns a warning if `SOURCE_DATE_EPOCH` is far from `clock` (in Unix seconds). For use when it
 /// serves to check signatures or as a start time.
-pub fn far_from_clock(given: Epoch, clock: u64) -> Option<String> {
+pub fn clock_skew_warning(given: Epoch, clock: u64) -> Option<String> {
     (given.seconds().abs_diff(clock) > MAX_SKEW_DAYS * DAY).then(|| {
         format!(
             "SOURCE_DATE_EPOCH is {given} ({}), which replaces the current time: signatures and \
@@ -137,10 +146,15 @@ pub fn far_from_clock(given: Epoch, clock: u64) -> Option<String> {
     })
 }
 
-fn judge(recipe: &Recipe, lock: Epoch, given: Epoch, events: &Events) -> Result<(), AnyError> {
-    let days = shortest(recipe);
+fn check_against_lock(
+    recipe: &Recipe,
+    lock: Epoch,
+    given: Epoch,
+    events: &Events,
+) -> Result<(), AnyError> {
+    let days = shortest_validity_days(recipe);
     if given.seconds() + u64::from(days) * DAY < lock.seconds() {
-        return Err(refused(format!(
+        return Err(invalid_epoch_error(format!(
             "SOURCE_DATE_EPOCH is {given} ({}): certificates valid for {days} days from then had \
              already expired when the lock was created, on {}",
             date(given),
@@ -160,7 +174,7 @@ fn judge(recipe: &Recipe, lock: Epoch, given: Epoch, events: &Events) -> Result<
 }
 
 /// Returns the shortest certificate lifetime, in days.
-pub(super) fn shortest(recipe: &Recipe) -> u32 {
+pub(super) fn shortest_validity_days(recipe: &Recipe) -> u32 {
     let nodes = recipe.nodes.iter().map(|node| node.pki.leaf.days);
     let others = recipe.pki.extra_leaves().map(|leaf| leaf.days);
     nodes
@@ -187,15 +201,17 @@ mod tests {
 
     #[test]
     fn empty_value_counts_as_unset() {
-        assert!(matches!(parse(""), Ok(None)));
-        assert!(matches!(parse(" "), Ok(None)));
-        assert_eq!(parse("7").unwrap(), Some(Epoch::from_u32(7)));
-        assert!(parse("soon").is_err());
+        assert!(matches!(parse_epoch(""), Ok(None)));
+        assert!(matches!(parse_epoch(" "), Ok(None)));
+        assert_eq!(parse_epoch("7").unwrap(), Some(Epoch::from_u32(7)));
+        assert!(parse_epoch("soon").is_err());
     }
 
     #[test]
     fn rejects_time_long_before_the_lock() {
-        let judge = |seconds| judge(&recipe(), LOCK, Epoch::from_u32(seconds), &Events::none());
+        let judge = |seconds| {
+            check_against_lock(&recipe(), LOCK, Epoch::from_u32(seconds), &Events::none())
+        };
         // The value set by a Nix shell.
         let why = judge(315_532_800).unwrap_err().to_string();
         assert!(
@@ -209,11 +225,11 @@ mod tests {
     #[test]
     fn warns_about_time_far_from_the_clock() {
         let clock = LOCK.seconds();
-        let message = far_from_clock(Epoch::from_u32(315_532_800), clock).unwrap();
+        let message = clock_skew_warning(Epoch::from_u32(315_532_800), clock).unwrap();
         assert!(
             message.contains("1980-01-01") && message.contains("unset"),
             "{message}"
         );
-        assert_eq!(far_from_clock(LOCK, clock + DAY), None);
+        assert_eq!(clock_skew_warning(LOCK, clock + DAY), None);
     }
 }

@@ -4,8 +4,8 @@
 //! request is checked here, and only commands that ask for it go on with such certificates.
 
 use crate::project::Project;
-use crate::project::epoch::shortest;
-use crate::project::upkeep::Upkeep;
+use crate::project::epoch::shortest_validity_days;
+use crate::project::upkeep::MaintenanceHints;
 use imgbuild_base::{AnyError, Epoch, Failure, counted, date};
 use imgbuild_recipe::Recipe;
 
@@ -16,7 +16,7 @@ const WARNING_DAYS: u64 = 30;
 
 /// How a request treats expired certificates.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum OnExpiry {
+pub enum ExpiryPolicy {
     #[default]
     Refuse,
     /// Refuse, and name the command's `--allow-expired`.
@@ -27,17 +27,17 @@ pub enum OnExpiry {
 
 /// The end of a lock's certificates.
 #[derive(Clone, Debug)]
-pub struct Expiry {
+pub struct CertificateExpiry {
     /// When the first certificate expires.
     pub first: Epoch,
     /// When the first one expires that nodes hold, or that imgbuild needs to reach them.
     pub on_nodes: Epoch,
     /// When the CA expires, if the user brings it. No renewal leads past that.
     own_authority: Option<Epoch>,
-    pub upkeep: Upkeep,
+    pub upkeep: MaintenanceHints,
 }
 
-impl Expiry {
+impl CertificateExpiry {
     /// `from` is the start of the certificates' validity.
     pub(crate) fn new(project: &Project, from: Epoch, own_authority: Option<Epoch>) -> Self {
         let end = |days: u32| {
@@ -46,10 +46,10 @@ impl Expiry {
             own_authority.map_or(end, |authority| end.min(authority))
         };
         Self {
-            first: end(shortest(&project.recipe)),
-            on_nodes: end(shortest_on_nodes(&project.recipe)),
+            first: end(shortest_validity_days(&project.recipe)),
+            on_nodes: end(shortest_node_validity(&project.recipe)),
             own_authority,
-            upkeep: Upkeep::of(project),
+            upkeep: MaintenanceHints::of(project),
         }
     }
 
@@ -57,8 +57,12 @@ impl Expiry {
     ///
     /// # Errors
     /// Fails if nodes would get an expired certificate, and `policy` refuses that.
-    pub(crate) fn check(&self, now: Epoch, policy: OnExpiry) -> Result<Option<String>, AnyError> {
-        if self.on_nodes <= now && policy != OnExpiry::Warn {
+    pub(crate) fn check(
+        &self,
+        now: Epoch,
+        policy: ExpiryPolicy,
+    ) -> Result<Option<String>, AnyError> {
+        if self.on_nodes <= now && policy != ExpiryPolicy::Warn {
             let error = Failure::Lock.error(format!(
                 "the lock's certificates expired on {}, by this machine's clock",
                 date(self.on_nodes)
@@ -67,7 +71,7 @@ impl Expiry {
             if self.upkeep.builtin.is_none() {
                 hint.push_str(". If they were renewed in a different checkout, use its lock");
             }
-            if policy == OnExpiry::RefuseUnlessAllowed {
+            if policy == ExpiryPolicy::RefuseUnlessAllowed {
                 hint.push_str(". To use them anyway, pass --allow-expired");
             }
             return Err(error.hint(hint));
@@ -91,7 +95,7 @@ impl Expiry {
 
     /// Returns the instruction that renews the certificates.
     pub fn remedy(&self) -> String {
-        let renew = self.upkeep.renew();
+        let renew = self.upkeep.renew_hint();
         if self.own_authority == Some(self.first) {
             format!("renew your own CA, which limits them, and {renew}")
         } else {
@@ -101,7 +105,7 @@ impl Expiry {
 }
 
 /// Returns the shortest lifetime in days, without clients that only the admin bundle has.
-fn shortest_on_nodes(recipe: &Recipe) -> u32 {
+fn shortest_node_validity(recipe: &Recipe) -> u32 {
     let leaves = recipe.nodes.iter().flat_map(|node| {
         let services = recipe.pki.pairs_of(&node.name).map(|pair| pair.leaf);
         services.chain([node.pki.leaf])
@@ -117,7 +121,7 @@ mod tests {
         Epoch::from_u32(1_790_000_000 + number * 86_400)
     }
 
-    fn expiry(pki: &str, own_authority: Option<Epoch>) -> Expiry {
+    fn expiry(pki: &str, own_authority: Option<Epoch>) -> CertificateExpiry {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("home.toml");
         let text = format!(
@@ -126,25 +130,25 @@ mod tests {
         );
         fs_err::write(&path, text).unwrap();
         let project = Project::find(path.to_str().unwrap()).unwrap();
-        Expiry::new(&project, day(0), own_authority)
+        CertificateExpiry::new(&project, day(0), own_authority)
     }
 
     #[test]
     fn warns_for_30_days_and_then_refuses() {
         let expiry = expiry("leaf_days = 365", None);
-        let check = |number| expiry.check(day(number), OnExpiry::Refuse);
+        let check = |number| expiry.check(day(number), ExpiryPolicy::Refuse);
         assert_eq!(check(334).unwrap(), None);
         let soon = check(336).unwrap().unwrap();
         assert!(soon.contains("2027-09-21, in 29 days"), "{soon}");
         assert!(check(365).is_err());
-        let late = expiry.check(day(366), OnExpiry::Warn).unwrap().unwrap();
+        let late = expiry.check(day(366), ExpiryPolicy::Warn).unwrap().unwrap();
         assert!(late.contains("expired on 2027-09-21"), "{late}");
     }
 
     #[test]
     fn expired_client_is_refused_only_if_a_node_holds_it() {
         let client = "[[pki.client]]\nname = 'guest'\ndays = 1\n";
-        let check = |pki: &str| expiry(pki, None).check(day(2), OnExpiry::Refuse);
+        let check = |pki: &str| expiry(pki, None).check(day(2), ExpiryPolicy::Refuse);
         assert!(check(client).unwrap().unwrap().contains("expired on"));
         assert!(check(&format!("{client}dir = '/etc/guest'")).is_err());
     }
@@ -152,7 +156,7 @@ mod tests {
     #[test]
     fn own_ca_limits_the_certificates_and_their_renewal() {
         let expiry = expiry("", Some(day(100)));
-        assert!(expiry.check(day(101), OnExpiry::Refuse).is_err());
+        assert!(expiry.check(day(101), ExpiryPolicy::Refuse).is_err());
         assert!(expiry.remedy().starts_with("renew your own CA"));
     }
 }

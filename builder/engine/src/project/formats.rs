@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 /// Returns the requested formats plus those that they depend on, without those that fit none of
 /// the selected `nodes`.
-pub(crate) fn all(
+pub(crate) fn with_dependencies(
     asked: &[ImageFormat],
     recipe: &Recipe,
     nodes: &[&Node],
@@ -20,13 +20,13 @@ pub(crate) fn all(
     };
     let all = recipe.all_nodes().nodes;
     if let Some(format) = asked.iter().find(|format| !is_for(format, &all)) {
-        return Err(unsupported_format(image.machine, *format));
+        return Err(unsupported_format_error(image.machine, *format));
     }
     let mut formats: BTreeSet<ImageFormat> = asked.iter().copied().collect();
     formats.retain(|format| is_for(format, nodes));
     let has_none = |node: &&&Node| !formats.iter().any(|format| format.is_for(node.machine()));
     if let (Some(node), Some(format)) = (nodes.iter().find(has_none), asked.first()) {
-        return Err(unsupported_format(node.machine(), *format)
+        return Err(unsupported_format_error(node.machine(), *format)
             .while_doing(format!("choosing a format for {}", node.name)));
     }
     if formats.contains(&ImageFormat::Iso) && !image.secure_boot.is_debian() {
@@ -37,18 +37,18 @@ pub(crate) fn all(
         );
     }
     if formats.contains(&ImageFormat::OsList) {
-        base_url.ok_or_else(no_base_url)?;
-        if for_os_list(&formats).is_none() {
+        base_url.ok_or_else(missing_base_url_error)?;
+        if os_list_format(&formats).is_none() {
             formats.insert(ImageFormat::ImgXz);
         }
     }
-    if formats.contains(&ImageFormat::Libvirt) && for_libvirt(&formats).is_none() {
+    if formats.contains(&ImageFormat::Libvirt) && libvirt_format(&formats).is_none() {
         formats.insert(ImageFormat::Qcow2);
     }
     Ok(formats)
 }
 
-fn unsupported_format(machine: Machine, format: ImageFormat) -> AnyError {
+fn unsupported_format_error(machine: Machine, format: ImageFormat) -> AnyError {
     let Machine { board, arch } = machine;
     let fitting = ImageFormat::ALL
         .into_iter()
@@ -80,7 +80,7 @@ pub(crate) fn check_subnet(
 }
 
 /// Returns the error for requesting the Raspberry Pi Imager list without a base URL.
-pub(crate) fn no_base_url() -> AnyError {
+pub(crate) fn missing_base_url_error() -> AnyError {
     Failure::Other
         .error("os-list needs the URL where the images will be available")
         .hint(
@@ -90,14 +90,14 @@ pub(crate) fn no_base_url() -> AnyError {
 }
 
 /// Picks the format that Imager will download.
-pub(crate) fn for_os_list(formats: &BTreeSet<ImageFormat>) -> Option<ImageFormat> {
+pub(crate) fn os_list_format(formats: &BTreeSet<ImageFormat>) -> Option<ImageFormat> {
     [ImageFormat::ImgXz, ImageFormat::ImgZst, ImageFormat::Img]
         .into_iter()
         .find(|format| formats.contains(format))
 }
 
 /// Picks the disk format for libvirt VMs.
-pub(crate) fn for_libvirt(formats: &BTreeSet<ImageFormat>) -> Option<ImageFormat> {
+pub(crate) fn libvirt_format(formats: &BTreeSet<ImageFormat>) -> Option<ImageFormat> {
     [ImageFormat::Qcow2, ImageFormat::Qcow2Thin, ImageFormat::Img]
         .into_iter()
         .find(|format| formats.contains(format))

@@ -4,7 +4,7 @@ use super::private::PrivateInputs;
 use super::public_files;
 use crate::plan::LocalContent;
 use crate::project::Project;
-use crate::steps::container_image::image_mistake;
+use crate::steps::container_image::image_problem;
 use imgbuild_base::{AnyError, Body, Bounded};
 use imgbuild_formats::oci::MAX_IMAGE;
 use imgbuild_golang::LocalModule;
@@ -32,7 +32,7 @@ pub(crate) fn read(project: &Project) -> Result<LocalContent, AnyError> {
         if let ArtifactSource::Program(program) = &artifact.source
             && let GoSource::Local(dir) = &program.go
         {
-            let module = go_module(project, &artifact.name, dir, program)?;
+            let module = read_go_module(project, &artifact.name, dir, program)?;
             local.go_modules.insert(dir.clone(), Arc::new(module));
         }
     }
@@ -50,19 +50,19 @@ pub(crate) fn read_image(
         .and_then(|file| Bounded::new(file, MAX_IMAGE, source.to_string()).read_to_end(&mut bytes));
     read.map_err(|error| {
         let instead = "write the archive with `podman save` or `docker save`";
-        project.underline_artifacts(vec![image_mistake(name, error.to_string(), instead)])
+        project.underline_artifacts(vec![image_problem(name, error.to_string(), instead)])
     })?;
     if let Some(input) = PrivateInputs::of(project).find(None, &bytes) {
         let problem = format!("the image is public, but contains {input}");
         let instead = "build it without that file, and mount a [[file]] into the container";
-        let mistake = image_mistake(name, problem, instead);
+        let mistake = image_problem(name, problem, instead);
         return Err(project.underline_artifacts(vec![mistake]).into());
     }
     Ok(Body::new(bytes))
 }
 
 /// Reads the sources of the program `name`.
-pub(crate) fn go_module(
+pub(crate) fn read_go_module(
     project: &Project,
     name: &ArtifactName,
     dir: &ModuleDirectory,

@@ -162,7 +162,7 @@ impl Project {
             defaults,
         } = settled.map_err(ProjectError::Mistakes)?;
         Ok(Self {
-            unpacked: unpack(source.embedded_files()).map_err(ProjectError::Unpack)?,
+            unpacked: unpack_to_temp_dir(source.embedded_files()).map_err(ProjectError::Unpack)?,
             source,
             text,
             places,
@@ -215,7 +215,7 @@ impl Project {
 
     /// Maps errors found in a node's content to their locations in the recipe. Returns `None` if
     /// none of them come from the recipe.
-    pub(crate) fn underline(
+    pub(crate) fn locate_node_errors(
         &self,
         node: &NodeName,
         found: &[NodeFileError],
@@ -360,7 +360,7 @@ impl Project {
 
     /// Resolves `path` against the recipe's directory, or against the working directory for a
     /// built-in recipe.
-    pub fn beside(&self, path: &str) -> PathBuf {
+    pub fn resolve_path(&self, path: &str) -> PathBuf {
         match &self.source.origin {
             RecipeOrigin::File(recipe) => recipe.with_file_name("").join(path),
             RecipeOrigin::Builtin { .. } => PathBuf::from(path),
@@ -378,7 +378,7 @@ impl Project {
     }
 }
 
-fn unpack(files: &[(&str, &str)]) -> io::Result<Option<Arc<TempDir>>> {
+fn unpack_to_temp_dir(files: &[(&str, &str)]) -> io::Result<Option<Arc<TempDir>>> {
     if files.is_empty() {
         return Ok(None);
     }

@@ -19,7 +19,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 /// A local package file.
-struct OwnPackage<'a> {
+struct LocalPackage<'a> {
     name: &'a PackageName,
     source: &'a SourcePath,
     file: PathBuf,
@@ -27,7 +27,7 @@ struct OwnPackage<'a> {
 }
 
 /// Returns the local packages used by any node on `machine`.
-fn local_packages(project: &Project, machine: Machine) -> Vec<OwnPackage<'_>> {
+fn local_packages(project: &Project, machine: Machine) -> Vec<LocalPackage<'_>> {
     let all: BTreeSet<_> = project
         .recipe
         .nodes_on(machine)
@@ -36,11 +36,11 @@ fn local_packages(project: &Project, machine: Machine) -> Vec<OwnPackage<'_>> {
         .flat_map(|base| &base.sources)
         .collect();
     all.into_iter()
-        .map(|(name, source)| OwnPackage {
+        .map(|(name, source)| LocalPackage {
             machine,
             name,
             source,
-            file: project.beside(&source.to_string()),
+            file: project.resolve_path(&source.to_string()),
         })
         .collect()
 }
@@ -49,7 +49,7 @@ fn local_packages(project: &Project, machine: Machine) -> Vec<OwnPackage<'_>> {
 ///
 /// # Errors
 /// Fails if a file is missing or contains a different package than the recipe declares.
-pub(crate) fn index(
+pub(crate) fn build_index(
     project: &Project,
     machine: Machine,
     resources: &Resources,
@@ -59,9 +59,13 @@ pub(crate) fn index(
     let private = PrivateInputs::of(project);
     for package in local_packages(project, machine) {
         let bytes = fs_err::read(&package.file).map_err(|error| Failure::Recipe.error(error))?;
-        let unreadable = |error| Failure::Recipe.error(error).while_doing(reading(&package));
+        let unreadable = |error| {
+            Failure::Recipe
+                .error(error)
+                .while_doing(reading_message(&package))
+        };
         let unpacked = deb::unpack(&bytes, &|_| true).map_err(unreadable)?;
-        check(project, &package, unpacked.control())?;
+        check_control(project, &package, unpacked.control())?;
         check_binaries(&package, &unpacked.tree(), events)?;
         private.check_package(package.source, &unpacked.tree())?;
         let digest = Digest::of(&bytes);
@@ -94,13 +98,17 @@ pub(crate) fn index(
         .map_err(|error| Failure::Recipe.error(error))
 }
 
-fn reading(package: &OwnPackage<'_>) -> String {
+fn reading_message(package: &LocalPackage<'_>) -> String {
     format!("reading {}", package.source)
 }
 
 /// Checks that the package's name and architecture match the recipe.
-fn check(project: &Project, package: &OwnPackage<'_>, control: &Stanza) -> Result<(), AnyError> {
-    let OwnPackage { name, source, .. } = package;
+fn check_control(
+    project: &Project,
+    package: &LocalPackage<'_>,
+    control: &Stanza,
+) -> Result<(), AnyError> {
+    let LocalPackage { name, source, .. } = package;
     let field = |name| control.get(name).unwrap_or_default();
     let (found, arch) = (field("Package"), field("Architecture"));
     if found != name.as_str() {
@@ -129,7 +137,11 @@ fn check(project: &Project, package: &OwnPackage<'_>, control: &Stanza) -> Resul
 }
 
 /// Checks the architecture of the package's programs. Their libraries are checked with the base system.
-fn check_binaries(package: &OwnPackage<'_>, files: &Tree, events: &Events) -> Result<(), AnyError> {
+fn check_binaries(
+    package: &LocalPackage<'_>,
+    files: &Tree,
+    events: &Events,
+) -> Result<(), AnyError> {
     let arch = package.machine.arch;
     for found in Binaries::of(files).find_wrong_arch(arch) {
         let problem = format!("{}: {}", package.source, found.problem);
@@ -147,14 +159,14 @@ fn check_binaries(package: &OwnPackage<'_>, files: &Tree, events: &Events) -> Re
 ///
 /// # Errors
 /// Fails if a file does not match the lock or cannot be found.
-pub(crate) fn provide(
+pub(crate) fn add_to_store(
     project: &Project,
     lock: &Lock,
     resources: &Resources,
 ) -> Result<(), AnyError> {
     let machines = project.recipe.machines().into_iter();
     for package in machines.flat_map(|machine| local_packages(project, machine)) {
-        let OwnPackage {
+        let LocalPackage {
             name,
             source,
             file,

@@ -12,13 +12,13 @@ pub fn read(project: &Project, nodes: &[&Node], events: &Events) -> Result<Passp
     for wifi in nodes.iter().filter_map(|node| node.network.wifi.as_ref()) {
         let source = &wifi.passphrase;
         if !read.contains_key(source) {
-            read.insert(source.clone(), read_one(project, source, events)?);
+            read.insert(source.clone(), read_passphrase(project, source, events)?);
         }
     }
     Ok(read)
 }
 
-fn read_one(
+fn read_passphrase(
     project: &Project,
     source: &PassphraseSource,
     events: &Events,
@@ -26,7 +26,7 @@ fn read_one(
     let (text, place) = match source {
         PassphraseSource::File(file) => {
             let path = file.as_path().to_string_lossy();
-            let path = project.beside(&path);
+            let path = project.resolve_path(&path);
             let text = fs_err::read_to_string(&path).map_err(|error| {
                 Failure::Recipe
                     .error(error)

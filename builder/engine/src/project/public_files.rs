@@ -26,7 +26,7 @@ pub(super) fn read(
     nodes
         .iter_mut()
         .for_each(|node| node.system.retain_public());
-    let sources = project.sources_of(&nodes)?;
+    let sources = project.read_node_sources(&nodes)?;
     check_public_files(project, &sources, private)?;
     let recipe = Arc::new(project.recipe.clone());
     for node in &nodes {

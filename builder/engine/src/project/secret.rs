@@ -5,7 +5,7 @@
 //! produce a different cluster.
 
 use crate::output::gitignore::{PrivateFile, keep_out_of_git, warn_if_tracked};
-use crate::output::permissions::{warn_if_shared, word};
+use crate::output::permissions::{shell_quote, warn_if_shared};
 use crate::output::put_new_file;
 use crate::project::secret_record::SecretRecord;
 use imgbuild_base::{AnyError, Bounded, ByteSize, Classified, ErrorClass, Events, Failure};
@@ -52,7 +52,7 @@ pub enum SecretFileError {
     Generate(SecretError),
     #[error("saving the new cluster secret to {}", path.display())]
     Keep { path: PathBuf, source: io::Error },
-    #[error("there is no secret {}{}", path.display(), expected(.record.as_ref()))]
+    #[error("there is no secret {}{}", path.display(), record_suffix(.record.as_ref()))]
     Missing {
         path: PathBuf,
         record: Option<SecretRecord>,
@@ -90,7 +90,7 @@ pub enum SecretFileError {
     },
 }
 
-fn expected(record: Option<&SecretRecord>) -> String {
+fn record_suffix(record: Option<&SecretRecord>) -> String {
     record.map_or_else(String::new, |record| format!(": {record}"))
 }
 
@@ -116,12 +116,12 @@ impl Classified for SecretFileError {
             ),
             Self::Lost { path, .. } => Failure::Storage.hint(format!(
                 "copy it from a backup to {}, or pass it with --secret FILE. {NEW_SECRET_HINT}",
-                word(path)
+                shell_quote(path)
             )),
             Self::NotCopied { path, .. } => Failure::Storage.hint(format!(
                 "copy it from a colleague or a backup to {}, or pass it with --secret FILE (see \
                  docs/teams.md). {NEW_SECRET_HINT}",
-                word(path)
+                shell_quote(path)
             )),
             Self::StrayOutput { .. } => Failure::Storage.hint(
                 "move their directory away, and build again. Nodes that were written from them cannot \
@@ -184,15 +184,15 @@ impl SecretFile {
         record: Option<SecretRecord>,
         events: &Events,
     ) -> Result<ClusterSecret, SecretFileError> {
-        if !self.is_there()? {
+        if !self.exists()? {
             return Err(SecretFileError::Missing {
                 path: self.path.clone(),
                 record,
             });
         }
-        let secret = self.parse(events)?;
+        let secret = self.read_and_parse(events)?;
         if let Some(record) = record
-            && let Some(error) = self.foreign(&secret, record)
+            && let Some(error) = self.mismatch_error(&secret, record)
         {
             events.warn(error.to_string());
         }
@@ -202,7 +202,7 @@ impl SecretFile {
     /// Reads the secret, or generates it if the file does not exist, and returns whether it is new.
     /// This is the only use of randomness in a build. Fails if `record` refers to a different
     /// secret.
-    pub fn read_or_make(
+    pub fn read_or_create(
         &self,
         record: Option<SecretRecord>,
         events: &Events,
@@ -219,9 +219,9 @@ impl SecretFile {
         record: Option<SecretRecord>,
         events: &Events,
     ) -> Result<Option<ClusterSecret>, SecretFileError> {
-        if self.is_there()? {
-            let secret = self.parse(events)?;
-            let error = record.and_then(|record| self.foreign(&secret, record));
+        if self.exists()? {
+            let secret = self.read_and_parse(events)?;
+            let error = record.and_then(|record| self.mismatch_error(&secret, record));
             return error.map_or(Ok(Some(secret)), Err);
         }
         let path = self.path.clone();
@@ -245,7 +245,7 @@ impl SecretFile {
         let bytes = self
             .path
             .is_file()
-            .then(|| self.bytes(&Events::none()))?
+            .then(|| self.read_bytes(&Events::none()))?
             .ok()?;
         let text = std::str::from_utf8(&bytes)
             .ok()?
@@ -275,7 +275,7 @@ impl SecretFile {
             }
             // A concurrent build created the secret first, so use that one.
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
-                Ok((self.parse(events)?, false))
+                Ok((self.read_and_parse(events)?, false))
             }
             Err(source) => Err(SecretFileError::Keep {
                 path: self.path.clone(),
@@ -286,7 +286,7 @@ impl SecretFile {
 
     /// Whether the file exists. A dangling symlink is an error, since its target may be on an
     /// unmounted disk.
-    pub(crate) fn is_there(&self) -> Result<bool, SecretFileError> {
+    pub(crate) fn exists(&self) -> Result<bool, SecretFileError> {
         if self.read.get().is_some() {
             return Ok(true);
         }
@@ -309,14 +309,18 @@ impl SecretFile {
         authority: &Certificate,
     ) -> Result<(), SecretFileError> {
         match record {
-            Some(record) if record.knows.is_namesake_of(authority) => {
+            Some(record) if record.knows.is_different_ca_named_like(authority) => {
                 Err(self.describe_mismatch(secret.fingerprint(), record))
             }
             _ => Ok(()),
         }
     }
 
-    fn foreign(&self, secret: &ClusterSecret, record: SecretRecord) -> Option<SecretFileError> {
+    fn mismatch_error(
+        &self,
+        secret: &ClusterSecret,
+        record: SecretRecord,
+    ) -> Option<SecretFileError> {
         let found = secret.fingerprint();
         let differs = record.fingerprint().is_some_and(|known| known != found);
         differs.then(|| self.describe_mismatch(found, record))
@@ -336,11 +340,11 @@ impl SecretFile {
     }
 
     pub fn is_encrypted(&self) -> Result<bool, SecretFileError> {
-        Ok(is_sealed(&self.bytes(&Events::none())?))
+        Ok(is_sealed(&self.read_bytes(&Events::none())?))
     }
 
     /// Reads the raw file without decrypting it.
-    fn bytes(&self, events: &Events) -> Result<Zeroizing<Vec<u8>>, SecretFileError> {
+    fn read_bytes(&self, events: &Events) -> Result<Zeroizing<Vec<u8>>, SecretFileError> {
         // Preallocate, because a growing vector leaves copies of the secret in memory.
         let mut bytes = Zeroizing::new(Vec::with_capacity(64 << 10));
         let file = fs_err::File::open(&self.path).map_err(SecretFileError::Read)?;
@@ -353,14 +357,14 @@ impl SecretFile {
         Ok(bytes)
     }
 
-    fn parse(&self, events: &Events) -> Result<ClusterSecret, SecretFileError> {
+    fn read_and_parse(&self, events: &Events) -> Result<ClusterSecret, SecretFileError> {
         if let Some(secret) = self.read.get() {
             return Ok(secret.clone());
         }
-        let bytes = self.bytes(events)?;
+        let bytes = self.read_bytes(events)?;
         warn_if_tracked(&self.path, &bytes, events);
         let parsed = if is_sealed(&bytes) {
-            let opened = self.open(&bytes, events)?;
+            let opened = self.decrypt(&bytes, events)?;
             ClusterSecret::parse(opened.expose())
         } else {
             match std::str::from_utf8(&bytes) {
@@ -395,7 +399,7 @@ impl SecretFile {
                 path: path.to_owned(),
                 source,
             };
-            let identities = identities(&self.identities, events)?;
+            let identities = read_identities(&self.identities, events)?;
             let opened = imgbuild_pki::open(bytes.trim_ascii_start(), &name, &identities, self.ask)
                 .and_then(|mut opened| read(&mut opened).map_err(|_| OpenSecretError::Damaged));
             bytes = opened.map_err(|source| match source {
@@ -418,8 +422,8 @@ impl SecretFile {
     }
 
     /// Decrypts `sealed` with this file's identities.
-    pub fn open(&self, sealed: &[u8], events: &Events) -> Result<PrivateText, SecretFileError> {
-        let identities = identities(&self.identities, events)?;
+    pub fn decrypt(&self, sealed: &[u8], events: &Events) -> Result<PrivateText, SecretFileError> {
+        let identities = read_identities(&self.identities, events)?;
         PrivateText::open(sealed, &identities, self.ask).map_err(|source| SecretFileError::Open {
             path: self.path.clone(),
             source,
@@ -428,7 +432,7 @@ impl SecretFile {
 }
 
 /// Reads private key files.
-pub fn identities(
+pub fn read_identities(
     paths: &[PathBuf],
     events: &Events,
 ) -> Result<Vec<IdentityFile>, SecretFileError> {

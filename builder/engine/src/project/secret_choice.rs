@@ -40,10 +40,10 @@ impl FirstSecret {
         file: &SecretFile,
         events: &Events,
     ) -> Result<Self, SecretFileError> {
-        let earlier = SecretRecord::of_output(&project.out_path())
-            .or_else(|| SecretRecord::of_release(&project.release_path()));
+        let earlier = SecretRecord::from_output(&project.out_path())
+            .or_else(|| SecretRecord::from_release(&project.release_path()));
         let recorded = earlier.as_ref().and_then(SecretRecord::fingerprint);
-        let (secret, is_new) = match (file.is_there()?, recorded) {
+        let (secret, is_new) = match (file.exists()?, recorded) {
             (false, Some(fingerprint)) => {
                 return Ok(Self {
                     fingerprint,
@@ -77,8 +77,8 @@ pub(crate) fn find_record(
             && default.fingerprint_if_created_by_lock() == record.fingerprint()
     };
     // An old release may belong to a different cluster, so consult it only if the secret is missing.
-    let release = || SecretRecord::of_release(&project.release_path());
-    SecretRecord::of_output_or_lock(out, project, lock)
+    let release = || SecretRecord::from_release(&project.release_path());
+    SecretRecord::from_output_or_lock(out, project, lock)
         .filter(|record| !is_overruled(record))
         .or_else(|| (!file.path().exists()).then(release).flatten())
 }
@@ -93,7 +93,7 @@ pub(crate) fn compare_with_lock(
     events: &Events,
 ) {
     let found = secret.fingerprint();
-    let record = SecretRecord::of_lock(project, lock);
+    let record = SecretRecord::from_lock(project, lock);
     if let Some(record) = record.filter(|record| record.fingerprint() != Some(found)) {
         events.warn(format!(
             "{} has the fingerprint {found}, but {record}: if this is the cluster's secret, run \

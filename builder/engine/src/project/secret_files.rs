@@ -18,7 +18,7 @@ pub fn read<'s>(
     let mut files = SecretFiles::new();
     for secret in secrets {
         for file in nodes.iter().filter_map(|node| secret.file(Some(node))) {
-            let path = project.beside(&file);
+            let path = project.resolve_path(&file);
             if files.contains_key(&file) || secret.per_node && !path.exists() {
                 continue;
             }

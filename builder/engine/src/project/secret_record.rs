@@ -28,7 +28,7 @@ pub enum RecordedIdentity {
 
 impl RecordedIdentity {
     /// Whether this is a different cluster's CA with the same name as `authority`.
-    pub(crate) fn is_namesake_of(&self, authority: &Certificate) -> bool {
+    pub(crate) fn is_different_ca_named_like(&self, authority: &Certificate) -> bool {
         matches!(self, Self::Authority(known) if known.is_namesake_of(authority))
     }
 }
@@ -59,8 +59,8 @@ struct RecordedFingerprint {
 impl SecretRecord {
     /// Reads the record from an output directory's build description, or else from the CA in its
     /// admin bundle.
-    pub fn of_output(dir: &Path) -> Option<Self> {
-        Self::described(dir, crate::output::DESCRIPTION).or_else(|| {
+    pub fn from_output(dir: &Path) -> Option<Self> {
+        Self::read_from_json(dir, crate::output::DESCRIPTION).or_else(|| {
             let file = dir.join("admin/ca.crt");
             let text = fs_err::read_to_string(&file).ok()?;
             let certificate = Certificate::parse(&text).ok()?;
@@ -73,12 +73,12 @@ impl SecretRecord {
     }
 
     /// Reads the record from a release. Only releases with per-node images have one.
-    pub fn of_release(dir: &Path) -> Option<Self> {
-        Self::described(dir, "manifest.json")
+    pub fn from_release(dir: &Path) -> Option<Self> {
+        Self::read_from_json(dir, "manifest.json")
     }
 
     /// Reads the record from a lock, if it has one.
-    pub fn of_lock(project: &Project, lock: &Lock) -> Option<Self> {
+    pub fn from_lock(project: &Project, lock: &Lock) -> Option<Self> {
         Some(Self {
             file: project.lock_path().ok()?,
             knows: RecordedIdentity::Secret(lock.secret.as_ref()?.parse().ok()?),
@@ -87,9 +87,9 @@ impl SecretRecord {
     }
 
     /// Reads the record from the output directory, or else from the lock.
-    pub fn of_output_or_lock(out: &Path, project: &Project, lock: &Lock) -> Option<Self> {
-        let of_lock = Self::of_lock(project, lock);
-        match Self::of_output(out) {
+    pub fn from_output_or_lock(out: &Path, project: &Project, lock: &Lock) -> Option<Self> {
+        let of_lock = Self::from_lock(project, lock);
+        match Self::from_output(out) {
             Some(record) => Some(Self {
                 locked: of_lock.and_then(|it| it.fingerprint()),
                 ..record
@@ -109,7 +109,7 @@ impl SecretRecord {
         self.file.extension().is_some_and(|kind| kind == "lock")
     }
 
-    fn described(dir: &Path, name: &str) -> Option<Self> {
+    fn read_from_json(dir: &Path, name: &str) -> Option<Self> {
         let file = dir.join(name);
         let text = fs_err::read(&file).ok()?;
         let described: RecordedFingerprint = serde_json::from_slice(&text).ok()?;

@@ -14,11 +14,11 @@ const MAX_SIZE: u64 = 64 << 20;
 const MAX_ENTRIES: usize = 10_000;
 const MAX_DEPTH: usize = 32;
 
-fn unreadable(error: io::Error) -> AnyError {
+fn read_error(error: io::Error) -> AnyError {
     Failure::Recipe.error(error)
 }
 
-fn unfit(path: &Path, problem: &str) -> AnyError {
+fn limit_error(path: &Path, problem: &str) -> AnyError {
     Failure::Recipe.error(format!("{} {problem}", path.display())).hint(
         "a tree is limited to 10,000 files, directories and links, 32 levels, and 64 MiB in total",
     )
@@ -26,7 +26,7 @@ fn unfit(path: &Path, problem: &str) -> AnyError {
 
 /// Reads the tree at `root`, with parents before their entries. `recipe` is the recipe's directory.
 pub(super) fn read(root: &Path, recipe: &Path) -> Result<Vec<SourceEntry>, AnyError> {
-    let canonical = |path: &Path| fs_err::canonicalize(path).map_err(unreadable);
+    let canonical = |path: &Path| fs_err::canonicalize(path).map_err(read_error);
     if canonical(&recipe.join("."))?.starts_with(canonical(root)?) {
         let problem = format!(
             "{} contains the recipe, and thus its secret",
@@ -35,46 +35,48 @@ pub(super) fn read(root: &Path, recipe: &Path) -> Result<Vec<SourceEntry>, AnyEr
         let hint = "move the files into a directory next to the recipe";
         return Err(Failure::Recipe.error(problem).hint(hint));
     }
-    let mut reader = Reader {
+    let mut reader = TreeReader {
         root,
         entries: Vec::new(),
         space: MAX_SIZE,
     };
-    let metadata = fs_err::metadata(root).map_err(unreadable)?;
-    reader.add(root, None, &metadata)?;
+    let metadata = fs_err::metadata(root).map_err(read_error)?;
+    reader.add_entry(root, None, &metadata)?;
     Ok(reader.entries)
 }
 
-struct Reader<'a> {
+struct TreeReader<'a> {
     root: &'a Path,
     entries: Vec<SourceEntry>,
     /// The number of bytes that may still be read.
     space: u64,
 }
 
-impl Reader<'_> {
-    fn add(
+impl TreeReader<'_> {
+    fn add_entry(
         &mut self,
         file: &Path,
         path: Option<TreePath>,
         metadata: &std::fs::Metadata,
     ) -> Result<(), AnyError> {
         if self.entries.len() > MAX_ENTRIES {
-            return Err(unfit(self.root, "has too many entries"));
+            return Err(limit_error(self.root, "has too many entries"));
         }
         if path.iter().flat_map(TreePath::components).count() > MAX_DEPTH {
-            return Err(unfit(file, "is nested too deeply"));
+            return Err(limit_error(file, "is nested too deeply"));
         }
         let kind = if metadata.is_dir() {
             Kind::Directory
         } else if metadata.is_file() {
-            Kind::File(self.body(file)?)
+            Kind::File(self.read_body(file)?)
         } else if metadata.is_symlink() {
-            let target = fs_err::read_link(file).map_err(unreadable)?;
+            let target = fs_err::read_link(file).map_err(read_error)?;
             let target = target.into_os_string().into_string();
-            Kind::Symlink(target.map_err(|_| unfit(file, "links to a path that is not UTF-8"))?)
+            Kind::Symlink(
+                target.map_err(|_| limit_error(file, "links to a path that is not UTF-8"))?,
+            )
         } else {
-            return Err(unfit(file, "is not a file, a directory or a link"));
+            return Err(limit_error(file, "is not a file, a directory or a link"));
         };
         // Released versions read `source = "file/"` as that file, without its executable bit.
         let has_bit = path.is_some() && metadata.permissions().mode() & 0o100 != 0;
@@ -91,7 +93,7 @@ impl Reader<'_> {
 
     fn add_children(&mut self, dir: &Path, parent: Option<&TreePath>) -> Result<(), AnyError> {
         let children: io::Result<Vec<_>> = fs_err::read_dir(dir).and_then(Iterator::collect);
-        let mut children = children.map_err(unreadable)?;
+        let mut children = children.map_err(read_error)?;
         children.sort_by_key(fs_err::DirEntry::file_name);
         // Git's own files differ between clones.
         for child in children.iter().filter(|child| child.file_name() != ".git") {
@@ -102,24 +104,26 @@ impl Reader<'_> {
                     Some(parent) => parent.join(&name).ok(),
                     None => TreePath::new(&name).ok(),
                 })
-                .ok_or_else(|| unfit(&child.path(), "has a name that is not printable UTF-8"))?;
-            self.add(
+                .ok_or_else(|| {
+                    limit_error(&child.path(), "has a name that is not printable UTF-8")
+                })?;
+            self.add_entry(
                 &child.path(),
                 Some(path),
-                &child.metadata().map_err(unreadable)?,
+                &child.metadata().map_err(read_error)?,
             )?;
         }
         Ok(())
     }
 
-    fn body(&mut self, file: &Path) -> Result<Body, AnyError> {
+    fn read_body(&mut self, file: &Path) -> Result<Body, AnyError> {
         let mut bytes = Vec::new();
         let mut limited = fs_err::File::open(file)
-            .map_err(unreadable)?
+            .map_err(read_error)?
             .take(self.space + 1);
-        limited.read_to_end(&mut bytes).map_err(unreadable)?;
+        limited.read_to_end(&mut bytes).map_err(read_error)?;
         let space = limited.limit().checked_sub(1);
-        self.space = space.ok_or_else(|| unfit(self.root, "is larger than 64 MiB"))?;
+        self.space = space.ok_or_else(|| limit_error(self.root, "is larger than 64 MiB"))?;
         Ok(Body::new(bytes))
     }
 }

@@ -59,7 +59,7 @@ impl Project {
     }
 
     /// Reads only the files and directories of the `[[file]]` and `[[unit]]` sections of `nodes`.
-    pub(super) fn sources_of(&self, nodes: &[Node]) -> Result<RecipeFiles, ProjectError> {
+    pub(super) fn read_node_sources(&self, nodes: &[Node]) -> Result<RecipeFiles, ProjectError> {
         self.read_sources(nodes, BTreeSet::new()).into_result()
     }
 
@@ -141,7 +141,7 @@ impl Project {
             fallback.push(plain);
         }
         for (node, (mistakes, fallback)) in missing {
-            match self.underline(node, &mistakes) {
+            match self.locate_node_errors(node, &mistakes) {
                 Some(underlined) => errors.push(ProjectError::Mistakes(underlined)),
                 None => errors.extend(fallback),
             }

@@ -24,7 +24,7 @@ impl Project {
 
     /// Underlines an error of the program `name`, if the recipe is at fault.
     pub(crate) fn underline_program(&self, name: &ArtifactName, error: AnyError) -> AnyError {
-        match program::mistake(name, &error) {
+        match program::to_artifact_problem(name, &error) {
             Some(found) => AnyError::from(self.underline_artifacts(vec![found]))
                 .as_failure(error.class().failure),
             None => error.while_doing(format!("preparing the program {name}")),
@@ -59,7 +59,7 @@ impl Project {
         }];
         let mut nodes = self.recipe.nodes.iter();
         nodes
-            .find_map(|node| self.underline(&node.name, &found))
+            .find_map(|node| self.locate_node_errors(&node.name, &found))
             .map(StepError::Recipe)
     }
 }

@@ -12,14 +12,14 @@ const OLD_PACKAGES_DAYS: u64 = 92;
 
 /// The ways in which a project's lock and nodes can change.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Upkeep {
+pub struct MaintenanceHints {
     /// The recipe's name, if it is built in. Only the lock of a copy can change.
     pub builtin: Option<String>,
     /// Whether all nodes have `access.deploy`.
     pub can_deploy: bool,
 }
 
-impl Upkeep {
+impl MaintenanceHints {
     pub fn of(project: &Project) -> Self {
         let is_builtin = project.lock_path().is_err();
         Self {
@@ -29,7 +29,7 @@ impl Upkeep {
     }
 
     /// Returns an instruction to run `commands`, which change the lock.
-    pub fn change_lock(&self, commands: &str) -> String {
+    pub fn change_lock_hint(&self, commands: &str) -> String {
         match &self.builtin {
             Some(name) => format!(
                 "copy the built-in recipe with `imgbuild init --from {name}`, then run {commands}"
@@ -39,8 +39,8 @@ impl Upkeep {
     }
 
     /// Returns the instruction that gives running nodes new certificates.
-    pub fn renew_nodes(&self) -> String {
-        self.change_lock(if self.can_deploy {
+    pub fn renew_nodes_hint(&self) -> String {
+        self.change_lock_hint(if self.can_deploy {
             "`imgbuild renew NAME`"
         } else {
             "`imgbuild lock NAME --renew`, build again, and replace each node's layer (see \
@@ -49,8 +49,8 @@ impl Upkeep {
     }
 
     /// Returns the instruction that renews certificates, whether or not the nodes already run.
-    pub fn renew(&self) -> String {
-        self.change_lock(if self.can_deploy {
+    pub fn renew_hint(&self) -> String {
+        self.change_lock_hint(if self.can_deploy {
             "`imgbuild renew NAME` if the cluster is running, or else `imgbuild lock NAME --renew` \
              and build again"
         } else {

@@ -153,17 +153,17 @@ boxed!(
 
 impl StepError {
     /// Wraps a failure to fetch the Go toolchain or modules.
-    pub(crate) fn fetching_go(error: AnyError) -> Self {
+    pub(crate) fn from_go_fetch(error: AnyError) -> Self {
         Self::Go(error.as_failure(Failure::Fetch))
     }
 
     /// Wraps a compiler error.
-    pub(crate) fn compiling(error: AnyError) -> Self {
+    pub(crate) fn from_compiler(error: AnyError) -> Self {
         Self::Go(error.as_failure(Failure::Other))
     }
 
     /// Adds the current activity as context.
-    pub(crate) fn doing(self, doing: String) -> Self {
+    pub(crate) fn with_context(self, doing: String) -> Self {
         Self::Doing {
             doing,
             source: Box::new(self),

@@ -37,7 +37,7 @@ impl StoreSink {
 }
 
 /// A download in progress.
-pub(crate) struct Download {
+pub(crate) struct ActiveDownload {
     writer: ObjectWriter,
     expected: Digest,
     size: Option<u64>,
@@ -46,14 +46,14 @@ pub(crate) struct Download {
 }
 
 impl Sink for StoreSink {
-    type Target = Download;
+    type Target = ActiveDownload;
 
-    fn begin(&self, item: &FetchItem) -> io::Result<Download> {
+    fn begin(&self, item: &FetchItem) -> io::Result<ActiveDownload> {
         let writer = self
             .store
             .partial_writer(item.digest)
             .map_err(io::Error::from)?;
-        Ok(Download {
+        Ok(ActiveDownload {
             writer,
             expected: item.digest,
             size: item.length.exact(),
@@ -63,7 +63,7 @@ impl Sink for StoreSink {
     }
 }
 
-impl Write for Download {
+impl Write for ActiveDownload {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.writer.write(bytes)
     }
@@ -73,7 +73,7 @@ impl Write for Download {
     }
 }
 
-impl PartialFile for Download {
+impl PartialFile for ActiveDownload {
     type Done = VerifiedObject;
 
     fn len(&self) -> u64 {
@@ -142,7 +142,7 @@ pub(crate) fn fetch_through<'a>(
 }
 
 /// Imports an external file into the store, verifying that it matches `digest`.
-pub(crate) fn adopt(
+pub(crate) fn import_file(
     store: &Store,
     path: &Path,
     digest: Digest,

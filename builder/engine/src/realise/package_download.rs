@@ -7,13 +7,13 @@ use imgbuild_debian::lock::LockedPackage;
 use imgbuild_fetch::mirrors::Archive;
 use imgbuild_fetch::{FetchError, FetchItem, ItemError, Length};
 
-fn what(package: &LockedPackage) -> String {
+fn package_label(package: &LockedPackage) -> String {
     format!("{} {}", package.name, package.version)
 }
 
 /// Converts a download error, detecting packages that were removed from a third-party repository.
 /// `packages` lists all requested packages.
-pub(crate) fn failed<'p>(
+pub(crate) fn explain_fetch_error<'p>(
     error: FetchError,
     mut packages: impl Iterator<Item = &'p LockedPackage>,
 ) -> StepError {
@@ -21,7 +21,7 @@ pub(crate) fn failed<'p>(
         return error.into();
     };
     let missing = |package: &&LockedPackage| {
-        let what = what(package);
+        let what = package_label(package);
         matches!(package.origin(), PackageOrigin::Repository(_))
             && errors
                 .iter()
@@ -38,7 +38,10 @@ pub(crate) fn failed<'p>(
 }
 
 /// Returns the download request for a package.
-pub(crate) fn item(package: &LockedPackage, run: &Realisation) -> Result<FetchItem, StepError> {
+pub(crate) fn fetch_item(
+    package: &LockedPackage,
+    run: &Realisation,
+) -> Result<FetchItem, StepError> {
     let (repository, archive) = match package.origin() {
         PackageOrigin::Repository(name) => (run.resources.repositories.get(name), Archive::Main),
         PackageOrigin::Debian {
@@ -49,14 +52,14 @@ pub(crate) fn item(package: &LockedPackage, run: &Realisation) -> Result<FetchIt
     };
     let path = package.path.as_str();
     Ok(FetchItem {
-        what: what(package),
+        what: package_label(package),
         candidates: match repository {
             Some(base) => vec![base.join(path)?],
             None => {
                 if !run.resources.has_mirror(archive) {
                     run.resources.note_snapshot_use(archive, &run.events);
                 }
-                run.resources.debian(archive, path)?
+                run.resources.debian_urls(archive, path)?
             }
         },
         digest: package.sha256,

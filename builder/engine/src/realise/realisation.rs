@@ -1,18 +1,18 @@
 //! The state of one run over the steps, and how each step gets its result.
 //!
-//! Results are requested by step. [`Realisation::object`] and similar methods get them from memory,
-//! from the store or by running the step, which requests its inputs the same way. A result that
-//! turns out to be missing or corrupt is therefore rebuilt on the spot, along with any inputs it
-//! needs.
+//! Results are requested by step. [`Realisation::read_output`] and similar methods get them from
+//! memory, from the store or by running the step, which requests its inputs the same way. A result
+//! that turns out to be missing or corrupt is therefore rebuilt on the spot, along with any inputs
+//! it needs.
 //!
 //! A step never waits for another step or another imgbuild process while holding one of the
-//! [`Slots`], because its inputs are complete before it takes a slot.
+//! [`CpuSlots`], because its inputs are complete before it takes a slot.
 
 use super::error::StepError;
 use super::memo::Memo;
-use super::slots::Slots;
+use super::slots::CpuSlots;
 use crate::identity::StepHandle;
-use crate::realise::timing::timed;
+use crate::realise::timing::run_timed;
 use crate::resources::Resources;
 use imgbuild_base::{Digest, Events};
 use imgbuild_debian::deb::UnpackedDeb;
@@ -27,7 +27,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 pub struct Realisation {
     pub(crate) resources: Resources,
     pub(crate) events: Events,
-    pub(crate) slots: Slots,
+    pub(crate) slots: CpuSlots,
     /// Freshly downloaded files, held for the step that uses them.
     fetched: Mutex<BTreeMap<Digest, VerifiedObject>>,
     /// Result objects already written or verified in this run.
@@ -55,25 +55,25 @@ pub(crate) trait StoredStep: Sized {
     /// Loads the step's inputs, building them if needed.
     fn inputs(&self, run: &Realisation) -> Result<Self::Inputs, StepError>;
 
-    fn make(&self, inputs: Self::Inputs, run: &Realisation) -> Result<Products, StepError>;
+    fn make(&self, inputs: Self::Inputs, run: &Realisation) -> Result<StepProducts, StepError>;
 }
 
 /// A step's outputs: objects and short text values, by name.
 #[derive(Debug, Default)]
-pub(crate) struct Products {
+pub(crate) struct StepProducts {
     objects: BTreeMap<String, StepOutput>,
     values: BTreeMap<String, String>,
 }
 
-impl Products {
-    pub(crate) fn object(mut self, name: &str, object: &VerifiedObject) -> Self {
+impl StepProducts {
+    pub(crate) fn with_object(mut self, name: &str, object: &VerifiedObject) -> Self {
         self.objects
             .insert(name.to_owned(), StepOutput::from(object));
         self
     }
 
     /// Adds a short text value.
-    pub(crate) fn value(mut self, name: &str, value: impl ToString) -> Self {
+    pub(crate) fn with_value(mut self, name: &str, value: impl ToString) -> Self {
         self.values.insert(name.to_owned(), value.to_string());
         self
     }
@@ -88,7 +88,7 @@ impl Realisation {
         Self {
             resources: resources.clone(),
             events: events.clone(),
-            slots: Slots::new(resources.jobs),
+            slots: CpuSlots::new(resources.jobs),
             fetched: Mutex::default(),
             verified: Mutex::default(),
             packages: Memo::default(),
@@ -119,14 +119,14 @@ impl Realisation {
         step: &StepHandle<W>,
     ) -> Result<(), StepError> {
         if !self.has_file(step)? {
-            let object = self.obtain(step)?;
-            self.hand_over(object);
+            let object = self.fetch_missing(step)?;
+            self.hold_download(object);
         }
         Ok(())
     }
 
     /// Returns a pinned file from this run's downloads or the store, fetching it if needed.
-    pub(crate) fn file<W: FixedOutput>(
+    pub(crate) fn pinned_file<W: FixedOutput>(
         &self,
         step: &StepHandle<W>,
     ) -> Result<VerifiedObject, StepError> {
@@ -147,19 +147,22 @@ impl Realisation {
         };
         match self.store().read(&expected)? {
             Some(object) => Ok(object),
-            None => self.obtain(step),
+            None => self.fetch_missing(step),
         }
     }
 
     /// Holds a freshly downloaded file for the step that uses it.
-    pub(crate) fn hand_over(&self, object: VerifiedObject) {
+    pub(crate) fn hold_download(&self, object: VerifiedObject) {
         let mut fetched = self.fetched.lock().unwrap_or_else(PoisonError::into_inner);
         fetched.insert(object.digest(), object);
     }
 
     /// Fetches a file that is missing from the store, unless another imgbuild process gets it
     /// first.
-    fn obtain<W: FixedOutput>(&self, step: &StepHandle<W>) -> Result<VerifiedObject, StepError> {
+    fn fetch_missing<W: FixedOutput>(
+        &self,
+        step: &StepHandle<W>,
+    ) -> Result<VerifiedObject, StepError> {
         let (digest, len) = step.work().expected()?;
         let what = step.name().to_string();
         let expected = ExpectedObject {
@@ -167,20 +170,20 @@ impl Realisation {
             len,
             what: &what,
         };
-        if let Some(object) = self.resources.copy_of_input(&expected)? {
+        if let Some(object) = self.resources.copy_input(&expected)? {
             return Ok(object);
         }
         let _lock = self.store().lock(step.key(), &what)?;
         if let Some(object) = self.store().read(&expected)? {
             return Ok(object);
         }
-        let obtained = timed(&self.events, step.name(), || W::obtain(step, self));
-        obtained.map_err(|error| error.doing(step.name().doing()))
+        let obtained = run_timed(&self.events, step.name(), || W::obtain(step, self));
+        obtained.map_err(|error| error.with_context(step.name().progress_message()))
     }
 
     /// Returns a step's result, running the step if it is not stored. The result's objects exist
     /// but are not read.
-    pub(crate) fn result<W: StoredStep>(
+    pub(crate) fn step_result<W: StoredStep>(
         &self,
         step: &StepHandle<W>,
     ) -> Result<StepResult, StepError> {
@@ -188,18 +191,18 @@ impl Realisation {
             return Ok(result);
         }
         let make = || {
-            let ticket = self.slots.ticket();
+            let ticket = self.slots.next_ticket();
             let inputs = step.work().inputs(self)?;
             let name = step.name().to_string();
             // Take the store lock first, so that no slot is held while waiting for another imgbuild
             // process.
             let realised = self.store().realise(step.key(), &name, || {
-                let _slot = self.slots.take(ticket);
+                let _slot = self.slots.acquire(ticket);
                 let make = || step.work().make(inputs, self);
-                let products = timed(&self.events, step.name(), make)?;
+                let products = run_timed(&self.events, step.name(), make)?;
                 Ok::<_, StepError>(StepResult {
                     what: name.to_owned().clone(),
-                    inputs: step.facts().shown(),
+                    inputs: step.facts().display_values(),
                     outputs: products.objects,
                     values: products.values,
                     signer: None,
@@ -207,17 +210,17 @@ impl Realisation {
             })?;
             Ok(realised.into_result())
         };
-        make().map_err(|error: StepError| error.doing(step.name().doing()))
+        make().map_err(|error: StepError| error.with_context(step.name().progress_message()))
     }
 
     /// Reads one of a step's output objects, rebuilding it if it is missing or corrupt.
-    pub(crate) fn object<W: StoredStep>(
+    pub(crate) fn read_output<W: StoredStep>(
         &self,
         step: &StepHandle<W>,
         name: &str,
     ) -> Result<VerifiedObject, StepError> {
         for _ in 0..ATTEMPTS {
-            let result = self.result(step)?;
+            let result = self.step_result(step)?;
             if !result.outputs.contains_key(name) {
                 let step = step.name().to_string();
                 return Err(StepError::Incomplete {
@@ -236,12 +239,12 @@ impl Realisation {
     }
 
     /// Returns the digest of one of a step's output objects without reading it.
-    pub(crate) fn digest<W: StoredStep>(
+    pub(crate) fn output_digest<W: StoredStep>(
         &self,
         step: &StepHandle<W>,
         name: &'static str,
     ) -> Result<Digest, StepError> {
-        let result = self.result(step)?;
+        let result = self.step_result(step)?;
         let output = result.outputs.get(name);
         output
             .map(|output| output.digest)
@@ -266,37 +269,37 @@ impl Realisation {
         }
         let object = self.store().output(result, name)?;
         if let Some(object) = &object {
-            self.remember(object);
+            self.remember_verified(object);
         }
         Ok(object)
     }
 
-    fn remember(&self, object: &VerifiedObject) {
+    fn remember_verified(&self, object: &VerifiedObject) {
         let mut verified = self.verified.lock().unwrap_or_else(PoisonError::into_inner);
         verified.insert(object.digest(), object.clone());
     }
 
     /// Stores the concatenation of `parts` as one object. The caller must hold a slot, which is
     /// released while waiting for the disk.
-    pub(crate) fn put(&self, parts: &[&[u8]]) -> Result<VerifiedObject, StepError> {
+    pub(crate) fn store_parts(&self, parts: &[&[u8]]) -> Result<VerifiedObject, StepError> {
         let mut writer = self.store().writer()?;
         for part in parts {
             writer.write_all(part)?;
         }
-        let object = self.slots.meanwhile(|| writer.commit())?;
-        self.remember(&object);
+        let object = self.slots.release_while(|| writer.commit())?;
+        self.remember_verified(&object);
         Ok(object)
     }
 
-    /// Like [`Self::put`], but stores the output of `write`.
-    pub(crate) fn put_with(
+    /// Like [`Self::store_parts`], but stores the output of `write`.
+    pub(crate) fn store_with(
         &self,
         write: impl FnOnce(&mut imgbuild_store::SeekWriter) -> Result<(), StepError>,
     ) -> Result<VerifiedObject, StepError> {
         let mut writer = self.store().seek_writer()?;
         write(&mut writer)?;
-        let object = self.slots.meanwhile(|| writer.commit())?;
-        self.remember(&object);
+        let object = self.slots.release_while(|| writer.commit())?;
+        self.remember_verified(&object);
         Ok(object)
     }
 }

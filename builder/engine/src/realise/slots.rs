@@ -14,7 +14,7 @@ use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 
 /// A semaphore for CPU-bound steps.
 #[derive(Debug)]
-pub(crate) struct Slots {
+pub(crate) struct CpuSlots {
     state: Mutex<SlotState>,
     changed: Condvar,
 }
@@ -33,15 +33,15 @@ pub(crate) struct Ticket(i64);
 
 /// A permit to use the CPU, released on drop.
 #[derive(Debug)]
-pub(crate) struct Slot<'a>(&'a Slots);
+pub(crate) struct CpuSlot<'a>(&'a CpuSlots);
 
-impl Drop for Slot<'_> {
+impl Drop for CpuSlot<'_> {
     fn drop(&mut self) {
-        self.0.give_back();
+        self.0.release();
     }
 }
 
-impl Slots {
+impl CpuSlots {
     /// Creates `count` free slots.
     pub(crate) const fn new(count: NonZeroUsize) -> Self {
         Self {
@@ -54,28 +54,28 @@ impl Slots {
         }
     }
 
-    pub(crate) fn ticket(&self) -> Ticket {
+    pub(crate) fn next_ticket(&self) -> Ticket {
         let mut state = self.lock();
         state.tickets += 1;
         Ticket(state.tickets)
     }
 
     /// Waits for a free slot. The waiter with the oldest ticket goes first.
-    pub(crate) fn take(&self, ticket: Ticket) -> Slot<'_> {
-        self.wait(ticket.0);
-        Slot(self)
+    pub(crate) fn acquire(&self, ticket: Ticket) -> CpuSlot<'_> {
+        self.wait_for_slot(ticket.0);
+        CpuSlot(self)
     }
 
     /// Releases the caller's slot while `wait` blocks. The caller is nearly done, so it then
     /// reacquires a slot ahead of steps that have not started.
-    pub(crate) fn meanwhile<T>(&self, wait: impl FnOnce() -> T) -> T {
-        self.give_back();
+    pub(crate) fn release_while<T>(&self, wait: impl FnOnce() -> T) -> T {
+        self.release();
         let value = wait();
-        self.wait(-self.ticket().0);
+        self.wait_for_slot(-self.next_ticket().0);
         value
     }
 
-    fn wait(&self, place: i64) {
+    fn wait_for_slot(&self, place: i64) {
         let mut state = self.lock();
         state.waiting.insert(place);
         let must_wait =
@@ -91,7 +91,7 @@ impl Slots {
         }
     }
 
-    fn give_back(&self) {
+    fn release(&self) {
         self.lock().free += 1;
         self.changed.notify_all();
     }
@@ -108,7 +108,7 @@ mod tests {
 
     #[test]
     fn concurrency_is_limited_to_the_slot_count() {
-        let slots = Slots::new(NonZeroUsize::new(2).unwrap());
+        let slots = CpuSlots::new(NonZeroUsize::new(2).unwrap());
         let (now, most) = (AtomicUsize::new(0), AtomicUsize::new(0));
         let compute = || {
             most.fetch_max(now.fetch_add(1, Ordering::SeqCst) + 1, Ordering::SeqCst);
@@ -118,10 +118,10 @@ mod tests {
         std::thread::scope(|scope| {
             for _ in 0..6 {
                 scope.spawn(|| {
-                    let _slot = slots.take(slots.ticket());
+                    let _slot = slots.acquire(slots.next_ticket());
                     for _ in 0..100 {
                         compute();
-                        slots.meanwhile(std::thread::yield_now);
+                        slots.release_while(std::thread::yield_now);
                     }
                 });
             }
@@ -132,13 +132,13 @@ mod tests {
 
     #[test]
     fn oldest_ticket_wins_regardless_of_arrival_order() {
-        let (slots, order) = (&Slots::new(NonZeroUsize::MIN), &Mutex::new(Vec::new()));
-        let tickets = [(); 4].map(|()| slots.ticket());
+        let (slots, order) = (&CpuSlots::new(NonZeroUsize::MIN), &Mutex::new(Vec::new()));
+        let tickets = [(); 4].map(|()| slots.next_ticket());
         std::thread::scope(|scope| {
-            let _mine = slots.take(slots.ticket());
+            let _mine = slots.acquire(slots.next_ticket());
             for (arrival, ticket) in tickets.into_iter().rev().enumerate() {
                 scope.spawn(move || {
-                    let _slot = slots.take(ticket);
+                    let _slot = slots.acquire(ticket);
                     order.lock().unwrap().push(arrival);
                 });
                 while slots.lock().waiting.len() <= arrival {
@@ -151,9 +151,9 @@ mod tests {
 
     #[test]
     fn slot_is_released_while_waiting_for_the_disk() {
-        let slots = Slots::new(NonZeroUsize::MIN);
-        let _mine = slots.take(slots.ticket());
+        let slots = CpuSlots::new(NonZeroUsize::MIN);
+        let _mine = slots.acquire(slots.next_ticket());
         // This would deadlock if the only slot were still held.
-        slots.meanwhile(|| drop(slots.take(slots.ticket())));
+        slots.release_while(|| drop(slots.acquire(slots.next_ticket())));
     }
 }

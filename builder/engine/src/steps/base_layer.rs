@@ -1,11 +1,11 @@
 //! Writes the base system, without the kernel's modules, as a layer.
 
 use super::compose::ComposeBase;
-use super::squash::{LAYER, Squash};
-use crate::graph::{Facts, Kind, ResultStorage, Step, StepHandle};
+use super::squash::{LAYER, SquashSettings};
+use crate::graph::{ResultStorage, Step, StepFacts, StepHandle, StepKind};
 use crate::realise::StepError;
 use crate::realise::packed_tree;
-use crate::realise::realisation::{Products, Realisation, StoredStep};
+use crate::realise::realisation::{Realisation, StepProducts, StoredStep};
 use imgbuild_base::Tree;
 use imgbuild_system::{BaseSystem, check, outline};
 use std::sync::Arc;
@@ -16,11 +16,11 @@ const OUTLINE: &str = "outline";
 #[derive(Debug)]
 pub struct WriteBaseLayer {
     pub base: StepHandle<ComposeBase>,
-    pub squash: Squash,
+    pub squash: SquashSettings,
 }
 
 impl Step for WriteBaseLayer {
-    const KIND: Kind = Kind {
+    const KIND: StepKind = StepKind {
         name: "base-layer",
         // 2: an outline replaces two IDs. 3: blocks have checksums. 4: checksums moved to where
         // Linux reads them. 5: kernel modules are excluded.
@@ -30,13 +30,13 @@ impl Step for WriteBaseLayer {
         is_shared: true,
     };
 
-    fn describe(&self, facts: &mut Facts) {
-        facts.inputs("base", [self.base.input()]);
+    fn describe(&self, facts: &mut StepFacts) {
+        facts.inputs("base", [self.base.as_input()]);
         self.squash.describe(facts);
     }
 
     fn run(step: &StepHandle<Self>, run: &Realisation) -> Result<(), StepError> {
-        run.result(step).map(drop)
+        run.step_result(step).map(drop)
     }
 }
 
@@ -44,25 +44,28 @@ impl StoredStep for WriteBaseLayer {
     type Inputs = Arc<BaseSystem>;
 
     fn inputs(&self, run: &Realisation) -> Result<Arc<BaseSystem>, StepError> {
-        run.base(&self.base)
+        run.base_system(&self.base)
     }
 
-    fn make(&self, base: Arc<BaseSystem>, run: &Realisation) -> Result<Products, StepError> {
+    fn make(&self, base: Arc<BaseSystem>, run: &Realisation) -> Result<StepProducts, StepError> {
         for warning in check::check(&base.tree, self.base.work().arch)? {
             run.events
                 .warn(format!("{warning}, which is missing from the image"));
         }
-        let layer = run.squash(&base.base_layer(), self.squash)?;
-        let outline = run.put(&[&packed_tree::encode(&outline(&base.tree))?])?;
-        Ok(Products::default()
-            .object(LAYER, &layer)
-            .object(OUTLINE, &outline))
+        let layer = run.write_squashfs(&base.base_layer(), self.squash)?;
+        let outline = run.store_parts(&[&packed_tree::encode(&outline(&base.tree))?])?;
+        Ok(StepProducts::default()
+            .with_object(LAYER, &layer)
+            .with_object(OUTLINE, &outline))
     }
 }
 
 impl Realisation {
-    pub(crate) fn outline(&self, step: &StepHandle<WriteBaseLayer>) -> Result<Tree, StepError> {
-        let object = self.object(step, OUTLINE)?;
+    pub(crate) fn read_outline(
+        &self,
+        step: &StepHandle<WriteBaseLayer>,
+    ) -> Result<Tree, StepError> {
+        let object = self.read_output(step, OUTLINE)?;
         Ok(packed_tree::decode(object.bytes())?)
     }
 }

@@ -2,10 +2,10 @@
 
 use super::compose::ComposeBase;
 use super::compressors;
-use crate::graph::{Facts, Kind, ResultStorage, Step, StepHandle};
+use crate::graph::{ResultStorage, Step, StepFacts, StepHandle, StepKind};
 use crate::realise::StepError;
 use crate::realise::packed_tree;
-use crate::realise::realisation::{Products, Realisation, StoredStep};
+use crate::realise::realisation::{Realisation, StepProducts, StoredStep};
 use bytes::Bytes;
 use imgbuild_base::{Digest, Tree};
 use imgbuild_formats::grub::GrubLoader;
@@ -45,7 +45,7 @@ pub struct MakeBootFiles {
 }
 
 impl Step for MakeBootFiles {
-    const KIND: Kind = Kind {
+    const KIND: StepKind = StepKind {
         name: "boot",
         // Version 2 adds the digest of the file tree. Version 3 stores the kernel and initramfs as
         // separate files. Version 4 compresses the initramfs and GRUB less. Version 5 selects a
@@ -56,11 +56,11 @@ impl Step for MakeBootFiles {
         is_shared: true,
     };
 
-    fn describe(&self, facts: &mut Facts) {
+    fn describe(&self, facts: &mut StepFacts) {
         facts
-            .inputs("base", [self.base.input()])
+            .inputs("base", [self.base.as_input()])
             .list("args", &self.args)
-            .list("compressors", compressors::boot_files());
+            .list("compressors", compressors::boot_files_versions());
         if !self.serial_console {
             facts.text("serial-console", false);
         }
@@ -76,7 +76,7 @@ impl Step for MakeBootFiles {
     }
 
     fn run(step: &StepHandle<Self>, run: &Realisation) -> Result<(), StepError> {
-        run.result(step).map(drop)
+        run.step_result(step).map(drop)
     }
 }
 
@@ -84,10 +84,10 @@ impl StoredStep for MakeBootFiles {
     type Inputs = Arc<BaseSystem>;
 
     fn inputs(&self, run: &Realisation) -> Result<Arc<BaseSystem>, StepError> {
-        run.base(&self.base)
+        run.base_system(&self.base)
     }
 
-    fn make(&self, base: Arc<BaseSystem>, run: &Realisation) -> Result<Products, StepError> {
+    fn make(&self, base: Arc<BaseSystem>, run: &Realisation) -> Result<StepProducts, StepError> {
         let system = self.base.work();
         let boot = boot::build(
             &base,
@@ -103,15 +103,15 @@ impl StoredStep for MakeBootFiles {
                 serial_console: self.serial_console,
             },
         )?;
-        let packed = run.put(&[&packed_tree::encode(&boot.files)?])?;
-        let mut products = Products::default()
-            .object(BOOT, &packed)
-            .value(BOOT_TREE, boot.files.digest());
+        let packed = run.store_parts(&[&packed_tree::encode(&boot.files)?])?;
+        let mut products = StepProducts::default()
+            .with_object(BOOT, &packed)
+            .with_value(BOOT_TREE, boot.files.digest());
         if let Some(boards) = boot::PiBoards::from_boot_files(&boot.files) {
-            products = products.value(BOARDS, boards);
+            products = products.with_value(BOARDS, boards);
         }
         Ok(match &boot.loader {
-            Some(loader) => products.object(LOADER, &run.put(&[&loader.to_bytes()])?),
+            Some(loader) => products.with_object(LOADER, &run.store_parts(&[&loader.to_bytes()])?),
             None => products,
         })
     }
@@ -140,21 +140,23 @@ impl BootDigests {
 impl Realisation {
     /// Reads a board's boot files.
     pub(crate) fn boot_files(&self, step: &StepHandle<MakeBootFiles>) -> Result<Tree, StepError> {
-        let object = self.object(step, BOOT)?;
+        let object = self.read_output(step, BOOT)?;
         Ok(packed_tree::decode(object.bytes())?)
     }
 
     /// Returns a description of the Raspberry Pi models that the boot files support.
-    pub(crate) fn boards(
+    pub(crate) fn supported_boards(
         &self,
         step: &StepHandle<MakeBootFiles>,
     ) -> Result<Option<String>, StepError> {
-        Ok(self.result(step)?.values.get(BOARDS).cloned())
+        Ok(self.step_result(step)?.values.get(BOARDS).cloned())
     }
 
-    /// Reads the BIOS boot loader.
-    pub(crate) fn loader(&self, step: &StepHandle<MakeBootFiles>) -> Result<GrubLoader, StepError> {
-        let object = self.object(step, LOADER)?;
+    pub(crate) fn read_bios_loader(
+        &self,
+        step: &StepHandle<MakeBootFiles>,
+    ) -> Result<GrubLoader, StepError> {
+        let object = self.read_output(step, LOADER)?;
         Ok(GrubLoader::from_bytes(object.bytes())?)
     }
 }

@@ -1,12 +1,12 @@
 //! Composes packages and built-in files into a base system in memory. Later steps write it out.
 
 use super::squash::describe_time;
-use super::unpack::{UnpackPackage, newest};
-use crate::graph::{Facts, Kind, ResultStorage, Step, StepHandle, StoredAs};
+use super::unpack::{UnpackPackage, newest_timestamp};
+use crate::graph::{ResultStorage, Step, StepFacts, StepHandle, StepKind, StoredAs};
 use crate::lock::ScriptProblem;
 use crate::realise::StepError;
 use crate::realise::realisation::Realisation;
-use crate::realise::timing::timed;
+use crate::realise::timing::run_timed;
 use imgbuild_base::{Arch, Epoch};
 use imgbuild_debian::deb::UnpackedDeb;
 use imgbuild_recipe::resolved::Board;
@@ -38,7 +38,7 @@ pub struct ComposeBase {
 }
 
 impl Step for ComposeBase {
-    const KIND: Kind = Kind {
+    const KIND: StepKind = StepKind {
         name: "compose",
         // 2: scripts can set file capabilities, and debconf answers apply to `choices-c`.
         // 3: scripts know their user, and the units that they create stay enabled.
@@ -52,7 +52,7 @@ impl Step for ComposeBase {
         is_shared: false,
     };
 
-    fn describe(&self, facts: &mut Facts) {
+    fn describe(&self, facts: &mut StepFacts) {
         facts.text("board", self.board).text("arch", self.arch);
         describe_time(self.epoch, facts);
         facts
@@ -61,7 +61,7 @@ impl Step for ComposeBase {
             .list("modules", &self.modules)
             .text("all-modules", self.all_modules);
         describe_choices(&self.choices, facts);
-        facts.inputs("packages", self.packages.iter().map(StepHandle::input));
+        facts.inputs("packages", self.packages.iter().map(StepHandle::as_input));
     }
 
     fn stored_as(&self) -> StoredAs {
@@ -69,11 +69,11 @@ impl Step for ComposeBase {
     }
 
     fn run(step: &StepHandle<Self>, run: &Realisation) -> Result<(), StepError> {
-        run.base(step).map(drop)
+        run.base_system(step).map(drop)
     }
 }
 
-fn describe_choices(choices: &PackageChoices, facts: &mut Facts) {
+fn describe_choices(choices: &PackageChoices, facts: &mut StepFacts) {
     let PackageChoices {
         named,
         docs,
@@ -101,22 +101,22 @@ fn describe_choices(choices: &PackageChoices, facts: &mut Facts) {
 
 impl Realisation {
     /// Returns the base system, composing it on first use.
-    pub(crate) fn base(
+    pub(crate) fn base_system(
         &self,
         step: &StepHandle<ComposeBase>,
     ) -> Result<Arc<BaseSystem>, StepError> {
         self.bases.get_or_make(step.key(), || {
             let work = step.work();
-            let packages = self.packages(&work.packages)?;
+            let packages = self.read_packages(&work.packages)?;
             let packages: Vec<UnpackedDeb> = packages
                 .iter()
                 .map(|package| UnpackedDeb::clone(package))
                 .collect();
-            let _slot = self.slots.take(self.slots.ticket());
+            let _slot = self.slots.acquire(self.slots.next_ticket());
             let request = BaseRequest {
                 board: work.board,
                 arch: work.arch,
-                epoch: work.epoch.unwrap_or_else(|| newest(&packages)),
+                epoch: work.epoch.unwrap_or_else(|| newest_timestamp(&packages)),
                 overlays: &work.overlays,
                 features: &work.features,
                 packages: &packages,
@@ -124,12 +124,14 @@ impl Realisation {
                 modules: &work.modules,
                 all_modules: work.all_modules,
             };
-            let base = timed(&self.events, step.name(), || compose(&request))
-                .map_err(|error| StepError::from(error).doing(step.name().doing()))?;
+            let base =
+                run_timed(&self.events, step.name(), || compose(&request)).map_err(|error| {
+                    StepError::from(error).with_context(step.name().progress_message())
+                })?;
             let problems = base.problems.iter().map(ScriptProblem::of);
             let is_new = |problem: &ScriptProblem| {
                 let mut known = work.known_problems.iter();
-                !known.any(|known| known.is_of_same_script(problem))
+                !known.any(|known| known.has_same_script(problem))
             };
             for problem in problems.filter(is_new) {
                 self.events.warn_once(problem.to_string());

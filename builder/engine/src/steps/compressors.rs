@@ -3,24 +3,23 @@
 
 use imgbuild_formats::Library;
 
-/// Returns the version of the squashfs compressor.
-pub(super) fn squashfs() -> String {
+pub(super) fn squashfs_version() -> String {
     Library::Zstd.version()
 }
 
 /// Returns the versions of the compressors for the initramfs and GRUB's BIOS core image.
-pub(super) fn boot_files() -> [String; 2] {
+pub(super) fn boot_files_versions() -> [String; 2] {
     [Library::Zstd.version(), Library::Liblzma.version()]
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::graph::{Facts, Step, StepGraph};
+    use crate::graph::{Step, StepFacts, StepGraph};
     use crate::steps::base_layer::WriteBaseLayer;
     use crate::steps::boot_files::MakeBootFiles;
     use crate::steps::compose::ComposeBase;
-    use crate::steps::squash::Squash;
+    use crate::steps::squash::SquashSettings;
     use imgbuild_base::Arch;
     use imgbuild_formats::squashfs::Level;
     use imgbuild_recipe::resolved::Board;
@@ -29,9 +28,9 @@ mod tests {
     use std::sync::Arc;
 
     fn described(work: &impl Step) -> String {
-        let mut facts = Facts::default();
+        let mut facts = StepFacts::default();
         work.describe(&mut facts);
-        format!("{:?}", facts.shown())
+        format!("{:?}", facts.display_values())
     }
 
     /// The code that generates library names has its own test that they change with the version.
@@ -55,7 +54,7 @@ mod tests {
         );
         let layer = described(&WriteBaseLayer {
             base: base.clone(),
-            squash: Squash {
+            squash: SquashSettings {
                 level: Level::new(9).unwrap(),
                 epoch: None,
                 verity: false,

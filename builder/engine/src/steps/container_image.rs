@@ -2,7 +2,7 @@
 
 use super::content_layer::{LayerSource, MTIME};
 use super::fetch::FETCH;
-use crate::graph::{Facts, Kind, Step, StepHandle, StoredAs};
+use crate::graph::{Step, StepFacts, StepHandle, StepKind, StoredAs};
 use crate::realise::StepError;
 use crate::realise::fetching::fetch_one;
 use crate::realise::realisation::{FixedOutput, Realisation};
@@ -29,12 +29,12 @@ pub struct FetchBlob {
 }
 
 impl Step for FetchBlob {
-    const KIND: Kind = Kind {
+    const KIND: StepKind = StepKind {
         doing: ("fetching container images", "fetching {}"),
         ..FETCH
     };
 
-    fn describe(&self, facts: &mut Facts) {
+    fn describe(&self, facts: &mut StepFacts) {
         facts.digest("sha256", self.blob.digest);
     }
 
@@ -57,7 +57,7 @@ impl FixedOutput for FetchBlob {
         let (host, name, _) = image.reference.parts();
         let fetcher = &run.resources.fetcher;
         let fetched = fetcher.open_repository(host, name).and_then(|repository| {
-            let item = item(step.name().subject(), *blob, repository.blob(blob.digest));
+            let item = fetch_item(step.name().subject(), *blob, repository.blob(blob.digest));
             fetch_one(fetcher, run.store(), item)
         });
         fetched.map_err(|source| StepError::FetchImage {
@@ -68,7 +68,7 @@ impl FixedOutput for FetchBlob {
     }
 }
 
-pub(crate) fn item(what: &str, blob: Blob, place: Location) -> FetchItem {
+pub(crate) fn fetch_item(what: &str, blob: Blob, place: Location) -> FetchItem {
     FetchItem {
         what: what.to_owned(),
         candidates: vec![place],
@@ -97,7 +97,7 @@ pub(crate) enum ImageContent {
 }
 
 impl LayerSource for ImageFiles {
-    fn describe(&self, facts: &mut Facts) {
+    fn describe(&self, facts: &mut StepFacts) {
         facts
             .text("name", &self.name)
             .text("image", &self.reference)
@@ -108,7 +108,7 @@ impl LayerSource for ImageFiles {
                 let blobs = [config].into_iter().chain(layers);
                 // Inputs have no order, but layers do.
                 facts.list("order", blobs.clone().map(|it| it.work().blob.digest));
-                facts.inputs("blobs", blobs.map(StepHandle::input));
+                facts.inputs("blobs", blobs.map(StepHandle::as_input));
             }
             ImageContent::Archive(file) => {
                 facts.digest("archive", file.digest());
@@ -118,48 +118,48 @@ impl LayerSource for ImageFiles {
     }
 
     fn files(&self, run: &Realisation) -> Result<Tree, StepError> {
-        let packed = self.image(run)?.to_archive(&self.reference);
-        let packed = packed.map_err(|error| self.unpackable(&error))?;
+        let packed = self.load_image(run)?.to_archive(&self.reference);
+        let packed = packed.map_err(|error| self.packing_error(&error))?;
         let id = format!("{} {} {}\n", self.reference, packed.config, packed.manifest);
-        self.tree(packed.tar, id)
+        self.archive_tree(packed.tar, id)
     }
 
     fn preview(&self, run: &Realisation) -> Result<Tree, StepError> {
         if let ImageContent::Archive(_) = self.content {
-            self.image(run)?;
+            self.load_image(run)?;
         }
-        self.tree(Bytes::new(), String::new())
+        self.archive_tree(Bytes::new(), String::new())
     }
 }
 
 impl ImageFiles {
-    fn image(&self, run: &Realisation) -> Result<ContainerImage, StepError> {
+    fn load_image(&self, run: &Realisation) -> Result<ContainerImage, StepError> {
         let image = match &self.content {
             ImageContent::Blobs { config, layers } => {
-                let read = |blob| Ok::<_, StepError>(run.file(blob)?.bytes().clone());
+                let read = |blob| Ok::<_, StepError>(run.pinned_file(blob)?.bytes().clone());
                 let layers = layers.iter().map(read).collect::<Result<_, _>>()?;
                 ContainerImage::new(read(config)?, layers, self.arch)
             }
             ImageContent::Archive(file) => {
                 let members = archive::unpack(file.bytes(), &Limits::default());
                 let members = members
-                    .map_err(|error| image_mistake(&self.name, error.to_string(), SAVE_HINT))?;
+                    .map_err(|error| image_problem(&self.name, error.to_string(), SAVE_HINT))?;
                 ContainerImage::from_archive(&members, self.arch)
             }
-            ImageContent::Program(program) => return self.build(program.files(run)?),
+            ImageContent::Program(program) => return self.build_image(program.files(run)?),
         };
-        image.map_err(|error| unusable(&self.name, &error).into())
+        image.map_err(|error| unusable_image_problem(&self.name, &error).into())
     }
 
     /// Builds an image that starts the command named like the image, or else the first one.
-    fn build(&self, root: Tree) -> Result<ContainerImage, StepError> {
+    fn build_image(&self, root: Tree) -> Result<ContainerImage, StepError> {
         let commands = root.iter().filter(|(_, entry)| {
             matches!(entry.kind, EntryKind::File(_)) && entry.meta.mode & 0o111 != 0
         });
         let command = commands.min_by_key(|(path, _)| path.name() != self.reference.short_name());
         let Some((command, _)) = command else {
             let problem = "it has no executable file".to_owned();
-            return Err(image_mistake(&self.name, problem, "specify a [[program]]").into());
+            return Err(image_problem(&self.name, problem, "specify a [[program]]").into());
         };
         let path = command
             .parent()
@@ -172,10 +172,10 @@ impl ImageFiles {
             environment: Vec::from_iter(path),
             root,
         };
-        ContainerImage::build(&image).map_err(|error| self.unpackable(&error))
+        ContainerImage::build(&image).map_err(|error| self.packing_error(&error))
     }
 
-    fn tree(&self, archive: Bytes, id: String) -> Result<Tree, StepError> {
+    fn archive_tree(&self, archive: Bytes, id: String) -> Result<Tree, StepError> {
         let path = |suffix: &str| TreePath::new(&format!("{IMAGES}/{}.{suffix}", self.name));
         let mut tree = Tree::new();
         tree.put_file(path("tar")?, Meta::root(0o644, MTIME), archive);
@@ -183,14 +183,14 @@ impl ImageFiles {
         Ok(tree)
     }
 
-    fn unpackable(&self, error: &OciError) -> StepError {
-        image_mistake(&self.name, error.to_string(), "use shorter paths").into()
+    fn packing_error(&self, error: &OciError) -> StepError {
+        image_problem(&self.name, error.to_string(), "use shorter paths").into()
     }
 }
 
 const SAVE_HINT: &str = "write the archive with `podman save` or `docker save`, for a single image";
 
-pub(crate) fn unusable(name: &ArtifactName, error: &ImageError) -> ArtifactProblem {
+pub(crate) fn unusable_image_problem(name: &ArtifactName, error: &ImageError) -> ArtifactProblem {
     let instead = match error {
         ImageError::Platform { .. } => "use an image that was built for the nodes' architecture",
         ImageError::Mislabelled { .. } => {
@@ -202,10 +202,10 @@ pub(crate) fn unusable(name: &ArtifactName, error: &ImageError) -> ArtifactProbl
         ImageError::SeveralImages | ImageError::Missing(_) => SAVE_HINT,
         _ => "use an image that `podman pull` or `podman load` accepts",
     };
-    image_mistake(name, error.to_string(), instead)
+    image_problem(name, error.to_string(), instead)
 }
 
-pub(crate) fn image_mistake(
+pub(crate) fn image_problem(
     name: &ArtifactName,
     problem: String,
     instead: &str,

@@ -4,14 +4,14 @@
 //! that later builds can check collisions and programs without reading the layer.
 
 use super::base_layer::WriteBaseLayer;
-use super::squash::{LAYER, Squash};
-use crate::graph::{Facts, Kind, ResultStorage, Step, StepHandle};
+use super::squash::{LAYER, SquashSettings};
+use crate::graph::{ResultStorage, Step, StepFacts, StepHandle, StepKind};
 use crate::realise::StepError;
 use crate::realise::packed_tree;
-use crate::realise::realisation::{Products, Realisation, StoredStep};
+use crate::realise::realisation::{Realisation, StepProducts, StoredStep};
 use imgbuild_base::{Body, Entry, Epoch, Hasher, Kind as EntryKind, Meta, Tree, TreePath};
 use imgbuild_recipe::values::ArtifactName;
-use imgbuild_store::{StepKey, StepKind, StepOutput, StepResult, VerifiedObject};
+use imgbuild_store::{StepKey, StepOutput, StepResult, VerifiedObject};
 use imgbuild_system::check::Binaries;
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ const SHEBANG_LENGTH: usize = 256;
 /// The origin of some of a content layer's files.
 pub(crate) trait LayerSource: Debug + Send + Sync {
     /// Records every parameter and input that determines the files.
-    fn describe(&self, facts: &mut Facts);
+    fn describe(&self, facts: &mut StepFacts);
 
     /// Returns the files at their paths on the node.
     fn files(&self, run: &Realisation) -> Result<Tree, StepError>;
@@ -87,11 +87,11 @@ pub struct WriteContentLayer {
     /// Provides the modes and owners of parent directories. The layer's bytes change only with
     /// those, so nodes do not download it again for each new base layer.
     pub(crate) base: StepHandle<WriteBaseLayer>,
-    pub(crate) squash: Squash,
+    pub(crate) squash: SquashSettings,
 }
 
 impl Step for WriteContentLayer {
-    const KIND: Kind = Kind {
+    const KIND: StepKind = StepKind {
         name: "content-layer",
         version: 1,
         doing: ("writing content layers", "writing the layer of {}"),
@@ -99,17 +99,17 @@ impl Step for WriteContentLayer {
         is_shared: true,
     };
 
-    fn describe(&self, facts: &mut Facts) {
+    fn describe(&self, facts: &mut StepFacts) {
         for (index, part) in self.parts.iter().enumerate() {
             facts.text("part", index);
             part.source.describe(facts);
         }
-        facts.inputs("base", [self.base.input()]);
+        facts.inputs("base", [self.base.as_input()]);
         self.squash.describe(facts);
     }
 
     fn run(step: &StepHandle<Self>, run: &Realisation) -> Result<(), StepError> {
-        run.result(step).map(drop)
+        run.step_result(step).map(drop)
     }
 }
 
@@ -119,10 +119,17 @@ impl StoredStep for WriteContentLayer {
 
     fn inputs(&self, run: &Realisation) -> Result<Self::Inputs, StepError> {
         let parts = self.parts.iter().map(|part| part.source.files(run));
-        Ok((run.outline(&self.base)?, parts.collect::<Result<_, _>>()?))
+        Ok((
+            run.read_outline(&self.base)?,
+            parts.collect::<Result<_, _>>()?,
+        ))
     }
 
-    fn make(&self, (base, parts): Self::Inputs, run: &Realisation) -> Result<Products, StepError> {
+    fn make(
+        &self,
+        (base, parts): Self::Inputs,
+        run: &Realisation,
+    ) -> Result<StepProducts, StepError> {
         let (mut layer, mut outlines, mut binaries) = (Tree::new(), Tree::new(), Vec::new());
         for (index, (part, files)) in self.parts.iter().zip(&parts).enumerate() {
             let outline = PartOutline::of(&part.origin, files);
@@ -130,40 +137,53 @@ impl StoredStep for WriteContentLayer {
                 outlines.put(TreePath::new(&format!("{index}/{path}"))?, entry);
             }
             binaries.push(outline.binaries);
-            add(&mut layer, files, &base);
+            add_files(&mut layer, files, &base);
         }
         if let Some(epoch) = self.squash.epoch {
             layer
                 .iter_mut()
                 .for_each(|(_, entry)| entry.meta.mtime = epoch);
         }
-        Ok(Products::default()
-            .object(LAYER, &compress(&layer, self.squash, run)?)
-            .object(OUTLINES, &run.put(&[&packed_tree::encode(&outlines)?])?)
-            .object(BINARIES, &run.put(&[&serde_json::to_vec(&binaries)?])?))
+        Ok(StepProducts::default()
+            .with_object(LAYER, &write_or_reuse_layer(&layer, self.squash, run)?)
+            .with_object(
+                OUTLINES,
+                &run.store_parts(&[&packed_tree::encode(&outlines)?])?,
+            )
+            .with_object(
+                BINARIES,
+                &run.store_parts(&[&serde_json::to_vec(&binaries)?])?,
+            ))
     }
 }
 
 /// Writes a layer, unless the store has one with the same files. The step runs again for every new
 /// base layer, which rarely changes them.
-fn compress(files: &Tree, squash: Squash, run: &Realisation) -> Result<VerifiedObject, StepError> {
-    let mut facts = Facts::default();
+fn write_or_reuse_layer(
+    files: &Tree,
+    squash: SquashSettings,
+    run: &Realisation,
+) -> Result<VerifiedObject, StepError> {
+    let mut facts = StepFacts::default();
     facts
         .text("version", WriteContentLayer::KIND.version)
         .digest("files", files.digest());
     squash.describe(&mut facts);
-    let inputs = facts.shown();
+    let inputs = facts.display_values();
     let mut hasher = Hasher::new();
     for (name, value) in &inputs {
         hasher.field(name).field(value);
     }
-    let key = StepKey::new(StepKind::known("compressed-content"), hasher.finish());
+    let key = StepKey::new(
+        imgbuild_store::StepKind::known("compressed-content"),
+        hasher.finish(),
+    );
     if let Some(result) = run.store().result(&key)?
         && let Some(layer) = run.store().output(&result, LAYER)?
     {
         return Ok(layer);
     }
-    let layer = run.squash(files, squash)?;
+    let layer = run.write_squashfs(files, squash)?;
     let result = StepResult {
         what: "compressed-content".to_owned(),
         inputs,
@@ -178,7 +198,7 @@ fn compress(files: &Tree, squash: Squash, run: &Realisation) -> Result<VerifiedO
 /// has it, so directories repeat those of `base`.
 ///
 /// Colliding entries are skipped here and reported from the outlines, where the recipe is known.
-pub(crate) fn add(layer: &mut Tree, files: &Tree, base: &Tree) {
+pub(crate) fn add_files(layer: &mut Tree, files: &Tree, base: &Tree) {
     let is_directory = |entry: &Entry| entry.kind == EntryKind::Directory;
     for (path, entry) in files.iter() {
         let parent = path.parent();
@@ -205,8 +225,9 @@ impl Realisation {
         &self,
         step: &StepHandle<WriteContentLayer>,
     ) -> Result<Vec<PartOutline>, StepError> {
-        let outlines = packed_tree::decode(self.object(step, OUTLINES)?.bytes())?;
-        let binaries: Vec<Binaries> = serde_json::from_slice(self.object(step, BINARIES)?.bytes())?;
+        let outlines = packed_tree::decode(self.read_output(step, OUTLINES)?.bytes())?;
+        let binaries: Vec<Binaries> =
+            serde_json::from_slice(self.read_output(step, BINARIES)?.bytes())?;
         let mut parts = Vec::new();
         for (index, (part, binaries)) in step.work().parts.iter().zip(binaries).enumerate() {
             let dir = TreePath::new(&index.to_string())?;
@@ -236,7 +257,7 @@ mod tests {
         let (mut base, mut files, mut layer) = (Tree::new(), Tree::new(), Tree::new());
         base.put_dir(path("etc/ssl/private"), private);
         files.put_file(path("etc/ssl/private/new/a"), Meta::root(0o644, MTIME), "");
-        add(&mut layer, &files, &base);
+        add_files(&mut layer, &files, &base);
         let meta = |text| layer.at(text).unwrap().meta;
         assert_eq!(
             meta("etc/ssl/private"),

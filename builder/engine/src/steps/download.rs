@@ -1,7 +1,7 @@
 //! Fetches a `[[download]]`, and unpacks it for its layer.
 
 use super::content_layer::{LayerSource, MTIME};
-use crate::graph::{Facts, Kind, Step, StepHandle, StoredAs};
+use crate::graph::{Step, StepFacts, StepHandle, StepKind, StoredAs};
 use crate::realise::StepError;
 use crate::realise::fetching::fetch_one;
 use crate::realise::realisation::{FixedOutput, Realisation};
@@ -29,12 +29,12 @@ pub struct FetchDownload {
 }
 
 impl Step for FetchDownload {
-    const KIND: Kind = Kind {
+    const KIND: StepKind = StepKind {
         doing: ("fetching downloads", "fetching {}"),
         ..FETCH
     };
 
-    fn describe(&self, facts: &mut Facts) {
+    fn describe(&self, facts: &mut StepFacts) {
         facts.digest("sha256", self.sha256);
     }
 
@@ -77,9 +77,9 @@ pub(crate) struct DownloadedFiles {
 }
 
 impl LayerSource for DownloadedFiles {
-    fn describe(&self, facts: &mut Facts) {
+    fn describe(&self, facts: &mut StepFacts) {
         facts
-            .inputs("download", [self.file.input()])
+            .inputs("download", [self.file.as_input()])
             .text("unpack", UNPACK_VERSION)
             .list("mode", self.download.mode);
         match &self.download.placement {
@@ -87,7 +87,7 @@ impl LayerSource for DownloadedFiles {
             Placement::Decompress(path) => facts.text("decompress", path),
             Placement::Extract(all) => facts.list(
                 "extract",
-                sorted(all).into_iter().map(|one| {
+                sort_extractions(all).into_iter().map(|one| {
                     let member = one.member.as_ref().map_or(".", TreePath::as_str);
                     let slash = if one.is_directory { "/" } else { "" };
                     format!("{member} /{}{slash}", one.to)
@@ -97,21 +97,21 @@ impl LayerSource for DownloadedFiles {
     }
 
     fn files(&self, run: &Realisation) -> Result<Tree, StepError> {
-        let file = run.file(&self.file)?;
+        let file = run.pinned_file(&self.file)?;
         let mut tree = match &self.download.placement {
-            Placement::Path(path) => self.single(path, file.bytes().clone())?,
+            Placement::Path(path) => self.single_file_tree(path, file.bytes().clone())?,
             Placement::Decompress(path) => {
                 let plain = archive::decompress(file.bytes(), &Limits::default());
                 // Some servers decompress the file themselves.
-                let plain = plain.map_err(|error| self.unreadable(&error, file.bytes()))?;
-                self.single(path, plain.unwrap_or_else(|| file.bytes().clone()))?
+                let plain = plain.map_err(|error| self.archive_error(&error, file.bytes()))?;
+                self.single_file_tree(path, plain.unwrap_or_else(|| file.bytes().clone()))?
             }
             Placement::Extract(all) => {
                 let members = archive::unpack(file.bytes(), &Limits::default())
-                    .map_err(|error| self.unreadable(&error, file.bytes()))?;
+                    .map_err(|error| self.archive_error(&error, file.bytes()))?;
                 let mut tree = Tree::new();
-                for one in sorted(all) {
-                    self.extract(&members, one, &mut tree)?;
+                for one in sort_extractions(all) {
+                    self.extract_member(&members, one, &mut tree)?;
                 }
                 tree
             }
@@ -128,7 +128,7 @@ impl LayerSource for DownloadedFiles {
 }
 
 /// Sorts extractions, so that their order in the recipe has no effect.
-fn sorted(all: &[Extraction]) -> Vec<&Extraction> {
+fn sort_extractions(all: &[Extraction]) -> Vec<&Extraction> {
     let mut all: Vec<&Extraction> = all.iter().collect();
     all.sort_by_key(|one| (&one.to, &one.member));
     all
@@ -146,19 +146,19 @@ fn is_in_bin(path: &TreePath) -> bool {
 }
 
 /// Returns the extension of a file's name. The end of a version, as in `python3.13`, is not one.
-fn extension(path: &TreePath) -> Option<&str> {
+fn file_extension(path: &TreePath) -> Option<&str> {
     let (_, last) = path.name().rsplit_once('.')?;
     (last == "7z" || !last.starts_with(|c: char| c.is_ascii_digit())).then_some(last)
 }
 
 /// Whether only a program is of any use at `path`.
 fn is_command(path: &TreePath) -> bool {
-    is_in_bin(path) && extension(path).is_none()
+    is_in_bin(path) && file_extension(path).is_none()
 }
 
 /// Whether `content` is a compressed program, although the name does not show it.
 fn hides_program(path: &TreePath, content: &[u8]) -> bool {
-    let is_declared = extension(path).is_some_and(|extension| {
+    let is_declared = file_extension(path).is_some_and(|extension| {
         let extension = extension.to_ascii_lowercase();
         ["z", "gzip", "bz2", "bzip2", "zst", "zstd"]
             .iter()
@@ -170,7 +170,7 @@ fn hides_program(path: &TreePath, content: &[u8]) -> bool {
 const WEB_PAGE_HINT: &str = "use the direct URL of the file, not of its download page";
 
 impl DownloadedFiles {
-    fn mistake(&self, place: ArtifactPlace, problem: String, instead: &str) -> StepError {
+    fn artifact_error(&self, place: ArtifactPlace, problem: String, instead: &str) -> StepError {
         StepError::from(ArtifactProblem {
             artifact: self.file.work().name.clone(),
             place,
@@ -179,14 +179,14 @@ impl DownloadedFiles {
         })
     }
 
-    fn unreadable(&self, error: &ArchiveError, file: &[u8]) -> StepError {
+    fn archive_error(&self, error: &ArchiveError, file: &[u8]) -> StepError {
         let instead = match error {
             ArchiveError::Unknown if is_web_page(file) => WEB_PAGE_HINT,
             ArchiveError::Unknown => "for a single file, set `path` instead of `extract`",
             _ => "nothing was extracted: check the URL, or repack the files that you need",
         };
         let problem = format!("{}: {error}", self.download.url.file_name());
-        self.mistake(ArtifactPlace::Source, problem, instead)
+        self.artifact_error(ArtifactPlace::Source, problem, instead)
     }
 
     /// Decompresses the file `name` if it is meant to run from `path`.
@@ -206,7 +206,7 @@ impl DownloadedFiles {
         let plain = plain.map_err(|error| {
             let problem = format!("cannot install the compressed file {name}: {error}");
             let instead = "choose a different download, or repack the program";
-            self.mistake(ArtifactPlace::Path(path.clone()), problem, instead)
+            self.artifact_error(ArtifactPlace::Path(path.clone()), problem, instead)
         })?;
         Ok(plain.unwrap_or(content))
     }
@@ -247,7 +247,11 @@ impl DownloadedFiles {
         if is_command(path) && archive::is_archive(&content) && !is_as_published {
             let problem = format!("{member} is an archive, not a program");
             let instead = "nested archives are not unpacked: download it separately";
-            return Err(self.mistake(ArtifactPlace::Member(member.clone()), problem, instead));
+            return Err(self.artifact_error(
+                ArtifactPlace::Member(member.clone()),
+                problem,
+                instead,
+            ));
         }
         let mut entry = entry.clone();
         if !is_unchanged {
@@ -257,17 +261,17 @@ impl DownloadedFiles {
         Ok(entry)
     }
 
-    fn single(&self, path: &TreePath, content: Bytes) -> Result<Tree, StepError> {
+    fn single_file_tree(&self, path: &TreePath, content: Bytes) -> Result<Tree, StepError> {
         let name = self.download.url.file_name();
         let content = self.unpacked_program(name, path, content)?;
         if is_in_bin(path) && is_web_page(&content) {
             let problem = format!("{name} is a web page, not a program");
-            return Err(self.mistake(ArtifactPlace::Source, problem, WEB_PAGE_HINT));
+            return Err(self.artifact_error(ArtifactPlace::Source, problem, WEB_PAGE_HINT));
         }
         if is_command(path) && archive::is_archive(&content) {
             let problem = format!("{name} is an archive, not a program");
             let place = ArtifactPlace::Path(path.clone());
-            return Err(self.mistake(place, problem, "set `extract` instead of `path`"));
+            return Err(self.artifact_error(place, problem, "set `extract` instead of `path`"));
         }
         let meta = Meta::root(archive::mode_for(&content), MTIME);
         let kind = EntryKind::File(Body::new(content));
@@ -276,11 +280,16 @@ impl DownloadedFiles {
         Ok(tree)
     }
 
-    fn extract(&self, members: &Tree, one: &Extraction, tree: &mut Tree) -> Result<(), StepError> {
+    fn extract_member(
+        &self,
+        members: &Tree,
+        one: &Extraction,
+        tree: &mut Tree,
+    ) -> Result<(), StepError> {
         let Some(member) = &one.member else {
-            return members
-                .iter()
-                .try_for_each(|(path, entry)| self.put(tree, one.to.join(path.as_str())?, entry));
+            return members.iter().try_for_each(|(path, entry)| {
+                self.put_entry(tree, one.to.join(path.as_str())?, entry)
+            });
         };
         let place = || ArtifactPlace::Member(member.clone());
         // A link is useless without its target, so the target is extracted instead.
@@ -289,10 +298,14 @@ impl DownloadedFiles {
         else {
             if members.get(member).is_some() {
                 let problem = format!("{member} is a link to a file that is not in the archive");
-                return Err(self.mistake(place(), problem, "create it as a [[file]] with `link`"));
+                return Err(self.artifact_error(
+                    place(),
+                    problem,
+                    "create it as a [[file]] with `link`",
+                ));
             }
             let problem = format!("{} has no member {member}", self.download.url.file_name());
-            return Err(self.mistake(place(), problem, &suggestion(members, member)));
+            return Err(self.artifact_error(place(), problem, &suggest_members(members, member)));
         };
         if entry.kind != EntryKind::Directory {
             let path = if one.is_directory {
@@ -301,16 +314,16 @@ impl DownloadedFiles {
                 one.to.clone()
             };
             let entry = self.named_member(member, &path, entry)?;
-            return self.put(tree, path, &entry);
+            return self.put_entry(tree, path, &entry);
         }
-        self.put(tree, one.to.clone(), entry)?;
+        self.put_entry(tree, one.to.clone(), entry)?;
         members.below(&found).try_for_each(|(path, entry)| {
             let relative = &path.as_str()[found.as_str().len()..];
-            self.put(tree, one.to.join(relative)?, entry)
+            self.put_entry(tree, one.to.join(relative)?, entry)
         })
     }
 
-    fn put(&self, tree: &mut Tree, path: TreePath, entry: &Entry) -> Result<(), StepError> {
+    fn put_entry(&self, tree: &mut Tree, path: TreePath, entry: &Entry) -> Result<(), StepError> {
         let is_directory = |path: &TreePath| Some(tree.get(path)?.kind == EntryKind::Directory);
         let problem = if matches!(entry.kind, EntryKind::CharDevice { .. }) {
             "would be a device or a pipe"
@@ -330,12 +343,12 @@ impl DownloadedFiles {
         };
         let problem = format!("{} {problem}", path.absolute());
         let instead = "extract fewer members, or choose different paths for them";
-        Err(self.mistake(ArtifactPlace::Path(path), problem, instead))
+        Err(self.artifact_error(ArtifactPlace::Path(path), problem, instead))
     }
 }
 
 /// Lists the members that resemble `wanted`, or else the outermost ones.
-fn suggestion(members: &Tree, wanted: &TreePath) -> String {
+fn suggest_members(members: &Tree, wanted: &TreePath) -> String {
     let mut all: Vec<&TreePath> = members.iter().map(|(path, _)| path).collect();
     all.sort_by_key(|path| path.components().count());
     let is_near = |one: &str, other: &str| {

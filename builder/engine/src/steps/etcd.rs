@@ -4,9 +4,9 @@
 use super::fetch::FetchRelease;
 use super::go::{FetchModules, FetchToolchain, bundle_file};
 use super::unpack::UnpackPackage;
-use crate::graph::{Facts, Kind, ResultStorage, Step, StepHandle};
+use crate::graph::{ResultStorage, Step, StepFacts, StepHandle, StepKind};
 use crate::realise::StepError;
-use crate::realise::realisation::{Products, Realisation, StoredStep};
+use crate::realise::realisation::{Realisation, StepProducts, StoredStep};
 use imgbuild_base::{Arch, Body, Digest, Tree};
 use imgbuild_debian::deb::UnpackedDeb;
 use imgbuild_debian::lock::LockedPackage;
@@ -49,7 +49,7 @@ impl ProvideEtcd {
 }
 
 impl Step for ProvideEtcd {
-    const KIND: Kind = Kind {
+    const KIND: StepKind = StepKind {
         name: "etcd",
         version: 1,
         doing: ("unpacking etcd", "unpacking etcd ({})"),
@@ -57,9 +57,9 @@ impl Step for ProvideEtcd {
         is_shared: true,
     };
 
-    fn kind(&self) -> Kind {
+    fn kind(&self) -> StepKind {
         match self {
-            Self::Build { .. } => Kind {
+            Self::Build { .. } => StepKind {
                 doing: ("compiling etcd", "compiling etcd ({})"),
                 ..Self::KIND
             },
@@ -67,14 +67,14 @@ impl Step for ProvideEtcd {
         }
     }
 
-    fn describe(&self, facts: &mut Facts) {
+    fn describe(&self, facts: &mut StepFacts) {
         facts.text("arch", self.arch());
         match self {
             Self::Release { archive } => {
                 facts
                     .text("source", "release")
                     .text("version", archive.work().lock.version)
-                    .inputs("archive", [archive.input()]);
+                    .inputs("archive", [archive.as_input()]);
             }
             Self::Build {
                 toolchain,
@@ -86,8 +86,8 @@ impl Step for ProvideEtcd {
                 facts
                     .text("source", "build")
                     .text("version", lock.version)
-                    .inputs("toolchain", [toolchain.input()])
-                    .inputs("modules", [modules.input()])
+                    .inputs("toolchain", [toolchain.as_input()])
+                    .inputs("modules", [modules.as_input()])
                     .list(
                         "programs",
                         programs.map(|(name, path)| format!("{name}={path}")),
@@ -98,13 +98,13 @@ impl Step for ProvideEtcd {
             Self::Debian { packages, .. } => {
                 facts
                     .text("source", "debian")
-                    .inputs("packages", packages.iter().map(StepHandle::input));
+                    .inputs("packages", packages.iter().map(StepHandle::as_input));
             }
         }
     }
 
     fn run(step: &StepHandle<Self>, run: &Realisation) -> Result<(), StepError> {
-        run.result(step).map(drop)
+        run.step_result(step).map(drop)
     }
 }
 
@@ -129,7 +129,7 @@ impl StoredStep for ProvideEtcd {
         Ok(match self {
             Self::Release { archive } => EtcdInputs::Release {
                 lock: archive.work().lock.clone(),
-                archive: run.file(archive)?,
+                archive: run.pinned_file(archive)?,
             },
             Self::Build {
                 toolchain,
@@ -139,10 +139,10 @@ impl StoredStep for ProvideEtcd {
             } => EtcdInputs::Build {
                 lock: Box::new(lock.clone()),
                 modules: run.go_modules(modules)?,
-                toolchain: run.file(toolchain)?,
+                toolchain: run.pinned_file(toolchain)?,
             },
             Self::Debian { packages, .. } => {
-                let unpacked = run.packages(packages)?;
+                let unpacked = run.read_packages(packages)?;
                 let locked = packages
                     .iter()
                     .map(|step| step.work().package.work())
@@ -152,7 +152,7 @@ impl StoredStep for ProvideEtcd {
         })
     }
 
-    fn make(&self, inputs: EtcdInputs, run: &Realisation) -> Result<Products, StepError> {
+    fn make(&self, inputs: EtcdInputs, run: &Realisation) -> Result<StepProducts, StepError> {
         let arch = self.arch();
         let binaries = match inputs {
             EtcdInputs::Release { lock, archive } => lock.unpack(arch, archive.bytes())?,
@@ -160,19 +160,20 @@ impl StoredStep for ProvideEtcd {
                 lock,
                 toolchain,
                 modules,
-            } => compiled(&lock, arch, &toolchain, &modules, run)?,
-            EtcdInputs::Debian(packages) => packaged(&packages, arch)?,
+            } => compile_binaries(&lock, arch, &toolchain, &modules, run)?,
+            EtcdInputs::Debian(packages) => extract_debian_binaries(&packages, arch)?,
         };
         let origin = serde_json::to_vec(binaries.origin())?;
-        let mut products = Products::default().object(ORIGIN, &run.put(&[&origin])?);
+        let mut products =
+            StepProducts::default().with_object(ORIGIN, &run.store_parts(&[&origin])?);
         for (name, bytes) in binaries.iter() {
-            products = products.object(name, &run.put(&[bytes])?);
+            products = products.with_object(name, &run.store_parts(&[bytes])?);
         }
         Ok(products)
     }
 }
 
-fn compiled(
+fn compile_binaries(
     lock: &BuildLock,
     arch: Arch,
     toolchain: &VerifiedObject,
@@ -195,11 +196,11 @@ fn compiled(
         },
         &run.events,
     )
-    .map_err(StepError::compiling)?;
+    .map_err(StepError::from_compiler)?;
     Ok(lock.binaries(arch, compiled)?)
 }
 
-fn packaged(
+fn extract_debian_binaries(
     packages: &[(LockedPackage, Arc<UnpackedDeb>)],
     arch: Arch,
 ) -> Result<EtcdBinaries, StepError> {
@@ -214,16 +215,15 @@ fn packaged(
 }
 
 impl Realisation {
-    /// Reads one of the etcd binaries.
-    pub(crate) fn program(
+    pub(crate) fn read_etcd_binary(
         &self,
         step: &StepHandle<ProvideEtcd>,
         name: &'static str,
     ) -> Result<VerifiedObject, StepError> {
-        self.object(step, name)
+        self.read_output(step, name)
     }
 
-    pub(crate) fn programs(
+    pub(crate) fn read_etcd_binaries(
         &self,
         step: &StepHandle<ProvideEtcd>,
     ) -> Result<Arc<EtcdBinaries>, StepError> {
@@ -231,12 +231,12 @@ impl Realisation {
             let programs = PROGRAMS
                 .into_iter()
                 .map(|name| {
-                    let object = self.object(step, name)?;
+                    let object = self.read_output(step, name)?;
                     let body = Body::known(object.bytes().clone(), object.digest());
                     Ok((name.to_owned(), body))
                 })
                 .collect::<Result<_, StepError>>()?;
-            let origin = serde_json::from_slice(self.object(step, ORIGIN)?.bytes())?;
+            let origin = serde_json::from_slice(self.read_output(step, ORIGIN)?.bytes())?;
             let binaries = EtcdBinaries::from_hashed(step.work().arch(), programs, origin)?;
             Ok(Arc::new(binaries))
         })

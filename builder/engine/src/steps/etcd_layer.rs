@@ -1,11 +1,11 @@
 //! Writes the etcd layer.
 
 use super::etcd::ProvideEtcd;
-use super::squash::{LAYER, Squash};
-use super::unpack::{UnpackPackage, newest};
-use crate::graph::{Facts, Kind, ResultStorage, Step, StepHandle};
+use super::squash::{LAYER, SquashSettings};
+use super::unpack::{UnpackPackage, newest_timestamp};
+use crate::graph::{ResultStorage, Step, StepFacts, StepHandle, StepKind};
 use crate::realise::StepError;
-use crate::realise::realisation::{Products, Realisation, StoredStep};
+use crate::realise::realisation::{Realisation, StepProducts, StoredStep};
 use imgbuild_base::{Epoch, TreePath};
 use imgbuild_debian::deb::UnpackedDeb;
 use imgbuild_etcd::{EtcdBinaries, container};
@@ -20,7 +20,7 @@ pub struct WriteEtcdLayer {
     pub bin_dir: TreePath,
     /// Set if etcd runs in a container.
     pub container: Option<EtcdContainer>,
-    pub squash: Squash,
+    pub squash: SquashSettings,
 }
 
 /// An etcd container image.
@@ -32,7 +32,7 @@ pub struct EtcdContainer {
 }
 
 impl Step for WriteEtcdLayer {
-    const KIND: Kind = Kind {
+    const KIND: StepKind = StepKind {
         name: "etcd-layer",
         // 2: blocks have checksums. 3: unsquashfs can also read layers with few files. 4: checksums
         // moved to where Linux reads them.
@@ -42,20 +42,20 @@ impl Step for WriteEtcdLayer {
         is_shared: true,
     };
 
-    fn describe(&self, facts: &mut Facts) {
+    fn describe(&self, facts: &mut StepFacts) {
         facts
-            .inputs("programs", [self.programs.input()])
+            .inputs("programs", [self.programs.as_input()])
             .text("bin-dir", &self.bin_dir);
         if let Some(EtcdContainer { image, pause }) = &self.container {
             facts
                 .text("container", image)
-                .inputs("pause", [pause.input()]);
+                .inputs("pause", [pause.as_input()]);
         }
         self.squash.describe(facts);
     }
 
     fn run(step: &StepHandle<Self>, run: &Realisation) -> Result<(), StepError> {
-        run.result(step).map(drop)
+        run.step_result(step).map(drop)
     }
 }
 
@@ -71,14 +71,14 @@ impl StoredStep for WriteEtcdLayer {
 
     fn inputs(&self, run: &Realisation) -> Result<Self::Inputs, StepError> {
         let container = match &self.container {
-            Some(EtcdContainer { image, pause }) => Some((image.clone(), run.package(pause)?)),
+            Some(EtcdContainer { image, pause }) => Some((image.clone(), run.read_package(pause)?)),
             None => None,
         };
-        let binaries = run.programs(&self.programs)?;
+        let binaries = run.read_etcd_binaries(&self.programs)?;
         let epoch = match (self.squash.epoch, self.programs.work()) {
             (Some(epoch), _) => epoch,
             (None, ProvideEtcd::Debian { packages, .. }) => {
-                newest(run.packages(packages)?.iter().map(Arc::as_ref))
+                newest_timestamp(run.read_packages(packages)?.iter().map(Arc::as_ref))
             }
             (None, _) => binaries.newest_commit_time(),
         };
@@ -89,7 +89,7 @@ impl StoredStep for WriteEtcdLayer {
         })
     }
 
-    fn make(&self, inputs: LayerInputs, run: &Realisation) -> Result<Products, StepError> {
+    fn make(&self, inputs: LayerInputs, run: &Realisation) -> Result<StepProducts, StepError> {
         let LayerInputs {
             binaries,
             container,
@@ -104,7 +104,7 @@ impl StoredStep for WriteEtcdLayer {
                 .ok_or(StepError::NoPauseProgram)?;
             tree.merge(container::build_store(&binaries, &pause, image, epoch)?)?;
         }
-        let layer = run.squash(&tree, self.squash)?;
-        Ok(Products::default().object(LAYER, &layer))
+        let layer = run.write_squashfs(&tree, self.squash)?;
+        Ok(StepProducts::default().with_object(LAYER, &layer))
     }
 }

@@ -1,9 +1,9 @@
 //! Downloads files pinned by digest in the lock: Debian packages and upstream's etcd archives.
 
-use crate::graph::{Facts, Kind, ResultStorage, Step, StepHandle, StoredAs};
+use crate::graph::{ResultStorage, Step, StepFacts, StepHandle, StepKind, StoredAs};
 use crate::realise::StepError;
 use crate::realise::fetching::{LARGEST_ARCHIVE, fetch_one};
-use crate::realise::package_download::{failed, item};
+use crate::realise::package_download::{explain_fetch_error, fetch_item};
 use crate::realise::realisation::{FixedOutput, Realisation};
 use imgbuild_base::{Arch, Digest};
 use imgbuild_debian::lock::LockedPackage;
@@ -12,7 +12,7 @@ use imgbuild_fetch::{FetchItem, Length};
 use imgbuild_store::VerifiedObject;
 
 /// The kind shared by all downloads, since a file is identified by its digest alone.
-pub(super) const FETCH: Kind = Kind {
+pub(super) const FETCH: StepKind = StepKind {
     name: "fetch",
     version: 1,
     doing: ("fetching packages", "fetching {}"),
@@ -27,9 +27,9 @@ pub struct FetchPackage {
 }
 
 impl Step for FetchPackage {
-    const KIND: Kind = FETCH;
+    const KIND: StepKind = FETCH;
 
-    fn describe(&self, facts: &mut Facts) {
+    fn describe(&self, facts: &mut StepFacts) {
         facts.digest("sha256", self.package.sha256);
     }
 
@@ -53,8 +53,12 @@ impl FixedOutput for FetchPackage {
 
     fn obtain(step: &StepHandle<Self>, run: &Realisation) -> Result<VerifiedObject, StepError> {
         let package = &step.work().package;
-        let fetched = fetch_one(&run.resources.fetcher, run.store(), item(package, run)?);
-        fetched.map_err(|error| failed(error, std::iter::once(package)))
+        let fetched = fetch_one(
+            &run.resources.fetcher,
+            run.store(),
+            fetch_item(package, run)?,
+        );
+        fetched.map_err(|error| explain_fetch_error(error, std::iter::once(package)))
     }
 }
 
@@ -68,12 +72,12 @@ pub struct FetchRelease {
 }
 
 impl Step for FetchRelease {
-    const KIND: Kind = Kind {
+    const KIND: StepKind = StepKind {
         doing: ("fetching etcd's release", "fetching {}"),
         ..FETCH
     };
 
-    fn describe(&self, facts: &mut Facts) {
+    fn describe(&self, facts: &mut StepFacts) {
         facts.digest("sha256", self.sha256);
     }
 
@@ -110,6 +114,6 @@ impl Realisation {
         &self,
         step: &StepHandle<FetchRelease>,
     ) -> Result<VerifiedObject, StepError> {
-        self.file(step)
+        self.pinned_file(step)
     }
 }

@@ -1,11 +1,11 @@
 //! Fetches the Go toolchain and modules pinned in the lock.
 
-use crate::graph::{Facts, Kind, ResultStorage, Step, StepHandle, StoredAs};
+use crate::graph::{ResultStorage, Step, StepFacts, StepHandle, StepKind, StoredAs};
 use crate::kept_downloads::KeptDownloads;
 use crate::realise::StepError;
-use crate::realise::fetching::{adopt, fetch_to_file};
+use crate::realise::fetching::{fetch_to_file, import_file};
 use crate::realise::realisation::{FixedOutput, Realisation};
-use crate::realise::timing::timed;
+use crate::realise::timing::run_timed;
 use crate::resources::Resources;
 use imgbuild_base::{AnyError, Digest};
 use imgbuild_golang::bundle::BundleFile;
@@ -23,14 +23,14 @@ pub struct FetchToolchain {
 
 impl FetchToolchain {
     /// Returns the host platform and the digest of its toolchain bundle, if one is pinned.
-    pub fn pinned(&self) -> Option<(HostPlatform, Digest)> {
+    pub fn pinned_bundle(&self) -> Option<(HostPlatform, Digest)> {
         let host = HostPlatform::current()?;
         Some((host, *self.lock.bundles.get(&host)?))
     }
 }
 
 impl Step for FetchToolchain {
-    const KIND: Kind = Kind {
+    const KIND: StepKind = StepKind {
         name: "go-toolchain",
         version: 1,
         doing: ("fetching the Go toolchain", "fetching the Go toolchain {}"),
@@ -38,7 +38,7 @@ impl Step for FetchToolchain {
         is_shared: false,
     };
 
-    fn describe(&self, facts: &mut Facts) {
+    fn describe(&self, facts: &mut StepFacts) {
         let bundles = self.lock.bundles.iter();
         facts
             .text("version", self.lock.version)
@@ -56,13 +56,13 @@ impl Step for FetchToolchain {
 
 impl FixedOutput for FetchToolchain {
     fn expected(&self) -> Result<(Digest, Option<u64>), StepError> {
-        let (_, digest) = pinned_here(self)?;
+        let (_, digest) = pinned_for_host(self)?;
         Ok((digest, None))
     }
 
     fn obtain(step: &StepHandle<Self>, run: &Realisation) -> Result<VerifiedObject, StepError> {
-        let (host, digest) = pinned_here(step.work())?;
-        online(&run.resources, "Go toolchain")?;
+        let (host, digest) = pinned_for_host(step.work())?;
+        require_online(&run.resources, "Go toolchain")?;
         let scratch = run.store().scratch()?;
         let bundle = scratch.path().join("toolchain.bundle");
         let work = scratch.path().join("work");
@@ -70,7 +70,7 @@ impl FixedOutput for FetchToolchain {
         with_sources(&run.resources, |sources| {
             toolchain::acquire(&step.work().lock, host, sources, &work, &bundle)
         })?;
-        adopt(run.store(), &bundle, digest)
+        import_file(run.store(), &bundle, digest)
     }
 }
 
@@ -87,7 +87,7 @@ pub struct FetchModules {
 }
 
 impl Step for FetchModules {
-    const KIND: Kind = Kind {
+    const KIND: StepKind = StepKind {
         name: "go-modules",
         version: 1,
         doing: ("fetching the Go modules", "fetching the Go modules ({})"),
@@ -96,10 +96,10 @@ impl Step for FetchModules {
     };
 
     // The toolchain is not part of the key, since the lock already pins the result.
-    fn describe(&self, facts: &mut Facts) {
+    fn describe(&self, facts: &mut StepFacts) {
         facts
             .digest("sha256", self.lock.modules)
-            .tool(self.toolchain.input());
+            .tool(self.toolchain.as_input());
     }
 
     fn stored_as(&self) -> StoredAs {
@@ -117,17 +117,17 @@ impl Step for FetchModules {
 impl FetchModules {
     fn download(&self, run: &Realisation) -> Result<VerifiedObject, StepError> {
         if !self.lock.go_sum.is_empty() {
-            online(&run.resources, "Go modules")?;
+            require_online(&run.resources, "Go modules")?;
         }
-        let toolchain = run.file(&self.toolchain)?;
+        let toolchain = run.pinned_file(&self.toolchain)?;
         let scratch = run.store().scratch()?;
-        let go = unpacked_go(&self.lock.toolchain, &toolchain, scratch.path())?;
+        let go = unpack_toolchain(&self.lock.toolchain, &toolchain, scratch.path())?;
         let out = scratch.path().join("modules.bundle");
         let identity = self.lock.go_sum.to_string();
         let downloads = KeptDownloads::open(run.store(), &identity, "downloading Go modules")?;
         let bundle = modules::acquire(&self.lock, &go, downloads.path(), &out, &run.events);
         downloads.finish(&bundle);
-        let bundle = bundle.map_err(StepError::fetching_go)?;
+        let bundle = bundle.map_err(StepError::from_go_fetch)?;
         store_modules(run.store(), &self.lock, &bundle)
     }
 }
@@ -152,8 +152,8 @@ impl Realisation {
         if let Some(object) = stored_modules(self.store(), lock, &what)? {
             return Ok(object);
         }
-        timed(&self.events, step.name(), || step.work().download(self))
-            .map_err(|error| error.doing(step.name().doing()))
+        run_timed(&self.events, step.name(), || step.work().download(self))
+            .map_err(|error| error.with_context(step.name().progress_message()))
     }
 }
 
@@ -187,7 +187,7 @@ pub(crate) fn store_modules(
     lock: &GoLock,
     bundle: &BundleFile,
 ) -> Result<VerifiedObject, StepError> {
-    let object = adopt(store, &bundle.path, bundle.digest)?;
+    let object = import_file(store, &bundle.path, bundle.digest)?;
     if bundle.digest != lock.modules {
         let result = StepResult {
             what: FetchModules::KIND.name().to_owned(),
@@ -207,18 +207,18 @@ pub(crate) fn bundle_file(object: &VerifiedObject) -> BundleFile {
 }
 
 /// Returns the host platform, if a toolchain supports it.
-fn host() -> Result<HostPlatform, StepError> {
+fn host_platform() -> Result<HostPlatform, StepError> {
     HostPlatform::current().ok_or(StepError::Host)
 }
 
 /// Returns the host platform and the digest of the toolchain pinned for it.
-fn pinned_here(step: &FetchToolchain) -> Result<(HostPlatform, Digest), StepError> {
-    let host = host()?;
-    step.pinned().ok_or(StepError::Unpinned(host))
+fn pinned_for_host(step: &FetchToolchain) -> Result<(HostPlatform, Digest), StepError> {
+    let host = host_platform()?;
+    step.pinned_bundle().ok_or(StepError::Unpinned(host))
 }
 
 /// Fails if `what` would have to be fetched in offline mode.
-pub(crate) fn online(resources: &Resources, what: &str) -> Result<(), StepError> {
+pub(crate) fn require_online(resources: &Resources, what: &str) -> Result<(), StepError> {
     if resources.offline {
         Err(StepError::Offline {
             what: what.to_owned(),
@@ -239,22 +239,23 @@ pub(crate) fn with_sources<T>(
         go: go.as_ref(),
         fetch: &fetch,
     };
-    get(sources).map_err(StepError::fetching_go)
+    get(sources).map_err(StepError::from_go_fetch)
 }
 
 /// Unpacks the toolchain into `scratch`, which the caller must remove, and returns its `go` for
 /// downloading modules. Uses the settings of the host's `go`, if installed.
-pub(crate) fn unpacked_go(
+pub(crate) fn unpack_toolchain(
     lock: &ToolchainLock,
     bundle: &VerifiedObject,
     scratch: &Path,
 ) -> Result<HostGo, StepError> {
     let dir = scratch.join("go");
     fs_err::create_dir(&dir)?;
-    toolchain::unpack(lock, host()?, bundle.path(), &dir).map_err(StepError::fetching_go)?;
+    toolchain::unpack(lock, host_platform()?, bundle.path(), &dir)
+        .map_err(StepError::from_go_fetch)?;
     let pinned = dir.join("bin/go");
     Ok(match HostGo::find() {
         Some(go) => go.with_binary(&pinned),
-        None => HostGo::at(&pinned).map_err(StepError::compiling)?,
+        None => HostGo::at(&pinned).map_err(StepError::from_compiler)?,
     })
 }

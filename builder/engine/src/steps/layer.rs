@@ -1,9 +1,10 @@
 //! The list of shared layers.
 //!
 //! To add a layer, write a step whose result has the object [`LAYER`], give it a [`LayerName`], and add
-//! it to the list in `Planner::platform`. Images, signing, releases and `deploy` only see that list.
+//! it to the list in `Planner::plan_platform`. Images, signing, releases and `deploy` only see that
+//! list.
 
-use crate::graph::{Input, Step, StepHandle, StepView};
+use crate::graph::{Step, StepHandle, StepInput, StepView};
 use crate::realise::StepError;
 use crate::realise::realisation::{Realisation, StoredStep};
 use crate::steps::squash::LAYER;
@@ -37,7 +38,7 @@ impl LayerName {
 
     /// Names a layer after its first artifact. Names contain no dot, so no prefix starts with
     /// another, and file names sort like their prefixes.
-    pub(crate) fn of_artifacts(artifacts: &[&Artifact]) -> Self {
+    pub(crate) fn for_artifacts(artifacts: &[&Artifact]) -> Self {
         let prefix =
             |one: &&Artifact| format!("{ARTIFACT_LAYER_PREFIX}{}.{}", one.name, one.source.kind());
         let label = |one: &&Artifact| format!("{} {}", one.source.kind(), one.name);
@@ -58,7 +59,7 @@ impl LayerName {
         name.split('.').next().unwrap_or(name)
     }
 
-    pub fn is_of_file(&self, file_name: &str) -> bool {
+    pub fn matches_file(&self, file_name: &str) -> bool {
         let rest = file_name.strip_prefix(&*self.prefix);
         rest.is_some_and(|rest| rest.starts_with('-'))
     }
@@ -99,9 +100,9 @@ impl PlannedLayer {
         self.step.view().key
     }
 
-    pub(crate) fn input(&self) -> Input {
+    pub(crate) fn as_input(&self) -> StepInput {
         let step = self.step.view();
-        Input {
+        StepInput {
             name: step.name.clone(),
             key: step.key.clone(),
         }
@@ -132,10 +133,10 @@ impl<S: Step + StoredStep> LayerStep for StepHandle<S> {
     }
 
     fn digest(&self, run: &Realisation) -> Result<Digest, StepError> {
-        run.digest(self, LAYER)
+        run.output_digest(self, LAYER)
     }
 
     fn read(&self, run: &Realisation) -> Result<VerifiedObject, StepError> {
-        run.object(self, LAYER)
+        run.read_output(self, LAYER)
     }
 }

@@ -29,13 +29,13 @@ pub mod unpack;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::graph::{Kind, Step as _};
+    use crate::graph::{Step as _, StepKind};
 
     /// The name and version are part of every key, so changing either invalidates all stored
     /// results of that kind. `base_layer.pin` tells when a version must rise.
     #[test]
     fn kind_names_and_versions_are_stable() {
-        let all: &[(Kind, &str, u32)] = &[
+        let all: &[(StepKind, &str, u32)] = &[
             (fetch::FetchPackage::KIND, "fetch", 1),
             (fetch::FetchRelease::KIND, "fetch", 1),
             (go::FetchToolchain::KIND, "go-toolchain", 1),

@@ -1,10 +1,10 @@
 //! Writes the kernel's modules as a layer.
 
 use super::compose::ComposeBase;
-use super::squash::{LAYER, Squash};
-use crate::graph::{Facts, Kind, ResultStorage, Step, StepHandle};
+use super::squash::{LAYER, SquashSettings};
+use crate::graph::{ResultStorage, Step, StepFacts, StepHandle, StepKind};
 use crate::realise::StepError;
-use crate::realise::realisation::{Products, Realisation, StoredStep};
+use crate::realise::realisation::{Realisation, StepProducts, StoredStep};
 use imgbuild_system::BaseSystem;
 use std::sync::Arc;
 
@@ -13,11 +13,11 @@ use std::sync::Arc;
 #[derive(Debug)]
 pub struct WriteModulesLayer {
     pub base: StepHandle<ComposeBase>,
-    pub squash: Squash,
+    pub squash: SquashSettings,
 }
 
 impl Step for WriteModulesLayer {
-    const KIND: Kind = Kind {
+    const KIND: StepKind = StepKind {
         name: "modules-layer",
         version: 1,
         doing: (
@@ -28,13 +28,13 @@ impl Step for WriteModulesLayer {
         is_shared: true,
     };
 
-    fn describe(&self, facts: &mut Facts) {
-        facts.inputs("base", [self.base.input()]);
+    fn describe(&self, facts: &mut StepFacts) {
+        facts.inputs("base", [self.base.as_input()]);
         self.squash.describe(facts);
     }
 
     fn run(step: &StepHandle<Self>, run: &Realisation) -> Result<(), StepError> {
-        run.result(step).map(drop)
+        run.step_result(step).map(drop)
     }
 }
 
@@ -42,12 +42,12 @@ impl StoredStep for WriteModulesLayer {
     type Inputs = Arc<BaseSystem>;
 
     fn inputs(&self, run: &Realisation) -> Result<Arc<BaseSystem>, StepError> {
-        run.base(&self.base)
+        run.base_system(&self.base)
     }
 
-    fn make(&self, base: Arc<BaseSystem>, run: &Realisation) -> Result<Products, StepError> {
+    fn make(&self, base: Arc<BaseSystem>, run: &Realisation) -> Result<StepProducts, StepError> {
         let tree = base.modules_layer(self.squash.epoch.unwrap_or(base.kernel.time));
-        let layer = run.squash(&tree, self.squash)?;
-        Ok(Products::default().object(LAYER, &layer))
+        let layer = run.write_squashfs(&tree, self.squash)?;
+        Ok(StepProducts::default().with_object(LAYER, &layer))
     }
 }

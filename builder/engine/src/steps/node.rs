@@ -3,12 +3,12 @@
 //! displays them.
 
 use super::boot_files::MakeBootFiles;
-use crate::graph::{Facts, Input, Kind, ResultStorage, StepGraph, StepHandle};
+use crate::graph::{ResultStorage, StepFacts, StepGraph, StepHandle, StepInput, StepKind};
 use crate::steps::layer::PlannedLayer;
 use imgbuild_base::{NodeName, credentials};
 
 /// Builds a node layer in memory.
-pub const NODE_LAYER: Kind = Kind {
+pub const NODE_LAYER: StepKind = StepKind {
     name: "node-layer",
     // 2: blocks have checksums. 3: checksums moved to where Linux reads them.
     version: 3,
@@ -18,7 +18,7 @@ pub const NODE_LAYER: Kind = Kind {
 };
 
 /// Writes a node's disk image to the output directory.
-pub const DISK: Kind = Kind {
+pub const DISK: StepKind = StepKind {
     name: "disk",
     version: 1,
     doing: ("writing images", "writing the image of {}"),
@@ -27,7 +27,7 @@ pub const DISK: Kind = Kind {
 };
 
 /// Writes a node's overlay archive to the output directory.
-pub const OVERLAY: Kind = Kind {
+pub const OVERLAY: StepKind = StepKind {
     name: "overlay",
     version: 1,
     doing: ("writing archives", "writing the archive of {}"),
@@ -42,8 +42,8 @@ pub(crate) fn add_node_layer(
     node: &NodeName,
     resolved: &str,
     sources: Option<&str>,
-) -> Input {
-    let mut facts = Facts::default();
+) -> StepInput {
+    let mut facts = StepFacts::default();
     // Facts are written to build.json, and the node has the URLs of its downloads.
     facts.text("node", credentials::remove(resolved));
     if let Some(sources) = sources {
@@ -58,12 +58,12 @@ pub(crate) fn add_disk(
     node: &NodeName,
     layers: &[PlannedLayer],
     boot: &StepHandle<MakeBootFiles>,
-    node_layer: &Input,
+    node_layer: &StepInput,
 ) {
-    let mut facts = Facts::default();
+    let mut facts = StepFacts::default();
     facts
-        .inputs("layers", layers.iter().map(PlannedLayer::input))
-        .inputs("boot", [boot.input()])
+        .inputs("layers", layers.iter().map(PlannedLayer::as_input))
+        .inputs("boot", [boot.as_input()])
         .inputs("node-layer", [node_layer.clone()]);
     graph.add_for_node(DISK, node, facts);
 }
@@ -73,11 +73,11 @@ pub(crate) fn add_overlay(
     graph: &mut StepGraph,
     node: &NodeName,
     etcd_layer: Option<&PlannedLayer>,
-    node_layer: &Input,
+    node_layer: &StepInput,
 ) {
-    let mut facts = Facts::default();
+    let mut facts = StepFacts::default();
     facts
-        .inputs("etcd-layer", etcd_layer.map(PlannedLayer::input))
+        .inputs("etcd-layer", etcd_layer.map(PlannedLayer::as_input))
         .inputs("node-layer", [node_layer.clone()]);
     graph.add_for_node(OVERLAY, node, facts);
 }

@@ -2,23 +2,23 @@
 
 use super::content_layer::{LayerSource, MTIME};
 use super::go::{FetchModules, FetchToolchain, bundle_file};
-use crate::graph::{Facts, Kind, ResultStorage, Step, StepHandle};
+use crate::graph::{ResultStorage, Step, StepFacts, StepHandle, StepKind};
 use crate::realise::StepError;
-use crate::realise::realisation::{Products, Realisation, StoredStep};
+use crate::realise::realisation::{Realisation, StepProducts, StoredStep};
 use imgbuild_base::{AnyError, Arch, Body, Digest, Entry, Kind as EntryKind, Meta, Tree, TreePath};
 use imgbuild_golang::sandbox::Namespaces;
 use imgbuild_golang::{CompileRequest, GoLock, LocalModule, ProgramError, Reuse, Setting, compile};
 use imgbuild_recipe::ArtifactProblem;
 use imgbuild_recipe::resolved::ArtifactPlace;
 use imgbuild_recipe::values::ArtifactName;
-use imgbuild_store::{StepKey, StepKind, VerifiedObject};
+use imgbuild_store::{StepKey, VerifiedObject};
 use std::sync::Arc;
 
 /// The linker drops debug information anyway, so the compiler need not spend time on it.
 const FLAGS: &[&str] = &["-gcflags=all=-dwarf=false"];
 
 /// Kind of the store's workspaces with compiled packages.
-const WORKSPACE: StepKind = StepKind::known("go-build");
+const WORKSPACE: imgbuild_store::StepKind = imgbuild_store::StepKind::known("go-build");
 
 /// Compiles a program's commands. Each binary is stored under its name.
 #[derive(Debug)]
@@ -38,7 +38,7 @@ pub struct CompileProgram {
 }
 
 impl Step for CompileProgram {
-    const KIND: Kind = Kind {
+    const KIND: StepKind = StepKind {
         name: "go-program",
         version: 1,
         doing: ("compiling Go programs", "compiling {}"),
@@ -46,13 +46,13 @@ impl Step for CompileProgram {
         is_shared: true,
     };
 
-    fn describe(&self, facts: &mut Facts) {
+    fn describe(&self, facts: &mut StepFacts) {
         let lock = &self.lock;
         let pair = |name: &String, value: &String| format!("{name}={value}");
         facts
             .text("arch", self.arch)
-            .inputs("toolchain", [self.toolchain.input()])
-            .inputs("modules", [self.modules.input()])
+            .inputs("toolchain", [self.toolchain.as_input()])
+            .inputs("modules", [self.modules.as_input()])
             .list(
                 "commands",
                 lock.programs.iter().map(|(name, path)| pair(name, path)),
@@ -71,7 +71,7 @@ impl Step for CompileProgram {
     }
 
     fn run(step: &StepHandle<Self>, run: &Realisation) -> Result<(), StepError> {
-        run.result(step).map(drop)
+        run.step_result(step).map(drop)
     }
 }
 
@@ -80,14 +80,17 @@ impl StoredStep for CompileProgram {
     type Inputs = (VerifiedObject, VerifiedObject);
 
     fn inputs(&self, run: &Realisation) -> Result<Self::Inputs, StepError> {
-        Ok((run.go_modules(&self.modules)?, run.file(&self.toolchain)?))
+        Ok((
+            run.go_modules(&self.modules)?,
+            run.pinned_file(&self.toolchain)?,
+        ))
     }
 
     fn make(
         &self,
         (modules, toolchain): Self::Inputs,
         run: &Realisation,
-    ) -> Result<Products, StepError> {
+    ) -> Result<StepProducts, StepError> {
         let identity = format!("{} {}", self.module, self.arch);
         let key = StepKey::new(WORKSPACE, Digest::of(identity.as_bytes()));
         let what = format!("compiling {}", self.module);
@@ -105,20 +108,24 @@ impl StoredStep for CompileProgram {
             namespaces: Namespaces::Try,
         };
         let compiled = compile(&request, &run.events).map_err(|error| {
-            mistake(&self.name, &error).map_or_else(|| StepError::compiling(error), StepError::from)
+            to_artifact_problem(&self.name, &error)
+                .map_or_else(|| StepError::from_compiler(error), StepError::from)
         })?;
         // `put` gives up this step's slot, which a step that waits for the workspace could take.
         drop(workspace);
-        let mut products = Products::default();
+        let mut products = StepProducts::default();
         for program in compiled.programs {
-            products = products.object(&program.name, &run.put(&[&program.bytes])?);
+            products = products.with_object(&program.name, &run.store_parts(&[&program.bytes])?);
         }
         Ok(products)
     }
 }
 
 /// Returns the recipe's part in an error of the program `name`, if it has one.
-pub(crate) fn mistake(name: &ArtifactName, error: &AnyError) -> Option<ArtifactProblem> {
+pub(crate) fn to_artifact_problem(
+    name: &ArtifactName,
+    error: &AnyError,
+) -> Option<ArtifactProblem> {
     let error = error.downcast_ref::<ProgramError>()?.clone();
     Some(ArtifactProblem {
         artifact: name.clone(),
@@ -135,13 +142,12 @@ pub(crate) fn mistake(name: &ArtifactName, error: &AnyError) -> Option<ArtifactP
 }
 
 impl Realisation {
-    /// Reads one of a program's binaries.
-    pub(crate) fn binary(
+    pub(crate) fn read_program_binary(
         &self,
         step: &StepHandle<CompileProgram>,
         name: &str,
     ) -> Result<Body, StepError> {
-        let object = self.object(step, name)?;
+        let object = self.read_output(step, name)?;
         Ok(Body::known(object.bytes().clone(), object.digest()))
     }
 }
@@ -154,7 +160,10 @@ pub(crate) struct InstalledProgram {
 }
 
 impl InstalledProgram {
-    fn tree(&self, binary: impl Fn(&str) -> Result<Body, StepError>) -> Result<Tree, StepError> {
+    fn build_tree(
+        &self,
+        binary: impl Fn(&str) -> Result<Body, StepError>,
+    ) -> Result<Tree, StepError> {
         let mut tree = Tree::new();
         for name in self.program.work().lock.programs.keys() {
             let entry = Entry {
@@ -168,17 +177,17 @@ impl InstalledProgram {
 }
 
 impl LayerSource for InstalledProgram {
-    fn describe(&self, facts: &mut Facts) {
+    fn describe(&self, facts: &mut StepFacts) {
         facts
-            .inputs("program", [self.program.input()])
+            .inputs("program", [self.program.as_input()])
             .text("bin-dir", &self.bin_dir);
     }
 
     fn files(&self, run: &Realisation) -> Result<Tree, StepError> {
-        self.tree(|name| run.binary(&self.program, name))
+        self.build_tree(|name| run.read_program_binary(&self.program, name))
     }
 
     fn preview(&self, _: &Realisation) -> Result<Tree, StepError> {
-        self.tree(|_| Ok(Body::new("")))
+        self.build_tree(|_| Ok(Body::new("")))
     }
 }

@@ -2,7 +2,7 @@
 
 use super::base_layer::WriteBaseLayer;
 use super::content_layer::{LayerSource, MTIME};
-use crate::graph::{Facts, StepHandle};
+use crate::graph::{StepFacts, StepHandle};
 use crate::realise::StepError;
 use crate::realise::realisation::Realisation;
 use imgbuild_base::Tree;
@@ -20,14 +20,14 @@ pub(crate) struct PublicSections {
 }
 
 impl LayerSource for PublicSections {
-    fn describe(&self, facts: &mut Facts) {
+    fn describe(&self, facts: &mut StepFacts) {
         facts
             .text("version", VERSION)
             .digest("files", self.files.digest());
     }
 
     fn files(&self, run: &Realisation) -> Result<Tree, StepError> {
-        let base = LowerLayers::new(run.outline(&self.base)?)?;
+        let base = LowerLayers::new(run.read_outline(&self.base)?)?;
         self.files
             .build_tree(&base, MTIME)
             .map_err(StepError::Public)

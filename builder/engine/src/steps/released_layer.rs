@@ -1,7 +1,7 @@
 //! Provides the files of a released layer whose local sources are not available.
 
 use super::content_layer::LayerSource;
-use crate::graph::Facts;
+use crate::graph::StepFacts;
 use crate::realise::StepError;
 use crate::realise::realisation::Realisation;
 use imgbuild_base::{Body, Tree};
@@ -11,7 +11,7 @@ use imgbuild_formats::squashfs::{self, ReadLimits};
 pub(crate) struct ReleasedLayer(pub(crate) Body);
 
 impl LayerSource for ReleasedLayer {
-    fn describe(&self, facts: &mut Facts) {
+    fn describe(&self, facts: &mut StepFacts) {
         facts.digest("released", self.0.digest());
     }
 

@@ -1,11 +1,11 @@
 //! Compiles etcd the way upstream does, for `imgbuild reproduce`: fetches the toolchain, assembles
 //! the repository and compiles it.
 
-use super::go::{FetchToolchain, bundle_file, online, unpacked_go, with_sources};
-use crate::graph::{Facts, Input, Kind, ResultStorage, Step, StepHandle};
+use super::go::{FetchToolchain, bundle_file, require_online, unpack_toolchain, with_sources};
+use crate::graph::{ResultStorage, Step, StepFacts, StepHandle, StepInput, StepKind};
 use crate::realise::StepError;
-use crate::realise::fetching::adopt;
-use crate::realise::realisation::{Products, Realisation, StoredStep};
+use crate::realise::fetching::import_file;
+use crate::realise::realisation::{Realisation, StepProducts, StoredStep};
 use imgbuild_base::{Arch, Digest, EtcdVersion};
 use imgbuild_etcd::reproduce::MAIN_MODULES;
 use imgbuild_golang::repository::{self, Bundles, Commit, RepositoryBuild, RepositoryRequest};
@@ -26,7 +26,7 @@ pub struct DiscoverToolchain {
 const BUNDLE: &str = "bundle";
 
 impl Step for DiscoverToolchain {
-    const KIND: Kind = Kind {
+    const KIND: StepKind = StepKind {
         name: "discover-go-toolchain",
         version: 1,
         doing: ("fetching the Go toolchain", "fetching the Go toolchain {}"),
@@ -34,12 +34,12 @@ impl Step for DiscoverToolchain {
         is_shared: false,
     };
 
-    fn describe(&self, facts: &mut Facts) {
+    fn describe(&self, facts: &mut StepFacts) {
         facts.text("version", self.version).text("host", self.host);
     }
 
     fn run(step: &StepHandle<Self>, run: &Realisation) -> Result<(), StepError> {
-        run.result(step).map(drop)
+        run.step_result(step).map(drop)
     }
 }
 
@@ -47,10 +47,10 @@ impl StoredStep for DiscoverToolchain {
     type Inputs = ();
 
     fn inputs(&self, run: &Realisation) -> Result<(), StepError> {
-        online(&run.resources, &format!("Go toolchain {}", self.version))
+        require_online(&run.resources, &format!("Go toolchain {}", self.version))
     }
 
-    fn make(&self, (): (), run: &Realisation) -> Result<Products, StepError> {
+    fn make(&self, (): (), run: &Realisation) -> Result<StepProducts, StepError> {
         let scratch = run.store().scratch()?;
         let bundle = scratch.path().join("toolchain.bundle");
         let work = scratch.path().join("work");
@@ -58,8 +58,8 @@ impl StoredStep for DiscoverToolchain {
         let digest = with_sources(&run.resources, |sources| {
             toolchain::discover(self.version, self.host, sources, &work, &bundle)
         })?;
-        let object = adopt(run.store(), &bundle, digest)?;
-        Ok(Products::default().object(BUNDLE, &object))
+        let object = import_file(run.store(), &bundle, digest)?;
+        Ok(StepProducts::default().with_object(BUNDLE, &object))
     }
 }
 
@@ -72,10 +72,10 @@ pub enum UpstreamToolchain {
 }
 
 impl UpstreamToolchain {
-    fn input(&self) -> Input {
+    fn as_input(&self) -> StepInput {
         match self {
-            Self::Pinned(step) => step.input(),
-            Self::Discovered(step) => step.input(),
+            Self::Pinned(step) => step.as_input(),
+            Self::Discovered(step) => step.as_input(),
         }
     }
 }
@@ -100,7 +100,7 @@ const TREE: &str = "tree";
 const MODULES: &str = "modules";
 
 impl Step for AssembleRepository {
-    const KIND: Kind = Kind {
+    const KIND: StepKind = StepKind {
         name: "etcd-repository",
         version: 1,
         doing: (
@@ -111,16 +111,16 @@ impl Step for AssembleRepository {
         is_shared: false,
     };
 
-    fn describe(&self, facts: &mut Facts) {
+    fn describe(&self, facts: &mut StepFacts) {
         let known = self.known.to_string();
         facts
             .text("version", self.version)
             .digest("go.sum", Digest::of(known.as_bytes()))
-            .inputs("toolchain", [self.toolchain.input()]);
+            .inputs("toolchain", [self.toolchain.as_input()]);
     }
 
     fn run(step: &StepHandle<Self>, run: &Realisation) -> Result<(), StepError> {
-        run.result(step).map(drop)
+        run.step_result(step).map(drop)
     }
 }
 
@@ -128,13 +128,13 @@ impl StoredStep for AssembleRepository {
     type Inputs = PinnedCompiler;
 
     fn inputs(&self, run: &Realisation) -> Result<PinnedCompiler, StepError> {
-        online(&run.resources, "etcd repository")?;
-        run.compiler(&self.toolchain)
+        require_online(&run.resources, "etcd repository")?;
+        run.load_compiler(&self.toolchain)
     }
 
-    fn make(&self, compiler: PinnedCompiler, run: &Realisation) -> Result<Products, StepError> {
+    fn make(&self, compiler: PinnedCompiler, run: &Realisation) -> Result<StepProducts, StepError> {
         let scratch = run.store().scratch()?;
-        let go = unpacked_go(&compiler.lock, &compiler.bundle, scratch.path())?;
+        let go = unpack_toolchain(&compiler.lock, &compiler.bundle, scratch.path())?;
         let request = RepositoryRequest {
             version: &self.version.tag(),
             programs: &MAIN_MODULES,
@@ -143,10 +143,13 @@ impl StoredStep for AssembleRepository {
         let work = scratch.path().join("repository");
         fs_err::create_dir(&work)?;
         let Bundles { tree, modules } =
-            repository::acquire(&request, &go, &work).map_err(StepError::fetching_go)?;
-        let mut products = Products::default();
+            repository::acquire(&request, &go, &work).map_err(StepError::from_go_fetch)?;
+        let mut products = StepProducts::default();
         for (name, bundle) in [(TREE, tree), (MODULES, modules)] {
-            products = products.object(name, &adopt(run.store(), &bundle.path, bundle.digest)?);
+            products = products.with_object(
+                name,
+                &import_file(run.store(), &bundle.path, bundle.digest)?,
+            );
         }
         Ok(products)
     }
@@ -173,7 +176,7 @@ pub(crate) struct RepositoryModules {
 }
 
 impl Step for CompileAsUpstream {
-    const KIND: Kind = Kind {
+    const KIND: StepKind = StepKind {
         name: "etcd-as-upstream",
         version: 1,
         doing: (
@@ -184,11 +187,11 @@ impl Step for CompileAsUpstream {
         is_shared: false,
     };
 
-    fn describe(&self, facts: &mut Facts) {
+    fn describe(&self, facts: &mut StepFacts) {
         let commit = self.commit.as_ref().map(Commit::git);
         facts
-            .inputs("toolchain", [self.toolchain.input()])
-            .inputs("repository", [self.repository.input()])
+            .inputs("toolchain", [self.toolchain.as_input()])
+            .inputs("repository", [self.repository.as_input()])
             .text("arch", self.arch)
             .list("flags", &self.flags)
             .list("commit", commit.map(|git| Digest::of(git.as_bytes())))
@@ -196,7 +199,7 @@ impl Step for CompileAsUpstream {
     }
 
     fn run(step: &StepHandle<Self>, run: &Realisation) -> Result<(), StepError> {
-        run.result(step).map(drop)
+        run.step_result(step).map(drop)
     }
 }
 
@@ -205,17 +208,17 @@ impl StoredStep for CompileAsUpstream {
 
     fn inputs(&self, run: &Realisation) -> Result<Self::Inputs, StepError> {
         let repository = RepositoryModules {
-            tree: run.object(&self.repository, TREE)?,
-            modules: run.object(&self.repository, MODULES)?,
+            tree: run.read_output(&self.repository, TREE)?,
+            modules: run.read_output(&self.repository, MODULES)?,
         };
-        Ok((run.compiler(&self.toolchain)?, repository))
+        Ok((run.load_compiler(&self.toolchain)?, repository))
     }
 
     fn make(
         &self,
         (compiler, repository): Self::Inputs,
         run: &Realisation,
-    ) -> Result<Products, StepError> {
+    ) -> Result<StepProducts, StepError> {
         let scratch = run.store().scratch()?;
         let bundles = Bundles {
             tree: bundle_file(&repository.tree),
@@ -232,26 +235,26 @@ impl StoredStep for CompileAsUpstream {
             scratch: scratch.path(),
             namespaces: Namespaces::Try,
         };
-        let built = repository::build(&request, &run.events).map_err(StepError::compiling)?;
+        let built = repository::build(&request, &run.events).map_err(StepError::from_compiler)?;
         built
             .iter()
-            .try_fold(Products::default(), |products, program| {
-                let object = run.put(&[&program.bytes])?;
-                Ok(products.object(&program.name, &object))
+            .try_fold(StepProducts::default(), |products, program| {
+                let object = run.store_parts(&[&program.bytes])?;
+                Ok(products.with_object(&program.name, &object))
             })
     }
 }
 
 impl Realisation {
     /// Loads the toolchain that upstream used.
-    fn compiler(&self, toolchain: &UpstreamToolchain) -> Result<PinnedCompiler, StepError> {
+    fn load_compiler(&self, toolchain: &UpstreamToolchain) -> Result<PinnedCompiler, StepError> {
         match toolchain {
             UpstreamToolchain::Pinned(step) => Ok(PinnedCompiler {
                 lock: step.work().lock.clone(),
-                bundle: self.file(step)?,
+                bundle: self.pinned_file(step)?,
             }),
             UpstreamToolchain::Discovered(step) => {
-                let bundle = self.object(step, BUNDLE)?;
+                let bundle = self.read_output(step, BUNDLE)?;
                 let DiscoverToolchain { version, host } = *step.work();
                 let lock = ToolchainLock {
                     version,
@@ -270,7 +273,7 @@ impl Realisation {
         MAIN_MODULES
             .into_iter()
             .map(|module| {
-                let object = self.object(step, module.name)?;
+                let object = self.read_output(step, module.name)?;
                 Ok(CompiledProgram {
                     name: module.name.to_owned(),
                     bytes: object.bytes().to_vec(),

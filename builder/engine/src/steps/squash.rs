@@ -1,7 +1,7 @@
 //! Squashfs settings and helpers for the steps that write shared layers.
 
 use super::compressors;
-use crate::graph::Facts;
+use crate::graph::StepFacts;
 use crate::realise::StepError;
 use crate::realise::realisation::Realisation;
 use imgbuild_base::{Epoch, Tree};
@@ -15,7 +15,7 @@ pub(crate) const LAYER: &str = "layer";
 
 /// Squashfs settings for a shared layer.
 #[derive(Clone, Copy, Debug)]
-pub struct Squash {
+pub struct SquashSettings {
     pub level: Level,
     /// File system timestamp, if the environment sets one. Otherwise it is derived from the
     /// content.
@@ -26,12 +26,12 @@ pub struct Squash {
     pub index: bool,
 }
 
-impl Squash {
+impl SquashSettings {
     /// Records the settings that affect the file system's bytes, apart from its content.
-    pub(crate) fn describe(&self, facts: &mut Facts) {
+    pub(crate) fn describe(&self, facts: &mut StepFacts) {
         facts.text("zstd-level", self.level.get());
         describe_time(self.epoch, facts);
-        facts.text("squashfs", compressors::squashfs());
+        facts.text("squashfs", compressors::squashfs_version());
         if self.verity {
             facts.text("verity", "sha256");
         }
@@ -55,7 +55,7 @@ impl Squash {
 }
 
 /// Records an explicit timestamp. Derived timestamps are already covered by the inputs.
-pub(crate) fn describe_time(epoch: Option<Epoch>, facts: &mut Facts) {
+pub(crate) fn describe_time(epoch: Option<Epoch>, facts: &mut StepFacts) {
     if let Some(epoch) = epoch {
         facts.text("epoch", epoch);
     }
@@ -63,7 +63,11 @@ pub(crate) fn describe_time(epoch: Option<Epoch>, facts: &mut Facts) {
 
 impl Realisation {
     /// Writes a tree as a layer. Its timestamp defaults to that of the newest file.
-    pub(crate) fn squash(&self, tree: &Tree, how: Squash) -> Result<VerifiedObject, StepError> {
+    pub(crate) fn write_squashfs(
+        &self,
+        tree: &Tree,
+        how: SquashSettings,
+    ) -> Result<VerifiedObject, StepError> {
         let times = tree.iter().map(|(_, entry)| entry.meta.mtime);
         let epoch = how.epoch.or(times.max()).unwrap_or(Epoch::ZERO);
         let options = SquashOptions {
@@ -74,9 +78,9 @@ impl Realisation {
             let mut layer = Vec::new();
             how.write(tree, &options, &mut Cursor::new(&mut layer))?;
             let root = verity::append_tree(&mut layer);
-            return self.put(&[&layer, &Trailer { root, signed: None }.to_block()?]);
+            return self.store_parts(&[&layer, &Trailer { root, signed: None }.to_block()?]);
         }
-        self.put_with(|writer| {
+        self.store_with(|writer| {
             how.write(tree, &options, writer)?;
             Ok(())
         })

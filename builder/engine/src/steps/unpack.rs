@@ -1,9 +1,9 @@
 //! Unpacks a Debian package, omitting files that no image needs.
 
 use super::fetch::FetchPackage;
-use crate::graph::{Facts, Kind, ResultStorage, Step, StepHandle};
+use crate::graph::{ResultStorage, Step, StepFacts, StepHandle, StepKind};
 use crate::realise::StepError;
-use crate::realise::realisation::{Products, Realisation, StoredStep};
+use crate::realise::realisation::{Realisation, StepProducts, StoredStep};
 use imgbuild_base::Epoch;
 use imgbuild_debian::deb::{self, UnpackedDeb};
 use imgbuild_store::VerifiedObject;
@@ -23,7 +23,7 @@ pub struct UnpackPackage {
 }
 
 impl Step for UnpackPackage {
-    const KIND: Kind = Kind {
+    const KIND: StepKind = StepKind {
         name: "unpack",
         // 2: manifest and bodies are one object. 3: includes maintainer scripts.
         version: 3,
@@ -33,15 +33,15 @@ impl Step for UnpackPackage {
         is_shared: false,
     };
 
-    fn describe(&self, facts: &mut Facts) {
+    fn describe(&self, facts: &mut StepFacts) {
         facts
-            .inputs("package", [self.package.input()])
+            .inputs("package", [self.package.as_input()])
             .digest("keep", self.keep.digest());
     }
 
     fn run(step: &StepHandle<Self>, run: &Realisation) -> Result<(), StepError> {
         // Decode it now, since composing needs it in memory.
-        run.package(step).map(drop)
+        run.read_package(step).map(drop)
     }
 }
 
@@ -49,41 +49,41 @@ impl StoredStep for UnpackPackage {
     type Inputs = VerifiedObject;
 
     fn inputs(&self, run: &Realisation) -> Result<VerifiedObject, StepError> {
-        run.file(&self.package)
+        run.pinned_file(&self.package)
     }
 
-    fn make(&self, file: VerifiedObject, run: &Realisation) -> Result<Products, StepError> {
+    fn make(&self, file: VerifiedObject, run: &Realisation) -> Result<StepProducts, StepError> {
         let judge = self.keep.filter().map_err(ComposeError::from)?;
         // Run on the pool that compresses layers, which would otherwise compete for this CPU, since
         // most of a build waits for the kernel package. Fewer threads also retain less freed
         // memory.
         let package = rayon::scope(|_| deb::unpack(file.bytes(), &|path| judge.is_unpacked(path)))?;
-        let object = run.put(&[&package.encode_manifest(), package.pack()])?;
-        Ok(Products::default().object(PACKAGE, &object))
+        let object = run.store_parts(&[&package.encode_manifest(), package.pack()])?;
+        Ok(StepProducts::default().with_object(PACKAGE, &object))
     }
 }
 
 impl Realisation {
-    pub(crate) fn package(
+    pub(crate) fn read_package(
         &self,
         step: &StepHandle<UnpackPackage>,
     ) -> Result<Arc<UnpackedDeb>, StepError> {
         self.packages.get_or_make(step.key(), || {
-            let object = self.object(step, PACKAGE)?;
+            let object = self.read_output(step, PACKAGE)?;
             Ok(Arc::new(UnpackedDeb::decode(object.bytes())?))
         })
     }
 
     /// Returns the unpacked packages, reading them on `jobs` threads. For packages already in the
     /// store, the only work is hashing.
-    pub(crate) fn packages(
+    pub(crate) fn read_packages(
         &self,
         steps: &[StepHandle<UnpackPackage>],
     ) -> Result<Vec<Arc<UnpackedDeb>>, StepError> {
         let next = AtomicUsize::new(0);
         let read = || -> Result<(), StepError> {
             while let Some(step) = steps.get(next.fetch_add(1, Ordering::Relaxed)) {
-                self.package(step)?;
+                self.read_package(step)?;
             }
             Ok(())
         };
@@ -98,12 +98,12 @@ impl Realisation {
                     Err(panic) => std::panic::resume_unwind(panic),
                 })
         })?;
-        steps.iter().map(|step| self.package(step)).collect()
+        steps.iter().map(|step| self.read_package(step)).collect()
     }
 }
 
 /// Returns the timestamp of the newest package.
-pub(crate) fn newest<'p>(packages: impl IntoIterator<Item = &'p UnpackedDeb>) -> Epoch {
+pub(crate) fn newest_timestamp<'p>(packages: impl IntoIterator<Item = &'p UnpackedDeb>) -> Epoch {
     packages
         .into_iter()
         .map(UnpackedDeb::newest)

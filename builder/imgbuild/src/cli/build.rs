@@ -11,10 +11,10 @@ use crate::terminal::{Terminal, table};
 use imgbuild_base::date;
 use imgbuild_base::{ByteSize, NodeName, counted, quoted};
 use imgbuild_engine::build;
-use imgbuild_engine::built::Built;
+use imgbuild_engine::built::BuildOutput;
 use imgbuild_engine::project::epoch;
-use imgbuild_engine::project::expiry::OnExpiry;
-use imgbuild_engine::project::request::Request;
+use imgbuild_engine::project::expiry::ExpiryPolicy;
+use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_engine::project::upkeep::describe_old_lock;
 use imgbuild_recipe::resolved::{Board, ImageFormat};
 use std::path::{Path, PathBuf};
@@ -28,7 +28,12 @@ pub(super) fn build(
     args: &BuildArgs,
     timings: &TimingsArgs,
 ) -> Result<()> {
-    let request = request(terminal, global, name, &args.with_expiry(OnExpiry::Warn))?;
+    let request = request(
+        terminal,
+        global,
+        name,
+        &args.with_expiry(ExpiryPolicy::Warn),
+    )?;
     let began = Instant::now();
     let built = build::build(&request)?;
     let timings = match &timings.timings {
@@ -50,7 +55,7 @@ pub(super) fn build(
         text.push_str(&format!("\ntimings: {}", quoted(&page)));
     }
     let expiry = &built.expiry;
-    if expiry.first <= epoch::clock() {
+    if expiry.first <= epoch::system_time() {
         text.push_str(&format!(
             "\nthe certificates expired on {}: {}",
             date(expiry.first),
@@ -65,8 +70,8 @@ pub(super) fn build(
 /// count as a build output.
 fn write_timings(
     terminal: &Terminal,
-    request: &Request,
-    built: &Built,
+    request: &BuildRequest,
+    built: &BuildOutput,
     began: Instant,
     file: Option<&PathBuf>,
 ) -> Result<PathBuf> {
@@ -86,7 +91,7 @@ fn write_timings(
 }
 
 /// Returns the JSON message for a build. `checked` means that a second build was identical.
-fn message(built: &Built, checked: bool, timings: Option<PathBuf>) -> Message {
+fn message(built: &BuildOutput, checked: bool, timings: Option<PathBuf>) -> Message {
     let (secret, secret_is_new) = built.secret.clone();
     let images = built.images.iter().map(|image| messages::build::Image {
         node: image.owner.as_ref().map(|owner| owner.node.to_string()),
@@ -120,9 +125,9 @@ fn message(built: &Built, checked: bool, timings: Option<PathBuf>) -> Message {
 }
 
 /// Returns a line for the certificates' expiry, and one for old packages.
-fn list_reminders(built: &Built) -> String {
+fn list_reminders(built: &BuildOutput) -> String {
     let mut text = String::new();
-    let (expiry, now) = (&built.expiry, epoch::clock());
+    let (expiry, now) = (&built.expiry, epoch::system_time());
     if expiry.first > now {
         text.push_str(&format!(
             "certificates expire on {}; before then, {}\n",
@@ -131,7 +136,7 @@ fn list_reminders(built: &Built) -> String {
         ));
     }
     if let Some(when) = describe_old_lock(built.packages_locked, now) {
-        let update = expiry.upkeep.change_lock("`imgbuild lock NAME --all`");
+        let update = expiry.upkeep.change_lock_hint("`imgbuild lock NAME --all`");
         text.push_str(&format!(
             "the packages were locked {when}; for Debian's security fixes, {update}\n"
         ));
@@ -140,7 +145,7 @@ fn list_reminders(built: &Built) -> String {
 }
 
 /// Returns the human-readable summary of a build.
-fn text(built: &Built, checked: bool, invocation: &CliInvocation) -> String {
+fn text(built: &BuildOutput, checked: bool, invocation: &CliInvocation) -> String {
     if !checked && built.images.iter().all(|image| image.unchanged) {
         let text = format!(
             "{} built in {:.2} s: {} in {} unchanged\n{}",
@@ -200,7 +205,7 @@ fn text(built: &Built, checked: bool, invocation: &CliInvocation) -> String {
     if *new {
         text.push_str(&format!("{}\n", announce_secret(secret)));
     }
-    if built.expiry.on_nodes <= epoch::clock() {
+    if built.expiry.on_nodes <= epoch::system_time() {
         // Such images must not get to a node.
         return text.trim_end().to_owned();
     }
@@ -229,7 +234,7 @@ fn text(built: &Built, checked: bool, invocation: &CliInvocation) -> String {
 }
 
 /// Returns a hint about what to do next with files of this format.
-fn next_step(built: &Built, format: ImageFormat, invocation: &CliInvocation) -> String {
+fn next_step(built: &BuildOutput, format: ImageFormat, invocation: &CliInvocation) -> String {
     let file = |name: &str| quoted(built.out.join(name));
     match format {
         ImageFormat::Img => {
@@ -258,7 +263,7 @@ fn next_step(built: &Built, format: ImageFormat, invocation: &CliInvocation) -> 
         }
         ImageFormat::ImgZst | ImageFormat::ImgXz => format!(
             "next: write each image to its card: bmaptool copy {} /dev/sdX\n",
-            file(&built.names.example(format))
+            file(&built.names.example_name(format))
         ),
         ImageFormat::Ova => "next: import each machine, and put them on one network\n".to_owned(),
         ImageFormat::Qcow2
@@ -270,16 +275,16 @@ fn next_step(built: &Built, format: ImageFormat, invocation: &CliInvocation) -> 
             format!(
                 "next: upload each file to a bucket, and create an image from it: gcloud compute images \
                  create IMAGE --source-uri gs://BUCKET/{} --guest-os-features UEFI_COMPATIBLE\n",
-                built.names.example(format)
+                built.names.example_name(format)
             )
         }
         ImageFormat::VagrantLibvirt => format!(
             "next: add each box to Vagrant: vagrant box add --name NODE {}\n",
-            file(&built.names.example(format))
+            file(&built.names.example_name(format))
         ),
         ImageFormat::Iso => format!(
             "next: boot each machine from its ISO, as a virtual CD or on a stick: sudo imgbuild flash --image {}\n",
-            file(&built.names.example(format))
+            file(&built.names.example_name(format))
         ),
         ImageFormat::Libvirt => format!(
             "next: on the machine with libvirt: sh {}\n",
@@ -297,7 +302,7 @@ fn next_step(built: &Built, format: ImageFormat, invocation: &CliInvocation) -> 
         ImageFormat::Overlay => format!(
             "next: on each machine, as root: tar -C / -xpzf {}; systemctl daemon-reload; systemctl \
              restart --no-block etcd\n",
-            built.names.example(format)
+            built.names.example_name(format)
         ),
     }
 }

@@ -7,7 +7,7 @@ use crate::messages::{self, Message};
 use crate::terminal::Terminal;
 use imgbuild_base::counted;
 use imgbuild_engine::input_check::{SecretCheck, check_inputs};
-use imgbuild_engine::project::expiry::OnExpiry;
+use imgbuild_engine::project::expiry::ExpiryPolicy;
 use imgbuild_engine::resources::ResourceOptions;
 
 pub(super) fn check(terminal: &Terminal, global: &GlobalArgs, args: &CheckArgs) -> Result<()> {
@@ -15,7 +15,7 @@ pub(super) fn check(terminal: &Terminal, global: &GlobalArgs, args: &CheckArgs) 
     let mut options = args
         .keys
         .build(Vec::new())
-        .with_expiry(OnExpiry::Warn)
+        .with_expiry(ExpiryPolicy::Warn)
         .options();
     options.formats.clear();
     // A hook must not wait for an answer.

@@ -9,9 +9,9 @@ use crate::failure::{PrintError, Result};
 use crate::messages::{self, Message};
 use crate::terminal::{Terminal, ask_passphrase};
 use imgbuild_base::{Failure, Untrusted, counted};
-use imgbuild_engine::project::expiry::OnExpiry;
+use imgbuild_engine::project::expiry::ExpiryPolicy;
 use imgbuild_engine::project::request::RequestSource;
-use imgbuild_engine::project::secret::identities;
+use imgbuild_engine::project::secret::read_identities;
 use imgbuild_operate::addresses::check_members;
 use imgbuild_operate::member::MemberChange;
 use imgbuild_operate::restore::{self, RestoreSource};
@@ -91,7 +91,7 @@ fn with_source(
 pub(crate) fn member(terminal: &Terminal, global: &GlobalArgs, args: &MemberArgs) -> Result<()> {
     let mut build = args.nodes.build(vec![args.node.clone()]);
     if args.change() == MemberChange::Remove {
-        build.on_expiry = OnExpiry::Warn;
+        build.on_expiry = ExpiryPolicy::Warn;
     }
     let request = request(terminal, global, &args.nodes.name, &build)?;
     let members = member::run(&request, args.change())?;
@@ -108,7 +108,7 @@ pub(crate) fn restore(terminal: &Terminal, global: &GlobalArgs, args: &RestoreAr
     let build = args.nodes.build(Vec::new());
     let request = request(terminal, global, &args.nodes.name, &build)?;
     check_members(&request.project.recipe)?;
-    let identities = identities(&args.nodes.keys.opening.identity, &request.events)?;
+    let identities = read_identities(&args.nodes.keys.opening.identity, &request.events)?;
     let open = |file: &Path| OpenSnapshot::open(file, &identities, ask_passphrase);
     let source = match &args.file {
         Some(file) => RestoreSource::Snapshot(open(file)?),

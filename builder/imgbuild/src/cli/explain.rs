@@ -11,9 +11,9 @@ use imgbuild_base::{ByteSize, Failure, credentials};
 use imgbuild_engine::graph::{ResultStorage, StepView, stored_steps};
 use imgbuild_engine::images::summary::{self, Description, StepRecord};
 use imgbuild_engine::output::DESCRIPTION;
-use imgbuild_engine::plan::Plan;
-use imgbuild_engine::project::expiry::OnExpiry;
-use imgbuild_engine::project::request::Request;
+use imgbuild_engine::plan::BuildPlan;
+use imgbuild_engine::project::expiry::ExpiryPolicy;
+use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_engine::steps::node;
 use std::collections::BTreeMap;
 
@@ -38,10 +38,10 @@ pub(crate) fn show(
     };
     let mut text = format!("# {file}, with every default{written}\n{complete}\n");
     let recipe = project.recipe.clone().masked();
-    let request = Request::new(
+    let request = BuildRequest::new(
         project,
         &global.resources()?,
-        &build.with_expiry(OnExpiry::Warn).options(),
+        &build.with_expiry(ExpiryPolicy::Warn).options(),
         terminal.events(),
     );
     let shown = match request {
@@ -95,10 +95,10 @@ pub(crate) fn show(
 }
 
 /// Returns the pending steps by kind, and the download size in bytes.
-fn to_do(request: &Request) -> Result<(BTreeMap<&'static str, StepsToRun>, u64)> {
+fn to_do(request: &BuildRequest) -> Result<(BTreeMap<&'static str, StepsToRun>, u64)> {
     let plan = request.plan()?;
     let at_hand = stored_steps(&plan.graph, &request.resources)?;
-    let needed = plan.graph.needed_beside(&plan.goals(), &at_hand);
+    let needed = plan.graph.needed_steps_given(&plan.goals(), &at_hand);
     let mut steps: BTreeMap<&'static str, StepsToRun> = BTreeMap::new();
     for step in plan.graph.views() {
         steps.entry(step.kind().name()).or_default().all += 1;
@@ -111,7 +111,7 @@ fn to_do(request: &Request) -> Result<(BTreeMap<&'static str, StepsToRun>, u64)>
 }
 
 /// Runs `imgbuild graph`, which prints the build steps as Graphviz DOT or SVG.
-pub(crate) fn graph(terminal: &Terminal, request: &Request, form: GraphForm) -> Result<()> {
+pub(crate) fn graph(terminal: &Terminal, request: &BuildRequest, form: GraphForm) -> Result<()> {
     let plan = request.plan()?;
     terminal.result(&match form {
         GraphForm::Dot => dot(request, &plan)?,
@@ -121,7 +121,7 @@ pub(crate) fn graph(terminal: &Terminal, request: &Request, form: GraphForm) -> 
             drawing::steps::svg(name, &plan.graph, |kind| history.last(kind))
         }
     });
-    let steps = summary::records(&plan)
+    let steps = summary::step_records(&plan)
         .into_iter()
         .map(|(name, record)| (name, shown(record)));
     terminal.message(&Message::Graph(steps.collect()));
@@ -129,7 +129,7 @@ pub(crate) fn graph(terminal: &Terminal, request: &Request, form: GraphForm) -> 
 }
 
 /// Renders the steps as DOT. Steps whose result is in the store are filled.
-fn dot(request: &Request, plan: &Plan) -> Result<String> {
+fn dot(request: &BuildRequest, plan: &BuildPlan) -> Result<String> {
     let at_hand = stored_steps(&plan.graph, &request.resources)?;
     let mut text = format!("digraph \"{}\" {{\n  rankdir=LR;\n", request.project.name());
     for step in plan.graph.views() {
@@ -149,7 +149,7 @@ fn dot(request: &Request, plan: &Plan) -> Result<String> {
 }
 
 /// Runs `imgbuild why`, which describes one step and how it changed since the last build.
-pub(crate) fn why(terminal: &Terminal, request: &Request, name: &str) -> Result<()> {
+pub(crate) fn why(terminal: &Terminal, request: &BuildRequest, name: &str) -> Result<()> {
     let plan = request.plan()?;
     let step = plan.graph.find(name).ok_or_else(|| {
         let near = plan
@@ -165,7 +165,7 @@ pub(crate) fn why(terminal: &Terminal, request: &Request, name: &str) -> Result<
         ))
     })?;
     let at_hand = stored_steps(&plan.graph, &request.resources)?;
-    let record = summary::record(step);
+    let record = summary::step_record(step);
     let last = last_build(request);
     let before = last.and_then(|mut last| last.steps.remove(name));
     let state = state(step.kind().kept(), at_hand.contains(step.key));
@@ -215,7 +215,7 @@ fn describe_state(state: StepState) -> &'static str {
     }
 }
 
-fn last_build(request: &Request) -> Option<Description> {
+fn last_build(request: &BuildRequest) -> Option<Description> {
     let text = fs_err::read(request.out.join(DESCRIPTION)).ok()?;
     serde_json::from_slice(&text).ok()
 }

@@ -111,7 +111,7 @@ pub(crate) fn flash(terminal: &Terminal, global: &GlobalArgs, args: &FlashArgs) 
 }
 
 fn refuse_expired(image: &Path, certificates_until: Option<Epoch>) -> Result<()> {
-    let Some(until) = certificates_until.filter(|until| *until <= epoch::clock()) else {
+    let Some(until) = certificates_until.filter(|until| *until <= epoch::system_time()) else {
         return Ok(());
     };
     let error = Failure::Lock.error(format!(
@@ -236,7 +236,7 @@ impl Session<'_> {
                 OldData::Leave
             },
         };
-        if let Some(images) = previous_images::images(&request)? {
+        if let Some(images) = previous_images::find_reusable(&request)? {
             return request
                 .nodes()
                 .into_iter()

@@ -105,7 +105,7 @@ fn copy(terminal: &Terminal, args: &InitArgs, builtin: &BuiltinRecipe) -> Result
         write(file, text, args.force)?;
     }
     if !builtin.files.is_empty() {
-        Origin::of_copy(builtin, name)?.write_record(&path)?;
+        Origin::for_copy(builtin, name)?.write_record(&path)?;
     }
     let start = if is_continued {
         Start::Continued
@@ -124,7 +124,7 @@ fn copy(terminal: &Terminal, args: &InitArgs, builtin: &BuiltinRecipe) -> Result
 /// directory, so that it describes the same cluster. Returns whether there is such a cluster.
 fn continue_cluster(terminal: &Terminal, builtin: &BuiltinRecipe, path: &Path) -> Result<bool> {
     let secret = PathBuf::from(format!("{}.secret", builtin.name));
-    let is_built = SecretRecord::of_output(&Path::new("images").join(builtin.name)).is_some();
+    let is_built = SecretRecord::from_output(&Path::new("images").join(builtin.name)).is_some();
     let (lock, copy) = (path.with_extension("lock"), path.with_extension("secret"));
     // An earlier copy has its own lock and secret, and the images may be its own.
     let is_in_use = imgbuild_recipe::find(builtin.name, Path::new(""))?

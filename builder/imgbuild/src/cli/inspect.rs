@@ -72,8 +72,8 @@ fn expected_certificates(
     };
     let project = Project::find(name)?;
     let secret = secret_of(terminal, &project, &args.secret)?;
-    let keys = boot_keys::of_secret(&project, &project.matching_lock()?, &secret)?
-        .ok_or_else(boot_keys::unused)?;
+    let keys = boot_keys::from_secret(&project, &project.matching_lock()?, &secret)?
+        .ok_or_else(boot_keys::not_configured_error)?;
     Ok(Some(BootCertificates {
         signing: keys.certificate().clone(),
         platform: keys.platform_certificate().clone(),

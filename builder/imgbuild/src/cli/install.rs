@@ -9,7 +9,7 @@ use crate::terminal::{Terminal, table};
 use imgbuild_base::{ByteSize, Failure};
 use imgbuild_engine::build;
 use imgbuild_engine::images::node_disk::NodeDisk;
-use imgbuild_engine::project::request::Request;
+use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_media::install::{
     self, Consent, Destination, DiskState, Machine, RemoteDisk, RescueSystem, Selection,
 };
@@ -47,7 +47,7 @@ pub(crate) fn install(terminal: &Terminal, global: &GlobalArgs, args: &InstallAr
 struct Installation<'a> {
     terminal: &'a Terminal,
     args: &'a InstallArgs,
-    request: &'a Request,
+    request: &'a BuildRequest,
 }
 
 impl Installation<'_> {

@@ -48,7 +48,7 @@ use crate::interrupt;
 use crate::terminal::{Style, Terminal};
 use args::{Cli, CliCommand, Topic};
 use imgbuild_engine::locking::create::LockOptions;
-use imgbuild_engine::project::expiry::OnExpiry;
+use imgbuild_engine::project::expiry::ExpiryPolicy;
 use imgbuild_engine::resources;
 use imgbuild_recipe::resolved::ImageFormat;
 use request::request;
@@ -147,11 +147,11 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
             None => explain::show(terminal, &global, &name, &build),
         },
         CliCommand::Why { name, step, build } => {
-            let build = build.with_expiry(OnExpiry::Warn);
+            let build = build.with_expiry(ExpiryPolicy::Warn);
             explain::why(terminal, &request(terminal, &global, &name, &build)?, &step)
         }
         CliCommand::Graph(args) => {
-            let build = args.build().with_expiry(OnExpiry::Warn);
+            let build = args.build().with_expiry(ExpiryPolicy::Warn);
             let request = request(terminal, &global, &args.name, &build)?;
             explain::graph(terminal, &request, args.form())
         }

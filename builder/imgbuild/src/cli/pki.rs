@@ -10,10 +10,10 @@ use imgbuild_engine::output::gitignore::{PrivateFile, keep_out_of_git};
 use imgbuild_engine::output::{make_private_dir, put_file};
 use imgbuild_engine::project::Project;
 use imgbuild_engine::project::authority;
-use imgbuild_engine::project::epoch::{self, Times};
+use imgbuild_engine::project::epoch::{self, BuildTimes};
 use imgbuild_engine::project::secret::SecretFile;
 use imgbuild_engine::project::secret_record::SecretRecord;
-use imgbuild_engine::project::upkeep::Upkeep;
+use imgbuild_engine::project::upkeep::MaintenanceHints;
 use imgbuild_pki::Certificate;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{ClientAccess, ROOT};
@@ -23,10 +23,10 @@ use std::path::Path;
 pub(crate) fn pki(terminal: &Terminal, args: &PkiArgs) -> Result<()> {
     let project = Project::find(&args.name)?;
     let lock = project.matching_lock()?;
-    let issuance = Times::of(&lock)?.issuance(&lock);
+    let issuance = BuildTimes::of(&lock)?.issuance(&lock);
     if args.command.is_some()
         && let Some(given) = epoch::source_date_epoch()?
-        && let Some(warning) = epoch::far_from_clock(given, epoch::clock().seconds())
+        && let Some(warning) = epoch::clock_skew_warning(given, epoch::system_time().seconds())
     {
         terminal.events().warn(warning);
     }
@@ -35,11 +35,11 @@ pub(crate) fn pki(terminal: &Terminal, args: &PkiArgs) -> Result<()> {
     };
     let secret = opening.options(args.secret.as_ref());
     let secret = SecretFile::new(&secret, project.secret_path());
-    let record = SecretRecord::of_output_or_lock(&project.out_path(), &project, &lock);
+    let record = SecretRecord::from_output_or_lock(&project.out_path(), &project, &lock);
     let secret = secret.read(record, &terminal.events())?;
     // Certificates do not depend on the recipe's source files.
     let sources = RecipeFiles::default();
-    let composer = authority::composer(
+    let composer = authority::create_composer(
         &project,
         &args.authority.files(),
         &secret,
@@ -71,7 +71,7 @@ pub(crate) fn pki(terminal: &Terminal, args: &PkiArgs) -> Result<()> {
 
 fn days_left(until: Epoch) -> i64 {
     let signed = |seconds: u64| i64::try_from(seconds).unwrap_or(i64::MAX);
-    (signed(until.seconds()) - signed(epoch::clock().seconds())).div_euclid(86_400)
+    (signed(until.seconds()) - signed(epoch::system_time().seconds())).div_euclid(86_400)
 }
 
 fn show(terminal: &Terminal, project: &Project, composer: &Composer<'_>) -> Result<()> {
@@ -183,7 +183,7 @@ fn client(
             "the certificate expired on {}: its validity starts at the lock's epoch; use a larger \
              --days, or {}",
             date(until),
-            Upkeep::of(project).change_lock("`imgbuild lock NAME --renew`")
+            MaintenanceHints::of(project).change_lock_hint("`imgbuild lock NAME --renew`")
         ));
     }
     let (ca, bundle) = composer

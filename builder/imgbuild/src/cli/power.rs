@@ -6,8 +6,8 @@ use crate::failure::{PrintError, Result};
 use crate::messages::{Message, deploy::PoweredNodes};
 use crate::terminal::Terminal;
 use imgbuild_base::Failure;
-use imgbuild_engine::project::expiry::OnExpiry;
-use imgbuild_engine::project::request::Request;
+use imgbuild_engine::project::expiry::ExpiryPolicy;
+use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_operate::{data_loss, reboot, shutdown};
 
 pub(crate) fn reboot(terminal: &Terminal, global: &GlobalArgs, args: &PowerArgs) -> Result<()> {
@@ -43,19 +43,23 @@ pub(crate) fn shutdown(
     Ok(())
 }
 
-fn select_nodes(terminal: &Terminal, global: &GlobalArgs, args: &PowerArgs) -> Result<Request> {
+fn select_nodes(
+    terminal: &Terminal,
+    global: &GlobalArgs,
+    args: &PowerArgs,
+) -> Result<BuildRequest> {
     let build = args.nodes.build(args.node.iter().cloned().collect());
     request(
         terminal,
         global,
         &args.nodes.name,
-        &build.with_expiry(OnExpiry::Warn),
+        &build.with_expiry(ExpiryPolicy::Warn),
     )
 }
 
 fn confirm_action(
     terminal: &Terminal,
-    request: &Request,
+    request: &BuildRequest,
     args: &PowerArgs,
     action: &str,
 ) -> Result<()> {
@@ -70,7 +74,7 @@ fn confirm_action(
     Err(error.hint("to confirm, pass --yes"))
 }
 
-fn confirm_name(terminal: &Terminal, request: &Request, args: &ShutdownArgs) -> Result<()> {
+fn confirm_name(terminal: &Terminal, request: &BuildRequest, args: &ShutdownArgs) -> Result<()> {
     let name = request.project.recipe.cluster.name.as_str();
     if args
         .confirm

@@ -41,11 +41,11 @@ pub(crate) fn release(terminal: &Terminal, global: &GlobalArgs, args: &ReleaseAr
             on_expiry: args.expiry.policy(),
             ..BuildOptions::default()
         };
-        let mut build = request::Request::new(project, &resources, &own, events)?;
+        let mut build = request::BuildRequest::new(project, &resources, &own, events)?;
         build.formats = [ImageFormat::Img].into();
         build
     } else {
-        request::Request::without_secrets(project, &resources, events)?
+        request::BuildRequest::without_secrets(project, &resources, events)?
             .with_secret(&args.opening.options(args.secret.as_ref()))
     };
     let released = release::release(&release::ReleaseRequest {

@@ -7,7 +7,7 @@ use crate::messages::Message;
 use crate::messages::release::{BuiltOtherwise, Program, Reproduce};
 use crate::terminal::{Terminal, table};
 use imgbuild_base::{Arch, Failure};
-use imgbuild_engine::checks::reproduce::{self, Reproduced};
+use imgbuild_engine::checks::reproduce::{self, ReproductionReport};
 use imgbuild_engine::project::Project;
 use imgbuild_engine::resources::Resources;
 use imgbuild_etcd::reproduce::BinaryComparison;
@@ -48,7 +48,7 @@ pub(crate) fn reproduce(terminal: &Terminal, global: &GlobalArgs, name: &str) ->
     Err(error.hint("the differences are listed above; --json has all of them"))
 }
 
-fn message(done: &Reproduced) -> Reproduce {
+fn message(done: &ReproductionReport) -> Reproduce {
     Reproduce {
         version: done.version.to_string(),
         archive: done.archive.0.clone(),
@@ -62,11 +62,11 @@ fn message(done: &Reproduced) -> Reproduce {
     }
 }
 
-fn commit(done: &Reproduced) -> Option<&str> {
+fn commit(done: &ReproductionReport) -> Option<&str> {
     done.upstream.commit.as_ref().map(Commit::revision)
 }
 
-fn text(done: &Reproduced) -> String {
+fn text(done: &ReproductionReport) -> String {
     let rows: Vec<Vec<String>> = done
         .programs
         .iter()

@@ -6,7 +6,7 @@ use crate::failure::Result;
 use crate::terminal::Terminal;
 use imgbuild_engine::fleet::Fleet;
 use imgbuild_engine::project::Project;
-use imgbuild_engine::project::request::Request;
+use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_engine::resources::ResourceOptions;
 
 /// Finds a recipe and prints its warnings.
@@ -24,8 +24,8 @@ pub(super) fn request(
     global: &GlobalArgs,
     name: &str,
     args: &BuildArgs,
-) -> Result<Request> {
-    Request::new(
+) -> Result<BuildRequest> {
+    BuildRequest::new(
         project(terminal, name)?,
         &cache::resources(terminal, global)?,
         &args.options(),
@@ -39,10 +39,11 @@ pub(super) fn shared<'a>(
     terminal: &'a Terminal,
     resources: &'a ResourceOptions,
     fleet: &'a Fleet,
-) -> impl Iterator<Item = Result<Request>> + 'a {
+) -> impl Iterator<Item = Result<BuildRequest>> + 'a {
     fleet.projects().iter().map(move |project| {
         let formats = project.recipe.image.formats.iter().copied().collect();
-        let mut request = Request::without_secrets(project.clone(), resources, terminal.events())?;
+        let mut request =
+            BuildRequest::without_secrets(project.clone(), resources, terminal.events())?;
         request.formats = formats;
         Ok(request)
     })

@@ -9,7 +9,9 @@ use imgbuild_base::{AnyError, Events, Failure, NodeName, with_causes};
 use imgbuild_cluster::secrets::SecretValues;
 use imgbuild_engine::output::gitignore::{PrivateFile, keep_out_of_git};
 use imgbuild_engine::output::permissions::warn_if_shared;
-use imgbuild_engine::output::{Readers, make_private_dir, put_new_file, put_text, replace_file};
+use imgbuild_engine::output::{
+    FileVisibility, make_private_dir, put_new_file, put_text, replace_file,
+};
 use imgbuild_engine::project::secret::SecretFile;
 use imgbuild_engine::project::secret_record::SecretRecord;
 use imgbuild_engine::project::{Project, boot_keys, secret_files};
@@ -65,7 +67,7 @@ pub(crate) fn secret(terminal: &Terminal, command: &SecretCommand) -> Result<()>
                         opening.identity.extend(found);
                         check_decryptable(file.path(), &sealed, &opening)?;
                     }
-                    replace_file(file.path(), sealed.as_bytes(), Readers::Owner)?;
+                    replace_file(file.path(), sealed.as_bytes(), FileVisibility::Owner)?;
                 }
             }
             let path = out.as_deref().unwrap_or(file.path());
@@ -80,7 +82,7 @@ pub(crate) fn secret(terminal: &Terminal, command: &SecretCommand) -> Result<()>
             match out {
                 Some(out) => write_new(out, text.expose().as_bytes())?,
                 None => {
-                    replace_file(path, text.expose().as_bytes(), Readers::Owner)?;
+                    replace_file(path, text.expose().as_bytes(), FileVisibility::Owner)?;
                 }
             }
             keep_out_of_git(PrivateFile::File(path), &terminal.events());
@@ -171,8 +173,10 @@ fn show(terminal: &Terminal, args: &ShowSecretArgs) -> Result<()> {
         Some(value) => value,
         None => {
             let record = match project.lock().ok().flatten() {
-                Some(lock) => SecretRecord::of_output_or_lock(&project.out_path(), &project, &lock),
-                None => SecretRecord::of_output(&project.out_path()),
+                Some(lock) => {
+                    SecretRecord::from_output_or_lock(&project.out_path(), &project, &lock)
+                }
+                None => SecretRecord::from_output(&project.out_path()),
             };
             SecretValues::new(&file.read(record, &events)?, files).get(secret, node)?
         }
@@ -365,7 +369,7 @@ fn exists(path: &Path) -> AnyError {
 /// Checks that the file that will replace the plain secret can be decrypted.
 fn check_decryptable(path: &Path, sealed: &str, opening: &IdentityArgs) -> Result<()> {
     let file = SecretFile::new(&opening.options(None), path.to_owned());
-    let opened = file.open(sealed.as_bytes(), &Events::none());
+    let opened = file.decrypt(sealed.as_bytes(), &Events::none());
     match opened {
         Ok(_) => Ok(()),
         Err(error) => {

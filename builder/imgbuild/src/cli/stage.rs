@@ -6,7 +6,7 @@ use imgbuild_base::{ByteSize, Untrusted, counted, quoted};
 use imgbuild_cluster::RotationStage;
 use imgbuild_engine::build::ADMIN;
 use imgbuild_engine::locking::create::{LockOutcome, LockReport};
-use imgbuild_engine::project::request::Request;
+use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_operate::deploy::{Effect, PackageChange, PackageChangeKind};
 use imgbuild_operate::snapshot::Snapshot;
 use imgbuild_operate::stage::{DeployReport, NodeReport, Stage};
@@ -206,7 +206,7 @@ fn packages(nodes: &[NodeReport]) -> String {
         .collect()
 }
 
-fn deployed(terminal: &Terminal, request: &Request, report: &DeployReport) {
+fn deployed(terminal: &Terminal, request: &BuildRequest, report: &DeployReport) {
     let message = messages::deploy::Deploy::from(report);
     if !message.copies.is_empty() {
         terminal.summary(&format!(

@@ -11,8 +11,8 @@ use imgbuild_base::{ByteSize, Epoch, Failure, Untrusted, date};
 use imgbuild_cluster::admin;
 use imgbuild_engine::lock::Lock;
 use imgbuild_engine::project::Project;
-use imgbuild_engine::project::epoch::clock;
-use imgbuild_engine::project::upkeep::Upkeep;
+use imgbuild_engine::project::epoch::system_time;
+use imgbuild_engine::project::upkeep::MaintenanceHints;
 use imgbuild_operate::advice::{Advice, ExpectedCluster, Urgency, advice, packages};
 use imgbuild_operate::flaws;
 use imgbuild_operate::moved_nodes::MemberLookup;
@@ -42,7 +42,8 @@ pub(crate) fn status(terminal: &Terminal, global: &GlobalArgs, args: &StatusArgs
     let out = out.unwrap_or_else(|| project.out_path());
     // A machine used only for monitoring may not have the lock.
     let lock = project.matching_lock().ok();
-    let (upkeep, administrator_until) = (Upkeep::of(&project), cluster.credentials.until());
+    let (upkeep, administrator_until) =
+        (MaintenanceHints::of(&project), cluster.credentials.until());
     let look = |nodes: Option<&Answers>| {
         let (is_asked, none) = (nodes.is_some(), Answers::new());
         let nodes = nodes.unwrap_or(&none);
@@ -52,7 +53,7 @@ pub(crate) fn status(terminal: &Terminal, global: &GlobalArgs, args: &StatusArgs
             recipe: &args.cluster.name,
             upkeep: &upkeep,
             administrator_until,
-            now: clock(),
+            now: system_time(),
         };
         let mut now = check_status(&survey, &others, expected);
         outages::explain_restore(&out, &args.cluster.name, &mut now);
@@ -201,18 +202,18 @@ fn elsewhere(recipe: &Recipe, lock: Option<&Lock>, name: &str, status: &mut mess
         .map(|client| client.leaf.days)
         .fold(recipe.pki.leaf.days, u32::min);
     let until = lock
-        .certificates_before()
+        .previous_certificates_start()
         .map(Epoch::seconds)
         .map(|from| from + u64::from(days) * DAY);
-    status.copies_until = until.filter(|until| *until > clock().seconds());
+    status.copies_until = until.filter(|until| *until > system_time().seconds());
     if let Some(until) = status.copies_until {
-        let left = (until - clock().seconds()) / DAY;
+        let left = (until - system_time().seconds()) / DAY;
         if left < EXPIRY_WARNING_DAYS {
             status.to_do.push(messages::ToDo {
                 urgent: false,
                 finding: format!(
                     "certificates copied to other machines before {} expire in {left} days",
-                    date(lock.certificates())
+                    date(lock.certificates_start())
                 ),
                 remedy: "copy the files below to machines that still have the old ones".to_owned(),
             });
@@ -355,7 +356,7 @@ fn node((name, answer): (&String, &Result<NodeState, String>)) -> Option<message
 
 /// Formats the status as text.
 fn text(status: &messages::Status) -> String {
-    let now = clock().seconds();
+    let now = system_time().seconds();
     let rows: Vec<Vec<String>> = status
         .members
         .iter()

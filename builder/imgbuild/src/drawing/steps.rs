@@ -5,7 +5,7 @@ use super::rows::{HEIGHT, Point, RowLayout, WIDTH, lay_out};
 use super::{ALL_KEPT, class, escaped, legend};
 use crate::duration::precise;
 use imgbuild_base::counted;
-use imgbuild_engine::graph::{Kind, StepGraph};
+use imgbuild_engine::graph::{StepGraph, StepKind};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -100,14 +100,14 @@ pub(crate) fn svg(
 /// A graph with one node per kind of step.
 struct Collapsed {
     /// Each kind and its step count, in order of first appearance.
-    kinds: Vec<(Kind, usize)>,
+    kinds: Vec<(StepKind, usize)>,
     /// Edges, as pairs of indices into `kinds`.
     arrows: BTreeSet<(usize, usize)>,
 }
 
 impl Collapsed {
     fn of(graph: &StepGraph) -> Self {
-        let mut kinds: Vec<(Kind, usize)> = Vec::new();
+        let mut kinds: Vec<(StepKind, usize)> = Vec::new();
         let mut places = BTreeMap::new();
         for step in graph.views() {
             let place = *places.entry(step.kind()).or_insert(kinds.len());
@@ -165,7 +165,7 @@ fn draw(svg: &mut String, steps: &Collapsed, layout: &RowLayout, times: &[Option
             y + HEIGHT / 2.0 + 6.0,
         );
         text(svg, "kind", inner + 10.0, y + 23.0, kind.name());
-        text(svg, "soft", inner + 10.0, y + 41.0, kind.doing());
+        text(svg, "soft", inner + 10.0, y + 41.0, kind.progress_message());
         if let Some(time) = time {
             let _ = writeln!(
                 svg,

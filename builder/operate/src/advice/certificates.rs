@@ -14,7 +14,7 @@ const URGENT_DAYS: u64 = 7;
 
 /// Reports the certificates of members, nodes and the administrator that have expired or are about to.
 pub(super) fn check_expiry(survey: &Survey, expected: ExpectedCluster<'_>) -> Vec<Advice> {
-    let renew = expected.complete(&expected.upkeep.renew_nodes());
+    let renew = expected.complete(&expected.upkeep.renew_nodes_hint());
     let advice = |urgency, finding| Advice {
         urgency,
         finding,
@@ -131,7 +131,7 @@ pub(super) fn check_clock(
         ),
         remedy: format!(
             "{}: it sets the clock and installs the certificates that the node has missed",
-            expected.complete(&expected.upkeep.change_lock("`imgbuild renew NAME`"))
+            expected.complete(&expected.upkeep.change_lock_hint("`imgbuild renew NAME`"))
         ),
     })
 }

@@ -2,7 +2,7 @@
 
 use crate::node::NodeState;
 use imgbuild_base::Epoch;
-use imgbuild_engine::project::upkeep::Upkeep;
+use imgbuild_engine::project::upkeep::MaintenanceHints;
 use std::collections::BTreeMap;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -28,7 +28,7 @@ pub struct ExpectedCluster<'a> {
     pub nodes: &'a BTreeMap<String, Result<NodeState, String>>,
     /// The recipe's name as given on the command line.
     pub recipe: &'a str,
-    pub upkeep: &'a Upkeep,
+    pub upkeep: &'a MaintenanceHints,
     /// When the certificate expires with which the members were queried.
     pub administrator_until: Option<Epoch>,
     pub now: Epoch,

@@ -315,10 +315,10 @@ fn node(name: &str, state: &NodeState, recipe: &str, all: &mut Vec<Advice>) {
 mod tests {
     use super::*;
     use imgbuild_base::Epoch;
-    use imgbuild_engine::project::upkeep::Upkeep;
+    use imgbuild_engine::project::upkeep::MaintenanceHints;
     use std::collections::BTreeMap;
 
-    static UPKEEP: Upkeep = Upkeep {
+    static UPKEEP: MaintenanceHints = MaintenanceHints {
         builtin: None,
         can_deploy: true,
     };

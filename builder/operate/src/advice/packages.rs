@@ -27,7 +27,9 @@ pub fn check_age(expected: ExpectedCluster<'_>, locked: Option<Epoch>) -> Option
     let remedy = if locked.is_some_and(|it| describe_old_lock(it, expected.now).is_none()) {
         format!("the lock has newer ones: {install}")
     } else {
-        let update = expected.upkeep.change_lock("`imgbuild lock NAME --all`");
+        let update = expected
+            .upkeep
+            .change_lock_hint("`imgbuild lock NAME --all`");
         format!("for Debian's security fixes, {update}; then {install}")
     };
     Some(Advice {

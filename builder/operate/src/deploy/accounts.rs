@@ -42,8 +42,8 @@ pub(super) fn add_groups(state: &mut NodeState, resources: &Resources) {
     }
     let tree = (state.generations.get(&state.running))
         .and_then(|running| running.shared_layers().first().copied())
-        .and_then(|digest| layer_contents::stored(resources, digest))
-        .and_then(|layer| layer_contents::files(&layer, |path| path.as_str() == "etc/group"));
+        .and_then(|digest| layer_contents::read_from_store(resources, digest))
+        .and_then(|layer| layer_contents::read_files(&layer, |path| path.as_str() == "etc/group"));
     if let Some(tree) = tree {
         let groups = AccountIds::of(&tree).groups;
         state.groups = groups

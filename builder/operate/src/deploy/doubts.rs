@@ -6,12 +6,12 @@ use crate::stage::Effect;
 use crate::survey::Survey;
 use imgbuild_base::{Epoch, date};
 use imgbuild_cluster::CERTIFICATES_UNTIL;
-use imgbuild_engine::project::request::Request;
+use imgbuild_engine::project::request::BuildRequest;
 
 /// Describes how the request's lock is older than the node's, as in a checkout from before the last
 /// `lock` or `renew`.
 pub(super) fn compare_locks(
-    request: &Request,
+    request: &BuildRequest,
     plan: &NodePlan<'_>,
     survey: &Survey,
 ) -> Option<String> {
@@ -21,7 +21,7 @@ pub(super) fn compare_locks(
     compare_packages(request, plan).or_else(|| compare_certificates(request, plan, survey))
 }
 
-fn compare_packages(request: &Request, plan: &NodePlan<'_>) -> Option<String> {
+fn compare_packages(request: &BuildRequest, plan: &NodePlan<'_>) -> Option<String> {
     let new = request.times.now;
     let old = plan.state.packages_locked.filter(|old| new < *old)?;
     Some(format!(
@@ -33,7 +33,11 @@ fn compare_packages(request: &Request, plan: &NodePlan<'_>) -> Option<String> {
     ))
 }
 
-fn compare_certificates(request: &Request, plan: &NodePlan<'_>, survey: &Survey) -> Option<String> {
+fn compare_certificates(
+    request: &BuildRequest,
+    plan: &NodePlan<'_>,
+    survey: &Survey,
+) -> Option<String> {
     let DeploySource::Built(system) = &plan.source else {
         return None;
     };

@@ -8,7 +8,7 @@ use crate::stage::Report;
 use imgbuild_base::{AccountIds, AnyError, NodeName};
 use imgbuild_engine::locking::pin_ids::adopt_ids;
 use imgbuild_engine::output::put_text;
-use imgbuild_engine::project::request::{Request, RequestSource};
+use imgbuild_engine::project::request::{BuildRequest, RequestSource};
 use std::collections::BTreeMap;
 
 /// Updates the lock, unless this is a dry run, and deploys it.
@@ -33,7 +33,7 @@ pub fn run_keeping_ids(
 }
 
 fn running_ids(
-    request: &Request,
+    request: &BuildRequest,
     options: &DeployOptions,
 ) -> Result<BTreeMap<NodeName, AccountIds>, AnyError> {
     let access = ClusterAccess::find(request)?;

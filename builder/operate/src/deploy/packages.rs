@@ -98,9 +98,12 @@ impl PackageComparison<'_> {
 
     fn versions(&self, base: &Layer<'_>) -> Result<Option<Versions>, NodeError> {
         Ok(match *base {
-            Layer::Built(_, bytes) => layer_contents::packages(bytes),
+            Layer::Built(_, bytes) => layer_contents::package_versions(bytes),
             Layer::OnNode(digest, path) => self.node.packages(path)?.or_else(|| {
-                layer_contents::packages(&layer_contents::stored(self.resources, digest)?)
+                layer_contents::package_versions(&layer_contents::read_from_store(
+                    self.resources,
+                    digest,
+                )?)
             }),
         })
     }
@@ -113,7 +116,7 @@ impl PackageComparison<'_> {
             }
             let note = match *layer {
                 Layer::Built(_, bytes) => {
-                    layer_contents::files(bytes, |path| path.as_str() == EtcdNote::PATH)
+                    layer_contents::read_files(bytes, |path| path.as_str() == EtcdNote::PATH)
                         .and_then(|tree| tree.file(EtcdNote::PATH).cloned())
                 }
                 Layer::OnNode(_, path) => self.node.origin(path, self.state)?.map(Bytes::from),
@@ -183,8 +186,8 @@ fn by_files(old: &BTreeMap<String, String>, layer: &[u8]) -> Option<Vec<PackageC
         let file = path.strip_prefix(FILE_LISTS)?.strip_suffix(".list")?;
         file.split(':').next().map(str::to_owned)
     };
-    let new = layer_contents::packages(layer)?;
-    let tree = layer_contents::files(layer, |_| true)?;
+    let new = layer_contents::package_versions(layer)?;
+    let tree = layer_contents::read_files(layer, |_| true)?;
     let differs = |path: &str| match (old.get(path), tree.at(path).map(|entry| &entry.kind)) {
         (Some(old), Some(Kind::File(body))) => *old != body.digest().to_string(),
         _ => false,

@@ -18,11 +18,11 @@ use crate::unfinished::Unfinished;
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_engine::images::node_disk::NodeSystem;
 use imgbuild_engine::output::node_history::NodeHistory;
-use imgbuild_engine::project::request::Request;
+use imgbuild_engine::project::request::BuildRequest;
 use std::cell::Cell;
 
 pub(crate) struct Relocation<'a> {
-    pub(crate) request: &'a Request,
+    pub(crate) request: &'a BuildRequest,
     pub(crate) access: &'a ClusterAccess,
     pub(crate) history: &'a NodeHistory,
     pub(crate) options: &'a DeployOptions,

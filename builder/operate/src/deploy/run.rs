@@ -16,7 +16,7 @@ use imgbuild_cluster::admin;
 use imgbuild_cluster::config::JoinMode;
 use imgbuild_engine::build::{self, ADMIN};
 use imgbuild_engine::images::node_disk::NodeSystem;
-use imgbuild_engine::project::request::Request;
+use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_recipe::resolved::Node;
 use std::cell::Cell;
 use std::time::Duration;
@@ -47,7 +47,7 @@ impl<'a> Callbacks<'a> {
 
 /// Deploys to the request's nodes.
 pub fn run(
-    request: &Request,
+    request: &BuildRequest,
     options: DeployOptions,
     consent: Consent<'_>,
     report: Report<'_>,
@@ -61,7 +61,7 @@ pub fn run(
 }
 
 pub(crate) fn run_with_callbacks(
-    request: &Request,
+    request: &BuildRequest,
     options: DeployOptions,
     callbacks: Callbacks<'_>,
 ) -> Result<(), AnyError> {
@@ -82,7 +82,7 @@ pub(crate) struct DeployOutcome {
 
 impl DeployOutcome {
     /// Rewrites the admin bundle to match the deployed nodes.
-    pub(crate) fn renew_admin(&mut self, request: &Request) -> Result<(), AnyError> {
+    pub(crate) fn renew_admin(&mut self, request: &BuildRequest) -> Result<(), AnyError> {
         let secret = request
             .secret()
             .read(request.secret_record(), &request.events)?;
@@ -97,7 +97,7 @@ impl DeployOutcome {
     }
 
     /// Reports the result. Fails if any node was unreachable.
-    pub(crate) fn finish(self, request: &Request, report: Report<'_>) -> Result<(), AnyError> {
+    pub(crate) fn finish(self, request: &BuildRequest, report: Report<'_>) -> Result<(), AnyError> {
         report(Stage::Deployed(request, &self.result));
         if self.away.is_empty() {
             Ok(())
@@ -123,7 +123,7 @@ fn unreachable(nodes: &[String]) -> AnyError {
 
 /// Plans the deploy and, unless it is a dry run, applies it.
 pub(crate) fn change_nodes(
-    request: &Request,
+    request: &BuildRequest,
     options: &DeployOptions,
     callbacks: Callbacks<'_>,
 ) -> Result<DeployOutcome, AnyError> {
@@ -141,7 +141,7 @@ pub(crate) fn change_nodes(
     let mut systems = match options.goal {
         DeployGoal::Before => Vec::new(),
         DeployGoal::Built | DeployGoal::Certificates => {
-            build::systems(request, &access.secret, &JoinMode::Founds)?
+            build::node_systems(request, &access.secret, &JoinMode::Founds)?
         }
     };
     let id = identify_deploy(&systems);
@@ -205,7 +205,7 @@ pub(super) fn identify_deploy(systems: &[NodeSystem]) -> String {
 }
 
 pub(super) fn create_planner<'a>(
-    request: &'a Request,
+    request: &'a BuildRequest,
     access: &'a ClusterAccess,
     survey: &'a Survey,
     options: &DeployOptions,
@@ -274,7 +274,7 @@ fn note_renewals(planned: &[NodePlan<'_>], events: &Events) {
 
 /// Returns each node's report, and the reasons to ask before going on.
 pub(super) fn describe_plans(
-    request: &Request,
+    request: &BuildRequest,
     goal: DeployGoal,
     planned: &[NodePlan<'_>],
     survey: &Survey,

@@ -9,7 +9,7 @@ use fs_err::os::unix::fs::OpenOptionsExt as _;
 use imgbuild_base::{AnyError, Failure, NodeName, with_causes};
 use imgbuild_cluster::HostKeyGenerations;
 use imgbuild_cluster::access::{deploy_key, known_hosts};
-use imgbuild_engine::output::partial::Partial;
+use imgbuild_engine::output::partial::PartialPath;
 use imgbuild_pki::{ClusterSecret, SshAgent};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::Node;
@@ -35,7 +35,7 @@ pub struct SshKeys {
     pub(super) held: Held,
     pub(crate) logins: Arc<Logins>,
     signer: SigningSocket,
-    dir: Partial,
+    dir: PartialPath,
     connect_timeout: &'static str,
 }
 
@@ -61,7 +61,7 @@ impl SshKeys {
 
     fn write(public: &str, known: &str, agent: SshAgent, logins: Arc<Logins>) -> io::Result<Self> {
         let dir = tempfile::Builder::new().prefix(PREFIX).tempdir()?;
-        let dir = Partial::new(dir.keep());
+        let dir = PartialPath::new(dir.keep());
         private(&dir.path().join("key.pub"), public)?;
         private(&dir.path().join("known_hosts"), known)?;
         Ok(Self {

@@ -9,7 +9,7 @@ use crate::unfinished::release_at_end;
 use imgbuild_base::{AnyError, Epoch, Failure, Untrusted};
 use imgbuild_engine::host_etcd;
 use imgbuild_engine::output::make_private_dir;
-use imgbuild_engine::project::request::Request;
+use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_pki::{
     AltName, Authority, AuthoritySpec, CertificateUsage, ClusterSecret, KeyKind, KeyLabel,
     LeafSpec, Validity,
@@ -126,7 +126,10 @@ pub(super) struct LocalEtcd {
 
 impl LocalEtcd {
     /// Starts the cluster's version of etcd with the data of `snapshot`.
-    pub(super) fn start(request: &Request, snapshot: &mut impl Read) -> Result<Self, AnyError> {
+    pub(super) fn start(
+        request: &BuildRequest,
+        snapshot: &mut impl Read,
+    ) -> Result<Self, AnyError> {
         let programs = request.resources.store.scratch()?;
         let [mut etcd, mut etcdutl] =
             host_etcd::etcd_and_etcdutl(request, &std::path::absolute(programs.path())?)?;

@@ -23,7 +23,7 @@ use crate::survey::Survey;
 use crate::unfinished::Unfinished;
 use imgbuild_base::{AnyError, Events, Failure, TreePath, event::Unit, with_causes};
 use imgbuild_cluster::{config::peer_urls, directories, log_dir};
-use imgbuild_engine::project::request::Request;
+use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::MemberNode;
 use imgbuild_recipe::values::KeyGlob;
@@ -50,7 +50,7 @@ struct HeldMember<'a> {
 /// Restores all members of the request's recipe from a snapshot, as a new cluster. With `without`,
 /// leaves out these keys and short leases.
 pub fn run(
-    request: &Request,
+    request: &BuildRequest,
     source: RestoreSource<'_>,
     without: Option<&[KeyGlob]>,
     report: Report<'_>,
@@ -108,7 +108,7 @@ fn verify(snapshot: &mut OpenSnapshot) -> Result<(), AnyError> {
 }
 
 fn hold_members<'a>(
-    request: &'a Request,
+    request: &'a BuildRequest,
     cluster: &'a ClusterAccess,
 ) -> Result<Vec<HeldMember<'a>>, NodeError> {
     let hold = |node: MemberNode<'a>| {
@@ -129,7 +129,7 @@ fn cannot_edit(error: AnyError) -> AnyError {
 
 /// Restores the snapshot next to a member's current data.
 fn prepare(
-    request: &Request,
+    request: &BuildRequest,
     member: &HeldMember<'_>,
     snapshot: &mut OpenSnapshot,
     mark: Mark,
@@ -181,7 +181,7 @@ fn cannot_switch(error: &NodeError, file: &Path) -> AnyError {
 /// Waits until all members are healthy, and checks that they have the restored data: older agents
 /// report success even if they could not move it into place.
 fn wait_for_cluster(
-    request: &Request,
+    request: &BuildRequest,
     cluster: &ClusterAccess,
     before: &Survey,
     file: &Path,

@@ -8,7 +8,7 @@ use crate::api::{ApiError, EndpointStatus};
 use crate::survey::Survey;
 use crate::{maintenance_lock, snapshot};
 use imgbuild_base::{AnyError, Failure, event::Unit};
-use imgbuild_engine::project::request::Request;
+use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_recipe::values::KeyGlob;
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -29,7 +29,7 @@ pub struct DroppedKeys {
 
 /// Replaces `content` with an edited copy in an unnamed file.
 pub(super) fn remove(
-    request: &Request,
+    request: &BuildRequest,
     survey: &Survey,
     globs: &[KeyGlob],
     content: &mut File,

@@ -6,12 +6,12 @@ use crate::interrupted_restore::{InterruptedRestore, RestoreRecord, Survivor};
 use crate::stage::Report;
 use crate::survey::Survey;
 use imgbuild_base::{AnyError, Failure};
-use imgbuild_engine::project::request::Request;
+use imgbuild_engine::project::request::BuildRequest;
 
 /// Saves the surviving member's data. The file is kept, because it may be the only copy if the
 /// restore fails.
 pub(super) fn save(
-    request: &Request,
+    request: &BuildRequest,
     client: &EtcdClient,
     mut survey: Survey,
     report: Report<'_>,

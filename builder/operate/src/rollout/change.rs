@@ -4,7 +4,7 @@ use crate::addresses::{Addresses, MemberAddress};
 use crate::api::{EndpointStatus, EtcdClient};
 use crate::node::{NodeState, RemoteNode, SshKeys};
 use imgbuild_base::{AnyError, Events, Failure};
-use imgbuild_engine::project::request::Request;
+use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::Node;
 use std::time::Duration;
@@ -49,7 +49,10 @@ impl RolloutOptions {
     }
 
     /// Returns the request's nodes. If that is the whole cluster, the ignored ones are left out.
-    pub(crate) fn choose_nodes<'r>(&self, request: &'r Request) -> Result<Vec<&'r Node>, AnyError> {
+    pub(crate) fn choose_nodes<'r>(
+        &self,
+        request: &'r BuildRequest,
+    ) -> Result<Vec<&'r Node>, AnyError> {
         self.check_names(&request.project.recipe)?;
         let mut nodes = request.nodes();
         let is_ignored = |node: &&Node| self.ignores(node.name.as_str());

@@ -112,7 +112,7 @@ impl Documents<'_> {
         let build = &self.request.build;
 
         let plan = self.assembly.plan();
-        let packages = shared_layer::packages(plan, arch, &build.resources, &build.events)?;
+        let packages = shared_layer::unpack_packages(plan, arch, &build.resources, &build.events)?;
         let boots: Vec<Tree> = self
             .assembly
             .shared_disks()

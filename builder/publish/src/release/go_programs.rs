@@ -24,16 +24,19 @@ pub(super) fn modules(
     let mut modules = BTreeSet::new();
     let lock = &assembly.request().lock;
     let is_upstream = lock
-        .etcds()
+        .pinned_etcds()
         .any(|etcd| matches!(etcd, EtcdLock::Release(_)));
     for layer in assembly.disk_layers_of(arch) {
         let is_content = layer.name.starts_with(ARTIFACT_LAYER_PREFIX)
-            || LayerName::PUBLIC_FILES.is_of_file(&layer.name);
-        if !(is_content || is_upstream && LayerName::ETCD.is_of_file(&layer.name)) {
+            || LayerName::PUBLIC_FILES.matches_file(&layer.name);
+        if !(is_content || is_upstream && LayerName::ETCD.matches_file(&layer.name)) {
             continue;
         }
-        let tree = squashfs::read_with(assembly.read(layer)?.body.bytes(), &ReadLimits::GENEROUS)
-            .map_err(|error| Failure::Other.error(error))?;
+        let tree = squashfs::read_with(
+            assembly.read_layer(layer)?.body.bytes(),
+            &ReadLimits::GENEROUS,
+        )
+        .map_err(|error| Failure::Other.error(error))?;
         for (_, entry) in tree.iter() {
             if let Kind::File(body) = &entry.kind
                 && let Ok(info) = BuildInfo::of(body.bytes())

@@ -22,7 +22,7 @@ use std::sync::Arc;
 /// Returns all materials pinned by a lock.
 pub(crate) fn of_lock(lock: &Lock) -> Vec<Material> {
     let archs = lock.machines().map(|(machine, _)| machine.arch).collect();
-    collect_materials(lock, &archs, lock.etcds(), &lock.content)
+    collect_materials(lock, &archs, lock.pinned_etcds(), &lock.content)
 }
 
 /// Returns the materials of the images for one architecture.
@@ -33,19 +33,19 @@ pub(crate) fn of_arch(lock: &Lock, recipe: &Recipe, arch: Arch) -> Vec<Material>
     let group = recipe.nodes_with_arch(arch);
     let sources = group.etcd_sources();
     let etcds = lock
-        .etcds()
-        .filter(|etcd| sources.iter().any(|source| etcd.is(*source)));
+        .pinned_etcds()
+        .filter(|etcd| sources.iter().any(|source| etcd.matches_source(*source)));
     let (all, mut content) = (&lock.content, ContentLock::default());
     for Artifact { name, source } in group.artifacts() {
         match source {
             ArtifactSource::Download(one) => content
                 .downloads
-                .extend(all.download(name, &one.url).cloned()),
-            ArtifactSource::Program(one) => {
-                content.programs.extend(all.program(name, one).cloned())
-            }
+                .extend(all.find_download(name, &one.url).cloned()),
+            ArtifactSource::Program(one) => content
+                .programs
+                .extend(all.find_program(name, one).cloned()),
             ArtifactSource::ContainerImage(one) => {
-                content.images.extend(all.image(one, arch).cloned())
+                content.images.extend(all.find_image(one, arch).cloned())
             }
         }
     }
@@ -184,9 +184,12 @@ pub(super) fn public_files(
 ) -> Result<BTreeSet<(String, Digest)>, ReleaseError> {
     let mut files = BTreeSet::new();
     let layers = assembly.disk_layers_of(arch);
-    for layer in layers.filter(|layer| LayerName::PUBLIC_FILES.is_of_file(&layer.name)) {
-        let tree = squashfs::read_with(assembly.read(layer)?.body.bytes(), &ReadLimits::GENEROUS)
-            .map_err(|error| Failure::Other.error(error))?;
+    for layer in layers.filter(|layer| LayerName::PUBLIC_FILES.matches_file(&layer.name)) {
+        let tree = squashfs::read_with(
+            assembly.read_layer(layer)?.body.bytes(),
+            &ReadLimits::GENEROUS,
+        )
+        .map_err(|error| Failure::Other.error(error))?;
         files.extend(tree.iter().filter_map(|(path, entry)| match &entry.kind {
             Kind::File(body) => Some((path.absolute(), body.digest())),
             _ => None,

@@ -29,12 +29,12 @@ use images::PlannedImage;
 use imgbuild_attest::manifest::ImageRecord;
 use imgbuild_attest::{FileRecord, Manifest};
 use imgbuild_engine::images::assembly::Assembly;
-use imgbuild_engine::images::layout::Disk;
+use imgbuild_engine::images::layout::DiskLayout;
 use imgbuild_engine::images::node_disk::NodeDisk;
 use imgbuild_engine::images::shared_disk::SharedDisk;
 use imgbuild_engine::output::gitignore::{PrivateFile, keep_out_of_git};
 use imgbuild_engine::project::passphrase;
-use imgbuild_engine::project::request::Request as BuildRequest;
+use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_pki::ClusterSecret;
 use imgbuild_recipe::resolved::Node;
 use names::path;
@@ -101,7 +101,7 @@ fn write_images(
 ) -> Result<Vec<ImageRecord>, ReleaseError> {
     let build = &request.build;
     let shared = assembly.shared_disks();
-    let blanks: Vec<Disk> = shared
+    let blanks: Vec<DiskLayout> = shared
         .iter()
         .map(|disk| disk.without_node())
         .collect::<Result<_, _>>()?;
@@ -151,7 +151,7 @@ fn stem(request: &ReleaseRequest, at: usize, shared: &SharedDisk) -> String {
             0 => "all",
             _ => node.name.as_str(),
         };
-        return template.name(recipe, &build.lock, node, called);
+        return template.expand(recipe, &build.lock, node, called);
     }
     let plain = format!("{}-{}", build.project.name(), shared.machine().arch);
     match (at, shared.nodes.first()) {
@@ -164,7 +164,7 @@ fn stem(request: &ReleaseRequest, at: usize, shared: &SharedDisk) -> String {
 fn own_stem(request: &ReleaseRequest, node: &Node) -> String {
     let (build, name) = (&request.build, node.name.as_str());
     let template = request.names.clone().unwrap_or_default();
-    template.name(&build.project.recipe, &build.lock, node, name)
+    template.expand(&build.project.recipe, &build.lock, node, name)
 }
 
 /// Builds the disks of all nodes.
@@ -190,7 +190,7 @@ fn write_layers(
         .disk_layers()
         .into_iter()
         .map(|(name, layer)| {
-            let layer = assembly.read(layer)?;
+            let layer = assembly.read_layer(layer)?;
             staging.put(path(&format!("layers/{name}"))?, layer.body.bytes())
         })
         .collect()

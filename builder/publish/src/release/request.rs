@@ -3,13 +3,13 @@
 use imgbuild_attest::manifest::Packing;
 use imgbuild_attest::sign::SigningKey;
 use imgbuild_engine::output::names::NameTemplate;
-use imgbuild_engine::project::request::Request;
+use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_pki::BootKeys;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 pub struct ReleaseRequest {
-    pub build: Request,
+    pub build: BuildRequest,
     pub out: PathBuf,
     /// Whether to include per-node images, which contain private keys.
     pub secrets: bool,

@@ -4,7 +4,7 @@ use super::error::ReleaseError;
 use super::names::{MANIFEST, SIGNATURE, SUMS};
 use imgbuild_attest::{FileRecord, ReleasePath, Sums};
 use imgbuild_base::{Digest, Events};
-use imgbuild_engine::output::partial::Partial;
+use imgbuild_engine::output::partial::PartialPath;
 use imgbuild_engine::output::{build_lock, sync_directory_of};
 use std::fs::{File, Permissions};
 use std::io::{self, Write as _};
@@ -39,7 +39,7 @@ impl FilePermissions {
 #[derive(Debug)]
 pub(crate) struct Staging {
     target: PathBuf,
-    directory: Partial,
+    directory: PartialPath,
     access: FilePermissions,
     /// Held until drop, so that concurrent releases do not share the directory.
     _lock: File,
@@ -97,7 +97,7 @@ impl Staging {
         fs_err::set_permissions(&path, Permissions::from_mode(access.of_directory()))?;
         Ok(Self {
             target: target.to_owned(),
-            directory: Partial::new(path),
+            directory: PartialPath::new(path),
             access,
             _lock: lock,
         })
@@ -158,7 +158,7 @@ impl Staging {
             }
             fs_err::rename(&target, &old)?;
         }
-        if let Err(error) = directory.keep(&target) {
+        if let Err(error) = directory.persist(&target) {
             if replaced {
                 fs_err::rename(&old, &target)?;
             }

@@ -11,8 +11,8 @@ use imgbuild_attest::{Manifest, ReleasePath};
 use imgbuild_base::{AnyError, Body};
 use imgbuild_engine::plan::ReleasedLayers;
 use imgbuild_engine::project::Project;
-use imgbuild_engine::project::epoch::Times;
-use imgbuild_engine::project::request::Request;
+use imgbuild_engine::project::epoch::BuildTimes;
+use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_formats::boot_partition::{ARTIFACT_LAYER_PREFIX, PUBLIC_FILES_LAYER};
 use imgbuild_media::description;
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,14 +33,14 @@ pub(super) fn check(
     copy(files, &manifest.lock.path, scratch.path())?;
     let project = Project::find(&recipe)?;
     let events = request.events.clone();
-    let mut build = Request::for_release(
+    let mut build = BuildRequest::for_release(
         project,
         content_layers(files, manifest),
         request.resources,
         events,
     )?;
     // A release's timestamp may differ from that of its lock.
-    build.times = Times::at(manifest.epoch, &build.lock);
+    build.times = BuildTimes::at(manifest.epoch, &build.lock);
     let Some(packing) = manifest.images.first().map(|image| image.packing) else {
         problems.add("the release has no image that can be rebuilt");
         return Ok(());
@@ -139,7 +139,7 @@ fn content_layers(files: &ReleaseFiles, manifest: &Manifest) -> ReleasedLayers {
     layers
 }
 
-fn warn_of_local_layers(build: &Request) -> Result<(), AnyError> {
+fn warn_of_local_layers(build: &BuildRequest) -> Result<(), AnyError> {
     let plan = build.plan()?;
     let layers = plan.platforms.iter().flat_map(|platform| &platform.content);
     let local: BTreeSet<&str> = layers

@@ -6,7 +6,7 @@ use crate::support::{imgbuild, must, must_fail, repository, scratch};
 use aho_corasick::AhoCorasick;
 use imgbuild_base::Events;
 use imgbuild_engine::project::Project;
-use imgbuild_engine::project::request::Request;
+use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_engine::resources::ResourceOptions;
 
 #[test]
@@ -73,7 +73,8 @@ fn every_recipe_can_be_reduced_to_its_shared_parts() {
                 continue;
             }
             let project = Project::find(path.to_str().unwrap()).unwrap();
-            let request = Request::without_secrets(project, &resources, Events::none()).unwrap();
+            let request =
+                BuildRequest::without_secrets(project, &resources, Events::none()).unwrap();
             if let Err(error) = request.public_inputs() {
                 panic!("{}: {error:?}", path.display());
             }

@@ -6,9 +6,9 @@
 use super::target::{self, OutputFile};
 use crate::built::BuiltImage;
 use crate::images::assembly::Assembly;
-use crate::images::node_disk::{NodeDisk, fitting, hash_disks, read_disks};
+use crate::images::node_disk::{NodeDisk, disks_for_format, hash_disks, read_disks};
 use crate::output::OutDir;
-use crate::project::request::Request;
+use crate::project::request::BuildRequest;
 use imgbuild_base::event::Unit;
 use imgbuild_base::{AnyError, Digest, Failure, Hasher};
 use imgbuild_formats::disk::DiskImage;
@@ -25,19 +25,19 @@ use std::num::{NonZeroU16, NonZeroU32};
 type HypervisorFormatError = Box<dyn Error + Send + Sync>;
 
 /// Writes standalone qcow2 images, unless they are up to date.
-pub(super) fn qcow2(
-    request: &Request,
+pub(super) fn write_qcow2(
+    request: &BuildRequest,
     disks: &[NodeDisk<'_>],
     out: &mut OutDir,
 ) -> Result<Vec<BuiltImage>, AnyError> {
     let write =
         |_: &NodeDisk<'_>, disk: &DiskImage, mut file: &fs_err::File| qcow2::write(disk, &mut file);
-    each(request, ImageFormat::Qcow2, "deflate, 1", disks, out, write)
+    write_each(request, ImageFormat::Qcow2, "deflate, 1", disks, out, write)
 }
 
 /// Writes VMDK images, unless they are up to date.
-pub(super) fn vmdk(
-    request: &Request,
+pub(super) fn write_vmdk(
+    request: &BuildRequest,
     disks: &[NodeDisk<'_>],
     out: &mut OutDir,
 ) -> Result<Vec<BuiltImage>, AnyError> {
@@ -45,15 +45,15 @@ pub(super) fn vmdk(
         let content = ContentId::derived(one.digest()?);
         let name: FileName = request
             .names
-            .file(&one.node.name, ImageFormat::Vmdk)
+            .file_name(&one.node.name, ImageFormat::Vmdk)
             .parse()?;
         Ok::<_, HypervisorFormatError>(vmdk::write(disk, &name, content, &mut file)?)
     };
-    each(request, ImageFormat::Vmdk, "1", disks, out, write)
+    write_each(request, ImageFormat::Vmdk, "1", disks, out, write)
 }
 
 /// Writes VHD images, unless they are up to date.
-pub(super) fn vhd(
+pub(super) fn write_vhd(
     assembly: &Assembly<'_>,
     disks: &[NodeDisk<'_>],
     out: &mut OutDir,
@@ -63,17 +63,20 @@ pub(super) fn vhd(
         let id = Guid::derived("vhd", one.digest()?);
         Ok::<_, HypervisorFormatError>(vhd::write(disk, id, made, &mut file)?)
     };
-    let mut images = each(assembly.request(), ImageFormat::Vhd, "1", disks, out, write)?;
-    for (image, one) in images.iter_mut().zip(fitting(disks, ImageFormat::Vhd)) {
+    let mut images = write_each(assembly.request(), ImageFormat::Vhd, "1", disks, out, write)?;
+    for (image, one) in images
+        .iter_mut()
+        .zip(disks_for_format(disks, ImageFormat::Vhd))
+    {
         let count = || Ok::<_, AnyError>(one.disk()?.image.content().get());
-        image.content = out.content(&image.name, count)?;
+        image.content = out.allocated_size(&image.name, count)?;
     }
     Ok(images)
 }
 
 /// Writes VHDX images, unless they are up to date.
-pub(super) fn vhdx(
-    request: &Request,
+pub(super) fn write_vhdx(
+    request: &BuildRequest,
     disks: &[NodeDisk<'_>],
     out: &mut OutDir,
 ) -> Result<Vec<BuiltImage>, AnyError> {
@@ -81,21 +84,21 @@ pub(super) fn vhdx(
         let id = Guid::derived("vhdx", one.digest()?);
         Ok::<_, HypervisorFormatError>(vhdx::write(disk, id, &mut file)?)
     };
-    each(request, ImageFormat::Vhdx, "1", disks, out, write)
+    write_each(request, ImageFormat::Vhdx, "1", disks, out, write)
 }
 
 /// Writes images for Google Cloud, unless they are up to date.
-pub(super) fn gcp(
+pub(super) fn write_gcp(
     assembly: &Assembly<'_>,
     disks: &[NodeDisk<'_>],
     out: &mut OutDir,
 ) -> Result<Vec<BuiltImage>, AnyError> {
     let made = assembly.plan().epoch;
     let write = |one: &NodeDisk<'_>, _: &DiskImage, mut file: &fs_err::File| {
-        let disk = one.rounded(gce::rounded)?;
+        let disk = one.rounded_image(gce::rounded)?;
         Ok::<_, HypervisorFormatError>(gce::write(&disk, made, &mut file)?)
     };
-    each(assembly.request(), ImageFormat::Gcp, "1", disks, out, write)
+    write_each(assembly.request(), ImageFormat::Gcp, "1", disks, out, write)
 }
 
 /// An appliance's CPU count and memory in MiB. The memory is twice the required amount.
@@ -103,7 +106,7 @@ const CPUS: NonZeroU16 = NonZeroU16::MIN;
 const MEMORY: NonZeroU32 = NonZeroU32::new(512).expect("512 is not zero");
 
 /// Writes appliances, unless they are up to date.
-pub(super) fn ova(
+pub(super) fn write_ova(
     assembly: &Assembly<'_>,
     disks: &[NodeDisk<'_>],
     out: &mut OutDir,
@@ -120,13 +123,13 @@ pub(super) fn ova(
         };
         Ok::<_, HypervisorFormatError>(ova::write(disk, &appliance, &mut file)?)
     };
-    each(assembly.request(), ImageFormat::Ova, "2", disks, out, write)
+    write_each(assembly.request(), ImageFormat::Ova, "2", disks, out, write)
 }
 
 /// Writes each disk that `format` fits with `write`, unless its file is up to date. `version`
 /// identifies the writer's output format.
-pub(super) fn each<E>(
-    request: &Request,
+pub(super) fn write_each<E>(
+    request: &BuildRequest,
     format: ImageFormat,
     version: &str,
     disks: &[NodeDisk<'_>],
@@ -136,7 +139,7 @@ pub(super) fn each<E>(
 where
     HypervisorFormatError: From<E>,
 {
-    let disks = fitting(disks, format);
+    let disks = disks_for_format(disks, format);
     let targets: Vec<OutputFile<'_>> = disks
         .iter()
         .map(|one| OutputFile::of(request, out, format, one.node, one.key_of(format, version)))
@@ -158,16 +161,16 @@ where
         format,
         ImageFormat::Vmdk | ImageFormat::Vhd | ImageFormat::Vhdx | ImageFormat::Ova
     ) {
-        let head = hash_disks(&read, out.head())?;
-        out.remember_head(head);
+        let head = hash_disks(&read, out.prefix_digest())?;
+        out.record_prefix_digest(head);
     }
     for ((target, one), disk) in missing.iter().zip(read_disks(&read)?) {
         let write = |file: &fs_err::File| write(one, &disk.image, file);
-        digests.push(target.timed(&request.events, || write_file(out, &target.name, write))?);
+        digests.push(target.write_timed(&request.events, || write_file(out, &target.name, write))?);
         task.advance(1);
     }
     task.done();
-    target::all_done(targets, digests, out)
+    target::finish_all(targets, digests, out)
 }
 
 /// Writes a file with `write`, which may seek, and returns its digest.
@@ -179,18 +182,17 @@ pub(super) fn write_file<E>(
 where
     HypervisorFormatError: From<E>,
 {
-    let pending = out.begin(name)?;
+    let pending = out.begin_file(name)?;
     write(pending.file()).map_err(|error| {
         let error = Failure::Storage.error(error);
         error.while_doing(format!("writing {name}"))
     })?;
-    let digest = digest(pending.file())?;
-    pending.keep()?;
+    let digest = hash_file(pending.file())?;
+    pending.persist()?;
     Ok(digest)
 }
 
-/// Hashes the whole file.
-fn digest(mut file: &fs_err::File) -> io::Result<Digest> {
+fn hash_file(mut file: &fs_err::File) -> io::Result<Digest> {
     file.seek(SeekFrom::Start(0))?;
     let mut hasher = Hasher::new();
     io::copy(&mut BufReader::with_capacity(1 << 20, file), &mut hasher)?;

@@ -11,8 +11,8 @@ use super::hypervisor::write_file;
 use super::target::OutputFile;
 use crate::built::BuiltImage;
 use crate::images::assembly::Assembly;
-use crate::images::installer::{Installer, SCRIPTS, fault, path};
-use crate::images::node_disk::{NodeDisk, fitting};
+use crate::images::installer::{Installer, SCRIPTS, internal_error, parse_path};
+use crate::images::node_disk::{NodeDisk, disks_for_format};
 use crate::output::OutDir;
 use bytes::Bytes;
 use imgbuild_base::event::Unit;
@@ -42,10 +42,10 @@ pub(super) fn write(
     out: &mut OutDir,
 ) -> Result<Vec<BuiltImage>, AnyError> {
     let request = assembly.request();
-    let disks = fitting(disks, ImageFormat::Iso);
+    let disks = disks_for_format(disks, ImageFormat::Iso);
     let targets: Vec<_> = disks
         .iter()
-        .map(|disk| target(assembly, disk, out))
+        .map(|disk| output_file(assembly, disk, out))
         .collect();
     let missing = targets.iter().filter(|target| target.is_missing()).count();
     let task = request
@@ -54,14 +54,14 @@ pub(super) fn write(
     let mut images = Vec::new();
     for (target, disk) in targets.into_iter().zip(disks) {
         let write = || {
-            let image = layout(disk, assembly.plan().epoch)?;
+            let image = lay_out_iso(disk, assembly.plan().epoch)?;
             write_file(out, &target.name, |file| image.write_sparse(file))
                 .inspect(|_| task.advance(1))
         };
         let written = target
             .is_missing()
-            .then(|| target.timed(&request.events, write));
-        let image = target.done(out, written.transpose()?)?;
+            .then(|| target.write_timed(&request.events, write));
+        let image = target.finish(out, written.transpose()?)?;
         warn_about_limits(disk.node, &image, &request.events);
         images.push(image);
     }
@@ -85,20 +85,20 @@ fn warn_about_limits(node: &Node, image: &BuiltImage, events: &Events) {
     }
 }
 
-fn target<'a>(assembly: &Assembly<'_>, disk: &NodeDisk<'a>, out: &OutDir) -> OutputFile<'a> {
+fn output_file<'a>(assembly: &Assembly<'_>, disk: &NodeDisk<'a>, out: &OutDir) -> OutputFile<'a> {
     let wanted = disk.node.install_disk.as_ref().map_or("", DiskId::as_str);
     let scripts = SCRIPTS.map(|(_, text)| text).concat();
     let key = disk.key_of(ImageFormat::Iso, &format!("{VERSION}\n{wanted}\n{scripts}"));
     OutputFile::of(assembly.request(), out, ImageFormat::Iso, disk.node, key)
 }
 
-fn layout(disk: &NodeDisk<'_>, epoch: Epoch) -> Result<DiskImage, AnyError> {
+fn lay_out_iso(disk: &NodeDisk<'_>, epoch: Epoch) -> Result<DiskImage, AnyError> {
     let installer = Installer::of(disk, epoch)?;
     let label = format!("install {}", disk.node.name);
     let identity = Digest::of(label.as_bytes());
     let volume = fat_volume(&installer, identity, epoch)?;
     let partition = FAT_START..FAT_START + volume.size.get();
-    let mut content = Content {
+    let mut content = IsoContent {
         extents: volume
             .extents
             .into_iter()
@@ -107,8 +107,8 @@ fn layout(disk: &NodeDisk<'_>, epoch: Epoch) -> Result<DiskImage, AnyError> {
         end: partition.end,
     };
     let mut files = BTreeMap::from([
-        ("INITRD.IMG", content.place(&installer.initramfs)),
-        ("VMLINUZ.", content.place(&installer.kernel)),
+        ("INITRD.IMG", content.locate_or_append(&installer.initramfs)),
+        ("VMLINUZ.", content.locate_or_append(&installer.kernel)),
         // Tools take the sizes of boot images from the directory.
         ("UEFI.IMG", partition.clone()),
     ]);
@@ -127,13 +127,15 @@ fn layout(disk: &NodeDisk<'_>, epoch: Epoch) -> Result<DiskImage, AnyError> {
         bios_image: bios.map(|loader| &loader.cd_image[..]),
     };
     let code = bios.map_or([0; mbr::BOOT_CODE], |loader| loader.code);
-    content.extents.extend(iso.extents().map_err(fault)?);
+    content
+        .extents
+        .extend(iso.extents().map_err(internal_error)?);
     content.extents.extend(
-        table(partition, identity)
+        partition_table(partition, identity)
             .bootable(size, &code)
-            .map_err(fault)?,
+            .map_err(internal_error)?,
     );
-    DiskImage::new(size, content.extents).map_err(fault)
+    DiskImage::new(size, content.extents).map_err(internal_error)
 }
 
 fn fat_volume(
@@ -145,17 +147,17 @@ fn fat_volume(
     let options = fat::VolumeOptions {
         volume_id: u32::from_le_bytes([id[0], id[1], id[2], id[3]]),
         // Not `BOOT`, or a node could take a forgotten stick for its boot partition.
-        label: "INSTALL".parse::<fat::Label>().map_err(fault)?,
-        size: fat::min_size(&installer.files, ByteSize::bytes(0)).map_err(fault)?,
+        label: "INSTALL".parse::<fat::Label>().map_err(internal_error)?,
+        size: fat::min_size(&installer.files, ByteSize::bytes(0)).map_err(internal_error)?,
         epoch,
-        hidden_sectors: u32::try_from(FAT_START / SECTOR).map_err(fault)?,
+        hidden_sectors: u32::try_from(FAT_START / SECTOR).map_err(internal_error)?,
         // At the end of the volume, it starts at a block of the ISO, and needs no copy.
-        last: vec![path(INITRAMFS)?],
+        last: vec![parse_path(INITRAMFS)?],
     };
-    fat::layout(&installer.files, &options).map_err(fault)
+    fat::layout(&installer.files, &options).map_err(internal_error)
 }
 
-fn table(partition: Range<u64>, identity: Digest) -> GptTable {
+fn partition_table(partition: Range<u64>, identity: Digest) -> GptTable {
     GptTable {
         disk: Guid::derived("disk", identity),
         partitions: vec![GptPartition {
@@ -169,15 +171,15 @@ fn table(partition: Range<u64>, identity: Digest) -> GptTable {
     }
 }
 
-struct Content {
+struct IsoContent {
     extents: Vec<Extent>,
     /// The offset of the first free block.
     end: u64,
 }
 
-impl Content {
+impl IsoContent {
     /// Returns the place of a file in the FAT volume, or appends a copy if it is not aligned there.
-    fn place(&mut self, file: &Bytes) -> Range<u64> {
+    fn locate_or_append(&mut self, file: &Bytes) -> Range<u64> {
         let length = file.len() as u64;
         let is_usable =
             |extent: &&Extent| extent.offset.is_multiple_of(BLOCK) && extent.bytes == *file;

@@ -57,7 +57,7 @@ pub(super) fn write(
         .zip(&sources)
         .filter(|(target, _)| target.is_missing())
         .map(|(target, source)| match source {
-            LayerSource::Shared(layer) => Ok((target, assembly.read(layer)?)),
+            LayerSource::Shared(layer) => Ok((target, assembly.read_layer(layer)?)),
             LayerSource::Own(layer) => Ok((target, LayerFile::clone(layer))),
         })
         .collect::<Result<_, AnyError>>()?;
@@ -66,7 +66,7 @@ pub(super) fn write(
     let digests: Vec<Digest> = missing
         .into_par_iter()
         .map(|(target, layer)| {
-            target.timed(events, || {
+            target.write_timed(events, || {
                 out.write(&target.name, |mut file| file.write_all(layer.body.bytes()))
             })?;
             task.advance(1);
@@ -74,5 +74,5 @@ pub(super) fn write(
         })
         .collect::<io::Result<_>>()?;
     task.done();
-    target::all_done(targets, digests, out)
+    target::finish_all(targets, digests, out)
 }

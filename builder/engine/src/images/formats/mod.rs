@@ -24,7 +24,7 @@ use crate::built::BuiltImage;
 use crate::images::assembly::Assembly;
 use crate::output::disk_space;
 use crate::output::{ImageState, OutDir};
-use crate::project::request::Request;
+use crate::project::request::BuildRequest;
 use imgbuild_base::{AnyError, NodeName};
 use imgbuild_cluster::Composer;
 use imgbuild_formats::compress::Codec;
@@ -41,7 +41,7 @@ pub(crate) fn write(
     out: &mut OutDir,
 ) -> Result<Vec<BuiltImage>, AnyError> {
     write_all(assembly, composer, secret, out)
-        .map_err(|error| disk_space::explained(error, out.path(), None))
+        .map_err(|error| disk_space::explain_full_disk(error, out.path(), None))
 }
 
 fn write_all(
@@ -68,25 +68,25 @@ fn write_all(
         }
         block_maps::write(request, &disks, &mut files, out)?;
         if wanted(ImageFormat::Qcow2) {
-            files.extend(hypervisor::qcow2(request, &disks, out)?);
+            files.extend(hypervisor::write_qcow2(request, &disks, out)?);
         }
         if wanted(ImageFormat::Qcow2Thin) {
             files.extend(thin::write(assembly, &disks, out)?);
         }
         if wanted(ImageFormat::Vmdk) {
-            files.extend(hypervisor::vmdk(request, &disks, out)?);
+            files.extend(hypervisor::write_vmdk(request, &disks, out)?);
         }
         if wanted(ImageFormat::Vhd) {
-            files.extend(hypervisor::vhd(assembly, &disks, out)?);
+            files.extend(hypervisor::write_vhd(assembly, &disks, out)?);
         }
         if wanted(ImageFormat::Vhdx) {
-            files.extend(hypervisor::vhdx(request, &disks, out)?);
+            files.extend(hypervisor::write_vhdx(request, &disks, out)?);
         }
         if wanted(ImageFormat::Ova) {
-            files.extend(hypervisor::ova(assembly, &disks, out)?);
+            files.extend(hypervisor::write_ova(assembly, &disks, out)?);
         }
         if wanted(ImageFormat::Gcp) {
-            files.extend(hypervisor::gcp(assembly, &disks, out)?);
+            files.extend(hypervisor::write_gcp(assembly, &disks, out)?);
         }
         if wanted(ImageFormat::VagrantLibvirt) {
             files.extend(vagrant::write(assembly, &disks, out)?);
@@ -110,14 +110,14 @@ fn write_all(
     }
     let current: BTreeSet<String> = files.iter().map(|file| file.name.clone()).collect();
     out.retain(|name, state| current.contains(name) || should_keep(request, name, state))?;
-    out.remember_names(request.names.template());
+    out.record_names(request.names.template());
     Ok(files)
 }
 
 /// Whether to keep a file that this build did not write, such as a node's image in a different
 /// format, or a file of an unselected node. Content-addressed files are only known to be obsolete
 /// if this build wrote all files of their kind.
-fn should_keep(request: &Request, name: &str, state: &ImageState) -> bool {
+fn should_keep(request: &BuildRequest, name: &str, state: &ImageState) -> bool {
     let recipe = &request.project.recipe;
     let all = request.nodes().len() == recipe.nodes.len();
     let is_complete = |format| all && request.formats.contains(&format);
@@ -140,7 +140,7 @@ fn should_keep(request: &Request, name: &str, state: &ImageState) -> bool {
 }
 
 /// Whether this build wrote the same node's file under a different name.
-fn is_renamed(request: &Request, name: &str, node: &NodeName) -> bool {
+fn is_renamed(request: &BuildRequest, name: &str, node: &NodeName) -> bool {
     let has_name = name.strip_prefix(request.names.stem(node));
     if has_name.is_some_and(|rest| rest.starts_with('.')) {
         return false;

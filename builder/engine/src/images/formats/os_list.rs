@@ -7,7 +7,7 @@
 use super::target::OutputFile;
 use crate::built::BuiltImage;
 use crate::images::assembly::Assembly;
-use crate::images::node_disk::{NodeDisk, fitting, read_disks};
+use crate::images::node_disk::{NodeDisk, disks_for_format, read_disks};
 use crate::output::OutDir;
 use crate::project::formats;
 use imgbuild_base::{AnyError, Arch, Digest, Failure, Hasher, Tree, date};
@@ -44,7 +44,7 @@ struct OsListEntry<'a> {
 }
 
 /// Returns Imager's names for the boards that an image can boot on, based on its device trees.
-fn devices(arch: Arch, boot: &Tree) -> Vec<&'static str> {
+fn imager_devices(arch: Arch, boot: &Tree) -> Vec<&'static str> {
     // A Zero 2 W counts as a Pi 3, and a CM4 as a Pi 4.
     let boards: &[(&str, &str)] = match arch {
         Arch::Arm64 => &[
@@ -71,11 +71,14 @@ pub(super) fn write(
     out: &mut OutDir,
 ) -> Result<BuiltImage, AnyError> {
     let request = assembly.request();
-    let base = request.base_url.as_ref().ok_or_else(formats::no_base_url)?;
-    let format = formats::for_os_list(&request.formats);
-    let disks = fitting(disks, ImageFormat::OsList);
+    let base = request
+        .base_url
+        .as_ref()
+        .ok_or_else(formats::missing_base_url_error)?;
+    let format = formats::os_list_format(&request.formats);
+    let disks = disks_for_format(disks, ImageFormat::OsList);
     let is_listed = |file: &&BuiltImage| {
-        Some(file.format) == format && disks.iter().any(|disk| file.is_of(&disk.node.name))
+        Some(file.format) == format && disks.iter().any(|disk| file.belongs_to(&disk.node.name))
     };
     let images: Vec<&BuiltImage> = files.iter().filter(is_listed).collect();
     let mut key = Hasher::new();
@@ -91,11 +94,11 @@ pub(super) fn write(
         key.finish(),
     );
     if !target.is_missing() {
-        return target.done(out, None);
+        return target.finish(out, None);
     }
     let read = read_disks(&disks)?;
     let raw: Vec<_> = read.iter().map(|disk| (&disk.image, disk.own)).collect();
-    let (raw, head) = disk::digests(&raw, out.head());
+    let (raw, head) = disk::digests(&raw, out.prefix_digest());
     let recipe = &request.project.recipe;
     let date = date(assembly.plan().epoch);
     let etcd = |node: &Node| match node.etcd_binaries().map(|(source, _)| source.version()) {
@@ -105,7 +108,7 @@ pub(super) fn write(
     };
     let devices = disks
         .iter()
-        .map(|disk| Ok(devices(disk.node.machine().arch, disk.boot()?)))
+        .map(|disk| Ok(imager_devices(disk.node.machine().arch, disk.boot_files()?)))
         .collect::<Result<Vec<_>, AnyError>>()?;
     let items = images.iter().zip(&disks).zip(raw).zip(&read).zip(&devices);
     let os_list = items
@@ -127,6 +130,6 @@ pub(super) fn write(
         .map_err(|error| Failure::Other.error(error))?;
     text.push(b'\n');
     out.write(NAME, |mut file| file.write_all(&text))?;
-    out.remember_head(head);
-    target.done(out, Some(Digest::of(&text)))
+    out.record_prefix_digest(head);
+    target.finish(out, Some(Digest::of(&text)))
 }

@@ -12,7 +12,7 @@ use crate::images::assembly::Assembly;
 use crate::images::layout::LayerFile;
 use crate::images::shared_layer::SharedLayer;
 use crate::output::OutDir;
-use crate::realise::timing::timed;
+use crate::realise::timing::run_timed;
 use crate::steps::node;
 use imgbuild_base::event::Unit;
 use imgbuild_base::{AnyError, Digest, Failure, Hasher, Tree};
@@ -44,7 +44,7 @@ pub(super) fn write(
         .map(|member| {
             let (node, tree) = (member.node, composer.build_overlay(member)?);
             let etcd = assembly.etcd_layer(&node.name)?;
-            let key = key(secret, etcd, composer.keyed_digest(&tree));
+            let key = archive_key(secret, etcd, composer.keyed_digest(&tree));
             Ok((
                 OutputFile::of(request, out, ImageFormat::Overlay, node, key),
                 (etcd, tree),
@@ -63,16 +63,16 @@ pub(super) fn write(
     let mut shared: BTreeMap<Digest, Vec<u8>> = BTreeMap::new();
     for (_, (etcd, _)) in &missing {
         if let Entry::Vacant(place) = shared.entry(etcd.digest) {
-            let layer = assembly.read(etcd)?;
+            let layer = assembly.read_layer(etcd)?;
             let step = StepName::new(node::OVERLAY, "etcd");
-            place.insert(timed(&request.events, &step, || etcd_part(&layer))?);
+            place.insert(run_timed(&request.events, &step, || etcd_part(&layer))?);
         }
     }
     let written: Vec<Digest> = missing
         .par_iter()
         .map(|(target, (etcd, tree))| {
-            let digest = target.timed(&request.events, || {
-                let own = archive::last_part(tree).map_err(unfit)?;
+            let digest = target.write_timed(&request.events, || {
+                let own = archive::last_part(tree).map_err(archive_error)?;
                 let bytes = [&shared[&etcd.digest][..], &own].concat();
                 out.write(&target.name, |mut file| file.write_all(&bytes))?;
                 Ok::<_, AnyError>(Digest::of(&bytes))
@@ -82,11 +82,11 @@ pub(super) fn write(
         })
         .collect::<Result<_, AnyError>>()?;
     task.done();
-    target::all_done(targets, written, out)
+    target::finish_all(targets, written, out)
 }
 
 /// Wraps the error for a tree that cannot be archived.
-fn unfit(error: io::Error) -> AnyError {
+fn archive_error(error: io::Error) -> AnyError {
     Failure::Other.error(error)
 }
 
@@ -97,11 +97,11 @@ fn etcd_part(etcd: &LayerFile) -> Result<Vec<u8>, AnyError> {
     // With an overlay, etcd runs as a systemd unit rather than in a container.
     tree.retain(|path, _| !path.is_within(container::STORE_HOME));
     overlay::omit_common_files(&mut tree);
-    archive::part(&tree).map_err(unfit)
+    archive::compress_part(&tree).map_err(archive_error)
 }
 
 /// Returns a digest of an archive's inputs, keyed with the cluster secret.
-fn key(secret: &ClusterSecret, etcd: &SharedLayer, seal: Digest) -> Digest {
+fn archive_key(secret: &ClusterSecret, etcd: &SharedLayer, seal: Digest) -> Digest {
     let mut hasher = Hasher::new();
     hasher
         .field(VERSION)

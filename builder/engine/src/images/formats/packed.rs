@@ -5,8 +5,8 @@ use crate::built::BuiltImage;
 use crate::graph::StepName;
 use crate::images::node_disk::{NodeDisk, read_disks};
 use crate::output::{OutDir, PendingFile};
-use crate::project::request::Request;
-use crate::realise::timing::timed;
+use crate::project::request::BuildRequest;
+use crate::realise::timing::run_timed;
 use crate::steps::node;
 use imgbuild_base::event::Unit;
 use imgbuild_base::{AnyError, Digest, Hashed};
@@ -18,7 +18,7 @@ use std::io;
 
 /// Writes the images compressed with `codec`, unless they are up to date.
 pub(super) fn write(
-    request: &Request,
+    request: &BuildRequest,
     format: ImageFormat,
     codec: Codec,
     disks: &[NodeDisk<'_>],
@@ -36,7 +36,7 @@ pub(super) fn write(
     for (target, one) in targets.iter().zip(disks) {
         if target.is_missing() {
             missing.push(one);
-            files.push(out.begin(&target.name)?);
+            files.push(out.begin_file(&target.name)?);
         }
     }
     let images: Vec<&DiskImage> = read_disks(&missing)?
@@ -47,7 +47,7 @@ pub(super) fn write(
     let what = format!("compressing images ({format})");
     let task = request.events.start(what, Some(total), Unit::Bytes);
     let mut writers: Vec<_> = files.iter().map(|one| Hashed::new(one.file())).collect();
-    timed(
+    run_timed(
         &request.events,
         &StepName::new(node::DISK, format.as_str()),
         || compress::write(codec, &images, &mut writers, |count| task.advance(count)),
@@ -55,8 +55,8 @@ pub(super) fn write(
     let digests: Vec<Digest> = writers.into_iter().map(|one| one.finish().0).collect();
     files
         .into_par_iter()
-        .map(PendingFile::keep)
+        .map(PendingFile::persist)
         .collect::<io::Result<()>>()?;
     task.done();
-    target::all_done(targets, digests, out)
+    target::finish_all(targets, digests, out)
 }

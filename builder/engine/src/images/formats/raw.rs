@@ -3,12 +3,12 @@
 use super::target::{self, OutputFile};
 use crate::built::BuiltImage;
 use crate::graph::StepName;
-use crate::images::layout::Disk;
+use crate::images::layout::DiskLayout;
 use crate::images::node_disk::{NodeDisk, block_maps, hash_disks, read_disks};
 use crate::output::OutDir;
 use crate::output::disk_space;
-use crate::project::request::Request;
-use crate::realise::timing::ran;
+use crate::project::request::BuildRequest;
+use crate::realise::timing::report_finished;
 use crate::steps::node;
 use imgbuild_base::event::{Task, Unit};
 use imgbuild_base::{AnyError, ByteSize};
@@ -18,11 +18,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
 /// An output file and the disk to write to it.
-type PendingImage<'a> = (&'a OutputFile<'a>, &'a Disk);
+type PendingImage<'a> = (&'a OutputFile<'a>, &'a DiskLayout);
 
 /// Writes the images, unless they are up to date.
 pub(super) fn write(
-    request: &Request,
+    request: &BuildRequest,
     disks: &[NodeDisk<'_>],
     out: &mut OutDir,
 ) -> Result<Vec<BuiltImage>, AnyError> {
@@ -46,34 +46,34 @@ pub(super) fn write(
         (written, maps.join())
     });
     let head = written.map_err(|error| {
-        let needed = ByteSize::bytes(missing.iter().map(content).sum());
-        disk_space::explained(error, out.path(), Some(needed))
+        let needed = ByteSize::bytes(missing.iter().map(allocated_size).sum());
+        disk_space::explain_full_disk(error, out.path(), Some(needed))
     })?;
     task.done();
-    out.remember_head(head);
+    out.record_prefix_digest(head);
     let (_, ranges) = maps.unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
-    out.remember_ranges(ranges);
+    out.record_ranges(ranges);
     let digests: Vec<_> = sources
         .iter()
         .map(|one| one.digest())
         .collect::<Result<_, _>>()?;
-    let mut images = target::all_done(targets, digests, out)?;
+    let mut images = target::finish_all(targets, digests, out)?;
     for (image, one) in images.iter_mut().zip(disks) {
         let count = || Ok::<_, AnyError>(one.disk()?.image.content().get());
-        image.content = out.content(&image.name, count)?;
+        image.content = out.allocated_size(&image.name, count)?;
     }
     Ok(images)
 }
 
 /// Returns an image's allocated size on a file system that supports sparse files.
-fn content((_, disk): &PendingImage<'_>) -> u64 {
+fn allocated_size((_, disk): &PendingImage<'_>) -> u64 {
     disk.image.content().get()
 }
 
 /// Writes and hashes images concurrently. On return, every image has been synced and moved into
 /// place. Writes use dedicated threads because each one ends with a blocking sync.
 fn write_and_digest(
-    request: &Request,
+    request: &BuildRequest,
     images: &[PendingImage<'_>],
     disks: &[&NodeDisk<'_>],
     out: &OutDir,
@@ -82,7 +82,7 @@ fn write_and_digest(
     let next = AtomicUsize::new(0);
     let write = || {
         while let Some((target, disk)) = images.get(next.fetch_add(1, Ordering::Relaxed)) {
-            let written = target.timed(&request.events, || {
+            let written = target.write_timed(&request.events, || {
                 out.write(&target.name, |file| disk.image.write_sparse(file))
             });
             if written.is_err() {
@@ -99,9 +99,9 @@ fn write_and_digest(
             .map(|_| scope.spawn(write))
             .collect();
         let began = Instant::now();
-        let hashed = hash_disks(disks, out.head());
+        let hashed = hash_disks(disks, out.prefix_digest());
         if !disks.is_empty() {
-            ran(&request.events, &StepName::new(node::DISK, "sums"), began);
+            report_finished(&request.events, &StepName::new(node::DISK, "sums"), began);
         }
         for writer in writers {
             match writer.join() {

@@ -3,8 +3,8 @@
 use crate::built::{BuiltImage, OwningNode};
 use crate::graph::StepName;
 use crate::output::OutDir;
-use crate::project::request::Request;
-use crate::realise::timing::timed;
+use crate::project::request::BuildRequest;
+use crate::realise::timing::run_timed;
 use crate::steps::node;
 use imgbuild_base::{AnyError, Digest, Events, Failure};
 use imgbuild_recipe::resolved::{ImageFormat, Node};
@@ -23,13 +23,13 @@ pub(super) struct OutputFile<'a> {
 
 impl<'a> OutputFile<'a> {
     pub(super) fn of(
-        request: &Request,
+        request: &BuildRequest,
         out: &OutDir,
         format: ImageFormat,
         node: &'a Node,
         key: Digest,
     ) -> Self {
-        let name = request.names.file(&node.name, format);
+        let name = request.names.file_name(&node.name, format);
         Self::new(out, format, Some(node), name, key)
     }
 
@@ -41,7 +41,7 @@ impl<'a> OutputFile<'a> {
         key: Digest,
     ) -> Self {
         Self {
-            found: out.unchanged(&name, key).map(|state| state.sha256),
+            found: out.unchanged_state(&name, key).map(|state| state.sha256),
             format,
             name,
             node,
@@ -55,7 +55,7 @@ impl<'a> OutputFile<'a> {
     }
 
     /// Runs `write` and reports how long it took.
-    pub(super) fn timed<T, E>(
+    pub(super) fn write_timed<T, E>(
         &self,
         events: &Events,
         write: impl FnOnce() -> Result<T, E>,
@@ -64,11 +64,11 @@ impl<'a> OutputFile<'a> {
             ImageFormat::Overlay => node::OVERLAY,
             _ => node::DISK,
         };
-        timed(events, &StepName::new(kind, self.name.as_str()), write)
+        run_timed(events, &StepName::new(kind, self.name.as_str()), write)
     }
 
     /// Records the finished file. `written` is its digest if this build wrote it.
-    pub(super) fn done(
+    pub(super) fn finish(
         self,
         out: &mut OutDir,
         written: Option<Digest>,
@@ -77,7 +77,7 @@ impl<'a> OutputFile<'a> {
             Failure::Other.error(format!("internal error: {} was not hashed", self.name))
         })?;
         let owner = self.node.map(|node| &node.name);
-        let size = out.remember(&self.name, owner, self.key, sha256)?;
+        let size = out.record_image(&self.name, owner, self.key, sha256)?;
         Ok(BuiltImage {
             owner: self.node.map(|node| OwningNode {
                 node: node.name.clone(),
@@ -96,7 +96,7 @@ impl<'a> OutputFile<'a> {
 }
 
 /// Records all `targets`. `written` holds the digests of those that were missing, in order.
-pub(super) fn all_done(
+pub(super) fn finish_all(
     targets: Vec<OutputFile<'_>>,
     written: Vec<Digest>,
     out: &mut OutDir,
@@ -110,7 +110,7 @@ pub(super) fn all_done(
             } else {
                 None
             };
-            target.done(out, digest)
+            target.finish(out, digest)
         })
         .collect()
 }

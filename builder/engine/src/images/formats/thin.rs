@@ -4,11 +4,11 @@
 //! The backing file has no node layer, so it contains no secrets. Changing it would corrupt the
 //! node files that refer to it, so it is named after its content and never rewritten.
 
-use super::hypervisor::{each, write_file};
+use super::hypervisor::{write_each, write_file};
 use super::target::OutputFile;
 use crate::built::BuiltImage;
 use crate::images::assembly::Assembly;
-use crate::images::layout::Disk;
+use crate::images::layout::DiskLayout;
 use crate::images::node_disk::NodeDisk;
 use crate::images::shared_disk::SharedDisk;
 use crate::output::OutDir;
@@ -26,7 +26,7 @@ const VERSION: &str = "deflate, 1";
 /// A shared disk and the name of its backing file.
 struct BackingDisk<'a> {
     shared: &'a SharedDisk,
-    disk: Disk,
+    disk: DiskLayout,
     name: FileName,
 }
 
@@ -41,7 +41,7 @@ pub(super) fn write(
         .shared_disks()
         .iter()
         .filter(|disk| ImageFormat::Qcow2Thin.is_for(disk.machine()))
-        .map(|disk| base(disk))
+        .map(|disk| backing_disk(disk))
         .collect::<Result<_, _>>()?;
     let task = request.events.start(
         "writing shared images (qcow2)",
@@ -56,15 +56,15 @@ pub(super) fn write(
         let digest = if target.is_missing() {
             let write = |mut file: &fs_err::File| qcow2::write(image, &mut file);
             let write = || write_file(out, &target.name, write);
-            Some(target.timed(&request.events, write)?)
+            Some(target.write_timed(&request.events, write)?)
         } else {
             None
         };
-        files.push(target.done(out, digest)?);
+        files.push(target.finish(out, digest)?);
         task.advance(1);
     }
     task.done();
-    let own = each(
+    let own = write_each(
         request,
         ImageFormat::Qcow2Thin,
         VERSION,
@@ -85,7 +85,7 @@ pub(super) fn write(
     Ok(files)
 }
 
-fn base(shared: &SharedDisk) -> Result<BackingDisk<'_>, AnyError> {
+fn backing_disk(shared: &SharedDisk) -> Result<BackingDisk<'_>, AnyError> {
     let mut key = Hasher::new();
     key.field(VERSION).field(shared.key.as_bytes());
     let name = format!("{BASE}{}.qcow2", key.finish().short()).parse();

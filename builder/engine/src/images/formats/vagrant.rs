@@ -4,8 +4,8 @@
 //! Vagrantfile that disables Vagrant's SSH steps and attaches the VM to the cluster network with
 //! the node's address.
 
-use super::hypervisor::each;
-use super::libvirt::{MEMORY, gateway, host, mac, machine};
+use super::hypervisor::write_each;
+use super::libvirt::{MEMORY, arch_and_machine, configured_gateway, host_address, mac_address};
 use crate::built::BuiltImage;
 use crate::images::assembly::Assembly;
 use crate::images::node_disk::NodeDisk;
@@ -30,16 +30,19 @@ pub(super) fn write(
     let recipe = &request.project.recipe;
     let made = assembly.plan().epoch;
     let write = |one: &NodeDisk<'_>, disk: &DiskImage, mut file: &fs_err::File| {
-        vagrant::write(disk, &settings(recipe, one.node), made, &mut file)
+        vagrant::write(disk, &render_vagrantfile(recipe, one.node), made, &mut file)
     };
     // A node's settings depend on the whole recipe, since the network's gateway may come from any
     // node.
-    let settings = recipe.nodes.iter().map(|node| settings(recipe, node));
+    let settings = recipe
+        .nodes
+        .iter()
+        .map(|node| render_vagrantfile(recipe, node));
     let version = format!(
         "{VERSION} {}",
         Digest::of(settings.collect::<String>().as_bytes())
     );
-    each(
+    write_each(
         request,
         ImageFormat::VagrantLibvirt,
         &version,
@@ -50,8 +53,8 @@ pub(super) fn write(
 }
 
 /// Renders the Vagrantfile for a node's box.
-fn settings(recipe: &Recipe, node: &Node) -> String {
-    let (_, machine) = machine(node.machine().arch);
+fn render_vagrantfile(recipe: &Recipe, node: &Node) -> String {
+    let (_, machine) = arch_and_machine(node.machine().arch);
     format!(
         r#"# {name} of the cluster {cluster}. Your own Vagrantfile comes on top of this one.
 
@@ -86,14 +89,14 @@ end
 "#,
         name = node.name,
         cluster = recipe.cluster.name,
-        network = network(recipe, node),
-        loader = loader(node),
+        network = network_options(recipe, node),
+        loader = firmware_lines(node),
     )
 }
 
 /// Returns the lines that select UEFI firmware, or an empty string if the disk can also boot from a
 /// BIOS.
-fn loader(node: &Node) -> String {
+fn firmware_lines(node: &Node) -> String {
     let file = match (node.image.firmware, node.machine().arch) {
         (Firmware::Hybrid, _) => return String::new(),
         (Firmware::Uefi, Arch::Amd64) => "/usr/share/ovmf/OVMF.fd",
@@ -108,14 +111,15 @@ fn loader(node: &Node) -> String {
 /// Returns the options for the cluster network, named as in `--format libvirt`. Vagrant creates the
 /// network if it is missing, unless the nodes use DHCP or IPv6, which Vagrant's networks do not
 /// support.
-fn network(recipe: &Recipe, node: &Node) -> String {
+fn network_options(recipe: &Recipe, node: &Node) -> String {
     let mut options = vec![
         format!("libvirt__network_name: \"{}\"", recipe.cluster.name),
-        format!("mac: \"{}\"", mac(node)),
+        format!("mac: \"{}\"", mac_address(node)),
     ];
     let is_static = matches!(node.network.addressing, Addressing::Static { .. });
-    if let (true, IpAddr::V4(address), Some(host)) = (is_static, node.address, host(recipe)) {
-        let forward = match gateway(recipe) {
+    if let (true, IpAddr::V4(address), Some(host)) = (is_static, node.address, host_address(recipe))
+    {
+        let forward = match configured_gateway(recipe) {
             Some(_) => "nat",
             None => "none",
         };

@@ -34,7 +34,7 @@ struct Unrecorded {
 
 impl Origin {
     /// Describes a new copy whose files are in `directory`.
-    pub fn of_copy(builtin: &BuiltinRecipe, directory: &ClusterName) -> Result<Self, AnyError> {
+    pub fn for_copy(builtin: &BuiltinRecipe, directory: &ClusterName) -> Result<Self, AnyError> {
         let files =
             list_files(builtin).map(|(path, text)| (path.to_owned(), Digest::of(text.as_bytes())));
         Ok(Self {
@@ -113,7 +113,7 @@ fn recognise_copy(recipe: &Path) -> Option<Origin> {
     let current = (builtin::ALL
         .iter()
         .filter(|builtin| !builtin.files.is_empty()))
-    .filter_map(|builtin| Origin::of_copy(builtin, &builtin.name.parse().ok()?).ok());
+    .filter_map(|builtin| Origin::for_copy(builtin, &builtin.name.parse().ok()?).ok());
     let dir = recipe.with_file_name(directory.as_str());
     let scored = former.copy.into_iter().chain(current).map(|origin| {
         let is_same = |(path, digest): &(&String, &Digest)| {
@@ -129,7 +129,7 @@ fn recognise_copy(recipe: &Path) -> Option<Origin> {
     let original = rename_cluster(&text, directory.as_str(), &origin.recipe).ok()?;
     let builtin = builtin::find(&origin.recipe)?;
     if origin.main == Digest::of(builtin.text.as_bytes()) {
-        origin.main = Origin::of_copy(builtin, &directory).ok()?.main;
+        origin.main = Origin::for_copy(builtin, &directory).ok()?.main;
     } else if origin.main == Digest::of(original.as_bytes()) {
         origin.main = Digest::of(text.as_bytes());
     }

@@ -57,7 +57,7 @@ impl CopyUpdate {
         builtin: &BuiltinRecipe,
     ) -> Result<Self, AnyError> {
         let dir = recipe.with_file_name(origin.directory.as_str());
-        let new_origin = Origin::of_copy(builtin, &origin.directory)?;
+        let new_origin = Origin::for_copy(builtin, &origin.directory)?;
         let files = list_files(builtin).map(|(path, text)| {
             (
                 dir.join(path),

@@ -40,17 +40,17 @@ struct PrivateInput {
 impl PrivateInput {
     /// Returns `None` for a missing file, which a release does not need, and for a pipe, which can
     /// be read only once.
-    fn file(path: &Path, role: &str) -> Option<Self> {
+    fn from_file(path: &Path, role: &str) -> Option<Self> {
         let about = fs_err::metadata(path).ok().filter(|it| it.is_file())?;
         let content = (about.len() <= MAX_SIZE).then(|| fs_err::read(path).ok());
         let content = Zeroizing::new(content.flatten().unwrap_or_default());
         Some(Self {
             identity: Some((about.dev(), about.ino())),
-            ..Self::value(&content, format!("{role} ({})", path.display()))
+            ..Self::from_value(&content, format!("{role} ({})", path.display()))
         })
     }
 
-    fn value(value: &[u8], name: String) -> Self {
+    fn from_value(value: &[u8], name: String) -> Self {
         Self {
             name,
             identity: None,
@@ -68,7 +68,7 @@ impl PrivateInput {
 }
 
 /// Returns the private files, each with its role.
-fn files(project: &Project) -> BTreeMap<PathBuf, String> {
+fn private_files(project: &Project) -> BTreeMap<PathBuf, String> {
     let recipe = &project.recipe;
     let mut files = project.private_files.clone();
     let mut add = |path: PathBuf, role: &str| files.insert(path, role.to_owned());
@@ -77,25 +77,28 @@ fn files(project: &Project) -> BTreeMap<PathBuf, String> {
         add(path, "your logins for web servers");
     }
     if let PkiAuthority::Own { key: Some(key), .. } = &recipe.pki.authority {
-        add(project.beside(key.as_str()), "the key of your CA");
+        add(project.resolve_path(key.as_str()), "the key of your CA");
     }
     if let SecureBoot::Own { files: Some(own) } = &recipe.image.secure_boot {
-        add(project.beside(own.key.as_str()), "your Secure Boot key");
+        add(
+            project.resolve_path(own.key.as_str()),
+            "your Secure Boot key",
+        );
     }
     if let Some(upload) = recipe.snapshots.as_ref().and_then(|it| it.upload.as_ref()) {
-        let path = project.beside(&upload.credentials.to_string());
+        let path = project.resolve_path(&upload.credentials.to_string());
         add(path, "the credentials for snapshots");
     }
     for node in &recipe.nodes {
         for secret in &recipe.secrets {
             if let Some(path) = secret.file(Some(&node.name)) {
                 let role = format!("the secret {}", secret.name);
-                add(project.beside(&path), &role);
+                add(project.resolve_path(&path), &role);
             }
         }
         let wifi = node.network.wifi.as_ref();
         if let Some(PassphraseSource::File(path)) = wifi.map(|wifi| &wifi.passphrase) {
-            let path = project.beside(&path.as_path().to_string_lossy());
+            let path = project.resolve_path(&path.as_path().to_string_lossy());
             add(path, "the Wi-Fi passphrase");
         }
     }
@@ -103,13 +106,13 @@ fn files(project: &Project) -> BTreeMap<PathBuf, String> {
 }
 
 /// Returns the private values that have no file of their own.
-fn values(project: &Project) -> Vec<PrivateInput> {
+fn private_values(project: &Project) -> Vec<PrivateInput> {
     let recipe = &project.recipe;
     let mut values = Vec::new();
     for url in recipe.urls() {
         let name = format!("the credentials of {}", credentials::hide(url));
         let found = credentials::secrets(url);
-        values.extend(found.map(|value| PrivateInput::value(value.as_bytes(), name.clone())));
+        values.extend(found.map(|value| PrivateInput::from_value(value.as_bytes(), name.clone())));
     }
     for wifi in recipe
         .nodes
@@ -120,7 +123,7 @@ fn values(project: &Project) -> Vec<PrivateInput> {
             && let Ok(value) = std::env::var(variable.as_str()).map(Zeroizing::new)
         {
             let name = format!("the Wi-Fi passphrase (${variable})");
-            values.push(PrivateInput::value(value.as_bytes(), name));
+            values.push(PrivateInput::from_value(value.as_bytes(), name));
         }
     }
     values.dedup_by(|a, b| a.value == b.value);
@@ -129,11 +132,11 @@ fn values(project: &Project) -> Vec<PrivateInput> {
 
 impl PrivateInputs {
     pub(crate) fn of(project: &Project) -> Self {
-        let files = files(project);
+        let files = private_files(project);
         let files = files.iter();
-        let files = files.filter_map(|(path, role)| PrivateInput::file(path, role));
+        let files = files.filter_map(|(path, role)| PrivateInput::from_file(path, role));
         Self {
-            inputs: files.chain(values(project)).collect(),
+            inputs: files.chain(private_values(project)).collect(),
             images: project.out_path(),
         }
     }

@@ -62,7 +62,7 @@ impl NodeFile<'_> {
             problem: format!("{path}{} {problem}", from.unwrap_or_default()),
             instead: instead.to_owned(),
         }];
-        match project.underline(&self.node.name, &found) {
+        match project.locate_node_errors(&self.node.name, &found) {
             Some(mistakes) => mistakes.into(),
             None => (Failure::Recipe.error(found[0].problem.clone())).hint(instead.to_owned()),
         }

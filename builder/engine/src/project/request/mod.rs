@@ -7,12 +7,12 @@ pub use published::PublicInputs;
 use crate::lock::{Lock, ScriptProblem};
 use crate::output;
 use crate::output::names::{NameTemplate, OutputNames};
-use crate::plan::{LocalContent, Plan, PlanError, PlanInput, ReleasedLayers};
+use crate::plan::{BuildPlan, LocalContent, PlanError, PlanInput, ReleasedLayers};
 use crate::project::authority::{self, AuthorityFiles};
 use crate::project::base_url::BaseUrl;
 use crate::project::boot_keys;
-use crate::project::epoch::{self, Times};
-use crate::project::expiry::{Expiry, OnExpiry};
+use crate::project::epoch::{self, BuildTimes};
+use crate::project::expiry::{CertificateExpiry, ExpiryPolicy};
 use crate::project::formats;
 use crate::project::local_content;
 use crate::project::own_packages;
@@ -53,7 +53,7 @@ pub struct BuildOptions {
     pub base_url: Option<BaseUrl>,
     /// Overrides the recipe's CA.
     pub authority: AuthorityFiles,
-    pub on_expiry: OnExpiry,
+    pub on_expiry: ExpiryPolicy,
 }
 
 /// The inputs to a request, kept so that it can be recreated after the recipe or lock has been
@@ -69,7 +69,7 @@ pub struct RequestSource<'a> {
 
 impl RequestSource<'_> {
     /// Loads the recipe and reports its warnings.
-    pub fn project(&self) -> Result<Project, ProjectError> {
+    pub fn load_project(&self) -> Result<Project, ProjectError> {
         let project = Project::find(self.recipe)?;
         for warning in project.recipe.warning_messages() {
             self.events.warn(warning);
@@ -78,25 +78,25 @@ impl RequestSource<'_> {
     }
 
     /// Creates a request from the current recipe and lock.
-    pub fn request(&self) -> Result<Request, AnyError> {
-        self.request_for(self.project()?)
+    pub fn request(&self) -> Result<BuildRequest, AnyError> {
+        self.request_for(self.load_project()?)
     }
 
     /// Creates a request for a project whose recipe or lock may not be on disk yet.
-    pub fn request_for(&self, project: Project) -> Result<Request, AnyError> {
-        Request::new(project, self.resources, self.build, self.events.clone())
+    pub fn request_for(&self, project: Project) -> Result<BuildRequest, AnyError> {
+        BuildRequest::new(project, self.resources, self.build, self.events.clone())
     }
 }
 
 /// A resolved build request.
 #[derive(Debug)]
-pub struct Request {
+pub struct BuildRequest {
     pub project: Project,
     pub lock: Lock,
     /// Timestamps for the outputs: the lock's, unless SOURCE_DATE_EPOCH overrides them (see
     /// reproducible-builds.org).
-    pub times: Times,
-    pub expiry: Expiry,
+    pub times: BuildTimes,
+    pub expiry: CertificateExpiry,
     /// Indices of the selected nodes in the recipe.
     wanted: Vec<usize>,
     /// Output formats to write for each node.
@@ -116,7 +116,7 @@ pub struct Request {
     pub events: Events,
 }
 
-impl Request {
+impl BuildRequest {
     /// Resolves all options, without building or writing anything.
     pub fn new(
         mut project: Project,
@@ -128,25 +128,33 @@ impl Request {
         project.private_files.clone_from(&resources.private_files);
         let lock = project.matching_lock()?;
         lock.ids.apply(&mut project.recipe);
-        let wanted = wanted(&project.recipe, &options.nodes)?;
+        let wanted = node_indices(&project.recipe, &options.nodes)?;
         let image = &project.recipe.image;
         let formats = match &options.formats[..] {
             [] => &image.formats[..],
             given => given,
         };
         let nodes: Vec<&Node> = wanted.iter().map(|&at| &project.recipe.nodes[at]).collect();
-        let formats = formats::all(formats, &project.recipe, &nodes, options.base_url.as_ref())?;
+        let formats = formats::with_dependencies(
+            formats,
+            &project.recipe,
+            &nodes,
+            options.base_url.as_ref(),
+        )?;
         formats::check_subnet(&formats, &project.recipe)?;
-        let resources = Resources::of_lock(resources, &project.recipe, &lock, &events)?;
-        own_packages::provide(&project, &lock, &resources)?;
-        let times = Times::checked(&project.recipe, &lock, &events)?;
+        let resources = Resources::for_lock(resources, &project.recipe, &lock, &events)?;
+        own_packages::add_to_store(&project, &lock, &resources)?;
+        let times = BuildTimes::checked_for_recipe(&project.recipe, &lock, &events)?;
         let own_authority = authority::check(&project, &options.authority, times.certificates)?;
-        let expiry = Expiry::new(&project, times.certificates, own_authority);
-        if let Some(warning) = expiry.check(epoch::clock(), options.on_expiry)? {
+        let expiry = CertificateExpiry::new(&project, times.certificates, own_authority);
+        if let Some(warning) = expiry.check(epoch::system_time(), options.on_expiry)? {
             events.warn(warning);
         }
         let out = options.out.clone().unwrap_or_else(|| project.out_path());
-        let template = options.names.clone().or_else(|| output::template(&out));
+        let template = options
+            .names
+            .clone()
+            .or_else(|| output::recorded_template(&out));
         let sources = project.sources()?;
         check_private_files(&project, &sources, &events)?;
         Ok(Self {
@@ -180,7 +188,10 @@ impl Request {
         let local = local_content::read(&project)?;
         let request = Self::shared_parts(project, local, resources, events)?;
         // The shared parts contain no certificates, but a pipeline may be all that still runs.
-        if let Some(warning) = request.expiry.check(epoch::clock(), OnExpiry::Warn)? {
+        if let Some(warning) = request
+            .expiry
+            .check(epoch::system_time(), ExpiryPolicy::Warn)?
+        {
             request.events.warn(warning);
         }
         Ok(request)
@@ -193,8 +204,12 @@ impl Request {
         resources: &ResourceOptions,
         events: Events,
     ) -> Result<Self, AnyError> {
-        let mut request =
-            Self::shared_parts(project, LocalContent::released(layers), resources, events)?;
+        let mut request = Self::shared_parts(
+            project,
+            LocalContent::from_release(layers),
+            resources,
+            events,
+        )?;
         // The SBOM of an older release has its URLs as they are in its lock.
         if let Some(written) = request.project.written_lock()? {
             request.lock.content = written.content;
@@ -209,12 +224,12 @@ impl Request {
         events: Events,
     ) -> Result<Self, AnyError> {
         let lock = project.matching_lock()?;
-        let resources = Resources::of_lock(resources, &project.recipe, &lock, &events)?;
-        own_packages::provide(&project, &lock, &resources)?;
-        let times = Times::checked(&project.recipe, &lock, &events)?;
+        let resources = Resources::for_lock(resources, &project.recipe, &lock, &events)?;
+        own_packages::add_to_store(&project, &lock, &resources)?;
+        let times = BuildTimes::checked_for_recipe(&project.recipe, &lock, &events)?;
         Ok(Self {
             times,
-            expiry: Expiry::new(&project, times.certificates, None),
+            expiry: CertificateExpiry::new(&project, times.certificates, None),
             sources: RecipeFiles::default(),
             local,
             out: project.out_path(),
@@ -313,7 +328,7 @@ impl Request {
 
     /// Returns the composer that builds the node layers and signs their certificates.
     pub fn composer<'a>(&'a self, secret: &'a ClusterSecret) -> Result<Composer<'a>, AnyError> {
-        authority::composer(
+        authority::create_composer(
             &self.project,
             &self.authority,
             secret,
@@ -332,12 +347,12 @@ impl Request {
 
     /// Returns the keys that sign the boot files, or `None` if Debian's signatures are used.
     pub fn boot_keys(&self, secret: &ClusterSecret) -> Result<Option<Arc<BootKeys>>, AnyError> {
-        boot_keys::of_secret(&self.project, &self.lock, secret)
+        boot_keys::from_secret(&self.project, &self.lock, secret)
     }
 
     /// Plans the build.
-    pub fn plan(&self) -> Result<Plan, PlanError> {
-        Plan::new(&PlanInput {
+    pub fn plan(&self) -> Result<BuildPlan, PlanError> {
+        BuildPlan::new(&PlanInput {
             recipe: &self.project.recipe,
             lock: &self.lock,
             epoch: self.times.now,
@@ -351,7 +366,7 @@ impl Request {
     }
 }
 
-fn wanted(recipe: &Recipe, names: &[String]) -> Result<Vec<usize>, AnyError> {
+fn node_indices(recipe: &Recipe, names: &[String]) -> Result<Vec<usize>, AnyError> {
     if names.is_empty() {
         return Ok((0..recipe.nodes.len()).collect());
     }

@@ -1,8 +1,8 @@
 //! The public versions of the recipe and lock that are included in a release.
 
-use super::Request;
+use super::BuildRequest;
 use crate::lock::{Lock, PinnedIds};
-use crate::plan::{Plan, PlanInput};
+use crate::plan::{BuildPlan, PlanInput};
 use crate::project::ProjectError;
 use imgbuild_base::{AnyError, Failure, credentials};
 use imgbuild_recipe::{Recipe, public_recipe};
@@ -15,7 +15,7 @@ pub struct PublicInputs {
     pub lock: String,
 }
 
-impl Request {
+impl BuildRequest {
     /// Strips the recipe down to the settings that affect the shared parts, and checks that it
     /// still builds the same parts.
     pub fn public_inputs(&self) -> Result<PublicInputs, AnyError> {
@@ -42,8 +42,8 @@ impl Request {
                     .while_doing("removing private settings from the release's recipe")
                     .hint("this is a bug in imgbuild: report it with the output of `imgbuild show NAME`")
             })?;
-        self.warn_of_debconf_passwords();
-        self.warn_of_queries();
+        self.warn_about_debconf_passwords();
+        self.warn_about_queries();
         Ok(public)
     }
 
@@ -66,8 +66,8 @@ impl Request {
         Ok(())
     }
 
-    fn plan_for(&self, recipe: &Recipe) -> Result<Plan, AnyError> {
-        Ok(Plan::new(&PlanInput {
+    fn plan_for(&self, recipe: &Recipe) -> Result<BuildPlan, AnyError> {
+        Ok(BuildPlan::new(&PlanInput {
             recipe,
             lock: &self.lock,
             epoch: self.times.now,
@@ -81,7 +81,7 @@ impl Request {
     }
 
     /// Warns about the parts of queries that were not recognised as credentials.
-    fn warn_of_queries(&self) {
+    fn warn_about_queries(&self) {
         for download in &self.lock.content.downloads {
             let kept = Vec::from_iter(credentials::kept_parameters(&download.url));
             if !kept.is_empty() {
@@ -97,7 +97,7 @@ impl Request {
 
     /// Warns about passwords in debconf answers. The answers affect the base layer, so they cannot
     /// be omitted.
-    fn warn_of_debconf_passwords(&self) {
+    fn warn_about_debconf_passwords(&self) {
         let questions: BTreeSet<_> = self
             .project
             .recipe

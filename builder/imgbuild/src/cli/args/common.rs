@@ -10,7 +10,7 @@ use clap::{ArgMatches, Args};
 use imgbuild_engine::output::names::NameTemplate;
 use imgbuild_engine::project::authority::AuthorityFiles;
 use imgbuild_engine::project::base_url::BaseUrl;
-use imgbuild_engine::project::expiry::OnExpiry;
+use imgbuild_engine::project::expiry::ExpiryPolicy;
 use imgbuild_engine::project::request::BuildOptions;
 use imgbuild_engine::project::secret::SecretOptions;
 use imgbuild_engine::resources::ResourceOptions;
@@ -235,12 +235,12 @@ pub(crate) struct BuildArgs {
 
     /// Set by the commands that accept expired certificates.
     #[arg(skip)]
-    pub(crate) on_expiry: OnExpiry,
+    pub(crate) on_expiry: ExpiryPolicy,
 }
 
 impl BuildArgs {
     /// Returns the arguments with a different treatment of expired certificates.
-    pub(crate) fn with_expiry(&self, on_expiry: OnExpiry) -> Self {
+    pub(crate) fn with_expiry(&self, on_expiry: ExpiryPolicy) -> Self {
         Self {
             on_expiry,
             ..self.clone()
@@ -272,11 +272,11 @@ pub(crate) struct ExpiryArgs {
 }
 
 impl ExpiryArgs {
-    pub(crate) const fn policy(&self) -> OnExpiry {
+    pub(crate) const fn policy(&self) -> ExpiryPolicy {
         if self.allow_expired {
-            OnExpiry::Warn
+            ExpiryPolicy::Warn
         } else {
-            OnExpiry::RefuseUnlessAllowed
+            ExpiryPolicy::RefuseUnlessAllowed
         }
     }
 }

@@ -4,7 +4,7 @@ use super::common::{BuildArgs, KeyArgs};
 use super::complete;
 use super::values::number;
 use clap::{Args, ValueEnum};
-use imgbuild_engine::output::node_history::Former;
+use imgbuild_engine::output::node_history::FormerIdentity;
 use imgbuild_operate::deploy::{DeployGoal, DeployOptions, DeployScope};
 use imgbuild_operate::member::MemberChange;
 use imgbuild_operate::renew::{RenewOptions, ReplaceCa};
@@ -195,7 +195,7 @@ pub(crate) struct DeployArgs {
 
     /// A node's former address or name, if no build has recorded it; can be repeated.
     #[arg(long, value_name = "NODE=FORMER", requires = "moves", value_parser = parse_former)]
-    pub(crate) moved_from: Vec<(String, Former)>,
+    pub(crate) moved_from: Vec<(String, FormerIdentity)>,
 
     /// Reboot each changed node, even if restarting its units would be enough.
     #[arg(long)]
@@ -232,7 +232,7 @@ pub(crate) struct DeployArgs {
     pub(crate) rollback_after: u64,
 }
 
-fn parse_former(text: &str) -> Result<(String, Former), String> {
+fn parse_former(text: &str) -> Result<(String, FormerIdentity), String> {
     let (node, former) = text
         .split_once('=')
         .ok_or("expected NODE=ADDRESS or NODE=NAME, such as etcd-0=192.168.1.10")?;

@@ -6,23 +6,23 @@ use crate::messages::Message;
 use crate::messages::cache::{Audit, Audited};
 use crate::terminal::Terminal;
 use imgbuild_base::{Failure, counted};
-use imgbuild_engine::checks::audit::{self, Sample};
+use imgbuild_engine::checks::audit::{self, AuditSample};
 use imgbuild_engine::project::Project;
-use imgbuild_engine::project::expiry::OnExpiry;
-use imgbuild_engine::project::request::{BuildOptions, Request};
+use imgbuild_engine::project::expiry::ExpiryPolicy;
+use imgbuild_engine::project::request::{BuildOptions, BuildRequest};
 
 /// Runs `imgbuild cache audit`.
 pub(super) fn audit(
     terminal: &Terminal,
     global: &GlobalArgs,
     name: &str,
-    sample: &Sample,
+    sample: &AuditSample,
 ) -> Result<()> {
-    let request = Request::new(
+    let request = BuildRequest::new(
         Project::find(name)?,
         &global.resources()?,
         &BuildOptions {
-            on_expiry: OnExpiry::Warn,
+            on_expiry: ExpiryPolicy::Warn,
             ..BuildOptions::default()
         },
         terminal.events(),

@@ -10,7 +10,7 @@ use crate::settings::UserSettings;
 use crate::terminal::Terminal;
 use imgbuild_base::{ByteSize, Failure, counted, with_causes};
 use imgbuild_cache::{AddressError, Cache, CacheAddress, CacheContents, CacheOptions};
-use imgbuild_engine::checks::audit::Sample;
+use imgbuild_engine::checks::audit::AuditSample;
 use imgbuild_engine::resources::{self, ResourceOptions};
 use imgbuild_store::Store;
 use std::sync::Arc;
@@ -80,7 +80,7 @@ pub(super) fn cache(
     match command {
         CacheCommand::Revoke { key } => return revoke(terminal, global, key),
         CacheCommand::Audit { name, sample, seed } => {
-            let sample = Sample {
+            let sample = AuditSample {
                 count: *sample,
                 seed: seed.clone(),
             };

@@ -14,8 +14,8 @@ use imgbuild_engine::fleet::{self, Fleet, Shard, ShardError};
 use imgbuild_engine::images::assembly::Assembly;
 use imgbuild_engine::output::gitignore::{PrivateFile, keep_out_of_git};
 use imgbuild_engine::project::Project;
-use imgbuild_engine::project::expiry::OnExpiry;
-use imgbuild_engine::project::request::{BuildOptions, Request};
+use imgbuild_engine::project::expiry::ExpiryPolicy;
+use imgbuild_engine::project::request::{BuildOptions, BuildRequest};
 use imgbuild_engine::resources::ResourceOptions;
 use imgbuild_publish::release::{self, ReleaseRequest};
 use std::path::{Path, PathBuf};
@@ -72,7 +72,7 @@ fn build(terminal: &Terminal, global: &GlobalArgs, args: &FleetBuildArgs) -> Res
     if !args.public {
         keep_out_of_git(PrivateFile::Directory(&args.out), &terminal.events());
     }
-    let own = fleet.part(shard);
+    let own = fleet.shard_projects(shard);
     for project in &own {
         let out = args.out.join(project.name());
         let began = Instant::now();
@@ -88,7 +88,7 @@ fn build(terminal: &Terminal, global: &GlobalArgs, args: &FleetBuildArgs) -> Res
             began.elapsed().as_secs_f64()
         ));
     }
-    let record = fleet.record(shard, &args.out)?;
+    let record = fleet.write_record(shard, &args.out)?;
     terminal.summary(&format!(
         "shard {shard}: built {}; once all shards are done: imgbuild fleet check {}",
         counted(own.len(), "cluster"),
@@ -113,10 +113,10 @@ fn build_one(
     let options = BuildOptions {
         out: Some(out),
         secret: args.opening.options(None),
-        on_expiry: OnExpiry::Warn,
+        on_expiry: ExpiryPolicy::Warn,
         ..BuildOptions::default()
     };
-    let request = Request::new(project.clone(), resources, &options, terminal.events())?;
+    let request = BuildRequest::new(project.clone(), resources, &options, terminal.events())?;
     let built = build::build(&request)?;
     let (secret, is_new) = &built.secret;
     if *is_new {
@@ -137,7 +137,7 @@ fn publish(
     project: &Project,
     out: PathBuf,
 ) -> Result<usize> {
-    let build = Request::without_secrets(project.clone(), resources, terminal.events())?;
+    let build = BuildRequest::without_secrets(project.clone(), resources, terminal.events())?;
     let released = release::release(&ReleaseRequest {
         boot_keys: None,
         build,

@@ -33,7 +33,7 @@ pub(super) fn plan(
 }
 
 fn part(fleet: &Fleet, shard: Shard) -> messages::fleet::PlannedShard {
-    let own = fleet.part(shard);
+    let own = fleet.shard_projects(shard);
     let names = own.iter().map(|project| project.name().to_owned());
     messages::fleet::PlannedShard {
         shard: shard.to_string(),

@@ -2,7 +2,7 @@
 
 use super::states::{self, lines};
 use imgbuild_base::{AnyError, Untrusted, quoted};
-use imgbuild_engine::built::Built;
+use imgbuild_engine::built::BuildOutput;
 use imgbuild_lab::Lab;
 
 const HELP: &str = "\
@@ -22,7 +22,7 @@ pub(super) const CONSOLES: &str = "consoles";
 const LINES: usize = 40;
 
 /// Runs a command line and returns a human-readable reply.
-pub(super) fn act(lab: &mut Lab, built: &Built, line: &str) -> Result<String, String> {
+pub(super) fn act(lab: &mut Lab, built: &BuildOutput, line: &str) -> Result<String, String> {
     let words: Vec<&str> = line.split_whitespace().collect();
     let done = match words.as_slice() {
         ["help"] => return Ok(HELP.to_owned()),
@@ -59,7 +59,7 @@ pub(super) fn console(lab: &Lab, node: &str) -> Result<String, AnyError> {
 
 /// Returns the text on a node's screen, with control characters escaped, and the path of a
 /// screenshot.
-fn screen(lab: &mut Lab, built: &Built, node: &str) -> Result<String, String> {
+fn screen(lab: &mut Lab, built: &BuildOutput, node: &str) -> Result<String, String> {
     let dir = built.out.join(CONSOLES);
     fs_err::create_dir_all(&dir).map_err(|error| error.to_string())?;
     let picture = dir.join(format!("{node}.png"));
@@ -79,7 +79,7 @@ fn logs(lab: &mut Lab, node: &str, unit: Option<&str>) -> Result<String, String>
     })
 }
 
-fn env(lab: &mut Lab, built: &Built) -> String {
+fn env(lab: &mut Lab, built: &BuildOutput) -> String {
     let endpoints = states::endpoints(&lab.status());
     if endpoints.is_empty() {
         return "the recipe has no etcd".to_owned();

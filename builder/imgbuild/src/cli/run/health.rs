@@ -3,7 +3,7 @@
 use super::states;
 use crate::failure::Result;
 use crate::interrupt;
-use imgbuild_engine::project::request::Request;
+use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_lab::{AgentQuery, Lab, NodeStatus, Phase};
 use imgbuild_operate::cluster_access::ClusterAccess;
 use imgbuild_operate::data_loss;
@@ -35,7 +35,7 @@ enum Route<'a> {
 }
 
 pub(super) struct HealthMonitor<'a> {
-    request: &'a Request,
+    request: &'a BuildRequest,
     /// Only if a node is reached over ssh.
     access: Option<ClusterAccess>,
     verdict: Verdict,
@@ -45,7 +45,7 @@ pub(super) struct HealthMonitor<'a> {
 }
 
 impl<'a> HealthMonitor<'a> {
-    pub(super) fn new(request: &'a Request, lab: &Lab) -> Result<Self> {
+    pub(super) fn new(request: &'a BuildRequest, lab: &Lab) -> Result<Self> {
         let mut boards = request.nodes();
         boards.retain(|node| !lab.can_ask_agent(node.name.as_str()));
         for node in &boards {

@@ -5,8 +5,8 @@ use crate::cli::args::{AcceleratorArg, FirmwareArg, ImitatedMachine, NetworkOpti
 use crate::failure::Result;
 use imgbuild_base::Failure;
 use imgbuild_cluster::disks::derive_test_serial;
-use imgbuild_engine::built::Built;
-use imgbuild_engine::project::request::Request;
+use imgbuild_engine::built::BuildOutput;
+use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_lab::gateway::Forward;
 use imgbuild_lab::switch::{NetworkRules, Reach};
 use imgbuild_lab::{self as lab, Accelerator, Emulation, FirmwareKeys, Hardware};
@@ -22,8 +22,8 @@ use std::path::PathBuf;
 /// Returns the lab specification for the given options.
 pub(super) fn spec(
     args: &RunArgs,
-    request: &Request,
-    built: &Built,
+    request: &BuildRequest,
+    built: &BuildOutput,
     work: PathBuf,
 ) -> Result<LabSpec> {
     let recipe = &built.recipe;
@@ -37,7 +37,10 @@ pub(super) fn spec(
         .iter()
         .filter(|image| image.format == ImageFormat::Img)
         .filter_map(|image| {
-            let node = recipe.nodes.iter().find(|node| image.is_of(&node.name))?;
+            let node = recipe
+                .nodes
+                .iter()
+                .find(|node| image.belongs_to(&node.name))?;
             Some((node, image.path.clone()))
         })
         .collect();
@@ -65,7 +68,7 @@ pub(super) fn spec(
 
 /// Returns a node's machine: the last `--machine` for that node, otherwise the last one for all
 /// nodes. The latter is skipped if it fits only other nodes.
-fn choice(args: &RunArgs, request: &Request, node: &Node) -> ImitatedMachine {
+fn choice(args: &RunArgs, request: &BuildRequest, node: &Node) -> ImitatedMachine {
     let last_first = || args.machine.iter().rev();
     let own = last_first().find(|choice| choice.node.as_deref() == Some(node.name.as_str()));
     let applies =
@@ -77,11 +80,11 @@ fn choice(args: &RunArgs, request: &Request, node: &Node) -> ImitatedMachine {
 
 /// Whether an option for all nodes applies to `node`. One that fits no node applies to each, so
 /// that it is reported.
-fn applies_to(request: &Request, node: &Node, fits: impl Fn(Machine) -> bool) -> bool {
+fn applies_to(request: &BuildRequest, node: &Node, fits: impl Fn(Machine) -> bool) -> bool {
     fits(node.machine()) || !request.nodes().iter().any(|other| fits(other.machine()))
 }
 
-fn machine(args: &RunArgs, request: &Request, node: &Node) -> Result<MachineKind> {
+fn machine(args: &RunArgs, request: &BuildRequest, node: &Node) -> Result<MachineKind> {
     let Machine { board, arch } = node.machine();
     let machine = choice(args, request, node);
     let asked = args.firmware.filter(|asked| {
@@ -129,7 +132,7 @@ fn machine(args: &RunArgs, request: &Request, node: &Node) -> Result<MachineKind
 
 /// Returns the network rules of the nodes' platform. Nodes on different platforms share a plain
 /// Ethernet.
-fn rules(args: &RunArgs, request: &Request) -> NetworkRules {
+fn rules(args: &RunArgs, request: &BuildRequest) -> NetworkRules {
     let mut all = request
         .nodes()
         .into_iter()
@@ -163,7 +166,7 @@ fn firmware(start: FirmwareArg) -> lab::MachineFirmware {
 }
 
 /// Rejects configurations that cannot run, before anything is built.
-pub(in crate::cli) fn check(args: &RunArgs, request: &Request) -> Result<()> {
+pub(in crate::cli) fn check(args: &RunArgs, request: &BuildRequest) -> Result<()> {
     let nodes = request.nodes();
     let machines = args
         .machine
@@ -207,7 +210,7 @@ pub(in crate::cli) fn check(args: &RunArgs, request: &Request) -> Result<()> {
 /// Converts a recipe node to a lab node.
 fn lab_node(
     args: &RunArgs,
-    request: &Request,
+    request: &BuildRequest,
     node: &Node,
     image: PathBuf,
     reach: Reach,
@@ -271,7 +274,7 @@ fn lab_node(
     })
 }
 
-fn unlock(request: &Request, node: &Node) -> Result<Option<Unlock>> {
+fn unlock(request: &BuildRequest, node: &Node) -> Result<Option<Unlock>> {
     Ok(match node.image.encrypt {
         Encryption::No => None,
         Encryption::Tpm2 => Some(Unlock::Tpm),

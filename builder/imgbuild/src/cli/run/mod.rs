@@ -23,9 +23,9 @@ use actions::{CONSOLES, act};
 use control::PendingCommand;
 use health::{HealthMonitor, Verdict};
 use imgbuild_base::{AnyError, Failure, counted, quoted};
-use imgbuild_engine::built::Built;
+use imgbuild_engine::built::BuildOutput;
 use imgbuild_engine::project::Project;
-use imgbuild_engine::project::request::Request;
+use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_lab::{Lab, NodeStatus};
 use imgbuild_operate::addresses::LocalCluster;
 use page::LabPage;
@@ -45,8 +45,8 @@ pub(super) fn run(
     terminal: &Terminal,
     global: &GlobalArgs,
     args: &RunArgs,
-    request: &Request,
-    built: &Built,
+    request: &BuildRequest,
+    built: &BuildOutput,
 ) -> Result<()> {
     match run_cluster(terminal, global, args, request, built)? {
         0 => Ok(()),
@@ -61,8 +61,8 @@ fn run_cluster(
     terminal: &Terminal,
     global: &GlobalArgs,
     args: &RunArgs,
-    request: &Request,
-    built: &Built,
+    request: &BuildRequest,
+    built: &BuildOutput,
 ) -> Result<i32> {
     interrupt::defer_interrupts();
     let scratch = tempfile::Builder::new().prefix("imgbuild-").tempdir()?;
@@ -92,7 +92,7 @@ fn run_cluster(
 /// The machines, and everything that shows or controls them.
 struct RunningCluster<'a> {
     terminal: &'a Terminal,
-    built: &'a Built,
+    built: &'a BuildOutput,
     page: LabPage,
     _addresses: Option<LocalCluster>,
     view: View,
@@ -105,7 +105,7 @@ impl<'a> RunningCluster<'a> {
     fn start(
         terminal: &'a Terminal,
         args: &RunArgs,
-        built: &'a Built,
+        built: &'a BuildOutput,
         mut lab: Lab,
     ) -> Result<Self> {
         let names: Vec<String> = lab.names().map(ToString::to_string).collect();
@@ -249,7 +249,7 @@ pub(super) fn attach(terminal: &Terminal, args: &RunArgs) -> Result<()> {
 
 /// Publishes the members' addresses for other commands to find.
 fn publish_addresses(
-    built: &Built,
+    built: &BuildOutput,
     status: &[NodeStatus],
 ) -> std::io::Result<Option<LocalCluster>> {
     LocalCluster::publish(&built.out, &states::addresses(status))

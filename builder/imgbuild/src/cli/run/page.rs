@@ -8,7 +8,7 @@ use super::control::{self, PendingCommand};
 use super::{actions, states};
 use crate::cli::status;
 use crate::messages::run;
-use imgbuild_engine::built::Built;
+use imgbuild_engine::built::BuildOutput;
 use imgbuild_engine::project::epoch;
 use imgbuild_lab::{Lab, NodeStatus};
 use imgbuild_operate::access::Credentials;
@@ -87,7 +87,7 @@ impl LabPage {
     /// means that no other process is running the same images, so `--attach` should connect to this
     /// one.
     pub(super) fn serve(
-        built: &Built,
+        built: &BuildOutput,
         status: &[NodeStatus],
         commands: Sender<PendingCommand>,
         is_first: bool,
@@ -175,7 +175,7 @@ fn private(path: &std::path::Path, text: &str) -> io::Result<()> {
 }
 
 /// Polls the members' status for as long as the page is served.
-fn watch_members(built: &Built, status: &[NodeStatus], board: &Arc<Dashboard>) {
+fn watch_members(built: &BuildOutput, status: &[NodeStatus], board: &Arc<Dashboard>) {
     let client = Credentials::read(&built.admin).ok();
     let Some(client) = client.and_then(|credentials| EtcdClient::new(&credentials).ok()) else {
         return;
@@ -195,7 +195,7 @@ fn watch_members(built: &Built, status: &[NodeStatus], board: &Arc<Dashboard>) {
                     recipe: &name,
                     upkeep: &upkeep,
                     administrator_until: None,
-                    now: epoch::clock(),
+                    now: epoch::system_time(),
                 };
                 let seen = status::check_status(&survey, &[], expected);
                 let seen = serde_json::to_value(seen).unwrap_or_default();

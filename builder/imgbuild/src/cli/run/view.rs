@@ -4,7 +4,7 @@ use super::states;
 use crate::messages::{self, Message};
 use crate::terminal::Terminal;
 use imgbuild_base::quoted;
-use imgbuild_engine::built::Built;
+use imgbuild_engine::built::BuildOutput;
 use imgbuild_lab::NodeStatus;
 use indicatif::{ProgressBar, ProgressStyle};
 use std::collections::BTreeMap;
@@ -21,7 +21,7 @@ pub(super) struct View {
 }
 
 impl View {
-    pub(super) fn new(terminal: &Terminal, built: &Built) -> Self {
+    pub(super) fn new(terminal: &Terminal, built: &BuildOutput) -> Self {
         Self {
             terminal: terminal.clone(),
             bars: BTreeMap::new(),

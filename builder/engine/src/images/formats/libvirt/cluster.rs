@@ -33,7 +33,7 @@ pub(super) struct LibvirtCluster<'a> {
 
 /// Returns a node's MAC address: the configured one, or one derived from the node's name as in
 /// `imgbuild run`.
-pub(in crate::images::formats) fn mac(node: &Node) -> String {
+pub(in crate::images::formats) fn mac_address(node: &Node) -> String {
     let octets = node
         .network
         .first_mac()
@@ -43,7 +43,9 @@ pub(in crate::images::formats) fn mac(node: &Node) -> String {
 }
 
 /// Returns libvirt's architecture name and machine type.
-pub(in crate::images::formats) const fn machine(arch: Arch) -> (&'static str, &'static str) {
+pub(in crate::images::formats) const fn arch_and_machine(
+    arch: Arch,
+) -> (&'static str, &'static str) {
     match arch {
         Arch::Amd64 => ("x86_64", "q35"),
         Arch::Arm64 => ("aarch64", "virt"),
@@ -57,7 +59,7 @@ impl LibvirtGuest<'_> {
     }
 
     /// Returns the name of the guest's volume in the storage pool.
-    pub(super) fn volume(&self, cluster: &LibvirtCluster<'_>) -> String {
+    pub(super) fn volume_name(&self, cluster: &LibvirtCluster<'_>) -> String {
         format!("{}.{}", self.name, cluster.driver)
     }
 }

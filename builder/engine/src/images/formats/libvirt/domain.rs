@@ -1,13 +1,13 @@
 //! Domain XML for a node's VM (libvirt's `formatdomain`).
 
-use super::cluster::{LibvirtCluster, LibvirtGuest, MEMORY, POOL, machine};
+use super::cluster::{LibvirtCluster, LibvirtGuest, MEMORY, POOL, arch_and_machine};
 
 const TPM: &str = r#"    <tpm>
       <backend type="emulator" version="2.0"/>
     </tpm>
 "#;
 
-fn firmware(cluster: &LibvirtCluster<'_>) -> String {
+fn firmware_xml(cluster: &LibvirtCluster<'_>) -> String {
     if cluster.firmware.is_empty() {
         return String::new();
     }
@@ -22,7 +22,7 @@ fn firmware(cluster: &LibvirtCluster<'_>) -> String {
 /// Renders the domain: virtio disk and network, a serial console and no display. libvirt picks a
 /// UEFI firmware that can boot the images.
 pub(super) fn xml(cluster: &LibvirtCluster<'_>, guest: &LibvirtGuest<'_>) -> String {
-    let (arch, machine) = machine(guest.node.machine().arch);
+    let (arch, machine) = arch_and_machine(guest.node.machine().arch);
     format!(
         r#"<domain type="kvm">
   <name>{name}</name>
@@ -56,10 +56,10 @@ pub(super) fn xml(cluster: &LibvirtCluster<'_>, guest: &LibvirtGuest<'_>) -> Str
 </domain>
 "#,
         name = guest.name,
-        features = firmware(cluster),
+        features = firmware_xml(cluster),
         tpm = if guest.has_tpm() { TPM } else { "" },
         driver = cluster.driver,
-        volume = guest.volume(cluster),
+        volume = guest.volume_name(cluster),
         mac = guest.mac,
         network = cluster.name,
     )

@@ -15,15 +15,15 @@ use crate::built::BuiltImage;
 use crate::images::assembly::Assembly;
 use crate::output::OutDir;
 use crate::project::formats;
-use crate::project::request::Request;
+use crate::project::request::BuildRequest;
 use cluster::{LibvirtCluster, LibvirtGuest};
 use imgbuild_base::{AnyError, Digest, Failure};
 use imgbuild_recipe::resolved::{ImageFormat, Node};
 use rayon::prelude::*;
 use std::io::Write as _;
 
-pub(super) use cluster::{MEMORY, mac, machine};
-pub(super) use network::{gateway, host};
+pub(super) use cluster::{MEMORY, arch_and_machine, mac_address};
+pub(super) use network::{configured_gateway, host_address};
 
 pub(super) const DIRECTORY: &str = "libvirt/";
 pub(super) const NETWORK: &str = "network.xml";
@@ -35,11 +35,11 @@ pub(super) fn write(
     out: &mut OutDir,
 ) -> Result<Vec<BuiltImage>, AnyError> {
     let request = assembly.request();
-    let format = formats::for_libvirt(&request.formats);
-    let cluster = cluster(request, format, images)?;
+    let format = formats::libvirt_format(&request.formats);
+    let cluster = describe_cluster(request, format, images)?;
     let mut texts = vec![
         (None, NETWORK.to_owned(), network::xml(&cluster)),
-        (None, SCRIPT.to_owned(), script::text(&cluster)),
+        (None, SCRIPT.to_owned(), script::render(&cluster)),
     ];
     for guest in &cluster.guests {
         let name = format!("{}.domain.xml", guest.node.name);
@@ -65,11 +65,11 @@ pub(super) fn write(
         })
         .collect::<std::io::Result<_>>()?;
     let targets = files.into_iter().map(|(target, _)| target).collect();
-    target::all_done(targets, digests, out)
+    target::finish_all(targets, digests, out)
 }
 
-fn cluster<'a>(
-    request: &'a Request,
+fn describe_cluster<'a>(
+    request: &'a BuildRequest,
     format: Option<ImageFormat>,
     images: &'a [BuiltImage],
 ) -> Result<LibvirtCluster<'a>, AnyError> {
@@ -84,7 +84,7 @@ fn cluster<'a>(
     let guest = |node: &&'a Node| {
         let image = of_format
             .iter()
-            .find(|image| image.is_of(&node.name))
+            .find(|image| image.belongs_to(&node.name))
             .ok_or_else(|| {
                 Failure::Other.error(format!("{} has no image for libvirt", node.name))
             })?;
@@ -92,7 +92,7 @@ fn cluster<'a>(
             node,
             image: &image.name,
             name: format!("{name}-{}", node.name),
-            mac: mac(node),
+            mac: mac_address(node),
         })
     };
     Ok(LibvirtCluster {

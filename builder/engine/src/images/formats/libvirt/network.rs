@@ -9,16 +9,16 @@ use std::net::IpAddr;
 /// address and performs NAT. Otherwise the network is isolated, and the host takes a free address
 /// so that it can reach the nodes. DHCP nodes are leased the addresses in the recipe.
 pub(super) fn xml(cluster: &LibvirtCluster<'_>) -> String {
-    let gateway = gateway(cluster.recipe);
+    let gateway = configured_gateway(cluster.recipe);
     let forward = match gateway {
         Some(_) => "  <forward mode=\"nat\"/>\n",
         None => "",
     };
-    let host = host(cluster.recipe);
+    let host = host_address(cluster.recipe);
     let ip = host
         .zip(cluster.recipe.subnet)
         .map_or_else(String::new, |(host, subnet)| {
-            ip(cluster, host, subnet.prefix_len())
+            ip_xml(cluster, host, subnet.prefix_len())
         });
     format!(
         "<network>\n  <name>{}</name>\n{forward}{ip}</network>\n",
@@ -27,12 +27,12 @@ pub(super) fn xml(cluster: &LibvirtCluster<'_>) -> String {
 }
 
 /// Returns the host's address in the cluster network.
-pub(in crate::images::formats) fn host(recipe: &Recipe) -> Option<IpAddr> {
-    gateway(recipe).or_else(|| free_address(recipe))
+pub(in crate::images::formats) fn host_address(recipe: &Recipe) -> Option<IpAddr> {
+    configured_gateway(recipe).or_else(|| free_address(recipe))
 }
 
 /// Returns the nodes' configured gateway, if it is in their subnet.
-pub(in crate::images::formats) fn gateway(recipe: &Recipe) -> Option<IpAddr> {
+pub(in crate::images::formats) fn configured_gateway(recipe: &Recipe) -> Option<IpAddr> {
     recipe
         .nodes
         .iter()
@@ -54,7 +54,7 @@ fn free_address(recipe: &Recipe) -> Option<IpAddr> {
         .find(|address| !taken(address))
 }
 
-fn ip(cluster: &LibvirtCluster<'_>, host: IpAddr, prefix: u8) -> String {
+fn ip_xml(cluster: &LibvirtCluster<'_>, host: IpAddr, prefix: u8) -> String {
     let family = match host {
         IpAddr::V4(_) => "ipv4",
         IpAddr::V6(_) => "ipv6",

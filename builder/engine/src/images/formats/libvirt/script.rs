@@ -1,10 +1,10 @@
 //! A shell script that creates the network, disks and VMs from a build's output.
 
-use super::cluster::{LibvirtCluster, MEMORY, machine};
+use super::cluster::{LibvirtCluster, MEMORY, arch_and_machine};
 use std::fmt::Write as _;
 
 /// Renders the script. Names contain only letters, digits, `-` and `.`, so they need no quoting.
-pub(super) fn text(cluster: &LibvirtCluster<'_>) -> String {
+pub(super) fn render(cluster: &LibvirtCluster<'_>) -> String {
     let name = cluster.name;
     let mut text = format!(
         r#"#!/bin/sh
@@ -34,7 +34,12 @@ volume() {{
         let _ = writeln!(text, "volume {base} {base}");
     }
     for guest in &cluster.guests {
-        let _ = writeln!(text, "volume {} {}", guest.image, guest.volume(cluster));
+        let _ = writeln!(
+            text,
+            "volume {} {}",
+            guest.image,
+            guest.volume_name(cluster)
+        );
     }
     // Refresh the pool so that libvirt detects the uploaded content.
     text.push_str("virsh pool-refresh \"$pool\"\n");
@@ -47,7 +52,7 @@ volume() {{
         );
     }
     for guest in &cluster.guests {
-        let (arch, machine) = machine(guest.node.machine().arch);
+        let (arch, machine) = arch_and_machine(guest.node.machine().arch);
         let _ = write!(
             text,
             r#"
@@ -59,7 +64,7 @@ virt-install --name {guest} --import --noautoconsole \
     --rng /dev/urandom --graphics none --console pty{tpm}
 "#,
             guest = guest.name,
-            volume = guest.volume(cluster),
+            volume = guest.volume_name(cluster),
             driver = cluster.driver,
             mac = guest.mac,
             tpm = if guest.has_tpm() {

@@ -17,7 +17,7 @@ fn with_cluster<T>(
         node,
         image: "image",
         name: format!("home-{}", node.name),
-        mac: mac(node),
+        mac: mac_address(node),
     });
     use_it(&LibvirtCluster {
         recipe: &recipe,
@@ -43,7 +43,7 @@ fn secure_boot_is_disabled_only_without_a_signed_loader() {
         let texts = with_cluster(RECIPE, secure_boot, |cluster| {
             [
                 domain::xml(cluster, &cluster.guests[0]),
-                script::text(cluster),
+                script::render(cluster),
             ]
         });
         for text in texts {
