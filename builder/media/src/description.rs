@@ -1,19 +1,19 @@
 //! Builds and compares the disk descriptions in a release manifest.
 
-use crate::opened::{OpenDiskError, Opened};
+use crate::opened::{OpenDiskError, OpenedDisk};
 use imgbuild_attest::manifest::{BootFile, BootRecord, DiskRecord, PartitionRecord};
 use imgbuild_base::Digest;
 use imgbuild_formats::source::Source;
 
 /// Builds the manifest record for a disk with the digest `sha256`.
 pub fn describe(disk: &impl Source, sha256: Digest) -> Result<DiskRecord, OpenDiskError> {
-    let opened = Opened::new(disk)?;
+    let opened = OpenedDisk::new(disk)?;
     let ranges = opened.partitions().ranges();
-    let about = opened.volume()?;
+    let about = opened.volume_info()?;
     let files = opened.files().map(|(path, content)| {
         let file = BootFile {
             size: content.size().get(),
-            sha256: opened.digest(content)?,
+            sha256: opened.hash_file(content)?,
         };
         Ok((path.to_string(), file))
     });

@@ -1,8 +1,8 @@
 //! Identifies an image or card from its contents alone, without a recipe, lock or secret.
 
 use crate::medium::Medium;
-use crate::opened::{ENCRYPTED_NODE, FoundLayer, Opened};
-use crate::signatures::Signatures;
+use crate::opened::{ENCRYPTED_NODE, FoundLayer, OpenedDisk};
+use crate::signatures::DiskSignatures;
 use imgbuild_base::{
     AnyError, Arch, ByteSize, Digest, Epoch, EtcdNote, Failure, Tree, TreePath, quoted, with_causes,
 };
@@ -44,7 +44,7 @@ pub fn inspect(path: &Path) -> Result<Inspection, AnyError> {
     }
     let medium = Medium::open(path, MAX_UNPACKED_SIZE)?;
     let shown = path.display();
-    let disk = Opened::new(&medium).map_err(|error| {
+    let disk = OpenedDisk::new(&medium).map_err(|error| {
         if error.is_lost() {
             AnyError::from(error)
                 .while_doing(format!("inspecting {shown}"))
@@ -95,7 +95,7 @@ pub struct Inspection {
     /// The layers, lowest first.
     pub layers: Vec<LayerReport>,
     /// `None` unless the cluster uses its own Secure Boot keys.
-    pub signatures: Option<Signatures>,
+    pub signatures: Option<DiskSignatures>,
     /// Whether the node's layer has moved into its encrypted state.
     pub is_encrypted: bool,
     /// Node layers left on the boot partition even though the node's layer has moved to the
@@ -134,23 +134,23 @@ pub struct LayerReport {
     pub sha256: Digest,
     /// Whether this is a node layer.
     pub own: bool,
-    /// Whether the content matches its expected digest. See [`FoundLayer::promises`].
+    /// Whether the content matches its expected digest. See [`FoundLayer::matches_digest`].
     pub sound: bool,
 }
 
 impl Inspection {
     /// Inspects a disk of `size` bytes.
-    pub fn of<S: Source>(disk: &Opened<S>, size: ByteSize) -> Result<Self, AnyError> {
-        let mut found = Self::begin(disk, size);
-        found.signatures = Signatures::of(disk)?;
-        let encrypted_node = disk.text(ENCRYPTED_NODE)?;
+    pub fn of<S: Source>(disk: &OpenedDisk<S>, size: ByteSize) -> Result<Self, AnyError> {
+        let mut found = Self::without_layers(disk, size);
+        found.signatures = DiskSignatures::of(disk)?;
+        let encrypted_node = disk.read_text(ENCRYPTED_NODE)?;
         found.is_encrypted = encrypted_node.is_some();
         for layer in disk.layers() {
             if found.is_encrypted && layer.is_own {
                 continue;
             }
             found
-                .layer(disk, layer)
+                .add_layer(disk, layer)
                 .map_err(|error| error.while_doing(format!("reading {}", layer.name)))?;
         }
         if let Some(text) = encrypted_node {
@@ -166,12 +166,12 @@ impl Inspection {
     }
 
     /// Fills in the fields that do not require reading the layers.
-    fn begin<S: Source>(disk: &Opened<S>, size: ByteSize) -> Self {
+    fn without_layers<S: Source>(disk: &OpenedDisk<S>, size: ByteSize) -> Self {
         Self {
             size: size.get(),
             table: disk.partitions().kind(),
             partitions: disk.partitions().ranges().len(),
-            board: board(disk).map(Board::as_str),
+            board: detect_board(disk).map(Board::as_str),
             arch: arch_of_firmware(disk),
             debian: None,
             etcd: None,
@@ -185,13 +185,13 @@ impl Inspection {
         }
     }
 
-    fn layer<S: Source>(
+    fn add_layer<S: Source>(
         &mut self,
-        disk: &Opened<S>,
+        disk: &OpenedDisk<S>,
         layer: FoundLayer<'_>,
     ) -> Result<(), AnyError> {
-        let sha256 = disk.digest(layer.content)?;
-        let sound = layer.promises(sha256);
+        let sha256 = disk.hash_file(layer.content)?;
+        let sound = layer.matches_digest(sha256);
         self.layers.push(LayerReport {
             name: layer.name.to_owned(),
             size: layer.content.size().get(),
@@ -199,7 +199,10 @@ impl Inspection {
             own: layer.is_own,
             sound,
         });
-        self.arch = self.arch.take().or_else(|| arch(layer.name));
+        self.arch = self
+            .arch
+            .take()
+            .or_else(|| arch_from_layer_name(layer.name));
         if !sound {
             // A corrupt layer's content is not reliable, so skip it.
             return Ok(());
@@ -208,13 +211,13 @@ impl Inspection {
             let is_note = [NODE_IDENTITY, EtcdNote::PATH, DEBIAN].contains(&path.as_str());
             size <= MAX_FILE_SIZE && (layer.is_own || is_note)
         };
-        let source = disk.source(layer.content);
+        let source = disk.file_source(layer.content);
         let mut limits = LIMITS.scaled_to(layer.content.size());
         limits.content = limits.content.min(MAX_CONTENT);
         let tree =
-            squashfs::read_where(&source, &limits, wanted).map_err(|error| damaged(&error))?;
+            squashfs::read_where(&source, &limits, wanted).map_err(|error| damage_error(&error))?;
         if layer.is_own {
-            self.own(&tree, layer.name)?;
+            self.add_node_layer(&tree, layer.name)?;
         }
         let text = |path: &str| {
             let text = std::str::from_utf8(tree.file(path)?).ok()?;
@@ -223,14 +226,14 @@ impl Inspection {
         if let Some(version) = text(DEBIAN) {
             self.debian = Some(version);
         }
-        if let Some(version) = text(EtcdNote::PATH).as_deref().and_then(etcd) {
+        if let Some(version) = text(EtcdNote::PATH).as_deref().and_then(etcd_version) {
             self.etcd = Some(version);
         }
         Ok(())
     }
 
     /// Records the identity and certificates in a node layer.
-    fn own(&mut self, tree: &Tree, name: &str) -> Result<(), AnyError> {
+    fn add_node_layer(&mut self, tree: &Tree, name: &str) -> Result<(), AnyError> {
         let identity: NodeIdentity = tree
             .file(NODE_IDENTITY)
             .and_then(|text| serde_json::from_slice(text).ok())
@@ -255,7 +258,7 @@ impl Inspection {
             if last.replace(path) == Some(path) {
                 continue;
             }
-            let certificate = certificate.map_err(|error| damaged(&error))?;
+            let certificate = certificate.map_err(|error| damage_error(&error))?;
             let validity = certificate.validity();
             self.certificates.push(FoundCertificate {
                 file: format!("/{path}"),
@@ -268,27 +271,27 @@ impl Inspection {
     }
 
     /// Returns the earliest expiry time of the certificates.
-    pub fn until(&self) -> Option<Epoch> {
+    pub fn earliest_expiry(&self) -> Option<Epoch> {
         self.certificates.iter().map(|one| one.until).min()
     }
 }
 
 /// Returns the expiry in the topmost layer, which is the node's own or one of renewed certificates.
-pub(crate) fn read_expiry<S: Source>(disk: &Opened<S>) -> Option<Epoch> {
+pub(crate) fn read_expiry<S: Source>(disk: &OpenedDisk<S>) -> Option<Epoch> {
     let layer = disk.layers().into_iter().last()?;
     let wanted =
         |path: &TreePath, size| path.as_str() == CERTIFICATES_UNTIL && size <= MAX_FILE_SIZE;
-    let tree = squashfs::read_where(&disk.source(layer.content), &LIMITS, wanted).ok()?;
+    let tree = squashfs::read_where(&disk.file_source(layer.content), &LIMITS, wanted).ok()?;
     let text = std::str::from_utf8(tree.file(CERTIFICATES_UNTIL)?).ok()?;
     text.trim().parse().ok().map(Epoch::from_u32)
 }
 
-fn damaged(error: &dyn Error) -> AnyError {
+fn damage_error(error: &dyn Error) -> AnyError {
     Failure::Verify.error(with_causes(error))
 }
 
 /// Detects the board from the boot files.
-fn board<S: Source>(disk: &Opened<S>) -> Option<Board> {
+fn detect_board<S: Source>(disk: &OpenedDisk<S>) -> Option<Board> {
     disk.files().find_map(|(path, _)| {
         let path = path.as_str();
         match path {
@@ -300,7 +303,7 @@ fn board<S: Source>(disk: &Opened<S>) -> Option<Board> {
 }
 
 /// Detects the architecture from the name of the UEFI boot file (UEFI 3.5.1.1).
-fn arch_of_firmware<S: Source>(disk: &Opened<S>) -> Option<String> {
+fn arch_of_firmware<S: Source>(disk: &OpenedDisk<S>) -> Option<String> {
     let arch = disk.files().find_map(|(path, _)| match path.as_str() {
         "EFI/BOOT/BOOTX64.EFI" => Some(Arch::Amd64),
         "EFI/BOOT/BOOTAA64.EFI" => Some(Arch::Arm64),
@@ -310,14 +313,14 @@ fn arch_of_firmware<S: Source>(disk: &Opened<S>) -> Option<String> {
 }
 
 /// Extracts the architecture from a layer name: `00-base-amd64-0123abcd.squashfs` → `amd64`.
-fn arch(layer: &str) -> Option<String> {
+fn arch_from_layer_name(layer: &str) -> Option<String> {
     let known = |word: &&str| word.parse::<Arch>().is_ok();
     layer.split('-').find(known).map(str::to_owned)
 }
 
 /// Extracts the upstream or Debian package version of etcd from the note that records the origin of
 /// its binaries.
-fn etcd(note: &str) -> Option<String> {
+fn etcd_version(note: &str) -> Option<String> {
     let note: EtcdNote = serde_json::from_str(note).ok()?;
     note.upstream_version()
         .map(|version| version.to_string())
@@ -331,16 +334,16 @@ mod tests {
     #[test]
     fn parses_arch_and_etcd_version() {
         assert_eq!(
-            arch("00-base-armhf-0123abcd.squashfs").as_deref(),
+            arch_from_layer_name("00-base-armhf-0123abcd.squashfs").as_deref(),
             Some("armhf")
         );
-        assert_eq!(arch("notes.squashfs"), None);
+        assert_eq!(arch_from_layer_name("notes.squashfs"), None);
         let release = r#"{"origin":{"source":"release","version":"3.6.16"}}"#;
-        assert_eq!(etcd(release).as_deref(), Some("3.6.16"));
+        assert_eq!(etcd_version(release).as_deref(), Some("3.6.16"));
         let debian = r#"{"origin":{"packages":{"etcd-server=3.5.16-4":"00"}}}"#;
-        assert_eq!(etcd(debian).as_deref(), Some("3.5.16-4"));
+        assert_eq!(etcd_version(debian).as_deref(), Some("3.5.16-4"));
         for other in ["", "[]", r#"{"origin":{"packages":[]}}"#] {
-            assert_eq!(etcd(other), None, "{other}");
+            assert_eq!(etcd_version(other), None, "{other}");
         }
     }
 }

@@ -23,7 +23,7 @@ const DECOMPRESS: &str =
     "if you trust it, decompress it first: `inspect` reads only parts of a raw image";
 
 /// Returns the error for a file that decompresses to more than `most`.
-pub(crate) fn too_large(path: &Path, what: &str, most: ByteSize) -> AnyError {
+pub(crate) fn too_large_error(path: &Path, what: &str, most: ByteSize) -> AnyError {
     let path = path.display();
     let text = format!("{path} decompresses to {what} larger than {most}");
     Failure::Verify.error(text).hint(DECOMPRESS)
@@ -31,7 +31,7 @@ pub(crate) fn too_large(path: &Path, what: &str, most: ByteSize) -> AnyError {
 
 /// Classifies a read error. OS errors have an error code, while decompression errors have only a
 /// message.
-pub(crate) fn reading_failed(path: &Path, error: io::Error) -> AnyError {
+pub(crate) fn read_error(path: &Path, error: io::Error) -> AnyError {
     let shown = path.display();
     if error.raw_os_error().is_some() {
         return AnyError::from(error).while_doing(format!("opening {shown}"));
@@ -58,13 +58,13 @@ impl Medium {
     /// random, so they are first decompressed to a temporary file. Rejects an image that
     /// decompresses to more than `most`, since even zeros take time to decompress.
     pub fn open(path: &Path, most: ByteSize) -> Result<Self, AnyError> {
-        let reading = |source| reading_failed(path, source);
-        let (file, codec) = open(path)?;
+        let reading = |source| read_error(path, source);
+        let (file, codec) = open_image(path)?;
         let mut file = match codec {
             None => file,
             Some(codec) => {
                 let temporary = tempfile::tempfile().map_err(reading)?;
-                unpack(path, codec, file, &temporary, most)?;
+                decompress_to(path, codec, file, &temporary, most)?;
                 temporary
             }
         };
@@ -77,7 +77,7 @@ impl Medium {
     }
 
     /// Opens a regular file as it is, whatever it contains.
-    pub fn raw(path: &Path) -> Result<Self, AnyError> {
+    pub fn open_raw(path: &Path) -> Result<Self, AnyError> {
         let file = fs_err::File::open(path)?;
         Ok(Self {
             size: ByteSize::bytes(file.metadata()?.len()),
@@ -97,12 +97,12 @@ impl Source for Medium {
 }
 
 /// Detects the compression format of an image file, if any.
-pub fn codec(path: &Path) -> Result<Option<Codec>, AnyError> {
-    Ok(open(path)?.1)
+pub fn detect_codec(path: &Path) -> Result<Option<Codec>, AnyError> {
+    Ok(open_image(path)?.1)
 }
 
 /// Opens an image file or device at offset 0 and detects its compression format.
-pub(crate) fn open(path: &Path) -> Result<(std::fs::File, Option<Codec>), AnyError> {
+pub(crate) fn open_image(path: &Path) -> Result<(std::fs::File, Option<Codec>), AnyError> {
     let opening = |source: io::Error| match source.kind() {
         io::ErrorKind::NotFound => {
             Failure::Storage.error(format!("{} does not exist", path.display()))
@@ -115,7 +115,7 @@ pub(crate) fn open(path: &Path) -> Result<(std::fs::File, Option<Codec>), AnyErr
     };
     // Check the type first, because opening a pipe would block.
     let kind = fs_err::metadata(path).map_err(opening)?.file_type();
-    if let Some(found) = UnsupportedInput::of_type(kind) {
+    if let Some(found) = UnsupportedInput::from_file_type(kind) {
         return Err(foreign(found));
     }
     let mut file = File::open(path).map_err(opening)?;
@@ -126,20 +126,20 @@ pub(crate) fn open(path: &Path) -> Result<(std::fs::File, Option<Codec>), AnyErr
         .read_to_end(&mut head);
     read.map_err(opening)?;
     file.seek(SeekFrom::Start(0)).map_err(opening)?;
-    match UnsupportedInput::of_head(&head) {
+    match UnsupportedInput::from_magic(&head) {
         Some(found) => Err(foreign(found)),
         None => Ok((file.into_parts().0, Codec::of(&head))),
     }
 }
 
-fn unpack(
+fn decompress_to(
     path: &Path,
     codec: Codec,
     packed: std::fs::File,
     to: &std::fs::File,
     most: ByteSize,
 ) -> Result<(), AnyError> {
-    let reading = |source| reading_failed(path, source);
+    let reading = |source| read_error(path, source);
     let mut disk = codec.decoder(BufReader::new(packed)).map_err(reading)?;
     let mut block = Vec::with_capacity(BLOCK);
     let (mut at, mut content) = (0, 0);
@@ -157,7 +157,7 @@ fn unpack(
         at += block.len() as u64;
         for (length, what, most) in [(at, "a disk", most), (content, "data", MAX_DATA_SIZE)] {
             if length > most.get() {
-                return Err(too_large(path, what, most));
+                return Err(too_large_error(path, what, most));
             }
         }
     }

@@ -58,7 +58,7 @@ impl Classified for OpenDiskError {
 }
 
 #[derive(Debug)]
-pub struct Opened<S> {
+pub struct OpenedDisk<S> {
     partitions: Partitions,
     boot: SourceRange<S>,
     files: BTreeMap<TreePath, Listed>,
@@ -77,7 +77,7 @@ struct GenerationLayers {
 
 impl GenerationLayers {
     /// Parses a generation's file list. Returns `None` if it is corrupt.
-    fn of_list(number: u32, list: &str) -> Option<Self> {
+    fn parse_list(number: u32, list: &str) -> Option<Self> {
         let list = GenerationList::parse(list)?;
         Some(Self {
             number,
@@ -106,7 +106,7 @@ impl FoundLayer<'_> {
     /// Whether `content` matches the expected digest, taken from the generation's file list or from
     /// the short digest in the file name. The name of a node layer cannot be verified without the
     /// cluster's secret.
-    pub fn promises(&self, content: Digest) -> bool {
+    pub fn matches_digest(&self, content: Digest) -> bool {
         let by_name = || {
             let plain = self.name.strip_suffix(".squashfs")?;
             plain.rsplit_once('-').map(|(_, digits)| digits)
@@ -118,7 +118,7 @@ impl FoundLayer<'_> {
     }
 }
 
-impl<S: Source> Opened<S> {
+impl<S: Source> OpenedDisk<S> {
     /// Reads a disk's partition table and lists its boot files, without reading any layers.
     pub fn new(disk: S) -> Result<Self, OpenDiskError> {
         let partitions = Partitions::read(&disk)?;
@@ -143,7 +143,7 @@ impl<S: Source> Opened<S> {
     }
 
     /// Returns the boot partition's volume information.
-    pub fn volume(&self) -> Result<fat::Info, OpenDiskError> {
+    pub fn volume_info(&self) -> Result<fat::Info, OpenDiskError> {
         Ok(fat::info(&self.boot)?)
     }
 
@@ -196,7 +196,7 @@ impl<S: Source> Opened<S> {
             .filter_map(|(at, (path, digest))| {
                 Some(FoundLayer {
                     name: path.name(),
-                    content: self.file(path)?,
+                    content: self.find_file(path)?,
                     is_own: at == own,
                     listed: Some(*digest),
                 })
@@ -206,19 +206,19 @@ impl<S: Source> Opened<S> {
 
     /// Reads the generation that boots, or returns `None` for generation 0.
     fn later_generation(&self) -> Result<Option<GenerationLayers>, OpenDiskError> {
-        let chosen = self.text(raspberry_pi::CHOSEN)?;
-        let environment = self.text(grub::ENVIRONMENT)?;
+        let chosen = self.read_text(raspberry_pi::CHOSEN)?;
+        let environment = self.read_text(grub::ENVIRONMENT)?;
         let paths = self.files.keys().map(TreePath::as_str);
         let number = confirmed_generation(chosen.as_deref(), environment.as_deref(), paths);
         let Some(number) = number.filter(|number| *number > 0) else {
             return Ok(None);
         };
-        let list = self.text(&list_path(number))?;
+        let list = self.read_text(&list_path(number))?;
         let later = list
-            .and_then(|list| GenerationLayers::of_list(number, &list))
+            .and_then(|list| GenerationLayers::parse_list(number, &list))
             .ok_or(OpenDiskError::NoList(number))?;
         let mut layers = later.layers.iter();
-        match layers.find(|(path, _)| !path.is_within(PRIVATE) && self.file(path).is_none()) {
+        match layers.find(|(path, _)| !path.is_within(PRIVATE) && self.find_file(path).is_none()) {
             None => Ok(Some(later)),
             Some((layer, _)) => Err(OpenDiskError::NoLayer {
                 number,
@@ -228,7 +228,7 @@ impl<S: Source> Opened<S> {
     }
 
     /// Looks up a file on the boot partition.
-    fn file(&self, path: &TreePath) -> Option<&Stretches> {
+    fn find_file(&self, path: &TreePath) -> Option<&Stretches> {
         match &self.files.get(path)?.kind {
             ListedKind::File(content) => Some(content),
             ListedKind::Directory => None,
@@ -241,9 +241,9 @@ impl<S: Source> Opened<S> {
     }
 
     /// Reads a short text file from the boot partition, replacing invalid UTF-8.
-    pub(crate) fn text(&self, path: &str) -> io::Result<Option<String>> {
+    pub(crate) fn read_text(&self, path: &str) -> io::Result<Option<String>> {
         let path = TreePath::new(path).ok();
-        let Some(content) = path.and_then(|path| self.file(&path)) else {
+        let Some(content) = path.and_then(|path| self.find_file(&path)) else {
             return Ok(None);
         };
         let mut text = Vec::new();
@@ -253,7 +253,7 @@ impl<S: Source> Opened<S> {
     }
 
     /// Computes the SHA-256 of a file on the boot partition.
-    pub fn digest(&self, content: &Stretches) -> io::Result<Digest> {
+    pub fn hash_file(&self, content: &Stretches) -> io::Result<Digest> {
         let mut reader = content.reader(&self.boot);
         let mut hasher = Hasher::new();
         let mut block = vec![0; BLOCK];
@@ -266,7 +266,7 @@ impl<S: Source> Opened<S> {
     }
 
     /// Returns a byte source for a file on the boot partition.
-    pub fn source<'a>(&'a self, content: &'a Stretches) -> impl Source + 'a {
+    pub fn file_source<'a>(&'a self, content: &'a Stretches) -> impl Source + 'a {
         content.source(&self.boot)
     }
 }

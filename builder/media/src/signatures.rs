@@ -5,7 +5,7 @@
 //! firmware would otherwise ignore or reject: boot loader entries, other EFI programs, and the keys
 //! that the loader enrols.
 
-use crate::opened::Opened;
+use crate::opened::OpenedDisk;
 use imgbuild_base::Digest;
 use imgbuild_formats::boot_partition::systemd_boot::ENTRIES;
 use imgbuild_formats::boot_partition::{UNIFIED_KERNEL, VM_COMMAND_LINE};
@@ -31,7 +31,7 @@ pub struct BootCertificates {
 }
 
 #[derive(Debug)]
-pub struct Signatures {
+pub struct DiskSignatures {
     /// The kernel's signer, if the signature is valid.
     pub signer: Option<Certificate>,
     /// Files that could not be verified against the signer.
@@ -43,14 +43,14 @@ pub struct Signatures {
     platform_keys: Vec<(String, Option<Vec<u8>>)>,
 }
 
-impl Signatures {
+impl DiskSignatures {
     /// Verifies a disk's signatures. Returns `None` if it does not use the cluster's own keys.
-    pub fn of<S: Source>(disk: &Opened<S>) -> io::Result<Option<Self>> {
+    pub fn of<S: Source>(disk: &OpenedDisk<S>) -> io::Result<Option<Self>> {
         let layers = disk.layers();
         let has_tree = layers
             .iter()
-            .any(|layer| Trailer::read(&disk.source(layer.content)).is_some());
-        if !has_tree && find(disk, ENROLLED_DB).is_none() {
+            .any(|layer| Trailer::read(&disk.file_source(layer.content)).is_some());
+        if !has_tree && find_file(disk, ENROLLED_DB).is_none() {
             return Ok(None);
         }
         let path = disk.later_kernel().unwrap_or(UNIFIED_KERNEL);
@@ -66,7 +66,7 @@ impl Signatures {
             found.unverified.push(path.to_owned());
             return Ok(Some(found));
         };
-        if !LOADERS.iter().any(|path| find(disk, path).is_some()) {
+        if !LOADERS.iter().any(|path| find_file(disk, path).is_some()) {
             found.unverified.push(LOADERS[0].to_owned());
         }
         for (path, content) in disk.files() {
@@ -78,16 +78,17 @@ impl Signatures {
             } else if name.starts_with(ENTRIES) {
                 !name.ends_with(".conf") || found.is_entry_intact(disk, path, words, &signer)?
             } else if ENROLLED_PLATFORM_KEYS.contains(&path) {
-                let enrolled = enrolled_certificate(&read(disk, content)?);
+                let enrolled = enrolled_certificate(&read_file(disk, content)?);
                 found.platform_keys.push((path.to_owned(), enrolled));
                 true
             } else if name.starts_with(ENROLLED_KEYS) && name.ends_with(".auth") {
-                let enrolled = enrolled_certificate(&read(disk, content)?);
+                let enrolled = enrolled_certificate(&read_file(disk, content)?);
                 path == ENROLLED_DB && enrolled.as_deref() == Some(signer.der())
             } else if name.ends_with(".efi") {
-                signer_of(&read(disk, content)?).is_some_and(|other| other.der() == signer.der())
+                signer_of(&read_file(disk, content)?)
+                    .is_some_and(|other| other.der() == signer.der())
             } else if path == VM_COMMAND_LINE && disk.generation() == 0 {
-                read(disk, content)?.trim_ascii_end() == words.as_bytes()
+                read_file(disk, content)?.trim_ascii_end() == words.as_bytes()
             } else {
                 true
             };
@@ -99,7 +100,7 @@ impl Signatures {
             .split(' ')
             .filter_map(|word| word.strip_prefix(LAYER_WORD));
         for layer in layers {
-            if !is_verified(&read(disk, layer.content)?, hashes.next(), &signer) {
+            if !is_verified(&read_file(disk, layer.content)?, hashes.next(), &signer) {
                 found.unverified.push(layer.name.to_owned());
             }
         }
@@ -113,7 +114,7 @@ impl Signatures {
     /// options. `words` is the command line of the generation that boots next.
     fn is_entry_intact<S: Source>(
         &self,
-        disk: &Opened<S>,
+        disk: &OpenedDisk<S>,
         path: &str,
         words: &str,
         signer: &Certificate,
@@ -156,20 +157,20 @@ impl Signatures {
     }
 }
 
-fn find<'a, S: Source>(disk: &'a Opened<S>, wanted: &str) -> Option<&'a Stretches> {
+fn find_file<'a, S: Source>(disk: &'a OpenedDisk<S>, wanted: &str) -> Option<&'a Stretches> {
     disk.files()
         .find(|(path, _)| path.as_str() == wanted)
         .map(|(_, content)| content)
 }
 
-fn read<S: Source>(disk: &Opened<S>, content: &Stretches) -> io::Result<Vec<u8>> {
+fn read_file<S: Source>(disk: &OpenedDisk<S>, content: &Stretches) -> io::Result<Vec<u8>> {
     let length = usize::try_from(content.size().get()).map_err(io::Error::other)?;
-    disk.source(content).bytes(0, length)
+    disk.file_source(content).bytes(0, length)
 }
 
 /// Reads the file at `path`, treating a missing file as empty.
-fn read_path<S: Source>(disk: &Opened<S>, path: &str) -> io::Result<Vec<u8>> {
-    find(disk, path).map_or(Ok(Vec::new()), |content| read(disk, content))
+fn read_path<S: Source>(disk: &OpenedDisk<S>, path: &str) -> io::Result<Vec<u8>> {
+    find_file(disk, path).map_or(Ok(Vec::new()), |content| read_file(disk, content))
 }
 
 /// Parses a boot entry into its kernel path and options, omitting the generation and trial options.

@@ -26,7 +26,7 @@ impl UnsupportedInput {
     pub(crate) const HEAD: usize = 512;
 
     /// Classifies anything other than a regular file or block device.
-    pub(crate) fn of_type(kind: FileType) -> Option<Self> {
+    pub(crate) fn from_file_type(kind: FileType) -> Option<Self> {
         match kind {
             kind if kind.is_file() || kind.is_block_device() => None,
             kind if kind.is_dir() => Some(Self::Directory),
@@ -37,7 +37,7 @@ impl UnsupportedInput {
 
     /// Identifies a file by its magic bytes. A raw disk starts with a boot sector, which matches
     /// none of them.
-    pub(crate) fn of_head(head: &[u8]) -> Option<Self> {
+    pub(crate) fn from_magic(head: &[u8]) -> Option<Self> {
         const MAGIC: [(&[u8], UnsupportedInput); 9] = [
             (b"QFI\xFB", UnsupportedInput::Hypervisors("qcow2")),
             (b"KDMV", UnsupportedInput::Hypervisors("VMDK")),
@@ -104,10 +104,10 @@ mod tests {
     fn boot_sector_is_not_flagged_as_unsupported() {
         let mut sector = [0; UnsupportedInput::HEAD];
         sector[510..].copy_from_slice(&[0x55, 0xAA]);
-        assert_eq!(UnsupportedInput::of_head(&sector), None);
-        assert_eq!(UnsupportedInput::of_head(&[]), None);
+        assert_eq!(UnsupportedInput::from_magic(&sector), None);
+        assert_eq!(UnsupportedInput::from_magic(&[]), None);
         assert_eq!(
-            UnsupportedInput::of_head(b"<?xml version=\"1.0\"?><svg/>"),
+            UnsupportedInput::from_magic(b"<?xml version=\"1.0\"?><svg/>"),
             None
         );
     }

@@ -12,7 +12,7 @@ use imgbuild_formats::source::Source;
 use imgbuild_formats::verity::Trailer;
 use imgbuild_formats::{bmap as map, grub as loader};
 use imgbuild_media::inspect::Inspection;
-use imgbuild_media::opened::Opened;
+use imgbuild_media::opened::OpenedDisk;
 use imgbuild_pki::program_signer;
 use std::collections::BTreeMap;
 use std::io::Read as _;
@@ -124,7 +124,7 @@ pub fn fat(data: &[u8]) {
 pub fn disk(data: &[u8]) {
     let disk = SparseDisk::decode(data);
     let size = disk.size();
-    let opened = Opened::new(disk);
+    let opened = OpenedDisk::new(disk);
     outcome::note(&opened);
     if let Ok(opened) = opened {
         outcome::note(&Inspection::of(&opened, size));

@@ -11,7 +11,7 @@ use imgbuild_engine::project::epoch;
 use imgbuild_engine::{build, checks::previous_images};
 use imgbuild_media::flash::content::{DiskContent, ImageFile};
 use imgbuild_media::flash::host::{BlockDevice, PathKind, SysRoot};
-use imgbuild_media::flash::{self, Flashed, OldData, OldDisk};
+use imgbuild_media::flash::{self, FlashReport, OldData, OldDisk};
 use imgbuild_media::inspect::NodeIdentity;
 use imgbuild_media::medium::LARGEST;
 use imgbuild_recipe::resolved::{DiskSize, Encryption, Node};
@@ -59,7 +59,7 @@ pub(crate) fn flash(terminal: &Terminal, global: &GlobalArgs, args: &FlashArgs) 
         terminal,
         args,
         device: device.map(PathBuf::from),
-        host: SysRoot::this(),
+        host: SysRoot::current(),
     };
     match selection {
         FlashSource::Image(file) => {
@@ -159,7 +159,7 @@ fn selection(args: &FlashArgs) -> Result<Option<(FlashSource<'_>, Option<&str>)>
 
 /// Lists the candidate target disks.
 fn list(terminal: &Terminal, args: &FlashArgs) -> Result<()> {
-    let disks = SysRoot::this().disks();
+    let disks = SysRoot::current().disks();
     let listed = disks.iter().map(|disk| {
         // There is no image yet, so no disk is too small.
         let refusal = disk.refusal(ByteSize::default(), args.allow_fixed);
@@ -415,7 +415,7 @@ impl Session<'_> {
         }
     }
 
-    fn report(&self, what: &str, done: &Flashed) {
+    fn report(&self, what: &str, done: &FlashReport) {
         self.terminal
             .message(&Message::Flash(messages::card::Flash {
                 what: what.to_owned(),
@@ -440,7 +440,7 @@ impl Session<'_> {
                 old.display()
             ));
         }
-        if let Some(boards) = imgbuild_media::boards::of_card(&done.device) {
+        if let Some(boards) = imgbuild_media::boards::supported_by_card(&done.device) {
             self.terminal.summary(&format!("boards: {boards}"));
         }
     }

@@ -8,7 +8,7 @@ use crate::terminal::{Terminal, table};
 use imgbuild_base::{AnyError, ByteSize, Failure, Untrusted, date};
 use imgbuild_engine::project::{Project, boot_keys};
 use imgbuild_media::inspect::Inspection;
-use imgbuild_media::signatures::{BootCertificates, Signatures};
+use imgbuild_media::signatures::{BootCertificates, DiskSignatures};
 use imgbuild_pki::Certificate;
 use std::path::Path;
 
@@ -44,7 +44,7 @@ pub(crate) fn inspect(terminal: &Terminal, args: &InspectArgs) -> Result<()> {
 }
 
 fn signature_problem(
-    found: Option<&Signatures>,
+    found: Option<&DiskSignatures>,
     expected: Option<&BootCertificates>,
 ) -> Option<String> {
     let Some(found) = found else {
@@ -192,7 +192,7 @@ fn text(found: &Inspection) -> String {
         let text = format!("{name} contains a node's keys until this node next unlocks its state");
         lines.push(("NOT ENCRYPTED", text));
     }
-    if let Some(until) = found.until() {
+    if let Some(until) = found.earliest_expiry() {
         lines.push((
             "certificates",
             format!("the first expires on {}", date(until)),

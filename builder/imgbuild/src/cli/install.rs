@@ -11,7 +11,8 @@ use imgbuild_engine::build;
 use imgbuild_engine::images::node_disk::NodeDisk;
 use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_media::install::{
-    self, Consent, Destination, DiskState, Machine, RemoteDisk, RescueSystem, Selection,
+    self, DiskSelection, DiskState, RemoteDisk, RemoteMachine, RescueSystem, UnverifiedHost,
+    WriteConsent,
 };
 use imgbuild_operate::first_boot::{self, FirstBoot};
 use imgbuild_recipe::resolved::Node;
@@ -53,9 +54,10 @@ struct Installation<'a> {
 impl Installation<'_> {
     fn run(&self, system: RescueSystem, image: &NodeDisk<'_>) -> Result<()> {
         let (node, plan) = (image.node, image.install_plan()?);
-        let machine = Machine::of(&system)?;
+        let machine = RemoteMachine::query(&system)?;
         machine.check_platform(node)?;
-        let Selection { disks, chosen } = Selection::new(&system, &plan, self.wanted_disk(node))?;
+        let DiskSelection { disks, chosen } =
+            DiskSelection::new(&system, &plan, self.wanted_disk(node))?;
         self.show(&disks);
         let chosen = chosen?;
         let disk = &chosen.disk;
@@ -64,7 +66,7 @@ impl Installation<'_> {
         self.warn_about_other_disks(&disks, disk);
 
         let (written, stage) = if self.args.dry_run {
-            let content = disk.content();
+            let content = disk.describe_content();
             let text = format!(
                 "would install {} on {}, which contains {content}",
                 node.name, disk.name
@@ -112,7 +114,7 @@ impl Installation<'_> {
     /// Confirms the host key first, because the image contains private keys.
     fn connect(&self) -> Result<RescueSystem> {
         let (name, expected) = (&self.args.destination, self.args.host_key.as_deref());
-        let destination = Destination::new(name, &self.args.ssh_option)?;
+        let destination = UnverifiedHost::new(name, &self.args.ssh_option)?;
         let key = destination.host_key(expected)?;
         let fingerprint = &key.fingerprint;
         let source = format!(
@@ -148,7 +150,9 @@ impl Installation<'_> {
                 disk.id.clone().unwrap_or_default(),
                 disk.size.to_string(),
                 disk.model.clone(),
-                disk.refusal.clone().unwrap_or_else(|| disk.content()),
+                disk.refusal
+                    .clone()
+                    .unwrap_or_else(|| disk.describe_content()),
             ]
         };
         self.terminal
@@ -162,34 +166,37 @@ impl Installation<'_> {
 
     /// Returns `None` if the user must be asked. `--erase` counts only for a disk that the user has
     /// identified, because device names change between boots.
-    fn consent_from_options(&self, node: &Node, disk: &RemoteDisk) -> Result<Option<Consent>> {
+    fn consent_from_options(&self, node: &Node, disk: &RemoteDisk) -> Result<Option<WriteConsent>> {
         let is_identified = self
             .wanted_disk(node)
             .is_some_and(|wanted| disk.is_identified_by(wanted));
         if self.args.erase && is_identified {
-            Ok(Some(Consent::Erase))
+            Ok(Some(WriteConsent::Erase))
         } else if !disk.state.has_data() {
-            Ok(Some(Consent::BlankOnly))
+            Ok(Some(WriteConsent::BlankOnly))
         } else if self.terminal.can_ask() || self.args.dry_run {
             Ok(None)
         } else {
             let text = format!(
                 "/dev/{} is not blank: it contains {}",
                 disk.name,
-                disk.content()
+                disk.describe_content()
             );
-            let hint = format!("to destroy all data on it, pass {} --erase", disk.option());
+            let hint = format!(
+                "to destroy all data on it, pass {} --erase",
+                disk.select_option()
+            );
             Err(Failure::Device.error(text).hint(hint))
         }
     }
 
-    fn ask_to_erase(&self, disk: &RemoteDisk) -> Result<Consent> {
-        let (name, content) = (&disk.name, disk.content());
+    fn ask_to_erase(&self, disk: &RemoteDisk) -> Result<WriteConsent> {
+        let (name, content) = (&disk.name, disk.describe_content());
         if self.ask(&format!(
             "{name} contains {content}.\nTo destroy all data on it, type its name: "
         ))? == *name
         {
-            return Ok(Consent::Erase);
+            return Ok(WriteConsent::Erase);
         }
         let error = Failure::Device.error(format!("/dev/{name} was not changed"));
         Err(error.hint("to use a different disk, pass its serial number with --disk"))
@@ -197,7 +204,7 @@ impl Installation<'_> {
 
     fn check_hardware(
         &self,
-        machine: &Machine,
+        machine: &RemoteMachine,
         image: &NodeDisk<'_>,
         disk: &RemoteDisk,
     ) -> Result<()> {

@@ -70,7 +70,7 @@ impl ImageFile {
     /// Opens an image and reads it once, to detect corruption before any card is touched. Rejects
     /// an image that decompresses to more than `most`, the largest size that can be written.
     pub fn open(path: &Path, most: ByteSize) -> Result<Self, AnyError> {
-        let (_, codec) = medium::open(path)?;
+        let (_, codec) = medium::open_image(path)?;
         let mut file = Self {
             path: path.to_owned(),
             size: ByteSize::default(),
@@ -85,9 +85,9 @@ impl ImageFile {
             }
         });
         if codec.is_some() && end > most.get() {
-            return Err(medium::too_large(path, "a disk", most));
+            return Err(medium::too_large_error(path, "a disk", most));
         }
-        walked.map_err(|source| medium::reading_failed(path, source))?;
+        walked.map_err(|source| medium::read_error(path, source))?;
         file.size = ByteSize::bytes(end);
         Ok(file)
     }
@@ -103,8 +103,8 @@ impl DiskContent for ImageFile {
     }
 
     fn walk(&self, each: &mut dyn FnMut(u64, &[u8]) -> io::Result<()>) -> io::Result<()> {
-        let (file, codec) =
-            medium::open(&self.path).map_err(|error| io::Error::other(with_causes(&*error)))?;
+        let (file, codec) = medium::open_image(&self.path)
+            .map_err(|error| io::Error::other(with_causes(&*error)))?;
         let mut disk: Box<dyn Read> = match codec {
             None => Box::new(file),
             Some(codec) => codec.decoder(BufReader::new(file))?,
@@ -135,22 +135,25 @@ impl DiskHead {
     /// Reads the first piece of a disk, filling holes with zeros.
     pub fn of(content: &dyn DiskContent) -> io::Result<Self> {
         Ok(Self {
-            bytes: piece(content, 0)?,
+            bytes: read_piece(content, 0)?,
             size: content.size(),
         })
     }
 
     /// Reads the first piece of a partition that starts at a multiple of [`PIECE`].
-    pub(super) fn of_partition(content: &dyn DiskContent, range: &Range<u64>) -> io::Result<Self> {
+    pub(super) fn read_partition(
+        content: &dyn DiskContent,
+        range: &Range<u64>,
+    ) -> io::Result<Self> {
         Ok(Self {
-            bytes: piece(content, range.start)?,
+            bytes: read_piece(content, range.start)?,
             size: ByteSize::bytes(range.end - range.start),
         })
     }
 }
 
 /// Reads the piece at `start`, a multiple of [`PIECE`], filling holes with zeros.
-pub(crate) fn piece(content: &dyn DiskContent, start: u64) -> io::Result<Vec<u8>> {
+pub(crate) fn read_piece(content: &dyn DiskContent, start: u64) -> io::Result<Vec<u8>> {
     let mut bytes = vec![0; usize::try_from(PIECE).map_err(io::Error::other)?];
     let mut done = false;
     let walked = content.walk(&mut |at, piece| {

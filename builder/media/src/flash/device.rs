@@ -35,7 +35,7 @@ impl OpenDevice {
     pub(crate) fn open(path: &Path) -> Result<Self, AnyError> {
         let mut flags = OFlags::RDWR | OFlags::CLOEXEC;
         if fs_err::metadata(path)
-            .map_err(denied)?
+            .map_err(permission_error)?
             .file_type()
             .is_block_device()
         {
@@ -49,10 +49,10 @@ impl OpenDevice {
                 let hint = "unmount it; `lsblk` shows what is mounted";
                 Failure::Device.error(text).hint(hint)
             }
-            error => denied(error.into()),
+            error => permission_error(error.into()),
         })?);
-        lock(&file)?;
-        let size = file.seek(SeekFrom::End(0)).map_err(denied)?;
+        lock_device(&file)?;
+        let size = file.seek(SeekFrom::End(0)).map_err(permission_error)?;
         let again = format!("/proc/self/fd/{}", file.as_raw_fd());
         let flags = OFlags::RDONLY | OFlags::CLOEXEC | OFlags::DIRECT;
         let direct = rustix::fs::open(again, flags, Mode::empty()).ok();
@@ -65,13 +65,13 @@ impl OpenDevice {
     }
 }
 
-fn denied(error: io::Error) -> AnyError {
+fn permission_error(error: io::Error) -> AnyError {
     let error = AnyError::from(error).as_failure(Failure::Device);
     error.hint("writing to a device requires root: `sudo imgbuild ARGUMENTS`")
 }
 
 /// Locks the device. The lock also signals to udev that a write is in progress.
-fn lock(file: &File) -> Result<(), AnyError> {
+fn lock_device(file: &File) -> Result<(), AnyError> {
     let until = Instant::now() + LOCK_TIMEOUT;
     loop {
         match file.try_lock() {
@@ -84,7 +84,7 @@ fn lock(file: &File) -> Result<(), AnyError> {
                 let error = Failure::Device.error("another flash is writing to it");
                 return Err(error.hint(hint));
             }
-            Err(TryLockError::Error(error)) => return Err(denied(error)),
+            Err(TryLockError::Error(error)) => return Err(permission_error(error)),
         }
     }
 }

@@ -83,7 +83,7 @@ impl BlockDevice {
 
 impl SysRoot {
     /// Returns the root of the current machine.
-    pub fn this() -> Self {
+    pub fn current() -> Self {
         Self::at("/".into())
     }
 
@@ -98,20 +98,20 @@ impl SysRoot {
             .into_iter()
             .flatten()
             .filter_map(|entry| entry.ok()?.file_name().into_string().ok())
-            .filter(|name| self.block(name).join("device").exists())
+            .filter(|name| self.block_dir(name).join("device").exists())
             .filter(|name| !name.starts_with("sr") && !name.starts_with("fd"))
             .collect();
         names.sort();
-        names.iter().map(|name| self.disk(name)).collect()
+        names.iter().map(|name| self.read_disk(name)).collect()
     }
 
     /// Classifies the device or file at `path`, following symlinks.
-    pub fn find(&self, path: &Path) -> std::io::Result<PathKind> {
+    pub fn classify_path(&self, path: &Path) -> std::io::Result<PathKind> {
         let path = fs_err::canonicalize(path)?;
         let name = path.file_name().and_then(OsStr::to_str).unwrap_or_default();
         if path.starts_with("/dev") {
-            if self.block(name).exists() {
-                return Ok(PathKind::Disk(self.disk(name)));
+            if self.block_dir(name).exists() {
+                return Ok(PathKind::Disk(self.read_disk(name)));
             }
             let entry = self.root.join("sys/class/block").join(name);
             if let Ok(real) = fs_err::canonicalize(entry)
@@ -125,7 +125,7 @@ impl SysRoot {
             .flatten()
             .filter_map(|entry| entry.ok()?.file_name().into_string().ok())
             .find(|name| {
-                let file = self.text(&self.block(name).join("loop/backing_file"));
+                let file = self.read_trimmed(&self.block_dir(name).join("loop/backing_file"));
                 file.is_some_and(|file| Path::new(&file) == path)
             });
         let about = fs_err::metadata(&path)?;
@@ -136,18 +136,18 @@ impl SysRoot {
         })
     }
 
-    fn block(&self, name: &str) -> PathBuf {
+    fn block_dir(&self, name: &str) -> PathBuf {
         self.root.join("sys/block").join(name)
     }
 
-    fn text(&self, path: &Path) -> Option<String> {
+    fn read_trimmed(&self, path: &Path) -> Option<String> {
         let text = fs_err::read_to_string(path).ok()?;
         Some(text.trim().to_owned())
     }
 
-    fn disk(&self, name: &str) -> BlockDevice {
-        let dir = self.block(name);
-        let text = |file: &str| self.text(&dir.join(file)).unwrap_or_default();
+    fn read_disk(&self, name: &str) -> BlockDevice {
+        let dir = self.block_dir(name);
+        let text = |file: &str| self.read_trimmed(&dir.join(file)).unwrap_or_default();
         let mut partitions: Vec<String> = fs_err::read_dir(&dir)
             .into_iter()
             .flatten()
@@ -175,17 +175,17 @@ impl SysRoot {
             sector: text("queue/logical_block_size").parse().unwrap_or(SECTOR),
             removable: card || text("removable") == "1",
             read_only: text("ro") == "1",
-            uses: self.uses(name, &partitions),
+            uses: self.list_uses(name, &partitions),
             partitions,
         }
     }
 
     /// Lists the current uses of a disk and its partitions.
-    fn uses(&self, name: &str, partitions: &[String]) -> Vec<String> {
+    fn list_uses(&self, name: &str, partitions: &[String]) -> Vec<String> {
         let mut uses = Vec::new();
-        let disk = self.block(name);
-        let mounts = self.text(&self.root.join("proc/self/mountinfo"));
-        let swaps = self.text(&self.root.join("proc/swaps"));
+        let disk = self.block_dir(name);
+        let mounts = self.read_trimmed(&self.root.join("proc/self/mountinfo"));
+        let swaps = self.read_trimmed(&self.root.join("proc/swaps"));
         let whole = [name.to_owned()];
         for part in whole.iter().chain(partitions) {
             let dir = if part == name {
@@ -193,10 +193,10 @@ impl SysRoot {
             } else {
                 disk.join(part)
             };
-            let number = self.text(&dir.join("dev")).unwrap_or_default();
+            let number = self.read_trimmed(&dir.join("dev")).unwrap_or_default();
             let device = format!("/dev/{part}");
             for line in mounts.iter().flat_map(|text| text.lines()) {
-                if let Some(place) = mounted(line, &number, &device) {
+                if let Some(place) = mount_point(line, &number, &device) {
                     uses.push(match place {
                         "/" => format!("{part} contains the running system"),
                         place => format!("{part} is mounted at {place}"),
@@ -219,7 +219,7 @@ impl SysRoot {
 
 /// Returns the mount point if a mountinfo line (proc_pid_mountinfo(5)) matches the device by number
 /// or, for multi-device file systems, by name.
-fn mounted<'a>(line: &'a str, number: &str, device: &str) -> Option<&'a str> {
+fn mount_point<'a>(line: &'a str, number: &str, device: &str) -> Option<&'a str> {
     let (front, back) = line.split_once(" - ")?;
     let mut front = front.split(' ');
     let (of, place) = (front.nth(2)?, front.nth(1)?);

@@ -1,9 +1,9 @@
 //! Rewrites the system on a node's existing disk while keeping its partition table and state
 //! partition.
 
-use super::content::{DiskContent, DiskHead, PIECE, piece};
-use super::preparation::{LastPiece, Preparation};
-use super::shrink::{Shrunk, shrink};
+use super::content::{DiskContent, DiskHead, PIECE, read_piece};
+use super::preparation::{LastPiece, WritePreparation};
+use super::shrink::{ShrunkDisk, shrink};
 use crate::inspect::{LIMITS, NodeIdentity};
 use crate::luks;
 use crate::medium::Medium;
@@ -37,18 +37,21 @@ pub(super) struct UsedDisk {
 
 impl UsedDisk {
     /// Checks that `card` holds the data of `node`.
-    pub(super) fn of(card: &(impl Source + ?Sized), node: &NodeIdentity) -> Result<Self, AnyError> {
-        let table = Partitions::read(card).map_err(not_a_node)?;
+    pub(super) fn read(
+        card: &(impl Source + ?Sized),
+        node: &NodeIdentity,
+    ) -> Result<Self, AnyError> {
+        let table = Partitions::read(card).map_err(not_a_node_error)?;
         let mut partitions = table.ranges().into_iter();
-        let boot = partitions.next().ok_or_else(no_state)?;
+        let boot = partitions.next().ok_or_else(no_state_error)?;
         // The state partition's number varies, because only some disks have a partition for GRUB.
         let later = partitions.filter(|partition| partition.start >= boot.end);
-        let state = later.min_by_key(|it| it.start).ok_or_else(no_state)?;
+        let state = later.min_by_key(|it| it.start).ok_or_else(no_state_error)?;
         let wanted = node.to_string();
-        let found = match luks::uuid(card, state.start) {
+        let found = match luks::read_uuid(card, state.start) {
             // The LUKS UUID identifies the node even if the boot partition is lost.
-            Some(uuid) if uuid == luks::uuid_of(&node.cluster, &node.node) => wanted.clone(),
-            _ => owner(card, &boot, Some(&wanted))?,
+            Some(uuid) if uuid == luks::state_uuid(&node.cluster, &node.node) => wanted.clone(),
+            _ => identify_owner(card, &boot, Some(&wanted))?,
         };
         if found != wanted {
             let text = format!("it is the disk of {found}, not of {wanted}");
@@ -63,7 +66,7 @@ impl UsedDisk {
 pub(super) struct SystemImage<'a> {
     image: &'a dyn DiskContent,
     /// Replaces the image's boot file system if that is larger than the medium's boot partition.
-    shrunk: Option<Shrunk>,
+    shrunk: Option<ShrunkDisk>,
     /// The first piece of the image, patched with the medium's partition table.
     head: Vec<u8>,
     boot: Range<u64>,
@@ -79,13 +82,15 @@ impl<'a> SystemImage<'a> {
         image: &'a dyn DiskContent,
         node: &NodeIdentity,
     ) -> Result<Self, AnyError> {
-        let mut head = DiskHead::of(image).map_err(incomparable)?;
-        let new = Partitions::primary(&head).map_err(not_a_node)?.ranges();
-        let boot = new.first().ok_or_else(no_state)?;
-        let old = UsedDisk::of(card, node)?;
+        let mut head = DiskHead::of(image).map_err(comparison_error)?;
+        let new = Partitions::primary(&head)
+            .map_err(not_a_node_error)?
+            .ranges();
+        let boot = new.first().ok_or_else(no_state_error)?;
+        let old = UsedDisk::read(card, node)?;
         let place = &old.boot;
         if boot.start != place.start || boot.start % PIECE != 0 {
-            return Err(overwritten(format!(
+            return Err(cannot_keep_error(format!(
                 "its boot partition starts at {}, but the image's starts at {}",
                 ByteSize::bytes(place.start),
                 ByteSize::bytes(boot.start)
@@ -96,8 +101,11 @@ impl<'a> SystemImage<'a> {
             Partitions::Mbr(_) => 512,
             Partitions::Gpt(_) => GPT,
         };
-        head.bytes[CODE..end]
-            .copy_from_slice(&card.bytes(CODE as u64, end - CODE).map_err(incomparable)?);
+        head.bytes[CODE..end].copy_from_slice(
+            &card
+                .bytes(CODE as u64, end - CODE)
+                .map_err(comparison_error)?,
+        );
         Ok(Self {
             image,
             shrunk: shrunk.transpose()?,
@@ -109,9 +117,9 @@ impl<'a> SystemImage<'a> {
     }
 
     /// Returns a message for the user if the node gets less free space than the image has.
-    pub(super) fn note(&self) -> Option<String> {
+    pub(super) fn shrink_note(&self) -> Option<String> {
         let size = ByteSize::bytes(self.boot.end - self.boot.start);
-        self.shrunk.as_ref().map(|Shrunk { free, .. }| {
+        self.shrunk.as_ref().map(|ShrunkDisk { free, .. }| {
             format!("the boot partition keeps its size of {size}, which leaves {free} for updates")
         })
     }
@@ -125,13 +133,13 @@ impl<'a> SystemImage<'a> {
 
     /// Plans the write. Until the last step, the boot partition holds a marker naming the node
     /// instead of a file system, so an interrupted flash can be retried.
-    pub(super) fn preparation(&self) -> io::Result<Preparation> {
+    pub(super) fn preparation(&self) -> io::Result<WritePreparation> {
         let mut meanwhile = format!("{UNFINISHED}{}\n", self.node).into_bytes();
         meanwhile.resize(BLOCK, 0);
-        Ok(Preparation {
+        Ok(WritePreparation {
             last: LastPiece {
                 at: self.boot.start,
-                bytes: piece(self.content(), self.boot.start)?,
+                bytes: read_piece(self.content(), self.boot.start)?,
                 meanwhile,
             },
             stale: Vec::new(),
@@ -166,27 +174,27 @@ impl DiskContent for SystemImage<'_> {
 }
 
 /// Returns the error for a disk that can only be flashed by erasing its data.
-fn overwritten(why: String) -> AnyError {
+fn cannot_keep_error(why: String) -> AnyError {
     let hint = "without --keep-state, all data on it is overwritten";
     Failure::Device.error(why).hint(hint)
 }
 
-fn no_state() -> AnyError {
-    overwritten("it has no state partition to keep".to_owned())
+fn no_state_error() -> AnyError {
+    cannot_keep_error("it has no state partition to keep".to_owned())
 }
 
-fn not_a_node(error: PartitionsError) -> AnyError {
-    overwritten(format!(
+fn not_a_node_error(error: PartitionsError) -> AnyError {
+    cannot_keep_error(format!(
         "it is not the disk of a node: {}",
         with_causes(&error)
     ))
 }
 
-fn unknown_owner() -> AnyError {
-    overwritten("cannot determine which node it belongs to".to_owned())
+fn unknown_owner_error() -> AnyError {
+    cannot_keep_error("cannot determine which node it belongs to".to_owned())
 }
 
-fn incomparable(error: io::Error) -> AnyError {
+fn comparison_error(error: io::Error) -> AnyError {
     let error = AnyError::from(error).as_failure(Failure::Device);
     error.while_doing("it cannot be compared with the image")
 }
@@ -195,23 +203,23 @@ fn incomparable(error: io::Error) -> AnyError {
 pub fn identify_card(path: &Path) -> Option<String> {
     let card = Medium::open(path, ByteSize::default()).ok()?;
     let boot = Partitions::read(&card).ok()?.ranges().into_iter().next()?;
-    owner(&card, &boot, None).ok()
+    identify_owner(&card, &boot, None).ok()
 }
 
 /// Identifies the node that a boot partition belongs to. Every generation has a layer that names
 /// the node. While a deploy renames it, they differ, and a deployed one with the `wanted` name counts.
-fn owner(
+fn identify_owner(
     card: &(impl Source + ?Sized),
     boot: &Range<u64>,
     wanted: Option<&str>,
 ) -> Result<String, AnyError> {
-    let boot = SourceRange::new(card, boot.clone()).map_err(incomparable)?;
-    let start = boot.bytes(0, 512).map_err(incomparable)?;
+    let boot = SourceRange::new(card, boot.clone()).map_err(comparison_error)?;
+    let start = boot.bytes(0, 512).map_err(comparison_error)?;
     if let Some(rest) = start.strip_prefix(UNFINISHED.as_bytes()) {
         let line = rest.split(|&byte| byte == b'\n').next().unwrap_or_default();
         return Ok(String::from_utf8_lossy(line).into_owned());
     }
-    let files = fat::list(&boot).map_err(|_| unknown_owner())?;
+    let files = fat::list(&boot).map_err(|_| unknown_owner_error())?;
     let encrypted = files.iter().find_map(|(path, entry)| match &entry.kind {
         ListedKind::File(content) if path.as_str() == ENCRYPTED_NODE => {
             serde_json::from_reader::<_, NodeIdentity>(content.reader(&boot)).ok()
@@ -240,7 +248,7 @@ fn owner(
     found.dedup_by(|one, other| one.1 == other.1);
     match <[_; 1]>::try_from(found) {
         Ok([(_, one)]) => Ok(one),
-        Err(_) => Err(unknown_owner()),
+        Err(_) => Err(unknown_owner_error()),
     }
 }
 

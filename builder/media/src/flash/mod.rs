@@ -2,10 +2,10 @@
 //!
 //! [`host`] lists this machine's disks and detects those that are unsafe to write. [`content`]
 //! provides the data: a node's disk assembled in memory, or an image file. [`preparation`] plans
-//! the other changes to the medium, and [`write`] applies everything in order. [`keep_state`]
-//! preserves a node's data, for which [`shrink`] may have to reduce the boot partition's free
-//! space. [`state_from`] copies the data from an [`old_disk`] instead.
-//! [`device`] accesses the medium, and [`capacity`] detects a fake capacity.
+//! the other changes to the medium, and [`write_device`] applies everything in order.
+//! [`keep_state`] preserves a node's data, for which [`shrink`] may have to reduce the boot
+//! partition's free space. [`state_from`] copies the data from an [`old_disk`] instead. [`device`]
+//! accesses the medium, and [`capacity`] detects a fake capacity.
 
 mod capacity;
 pub mod content;
@@ -24,7 +24,7 @@ pub use old_disk::OldDisk;
 
 use crate::inspect::{NodeIdentity, read_expiry};
 use crate::medium::{LARGEST, Medium};
-use crate::opened::Opened;
+use crate::opened::OpenedDisk;
 use content::DiskContent;
 use device::OpenDevice;
 use host::{DiskRefusal, PathKind, SysRoot};
@@ -32,7 +32,7 @@ use imgbuild_base::{AnyError, ByteSize, Epoch, Events, Failure, quoted, with_cau
 use imgbuild_formats::boot_partition::{PI_COMMAND_LINE, VM_COMMAND_LINE};
 use keep_state::SystemImage;
 pub use keep_state::identify_card;
-use preparation::{Preparation, unreadable_image};
+use preparation::{WritePreparation, unreadable_image_error};
 use state_from::MovedDisk;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -41,7 +41,7 @@ use target::WriteTarget;
 
 /// The result of a successful, verified flash.
 #[derive(Debug)]
-pub struct Flashed {
+pub struct FlashReport {
     pub device: PathBuf,
     pub written: u64,
     /// The number of bytes zeroed before writing.
@@ -55,7 +55,7 @@ pub struct Flashed {
 const SUGGESTED_FILE_SIZE: ByteSize = ByteSize::mib(4 << 10);
 
 /// Returns a shell command that creates a file of `size` and, if needed, its parent directory.
-fn file(size: ByteSize, path: &Path) -> String {
+fn create_file_command(size: ByteSize, path: &Path) -> String {
     let dir = path.parent().filter(|dir| *dir != Path::new(""));
     let dir = dir.filter(|dir| !dir.exists());
     let dir = dir.map(|dir| format!("mkdir -p {} && ", quoted(dir)));
@@ -65,7 +65,7 @@ fn file(size: ByteSize, path: &Path) -> String {
 
 /// Returns the capacity of a device or file, or `None` if unknown.
 pub fn free_space(host: &SysRoot, path: &Path) -> Option<ByteSize> {
-    match host.find(path).ok()? {
+    match host.classify_path(path).ok()? {
         PathKind::Disk(disk) => Some(ByteSize::bytes(disk.size)),
         PathKind::File(size) => Some(size),
         PathKind::Partition(_) | PathKind::Backing(_) | PathKind::Neither => None,
@@ -78,7 +78,7 @@ pub fn check_image(
     content: &dyn DiskContent,
     device: Option<&Path>,
 ) -> Result<(), AnyError> {
-    Preparation::new(content, content.size().get()).map_err(|error| {
+    WritePreparation::new(content, content.size().get()).map_err(|error| {
         let error = error.while_doing(format!("{} is not a disk image", path.display()));
         error.hint(
             "expected a raw, .zst or .xz image; if this is one, it is damaged or truncated: download it \
@@ -116,12 +116,12 @@ pub fn examine_image(path: &Path) -> ImageProperties {
     let Ok(medium) = Medium::open(path, LARGEST) else {
         return unknown(OldData::Erase);
     };
-    let Ok(disk) = Opened::new(&medium) else {
+    let Ok(disk) = OpenedDisk::new(&medium) else {
         return unknown(OldData::Leave);
     };
     let is_encrypted = [VM_COMMAND_LINE, PI_COMMAND_LINE]
         .into_iter()
-        .filter_map(|file| disk.text(file).ok().flatten())
+        .filter_map(|file| disk.read_text(file).ok().flatten())
         .any(|line| line.contains("imgbuild.encrypt="));
     ImageProperties {
         old_data: if is_encrypted {
@@ -141,10 +141,12 @@ pub fn check(
     needed: Option<ByteSize>,
     fixed: bool,
 ) -> Result<PathKind, AnyError> {
-    let found = host.find(path).map_err(|error| match error.kind() {
-        io::ErrorKind::NotFound => missing(path, needed),
-        _ => AnyError::from(error).as_failure(Failure::Device),
-    })?;
+    let found = host
+        .classify_path(path)
+        .map_err(|error| match error.kind() {
+            io::ErrorKind::NotFound => missing_device_error(path, needed),
+            _ => AnyError::from(error).as_failure(Failure::Device),
+        })?;
     let needed = needed.unwrap_or_default();
     let refused = |why: String| {
         Failure::Device.error(format!("{} cannot be written to: {why}", path.display()))
@@ -166,14 +168,14 @@ pub fn check(
         ),
         PathKind::File(has) if *has < needed => {
             let refusal = DiskRefusal::TooSmall { has: *has, needed };
-            let hint = format!("enlarge it first: {}", file(needed, path));
+            let hint = format!("enlarge it first: {}", create_file_command(needed, path));
             Err(refused(refusal.to_string()).hint(hint))
         }
         PathKind::File(_) => Ok(found),
     }
 }
 
-fn missing(path: &Path, needed: Option<ByteSize>) -> AnyError {
+fn missing_device_error(path: &Path, needed: Option<ByteSize>) -> AnyError {
     let error = Failure::Device.error(format!("{} does not exist", path.display()));
     let listed = "`imgbuild flash` lists this machine's disks";
     error.hint(if path.starts_with("/dev") {
@@ -181,7 +183,7 @@ fn missing(path: &Path, needed: Option<ByteSize>) -> AnyError {
     } else {
         format!(
             "{listed}; to write to a file, create it first: {}",
-            file(needed.unwrap_or(SUGGESTED_FILE_SIZE), path)
+            create_file_command(needed.unwrap_or(SUGGESTED_FILE_SIZE), path)
         )
     })
 }
@@ -192,11 +194,12 @@ pub fn flash(
     content: &dyn DiskContent,
     old_data: OldData,
     events: &Events,
-) -> Result<Flashed, AnyError> {
+) -> Result<FlashReport, AnyError> {
     let started = Instant::now();
-    let mut device = open(path)?;
-    let preparation = Preparation::new(content, device.size())?.erasing(old_data, device.size());
-    write(&mut device, path, content, &preparation, started, events)
+    let mut device = open_device(path)?;
+    let preparation =
+        WritePreparation::new(content, device.size())?.with_erase(old_data, device.size());
+    write_device(&mut device, path, content, &preparation, started, events)
 }
 
 /// Writes a node's image to that node's existing disk, preserving its data.
@@ -206,23 +209,23 @@ pub fn flash_keeping_state(
     node: &NodeIdentity,
     old_data: OldData,
     events: &Events,
-) -> Result<Flashed, AnyError> {
+) -> Result<FlashReport, AnyError> {
     let started = Instant::now();
-    let mut device = open(path)?;
+    let mut device = open_device(path)?;
     let keep = |error: AnyError| {
         let error = error.as_failure(Failure::Device);
         error.while_doing(format!("{} was not changed", path.display()))
     };
     let card = Medium::open(path, LARGEST).map_err(keep)?;
     let kept = SystemImage::find(&card, content, node).map_err(keep)?;
-    if let Some(note) = kept.note() {
+    if let Some(note) = kept.shrink_note() {
         events.note(note);
     }
     let preparation = kept
         .preparation()
-        .map_err(unreadable_image)?
-        .erasing(old_data, kept.size().get());
-    write(&mut device, path, &kept, &preparation, started, events)
+        .map_err(unreadable_image_error)?
+        .with_erase(old_data, kept.size().get());
+    write_device(&mut device, path, &kept, &preparation, started, events)
 }
 
 /// Writes a node's image to a new disk, followed by a copy of the old disk's state partition.
@@ -232,27 +235,28 @@ pub fn flash_with_state(
     old: &OldDisk,
     old_data: OldData,
     events: &Events,
-) -> Result<Flashed, AnyError> {
+) -> Result<FlashReport, AnyError> {
     let started = Instant::now();
-    let mut device = open(path)?;
+    let mut device = open_device(path)?;
     let moved = MovedDisk::new(content, &old.medium, old.state.clone(), device.size())
         .map_err(|error| error.while_doing(format!("{} was not changed", path.display())))?;
-    let preparation = Preparation::new(&moved, device.size())?.erasing(old_data, device.size());
-    write(&mut device, path, &moved, &preparation, started, events)
+    let preparation =
+        WritePreparation::new(&moved, device.size())?.with_erase(old_data, device.size());
+    write_device(&mut device, path, &moved, &preparation, started, events)
 }
 
-fn open(path: &Path) -> Result<OpenDevice, AnyError> {
+fn open_device(path: &Path) -> Result<OpenDevice, AnyError> {
     OpenDevice::open(path).map_err(|error| error.while_doing(format!("opening {}", path.display())))
 }
 
-fn write(
+fn write_device(
     device: &mut OpenDevice,
     path: &Path,
     content: &dyn DiskContent,
-    preparation: &Preparation,
+    preparation: &WritePreparation,
     started: Instant,
     events: &Events,
-) -> Result<Flashed, AnyError> {
+) -> Result<FlashReport, AnyError> {
     let written = write::write(device, content, preparation, events).map_err(|error| {
         let text = format!("flashing {}: {}", path.display(), with_causes(&error));
         Failure::Device.error(text).hint(if error.is_full() {
@@ -262,7 +266,7 @@ fn write(
                  device"
 })
     })?;
-    Ok(Flashed {
+    Ok(FlashReport {
         device: path.to_owned(),
         written,
         erased: preparation.erased.end - preparation.erased.start,

@@ -35,7 +35,7 @@ impl OldDisk {
             let medium = Medium::open(path, LARGEST)?;
             check_distinct(path, target)?;
             check_unused(host, path)?;
-            let disk = UsedDisk::of(&medium, node).map_err(|error| {
+            let disk = UsedDisk::read(&medium, node).map_err(|error| {
                 error.hint("pass the disk that this node has been running from")
             })?;
             check_encryption(&medium, disk.state.start, encrypt)?;
@@ -65,7 +65,7 @@ fn check_distinct(path: &Path, target: &Path) -> Result<(), AnyError> {
 
 /// A copy of a file system that is being changed would be corrupt.
 fn check_unused(host: &SysRoot, path: &Path) -> Result<(), AnyError> {
-    let mut uses = match host.find(path)? {
+    let mut uses = match host.classify_path(path)? {
         PathKind::Partition(disk) => {
             let error = format!("it is a partition of {}", disk.display());
             return Err(Failure::Device.error(error).hint("use the whole disk"));
@@ -87,7 +87,7 @@ fn check_unused(host: &SysRoot, path: &Path) -> Result<(), AnyError> {
 }
 
 fn check_encryption(disk: &Medium, state: u64, encrypt: Encryption) -> Result<(), AnyError> {
-    let problem = match luks::uuid(disk, state) {
+    let problem = match luks::read_uuid(disk, state) {
         Some(_) if !encrypt.is_on() => "it is encrypted, but the recipe's node is not",
         None if encrypt.is_on() => "it is not encrypted, but the recipe's node is",
         _ => return Ok(()),

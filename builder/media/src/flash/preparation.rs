@@ -12,7 +12,7 @@ const MIB: u64 = PIECE;
 
 /// Changes to make to a medium in addition to writing the image.
 #[derive(Clone, Debug)]
-pub(crate) struct Preparation {
+pub(crate) struct WritePreparation {
     /// The piece that makes the medium bootable, which is written last.
     pub(crate) last: LastPiece,
     /// Ranges to clear of data left by earlier use.
@@ -34,15 +34,15 @@ pub(crate) struct LastPiece {
     pub(crate) meanwhile: Vec<u8>,
 }
 
-pub(super) fn unreadable_image(error: io::Error) -> AnyError {
+pub(super) fn unreadable_image_error(error: io::Error) -> AnyError {
     let error = AnyError::from(error).as_failure(Failure::Verify);
     error.while_doing("the image cannot be read")
 }
 
-impl Preparation {
+impl WritePreparation {
     /// Plans the flash for a medium of `size` bytes.
     pub(crate) fn new(content: &dyn DiskContent, size: u64) -> Result<Self, AnyError> {
-        let head = DiskHead::of(content).map_err(unreadable_image)?;
+        let head = DiskHead::of(content).map_err(unreadable_image_error)?;
         let partitions = Partitions::primary(&head).map_err(|error| {
             let why = with_causes(&error);
             Failure::Verify.error(format!("the image has no partition table: {why}"))
@@ -54,7 +54,8 @@ impl Preparation {
         let [state, backup] = stale_offsets(boot.end);
         let ends = [state, backup, size.saturating_sub(MIB)];
         let stale = ends.into_iter().filter(|&at| at >= MIB && at < size);
-        let marks = capacity::offsets(content.size().get().max(state + MIB), size, content.total());
+        let marks =
+            capacity::mark_offsets(content.size().get().max(state + MIB), size, content.total());
         Ok(Self {
             last: LastPiece {
                 at: 0,
@@ -69,7 +70,7 @@ impl Preparation {
 
     /// Also erases everything from the end of the last piece up to `end`, if `old_data` is
     /// [`OldData::Erase`].
-    pub(crate) fn erasing(mut self, old_data: OldData, end: u64) -> Self {
+    pub(crate) fn with_erase(mut self, old_data: OldData, end: u64) -> Self {
         if old_data == OldData::Erase {
             self.erased = (self.last.at + PIECE).min(end)..end;
         }

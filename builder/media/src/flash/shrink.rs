@@ -1,7 +1,7 @@
 //! Fits an image's boot files into a smaller boot partition.
 
 use super::content::DiskContent;
-use super::preparation::unreadable_image;
+use super::preparation::unreadable_image_error;
 use imgbuild_base::{AnyError, ByteSize, Epoch, Failure};
 use imgbuild_formats::disk::DiskImage;
 use imgbuild_formats::fat;
@@ -9,7 +9,7 @@ use std::io;
 use std::ops::Range;
 
 /// A disk with nothing on it but the shrunk boot file system.
-pub(super) struct Shrunk {
+pub(super) struct ShrunkDisk {
     pub(super) disk: DiskImage,
     pub(super) free: ByteSize,
 }
@@ -19,12 +19,12 @@ pub(super) fn shrink(
     image: &dyn DiskContent,
     from: &Range<u64>,
     to: &Range<u64>,
-) -> Result<Shrunk, AnyError> {
-    let volume = read(image, from).map_err(unreadable_image)?;
-    let info = fat::info(&volume[..]).map_err(invalid)?;
-    let files = fat::read(&volume.into()).map_err(invalid)?;
+) -> Result<ShrunkDisk, AnyError> {
+    let volume = read_partition(image, from).map_err(unreadable_image_error)?;
+    let info = fat::info(&volume[..]).map_err(shrink_error)?;
+    let files = fat::read(&volume.into()).map_err(shrink_error)?;
     let size = ByteSize::bytes(to.end - to.start);
-    let needed = fat::min_size(&files, ByteSize::default()).map_err(invalid)?;
+    let needed = fat::min_size(&files, ByteSize::default()).map_err(shrink_error)?;
     if needed > size {
         let error = format!("its boot partition is {size}, but the new system needs {needed}");
         return Err(Failure::Device.error(error).hint(
@@ -35,23 +35,23 @@ pub(super) fn shrink(
     let times = files.iter().map(|(_, entry)| entry.meta.mtime);
     let options = fat::VolumeOptions {
         volume_id: info.volume_id,
-        label: info.label.parse().map_err(invalid)?,
+        label: info.label.parse().map_err(shrink_error)?,
         size,
         epoch: times.max().unwrap_or(Epoch::ZERO),
         hidden_sectors: info.hidden_sectors,
         last: Vec::new(),
     };
-    let volume = fat::layout(&files, &options).map_err(invalid)?;
+    let volume = fat::layout(&files, &options).map_err(shrink_error)?;
     let extents = volume.extents.into_iter();
     let extents = extents.map(|extent| extent.shifted(to.start));
-    Ok(Shrunk {
-        disk: DiskImage::new(ByteSize::bytes(to.end), extents).map_err(invalid)?,
+    Ok(ShrunkDisk {
+        disk: DiskImage::new(ByteSize::bytes(to.end), extents).map_err(shrink_error)?,
         free: volume.free,
     })
 }
 
 /// Reads a partition that starts at a multiple of [`PIECE`](super::content::PIECE).
-fn read(image: &dyn DiskContent, partition: &Range<u64>) -> io::Result<Vec<u8>> {
+fn read_partition(image: &dyn DiskContent, partition: &Range<u64>) -> io::Result<Vec<u8>> {
     let offset = |at: u64| usize::try_from(at - partition.start).map_err(io::Error::other);
     let mut volume = vec![0; offset(partition.end)?];
     image.walk(&mut |at, piece| {
@@ -65,7 +65,7 @@ fn read(image: &dyn DiskContent, partition: &Range<u64>) -> io::Result<Vec<u8>> 
     Ok(volume)
 }
 
-fn invalid(error: impl std::error::Error + Send + Sync + 'static) -> AnyError {
+fn shrink_error(error: impl std::error::Error + Send + Sync + 'static) -> AnyError {
     let error = Failure::Other.error(error);
     error.while_doing("the image's boot partition cannot be made smaller")
 }

@@ -3,7 +3,7 @@
 //! The result is an ordinary image. The node grows both file systems when it boots.
 
 use super::content::{DiskContent, DiskHead, PIECE};
-use super::preparation::unreadable_image;
+use super::preparation::unreadable_image_error;
 use imgbuild_base::{AnyError, ByteSize, Digest, Failure};
 use imgbuild_formats::disk::{DiskImage, Extent, SECTOR};
 use imgbuild_formats::gpt::{self, GptPartition, Guid};
@@ -40,12 +40,12 @@ impl<'a, S: Source> MovedDisk<'a, S> {
         old_state: Range<u64>,
         capacity: u64,
     ) -> Result<Self, AnyError> {
-        let mut head = DiskHead::of(image).map_err(unreadable_image)?;
-        let table = Partitions::primary(&head).map_err(invalid)?;
+        let mut head = DiskHead::of(image).map_err(unreadable_image_error)?;
+        let table = Partitions::primary(&head).map_err(layout_error)?;
         let boot = table.ranges().into_iter().next();
-        let boot = boot.ok_or_else(|| invalid("the image has no partition"))?;
-        let volume = DiskHead::of_partition(image, &boot).map_err(unreadable_image)?;
-        let limit = fat::info(&volume).map_err(invalid)?.max_size.get();
+        let boot = boot.ok_or_else(|| layout_error("the image has no partition"))?;
+        let volume = DiskHead::read_partition(image, &boot).map_err(unreadable_image_error)?;
+        let limit = fat::info(&volume).map_err(layout_error)?.max_size.get();
 
         let length = old_state.end - old_state.start;
         let backup = match table {
@@ -55,7 +55,7 @@ impl<'a, S: Source> MovedDisk<'a, S> {
         let state = state_offset(&boot, limit, length + backup, capacity)?;
         let size = (state + length + backup).next_multiple_of(PIECE);
         let size = ByteSize::bytes(size.min(capacity / SECTOR * SECTOR));
-        let table = with_state(table, state..state + length, size).map_err(invalid)?;
+        let table = with_state(table, state..state + length, size).map_err(layout_error)?;
         let mut extents = table.extents().iter();
         if let Some(primary) = extents.next() {
             let range = mbr::BOOT_CODE..primary.bytes.len();
@@ -124,7 +124,7 @@ fn with_state(
     Ok(DiskImage::new(size, extents)?)
 }
 
-fn invalid(error: impl Into<Box<dyn Error + Send + Sync>>) -> AnyError {
+fn layout_error(error: impl Into<Box<dyn Error + Send + Sync>>) -> AnyError {
     let error = Failure::Other.error(error);
     error.while_doing("laying out its partitions")
 }

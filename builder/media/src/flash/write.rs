@@ -13,7 +13,7 @@
 
 use super::capacity;
 use super::content::{DiskContent, PIECE};
-use super::preparation::Preparation;
+use super::preparation::WritePreparation;
 use super::target::WriteTarget;
 use imgbuild_base::event::Unit;
 use imgbuild_base::{ByteSize, Events, is_full};
@@ -86,7 +86,7 @@ impl CardWriteError {
 pub(crate) fn write(
     target: &mut dyn WriteTarget,
     content: &dyn DiskContent,
-    preparation: &Preparation,
+    preparation: &WritePreparation,
     events: &Events,
 ) -> Result<u64, CardWriteError> {
     let needed = content.size();
@@ -100,28 +100,28 @@ pub(crate) fn write(
         preparation,
         buffer: Vec::new(),
     };
-    run.clear()?;
-    run.erase(events)?;
-    let written = run.body(events)?;
-    let marks = run.mark()?;
-    run.settle(needed.get())?;
-    run.compare(events)?;
-    run.unmark(&marks)?;
-    run.last()?;
+    run.clear_old_disk()?;
+    run.erase_old_data(events)?;
+    let written = run.write_body(events)?;
+    let marks = run.write_marks()?;
+    run.flush(needed.get())?;
+    run.verify_written(events)?;
+    run.clear_marks(&marks)?;
+    run.write_last_piece()?;
     Ok(written)
 }
 
 struct FlashRun<'a> {
     target: &'a mut dyn WriteTarget,
     content: &'a dyn DiskContent,
-    preparation: &'a Preparation,
+    preparation: &'a WritePreparation,
     /// Data from the most recent verification read.
     buffer: Vec<u8>,
 }
 
 /// Visits every piece except the one at `last`. Stops at the first error from the content or the
 /// medium.
-fn pieces(
+fn for_each_piece(
     content: &dyn DiskContent,
     last: u64,
     mut each: impl FnMut(u64, &[u8]) -> Result<(), CardWriteError>,
@@ -143,39 +143,39 @@ fn pieces(
 }
 
 impl FlashRun<'_> {
-    fn settle(&mut self, at: u64) -> Result<(), CardWriteError> {
+    fn flush(&mut self, at: u64) -> Result<(), CardWriteError> {
         let settled = self.target.settle();
         settled.map_err(|source| CardWriteError::Settle { at, source })
     }
 
-    fn zero(&mut self, range: std::ops::Range<u64>) -> Result<(), CardWriteError> {
+    fn zero_range(&mut self, range: std::ops::Range<u64>) -> Result<(), CardWriteError> {
         let at = range.start;
         let zeroed = self.target.zero(range);
         zeroed.map_err(|source| CardWriteError::Write { at, source })
     }
 
-    fn put(&mut self, at: u64, bytes: &[u8]) -> Result<(), CardWriteError> {
+    fn write_bytes(&mut self, at: u64, bytes: &[u8]) -> Result<(), CardWriteError> {
         let put = self.target.write_at(at, bytes);
         put.map_err(|source| CardWriteError::Write { at, source })
     }
 
     /// Steps 1 and 2.
-    fn clear(&mut self) -> Result<(), CardWriteError> {
+    fn clear_old_disk(&mut self) -> Result<(), CardWriteError> {
         let last = &self.preparation.last;
         let (start, end) = (last.at, (last.at + PIECE).min(self.target.size()));
         // Write the placeholder first, so that either it or the old content is always present.
         if !last.meanwhile.is_empty() {
-            self.put(start, &last.meanwhile)?;
+            self.write_bytes(start, &last.meanwhile)?;
         }
-        self.zero(start + last.meanwhile.len() as u64..end)?;
-        self.settle(end)?;
+        self.zero_range(start + last.meanwhile.len() as u64..end)?;
+        self.flush(end)?;
         for range in &self.preparation.stale {
-            self.zero(range.clone())?;
+            self.zero_range(range.clone())?;
         }
         Ok(())
     }
 
-    fn erase(&mut self, events: &Events) -> Result<(), CardWriteError> {
+    fn erase_old_data(&mut self, events: &Events) -> Result<(), CardWriteError> {
         let range = self.preparation.erased.clone();
         if range.is_empty() {
             return Ok(());
@@ -187,7 +187,7 @@ impl FlashRun<'_> {
             self.target
                 .erase(at..end)
                 .map_err(|source| CardWriteError::Write { at, source })?;
-            self.settle(end)?;
+            self.flush(end)?;
             task.advance(end - at);
             at = end;
         }
@@ -195,7 +195,7 @@ impl FlashRun<'_> {
         Ok(())
     }
 
-    fn body(&mut self, events: &Events) -> Result<u64, CardWriteError> {
+    fn write_body(&mut self, events: &Events) -> Result<u64, CardWriteError> {
         let task = events.start("writing", Some(self.content.total()), Unit::Bytes);
         let (mut written, mut unsettled) = (PIECE, 0);
         let Self {
@@ -223,28 +223,28 @@ impl FlashRun<'_> {
             task.advance(length);
             Ok(())
         };
-        pieces(*content, preparation.last.at, &mut each)?;
+        for_each_piece(*content, preparation.last.at, &mut each)?;
         task.done();
         Ok(written)
     }
 
-    fn mark(&mut self) -> Result<Vec<u64>, CardWriteError> {
+    fn write_marks(&mut self) -> Result<Vec<u64>, CardWriteError> {
         let marks = self.preparation.marks.clone();
         for &at in &marks {
-            self.put(at, &capacity::mark(at))?;
+            self.write_bytes(at, &capacity::mark_bytes(at))?;
         }
         Ok(marks)
     }
 
-    fn unmark(&mut self, marks: &[u64]) -> Result<(), CardWriteError> {
+    fn clear_marks(&mut self, marks: &[u64]) -> Result<(), CardWriteError> {
         for &at in marks {
-            self.zero(at..at + capacity::MARK)?;
+            self.zero_range(at..at + capacity::MARK)?;
         }
-        self.settle(marks.last().copied().unwrap_or(0))
+        self.flush(marks.last().copied().unwrap_or(0))
     }
 
     /// Step 4.
-    fn compare(&mut self, events: &Events) -> Result<(), CardWriteError> {
+    fn verify_written(&mut self, events: &Events) -> Result<(), CardWriteError> {
         let total = self.content.total();
         let task = events.start("verifying", Some(total), Unit::Bytes);
         let Self {
@@ -257,32 +257,34 @@ impl FlashRun<'_> {
         let last = &preparation.last;
         let mut meanwhile = last.meanwhile.clone();
         meanwhile.resize(size, 0);
-        same(*target, buffer, last.at, &meanwhile)?;
-        pieces(*content, last.at, |at, bytes| {
+        read_back_and_compare(*target, buffer, last.at, &meanwhile)?;
+        for_each_piece(*content, last.at, |at, bytes| {
             task.advance(bytes.len() as u64);
-            same(*target, buffer, at, bytes)
+            read_back_and_compare(*target, buffer, at, bytes)
         })?;
         for &at in &preparation.marks {
-            same(*target, buffer, at, &capacity::mark(at)).map_err(|error| match error {
-                CardWriteError::Differs { .. } => CardWriteError::Loses { at },
-                other => other,
-            })?;
+            read_back_and_compare(*target, buffer, at, &capacity::mark_bytes(at)).map_err(
+                |error| match error {
+                    CardWriteError::Differs { .. } => CardWriteError::Loses { at },
+                    other => other,
+                },
+            )?;
         }
         task.done();
         Ok(())
     }
 
     /// Step 5.
-    fn last(&mut self) -> Result<(), CardWriteError> {
+    fn write_last_piece(&mut self) -> Result<(), CardWriteError> {
         let last = &self.preparation.last;
-        self.put(last.at, &last.bytes)?;
-        self.settle(last.at + PIECE)?;
-        same(self.target, &mut self.buffer, last.at, &last.bytes)
+        self.write_bytes(last.at, &last.bytes)?;
+        self.flush(last.at + PIECE)?;
+        read_back_and_compare(self.target, &mut self.buffer, last.at, &last.bytes)
     }
 }
 
 /// Reads back the data at `start` and compares it with `expected`.
-fn same(
+fn read_back_and_compare(
     target: &mut dyn WriteTarget,
     buffer: &mut Vec<u8>,
     start: u64,
@@ -301,7 +303,7 @@ fn same(
         return Ok(());
     };
     let at = start + first as u64;
-    match capacity::offset(&buffer[capacity::block(start, at, buffer.len())]) {
+    match capacity::parse_mark(&buffer[capacity::block_range(start, at, buffer.len())]) {
         Some(written) if written != at / capacity::MARK * capacity::MARK => {
             Err(CardWriteError::Wraps {
                 at,
@@ -343,7 +345,7 @@ mod tests {
     fn flash(fault: Fault) -> (Memory, Result<u64, CardWriteError>) {
         let mut card = Memory::used(CARD, fault);
         let disk = disk();
-        let preparation = Preparation::new(&disk, CARD as u64).unwrap();
+        let preparation = WritePreparation::new(&disk, CARD as u64).unwrap();
         let done = write(&mut card, &disk, &preparation, &Events::none());
         (card, done)
     }
@@ -423,7 +425,7 @@ mod tests {
     fn undersized_card_is_left_untouched() {
         let mut card = Memory::used(5 << 20, Fault::None);
         let disk = disk();
-        let preparation = Preparation::new(&disk, 5 << 20).unwrap();
+        let preparation = WritePreparation::new(&disk, 5 << 20).unwrap();
         let error = write(&mut card, &disk, &preparation, &Events::none()).unwrap_err();
         assert!(matches!(error, CardWriteError::TooSmall { .. }), "{error}");
         assert_eq!(card.order, [0_u64; 0]);

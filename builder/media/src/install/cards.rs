@@ -18,14 +18,14 @@ impl NetworkCard {
 }
 
 /// The wired cards of the machine that a node will be installed on.
-pub(super) struct Cards<'a> {
+pub(super) struct NetworkCards<'a> {
     pub(super) node: &'a Node,
     pub(super) all: &'a [NetworkCard],
     /// The one that most likely leads to the node's network.
     pub(super) connected: &'a NetworkCard,
 }
 
-impl<'a> Cards<'a> {
+impl<'a> NetworkCards<'a> {
     /// Returns the cards that must work for the node to get its address.
     pub(super) fn find_required(&self) -> Result<Vec<&'a NetworkCard>, AnyError> {
         let network = &self.node.network;
@@ -35,7 +35,7 @@ impl<'a> Cards<'a> {
             Some(&mac) => self.all.iter().find(|it| it.has_mac(mac)).ok_or_else(|| {
                 let hint = format!(
                     "check that this is the right machine; {}",
-                    self.advise(name)
+                    self.rename_hint(name)
                 );
                 Failure::Device.error(self.describe_absence(mac)).hint(hint)
             }),
@@ -71,10 +71,10 @@ impl<'a> Cards<'a> {
         for name in &missing {
             let text = format!(
                 "the node would have no {name}: the machine has {}",
-                self.list()
+                self.format_list()
             );
             if missing.len() == own.len() {
-                return Err(Failure::Device.error(text).hint(self.advise(name)));
+                return Err(Failure::Device.error(text).hint(self.rename_hint(name)));
             }
             warnings.push(text);
         }
@@ -82,17 +82,17 @@ impl<'a> Cards<'a> {
         if let Some(name) = present.first().filter(|_| present.len() < count) {
             let text = format!(
                 "the machine has several network cards, and their order can change at each boot: {}",
-                self.list()
+                self.format_list()
             );
             if **name == network.interface {
-                return Err(Failure::Device.error(text).hint(self.advise(name)));
+                return Err(Failure::Device.error(text).hint(self.rename_hint(name)));
             }
-            warnings.push(format!("{text}; {}", self.advise(name)));
+            warnings.push(format!("{text}; {}", self.rename_hint(name)));
         }
         Ok(warnings)
     }
 
-    fn list(&self) -> String {
+    fn format_list(&self) -> String {
         let all = self
             .all
             .iter()
@@ -103,12 +103,12 @@ impl<'a> Cards<'a> {
     fn describe_absence(&self, mac: MacAddress) -> String {
         format!(
             "no network card has the address {mac}: the machine has {}",
-            self.list()
+            self.format_list()
         )
     }
 
     /// Returns the setting that gives `name` to the connected card.
-    fn advise(&self, name: &InterfaceName) -> String {
+    fn rename_hint(&self, name: &InterfaceName) -> String {
         let (NetworkCard { name: card, mac }, node) = (self.connected, &self.node.name);
         if *name == self.node.network.interface {
             format!("to use {card}, set `network.mac = \"{mac}\"` in the [[node]] table of {node}")
@@ -140,7 +140,7 @@ mod tests {
             mac: format!("02:00:00:00:00:0{number}"),
         };
         let all: Vec<NetworkCard> = (1..=count).map(card).collect();
-        let cards = Cards {
+        let cards = NetworkCards {
             node: &recipe.nodes[0],
             all: &all,
             connected: &all[0],

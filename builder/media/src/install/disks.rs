@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 pub(super) const REFUSED: i32 = 3;
 
 /// Returns the script as a single text, so that the rescue system needs to store nothing.
-pub(super) fn script() -> String {
+pub(super) fn selection_script() -> String {
     let examine = include_str!("../../../../overlays/install/examine");
     include_str!("../../../../overlays/install/disk").replace(". /install/examine\n", examine)
 }
@@ -67,7 +67,7 @@ pub struct RemoteDisk {
 }
 
 impl RemoteDisk {
-    pub fn content(&self) -> String {
+    pub fn describe_content(&self) -> String {
         let content = match self.state {
             DiskState::Blank => "nothing",
             DiskState::Unfinished => "an unfinished installation",
@@ -84,7 +84,7 @@ impl RemoteDisk {
     }
 
     /// Returns the option that selects this disk.
-    pub fn option(&self) -> String {
+    pub fn select_option(&self) -> String {
         format!("--disk {}", quoted(self.id.as_ref().unwrap_or(&self.name)))
     }
 
@@ -103,12 +103,12 @@ pub struct ChosenDisk {
 
 /// All disks of a machine, and the one to write.
 #[derive(Debug)]
-pub struct Selection {
+pub struct DiskSelection {
     pub disks: Vec<RemoteDisk>,
     pub chosen: Result<ChosenDisk, AnyError>,
 }
 
-impl Selection {
+impl DiskSelection {
     /// Selects the disk with the serial number, WWID or name `wanted`, or else the only usable one.
     pub fn new(
         system: &RescueSystem,
@@ -119,10 +119,11 @@ impl Selection {
             "choose".to_owned(),
             format!("disk={}", wanted.unwrap_or_default()),
         ];
-        let output = system.run(&script(), &[&own[..], plan.options()].concat())?;
+        let output =
+            system.run_script(&selection_script(), &[&own[..], plan.options()].concat())?;
         match output.status.code() {
             Some(0 | REFUSED) => Ok(Self::parse(&String::from_utf8_lossy(&output.stdout))),
-            _ => Err(system.failure(&output)),
+            _ => Err(system.script_error(&output)),
         }
     }
 
@@ -170,7 +171,7 @@ impl Selection {
                 ["refused", reason, name, text, ..] => {
                     drop_shared_ids(&mut disks);
                     let error = Failure::Device.error(Untrusted(text).to_string());
-                    chosen = Err(error.hint(hint(reason, name, &disks)));
+                    chosen = Err(error.hint(refusal_hint(reason, name, &disks)));
                 }
                 _ => {}
             }
@@ -207,11 +208,11 @@ fn release_commands(holders: &BTreeSet<&str>) -> Vec<String> {
 }
 
 /// Returns the remedy for a refusal that concerns the disk `name`, or all disks if that is empty.
-fn hint(reason: &str, name: &str, disks: &[RemoteDisk]) -> String {
+fn refusal_hint(reason: &str, name: &str, disks: &[RemoteDisk]) -> String {
     let others = disks
         .iter()
         .filter(|disk| disk.refusal.is_none() && (disk.name != name || reason == "ambiguous"));
-    let others: Vec<String> = others.map(RemoteDisk::option).collect();
+    let others: Vec<String> = others.map(RemoteDisk::select_option).collect();
     let choose = if others.is_empty() {
         "attach a different disk, and run the same command again".to_owned()
     } else {
@@ -241,7 +242,9 @@ fn hint(reason: &str, name: &str, disks: &[RemoteDisk]) -> String {
         "other-node" => format!(
             "to replace that node, pass {} --erase. Otherwise remove the disk, or destroy its content with `wipefs \
              --all {device}` in the rescue system",
-            concerned().map(RemoteDisk::option).collect::<String>()
+            concerned()
+                .map(RemoteDisk::select_option)
+                .collect::<String>()
         ),
         "changed" | "not-blank" => {
             "run the same command again to examine the disks again".to_owned()

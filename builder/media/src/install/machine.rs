@@ -1,6 +1,6 @@
 //! Checks that a node could boot on a machine and reach its network, before the disk is written.
 
-use super::cards::{Cards, NetworkCard};
+use super::cards::{NetworkCard, NetworkCards};
 use super::ssh::RescueSystem;
 use imgbuild_base::{AnyError, Arch, Failure, Untrusted};
 use imgbuild_recipe::resolved::{Addressing, CpuVendor, Firmware, ImageSpec, Node};
@@ -12,7 +12,7 @@ const SCRIPT: &str = include_str!("../../../../overlays/install/machine");
 
 /// The hardware and network settings that a rescue system reports.
 #[derive(Debug, Default)]
-pub struct Machine {
+pub struct RemoteMachine {
     /// As `uname -m` prints it.
     arch: String,
     is_uefi: bool,
@@ -36,15 +36,15 @@ struct Device {
     modalias: String,
 }
 
-fn refusal(text: String, hint: impl Into<String>) -> Result<(), AnyError> {
+fn device_error(text: String, hint: impl Into<String>) -> Result<(), AnyError> {
     Err(Failure::Device.error(text).hint(hint))
 }
 
-impl Machine {
-    pub fn of(system: &RescueSystem) -> Result<Self, AnyError> {
-        let output = system.run(SCRIPT, &[])?;
+impl RemoteMachine {
+    pub fn query(system: &RescueSystem) -> Result<Self, AnyError> {
+        let output = system.run_script(SCRIPT, &[])?;
         if !output.status.success() {
-            return Err(system.failure(&output));
+            return Err(system.script_error(&output));
         }
         Ok(Self::parse(&String::from_utf8_lossy(&output.stdout)))
     }
@@ -92,7 +92,7 @@ impl Machine {
             _ => None,
         };
         if arch != Some(node.machine().arch) {
-            return refusal(
+            return device_error(
                 format!(
                     "the machine is {}, but the image is for {}",
                     self.arch,
@@ -109,7 +109,7 @@ impl Machine {
             );
         }
         if !self.is_uefi && node.image.firmware == Firmware::Uefi {
-            return refusal(
+            return device_error(
                 "the machine did not boot with UEFI, which the image needs".to_owned(),
                 "switch its firmware to UEFI, or set `firmware = \"hybrid\"` in [image] and run `imgbuild lock NAME`",
             );
@@ -149,7 +149,7 @@ impl Machine {
                 drivers.system_module(alias).is_some()
             })
         };
-        let cards = Cards {
+        let cards = NetworkCards {
             node,
             all: &self.cards,
             connected,
@@ -227,7 +227,7 @@ fn require_modules(device: &str, missing: &[&str], image: &ImageSpec) -> Result<
     } else {
         "`hardware = \"physical\"` in [image]".to_owned()
     };
-    refusal(
+    device_error(
         format!(
             "the image has no driver for {device}, which needs {}",
             missing.join(", ")

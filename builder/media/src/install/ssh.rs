@@ -45,7 +45,7 @@ const REBOOT: &str = include_str!("../../../../overlays/install/reboot");
 
 /// A machine with an unconfirmed identity.
 #[derive(Debug)]
-pub struct Destination {
+pub struct UnverifiedHost {
     name: String,
     options: Vec<String>,
     dir: tempfile::TempDir,
@@ -60,12 +60,12 @@ pub struct HostKey {
     known_hosts: PathBuf,
 }
 
-fn no_ssh(error: io::Error) -> AnyError {
+fn missing_ssh_error(error: io::Error) -> AnyError {
     let error = Failure::Other.error(error).while_doing("cannot run ssh");
     error.hint("install OpenSSH's client (Debian: openssh-client)")
 }
 
-fn stderr(output: &Output) -> String {
+fn format_stderr(output: &Output) -> String {
     let text = String::from_utf8_lossy(&output.stderr);
     let lines: Vec<String> = text
         .lines()
@@ -78,7 +78,7 @@ fn stderr(output: &Output) -> String {
     }
 }
 
-impl Destination {
+impl UnverifiedHost {
     /// `name` and `options` have the syntax of ssh's destination and of its `-o`.
     pub fn new(name: &str, options: &[String]) -> Result<Self, AnyError> {
         Ok(Self {
@@ -89,7 +89,7 @@ impl Destination {
     }
 
     /// For each option, ssh uses the first value.
-    fn ssh(&self, arguments: &[&str]) -> Command {
+    fn ssh_command(&self, arguments: &[&str]) -> Command {
         let mut ssh = Command::new("ssh");
         ssh.args(arguments);
         let users = self.options.iter().map(String::as_str);
@@ -110,7 +110,7 @@ impl Destination {
         let mut found = Vec::new();
         for (number, algorithms) in KEY_ALGORITHMS.into_iter().enumerate() {
             let file = self.dir.path().join(format!("known-hosts-{number}"));
-            let mut ssh = self.ssh(&[
+            let mut ssh = self.ssh_command(&[
                 &format!("-oUserKnownHostsFile=\"{}\"", file.display()),
                 &format!("-oHostKeyAlgorithms={algorithms}"),
                 "-oStrictHostKeyChecking=accept-new",
@@ -118,15 +118,15 @@ impl Destination {
                 "-oControlPath=none",
                 "-oLogLevel=INFO",
             ]);
-            let output = ssh.arg("true").output().map_err(no_ssh)?;
+            let output = ssh.arg("true").output().map_err(missing_ssh_error)?;
             if file.exists() {
                 let key = HostKey::read(file)?;
                 if expected.is_none_or(|expected| expected == key.fingerprint) {
                     return Ok(key);
                 }
                 found.push(key.fingerprint);
-            } else if !stderr(&output).contains("no matching host key") {
-                return Err(self.unreachable(&output));
+            } else if !format_stderr(&output).contains("no matching host key") {
+                return Err(self.connection_error(&output));
             }
         }
         let error = Failure::Verify.error(format!(
@@ -140,8 +140,12 @@ impl Destination {
         ))
     }
 
-    fn unreachable(&self, output: &Output) -> AnyError {
-        let text = format!("the connection to {} failed: {}", self.name, stderr(output));
+    fn connection_error(&self, output: &Output) -> AnyError {
+        let text = format!(
+            "the connection to {} failed: {}",
+            self.name,
+            format_stderr(output)
+        );
         Failure::Device.error(text).hint(
             "check that the rescue system is running and accepts your ssh key, then run the same command again",
         )
@@ -163,12 +167,13 @@ impl HostKey {
             .arg("-lf")
             .arg(&known_hosts)
             .output()
-            .map_err(no_ssh)?;
+            .map_err(missing_ssh_error)?;
         let text = String::from_utf8_lossy(&output.stdout);
         let [_, fingerprint, _, kind] = text.split_whitespace().collect::<Vec<_>>()[..] else {
-            return Err(
-                Failure::Other.error(format!("cannot read the host key: {}", stderr(&output)))
-            );
+            return Err(Failure::Other.error(format!(
+                "cannot read the host key: {}",
+                format_stderr(&output)
+            )));
         };
         Ok(Self {
             fingerprint: fingerprint.to_owned(),
@@ -182,7 +187,7 @@ impl HostKey {
 /// password only once.
 #[derive(Debug)]
 pub struct RescueSystem {
-    destination: Destination,
+    destination: UnverifiedHost,
     key: HostKey,
 }
 
@@ -193,8 +198,12 @@ impl RescueSystem {
     }
 
     /// Starts a script as root, with pipes for its input and outputs.
-    pub(super) fn start(&self, script: &str, arguments: &[String]) -> Result<Child, AnyError> {
-        let mut ssh = self.destination.ssh(&[
+    pub(super) fn spawn_script(
+        &self,
+        script: &str,
+        arguments: &[String],
+    ) -> Result<Child, AnyError> {
+        let mut ssh = self.destination.ssh_command(&[
             &format!(
                 "-oUserKnownHostsFile=\"{}\"",
                 self.key.known_hosts.display()
@@ -213,7 +222,7 @@ impl RescueSystem {
         ssh.stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());
-        let mut child = ssh.spawn().map_err(no_ssh)?;
+        let mut child = ssh.spawn().map_err(missing_ssh_error)?;
         if let Some(input) = &mut child.stdin {
             // If ssh stops reading, it reports why.
             let _ = input.write_all(text.as_bytes());
@@ -221,30 +230,38 @@ impl RescueSystem {
         Ok(child)
     }
 
-    pub(super) fn run(&self, script: &str, arguments: &[String]) -> Result<Output, AnyError> {
-        self.start(script, arguments)?
+    pub(super) fn run_script(
+        &self,
+        script: &str,
+        arguments: &[String],
+    ) -> Result<Output, AnyError> {
+        self.spawn_script(script, arguments)?
             .wait_with_output()
-            .map_err(no_ssh)
+            .map_err(missing_ssh_error)
     }
 
     /// Explains why a script has failed.
-    pub(super) fn failure(&self, output: &Output) -> AnyError {
+    pub(super) fn script_error(&self, output: &Output) -> AnyError {
         if output.status.code() == Some(SSH_FAILURE) {
-            return self.destination.unreachable(output);
+            return self.destination.connection_error(output);
         }
-        let error = Failure::Device.error(format!("{}: {}", self.destination.name, stderr(output)));
+        let error = Failure::Device.error(format!(
+            "{}: {}",
+            self.destination.name,
+            format_stderr(output)
+        ));
         error.hint(
             "log in as root, or as a user who may use sudo without a password, on a Linux system",
         )
     }
 
     pub fn reboot(self) -> Result<(), AnyError> {
-        let output = self.run(REBOOT, &[])?;
+        let output = self.run_script(REBOOT, &[])?;
         let has_begun = String::from_utf8_lossy(&output.stdout).contains("rebooting");
         match output.status.code() {
             Some(0 | SSH_FAILURE) if has_begun => Ok(()),
             _ => Err(self
-                .failure(&output)
+                .script_error(&output)
                 .while_doing("the node is installed, but rebooting failed")
                 .hint("restart the machine yourself, then run `imgbuild status NAME`")),
         }
@@ -256,7 +273,7 @@ impl Drop for RescueSystem {
         // It fails if no connection is open.
         let _ = self
             .destination
-            .ssh(&[&self.control_path(), "-Oexit"])
+            .ssh_command(&[&self.control_path(), "-Oexit"])
             .output();
     }
 }

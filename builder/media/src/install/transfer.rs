@@ -1,6 +1,6 @@
 //! Sends an image to the script that writes it, and follows its progress.
 
-use super::disks::{ChosenDisk, REFUSED, Selection, script};
+use super::disks::{ChosenDisk, DiskSelection, REFUSED, selection_script};
 use super::ssh::RescueSystem;
 use imgbuild_base::event::{Task, Unit};
 use imgbuild_base::{AnyError, Events};
@@ -10,7 +10,7 @@ use std::io::{BufRead as _, BufReader, Read, Write};
 
 /// The disks that the user has allowed to be written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Consent {
+pub enum WriteConsent {
     BlankOnly,
     Erase,
 }
@@ -21,7 +21,7 @@ pub fn write(
     system: &RescueSystem,
     plan: &InstallPlan<'_>,
     chosen: &ChosenDisk,
-    consent: Consent,
+    consent: WriteConsent,
     events: &Events,
 ) -> Result<u64, AnyError> {
     let name = &chosen.disk.name;
@@ -30,29 +30,29 @@ pub fn write(
         format!("disk={name}"),
         format!("identity={}", chosen.identity),
     ];
-    if consent == Consent::Erase {
+    if consent == WriteConsent::Erase {
         arguments.push("erase=yes".to_owned());
     }
     arguments.extend_from_slice(plan.options());
-    let mut ssh = system.start(&script(), &arguments)?;
+    let mut ssh = system.spawn_script(&selection_script(), &arguments)?;
     let (stdin, stdout) = (ssh.stdin.take(), ssh.stdout.take());
-    let mut report = Report::default();
+    let mut report = TransferReport::default();
     let output = std::thread::scope(|scope| {
         // If the script stops reading, it reports why.
         scope.spawn(|| {
             stdin.map(|mut pipe| plan.input().try_for_each(|bytes| pipe.write_all(&bytes)))
         });
-        scope.spawn(|| stdout.map(|pipe| report.follow(pipe, plan, chosen, events)));
+        scope.spawn(|| stdout.map(|pipe| report.read_progress(pipe, plan, chosen, events)));
         ssh.wait_with_output()
     })?;
     if output.status.success() && report.is_done {
         return Ok(report.written);
     }
     if output.status.code() == Some(REFUSED) {
-        Selection::parse(&report.other_lines).chosen?;
+        DiskSelection::parse(&report.other_lines).chosen?;
     }
     let error = system
-        .failure(&output)
+        .script_error(&output)
         .while_doing(format!("installing on /dev/{name}"));
     Err(error.hint(
         "run the same command again to finish the installation. If it fails at the same offset, use a different disk",
@@ -60,14 +60,14 @@ pub fn write(
 }
 
 #[derive(Default)]
-struct Report {
+struct TransferReport {
     written: u64,
     is_done: bool,
     other_lines: String,
 }
 
-impl Report {
-    fn follow(
+impl TransferReport {
+    fn read_progress(
         &mut self,
         output: impl Read,
         plan: &InstallPlan<'_>,

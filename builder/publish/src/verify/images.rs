@@ -54,7 +54,7 @@ pub(super) fn check(
 
 /// Checks every block of a layer, which may be too large to hold in memory.
 fn check_layer(file: &Path) -> Result<(), AnyError> {
-    let layer = Medium::raw(file)?;
+    let layer = Medium::open_raw(file)?;
     let limits = ReadLimits::GENEROUS.scaled_to(layer.size());
     squashfs::check(&layer, &limits).map_err(|error| Failure::Verify.error(error))
 }
@@ -88,7 +88,7 @@ fn check_image(
 /// Opens an image file. Fails if it decompresses to more than the size in the manifest.
 fn open(file: &Path, image: &ImageRecord) -> Result<Medium, AnyError> {
     let expected = image.packing;
-    let found = match medium::codec(file)? {
+    let found = match medium::detect_codec(file)? {
         None => Packing::Raw,
         Some(Codec::Zstd) => Packing::Zstd,
         Some(Codec::Xz) => Packing::Xz,

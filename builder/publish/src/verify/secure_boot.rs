@@ -5,8 +5,8 @@ use crate::release::BOOT_SIGNATURES;
 use imgbuild_attest::Manifest;
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_formats::source::Source;
-use imgbuild_media::opened::Opened;
-use imgbuild_media::signatures::Signatures;
+use imgbuild_media::opened::OpenedDisk;
+use imgbuild_media::signatures::DiskSignatures;
 use imgbuild_pki::BootKeys;
 use std::sync::Arc;
 
@@ -18,8 +18,8 @@ pub(super) fn check(disk: &impl Source, manifest: &Manifest) -> Result<Vec<Strin
         .secure_boot
         .iter()
         .find(|file| file.path.as_str() == DB);
-    let found = Signatures::of(&Opened::new(disk)?)?;
-    if found.as_ref().and_then(Signatures::signer_digest) != published.map(|file| file.sha256) {
+    let found = DiskSignatures::of(&OpenedDisk::new(disk)?)?;
+    if found.as_ref().and_then(DiskSignatures::signer_digest) != published.map(|file| file.sha256) {
         return Ok(vec![format!("its kernel is not signed by {DB}")]);
     }
     Ok(found

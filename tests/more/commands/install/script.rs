@@ -6,7 +6,7 @@ use crate::support::{run, scratch};
 use imgbuild_base::Events;
 use imgbuild_media::flash::host::SysRoot;
 use imgbuild_media::flash::{self, OldData};
-use imgbuild_media::install::Selection;
+use imgbuild_media::install::DiskSelection;
 
 const TOOLS: [Tools; 2] = [Tools::Debian, Tools::Busybox];
 const WRITE: &str = "write disk=sdx identity=S-sdx::4194304";
@@ -46,7 +46,7 @@ fn refusal(machine: &FileDisks, tools: Tools, change: &str, arguments: &str) -> 
         machine.node.files("/srv") == before,
         "{change}: a disk has changed"
     );
-    let error = Selection::parse(&output).chosen.unwrap_err();
+    let error = DiskSelection::parse(&output).chosen.unwrap_err();
     format!("{error}\n{}", error.class().hint.unwrap())
 }
 
