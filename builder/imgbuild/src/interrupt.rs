@@ -20,7 +20,7 @@ pub(crate) fn install(terminal: &Terminal) -> Result<()> {
         if DEFERRED.load(Ordering::SeqCst) && !PENDING.swap(true, Ordering::SeqCst) {
             return;
         }
-        if let Some(left) = unfinished::end() {
+        if let Some(left) = unfinished::abort() {
             events.warn(format!(
                 "interrupted: {left}. To resume: `imgbuild ARGUMENTS`"
             ));

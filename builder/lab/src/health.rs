@@ -56,7 +56,7 @@ impl Probe {
         let serves = if status.is_learner {
             Ok(())
         } else {
-            self.client.serves(at)
+            self.client.check_serving(at)
         };
         match serves {
             Ok(()) => Health::Healthy {

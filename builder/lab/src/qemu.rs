@@ -54,7 +54,7 @@ impl Qemu {
             .stderr(file(&log)?);
         let mut process = ChildProcess::start(&mut command)?;
         // If QEMU exited immediately, the reason is in its log.
-        let _ = process.tell(ASK_FOR_EVENTS);
+        let _ = process.write_stdin(ASK_FOR_EVENTS);
         Ok(Self {
             process,
             output,
@@ -80,7 +80,7 @@ impl Qemu {
         let before = fs_err::metadata(&self.output)?.len();
         let id = before.to_string();
         let ask = json!({"execute": "screendump", "arguments": arguments, "id": id});
-        self.process.tell(format!("{ask}\n").as_bytes())?;
+        self.process.write_stdin(format!("{ask}\n").as_bytes())?;
         self.answer(&id, before)
     }
 

@@ -28,7 +28,7 @@ impl Credentials {
         let cluster = ClusterKeys::read(project, &out, secret, hint, events)?;
         let composer = cluster.composer(authority)?;
         let can_change = project.recipe.nodes.iter().any(|node| node.access.deploy);
-        let keys = can_change.then(|| cluster.ssh(&out));
+        let keys = can_change.then(|| cluster.ssh_keys(&out));
         Ok((Self::of(&composer)?, keys.transpose()?))
     }
 
@@ -92,7 +92,7 @@ impl<'a> ClusterKeys<'a> {
         )
     }
 
-    pub(crate) fn ssh(&self, out: &Path) -> Result<SshKeys, AnyError> {
+    pub(crate) fn ssh_keys(&self, out: &Path) -> Result<SshKeys, AnyError> {
         let recipe = &self.project.recipe;
         let logins = Logins::new(recipe, &self.sources, out).into();
         SshKeys::new(&self.secret, recipe, self.issuance.keys.ssh, logins)

@@ -12,15 +12,15 @@ use std::path::{Path, PathBuf};
 
 /// Network addresses of a cluster's nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Addresses {
+pub struct ClusterAddresses {
     pub members: Vec<MemberAddress>,
     /// The nodes that are not members.
-    pub others: Vec<OtherAddress>,
+    pub others: Vec<NonMemberAddress>,
 }
 
 /// The address of a node that is not a member.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct OtherAddress {
+pub struct NonMemberAddress {
     pub node: String,
     /// Its ssh server, if it has one.
     pub ssh: Option<SocketAddr>,
@@ -39,9 +39,9 @@ pub struct MemberAddress {
     pub is_raspberry_pi: bool,
 }
 
-impl Addresses {
+impl ClusterAddresses {
     /// Returns the node names that are known.
-    pub fn nodes(&self) -> impl Iterator<Item = &str> {
+    pub fn node_names(&self) -> impl Iterator<Item = &str> {
         self.members
             .iter()
             .filter_map(|member| member.node.as_deref())
@@ -49,7 +49,7 @@ impl Addresses {
     }
 
     /// Returns the address of a node's ssh server, if known.
-    pub fn ssh(&self, node: &str) -> Option<SocketAddr> {
+    pub fn ssh_address(&self, node: &str) -> Option<SocketAddr> {
         let member = self
             .members
             .iter()
@@ -79,7 +79,7 @@ pub fn check_members(recipe: &Recipe) -> Result<(), AnyError> {
 ///
 /// # Errors
 /// [`EndpointError`] if a node's advertised URL is not a valid endpoint.
-pub fn of_recipe(recipe: &Recipe) -> Result<Addresses, EndpointError> {
+pub fn from_recipe(recipe: &Recipe) -> Result<ClusterAddresses, EndpointError> {
     let first = recipe
         .members()
         .filter_map(|node| Some((node, client_urls(node).next()?)));
@@ -101,11 +101,11 @@ pub fn of_recipe(recipe: &Recipe) -> Result<Addresses, EndpointError> {
         .nodes
         .iter()
         .filter(|node| node.member().is_none())
-        .map(|node| OtherAddress {
+        .map(|node| NonMemberAddress {
             node: node.name.to_string(),
             ssh: Some(SocketAddr::new(node.address, sshd::DEFAULT_PORT)),
         });
-    Ok(Addresses {
+    Ok(ClusterAddresses {
         members,
         others: others.collect(),
     })
@@ -130,7 +130,7 @@ pub struct LocalCluster {
 impl LocalCluster {
     /// Publishes the addresses of the cluster built into `out`. Returns `None` if that cluster is
     /// already running.
-    pub fn publish(out: &Path, addresses: &Addresses) -> io::Result<Option<Self>> {
+    pub fn publish(out: &Path, addresses: &ClusterAddresses) -> io::Result<Option<Self>> {
         let path = out.join(FILE);
         let mut file = fs_err::OpenOptions::new()
             .write(true)
@@ -168,19 +168,19 @@ impl LocalCluster {
     }
 
     /// Returns the addresses of the cluster built into `out`, if it is running.
-    pub fn find(out: &Path) -> Option<Addresses> {
+    pub fn find(out: &Path) -> Option<ClusterAddresses> {
         let file = fs_err::File::open(out.join(FILE)).ok()?;
         if file.file().try_lock_shared().is_ok() {
             return None;
         }
         let text = fs_err::read_to_string(out.join(FILE)).ok()?;
-        let mut addresses = Addresses::default();
+        let mut addresses = ClusterAddresses::default();
         for line in text.lines() {
             let mut words = line.split(' ');
             let (node, endpoint) = (words.next()?.to_owned(), words.next()?);
             let ssh = words.next().and_then(|ssh| ssh.parse().ok());
             match endpoint {
-                NO_ENDPOINT => addresses.others.push(OtherAddress { node, ssh }),
+                NO_ENDPOINT => addresses.others.push(NonMemberAddress { node, ssh }),
                 _ => addresses.members.push(MemberAddress {
                     node: Some(node),
                     endpoint: endpoint.parse().ok()?,
@@ -190,7 +190,7 @@ impl LocalCluster {
                 }),
             }
         }
-        (addresses != Addresses::default()).then_some(addresses)
+        (addresses != ClusterAddresses::default()).then_some(addresses)
     }
 }
 
@@ -208,7 +208,7 @@ mod tests {
     #[test]
     fn finds_local_cluster_only_while_it_runs() {
         let dir = tempfile::tempdir().unwrap();
-        let addresses = Addresses {
+        let addresses = ClusterAddresses {
             members: vec![MemberAddress {
                 is_raspberry_pi: true,
                 node: Some("e1".to_owned()),
@@ -216,12 +216,12 @@ mod tests {
                 http: None,
                 ssh: Some("127.0.0.1:4002".parse().unwrap()),
             }],
-            others: vec![OtherAddress {
+            others: vec![NonMemberAddress {
                 node: "watch".to_owned(),
                 ssh: Some("127.0.0.1:4003".parse().unwrap()),
             }],
         };
-        assert_eq!(addresses.ssh("watch"), addresses.others[0].ssh);
+        assert_eq!(addresses.ssh_address("watch"), addresses.others[0].ssh);
         assert_eq!(LocalCluster::find(dir.path()), None);
         let running = LocalCluster::publish(dir.path(), &addresses)
             .unwrap()

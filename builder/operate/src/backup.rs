@@ -2,7 +2,7 @@
 
 use crate::api::EtcdClient;
 use crate::snapshot;
-use crate::stage::{Report, Stage};
+use crate::stage::{OperationStage, StageCallback};
 use crate::survey::Survey;
 use imgbuild_base::AnyError;
 use imgbuild_engine::output::gitignore::{PrivateFile, keep_out_of_git};
@@ -17,11 +17,11 @@ pub(crate) fn save(
     client: &EtcdClient,
     survey: &Survey,
     name: &str,
-    report: Report<'_>,
+    report: StageCallback<'_>,
 ) -> Result<(PathBuf, String), AnyError> {
-    let file = unused(output_dir(request)?, name);
+    let file = unused_path(output_dir(request)?, name);
     let saved = snapshot::save(client, survey, &file, None, &request.events)?;
-    report(Stage::Saved(&file, &saved));
+    report(OperationStage::Saved(&file, &saved));
     Ok((file, saved.member))
 }
 
@@ -37,7 +37,7 @@ pub(crate) fn output_dir(request: &BuildRequest) -> Result<&Path, AnyError> {
 
 /// Returns `NAME.db`, or `NAME-2.db` and so on if that exists, so that an older snapshot is never
 /// reused or overwritten.
-fn unused(dir: &Path, name: &str) -> PathBuf {
+fn unused_path(dir: &Path, name: &str) -> PathBuf {
     let numbered = (2..).map(|number: u32| dir.join(format!("{name}-{number}.db")));
     let first = dir.join(format!("{name}.db"));
     std::iter::once(first.clone())
@@ -54,7 +54,7 @@ mod tests {
     fn earlier_backups_are_not_reused() {
         let dir = tempfile::tempdir().unwrap();
         for name in ["before.db", "before-2.db", "before-3.db"] {
-            let file = unused(dir.path(), "before");
+            let file = unused_path(dir.path(), "before");
             assert_eq!(file, dir.path().join(name));
             fs_err::write(file, "").unwrap();
         }

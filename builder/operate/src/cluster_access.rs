@@ -1,7 +1,7 @@
 //! Access to a running cluster that will be changed.
 
 use crate::access::Credentials;
-use crate::addresses::{self, Addresses, LocalCluster};
+use crate::addresses::{self, ClusterAddresses, LocalCluster};
 use crate::api::EtcdClient;
 use crate::node::{Logins, NodeError, RemoteNode, SshKeys};
 use crate::rollout::{RolloutContext, RolloutOptions};
@@ -15,7 +15,7 @@ pub struct ClusterAccess {
     pub(crate) secret: ClusterSecret,
     pub(crate) keys: SshKeys,
     pub(crate) client: EtcdClient,
-    pub(crate) addresses: Addresses,
+    pub(crate) addresses: ClusterAddresses,
 }
 
 impl ClusterAccess {
@@ -52,7 +52,7 @@ impl ClusterAccess {
             client: EtcdClient::new(&credentials)?,
             addresses: match LocalCluster::find(&request.out) {
                 Some(running) => running,
-                None => addresses::of_recipe(recipe)?,
+                None => addresses::from_recipe(recipe)?,
             },
             secret,
         })
@@ -99,7 +99,7 @@ impl ClusterAccess {
             .collect()
     }
 
-    pub(crate) fn rollout<'a>(
+    pub(crate) fn rollout_context<'a>(
         &'a self,
         request: &'a BuildRequest,
         options: &'a RolloutOptions,

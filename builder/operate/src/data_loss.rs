@@ -1,7 +1,7 @@
 //! Warns about the data in RAM that a reboot would lose.
 
 use crate::cluster_access::ClusterAccess;
-use crate::node::{DataInRam, NodeError, RemoteNode, ask_each};
+use crate::node::{DataInRam, NodeError, RemoteNode, query_each};
 use imgbuild_base::{AnyError, Events, TreePath, Untrusted};
 use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_recipe::can_persist;
@@ -13,7 +13,7 @@ const MAX_LISTED: usize = 8;
 pub fn warn_about_request(request: &BuildRequest) -> Result<(), AnyError> {
     let access = ClusterAccess::find(request)?;
     let mut nodes = access.nodes(request)?;
-    let answers = ask_each(&nodes, |node| node.probe().and_then(|()| node.boot_state()));
+    let answers = query_each(&nodes, |node| node.probe().and_then(|()| node.boot_state()));
     let mut answers = answers.iter();
     nodes.retain(|_| answers.next().is_some_and(Result::is_ok));
     warn_about_nodes(request, &nodes);
@@ -22,7 +22,7 @@ pub fn warn_about_request(request: &BuildRequest) -> Result<(), AnyError> {
 
 pub(crate) fn warn_about_nodes(request: &BuildRequest, nodes: &[RemoteNode<'_>]) {
     let disposable = &request.project.recipe.disposable;
-    let answers = ask_each(nodes, |node| node.find_data_in_ram(disposable));
+    let answers = query_each(nodes, |node| node.find_data_in_ram(disposable));
     for (node, answer) in nodes.iter().zip(answers) {
         let answer = answer.as_deref().map_err(NodeError::reason);
         warn_about_answer(node.name, answer, &request.events);
@@ -31,7 +31,7 @@ pub(crate) fn warn_about_nodes(request: &BuildRequest, nodes: &[RemoteNode<'_>])
 
 /// Warns about a node's data, or about the reason why it is not known.
 pub fn warn_about_answer(node: &str, answer: Result<&[DataInRam], String>, events: &Events) {
-    match answer.map(|found| describe(node, found)) {
+    match answer.map(|found| describe_data(node, found)) {
         Ok(None) => {}
         Ok(Some((finding, remedy))) => events.warn(format!("{finding}\n  {remedy}")),
         Err(why) => events.warn(format!("cannot look for data in RAM on {node}: {why}")),
@@ -39,7 +39,7 @@ pub fn warn_about_answer(node: &str, answer: Result<&[DataInRam], String>, event
 }
 
 /// Returns the finding and its remedy, if there is any data.
-pub(crate) fn describe(node: &str, found: &[DataInRam]) -> Option<(String, String)> {
+pub(crate) fn describe_data(node: &str, found: &[DataInRam]) -> Option<(String, String)> {
     let first = found.first()?;
     let mut finding = format!("{node} has data in RAM, which a reboot loses:");
     for data in found.iter().take(MAX_LISTED) {
@@ -82,7 +82,7 @@ mod tests {
             "file 4096 /etc/my app.conf\ndirectory 8192 /etc/systemd\nexample /etc/systemd/system/a.service\n\
              directory 3145728 /opt/app\nexample /opt/app/data/db\n",
         );
-        let (finding, remedy) = describe("a", &found).unwrap();
+        let (finding, remedy) = describe_data("a", &found).unwrap();
         assert_eq!(
             finding.lines().map(str::trim).collect::<Vec<_>>(),
             [
@@ -94,6 +94,6 @@ mod tests {
             ]
         );
         assert!(remedy.contains("`disposable = [\"/opt/app\"]`"), "{remedy}");
-        assert_eq!(describe("a", &[]), None);
+        assert_eq!(describe_data("a", &[]), None);
     }
 }

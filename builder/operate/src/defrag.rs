@@ -6,7 +6,7 @@
 
 use crate::addresses::MemberAddress;
 use crate::api::{Alarm, AlarmKind, ApiError, Endpoint, EtcdClient, MemberId};
-use crate::leadership::{SETTLE_TIMEOUT, move_leader, settles};
+use crate::leadership::{SETTLE_TIMEOUT, move_leader, wait_until};
 use crate::survey::Survey;
 use imgbuild_base::{AnyError, ByteSize, Events, Failure, event::Unit};
 
@@ -20,7 +20,7 @@ pub struct DefragOptions {
 
 /// The result of a defragmentation.
 #[derive(Clone, Debug, Default)]
-pub struct Defragmented {
+pub struct DefragReport {
     /// In the order in which they were processed.
     pub members: Vec<DefragmentedMember>,
     /// Alarms that were cleared.
@@ -48,9 +48,9 @@ pub fn defragment(
     addresses: &[MemberAddress],
     options: DefragOptions,
     events: &Events,
-) -> Result<Defragmented, AnyError> {
+) -> Result<DefragReport, AnyError> {
     let survey = Survey::take(client, addresses);
-    let spare = survey.spare().ok_or_else(|| {
+    let spare = survey.failure_tolerance().ok_or_else(|| {
         let error = Failure::Cluster.error("the cluster has no quorum");
         error.hint("`imgbuild status` shows which members are missing")
     })?;
@@ -63,35 +63,35 @@ pub fn defragment(
         );
     }
     let (leaders, others): (Vec<DefragMember>, Vec<DefragMember>) =
-        targets(&survey).partition(|target| Some(target.id) == survey.leader);
+        defrag_targets(&survey).partition(|target| Some(target.id) == survey.leader);
     if options.compact
         && let Some(target) = leaders.first().or(others.first())
     {
-        compact(client, &target.at)?;
+        compact_history(client, &target.at)?;
     }
     let task = events.start(
         "defragmenting",
         Some((leaders.len() + others.len()) as u64),
         Unit::Items,
     );
-    let mut done = Defragmented::default();
+    let mut done = DefragReport::default();
     for target in &others {
-        done.members.push(one(client, target)?);
+        done.members.push(defragment_member(client, target)?);
         task.advance(1);
     }
     for target in &leaders {
         if spare > 0 {
             move_leader(client, addresses, &target.name, target.id, &target.at)?;
         }
-        done.members.push(one(client, target)?);
+        done.members.push(defragment_member(client, target)?);
         task.advance(1);
     }
-    done.disarmed = disarm(client, addresses)?;
+    done.disarmed = clear_resolved_alarms(client, addresses)?;
     Ok(done)
 }
 
 /// Returns the voting members that respond. Learners reject the request.
-fn targets(survey: &Survey) -> impl Iterator<Item = DefragMember> {
+fn defrag_targets(survey: &Survey) -> impl Iterator<Item = DefragMember> {
     survey.voters().filter_map(|member| {
         let status = &member.answer.as_ref().ok()?.status;
         Some(DefragMember {
@@ -104,7 +104,7 @@ fn targets(survey: &Survey) -> impl Iterator<Item = DefragMember> {
 }
 
 /// Discards all history before the current revision.
-fn compact(client: &EtcdClient, at: &Endpoint) -> Result<(), ApiError> {
+fn compact_history(client: &EtcdClient, at: &Endpoint) -> Result<(), ApiError> {
     let revision = client.catch_up(at)?;
     match client.compact(at, revision) {
         // Nothing was written since the last compaction.
@@ -113,9 +113,12 @@ fn compact(client: &EtcdClient, at: &Endpoint) -> Result<(), ApiError> {
     }
 }
 
-fn one(client: &EtcdClient, target: &DefragMember) -> Result<DefragmentedMember, AnyError> {
+fn defragment_member(
+    client: &EtcdClient,
+    target: &DefragMember,
+) -> Result<DefragmentedMember, AnyError> {
     client.defragment(&target.at)?;
-    if !settles(|| client.catch_up(&target.at).is_ok()) {
+    if !wait_until(|| client.catch_up(&target.at).is_ok()) {
         return Err(Failure::Cluster.error(format!(
             "{} has not caught up after {} s; the remaining members were not changed",
             target.name,
@@ -132,28 +135,31 @@ fn one(client: &EtcdClient, target: &DefragMember) -> Result<DefragmentedMember,
 
 /// Clears alarms whose cause is gone: the database has space again, or the member has left. etcd
 /// never clears them itself.
-pub fn disarm(client: &EtcdClient, addresses: &[MemberAddress]) -> Result<Vec<Alarm>, ApiError> {
-    disarm_if(client, addresses, is_over)
-}
-
-/// Like [`disarm`], but also clears corruption alarms, because a restore gives all members the same
-/// data.
-pub fn disarm_restored(
+pub fn clear_resolved_alarms(
     client: &EtcdClient,
     addresses: &[MemberAddress],
 ) -> Result<Vec<Alarm>, ApiError> {
-    disarm_if(client, addresses, |survey, alarm| {
-        alarm.kind == AlarmKind::Corrupt || is_over(survey, alarm)
+    clear_alarms_if(client, addresses, is_resolved)
+}
+
+/// Like [`clear_resolved_alarms`], but also clears corruption alarms, because a restore gives all
+/// members the same data.
+pub fn clear_restored_alarms(
+    client: &EtcdClient,
+    addresses: &[MemberAddress],
+) -> Result<Vec<Alarm>, ApiError> {
+    clear_alarms_if(client, addresses, |survey, alarm| {
+        alarm.kind == AlarmKind::Corrupt || is_resolved(survey, alarm)
     })
 }
 
-fn disarm_if(
+fn clear_alarms_if(
     client: &EtcdClient,
     addresses: &[MemberAddress],
     is_over: impl Fn(&Survey, Alarm) -> bool,
 ) -> Result<Vec<Alarm>, ApiError> {
     let survey = Survey::take(client, addresses);
-    let leader = survey.leader.and_then(|leader| survey.member(leader));
+    let leader = survey.leader.and_then(|leader| survey.find_by_id(leader));
     let Some(at) = leader.and_then(|leader| leader.endpoint.as_ref()) else {
         return Ok(Vec::new());
     };
@@ -170,8 +176,8 @@ fn disarm_if(
 }
 
 /// Whether the cause of an alarm is gone.
-fn is_over(survey: &Survey, alarm: Alarm) -> bool {
-    let Some(member) = survey.member(alarm.member) else {
+fn is_resolved(survey: &Survey, alarm: Alarm) -> bool {
+    let Some(member) = survey.find_by_id(alarm.member) else {
         // Removed members can be recognised only with a member list.
         let is_listed = survey.voters().next().is_some();
         return is_listed && alarm.member != MemberId::UNKNOWN;
@@ -200,7 +206,7 @@ mod tests {
             kind: AlarmKind::Corrupt,
         };
         let mut survey = Survey::default();
-        assert!(!is_over(&survey, alarm(7)), "nobody is known");
+        assert!(!is_resolved(&survey, alarm(7)), "nobody is known");
         survey.members.push(SurveyedMember {
             name: "a".to_owned(),
             endpoint: None,
@@ -210,8 +216,8 @@ mod tests {
             }),
             answer: Err("off".to_owned()),
         });
-        assert!(is_over(&survey, alarm(7)));
-        assert!(!is_over(&survey, alarm(8)));
-        assert!(!is_over(&survey, alarm(0)));
+        assert!(is_resolved(&survey, alarm(7)));
+        assert!(!is_resolved(&survey, alarm(8)));
+        assert!(!is_resolved(&survey, alarm(0)));
     }
 }

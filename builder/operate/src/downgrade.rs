@@ -3,13 +3,13 @@
 
 use crate::addresses::MemberAddress;
 use crate::api::EtcdClient;
-use crate::leadership::{retry_until_settled, settles};
+use crate::leadership::{retry_until_settled, wait_until};
 use crate::survey::{MemberRole, Survey};
 use imgbuild_base::{AnyError, Events, Failure, event::Unit};
 use imgbuild_recipe::values::EtcdVersion;
 
 /// Whether `version`, such as `3.5.0`, has the same minor version as `to`.
-fn is_of(version: &str, to: EtcdVersion) -> bool {
+fn has_minor_version(version: &str, to: EtcdVersion) -> bool {
     let version: Result<EtcdVersion, _> = version.parse();
     version.is_ok_and(|version| (version.major, version.minor) == (to.major, to.minor))
 }
@@ -30,7 +30,7 @@ pub(crate) fn prepare(
         .find(|member| member.role() == Some(MemberRole::Leader));
     let leader = leader
         .and_then(|leader| leader.endpoint.as_ref())
-        .filter(|_| survey.spare().is_some())
+        .filter(|_| survey.failure_tolerance().is_some())
         .ok_or_else(|| {
             let error =
                 Failure::Cluster.error("the cluster has no quorum, which a downgrade needs");
@@ -39,7 +39,7 @@ pub(crate) fn prepare(
     // An interrupted run may have started the downgrade already, and etcd rejects a second request.
     match client.status(leader)?.0.downgrades_to {
         None => retry_until_settled(|| client.downgrade(leader, &minor))?,
-        Some(version) if is_of(&version, to) => {}
+        Some(version) if has_minor_version(&version, to) => {}
         Some(version) => {
             let text = format!("a downgrade to etcd {version} is already in progress");
             return Err(Failure::Cluster.error(text).hint(format!(
@@ -57,11 +57,11 @@ pub(crate) fn prepare(
         let survey = Survey::take(client, addresses);
         survey.members.iter().all(|member| {
             let answer = member.answer.as_ref().ok();
-            let stored = answer.and_then(|answer| answer.status.stored_as());
+            let stored = answer.and_then(|answer| answer.status.storage_schema_version());
             stored.is_some_and(|stored| stored.minor <= to.minor)
         })
     };
-    if !settles(is_written) {
+    if !wait_until(is_written) {
         let error = Failure::Cluster.error(format!(
             "the members have not yet converted their data to the format of etcd {minor}"
         ));

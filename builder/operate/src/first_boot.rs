@@ -2,8 +2,8 @@
 
 use crate::addresses::{self, MemberAddress};
 use crate::cluster_access::ClusterAccess;
-use crate::node::{Problem, RemoteNode};
-use crate::patience::{Waited, wait_for, with_progress};
+use crate::node::{NodeProblem, RemoteNode};
+use crate::patience::{PollResult, wait_for, with_progress};
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_recipe::resolved::Node;
@@ -34,7 +34,7 @@ pub fn reboot_and_wait(
     let (name, events) = (node.name.as_str(), &request.events);
     let mut cluster = ClusterAccess::find(request)?;
     // Use the real addresses, even if `imgbuild run` is running this recipe.
-    cluster.addresses = addresses::of_recipe(&request.project.recipe)?;
+    cluster.addresses = addresses::from_recipe(&request.project.recipe)?;
     let obstacle = with_progress("looking for the cluster", events, || {
         membership_obstacle(&cluster, node)
     });
@@ -45,7 +45,7 @@ pub fn reboot_and_wait(
     let answer = || {
         remote
             .boot_state()
-            .map_or_else(Waited::NotYet, Waited::Done)
+            .map_or_else(PollResult::NotYet, PollResult::Done)
     };
     wait_for(&format!("waiting for {name} to boot"), timeout, events, answer).map_err(|error| {
         AnyError::from(error).while_doing(format!("{name} is installed, but has not come up")).hint(
@@ -65,10 +65,10 @@ pub fn reboot_and_wait(
         return Ok(FirstBoot::AwaitsNodes(absent));
     }
     let health = || match remote.problems_or_failure() {
-        problems if problems.is_empty() => Waited::Done(FirstBoot::Healthy),
+        problems if problems.is_empty() => PollResult::Done(FirstBoot::Healthy),
         problems => {
             std::thread::sleep(HEALTH_PAUSE);
-            Waited::NotYet(problems)
+            PollResult::NotYet(problems)
         }
     };
     wait_for(
@@ -78,7 +78,7 @@ pub fn reboot_and_wait(
         health,
     )
     .map_err(|problems| {
-        let problems: Vec<String> = problems.iter().map(Problem::with_output).collect();
+        let problems: Vec<String> = problems.iter().map(NodeProblem::with_output).collect();
         let text = format!(
             "{name} has booted, but is not healthy: {}",
             problems.join("\n")

@@ -18,7 +18,7 @@ pub(crate) fn revoke_old(request: &BuildRequest) -> Result<HostKeyGenerations, A
     let mut outdated = Vec::new();
     for node in request.nodes() {
         let remote = RemoteNode::find(node.name.as_str(), &cluster.addresses, &keys)?;
-        match remote.wait(FIRST_BOOT_TIMEOUT, &request.events) {
+        match remote.wait_for_agent(FIRST_BOOT_TIMEOUT, &request.events) {
             Ok(_) => {}
             Err(error) if error.is_unknown_host_key() => outdated.push(remote.name),
             Err(error) => return Err(error.into()),

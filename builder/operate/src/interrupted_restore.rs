@@ -38,7 +38,7 @@ impl InterruptedRestore {
     }
 
     /// Returns the snapshot of a recently interrupted restore.
-    pub fn snapshot(&self) -> Option<PathBuf> {
+    pub fn recent_snapshot(&self) -> Option<PathBuf> {
         let age = fs_err::metadata(&self.0).ok()?.modified().ok()?.elapsed();
         let file = self.read().ok()??.file;
         (age.ok()? < MAX_RESUME_AGE && file.exists()).then_some(file)

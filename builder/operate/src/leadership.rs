@@ -45,7 +45,7 @@ pub(crate) fn move_leader(
         let leads = Survey::take(client, addresses).leader;
         leads.is_some_and(|leads| leads != id)
     };
-    settles(has_changed).then_some(()).ok_or_else(still)
+    wait_until(has_changed).then_some(()).ok_or_else(still)
 }
 
 /// Prefers a follower that is not a Raspberry Pi: all requests pass through the leader, and SD
@@ -77,7 +77,7 @@ pub(crate) fn retry_for<T, E>(patience: Duration, ask: impl Fn() -> Result<T, E>
 }
 
 /// Whether the condition becomes true within [`SETTLE_TIMEOUT`].
-pub(crate) fn settles(is_so: impl Fn() -> bool) -> bool {
+pub(crate) fn wait_until(is_so: impl Fn() -> bool) -> bool {
     let deadline = Instant::now() + SETTLE_TIMEOUT;
     loop {
         if is_so() {

@@ -43,13 +43,13 @@ pub fn run(request: &BuildRequest, change: MemberChange) -> Result<BTreeSet<Node
         MemberChange::Remove => None,
         MemberChange::Add | MemberChange::Replace { .. } => {
             let newcomer = RemoteNode::find(node.name.as_str(), &cluster.addresses, &cluster.keys)?;
-            newcomer.wait(FIRST_BOOT_TIMEOUT, &request.events)?;
-            newcomer.hold()?;
+            newcomer.wait_for_agent(FIRST_BOOT_TIMEOUT, &request.events)?;
+            newcomer.lock()?;
             Some(newcomer)
         }
     };
     let nodes = &request.project.recipe.nodes;
-    let mut others = membership.members(nodes)?;
+    let mut others = membership.current_members(nodes)?;
     let is_member = others.remove(&node.name);
     let mut systems = Vec::new();
     if newcomer.is_some() {
@@ -76,5 +76,5 @@ pub fn run(request: &BuildRequest, change: MemberChange) -> Result<BTreeSet<Node
         };
         membership.add(newcomer, &request.events)?;
     }
-    membership.members(nodes)
+    membership.current_members(nodes)
 }

@@ -5,9 +5,9 @@
 
 use crate::addresses::MemberAddress;
 use crate::api::{Endpoint, EtcdClient, Member, MemberId};
-use crate::defrag::disarm;
+use crate::defrag::clear_resolved_alarms;
 use crate::leadership::{SETTLE_TIMEOUT, move_leader, retry_until_settled};
-use crate::node::{Mark, NodeError, RemoteNode, own_directory};
+use crate::node::{DataTag, NodeError, RemoteNode, node_layer_dir};
 use crate::survey::{MemberRole, Survey};
 use imgbuild_base::event::Unit;
 use imgbuild_base::{AnyError, Events, Failure, Kind, NodeName, Tree, TreePath};
@@ -44,14 +44,14 @@ pub(crate) struct JoiningNode<'a> {
 
 impl Membership<'_> {
     /// Returns those of `nodes` that are currently members.
-    pub(crate) fn members<'n>(
+    pub(crate) fn current_members<'n>(
         &self,
         nodes: impl IntoIterator<Item = &'n resolved::Node>,
     ) -> Result<BTreeSet<NodeName>, AnyError> {
         let listed = self.client.members(&self.leader_endpoint()?)?;
         Ok(nodes
             .into_iter()
-            .filter(|node| find(&listed, node).is_some())
+            .filter(|node| find_member(&listed, node).is_some())
             .map(|node| node.name.clone())
             .collect())
     }
@@ -61,17 +61,17 @@ impl Membership<'_> {
     pub(crate) fn remove(&self, node: &resolved::Node, may_serve: bool) -> Result<(), AnyError> {
         let listed = self.client.members(&self.leader_endpoint()?)?;
         let name = &node.name;
-        let member = find(&listed, node).ok_or_else(|| no_member(name))?;
+        let member = find_member(&listed, node).ok_or_else(|| not_a_member_error(name))?;
         if !member.is_learner {
             let survey = Survey::take(self.client, self.addresses);
             let (own, others): (Vec<_>, Vec<_>) = survey
                 .voters()
                 .partition(|voter| voter.id() == Some(member.id));
-            if !may_serve && own.iter().any(|own| own.serves()) {
+            if !may_serve && own.iter().any(|own| own.is_serving()) {
                 let text = format!("{name} is healthy: its data would be discarded");
                 return Err(Failure::Cluster.error(text).hint("to confirm, pass --yes"));
             }
-            let serving = others.iter().filter(|other| other.serves()).count();
+            let serving = others.iter().filter(|other| other.is_serving()).count();
             if serving < Quorum::of(others.len()).majority() {
                 let error = Failure::Cluster.error(format!(
                     "without {name}, only {serving} of the remaining {} members would be healthy",
@@ -91,8 +91,8 @@ impl Membership<'_> {
         }
         let at = self.leader_endpoint()?;
         // etcd reports the cluster as unhealthy for a few seconds after every membership change.
-        retry_until_settled(|| self.client.remove(&at, member.id))?;
-        disarm(self.client, self.addresses)?;
+        retry_until_settled(|| self.client.remove_member(&at, member.id))?;
+        clear_resolved_alarms(self.client, self.addresses)?;
         Ok(())
     }
 
@@ -101,31 +101,31 @@ impl Membership<'_> {
         let JoiningNode { node, reached, .. } = newcomer;
         let at = self.leader_endpoint()?;
         let urls: Vec<String> = peer_urls(node).collect();
-        match find(&self.client.members(&at)?, &node) {
+        match find_member(&self.client.members(&at)?, &node) {
             Some(member) if !member.is_learner => {
                 let text = format!("{} is already a member of the cluster", node.name);
                 let hint = "`replace` removes it and adds it again as a new member";
                 return Err(Failure::Cluster.error(text).hint(hint));
             }
             // An interrupted run added this learner, and it is catching up.
-            Some(learner) if self.answers(node.name.as_str(), learner.id) => {
-                return self.promote(&at, &node, learner.id, events);
+            Some(learner) if self.responds_as(node.name.as_str(), learner.id) => {
+                return self.promote_when_ready(&at, &node, learner.id, events);
             }
             // An interrupted run added this learner, but the state of its data is unknown.
-            Some(learner) => retry_until_settled(|| self.client.remove(&at, learner.id))?,
+            Some(learner) => retry_until_settled(|| self.client.remove_member(&at, learner.id))?,
             None => {}
         }
         let state = reached.health()?;
         // Stop etcd first, as systemd keeps restarting it. Once it has started as the new member,
         // the cluster relies on its data, which must no longer be moved aside.
         reached.stop_etcd()?;
-        configure(&newcomer, state.running, events)?;
+        apply_join_config(&newcomer, state.running, events)?;
         retry_until_settled(|| self.client.add_learner(&at, &urls))?;
         let dirs: Vec<&TreePath> = directories(node.etcd).collect();
-        reached.start_empty_etcd(Mark::now(), &dirs)?;
+        reached.start_empty_etcd(DataTag::now(), &dirs)?;
         let listed = self.client.members(&at)?;
-        let learner = find(&listed, &node).ok_or_else(|| no_member(&node.name))?;
-        self.promote(&at, &node, learner.id, events)?;
+        let learner = find_member(&listed, &node).ok_or_else(|| not_a_member_error(&node.name))?;
+        self.promote_when_ready(&at, &node, learner.id, events)?;
         // Remove the temporary layer that carried the join configuration.
         let numbers: Vec<u32> = state.generations.keys().copied().collect();
         reached.prune_generations(&numbers)?;
@@ -133,7 +133,7 @@ impl Membership<'_> {
     }
 
     /// Promotes a learner as soon as it has caught up.
-    fn promote(
+    fn promote_when_ready(
         &self,
         at: &Endpoint,
         node: &resolved::Node,
@@ -144,11 +144,11 @@ impl Membership<'_> {
         let begun = Instant::now();
         let mut seen = begun;
         loop {
-            let refused = match self.client.promote(at, learner) {
+            let refused = match self.client.promote_learner(at, learner) {
                 Ok(()) => break,
                 Err(refused) => refused,
             };
-            if self.answers(node.name.as_str(), learner) {
+            if self.responds_as(node.name.as_str(), learner) {
                 seen = Instant::now();
             }
             if seen.elapsed() > SETTLE_TIMEOUT || begun.elapsed() > CATCH_UP_TIMEOUT {
@@ -160,7 +160,7 @@ impl Membership<'_> {
         Ok(())
     }
 
-    fn answers(&self, node: &str, member: MemberId) -> bool {
+    fn responds_as(&self, node: &str, member: MemberId) -> bool {
         let address = self
             .addresses
             .iter()
@@ -175,7 +175,7 @@ impl Membership<'_> {
         survey.members.iter()
             .filter(|member| member.role() == Some(MemberRole::Leader))
             .find_map(|member| member.endpoint.clone())
-            .filter(|_| survey.spare().is_some())
+            .filter(|_| survey.failure_tolerance().is_some())
             .ok_or_else(|| {
                 let text = "the cluster has no quorum, which is needed to change its members";
                 Failure::Cluster.error(text).hint(
@@ -186,20 +186,24 @@ impl Membership<'_> {
     }
 }
 
-fn no_member(node: &NodeName) -> AnyError {
+fn not_a_member_error(node: &NodeName) -> AnyError {
     Failure::Cluster.error(format!("{node} is not a member of the cluster"))
 }
 
 /// Applies the join configuration to the running system. The next boot restores the original one,
 /// which etcd ignores once it has data.
-fn configure(newcomer: &JoiningNode<'_>, running: u32, events: &Events) -> Result<(), NodeError> {
+fn apply_join_config(
+    newcomer: &JoiningNode<'_>,
+    running: u32,
+    events: &Events,
+) -> Result<(), NodeError> {
     let (system, reached) = (newcomer.system, newcomer.reached);
     let Some(layer) = system.layers.last() else {
         return Ok(());
     };
     let path = format!(
         "{}/{}",
-        own_directory(system.encrypt),
+        node_layer_dir(system.encrypt),
         &layer.body.digest().to_string()[..20]
     );
     let bytes = layer.body.bytes();
@@ -215,13 +219,13 @@ fn configure(newcomer: &JoiningNode<'_>, running: u32, events: &Events) -> Resul
         })
         .map(|(path, _)| path.to_string())
         .collect();
-    reached.apply(running, &path, &changed)?;
+    reached.apply_files(running, &path, &changed)?;
     task.done();
     Ok(())
 }
 
 /// Finds a node's member by name or peer URL. A member has no name before its first start.
-fn find<'m>(listed: &'m [Member], node: &resolved::Node) -> Option<&'m Member> {
+fn find_member<'m>(listed: &'m [Member], node: &resolved::Node) -> Option<&'m Member> {
     let urls: Vec<String> = node.member().into_iter().flat_map(peer_urls).collect();
     listed.iter().find(|member| {
         member.name == node.name.as_str() || member.peer_urls.iter().any(|url| urls.contains(url))

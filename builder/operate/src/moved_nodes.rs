@@ -4,7 +4,7 @@ use crate::addresses::MemberAddress;
 use crate::advice::{Advice, Urgency};
 use crate::api::Member;
 use crate::cluster_access::ClusterAccess;
-use crate::node::{NodeError, ask_each};
+use crate::node::{NodeError, query_each};
 use crate::survey::{Survey, SurveyedMember};
 use imgbuild_base::{AnyError, Failure, Untrusted};
 use imgbuild_cluster::config::peer_urls;
@@ -23,7 +23,7 @@ pub struct MemberLookup<'a> {
 }
 
 impl<'a> MemberLookup<'a> {
-    /// Unlike [`Survey::named`], this also finds a member that reports a different name.
+    /// Unlike [`Survey::find_by_name`], this also finds a member that reports a different name.
     pub(crate) fn find_member(self, node: &Node) -> Option<&'a SurveyedMember> {
         let is_it = |address: &MemberAddress| address.node.as_deref() == Some(node.name.as_str());
         let index = self.addresses.iter().position(is_it)?;
@@ -100,7 +100,7 @@ pub(crate) fn check_moved(
     let history = NodeHistory::read(recipe, &request.out);
     let mut changed = nodes.to_vec();
     changed.retain(|node| !history.list_former(&node.name).is_empty());
-    let answers = ask_each(&changed, |node| {
+    let answers = query_each(&changed, |node| {
         let remote = access.find_node(node.name.as_str())?;
         remote.probe().and_then(|()| remote.boot_state())
     });

@@ -10,12 +10,12 @@
 use crate::backup;
 use crate::cluster_access::ClusterAccess;
 use crate::deploy::relocation::{Relocation, runs_system};
-use crate::deploy::{self, Consent, DeployOptions};
+use crate::deploy::{self, ConsentFn, DeployOptions};
 use crate::leadership::{SETTLE_TIMEOUT, retry_for};
 use crate::moved_nodes::{MemberLookup, has_peer_urls};
-use crate::node::{NodeError, ask_each};
+use crate::node::{NodeError, query_each};
 use crate::patience::with_progress;
-use crate::stage::Report;
+use crate::stage::StageCallback;
 use crate::survey::Survey;
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_cluster::Quorum;
@@ -39,8 +39,8 @@ pub fn run(
     request: &BuildRequest,
     mut options: DeployOptions,
     given: &[(String, FormerIdentity)],
-    consent: Consent<'_>,
-    report: Report<'_>,
+    consent: ConsentFn<'_>,
+    report: StageCallback<'_>,
 ) -> Result<(), AnyError> {
     let recipe = &request.project.recipe;
     let mut history = NodeHistory::read(recipe, &request.out);
@@ -160,7 +160,7 @@ fn move_nodes(
             *system = later.clone();
         }
     }
-    cx.reboot_in_turn(&systems, &|name| {
+    cx.reboot_one_at_a_time(&systems, &|name| {
         let arrived: Vec<&Node> = members
             .iter()
             .copied()
@@ -185,12 +185,12 @@ fn move_nodes(
 
 /// Fails before any change unless all nodes answer, at a new or a former address.
 fn find_nodes(cx: &Relocation<'_>, nodes: &[&Node]) -> Result<(), AnyError> {
-    let answers = ask_each(nodes, |node| {
+    let answers = query_each(nodes, |node| {
         let remote = cx.access.find_node(node.name.as_str())?;
         let what = format!("looking for {}", node.name);
         let probe = || retry_for(SEARCH_TIMEOUT, || remote.probe());
         with_progress(&what, &cx.request.events, probe)?;
-        remote.wait(SEARCH_TIMEOUT, &cx.request.events)
+        remote.wait_for_agent(SEARCH_TIMEOUT, &cx.request.events)
     });
     for (node, answer) in nodes.iter().zip(answers) {
         let (name, former) = (&node.name, cx.history.list_former(&node.name));
@@ -222,7 +222,7 @@ fn find_nodes(cx: &Relocation<'_>, nodes: &[&Node]) -> Result<(), AnyError> {
 
 fn has_quorum(access: &ClusterAccess) -> bool {
     let survey = Survey::take(&access.client, &access.addresses.members);
-    survey.spare().is_some()
+    survey.failure_tolerance().is_some()
 }
 
 /// Gives the members of `nodes` their new peer URLs, and waits until each serves reads, which
@@ -237,7 +237,7 @@ fn update_members(
         let survey = &Survey::take(client, addresses);
         let leader = survey
             .leader
-            .and_then(|id| survey.member(id)?.endpoint.as_ref());
+            .and_then(|id| survey.find_by_id(id)?.endpoint.as_ref());
         let leader = leader.ok_or_else(|| Failure::Cluster.error("there is no quorum"))?;
         let mut waiting = Vec::new();
         for node in nodes.iter().filter_map(|node| node.member()) {
@@ -254,7 +254,7 @@ fn update_members(
             let is_ready = member
                 .endpoint
                 .as_ref()
-                .is_some_and(|at| client.serves(at).is_ok());
+                .is_some_and(|at| client.check_serving(at).is_ok());
             if !is_ready {
                 waiting.push(node.node.name.as_str());
             }

@@ -3,7 +3,7 @@
 
 use crate::access::ClusterKeys;
 use crate::addresses::{self, LocalCluster};
-use crate::node::{LogQuery, LogSink, LogSource, NodeError, Refusal, RemoteNode, SshKeys};
+use crate::node::{AgentErrorKind, LogQuery, LogSink, LogSource, NodeError, RemoteNode, SshKeys};
 use imgbuild_base::{AnyError, Events, Failure};
 use imgbuild_engine::project::Project;
 use imgbuild_engine::project::request::node_index;
@@ -39,9 +39,9 @@ impl<'a> NodeAccess<'a> {
         let node = &project.recipe.nodes[node_index(&project.recipe, name)?];
         let addresses = match LocalCluster::find(out) {
             Some(running) => running,
-            None => addresses::of_recipe(&project.recipe)?,
+            None => addresses::from_recipe(&project.recipe)?,
         };
-        if !addresses.nodes().any(|running| running == name) {
+        if !addresses.node_names().any(|running| running == name) {
             let error =
                 Failure::Cluster.error(format!("`imgbuild run` was started without {name}"));
             return Err(error.hint("stop it, or start it again with this node"));
@@ -49,11 +49,11 @@ impl<'a> NodeAccess<'a> {
         let hint = "pass it with --secret FILE. Without it, use ssh directly, with the host keys in a \
                     build's admin/ssh_known_hosts";
         let cluster = ClusterKeys::read(project, out, secret, hint, events)?;
-        let keys = cluster.ssh(out)?;
+        let keys = cluster.ssh_keys(out)?;
         Ok(Self {
             node,
-            address: addresses.ssh(name),
-            keys: keys.failing_fast(),
+            address: addresses.ssh_address(name),
+            keys: keys.with_short_timeout(),
         })
     }
 
@@ -69,13 +69,13 @@ impl<'a> NodeAccess<'a> {
             )));
         }
         let mut has_answered = false;
-        let result = self.remote()?.logs(query, &mut |entry| {
+        let result = self.remote_node()?.logs(query, &mut |entry| {
             has_answered = true;
             sink(entry)
         });
         result.map_err(|error| match error {
             NodeError::Refused {
-                kind: Refusal::UnknownAction,
+                kind: AgentErrorKind::UnknownAction,
                 ..
             } => Failure::Cluster
                 .error(format!(
@@ -113,7 +113,7 @@ impl<'a> NodeAccess<'a> {
             )));
         }
         let selector = found.selector.as_ref().map_or("", DiskId::as_str);
-        Ok(self.remote()?.replace_disk(disk, selector)?)
+        Ok(self.remote_node()?.replace_disk(disk, selector)?)
     }
 
     /// Returns root, or the first user with an ssh key if root has none.
@@ -122,8 +122,8 @@ impl<'a> NodeAccess<'a> {
     }
 
     /// Returns an ssh command that logs in with the person's own keys and settings.
-    pub fn login(&self, user: &str) -> Result<Command, AnyError> {
-        let remote = self.remote()?;
+    pub fn login_command(&self, user: &str) -> Result<Command, AnyError> {
+        let remote = self.remote_node()?;
         Ok(self.keys.personal_login(remote.name, remote.address, user))
     }
 
@@ -155,7 +155,7 @@ impl<'a> NodeAccess<'a> {
             .map(|(user, _)| user)
     }
 
-    fn remote(&self) -> Result<RemoteNode<'_>, AnyError> {
+    fn remote_node(&self) -> Result<RemoteNode<'_>, AnyError> {
         let name = self.node.name.as_str();
         let address = self.address.ok_or_else(|| {
             let error = Failure::Recipe.error(format!("{name} has no ssh server"));

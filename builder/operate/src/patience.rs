@@ -10,7 +10,7 @@ const PROGRESS_DELAY: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The result of one poll.
-pub(crate) enum Waited<T, E> {
+pub(crate) enum PollResult<T, E> {
     /// Stop waiting and return this value.
     Done(T),
     NotYet(E),
@@ -24,15 +24,15 @@ pub(crate) fn wait_for<T, E>(
     what: &str,
     patience: Duration,
     events: &Events,
-    look: impl Fn() -> Waited<T, E>,
+    look: impl Fn() -> PollResult<T, E>,
 ) -> Result<T, E> {
     let deadline = Instant::now() + patience;
     with_progress(what, events, || {
         loop {
             match look() {
-                Waited::Done(found) => return Ok(found),
-                Waited::NotYet(why) if Instant::now() >= deadline => return Err(why),
-                Waited::NotYet(_) => std::thread::sleep(POLL_INTERVAL),
+                PollResult::Done(found) => return Ok(found),
+                PollResult::NotYet(why) if Instant::now() >= deadline => return Err(why),
+                PollResult::NotYet(_) => std::thread::sleep(POLL_INTERVAL),
             }
         }
     })
@@ -72,7 +72,7 @@ mod tests {
             }
         });
         assert_eq!(with_progress("short", &events, || 1), 1);
-        let look = || Waited::<(), _>::NotYet("off");
+        let look = || PollResult::<(), _>::NotYet("off");
         let waited = wait_for("long", PROGRESS_DELAY + POLL_INTERVAL, &events, look);
         assert_eq!(waited, Err("off"));
         assert_eq!(*message.lock().unwrap(), ["long"]);

@@ -21,7 +21,7 @@ impl ChildProcess {
     }
 
     /// Writes to the child's standard input, which must be a pipe, and keeps it open.
-    pub fn tell(&mut self, text: &[u8]) -> io::Result<()> {
+    pub fn write_stdin(&mut self, text: &[u8]) -> io::Result<()> {
         match &mut self.0.stdin {
             Some(input) => input.write_all(text),
             None => Err(io::ErrorKind::BrokenPipe.into()),

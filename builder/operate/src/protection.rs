@@ -11,13 +11,13 @@ use imgbuild_recipe::resolved::{Encryption, Node};
 /// Subject of the CA that signs only option ROMs, unlike Microsoft's 2011 certificate.
 const OPTION_ROM_CA: &str = "CN=Microsoft Option ROM UEFI CA 2023";
 
-fn rewrite_disk(node: &str) -> String {
+fn reflash_disk_hint(node: &str) -> String {
     format!(
         "reflash its disk; a member then rejoins with `imgbuild member NAME replace {node}`. Change one node at a time"
     )
 }
 
-fn rewrite_boot(node: &str) -> String {
+fn reflash_boot_hint(node: &str) -> String {
     format!(
         "reflash it with `imgbuild flash NAME {node} --keep-state`, and reset its firmware's keys"
     )
@@ -27,9 +27,9 @@ fn rewrite_boot(node: &str) -> String {
 pub(crate) fn check_kind(system: &NodeSystem, has: &Protection) -> Result<(), AnyError> {
     let node = system.node.as_str();
     let (key, remedy) = if system.encrypt.is_on() != has.encryption.is_on() {
-        ("encrypt", rewrite_disk(node))
+        ("encrypt", reflash_disk_hint(node))
     } else if system.boot_keys.is_some() != has.signer.is_some() {
-        ("secure_boot", rewrite_boot(node))
+        ("secure_boot", reflash_boot_hint(node))
     } else {
         return Ok(());
     };
@@ -80,7 +80,7 @@ pub fn advice(recipe: &Recipe, node: &Node, has: &Protection) -> Vec<Advice> {
         if has.signer.is_none() {
             add(
                 "runs a system that is not signed with the cluster's key",
-                rewrite_boot(name),
+                reflash_boot_hint(name),
             );
         } else if has.secure_boot == Some(false) {
             add(
@@ -107,7 +107,7 @@ pub fn advice(recipe: &Recipe, node: &Node, has: &Protection) -> Vec<Advice> {
         }
     }
     match (node.image.encrypt, has.encryption) {
-        (Encryption::Key | Encryption::Tpm2, Encryption::No) => add("is not encrypted", rewrite_disk(name)),
+        (Encryption::Key | Encryption::Tpm2, Encryption::No) => add("is not encrypted", reflash_disk_hint(name)),
         (Encryption::Tpm2, Encryption::Key) => add(
             "has no key in its TPM, and will ask for one at its next boot",
             "give it a TPM 2.0 and Secure Boot, then restart it; or `imgbuild deploy NAME`, if the recipe has changed".to_owned(),

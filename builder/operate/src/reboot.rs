@@ -1,8 +1,8 @@
 //! Reboots nodes one at a time, without changing their system.
 
 use crate::cluster_access::ClusterAccess;
-use crate::node::{BootAttempts, BootState, NodeState, RemoteNode, ask_each};
-use crate::rollout::{Change, Impact, Rollout, RolloutOptions, RolloutProgress};
+use crate::node::{BootAttempts, BootState, NodeState, RemoteNode, query_each};
+use crate::rollout::{ChangeImpact, NodeChange, Rollout, RolloutOptions, RolloutProgress};
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_engine::output::{make_private_dir, put_text};
 use imgbuild_engine::project::request::BuildRequest;
@@ -20,10 +20,10 @@ pub fn run(request: &BuildRequest, options: &RolloutOptions) -> Result<Vec<Strin
     let chosen = options.choose_nodes(request)?;
     let mut nodes = access.nodes(request)?;
     nodes.retain(|node| chosen.iter().any(|it| it.name.as_str() == node.name));
-    let states = ask_each(&nodes, claim).into_iter();
+    let states = query_each(&nodes, lock_for_reboot).into_iter();
     let states: Vec<NodeState> = states.collect::<Result<_, _>>()?;
-    let rollout = Rollout::begin(access.rollout(request, options), "imgbuild reboot")?;
-    let progress = (nodes.len() > 1).then(|| Progress::open(&request.out));
+    let rollout = Rollout::begin(access.rollout_context(request, options), "imgbuild reboot")?;
+    let progress = (nodes.len() > 1).then(|| RebootProgress::open(&request.out));
     let progress = progress.transpose()?;
     let mut reboots = Vec::new();
     for (node, state) in nodes.into_iter().zip(states) {
@@ -44,18 +44,18 @@ pub fn run(request: &BuildRequest, options: &RolloutOptions) -> Result<Vec<Strin
     }
     let mut finished = RolloutProgress::default();
     rollout.run(&reboots, &mut finished)?;
-    progress.as_ref().map(Progress::remove).transpose()?;
+    progress.as_ref().map(RebootProgress::remove).transpose()?;
     Ok(finished.done.into_iter().map(|done| done.node).collect())
 }
 
 /// Locks a node, and makes sure that it will boot the generation that it runs.
-pub(crate) fn claim(node: &RemoteNode<'_>) -> Result<NodeState, AnyError> {
+pub(crate) fn lock_for_reboot(node: &RemoteNode<'_>) -> Result<NodeState, AnyError> {
     node.probe()?;
     // A query finds the user name to log in with.
     node.boot_state()?;
-    node.hold()?;
+    node.lock()?;
     let state = node.health()?;
-    if state.is_on_deploy_trial() || state.next() != state.running {
+    if state.is_on_deploy_trial() || state.next_to_boot() != state.running {
         let name = node.name;
         let error = Failure::Cluster.error(format!(
             "{name} is in the middle of a deploy, and would boot a different generation"
@@ -68,12 +68,12 @@ pub(crate) fn claim(node: &RemoteNode<'_>) -> Result<NodeState, AnyError> {
 }
 
 /// A file with the line `NODE GENERATION BOOT_ID` for each node that was told to reboot.
-struct Progress {
+struct RebootProgress {
     file: PathBuf,
     text: RefCell<String>,
 }
 
-impl Progress {
+impl RebootProgress {
     fn open(out: &Path) -> io::Result<Self> {
         make_private_dir(out)?;
         let file = out.join(".rebooting");
@@ -111,12 +111,12 @@ struct Reboot<'a> {
     node: RemoteNode<'a>,
     state: NodeState,
     boot: BootState,
-    progress: Option<&'a Progress>,
+    progress: Option<&'a RebootProgress>,
     /// Whether an earlier run has rebooted the node, so that only the later steps remain.
     is_done: bool,
 }
 
-impl Change for Reboot<'_> {
+impl NodeChange for Reboot<'_> {
     type Prepared = ();
 
     fn node(&self) -> RemoteNode<'_> {
@@ -127,14 +127,14 @@ impl Change for Reboot<'_> {
         &self.state
     }
 
-    fn impact(&self) -> Impact {
+    fn impact(&self) -> ChangeImpact {
         if self.is_done {
-            Impact {
+            ChangeImpact {
                 is_resumed: true,
-                ..Impact::default()
+                ..ChangeImpact::default()
             }
         } else {
-            Impact::reboot()
+            ChangeImpact::reboot()
         }
     }
 

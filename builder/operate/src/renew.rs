@@ -1,10 +1,10 @@
 //! Renews the certificates, keys or CA of a running cluster.
 
-use crate::deploy::run::{Callbacks, DeployOutcome, change_nodes};
+use crate::deploy::run::{DeployCallbacks, DeployOutcome, change_nodes};
 use crate::deploy::{DeployGoal, DeployOptions};
 use crate::host_keys;
 use crate::rollout::RolloutOptions;
-use crate::stage::{Report, Stage};
+use crate::stage::{OperationStage, StageCallback};
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_cluster::{BootKeyGeneration, KeyGenerations, RotationStage};
 use imgbuild_engine::lock::Lock;
@@ -40,7 +40,7 @@ pub enum ReplaceCa {
 pub fn run(
     source: &RequestSource<'_>,
     options: RenewOptions,
-    report: Report<'_>,
+    report: StageCallback<'_>,
 ) -> Result<(), AnyError> {
     let project = source.load_project()?;
     let is_external = matches!(project.recipe.pki.authority, PkiAuthority::Own { .. });
@@ -68,9 +68,9 @@ pub fn run(
     let mut last = None;
     if options.ca.is_none() || options.new_keys || begun != RotationStage::Settled {
         lock = lock.with_keys(keys);
-        last = Some(deploy(source, &certificates, &lock, report)?);
+        last = Some(deploy_lock(source, &certificates, &lock, report)?);
     }
-    let goal = options.ca.map_or(begun, |ca| goal(ca, begun));
+    let goal = options.ca.map_or(begun, |ca| target_stage(ca, begun));
     while keys.rotation_stage() != goal && last.as_ref().is_none_or(|(_, done)| done.is_complete())
     {
         keys = keys.next_authority();
@@ -89,7 +89,7 @@ pub fn run(
         if let Some((request, done)) = last.take() {
             done.finish(&request, report)?;
         }
-        last = Some(deploy(source, &certificates, &lock, report)?);
+        last = Some(deploy_lock(source, &certificates, &lock, report)?);
     }
     let Some((mut request, mut done)) = last else {
         return Ok(());
@@ -101,17 +101,17 @@ pub fn run(
     let is_complete = done.is_complete();
     done.finish(&request, report)?;
     if is_complete {
-        report(Stage::CaReplaced(keys.rotation_stage()));
+        report(OperationStage::CaReplaced(keys.rotation_stage()));
     }
     Ok(())
 }
 
 /// Replaces the Secure Boot signing key in two deploys; see `deploy::boot_chain`. The lock records
 /// the rotation, so that an interrupted run can be resumed.
-pub fn boot_key(
+pub fn replace_boot_key(
     source: &RequestSource<'_>,
     rollout: RolloutOptions,
-    report: Report<'_>,
+    report: StageCallback<'_>,
 ) -> Result<(), AnyError> {
     let project = source.load_project()?;
     if project.recipe.image.secure_boot.is_debian() {
@@ -135,7 +135,7 @@ pub fn boot_key(
         ..DeployOptions::default()
     };
     for _ in 0..2 {
-        let (request, done) = deploy(source, &options, &locked(true), report)?;
+        let (request, done) = deploy_lock(source, &options, &locked(true), report)?;
         done.finish(&request, report)?;
     }
     put_text(&project.lock_path()?, &locked(false).to_text()?)?;
@@ -148,7 +148,7 @@ pub fn boot_key(
 
 /// Returns the stage to reach in this run. Members never switch to the new CA before clients have
 /// had a chance to get its files.
-fn goal(ca: ReplaceCa, begun: RotationStage) -> RotationStage {
+fn target_stage(ca: ReplaceCa, begun: RotationStage) -> RotationStage {
     match (begun, ca) {
         (RotationStage::Settled | RotationStage::Introduced, _) => RotationStage::Offered,
         (RotationStage::Withdrawn, _) => RotationStage::Settled,
@@ -162,17 +162,21 @@ fn goal(ca: ReplaceCa, begun: RotationStage) -> RotationStage {
 
 /// Deploys a lock to all nodes. The lock is written just before the first node changes, so after an
 /// earlier failure it still matches the nodes.
-fn deploy(
+fn deploy_lock(
     source: &RequestSource<'_>,
     options: &DeployOptions,
     lock: &Lock,
-    report: Report<'_>,
+    report: StageCallback<'_>,
 ) -> Result<(BuildRequest, DeployOutcome), AnyError> {
     let project = source.load_project()?.with_lock(lock)?;
     let (path, text) = (project.lock_path()?, lock.to_text()?);
     let request = source.request_for(project)?;
     let record = || put_text(&path, &text);
-    let done = change_nodes(&request, options, Callbacks::recording(&record, report))?;
+    let done = change_nodes(
+        &request,
+        options,
+        DeployCallbacks::with_recorder(&record, report),
+    )?;
     Ok((request, done))
 }
 
@@ -184,17 +188,17 @@ mod tests {
     fn rotation_pauses_before_switching_to_the_new_ca() {
         for ca in [ReplaceCa::Begin, ReplaceCa::Switch, ReplaceCa::Finish] {
             assert_eq!(
-                goal(ca, RotationStage::Settled),
+                target_stage(ca, RotationStage::Settled),
                 RotationStage::Offered,
                 "{ca:?}"
             );
             assert_eq!(
-                goal(ca, RotationStage::Introduced),
+                target_stage(ca, RotationStage::Introduced),
                 RotationStage::Offered,
                 "{ca:?}"
             );
             assert_eq!(
-                goal(ca, RotationStage::Withdrawn),
+                target_stage(ca, RotationStage::Withdrawn),
                 RotationStage::Settled,
                 "{ca:?}"
             );
@@ -226,7 +230,7 @@ mod tests {
                 RotationStage::Settled,
             ),
         ] {
-            assert_eq!(goal(ca, begun), end, "{ca:?} {begun:?}");
+            assert_eq!(target_stage(ca, begun), end, "{ca:?} {begun:?}");
         }
     }
 }

@@ -1,8 +1,8 @@
 //! Powers off one node, or the whole cluster.
 
 use crate::cluster_access::ClusterAccess;
-use crate::node::{RemoteNode, ask_each};
-use crate::patience::{Waited, wait_for};
+use crate::node::{RemoteNode, query_each};
+use crate::patience::{PollResult, wait_for};
 use crate::reboot;
 use crate::rollout::{Rollout, RolloutOptions};
 use imgbuild_base::{AnyError, Events, Failure};
@@ -18,12 +18,15 @@ pub fn node(request: &BuildRequest, options: &RolloutOptions) -> Result<Vec<Stri
     let access = ClusterAccess::find(request)?;
     let nodes = access.nodes(request)?;
     for node in &nodes {
-        claim(node)?;
-        let rollout = Rollout::begin(access.rollout(request, options), "imgbuild shutdown")?;
+        lock_for_shutdown(node)?;
+        let rollout = Rollout::begin(
+            access.rollout_context(request, options),
+            "imgbuild shutdown",
+        )?;
         rollout.shut_down(node)?;
         wait_until_down(node, &request.events)?;
     }
-    Ok(names(&nodes))
+    Ok(node_names(&nodes))
 }
 
 /// Powers off all nodes that respond: the members last, because the others may need etcd in order
@@ -32,7 +35,7 @@ pub fn cluster(request: &BuildRequest) -> Result<Vec<String>, AnyError> {
     let access = ClusterAccess::find(request)?;
     let all = access.nodes(request)?;
     let (mut members, mut others, mut silent) = (Vec::new(), Vec::new(), Vec::new());
-    for (node, answer) in all.iter().zip(ask_each(&all, RemoteNode::probe)) {
+    for (node, answer) in all.iter().zip(query_each(&all, RemoteNode::probe)) {
         let mut recipe_members = request.project.recipe.members();
         match answer {
             Err(_) => silent.push(node.name),
@@ -40,7 +43,10 @@ pub fn cluster(request: &BuildRequest) -> Result<Vec<String>, AnyError> {
             Ok(()) => others.push(*node),
         }
     }
-    others.iter().chain(&members).try_for_each(claim)?;
+    others
+        .iter()
+        .chain(&members)
+        .try_for_each(lock_for_shutdown)?;
     for group in [&others, &members] {
         group.iter().try_for_each(RemoteNode::power_off)?;
         for node in group {
@@ -54,11 +60,11 @@ pub fn cluster(request: &BuildRequest) -> Result<Vec<String>, AnyError> {
             "all nodes that responded were shut down. Check the consoles of the rest: they may already be off",
         ));
     }
-    Ok(names(&[others, members].concat()))
+    Ok(node_names(&[others, members].concat()))
 }
 
-fn claim(node: &RemoteNode<'_>) -> Result<(), AnyError> {
-    if reboot::claim(node)?.protocol >= MIN_PROTOCOL {
+fn lock_for_shutdown(node: &RemoteNode<'_>) -> Result<(), AnyError> {
+    if reboot::lock_for_reboot(node)?.protocol >= MIN_PROTOCOL {
         return Ok(());
     }
     let text = format!("the agent on {} is too old to power it off", node.name);
@@ -68,7 +74,10 @@ fn claim(node: &RemoteNode<'_>) -> Result<(), AnyError> {
 
 fn wait_until_down(node: &RemoteNode<'_>, events: &Events) -> Result<(), AnyError> {
     let name = node.name;
-    let look = || node.probe().map_or(Waited::Done(()), Waited::NotYet);
+    let look = || {
+        node.probe()
+            .map_or(PollResult::Done(()), PollResult::NotYet)
+    };
     wait_for(
         &format!("shutting down {name}"),
         SHUTDOWN_TIMEOUT,
@@ -81,6 +90,6 @@ fn wait_until_down(node: &RemoteNode<'_>, events: &Events) -> Result<(), AnyErro
     })
 }
 
-fn names(nodes: &[RemoteNode<'_>]) -> Vec<String> {
+fn node_names(nodes: &[RemoteNode<'_>]) -> Vec<String> {
     nodes.iter().map(|node| node.name.to_owned()).collect()
 }

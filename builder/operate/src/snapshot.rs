@@ -43,7 +43,7 @@ pub fn save(
         let error = Failure::Storage.error(format!("{} already exists", file.display()));
         return Err(error.hint("snapshots are never overwritten: use a different name"));
     }
-    let (member, at) = source(survey)?;
+    let (member, at) = choose_source(survey)?;
     if survey.is_corrupt(member) {
         events.warn(format!(
             "the snapshot may be corrupt: the data of {} is inconsistent with the other members",
@@ -67,7 +67,7 @@ pub fn save(
     let mut written = pending.file();
     let checked = match recipients {
         None => {
-            receive(client, at, &mut written, events, &broken)?;
+            receive_snapshot(client, at, &mut written, events, &broken)?;
             check(&mut written).map_err(broken)?
         }
         // Verify while streaming, so that no plaintext reaches the disk.
@@ -76,7 +76,7 @@ pub fn save(
                 .seal(&mut written)
                 .map_err(|error| Failure::Storage.error(with_causes(&error)))?;
             let mut checking = VerifyingReader::new(sealed);
-            receive(client, at, &mut checking, events, &broken)?;
+            receive_snapshot(client, at, &mut checking, events, &broken)?;
             let (sealing, checked) = checking.finish();
             sealing.finish().map_err(broken)?;
             checked
@@ -98,7 +98,7 @@ pub fn save(
 
 /// Picks the member to take the snapshot from: preferably a follower, then the leader, then one
 /// without a leader. Ties go to the highest raft index. A corrupt member comes last.
-fn source(survey: &Survey) -> Result<(&SurveyedMember, &Endpoint), AnyError> {
+fn choose_source(survey: &Survey) -> Result<(&SurveyedMember, &Endpoint), AnyError> {
     let rank = |role| match role {
         MemberRole::Follower => 0,
         MemberRole::Leader => 1,
@@ -140,7 +140,7 @@ fn source(survey: &Survey) -> Result<(&SurveyedMember, &Endpoint), AnyError> {
     })
 }
 
-pub(crate) fn receive(
+pub(crate) fn receive_snapshot(
     client: &EtcdClient,
     at: &Endpoint,
     file: &mut impl Write,
@@ -312,13 +312,13 @@ mod tests {
             members: vec![member(7), member(8)],
             ..Survey::default()
         };
-        assert_eq!(source(&survey).unwrap().0.name, "7");
+        assert_eq!(choose_source(&survey).unwrap().0.name, "7");
         let mut status = EndpointStatus::of_member(MemberId(8));
         status.errors.push("memberID:7 alarm:CORRUPT ".to_owned());
         survey.alarms.extend(status.alarms());
-        assert_eq!(source(&survey).unwrap().0.name, "8");
+        assert_eq!(choose_source(&survey).unwrap().0.name, "8");
         survey.members.pop();
-        assert_eq!(source(&survey).unwrap().0.name, "7");
+        assert_eq!(choose_source(&survey).unwrap().0.name, "7");
     }
 
     #[test]

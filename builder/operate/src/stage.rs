@@ -12,7 +12,7 @@ use std::time::Duration;
 
 /// A finished part of an operation.
 #[derive(Clone, Copy, Debug)]
-pub enum Stage<'a> {
+pub enum OperationStage<'a> {
     /// A snapshot was saved to this file.
     Saved(&'a Path, &'a Snapshot),
     /// The lock was written, or compared in a dry run.
@@ -28,7 +28,7 @@ pub enum Stage<'a> {
 }
 
 /// A callback for finished stages.
-pub type Report<'a> = &'a dyn Fn(Stage<'_>);
+pub type StageCallback<'a> = &'a dyn Fn(OperationStage<'_>);
 
 #[derive(Clone, Debug)]
 pub struct DeployReport {
@@ -42,7 +42,7 @@ pub struct DeployReport {
 #[derive(Clone, Debug)]
 pub struct NodeReport {
     pub node: String,
-    pub effect: Effect,
+    pub effect: DeployEffect,
     /// The changed items: `kernel`, shared layers (`operating system`, `kernel modules`, `etcd`),
     /// and paths of files in the node layer.
     pub changes: Vec<String>,
@@ -66,7 +66,7 @@ pub struct NodeReport {
 
 /// The action needed to apply a deploy's changes on a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Effect {
+pub enum DeployEffect {
     /// The node is up to date.
     Nothing,
     /// Certificates or etcd's users are replaced without a restart. etcd uses the new certificates

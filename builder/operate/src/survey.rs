@@ -74,7 +74,7 @@ impl MemberStatus {
 
 impl SurveyedMember {
     /// Whether the member currently counts towards the quorum.
-    pub fn serves(&self) -> bool {
+    pub fn is_serving(&self) -> bool {
         self.role()
             .is_some_and(|role| matches!(role, MemberRole::Leader | MemberRole::Follower))
     }
@@ -103,7 +103,7 @@ impl Survey {
     /// Queries the members at `addresses` in parallel.
     pub fn take(client: &EtcdClient, addresses: &[MemberAddress]) -> Self {
         let answers: Vec<_> = std::thread::scope(|scope| {
-            let ask = |address| scope.spawn(move || ask(client, address));
+            let ask = |address| scope.spawn(move || query_member(client, address));
             let asked: Vec<_> = addresses.iter().map(ask).collect();
             asked
                 .into_iter()
@@ -111,7 +111,7 @@ impl Survey {
                 .map(|answer| answer.unwrap_or_else(|_| Err("the query failed".to_owned())))
                 .collect()
         });
-        let leader = leader(answers.iter().flatten());
+        let leader = latest_leader(answers.iter().flatten());
         let (list, alarms) = match preferred_endpoint(addresses, &answers, leader) {
             None => Default::default(),
             Some(at) => (
@@ -124,24 +124,24 @@ impl Survey {
             ),
         };
         Self {
-            members: merge(addresses, answers, list),
+            members: merge_answers(addresses, answers, list),
             leader,
             alarms,
         }
     }
 
     /// Finds a member by ID.
-    pub fn member(&self, id: MemberId) -> Option<&SurveyedMember> {
+    pub fn find_by_id(&self, id: MemberId) -> Option<&SurveyedMember> {
         self.members.iter().find(|member| member.id() == Some(id))
     }
 
-    pub(crate) fn named(&self, node: &str) -> Option<&SurveyedMember> {
+    pub(crate) fn find_by_name(&self, node: &str) -> Option<&SurveyedMember> {
         self.members.iter().find(|member| member.name == node)
     }
 
     /// Returns the name of the member with this ID, or the ID itself if there is none.
     pub fn name_of(&self, id: MemberId) -> String {
-        match self.member(id) {
+        match self.find_by_id(id) {
             Some(member) => member.name.clone(),
             None if id == MemberId::UNKNOWN => "unknown".to_owned(),
             None => id.to_string(),
@@ -171,14 +171,14 @@ impl Survey {
 
     /// Returns how many more members can fail without losing the quorum, or `None` if it is already
     /// lost.
-    pub fn spare(&self) -> Option<usize> {
+    pub fn failure_tolerance(&self) -> Option<usize> {
         let quorum = Quorum::of(self.voters().count()).majority();
-        let serving = self.voters().filter(|member| member.serves()).count();
+        let serving = self.voters().filter(|member| member.is_serving()).count();
         self.leader.and_then(|_| serving.checked_sub(quorum))
     }
 }
 
-fn ask(client: &EtcdClient, address: &MemberAddress) -> Result<MemberStatus, String> {
+fn query_member(client: &EtcdClient, address: &MemberAddress) -> Result<MemberStatus, String> {
     match client.status(&address.endpoint) {
         Ok((status, connection)) => Ok(MemberStatus {
             status,
@@ -198,7 +198,7 @@ fn reported_alarms<'a>(answers: impl Iterator<Item = &'a MemberStatus>) -> Vec<A
 }
 
 /// The leader of the latest term that any member reports.
-fn leader<'a>(answers: impl Iterator<Item = &'a MemberStatus>) -> Option<MemberId> {
+fn latest_leader<'a>(answers: impl Iterator<Item = &'a MemberStatus>) -> Option<MemberId> {
     answers
         .filter_map(|answer| Some((answer.status.term, answer.status.leader()?)))
         .max()
@@ -222,7 +222,7 @@ fn preferred_endpoint<'a>(
     best.map(|(_, endpoint)| endpoint)
 }
 
-fn merge(
+fn merge_answers(
     addresses: &[MemberAddress],
     answers: Vec<Result<MemberStatus, String>>,
     mut list: Vec<Member>,

@@ -12,36 +12,36 @@ const RELEASE_TIMEOUT: Duration = Duration::from_secs(3);
 type ReleaseLockFn = Box<dyn FnOnce() + Send>;
 
 #[derive(Default)]
-struct Left {
+struct InterruptedState {
     done: Vec<String>,
     now: Option<String>,
     release: Option<ReleaseLockFn>,
 }
 
-static LEFT: Mutex<Option<Left>> = Mutex::new(None);
+static LEFT: Mutex<Option<InterruptedState>> = Mutex::new(None);
 
-fn with<T>(act: impl FnOnce(&mut Option<Left>) -> T) -> T {
+fn with_state<T>(act: impl FnOnce(&mut Option<InterruptedState>) -> T) -> T {
     act(&mut LEFT.lock().unwrap_or_else(PoisonError::into_inner))
 }
 
 /// A guard for the operation in progress. There is at most one, and dropping it marks a normal end.
 #[derive(Debug)]
-pub(crate) struct Unfinished(());
+pub(crate) struct OperationGuard(());
 
-impl Unfinished {
+impl OperationGuard {
     pub(crate) fn begin() -> Self {
-        with(|left| *left = Some(Left::default()));
+        with_state(|left| *left = Some(InterruptedState::default()));
         Self(())
     }
 
     /// Sets the clause that describes the current state if the operation is interrupted.
-    pub(crate) fn now(&self, how: impl Into<String>) {
-        with(|left| left.get_or_insert_default().now = Some(how.into()));
+    pub(crate) fn set_current_state(&self, how: impl Into<String>) {
+        with_state(|left| left.get_or_insert_default().now = Some(how.into()));
     }
 
     /// Marks a node as finished.
-    pub(crate) fn done(&self, node: &str) {
-        with(|left| {
+    pub(crate) fn mark_done(&self, node: &str) {
+        with_state(|left| {
             let left = left.get_or_insert_default();
             left.done.push(node.to_owned());
             left.now = None;
@@ -49,15 +49,15 @@ impl Unfinished {
     }
 }
 
-impl Drop for Unfinished {
+impl Drop for OperationGuard {
     fn drop(&mut self) {
-        with(Option::take);
+        with_state(Option::take);
     }
 }
 
 /// Registers a callback to run if the operation is interrupted.
 pub(crate) fn release_at_end(release: Option<ReleaseLockFn>) {
-    with(|left| {
+    with_state(|left| {
         if let Some(left) = left {
             left.release = release;
         }
@@ -66,8 +66,8 @@ pub(crate) fn release_at_end(release: Option<ReleaseLockFn>) {
 
 /// Aborts the operation in progress, if any, and describes the state that it leaves. The process
 /// must exit afterwards.
-pub fn end() -> Option<String> {
-    let left = with(Option::take)?;
+pub fn abort() -> Option<String> {
+    let left = with_state(Option::take)?;
     if let Some(release) = left.release {
         let (done, is_done) = channel();
         std::thread::spawn(move || {
@@ -98,19 +98,19 @@ mod tests {
 
     #[test]
     fn interruption_reports_progress_and_releases_the_lock() {
-        assert_eq!(end(), None);
-        let unfinished = Unfinished::begin();
-        assert_eq!(end().as_deref(), Some("nothing has changed"));
-        unfinished.done("a");
-        unfinished.now("b restarts");
+        assert_eq!(abort(), None);
+        let unfinished = OperationGuard::begin();
+        assert_eq!(abort().as_deref(), Some("nothing has changed"));
+        unfinished.mark_done("a");
+        unfinished.set_current_state("b restarts");
         let released = Arc::new(AtomicBool::new(false));
         let release = Arc::clone(&released);
         release_at_end(Some(Box::new(move || {
             release.store(true, Ordering::SeqCst)
         })));
-        assert_eq!(end().as_deref(), Some("a is done; b restarts"));
+        assert_eq!(abort().as_deref(), Some("a is done; b restarts"));
         assert!(released.load(Ordering::SeqCst));
         drop(unfinished);
-        assert_eq!(end(), None);
+        assert_eq!(abort(), None);
     }
 }

@@ -4,7 +4,7 @@
 
 use crate::addresses::MemberAddress;
 use crate::api::{ApiError, EtcdClient};
-use crate::maintenance_lock::{self, first};
+use crate::maintenance_lock::{self, try_each_member};
 use imgbuild_base::Epoch;
 use std::collections::BTreeMap;
 
@@ -44,11 +44,11 @@ impl UpdateReport {
 
 /// Reads the state of automatic updates from the cluster.
 pub fn status(client: &EtcdClient, addresses: &[MemberAddress]) -> Result<UpdateStatus, ApiError> {
-    let values = first(addresses, |at| client.values(at, PREFIX))?;
-    Ok(read(values))
+    let values = try_each_member(addresses, |at| client.get_prefix(at, PREFIX))?;
+    Ok(parse_status(values))
 }
 
-fn read(values: BTreeMap<String, String>) -> UpdateStatus {
+fn parse_status(values: BTreeMap<String, String>) -> UpdateStatus {
     let mut updates = UpdateStatus::default();
     for (key, value) in values {
         match key.split_once('/') {
@@ -74,27 +74,27 @@ fn read(values: BTreeMap<String, String>) -> UpdateStatus {
     updates
 }
 
-/// Pauses updates until [`release`] is called. A node that is already rebooting continues.
-pub fn hold(client: &EtcdClient, addresses: &[MemberAddress], why: &str) -> Result<(), ApiError> {
-    first(addresses, |at| client.put(at, HOLD, why))
+/// Pauses updates until [`resume`] is called. A node that is already rebooting continues.
+pub fn pause(client: &EtcdClient, addresses: &[MemberAddress], why: &str) -> Result<(), ApiError> {
+    try_each_member(addresses, |at| client.put(at, HOLD, why))
 }
 
 /// Keeps all nodes from installing a release that `node` no longer runs.
-pub(crate) fn block(
+pub(crate) fn block_release(
     client: &EtcdClient,
     addresses: &[MemberAddress],
     release: &str,
     node: &str,
 ) -> Result<(), ApiError> {
-    first(addresses, |at| {
+    try_each_member(addresses, |at| {
         client.put(at, &format!("{BAD}{release}"), node)
     })
 }
 
 /// Resumes updates, and allows releases that were rolled back to be tried again.
-pub fn release(client: &EtcdClient, addresses: &[MemberAddress]) -> Result<(), ApiError> {
-    first(addresses, |at| client.delete(at, HOLD))?;
-    first(addresses, |at| client.delete(at, BAD))
+pub fn resume(client: &EtcdClient, addresses: &[MemberAddress]) -> Result<(), ApiError> {
+    try_each_member(addresses, |at| client.delete_prefix(at, HOLD))?;
+    try_each_member(addresses, |at| client.delete_prefix(at, BAD))
 }
 
 #[cfg(test)]
@@ -112,7 +112,7 @@ mod tests {
             ("newer/x", "y"),
         ]
         .map(|(key, value)| (key.to_owned(), value.to_owned()));
-        let updates = read(message.into());
+        let updates = parse_status(message.into());
         assert_eq!(updates.held.as_deref(), Some("holidays"));
         assert_eq!(updates.turn.as_deref(), Some("e1"));
         assert_eq!(updates.bad["0123"], "e2");

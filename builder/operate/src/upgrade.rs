@@ -1,13 +1,13 @@
 //! Changes the etcd version of a running cluster.
 
-use crate::addresses::{Addresses, check_members};
+use crate::addresses::{ClusterAddresses, check_members};
 use crate::backup;
 use crate::cluster_access::ClusterAccess;
-use crate::deploy::run::{Callbacks, run_with_callbacks};
+use crate::deploy::run::{DeployCallbacks, run_with_callbacks};
 use crate::deploy::{DeployOptions, VersionChangeError, check_versions};
 use crate::downgrade;
 use crate::rollout::{ClientOrder, RolloutOptions};
-use crate::stage::{Report, Stage};
+use crate::stage::{OperationStage, StageCallback};
 use crate::survey::Survey;
 use imgbuild_base::{AnyError, Events};
 use imgbuild_engine::locking::create::{LockOptions, NewLock};
@@ -36,7 +36,7 @@ pub struct UpgradeOptions {
 pub fn run(
     source: &RequestSource<'_>,
     options: UpgradeOptions,
-    report: Report<'_>,
+    report: StageCallback<'_>,
 ) -> Result<(), AnyError> {
     let version = options.version;
     let request = source.request()?;
@@ -44,7 +44,7 @@ pub fn run(
     let project = request.project.with_etcd(version)?;
     let ClusterAccess {
         client,
-        addresses: Addresses {
+        addresses: ClusterAddresses {
             members: addresses, ..
         },
         ..
@@ -71,7 +71,7 @@ pub fn run(
     };
     let new = NewLock::create(&project, source.resources, &lock_options, source.events)?;
     if options.dry_run {
-        report(Stage::Locked(&new.report));
+        report(OperationStage::Locked(&new.report));
         return Ok(());
     }
     let (path, text) = (project.path()?.to_owned(), project.file_text().to_owned());
@@ -86,8 +86,8 @@ pub fn run(
         new.write()?;
         put_text(&path, &text)?;
         is_written.set(true);
-        report(Stage::Locked(&new.report));
-        warn_of_others(&request.project, source.events);
+        report(OperationStage::Locked(&new.report));
+        warn_about_others(&request.project, source.events);
         Ok(())
     };
     let deploy_options = DeployOptions {
@@ -97,7 +97,7 @@ pub fn run(
         },
         ..DeployOptions::default()
     };
-    let callbacks = Callbacks::recording(&record, report);
+    let callbacks = DeployCallbacks::with_recorder(&record, report);
     let done = run_with_callbacks(&upgraded, deploy_options, callbacks);
     if done.is_err() && is_written.get() {
         source.events.warn(format!(
@@ -112,7 +112,7 @@ pub fn run(
 }
 
 /// Warns if the version came from a base recipe, which is left unchanged for other clusters.
-fn warn_of_others(before: &Project, events: &Events) {
+fn warn_about_others(before: &Project, events: &Events) {
     let (own, place) = (before.file_name(), before.places().get("etcd.version"));
     if let Some(place) = place.filter(|place| place.file != own) {
         events.warn(format!(

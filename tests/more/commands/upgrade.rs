@@ -14,7 +14,7 @@ use imgbuild_engine::project::request::{BuildOptions, RequestSource};
 use imgbuild_engine::resources::ResourceOptions;
 use imgbuild_operate::deploy::{self, DeployGoal, DeployOptions};
 use imgbuild_operate::rollout::RolloutOptions;
-use imgbuild_operate::stage::Stage;
+use imgbuild_operate::stage::OperationStage;
 use serde_json::Value;
 use std::cell::RefCell;
 use std::path::Path;
@@ -58,9 +58,11 @@ fn roll_back(recipe: &Path, out: &Path) {
     let stages = RefCell::new(Vec::new());
     let done = deploy::run(&source.request().unwrap(), options, &|| Ok(()), &|stage| {
         stages.borrow_mut().push(match stage {
-            Stage::Planned([node]) => format!("{} of {}", node.changes.join(", "), node.node),
-            Stage::Updated(count) => format!("{count} updated"),
-            Stage::Deployed(_, report) => {
+            OperationStage::Planned([node]) => {
+                format!("{} of {}", node.changes.join(", "), node.node)
+            }
+            OperationStage::Updated(count) => format!("{count} updated"),
+            OperationStage::Deployed(_, report) => {
                 let node = &report.nodes[0];
                 assert!(node.generation > 1 && node.took.is_some(), "{node:?}");
                 "deployed".to_owned()

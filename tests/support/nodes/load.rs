@@ -127,7 +127,7 @@ impl Load {
     #[track_caller]
     pub fn assert_kept(&self) {
         let values = eventually("a read", || {
-            let values = self.client.values(&self.member, PREFIX);
+            let values = self.client.get_prefix(&self.member, PREFIX);
             values.map_err(|error| error.reason())
         });
         for (key, acknowledged) in self.acknowledged.iter().enumerate() {

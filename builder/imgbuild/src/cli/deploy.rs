@@ -16,13 +16,13 @@ use imgbuild_operate::addresses::check_members;
 use imgbuild_operate::member::MemberChange;
 use imgbuild_operate::restore::{self, RestoreSource};
 use imgbuild_operate::snapshot::OpenSnapshot;
-use imgbuild_operate::stage::Report;
+use imgbuild_operate::stage::StageCallback;
 use imgbuild_operate::{deploy, member, moving, renew, upgrade};
 use std::path::Path;
 
 pub(crate) fn deploy(terminal: &Terminal, global: &GlobalArgs, args: &DeployArgs) -> Result<()> {
     let build = args.nodes.build(args.node.clone());
-    let report: Report<'_> = &|done| stage::print(terminal, done);
+    let report: StageCallback<'_> = &|done| stage::print(terminal, done);
     let consent = || ask_to_continue(terminal, args);
     if args.keep_ids {
         let source = RequestSource {
@@ -57,9 +57,9 @@ fn ask_to_continue(terminal: &Terminal, args: &DeployArgs) -> Result<()> {
 
 pub(crate) fn renew(terminal: &Terminal, global: &GlobalArgs, args: &RenewArgs) -> Result<()> {
     with_source(terminal, global, &args.nodes, |source| {
-        let report: Report<'_> = &|done| stage::print(terminal, done);
+        let report: StageCallback<'_> = &|done| stage::print(terminal, done);
         if args.boot_key {
-            renew::boot_key(source, args.options().rollout, report)
+            renew::replace_boot_key(source, args.options().rollout, report)
         } else {
             renew::run(source, args.options(), report)
         }

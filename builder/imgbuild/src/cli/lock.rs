@@ -9,7 +9,7 @@ use imgbuild_engine::locking::create::{LockOptions, NewLock};
 use imgbuild_engine::locking::update_policy::UpdatePolicy;
 use imgbuild_engine::project::secret::SecretOptions;
 use imgbuild_engine::project::secret_choice::FirstSecret;
-use imgbuild_operate::stage::Stage;
+use imgbuild_operate::stage::OperationStage;
 
 /// Converts `--update`, `--all` and `--renew` to an update policy.
 pub(crate) fn update_policy(update: Vec<String>, all: bool, renew: bool) -> UpdatePolicy {
@@ -74,7 +74,7 @@ pub(crate) fn lock(
         lock.pin_secret(secret.fingerprint)?;
     }
     lock.write()?;
-    stage::print(terminal, Stage::Locked(&lock.report));
+    stage::print(terminal, OperationStage::Locked(&lock.report));
     if let Some(path) = secret.and_then(|secret| secret.created) {
         terminal.summary(&stage::announce_secret(&path));
     }

@@ -67,7 +67,7 @@ fn log_in(terminal: &Terminal, global: &GlobalArgs, args: &SshArgs) -> Result<i3
     let node = find(terminal, &project, &args.cluster, name)?;
     let user = args.destination.user.as_deref();
     let user = user.unwrap_or_else(|| node.default_user());
-    let mut ssh = node.login(user)?;
+    let mut ssh = node.login_command(user)?;
     if global.json {
         ssh.args(["-o", "BatchMode=yes"]);
         ssh.stdout(Stdio::piped()).stderr(Stdio::piped());

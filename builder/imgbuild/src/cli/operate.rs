@@ -9,7 +9,7 @@ use crate::messages::operate as messages;
 use crate::terminal::{Terminal, table};
 use imgbuild_engine::project::Project;
 use imgbuild_operate::access::Credentials;
-use imgbuild_operate::addresses::{self, Addresses, LocalCluster, MemberAddress};
+use imgbuild_operate::addresses::{self, ClusterAddresses, LocalCluster, MemberAddress};
 use imgbuild_operate::api::{Alarm, EtcdClient};
 use imgbuild_operate::defrag::{self, DefragOptions};
 use imgbuild_operate::node::{self, NodeState, SshKeys};
@@ -23,7 +23,7 @@ pub(crate) struct ClusterConnection {
     /// The members' addresses.
     pub(crate) addresses: Vec<MemberAddress>,
     pub(super) credentials: Credentials,
-    all: Addresses,
+    all: ClusterAddresses,
     /// The ssh keys for the nodes, if available.
     keys: Option<SshKeys>,
     /// The nodes that do not accept those keys, because `access.deploy` is off.
@@ -60,7 +60,7 @@ impl ClusterConnection {
                 ssh: None,
             })
         });
-        let mut all = Addresses {
+        let mut all = ClusterAddresses {
             members: given.collect::<Result<Vec<_>>>()?,
             others: Vec::new(),
         };
@@ -73,7 +73,7 @@ impl ClusterConnection {
                         .note("using the cluster that `imgbuild run` has started on this machine");
                     running
                 }
-                None => addresses::of_recipe(&project.recipe)?,
+                None => addresses::from_recipe(&project.recipe)?,
             };
         }
         let closed = project
@@ -106,7 +106,7 @@ impl ClusterConnection {
     pub(crate) fn nodes(&self) -> BTreeMap<String, Result<NodeState, String>> {
         let keys = self.keys.as_ref();
         let mut answers = keys.map_or_else(BTreeMap::new, |keys| {
-            node::healths(&self.all, keys, &self.disposable)
+            node::query_health(&self.all, keys, &self.disposable)
         });
         answers.retain(|name, answer| answer.is_ok() || !self.closed.contains(name));
         answers

@@ -9,7 +9,7 @@ use imgbuild_recipe::resolved::Node;
 use std::path::Path;
 
 pub(super) fn explain_restore(out: &Path, recipe: &str, status: &mut Status) {
-    if let Some(file) = InterruptedRestore::of(out).snapshot()
+    if let Some(file) = InterruptedRestore::of(out).recent_snapshot()
         && status.members.iter().all(|member| member.answer.is_none())
     {
         let advice = ToDo {

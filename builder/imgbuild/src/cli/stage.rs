@@ -7,25 +7,27 @@ use imgbuild_cluster::RotationStage;
 use imgbuild_engine::build::ADMIN;
 use imgbuild_engine::locking::create::{LockOutcome, LockReport};
 use imgbuild_engine::project::request::BuildRequest;
-use imgbuild_operate::deploy::{Effect, PackageChange, PackageChangeKind};
+use imgbuild_operate::deploy::{DeployEffect, PackageChange, PackageChangeKind};
 use imgbuild_operate::snapshot::Snapshot;
-use imgbuild_operate::stage::{DeployReport, NodeReport, Stage};
+use imgbuild_operate::stage::{DeployReport, NodeReport, OperationStage};
 use std::path::Path;
 
 /// Hint for inspecting a snapshot.
 pub(super) const INSPECT: &str = "inspect it: etcdutl snapshot status";
 
-pub(super) fn print(terminal: &Terminal, stage: Stage<'_>) {
+pub(super) fn print(terminal: &Terminal, stage: OperationStage<'_>) {
     match stage {
-        Stage::Saved(file, snapshot) => saved(terminal, file, snapshot, INSPECT),
-        Stage::Locked(report) => locked(terminal, report),
-        Stage::Planned(nodes) => {
+        OperationStage::Saved(file, snapshot) => saved(terminal, file, snapshot, INSPECT),
+        OperationStage::Locked(report) => locked(terminal, report),
+        OperationStage::Planned(nodes) => {
             terminal.summary(&(planned(nodes) + &consequences(nodes) + &packages(nodes)))
         }
-        Stage::Updated(0) => terminal.summary("all nodes are up to date"),
-        Stage::Updated(some) => terminal.summary(&format!("{} updated", counted(some, "node"))),
-        Stage::Deployed(request, report) => deployed(terminal, request, report),
-        Stage::CaReplaced(exchange) => {
+        OperationStage::Updated(0) => terminal.summary("all nodes are up to date"),
+        OperationStage::Updated(some) => {
+            terminal.summary(&format!("{} updated", counted(some, "node")))
+        }
+        OperationStage::Deployed(request, report) => deployed(terminal, request, report),
+        OperationStage::CaReplaced(exchange) => {
             if let Some(next) = next_for_ca(exchange) {
                 terminal.summary(&format!("\n{next}"));
             }
@@ -90,12 +92,12 @@ fn locked(terminal: &Terminal, report: &LockReport) {
 fn planned(nodes: &[NodeReport]) -> String {
     let rows = nodes.iter().map(|node| {
         let effect = match node.effect {
-            Effect::Nothing => "nothing",
-            Effect::Certificates => "updated without a restart",
-            Effect::Etcd => "etcd restarts",
-            Effect::Live => "updated without a reboot",
-            Effect::Restart => "reboots",
-            Effect::AwaitConfirmation => "waiting for confirmation that it is healthy",
+            DeployEffect::Nothing => "nothing",
+            DeployEffect::Certificates => "updated without a restart",
+            DeployEffect::Etcd => "etcd restarts",
+            DeployEffect::Live => "updated without a reboot",
+            DeployEffect::Restart => "reboots",
+            DeployEffect::AwaitConfirmation => "waiting for confirmation that it is healthy",
         };
         vec![
             node.node.clone(),
@@ -131,7 +133,7 @@ fn consequences(nodes: &[NodeReport]) -> String {
     let mut groups: Vec<((&str, String), Vec<&str>)> = Vec::new();
     for node in nodes {
         let section = match node.effect {
-            Effect::Live => ("units on", unit_actions(node)),
+            DeployEffect::Live => ("units on", unit_actions(node)),
             _ => ("reasons to reboot", reboot_causes(node)),
         };
         match groups.iter_mut().find(|(same, _)| *same == section) {

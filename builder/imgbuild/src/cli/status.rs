@@ -42,8 +42,10 @@ pub(crate) fn status(terminal: &Terminal, global: &GlobalArgs, args: &StatusArgs
     let out = out.unwrap_or_else(|| project.out_path());
     // A machine used only for monitoring may not have the lock.
     let lock = project.matching_lock().ok();
-    let (upkeep, administrator_until) =
-        (MaintenanceHints::of(&project), cluster.credentials.until());
+    let (upkeep, administrator_until) = (
+        MaintenanceHints::of(&project),
+        cluster.credentials.expires_at(),
+    );
     let look = |nodes: Option<&Answers>| {
         let (is_asked, none) = (nodes.is_some(), Answers::new());
         let nodes = nodes.unwrap_or(&none);
@@ -256,7 +258,7 @@ pub(super) fn check_status(
     let alarms = survey.alarms.iter();
     messages::Status {
         well: !to_do.iter().any(|advice| advice.urgent),
-        may_fail: survey.spare(),
+        may_fail: survey.failure_tolerance(),
         leader: survey.leader.map(|leader| survey.name_of(leader)),
         members: survey.members.iter().map(member).collect(),
         others: others.iter().map(|name| other(name, nodes)).collect(),
@@ -332,7 +334,7 @@ fn node((name, answer): (&String, &Result<NodeState, String>)) -> Option<message
         booted: (state.protocol >= STATES_PROTOCOL).then_some(is_booted),
         fallback: running.and_then(|it| it.fallback),
         waits_for_peers: state.first_boot == Some(FirstBoot::WaitingForPeers),
-        next_generation: state.next(),
+        next_generation: state.next_to_boot(),
         given_up: state.failed_trials().collect(),
         kernel: state.kernel.clone(),
         packages_locked: state.packages_locked.map(Epoch::seconds),

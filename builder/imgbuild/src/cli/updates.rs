@@ -16,8 +16,8 @@ pub(crate) fn updates(terminal: &Terminal, args: &UpdatesArgs) -> Result<()> {
     } = &ClusterConnection::to_members(terminal, &args.cluster)?;
     match args.change {
         UpdatesChange::Status => {}
-        UpdatesChange::Pause => updates::hold(client, addresses, &args.why)?,
-        UpdatesChange::Resume => updates::release(client, addresses)?,
+        UpdatesChange::Pause => updates::pause(client, addresses, &args.why)?,
+        UpdatesChange::Resume => updates::resume(client, addresses)?,
     }
     let now = updates::status(client, addresses)?;
     terminal.result(&text(&now, &args.cluster.name));

@@ -14,14 +14,14 @@ const URGENT_DAYS: u64 = 7;
 
 /// Reports the certificates of members, nodes and the administrator that have expired or are about to.
 pub(super) fn check_expiry(survey: &Survey, expected: ExpectedCluster<'_>) -> Vec<Advice> {
-    let renew = expected.complete(&expected.upkeep.renew_nodes_hint());
+    let renew = expected.fill_recipe_name(&expected.upkeep.renew_nodes_hint());
     let advice = |urgency, finding| Advice {
         urgency,
         finding,
         remedy: renew.clone(),
     };
     let mut expired: BTreeMap<String, Vec<&str>> = BTreeMap::new();
-    let mut ends = find_ends(survey, expected);
+    let mut ends = find_expiry_dates(survey, expected);
     for member in &survey.members {
         if let Some(date) = member.expired_on() {
             ends.remove(member.name.as_str());
@@ -54,7 +54,7 @@ pub(super) fn check_expiry(survey: &Survey, expected: ExpectedCluster<'_>) -> Ve
         .map(|finding| advice(Urgency::Now, finding))
         .collect();
     let is_only_cause = |it: &SurveyedMember| it.answer.is_err() && it.expired_on().is_none();
-    if let Some(until) = expired_administrator(expected)
+    if let Some(until) = past_admin_expiry(expected)
         && all.is_empty()
         && survey.members.iter().any(is_only_cause)
     {
@@ -72,7 +72,10 @@ pub(super) fn check_expiry(survey: &Survey, expected: ExpectedCluster<'_>) -> Ve
 }
 
 /// Returns the earliest known expiry for each member and node.
-fn find_ends<'a>(survey: &'a Survey, expected: ExpectedCluster<'a>) -> BTreeMap<&'a str, Epoch> {
+fn find_expiry_dates<'a>(
+    survey: &'a Survey,
+    expected: ExpectedCluster<'a>,
+) -> BTreeMap<&'a str, Epoch> {
     let members = survey.members.iter().filter_map(|member| {
         let connection = &member.answer.as_ref().ok()?.connection;
         Some((member.name.as_str(), connection.certificate_until?))
@@ -88,7 +91,7 @@ fn find_ends<'a>(survey: &'a Survey, expected: ExpectedCluster<'a>) -> BTreeMap<
     ends
 }
 
-fn expired_administrator(expected: ExpectedCluster<'_>) -> Option<Epoch> {
+fn past_admin_expiry(expected: ExpectedCluster<'_>) -> Option<Epoch> {
     expected
         .administrator_until
         .filter(|until| *until <= expected.now)
@@ -96,8 +99,7 @@ fn expired_administrator(expected: ExpectedCluster<'_>) -> Option<Epoch> {
 
 /// Whether an expired certificate, the member's or ours, keeps the member from being queried.
 pub(super) fn is_locked_out(member: &SurveyedMember, expected: ExpectedCluster<'_>) -> bool {
-    member.expired_on().is_some()
-        || member.answer.is_err() && expired_administrator(expected).is_some()
+    member.expired_on().is_some() || member.answer.is_err() && past_admin_expiry(expected).is_some()
 }
 
 /// Returns the remedy if `reason` is that a member's certificate was refused.
@@ -131,7 +133,7 @@ pub(super) fn check_clock(
         ),
         remedy: format!(
             "{}: it sets the clock and installs the certificates that the node has missed",
-            expected.complete(&expected.upkeep.change_lock_hint("`imgbuild renew NAME`"))
+            expected.fill_recipe_name(&expected.upkeep.change_lock_hint("`imgbuild renew NAME`"))
         ),
     })
 }

@@ -35,8 +35,8 @@ pub struct ExpectedCluster<'a> {
 }
 
 impl ExpectedCluster<'_> {
-    /// Fills the recipe into an instruction from [`Upkeep`].
-    pub(super) fn complete(&self, instruction: &str) -> String {
+    /// Fills the recipe into an instruction from [`MaintenanceHints`].
+    pub(super) fn fill_recipe_name(&self, instruction: &str) -> String {
         instruction.replace("NAME", self.recipe)
     }
 }

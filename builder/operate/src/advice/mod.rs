@@ -10,7 +10,7 @@ pub use finding::{Advice, ExpectedCluster, Urgency};
 pub(crate) use space::check_sizes;
 
 use crate::api::{AlarmKind, MemberId};
-use crate::node::{FirstBoot, NodeState, PROTOCOL_VERSION, Problem, ProblemKind};
+use crate::node::{FirstBoot, NodeProblem, NodeState, PROTOCOL_VERSION, ProblemKind};
 use crate::survey::{MemberStatus, Survey, SurveyedMember};
 use crate::{data_loss, kept_files};
 use imgbuild_base::ByteSize;
@@ -33,12 +33,12 @@ pub fn advice(survey: &Survey, expected: ExpectedCluster<'_>) -> Vec<Advice> {
     // connections that still work.
     let is_locked_out = |member| certificates::is_locked_out(member, expected);
     if !survey.members.iter().any(is_locked_out) {
-        quorum(survey, &mut all);
+        check_quorum(survey, &mut all);
     }
-    alarms(survey, expected, &mut all);
+    check_alarms(survey, expected, &mut all);
     for member in &survey.members {
         match &member.answer {
-            Ok(answer) => about(member, answer, expected, consent(survey), &mut all),
+            Ok(answer) => check_member(member, answer, expected, consent_flag(survey), &mut all),
             Err(_) if is_locked_out(member) => {}
             Err(reason) => all.push(Advice {
                 urgency: Urgency::Now,
@@ -50,10 +50,10 @@ pub fn advice(survey: &Survey, expected: ExpectedCluster<'_>) -> Vec<Advice> {
         }
         all.extend(certificates::check_clock(member, expected));
     }
-    versions(survey, expected, &mut all);
+    check_versions(survey, expected, &mut all);
     for (name, answer) in expected.nodes {
         match answer {
-            Ok(state) => node(name, state, expected.recipe, &mut all),
+            Ok(state) => check_node(name, state, expected.recipe, &mut all),
             // Unresponsive members were reported above.
             Err(_) if survey.members.iter().any(|member| member.name == *name) => {}
             Err(reason) => all.push(Advice {
@@ -67,8 +67,8 @@ pub fn advice(survey: &Survey, expected: ExpectedCluster<'_>) -> Vec<Advice> {
     all
 }
 
-fn quorum(survey: &Survey, all: &mut Vec<Advice>) {
-    if survey.spare().is_none() && !survey.members.is_empty() {
+fn check_quorum(survey: &Survey, all: &mut Vec<Advice>) {
+    if survey.failure_tolerance().is_none() && !survey.members.is_empty() {
         all.push(Advice {
             urgency: Urgency::Now,
             finding: NO_QUORUM.to_owned(),
@@ -81,15 +81,15 @@ fn quorum(survey: &Survey, all: &mut Vec<Advice>) {
 }
 
 /// Returns the flag that a command needs to stop a member when the cluster has none to spare.
-fn consent(survey: &Survey) -> &'static str {
-    match survey.spare() {
+fn consent_flag(survey: &Survey) -> &'static str {
+    match survey.failure_tolerance() {
         Some(0) => " --yes",
         _ => "",
     }
 }
 
-fn alarms(survey: &Survey, expected: ExpectedCluster<'_>, all: &mut Vec<Advice>) {
-    let yes = consent(survey);
+fn check_alarms(survey: &Survey, expected: ExpectedCluster<'_>, all: &mut Vec<Advice>) {
+    let yes = consent_flag(survey);
     for alarm in &survey.alarms {
         let name = survey.name_of(alarm.member);
         let recipe = expected.recipe;
@@ -124,7 +124,7 @@ fn alarms(survey: &Survey, expected: ExpectedCluster<'_>, all: &mut Vec<Advice>)
     }
 }
 
-fn about(
+fn check_member(
     member: &SurveyedMember,
     answer: &MemberStatus,
     expected: ExpectedCluster<'_>,
@@ -184,7 +184,7 @@ fn about(
     }
 }
 
-fn versions(survey: &Survey, expected: ExpectedCluster<'_>, all: &mut Vec<Advice>) {
+fn check_versions(survey: &Survey, expected: ExpectedCluster<'_>, all: &mut Vec<Advice>) {
     let versions: BTreeSet<&str> = survey
         .members
         .iter()
@@ -202,14 +202,14 @@ fn versions(survey: &Survey, expected: ExpectedCluster<'_>, all: &mut Vec<Advice
             remedy: format!(
                 "deploy the recipe's version to all of them: `imgbuild deploy {}{}`",
                 expected.recipe,
-                consent(survey)
+                consent_flag(survey)
             ),
         });
     }
 }
 
 /// Only a failed check is urgent: the recipe's checks decide which services are essential.
-fn problem(name: &str, problem: &Problem, recipe: &str) -> Advice {
+fn advise_on_problem(name: &str, problem: &NodeProblem, recipe: &str) -> Advice {
     let logs = format!("imgbuild logs {recipe} {name}");
     let (finding, remedy) = if problem.kind.is_unit() {
         let remedy = format!("check its log: `{logs} {}`", problem.subject);
@@ -233,10 +233,15 @@ fn problem(name: &str, problem: &Problem, recipe: &str) -> Advice {
     }
 }
 
-fn node(name: &str, state: &NodeState, recipe: &str, all: &mut Vec<Advice>) {
+fn check_node(name: &str, state: &NodeState, recipe: &str, all: &mut Vec<Advice>) {
     let data_disks = state.data_disks.iter();
     all.extend(data_disks.filter_map(|disk| disks::check_state(name, disk, recipe)));
-    all.extend(state.problems.iter().map(|it| problem(name, it, recipe)));
+    all.extend(
+        state
+            .problems
+            .iter()
+            .map(|it| advise_on_problem(name, it, recipe)),
+    );
     let mut add = |finding, remedy| {
         all.push(Advice {
             urgency: Urgency::Soon,
@@ -251,7 +256,7 @@ fn node(name: &str, state: &NodeState, recipe: &str, all: &mut Vec<Advice>) {
             format!("read the changelog's upgrade steps, then `imgbuild deploy {recipe}`"),
         );
     }
-    let (running, next) = (state.running, state.next());
+    let (running, next) = (state.running, state.next_to_boot());
     let fallback = |number| state.generations.get(&number)?.fallback;
     if let Some((first_boot, fallback)) = state.first_boot.zip(fallback(running)) {
         let finding = format!("{name} has booted generation {running} for the first time");
@@ -297,7 +302,7 @@ fn node(name: &str, state: &NodeState, recipe: &str, all: &mut Vec<Advice>) {
     if let Some(finding) = kept_files::describe(name, state) {
         add(finding, kept_files::REMEDY.to_owned());
     }
-    if let Some((finding, remedy)) = data_loss::describe(name, &state.data_in_ram) {
+    if let Some((finding, remedy)) = data_loss::describe_data(name, &state.data_in_ram) {
         add(finding, remedy);
     }
     let snapshots = &state.snapshots;
@@ -435,7 +440,7 @@ mod tests {
             ("current", PROTOCOL_VERSION),
             ("newer", PROTOCOL_VERSION + 1),
         ] {
-            node(name, &with_protocol(version), "home", &mut all);
+            check_node(name, &with_protocol(version), "home", &mut all);
         }
         assert_eq!(all.len(), 1, "{all:?}");
         assert_eq!(all[0].urgency, Urgency::Soon);

@@ -17,7 +17,7 @@ pub(super) fn check_disks(survey: &Survey, expected: ExpectedCluster<'_>) -> Vec
     let mut all = Vec::new();
     for (name, state) in expected.nodes {
         let Ok(state) = state else { continue };
-        let member = survey.named(name);
+        let member = survey.find_by_name(name);
         let is_down = member.is_some_and(|member| member.answer.is_err());
         let quota = state.space.quota;
         for disk in list_disks(state) {

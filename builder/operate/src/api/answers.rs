@@ -112,7 +112,7 @@ impl EndpointStatus {
     }
 
     /// Returns the version of the storage schema, or `None` if it is not a release version.
-    pub fn stored_as(&self) -> Option<EtcdVersion> {
+    pub fn storage_schema_version(&self) -> Option<EtcdVersion> {
         let stored = self.storage_version.as_ref().unwrap_or(&self.version);
         stored.parse().ok()
     }
@@ -166,7 +166,7 @@ impl AlarmKind {
     }
 
     /// Returns the protobuf enum value; 0 means no alarm.
-    pub(super) const fn number(self) -> i32 {
+    pub(super) const fn proto_value(self) -> i32 {
         match self {
             Self::NoSpace => 1,
             Self::Corrupt => 2,
@@ -188,7 +188,7 @@ impl Alarm {
             member: MemberId(alarm.member_id),
             kind: kinds
                 .into_iter()
-                .find(|kind| kind.number() == alarm.alarm)?,
+                .find(|kind| kind.proto_value() == alarm.alarm)?,
         })
     }
 }
@@ -218,7 +218,7 @@ mod tests {
         assert_eq!(status.id().to_string(), "8e9e");
         assert_eq!((status.cluster(), status.leader()), (7, Some(status.id())));
         assert_eq!((status.size, status.in_use), (20_480, 16_384));
-        assert_eq!(status.stored_as(), "3.6.0".parse().ok());
+        assert_eq!(status.storage_schema_version(), "3.6.0".parse().ok());
         assert_eq!(status.downgrades_to.as_deref(), Some("3.5.0"));
         assert!(!status.is_learner);
     }
@@ -227,7 +227,7 @@ mod tests {
     fn omitted_fields_have_their_defaults() {
         let status = status(b"\x12\x063.5.16");
         assert_eq!((status.leader(), status.quota), (None, 0));
-        assert_eq!(status.stored_as(), "3.5.16".parse().ok());
+        assert_eq!(status.storage_schema_version(), "3.5.16".parse().ok());
     }
 
     #[test]

@@ -14,12 +14,12 @@ use reqwest::{Body, RequestBuilder, Response};
 const HEAD: usize = 5;
 
 /// Returns the URL of an API method such as `KV/Range`.
-pub(super) fn url(at: &Endpoint, method: &str) -> String {
+pub(super) fn method_url(at: &Endpoint, method: &str) -> String {
     format!("{at}/etcdserverpb.{method}")
 }
 
 /// Sends a request, and returns the response with its body unread.
-pub(super) async fn ask(
+pub(super) async fn send_request(
     at: &Endpoint,
     call: RequestBuilder,
     question: impl Message,
@@ -48,14 +48,14 @@ pub(super) async fn ask(
 }
 
 /// The stream of messages in a response.
-pub(super) struct Messages {
+pub(super) struct MessageStream {
     at: Endpoint,
     headers: HeaderMap,
     body: Body,
     arrived: BytesMut,
 }
 
-impl Messages {
+impl MessageStream {
     pub(super) fn of(at: &Endpoint, response: Response) -> Self {
         Self {
             at: at.clone(),
@@ -68,7 +68,7 @@ impl Messages {
     /// Returns the next message, or `None` at the end of a successful response.
     pub(super) async fn next(&mut self) -> Result<Option<Bytes>, ApiError> {
         loop {
-            if let Some(message) = self.take()? {
+            if let Some(message) = self.take_buffered()? {
                 return Ok(Some(message));
             }
             let frame = match self.body.frame().await {
@@ -87,7 +87,7 @@ impl Messages {
     }
 
     /// Reads a response that consists of a single message.
-    pub(super) async fn only<A: Message + Default>(mut self) -> Result<A, ApiError> {
+    pub(super) async fn read_single<A: Message + Default>(mut self) -> Result<A, ApiError> {
         let Some(message) = self.next().await? else {
             return Err(ApiError::invalid_response(&self.at, "an empty response"));
         };
@@ -97,7 +97,7 @@ impl Messages {
     }
 
     /// Removes the first message from the buffer, if it is complete.
-    fn take(&mut self) -> Result<Option<Bytes>, ApiError> {
+    fn take_buffered(&mut self) -> Result<Option<Bytes>, ApiError> {
         let [compressed, a, b, c, d, ..] = self.arrived[..] else {
             return Ok(None);
         };

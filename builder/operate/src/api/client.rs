@@ -1,5 +1,5 @@
 use super::answers::{Alarm, EndpointStatus, Member, MemberId};
-use super::channel::{self, Messages};
+use super::channel::{self, MessageStream};
 use super::credentials::Credentials;
 use super::endpoint::Endpoint;
 use super::error::{ApiError, CredentialsError};
@@ -100,8 +100,12 @@ impl EtcdClient {
 
     /// Returns a member's status and details of the connection.
     pub fn status(&self, at: &Endpoint) -> Result<(EndpointStatus, ConnectionInfo), ApiError> {
-        let (status, connection) =
-            self.call::<proto::StatusResponse>(at, "Maintenance/Status", (), REQUEST_TIMEOUT)?;
+        let (status, connection) = self.call_with_timeout::<proto::StatusResponse>(
+            at,
+            "Maintenance/Status",
+            (),
+            REQUEST_TIMEOUT,
+        )?;
         Ok((status.into(), connection))
     }
 
@@ -112,12 +116,13 @@ impl EtcdClient {
             .calls
             .get(format!("{at}/version"))
             .timeout(REQUEST_TIMEOUT);
-        clock(&self.runtime.block_on(async { ask.send().await }).ok()?)
+        clock_offset(&self.runtime.block_on(async { ask.send().await }).ok()?)
     }
 
     /// Returns the member list as `at` knows it, without consulting the other members.
     pub fn members(&self, at: &Endpoint) -> Result<Vec<Member>, ApiError> {
-        let proto::MemberListResponse { members } = self.ask(at, "Cluster/MemberList", ())?;
+        let proto::MemberListResponse { members } =
+            self.call_method(at, "Cluster/MemberList", ())?;
         Ok(members.into_iter().map(Member::from).collect())
     }
 
@@ -127,7 +132,7 @@ impl EtcdClient {
             peer_urls: peer_urls.to_vec(),
             is_learner: true,
         };
-        self.ask::<()>(at, "Cluster/MemberAdd", request)?;
+        self.call_method::<()>(at, "Cluster/MemberAdd", request)?;
         Ok(())
     }
 
@@ -140,27 +145,27 @@ impl EtcdClient {
     ) -> Result<(), ApiError> {
         let id = member.0;
         let request = proto::MemberUpdateRequest { id, peer_urls };
-        self.ask::<()>(at, "Cluster/MemberUpdate", request)?;
+        self.call_method::<()>(at, "Cluster/MemberUpdate", request)?;
         Ok(())
     }
 
     /// Promotes a learner that has caught up to a voting member.
-    pub fn promote(&self, at: &Endpoint, member: MemberId) -> Result<(), ApiError> {
+    pub fn promote_learner(&self, at: &Endpoint, member: MemberId) -> Result<(), ApiError> {
         let question = proto::IdRequest { id: member.0 };
-        self.ask::<()>(at, "Cluster/MemberPromote", question)?;
+        self.call_method::<()>(at, "Cluster/MemberPromote", question)?;
         Ok(())
     }
 
     /// Removes a member from the cluster permanently.
-    pub fn remove(&self, at: &Endpoint, member: MemberId) -> Result<(), ApiError> {
+    pub fn remove_member(&self, at: &Endpoint, member: MemberId) -> Result<(), ApiError> {
         let question = proto::IdRequest { id: member.0 };
-        self.ask::<()>(at, "Cluster/MemberRemove", question)?;
+        self.call_method::<()>(at, "Cluster/MemberRemove", question)?;
         Ok(())
     }
 
     /// Returns the active alarms. Needs a quorum.
     pub fn alarms(&self, at: &Endpoint) -> Result<Vec<Alarm>, ApiError> {
-        let proto::AlarmResponse { alarms } = self.ask(at, "Maintenance/Alarm", ())?;
+        let proto::AlarmResponse { alarms } = self.call_method(at, "Maintenance/Alarm", ())?;
         let alarms: Option<_> = alarms.iter().map(Alarm::from_proto).collect();
         alarms.ok_or_else(|| ApiError::invalid_response(at, "an unknown alarm"))
     }
@@ -169,9 +174,9 @@ impl EtcdClient {
         let question = proto::AlarmRequest {
             action: proto::ALARM_DEACTIVATE,
             member_id: alarm.member.0,
-            alarm: alarm.kind.number(),
+            alarm: alarm.kind.proto_value(),
         };
-        self.ask::<()>(at, "Maintenance/Alarm", question)?;
+        self.call_method::<()>(at, "Maintenance/Alarm", question)?;
         Ok(())
     }
 
@@ -184,13 +189,13 @@ impl EtcdClient {
             range_end: Vec::new(),
             count_only: true,
         };
-        let answer: proto::HeaderResponse = self.ask(at, "KV/Range", question)?;
+        let answer: proto::HeaderResponse = self.call_method(at, "KV/Range", question)?;
         Ok(answer.header.unwrap_or_default().revision)
     }
 
     /// Checks that the member serves linearizable reads. An authentication error counts as success,
     /// because etcd only returns one after catching up.
-    pub fn serves(&self, at: &Endpoint) -> Result<(), ApiError> {
+    pub fn check_serving(&self, at: &Endpoint) -> Result<(), ApiError> {
         match self.catch_up(at) {
             Err(error) if !error.is_denial() => Err(error),
             _ => Ok(()),
@@ -203,21 +208,21 @@ impl EtcdClient {
             revision,
             physical: true,
         };
-        self.call::<()>(at, "KV/Compact", question, REWRITE_TIMEOUT)?;
+        self.call_with_timeout::<()>(at, "KV/Compact", question, REWRITE_TIMEOUT)?;
         Ok(())
     }
 
     /// Rewrites a member's database to release unused space. The member serves no requests
     /// meanwhile.
     pub fn defragment(&self, at: &Endpoint) -> Result<(), ApiError> {
-        self.call::<()>(at, "Maintenance/Defragment", (), REWRITE_TIMEOUT)?;
+        self.call_with_timeout::<()>(at, "Maintenance/Defragment", (), REWRITE_TIMEOUT)?;
         Ok(())
     }
 
     /// Transfers leadership from the member at `at` to the member `to`.
     pub fn move_leader(&self, at: &Endpoint, to: MemberId) -> Result<(), ApiError> {
         let question = proto::IdRequest { id: to.0 };
-        self.ask::<()>(at, "Maintenance/MoveLeader", question)?;
+        self.call_method::<()>(at, "Maintenance/MoveLeader", question)?;
         Ok(())
     }
 
@@ -227,7 +232,7 @@ impl EtcdClient {
             action: proto::DOWNGRADE_ENABLE,
             version: minor.to_owned(),
         };
-        self.ask::<()>(at, "Maintenance/Downgrade", question)?;
+        self.call_method::<()>(at, "Maintenance/Downgrade", question)?;
         Ok(())
     }
 
@@ -235,43 +240,46 @@ impl EtcdClient {
     pub fn snapshot(&self, at: &Endpoint) -> Result<SnapshotChunks, ApiError> {
         let call = self
             .streaming
-            .post(channel::url(at, "Maintenance/Snapshot"));
-        let response = channel::ask(at, call, ());
+            .post(channel::method_url(at, "Maintenance/Snapshot"));
+        let response = channel::send_request(at, call, ());
         Ok(SnapshotChunks {
             at: at.clone(),
-            messages: Messages::of(at, self.runtime.block_on(response)?),
+            messages: MessageStream::of(at, self.runtime.block_on(response)?),
             runtime: Arc::clone(&self.runtime),
         })
     }
 
-    pub(super) fn ask<A: Message + Default>(
+    pub(super) fn call_method<A: Message + Default>(
         &self,
         at: &Endpoint,
         what: &str,
         question: impl Message,
     ) -> Result<A, ApiError> {
-        let (answer, _) = self.call(at, what, question, REQUEST_TIMEOUT)?;
+        let (answer, _) = self.call_with_timeout(at, what, question, REQUEST_TIMEOUT)?;
         Ok(answer)
     }
 
-    fn call<A: Message + Default>(
+    fn call_with_timeout<A: Message + Default>(
         &self,
         at: &Endpoint,
         what: &str,
         question: impl Message,
         patience: Duration,
     ) -> Result<(A, ConnectionInfo), ApiError> {
-        let call = self.calls.post(channel::url(at, what)).timeout(patience);
+        let call = self
+            .calls
+            .post(channel::method_url(at, what))
+            .timeout(patience);
         self.runtime.block_on(async {
-            let response = channel::ask(at, call, question).await?;
-            let connection = connection(&response);
-            let answer = Messages::of(at, response).only().await?;
+            let response = channel::send_request(at, call, question).await?;
+            let connection = connection_info(&response);
+            let answer = MessageStream::of(at, response).read_single().await?;
             Ok((answer, connection))
         })
     }
 }
 
-fn connection(response: &Response) -> ConnectionInfo {
+fn connection_info(response: &Response) -> ConnectionInfo {
     let info = response.extensions().get::<TlsInfo>();
     let certificate = info
         .and_then(|info| info.peer_certificate())
@@ -282,7 +290,7 @@ fn connection(response: &Response) -> ConnectionInfo {
 }
 
 /// Returns how many seconds the response's `Date` header is ahead of our clock.
-fn clock(response: &Response) -> Option<i64> {
+fn clock_offset(response: &Response) -> Option<i64> {
     let date = response.headers().get(DATE)?.to_str().ok()?;
     let theirs = OffsetDateTime::parse(date, &Rfc2822).ok()?.unix_timestamp();
     let ours = SystemTime::now().duration_since(UNIX_EPOCH).ok()?.as_secs();
@@ -292,7 +300,7 @@ fn clock(response: &Response) -> Option<i64> {
 /// An iterator over the chunks of a snapshot.
 pub struct SnapshotChunks {
     at: Endpoint,
-    messages: Messages,
+    messages: MessageStream,
     runtime: Arc<Runtime>,
 }
 

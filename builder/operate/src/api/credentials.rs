@@ -23,7 +23,7 @@ impl Credentials {
     }
 
     /// Returns the time at which the client certificate expires.
-    pub fn until(&self) -> Option<Epoch> {
+    pub fn expires_at(&self) -> Option<Epoch> {
         let chain = Certificate::parse_all(std::str::from_utf8(&self.certificate).ok()?).ok()?;
         Some(chain.first()?.validity().not_after())
     }

@@ -21,14 +21,14 @@ impl Classified for CredentialsError {
 pub enum ApiError {
     #[error("the recipe has no members")]
     Nobody,
-    #[error("{at} does not respond: {}", describe(.source))]
+    #[error("{at} does not respond: {}", describe_connection_error(.source))]
     Silent {
         at: Endpoint,
         source: reqwest::Error,
     },
     #[error("{at} refused the request: {why}")]
     Refused { at: Endpoint, why: String },
-    #[error("{at} sent a response that is not from etcd: {}", innermost(.source.as_ref()))]
+    #[error("{at} sent a response that is not from etcd: {}", root_cause(.source.as_ref()))]
     Strange {
         at: Endpoint,
         source: Box<dyn Error + Send + Sync>,
@@ -81,10 +81,10 @@ impl ApiError {
     /// Returns the cause of the error, without the endpoint.
     pub fn reason(&self) -> String {
         match self {
-            Self::Silent { source, .. } => describe(source),
+            Self::Silent { source, .. } => describe_connection_error(source),
             Self::Nobody => self.to_string(),
             Self::Refused { why, .. } => why.clone(),
-            Self::Strange { source, .. } => innermost(source.as_ref()),
+            Self::Strange { source, .. } => root_cause(source.as_ref()),
         }
     }
 }
@@ -135,8 +135,8 @@ pub(crate) fn is_not_yet_valid(reason: &str) -> bool {
 }
 
 /// Returns the reason for a failed connection, with dates where rustls has Unix times.
-fn describe(error: &reqwest::Error) -> String {
-    let reason = innermost(error);
+fn describe_connection_error(error: &reqwest::Error) -> String {
+    let reason = root_cause(error);
     let reword = |(sign, words): (&str, &str)| {
         let (_, rest) = reason.split_once(sign)?;
         let seconds: u64 = rest.split(' ').next()?.parse().ok()?;
@@ -155,7 +155,7 @@ pub(crate) fn is_untrusted_certificate(reason: &str) -> bool {
 }
 
 /// Returns the root cause of an error. The outer errors only report that a request failed.
-fn innermost(error: &(dyn Error + 'static)) -> String {
+fn root_cause(error: &(dyn Error + 'static)) -> String {
     let mut innermost = error;
     while let Some(cause) = innermost.source() {
         innermost = cause;

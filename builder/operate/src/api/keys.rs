@@ -12,7 +12,7 @@ use std::time::Duration;
 pub struct Lease(u64);
 
 /// Encodes the range of all keys with this prefix.
-fn all(prefix: &str) -> proto::RangeRequest {
+fn prefix_range(prefix: &str) -> proto::RangeRequest {
     let mut end = prefix.as_bytes().to_vec();
     if let Some(last) = end.last_mut() {
         // UTF-8 has no byte 0xff.
@@ -36,12 +36,13 @@ fn put_request(key: &str, value: &str, lease: u64) -> proto::PutRequest {
 
 impl EtcdClient {
     /// Returns the keys below `prefix`, with the prefix removed, and their values.
-    pub fn values(
+    pub fn get_prefix(
         &self,
         at: &Endpoint,
         prefix: &str,
     ) -> Result<BTreeMap<String, String>, ApiError> {
-        let proto::RangeResponse { kvs } = self.ask(at, "KV/Range", all(prefix))?;
+        let proto::RangeResponse { kvs } =
+            self.call_method(at, "KV/Range", prefix_range(prefix))?;
         Ok(kvs
             .into_iter()
             .map(|proto::KeyValue { key, value }| {
@@ -52,11 +53,11 @@ impl EtcdClient {
     }
 
     /// Lists the keys that begin with `prefix`.
-    pub(crate) fn keys(&self, at: &Endpoint, prefix: &str) -> Result<Vec<Vec<u8>>, ApiError> {
+    pub(crate) fn list_keys(&self, at: &Endpoint, prefix: &str) -> Result<Vec<Vec<u8>>, ApiError> {
         const PAGE: u64 = 2000;
         let (mut key, range_end) = match prefix {
             "" => (vec![0], vec![0]),
-            _ => (prefix.into(), all(prefix).range_end),
+            _ => (prefix.into(), prefix_range(prefix).range_end),
         };
         let mut keys = Vec::new();
         loop {
@@ -66,7 +67,7 @@ impl EtcdClient {
                 limit: PAGE,
                 keys_only: true,
             };
-            let proto::KeysResponse { kvs } = self.ask(at, "KV/Range", request)?;
+            let proto::KeysResponse { kvs } = self.call_method(at, "KV/Range", request)?;
             let Some(last) = kvs.last() else {
                 return Ok(keys);
             };
@@ -76,23 +77,23 @@ impl EtcdClient {
     }
 
     pub(crate) fn delete_key(&self, at: &Endpoint, key: &[u8]) -> Result<(), ApiError> {
-        self.ask(at, "KV/DeleteRange", proto::Key { key: key.into() })
+        self.call_method(at, "KV/DeleteRange", proto::Key { key: key.into() })
     }
 
     pub fn put(&self, at: &Endpoint, key: &str, value: &str) -> Result<(), ApiError> {
         let question = put_request(key, value, 0);
-        self.ask::<()>(at, "KV/Put", question)?;
+        self.call_method::<()>(at, "KV/Put", question)?;
         Ok(())
     }
 
     /// Removes all keys that begin with `prefix`.
-    pub fn delete(&self, at: &Endpoint, prefix: &str) -> Result<(), ApiError> {
-        self.ask::<()>(at, "KV/DeleteRange", all(prefix))?;
+    pub fn delete_prefix(&self, at: &Endpoint, prefix: &str) -> Result<(), ApiError> {
+        self.call_method::<()>(at, "KV/DeleteRange", prefix_range(prefix))?;
         Ok(())
     }
 
     /// Creates a key bound to `lease`. Returns false if the key already exists.
-    pub fn create(
+    pub fn create_key(
         &self,
         at: &Endpoint,
         key: &str,
@@ -110,21 +111,22 @@ impl EtcdClient {
             compare: vec![is_new],
             success: vec![put],
         };
-        let proto::TxnResponse { succeeded } = self.ask(at, "KV/Txn", question)?;
+        let proto::TxnResponse { succeeded } = self.call_method(at, "KV/Txn", question)?;
         Ok(succeeded)
     }
 
     /// Grants a lease with the given TTL.
-    pub fn lease(&self, at: &Endpoint, lives: Duration) -> Result<Lease, ApiError> {
+    pub fn grant_lease(&self, at: &Endpoint, lives: Duration) -> Result<Lease, ApiError> {
         let question = proto::LeaseGrantRequest {
             ttl: lives.as_secs(),
         };
-        let proto::LeaseResponse { id, .. } = self.ask(at, "Lease/LeaseGrant", question)?;
+        let proto::LeaseResponse { id, .. } = self.call_method(at, "Lease/LeaseGrant", question)?;
         Ok(Lease(id))
     }
 
-    pub(crate) fn leases(&self, at: &Endpoint) -> Result<Vec<Lease>, ApiError> {
-        let proto::LeaseLeasesResponse { leases } = self.ask(at, "Lease/LeaseLeases", ())?;
+    pub(crate) fn list_leases(&self, at: &Endpoint) -> Result<Vec<Lease>, ApiError> {
+        let proto::LeaseLeasesResponse { leases } =
+            self.call_method(at, "Lease/LeaseLeases", ())?;
         Ok(leases.iter().map(|lease| Lease(lease.id)).collect())
     }
 
@@ -139,21 +141,22 @@ impl EtcdClient {
             keys: true,
         };
         let proto::LeaseTimeToLiveResponse { granted_ttl, keys } =
-            self.ask(at, "Lease/LeaseTimeToLive", request)?;
+            self.call_method(at, "Lease/LeaseTimeToLive", request)?;
         Ok((Duration::from_secs(granted_ttl), keys))
     }
 
     /// Renews a lease. Returns false if it has expired, which etcd does not treat as an error.
     pub fn keep_alive(&self, at: &Endpoint, lease: Lease) -> Result<bool, ApiError> {
         let question = proto::IdRequest { id: lease.0 };
-        let proto::LeaseResponse { ttl, .. } = self.ask(at, "Lease/LeaseKeepAlive", question)?;
+        let proto::LeaseResponse { ttl, .. } =
+            self.call_method(at, "Lease/LeaseKeepAlive", question)?;
         Ok(ttl > 0)
     }
 
     /// Revokes a lease, which deletes its keys.
-    pub fn revoke(&self, at: &Endpoint, lease: Lease) -> Result<(), ApiError> {
+    pub fn revoke_lease(&self, at: &Endpoint, lease: Lease) -> Result<(), ApiError> {
         let question = proto::IdRequest { id: lease.0 };
-        self.ask::<()>(at, "Lease/LeaseRevoke", question)?;
+        self.call_method::<()>(at, "Lease/LeaseRevoke", question)?;
         Ok(())
     }
 }

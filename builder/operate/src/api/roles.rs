@@ -19,7 +19,7 @@ impl EtcdClient {
         let question = proto::RoleRequest {
             name: name.to_owned(),
         };
-        match self.ask::<()>(at, "Auth/RoleAdd", question) {
+        match self.call_method::<()>(at, "Auth/RoleAdd", question) {
             Ok(()) => Ok(true),
             Err(ApiError::Refused { why, .. }) if why.contains("role name already exists") => {
                 Ok(false)
@@ -33,14 +33,14 @@ impl EtcdClient {
         let question = proto::RoleRequest {
             name: name.to_owned(),
         };
-        match self.ask::<()>(at, "Auth/RoleDelete", question) {
+        match self.call_method::<()>(at, "Auth/RoleDelete", question) {
             Err(error) if !error.is_unknown_role() => Err(error),
             _ => Ok(()),
         }
     }
 
     /// Sets a role's permission for a key, replacing any previous one.
-    pub fn permit(
+    pub fn grant_permission(
         &self,
         at: &Endpoint,
         role: &str,
@@ -58,12 +58,12 @@ impl EtcdClient {
                 key: key.to_owned(),
             }),
         };
-        self.ask::<()>(at, "Auth/RoleGrantPermission", question)?;
+        self.call_method::<()>(at, "Auth/RoleGrantPermission", question)?;
         Ok(())
     }
 
     /// Returns a role's permissions, or `None` if the role does not exist.
-    pub fn permissions(
+    pub fn role_permissions(
         &self,
         at: &Endpoint,
         role: &str,
@@ -71,7 +71,7 @@ impl EtcdClient {
         let question = proto::RoleRequest {
             name: role.to_owned(),
         };
-        match self.ask(at, "Auth/RoleGet", question) {
+        match self.call_method(at, "Auth/RoleGet", question) {
             Ok(proto::RoleGetResponse { perm }) => {
                 Ok(Some(perm.into_iter().map(key_access).collect()))
             }

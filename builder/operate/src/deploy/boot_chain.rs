@@ -67,14 +67,14 @@ impl BootChainUpdate {
         };
         Ok(Self {
             db: db
-                .map(|(kind, lists)| sign(&lists, keys).map(|update| (kind, update)))
+                .map(|(kind, lists)| sign_db_update(&lists, keys).map(|update| (kind, update)))
                 .transpose()?,
             files: files.collect(),
         })
     }
 
     /// Describes the changes for the user.
-    pub(super) fn changes(&self) -> Vec<String> {
+    pub(super) fn describe_changes(&self) -> Vec<String> {
         let db = self.db.iter().map(|(kind, _)| match kind {
             DbUpdate::TrustNew => "new signing key",
             DbUpdate::RevokeOld => "old signing key revoked",
@@ -87,14 +87,14 @@ impl BootChainUpdate {
     /// holds the running generation and the new one.
     pub(super) fn apply(&self, node: &RemoteNode<'_>, kept: [u32; 2]) -> Result<(), NodeError> {
         if let Some((DbUpdate::TrustNew, update)) = &self.db {
-            node.enrol(DbUpdate::TrustNew, update)?;
+            node.enrol_db(DbUpdate::TrustNew, update)?;
         }
         for (path, bytes) in &self.files {
-            node.replace(path, bytes)?;
+            node.replace_file(path, bytes)?;
         }
         if let Some((DbUpdate::RevokeOld, update)) = &self.db {
             node.prune_generations(&kept)?;
-            node.enrol(DbUpdate::RevokeOld, update)?;
+            node.enrol_db(DbUpdate::RevokeOld, update)?;
         }
         Ok(())
     }
@@ -135,7 +135,7 @@ fn next_db(
 
 /// Signs a db update with the current time, ignoring `SOURCE_DATE_EPOCH`: each update must be newer
 /// than the last.
-fn sign(lists: &[SignatureList], keys: &BootKeys) -> Result<Vec<u8>, AnyError> {
+fn sign_db_update(lists: &[SignatureList], keys: &BootKeys) -> Result<Vec<u8>, AnyError> {
     let seconds = UNIX_EPOCH.elapsed().map_or(0, |since| since.as_secs());
     let time = Epoch::try_from(seconds).map_err(|error| Failure::Other.error(error))?;
     signed::sign_update(

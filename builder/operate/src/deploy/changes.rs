@@ -3,7 +3,7 @@
 use super::new_generation::NewGeneration;
 use super::node_files::{Activation, LayerComparison, is_metadata};
 use crate::node::{FileRole, Generation};
-use crate::stage::{Effect, RebootCause, RebootReason, UnitAction};
+use crate::stage::{DeployEffect, RebootCause, RebootReason, UnitAction};
 use imgbuild_base::Digest;
 use imgbuild_cluster::trust;
 use imgbuild_engine::images::layout::LayerFile;
@@ -17,11 +17,11 @@ const PAGE_SIZE: u64 = 16 << 10;
 
 /// The changes that a deploy makes on one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Changes {
+pub struct NodeChanges {
     /// Human-readable list of changes: `kernel`, labels of shared layers, and paths of files in the
     /// node layer.
     pub what: Vec<String>,
-    pub effect: Effect,
+    pub effect: DeployEffect,
     /// Whether the kernel, the initramfs or the command line changes.
     pub(super) other_kernel: bool,
     /// Changed files in the node layer.
@@ -34,8 +34,8 @@ pub struct Changes {
     pub(super) has_edits: bool,
 }
 
-impl Changes {
-    pub(super) const fn new(effect: Effect) -> Self {
+impl NodeChanges {
+    pub(super) const fn new(effect: DeployEffect) -> Self {
         Self {
             what: Vec::new(),
             effect,
@@ -56,10 +56,10 @@ impl Changes {
         built: &[LayerFile],
         layers: &LayerComparison<'_>,
     ) -> Result<Self, UntrustedCa> {
-        let mut changes = Self::new(Effect::Certificates);
+        let mut changes = Self::new(DeployEffect::Certificates);
         changes.add_shared_files(running, target, built);
         changes.add_trust(layers)?;
-        for path in layers.changed() {
+        for path in layers.changed_paths() {
             if !target.is_renewal || layers.is_certificate(path) {
                 changes.add_path(path, layers);
             }
@@ -71,15 +71,15 @@ impl Changes {
                 .retain(|cause| cause.reason == RebootReason::Image);
             changes.require_reboot(RebootReason::OlderNode, None);
         }
-        if changes.effect == Effect::Live && !changes.fit_in_memory(layers) {
+        if changes.effect == DeployEffect::Live && !changes.fit_in_memory(layers) {
             changes.require_reboot(RebootReason::TooLarge, None);
         }
         Ok(changes)
     }
 
     /// Merges `other` into these changes.
-    pub(super) fn include(&mut self, other: Self) {
-        self.raise(other.effect);
+    pub(super) fn merge(&mut self, other: Self) {
+        self.raise_effect(other.effect);
         for what in other.what {
             if !self.what.contains(&what) {
                 self.what.push(what);
@@ -96,22 +96,22 @@ impl Changes {
     }
 
     pub(super) fn require_reboot(&mut self, reason: RebootReason, change: Option<String>) {
-        self.raise(Effect::Restart);
+        self.raise_effect(DeployEffect::Restart);
         self.what.extend(change.clone());
         self.reboot_causes.insert(RebootCause { reason, change });
     }
 
     /// Returns the units that are affected without a reboot.
-    pub(super) fn units(&self) -> BTreeMap<String, UnitAction> {
+    pub(super) fn affected_units(&self) -> BTreeMap<String, UnitAction> {
         match self.effect {
-            Effect::Live => self.units.clone(),
-            Effect::Etcd => [(ETCD_UNIT.to_owned(), UnitAction::Restart)].into(),
+            DeployEffect::Live => self.units.clone(),
+            DeployEffect::Etcd => [(ETCD_UNIT.to_owned(), UnitAction::Restart)].into(),
             _ => BTreeMap::new(),
         }
     }
 
     pub(super) fn stops_etcd(&self) -> bool {
-        self.units().contains_key(ETCD_UNIT)
+        self.affected_units().contains_key(ETCD_UNIT)
     }
 
     /// Whether a service other than etcd stops without a reboot.
@@ -121,11 +121,11 @@ impl Changes {
                 && unit != ETCD_UNIT
                 && !matches!(unit.rsplit('.').next(), Some("timer" | "path"))
         };
-        self.units().into_iter().any(stops)
+        self.affected_units().into_iter().any(stops)
     }
 
     /// Returns the input of the agent's `switch`.
-    pub(super) fn orders(&self) -> String {
+    pub(super) fn switch_input(&self) -> String {
         let paths = self
             .files
             .union(&self.parents)
@@ -138,14 +138,14 @@ impl Changes {
     }
 
     /// Keeps the more disruptive effect.
-    fn raise(&mut self, effect: Effect) {
+    fn raise_effect(&mut self, effect: DeployEffect) {
         self.effect = std::cmp::max_by_key(self.effect, effect, |effect| match effect {
-            Effect::Nothing => 0,
-            Effect::AwaitConfirmation => 1,
-            Effect::Certificates => 2,
-            Effect::Etcd => 3,
-            Effect::Live => 4,
-            Effect::Restart => 5,
+            DeployEffect::Nothing => 0,
+            DeployEffect::AwaitConfirmation => 1,
+            DeployEffect::Certificates => 2,
+            DeployEffect::Etcd => 3,
+            DeployEffect::Live => 4,
+            DeployEffect::Restart => 5,
         });
     }
 
@@ -155,7 +155,7 @@ impl Changes {
     }
 
     fn restart_etcd(&mut self) {
-        self.raise(Effect::Etcd);
+        self.raise_effect(DeployEffect::Etcd);
         self.add_unit(ETCD_UNIT.to_owned(), UnitAction::Restart);
     }
 
@@ -200,13 +200,13 @@ impl Changes {
             Activation::Replace => {}
             Activation::Etcd => self.restart_etcd(),
             Activation::Live(units) => {
-                self.raise(Effect::Live);
+                self.raise_effect(DeployEffect::Live);
                 for (unit, action) in units {
                     self.add_unit(unit, action);
                 }
             }
             Activation::Reboot(reason) => {
-                self.raise(Effect::Restart);
+                self.raise_effect(DeployEffect::Restart);
                 let change = Some(path.to_owned());
                 self.reboot_causes.insert(RebootCause { reason, change });
             }
@@ -218,7 +218,7 @@ impl Changes {
     }
 
     fn fit_in_memory(&self, layers: &LayerComparison<'_>) -> bool {
-        let bytes: u64 = self.files.iter().map(|path| layers.size(path)).sum();
+        let bytes: u64 = self.files.iter().map(|path| layers.file_size(path)).sum();
         bytes <= MAX_LIVE_BYTES && bytes + PAGE_SIZE * self.files.len() as u64 <= layers.old.free
     }
 }
@@ -279,7 +279,7 @@ mod tests {
         kernel: &str,
         before: &[(&str, &str)],
         after: &[(&str, &str)],
-    ) -> Result<Changes, UntrustedCa> {
+    ) -> Result<NodeChanges, UntrustedCa> {
         changes_with(&[UNIT], kernel, before, after)
     }
 
@@ -289,7 +289,7 @@ mod tests {
         kernel: &str,
         before: &[(&str, &str)],
         after: &[(&str, &str)],
-    ) -> Result<Changes, UntrustedCa> {
+    ) -> Result<NodeChanges, UntrustedCa> {
         let digest = |text: &str| Digest::of(text.as_bytes());
         let running = Generation {
             parts: [
@@ -308,15 +308,15 @@ mod tests {
             GenerationFile::for_tests(FileRole::Layer, digest("layer")),
             GenerationFile::for_tests(FileRole::Layer, digest("own")),
         ]);
-        let (before, after) = (LayerEntries::of_tree(&own(before)), own(after));
+        let (before, after) = (LayerEntries::from_tree(&own(before)), own(after));
         let settings = settings.iter().map(ToString::to_string).collect();
         let layers = LayerComparison::new(&before, &after, &settings);
-        Changes::between(&running, &target, &[], &layers)
+        NodeChanges::between(&running, &target, &[], &layers)
     }
 
     /// Compares two systems that differ only in their shared layers. Each string serves as both a
     /// layer's label and its content.
-    fn layer_changes(old: &[&'static str], new: &[&'static str]) -> (Effect, Vec<String>) {
+    fn layer_changes(old: &[&'static str], new: &[&'static str]) -> (DeployEffect, Vec<String>) {
         let digests = |layers: &[&str]| -> Vec<Digest> {
             layers
                 .iter()
@@ -346,9 +346,9 @@ mod tests {
             })
             .collect();
         let (own, settings) = (own(&[]), BTreeSet::new());
-        let before = LayerEntries::of_tree(&own);
+        let before = LayerEntries::from_tree(&own);
         let layers = LayerComparison::new(&before, &own, &settings);
-        let found = Changes::between(&running, &target, &built, &layers).unwrap();
+        let found = NodeChanges::between(&running, &target, &built, &layers).unwrap();
         (found.effect, found.what)
     }
 
@@ -369,10 +369,13 @@ mod tests {
         ];
         for (new, expected) in cases {
             let (effect, what) = layer_changes(&old, new);
-            assert_eq!(effect, Effect::Restart, "{new:?}");
+            assert_eq!(effect, DeployEffect::Restart, "{new:?}");
             assert_eq!(what, expected);
         }
-        assert_eq!(layer_changes(&old, &old), (Effect::Certificates, vec![]));
+        assert_eq!(
+            layer_changes(&old, &old),
+            (DeployEffect::Certificates, vec![])
+        );
     }
 
     #[test]
@@ -406,27 +409,33 @@ mod tests {
         let effect =
             |kernel, after: &[(&str, &str)]| changes(kernel, &before, after).unwrap().effect;
         let found = changes("kernel", &before, &with(certificate, new)).unwrap();
-        assert_eq!(found.effect, Effect::Certificates);
+        assert_eq!(found.effect, DeployEffect::Certificates);
         assert_eq!(found.what, [certificate]);
         assert_eq!(
             effect("kernel", &with(ETCD_USERS, "role b")),
-            Effect::Certificates
+            DeployEffect::Certificates
         );
-        assert_eq!(effect("kernel", &with("etc/own.pem", new)), Effect::Restart);
+        assert_eq!(
+            effect("kernel", &with("etc/own.pem", new)),
+            DeployEffect::Restart
+        );
         assert_eq!(
             effect("kernel", &with(UNIT, "ExecStart=etcd --x")),
-            Effect::Etcd
+            DeployEffect::Etcd
         );
         assert_eq!(
             effect("kernel", &with("etc/hostname", "b")),
-            Effect::Restart
+            DeployEffect::Restart
         );
         let found = changes("other", &before, &with(certificate, new)).unwrap();
-        assert_eq!((found.effect, &*found.what[0]), (Effect::Restart, "kernel"));
+        assert_eq!(
+            (found.effect, &*found.what[0]),
+            (DeployEffect::Restart, "kernel")
+        );
 
         // Add a second CA, then replace the first.
         let both: Vec<_> = before.iter().copied().chain([(&*second, "")]).collect();
-        assert_eq!(effect("kernel", &both), Effect::Etcd);
+        assert_eq!(effect("kernel", &both), DeployEffect::Etcd);
         let other: Vec<_> = both
             .iter()
             .copied()
@@ -435,7 +444,7 @@ mod tests {
         assert_eq!(changes("kernel", &before, &other), Err(UntrustedCa));
         assert_eq!(
             changes("kernel", &both, &other).unwrap().effect,
-            Effect::Etcd
+            DeployEffect::Etcd
         );
     }
     /// On a member, a new CA would restart etcd.
@@ -443,6 +452,6 @@ mod tests {
     fn nodes_without_etcd_accept_a_new_ca_without_a_restart() {
         let [first, second] = ["1", "2"].map(|key| format!("{}/{key}", trust::DIR));
         let found = changes_with(&[], "kernel", &[(&first, "")], &[(&second, "")]).unwrap();
-        assert_eq!(found.effect, Effect::Certificates);
+        assert_eq!(found.effect, DeployEffect::Certificates);
     }
 }

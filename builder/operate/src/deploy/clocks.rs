@@ -5,7 +5,7 @@
 //! member's new certificates as not yet valid.
 
 use super::{DeploySource, NodePlan};
-use crate::addresses::Addresses;
+use crate::addresses::ClusterAddresses;
 use crate::node::{NodeError, RemoteNode};
 use crate::survey::Survey;
 use imgbuild_base::Epoch;
@@ -19,11 +19,11 @@ use std::time::{SystemTime, UNIX_EPOCH};
 pub(super) fn advance(
     nodes: &[&NodePlan<'_>],
     survey: &Survey,
-    addresses: &Addresses,
+    addresses: &ClusterAddresses,
 ) -> Result<(), NodeError> {
     let newest = nodes
         .iter()
-        .filter_map(|planned| Some((floor(planned)?, planned.node.keys)));
+        .filter_map(|planned| Some((clock_floor(planned)?, planned.node.keys)));
     let Some((floor, keys)) = newest.max_by_key(|(floor, _)| *floor) else {
         return Ok(());
     };
@@ -47,7 +47,7 @@ pub(super) fn advance(
 }
 
 /// Returns the earliest time that the node's clock can show after the deploy.
-fn floor(planned: &NodePlan<'_>) -> Option<Epoch> {
+fn clock_floor(planned: &NodePlan<'_>) -> Option<Epoch> {
     match &planned.source {
         DeploySource::Built(system) | DeploySource::Renewed(system, _) => {
             Some(system.own.at(CLOCK_FLOOR)?.meta.mtime)

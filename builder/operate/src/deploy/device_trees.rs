@@ -11,7 +11,7 @@
 //! generation from another.
 
 use super::generation_file::GenerationFile;
-use crate::node::{FileRole, Loader, NodeState};
+use crate::node::{BootSelector, FileRole, NodeState};
 use imgbuild_base::{Body, Digest, Hasher, Kind, Tree};
 use imgbuild_formats::boot_partition::raspberry_pi::start_file_with_prefix;
 use imgbuild_formats::boot_partition::{INITRAMFS, KERNEL, PI_COMMAND_LINE, STORE};
@@ -20,7 +20,8 @@ use imgbuild_formats::boot_partition::{INITRAMFS, KERNEL, PI_COMMAND_LINE, STORE
 /// kernel.
 pub(super) fn are_needed(boot: &Tree, state: &NodeState) -> bool {
     let written = state.files.get(KERNEL).map(|file| file.digest);
-    state.loader == Loader::Firmware && boot.file(KERNEL).map(|new| Digest::of(new)) != written
+    state.loader == BootSelector::Firmware
+        && boot.file(KERNEL).map(|new| Digest::of(new)) != written
 }
 
 /// Returns all of a generation's files except its layers.

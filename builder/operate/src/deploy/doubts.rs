@@ -2,7 +2,7 @@
 
 use super::NodePlan;
 use super::source::DeploySource;
-use crate::stage::Effect;
+use crate::stage::DeployEffect;
 use crate::survey::Survey;
 use imgbuild_base::{Epoch, date};
 use imgbuild_cluster::CERTIFICATES_UNTIL;
@@ -15,7 +15,7 @@ pub(super) fn compare_locks(
     plan: &NodePlan<'_>,
     survey: &Survey,
 ) -> Option<String> {
-    if plan.changes.effect == Effect::Nothing {
+    if plan.changes.effect == DeployEffect::Nothing {
         return None;
     }
     compare_packages(request, plan).or_else(|| compare_certificates(request, plan, survey))
@@ -45,7 +45,7 @@ fn compare_certificates(
     let new = Epoch::from_u32(text.trim().parse().ok()?);
     // The server certificate need not be the first to expire, so it only stands in for older agents.
     let served = || {
-        let answer = survey.named(plan.name())?.answer.as_ref().ok()?;
+        let answer = survey.find_by_name(plan.name())?.answer.as_ref().ok()?;
         let mut services = request.project.recipe.pki.pairs_of(&system.node);
         let until = answer.connection.certificate_until?;
         (services.next().is_none() && date(until) != date(new)).then_some(until)
@@ -67,7 +67,7 @@ pub(super) fn check_rollback(plans: &[NodePlan<'_>]) -> Vec<String> {
     let further = plans.iter().filter_map(|plan| {
         let (state, name) = (&plan.state, plan.name());
         let failed = state.failed_trials().find(|it| *it > state.running)?;
-        (plan.changes.effect == Effect::Restart && !state.is_changing()).then(|| {
+        (plan.changes.effect == DeployEffect::Restart && !state.is_changing()).then(|| {
             format!(
                 "{name} has already rolled back from generation {failed}: this also undoes generation {}",
                 state.running

@@ -7,7 +7,7 @@ use imgbuild_recipe::Recipe;
 
 /// Warns if the deploy gives etcd its first users. The gateway then refuses every certificate with
 /// a common name, whatever its roles, and nothing in etcd's health shows that.
-pub(super) fn warn_of_first_users(
+pub(super) fn warn_about_first_users(
     recipe: &Recipe,
     planned: &[NodePlan<'_>],
     events: &Events,
@@ -21,7 +21,7 @@ pub(super) fn warn_of_first_users(
     let Some(running) = plan.state.generations.get(&plan.state.running) else {
         return Ok(());
     };
-    if !plan.node.own_files(running)?.contains(ETCD_USERS) {
+    if !plan.node.node_layer_entries(running)?.contains(ETCD_USERS) {
         events.warn(
             "this deploy turns on etcd's authentication. Its JSON gateway (/v3/..., which Patroni, APISIX and \
              curl use) then refuses every certificate with a common name. Such a client needs a \

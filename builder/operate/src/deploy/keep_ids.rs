@@ -1,10 +1,10 @@
 //! `deploy --keep-ids`: pins the numbers that the nodes' users and groups already have.
 
 use super::accounts::add_groups;
-use super::{Consent, DeployOptions, run};
+use super::{ConsentFn, DeployOptions, run};
 use crate::cluster_access::ClusterAccess;
 use crate::node::{FIRST_BOOT_TIMEOUT, RemoteNode};
-use crate::stage::Report;
+use crate::stage::StageCallback;
 use imgbuild_base::{AccountIds, AnyError, NodeName};
 use imgbuild_engine::locking::pin_ids::adopt_ids;
 use imgbuild_engine::output::put_text;
@@ -15,8 +15,8 @@ use std::collections::BTreeMap;
 pub fn run_keeping_ids(
     source: &RequestSource<'_>,
     options: DeployOptions,
-    consent: Consent<'_>,
-    report: Report<'_>,
+    consent: ConsentFn<'_>,
+    report: StageCallback<'_>,
 ) -> Result<(), AnyError> {
     let request = source.request()?;
     let path = request.project.lock_path()?;
@@ -40,7 +40,7 @@ fn running_ids(
     let mut all = BTreeMap::new();
     for wanted in options.rollout.choose_nodes(request)? {
         let node = RemoteNode::find(wanted.name.as_str(), &access.addresses, &access.keys)?;
-        node.wait(FIRST_BOOT_TIMEOUT, &request.events)?;
+        node.wait_for_agent(FIRST_BOOT_TIMEOUT, &request.events)?;
         let mut state = node.state()?;
         add_groups(&mut state, &request.resources);
         if state.groups.is_empty() {

@@ -1,6 +1,6 @@
 //! Keeps a system away from a machine that could not boot it.
 
-use crate::node::{Loader, NodeState};
+use crate::node::{BootSelector, NodeState};
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{Board, Node};
@@ -11,9 +11,9 @@ pub(super) fn check(recipe: &Recipe, node: &str, state: &NodeState) -> Result<()
     let own = recipe.nodes.iter().find(|own| own.name.as_str() == node);
     let machine = own.map_or(recipe.image.machine, Node::machine);
     let board = match state.loader {
-        Loader::SystemdBoot | Loader::Grub => Some(Board::Vm),
-        Loader::Firmware => Some(Board::RaspberryPi),
-        Loader::None => None,
+        BootSelector::SystemdBoot | BootSelector::Grub => Some(Board::Vm),
+        BootSelector::Firmware => Some(Board::RaspberryPi),
+        BootSelector::None => None,
     };
     let (key, running, wanted) = match (state.arch, board) {
         (Some(arch), _) if arch != machine.arch => ("arch", arch.debian(), machine.arch.debian()),

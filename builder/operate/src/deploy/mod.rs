@@ -29,10 +29,10 @@ mod space;
 mod upload;
 mod versions;
 
-pub use crate::stage::{Effect, PackageChange, PackageChangeKind};
+pub use crate::stage::{DeployEffect, PackageChange, PackageChangeKind};
 pub use keep_ids::run_keeping_ids;
 pub use new_generation::NewGeneration;
-pub use run::{Consent, run};
+pub use run::{ConsentFn, run};
 pub use versions::VersionChangeError;
 
 use crate::node::{NodeState, RemoteNode};
@@ -40,7 +40,7 @@ use crate::rollout::RolloutOptions;
 use crate::stage::NodeReport;
 use crate::survey::{Survey, SurveyedMember};
 use boot_chain::BootChainUpdate;
-use changes::Changes;
+use changes::NodeChanges;
 use imgbuild_base::ByteSize;
 use imgbuild_recipe::resolved;
 use source::{DeploySource, Recipient};
@@ -101,7 +101,7 @@ pub struct NodePlan<'a> {
     boot_chain: BootChainUpdate,
     /// `None` if the node gets no new generation.
     upload: Option<UploadPlan>,
-    pub changes: Changes,
+    pub changes: NodeChanges,
     packages: Vec<PackageChange>,
 }
 
@@ -124,11 +124,11 @@ impl NodePlan<'_> {
             node: self.name().to_owned(),
             effect: self.changes.effect,
             changes: self.changes.what.clone(),
-            units: self.changes.units(),
+            units: self.changes.affected_units(),
             reboot_causes: self.changes.reboot_causes.iter().cloned().collect(),
             packages: self.packages.clone(),
-            size: upload.map_or(ByteSize::bytes(0), UploadPlan::sent),
-            stored: upload.map_or(ByteSize::bytes(0), UploadPlan::stored),
+            size: upload.map_or(ByteSize::bytes(0), UploadPlan::bytes_sent),
+            stored: upload.map_or(ByteSize::bytes(0), UploadPlan::bytes_stored),
             generation: self.state.running,
             gets_older_lock: false,
             took: None,

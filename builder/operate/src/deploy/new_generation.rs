@@ -3,7 +3,9 @@
 use super::generation_file::GenerationFile;
 use super::renewal::Renewal;
 use super::{accounts, device_trees};
-use crate::node::{FileRole, Generation, Loader, NodeState, own_directory, own_layers};
+use crate::node::{
+    BootSelector, FileRole, Generation, NodeState, count_node_layers, node_layer_dir,
+};
 use bytes::Bytes;
 use imgbuild_base::{AnyError, Body, ByteSize, Digest, Failure, with_causes};
 use imgbuild_engine::images::node_disk::NodeSystem;
@@ -32,18 +34,18 @@ pub struct NewGeneration {
 
 impl NewGeneration {
     /// Describes a built system as a generation, reusing files that the node already has.
-    pub fn of_system(system: &NodeSystem, state: &NodeState) -> Result<Self, AnyError> {
+    pub fn from_system(system: &NodeSystem, state: &NodeState) -> Result<Self, AnyError> {
         let node = &system.node;
         accounts::check(system, state)?;
         let mut parts = Vec::new();
         let mut words = String::new();
         let mut add = |role, bytes: Bytes, ending| -> String {
-            let part = part(role, &Body::new(bytes), (STORE, ending), state);
+            let part = describe_file(role, &Body::new(bytes), (STORE, ending), state);
             parts.push(part.clone());
             part.path
         };
         let file = |path| system.boot.file(path).cloned().unwrap_or_default();
-        if state.loader == Loader::None {
+        if state.loader == BootSelector::None {
             if !has_same_kernel(system, state) {
                 let error = Failure::Other.error(format!(
                     "{node} cannot boot a new kernel: its image is too old for that, or the beginning of its \
@@ -65,24 +67,26 @@ impl NewGeneration {
             let kernel = add(FileRole::Kernel, file(KERNEL), "img");
             let initramfs = add(FileRole::Initramfs, file(INITRAMFS), "img");
             let line = match state.loader {
-                Loader::Firmware => file(PI_COMMAND_LINE),
-                Loader::SystemdBoot | Loader::Grub | Loader::None => file(VM_COMMAND_LINE),
+                BootSelector::Firmware => file(PI_COMMAND_LINE),
+                BootSelector::SystemdBoot | BootSelector::Grub | BootSelector::None => {
+                    file(VM_COMMAND_LINE)
+                }
             };
             words = String::from_utf8_lossy(&line).trim_end().to_owned();
             let command_line = add(FileRole::CommandLine, line, "txt");
             let start = match state.loader {
-                Loader::Firmware => {
+                BootSelector::Firmware => {
                     Some(raspberry_pi::start_file(&kernel, &initramfs, &command_line))
                 }
-                Loader::Grub => {
+                BootSelector::Grub => {
                     let start = grub::start_file(&kernel, &initramfs, &words);
                     Some(start.map_err(|error| Failure::Other.error(with_causes(&error)))?)
                 }
                 // The disk may later be moved to a machine with a BIOS.
-                Loader::SystemdBoot if state.files.contains_key(FIRST_START) => {
+                BootSelector::SystemdBoot if state.files.contains_key(FIRST_START) => {
                     grub::start_file(&kernel, &initramfs, &words).ok()
                 }
-                Loader::SystemdBoot | Loader::None => None,
+                BootSelector::SystemdBoot | BootSelector::None => None,
             };
             if let Some(start) = start {
                 add(FileRole::Start, start.into(), "cfg");
@@ -90,10 +94,10 @@ impl NewGeneration {
         }
         if let Some((own, shared)) = system.layers.split_last() {
             let shared = shared.iter();
-            parts.extend(
-                shared.map(|layer| part(FileRole::Layer, &layer.body, (STORE, "squashfs"), state)),
-            );
-            parts.push(own_part(&own.body, "squashfs", state));
+            parts.extend(shared.map(|layer| {
+                describe_file(FileRole::Layer, &layer.body, (STORE, "squashfs"), state)
+            }));
+            parts.push(node_layer_file(&own.body, "squashfs", state));
         }
         Ok(Self {
             parts,
@@ -125,7 +129,7 @@ impl NewGeneration {
     /// Returns the running generation with new certificates.
     pub(super) fn renewed(running: &Generation, renewal: &Renewal, state: &NodeState) -> Self {
         let mut target = Self::from_existing(running);
-        let (shared, _) = running.split();
+        let (shared, _) = running.split_shared();
         // A complete node layer replaces the old one; a certificates-only layer goes on top of it.
         let (kept, ending) = if renewal.is_whole {
             (shared.len(), "squashfs")
@@ -136,8 +140,10 @@ impl NewGeneration {
         // If the boot loader cannot select a kernel, the kernel is not part of the generation.
         target
             .parts
-            .retain(|part| state.loader != Loader::None || part.role == FileRole::Layer);
-        target.parts.push(own_part(&renewal.layer, ending, state));
+            .retain(|part| state.loader != BootSelector::None || part.role == FileRole::Layer);
+        target
+            .parts
+            .push(node_layer_file(&renewal.layer, ending, state));
         target.is_rollback = running.is_rollback;
         target.release.clone_from(&running.release);
         target.is_renewal = true;
@@ -156,14 +162,14 @@ impl NewGeneration {
     /// Returns the digests of the shared layers, lowest first.
     pub(super) fn shared_layers(&self) -> Vec<Digest> {
         let mut layers = self.digests(FileRole::Layer);
-        let own = own_layers(self.own_layer());
+        let own = count_node_layers(self.node_layer_path());
         layers.truncate(layers.len().saturating_sub(own));
         layers
     }
 
     /// Whether `generation` has the same files. The start script is ignored, because it only
     /// depends on their paths.
-    pub(super) fn is(&self, generation: &Generation) -> bool {
+    pub(super) fn has_same_files(&self, generation: &Generation) -> bool {
         let own = self.parts.iter().map(|part| (part.role, part.digest));
         let other = generation
             .parts
@@ -175,14 +181,15 @@ impl NewGeneration {
 
     /// Whether `generation` is identical apart from its node layers.
     pub(super) fn has_same_system(&self, generation: &Generation) -> bool {
-        let shared = self.parts.len() - own_layers(self.own_layer()).min(self.parts.len());
+        let shared =
+            self.parts.len() - count_node_layers(self.node_layer_path()).min(self.parts.len());
         let own = self
             .parts
             .iter()
             .take(shared)
             .map(|part| (part.role, part.digest));
         let other = generation
-            .split()
+            .split_shared()
             .0
             .iter()
             .map(|(role, digest, _)| (*role, *digest));
@@ -191,25 +198,27 @@ impl NewGeneration {
     }
 
     /// Returns the files that must be uploaded.
-    pub fn missing(&self) -> impl Iterator<Item = (&str, &Body)> {
+    pub fn missing_files(&self) -> impl Iterator<Item = (&str, &Body)> {
         self.parts
             .iter()
             .filter_map(|part| Some((part.path.as_str(), part.missing.as_ref()?)))
     }
 
     /// Returns the path of the node layer, which is the topmost.
-    pub(super) fn own_layer(&self) -> &str {
+    pub(super) fn node_layer_path(&self) -> &str {
         self.parts.last().map_or("", |part| &part.path)
     }
 
     /// Returns the total size of the missing files.
-    pub(super) fn size(&self) -> ByteSize {
-        let sizes = self.missing().map(|(_, body)| body.bytes().len() as u64);
+    pub(super) fn missing_size(&self) -> ByteSize {
+        let sizes = self
+            .missing_files()
+            .map(|(_, body)| body.bytes().len() as u64);
         ByteSize::bytes(sizes.sum())
     }
 
     /// Renders the generation's file list for the boot partition.
-    pub fn list(&self) -> String {
+    pub fn render_file_list(&self) -> String {
         let list = GenerationList {
             files: self
                 .parts
@@ -224,7 +233,7 @@ impl NewGeneration {
     }
 
     /// Renders the boot loader entry.
-    pub fn entry(&self, number: u32, trial: Duration) -> String {
+    pub fn render_boot_entry(&self, number: u32, trial: Duration) -> String {
         let path = |role| {
             let part = self.parts.iter().find(|part| part.role == role);
             part.map(|part| part.path.as_str())
@@ -239,13 +248,13 @@ impl NewGeneration {
     }
 }
 
-fn own_part(layer: &Body, ending: &str, state: &NodeState) -> GenerationFile {
-    let directory = own_directory(state.protection.encryption);
-    part(FileRole::Layer, layer, (directory, ending), state)
+fn node_layer_file(layer: &Body, ending: &str, state: &NodeState) -> GenerationFile {
+    let directory = node_layer_dir(state.protection.encryption);
+    describe_file(FileRole::Layer, layer, (directory, ending), state)
 }
 
 /// Describes a file at its existing path on the node, or else in `directory`, named by its digest.
-fn part(
+fn describe_file(
     role: FileRole,
     body: &Body,
     (directory, ending): (&str, &str),
@@ -297,13 +306,13 @@ mod tests {
             ..Generation::default()
         };
         let again = NewGeneration::from_existing(&old);
-        assert!(again.is(&old));
+        assert!(again.has_same_files(&old));
         assert!(
-            again.list().contains("\nback - -\nend "),
+            again.render_file_list().contains("\nback - -\nend "),
             "{}",
-            again.list()
+            again.render_file_list()
         );
-        let entry = again.entry(4, Duration::from_secs(60));
+        let entry = again.render_boot_entry(4, Duration::from_secs(60));
         assert!(
             entry.ends_with(
                 "efi /k.efi\noptions quiet a=b imgbuild.generation=4 imgbuild.trial=60\n"

@@ -1,6 +1,6 @@
 //! Compares two node layers, and finds out how each changed path can take effect.
 
-use crate::node::{Content, LayerEntries};
+use crate::node::{EntryContent, LayerEntries};
 use crate::stage::{RebootReason, UnitAction};
 use imgbuild_base::{Kind, Tree};
 use imgbuild_cluster::live::{LIVE_RULES, LiveRules, PathRule, UnitKind, UnitState};
@@ -45,7 +45,7 @@ pub(super) fn is_metadata(path: &str) -> bool {
     is_stamp(path) || secrets::is_marker(path) || [LIVE_RULES, PACKAGES_LOCKED].contains(&path)
 }
 
-fn rule<'l>(layer: &'l LayerEntries, path: &str) -> Option<&'l PathRule> {
+fn path_rule<'l>(layer: &'l LayerEntries, path: &str) -> Option<&'l PathRule> {
     layer.rules.as_ref()?.paths.get(path)
 }
 
@@ -57,13 +57,13 @@ impl<'a> LayerComparison<'a> {
     ) -> Self {
         Self {
             old,
-            new: LayerEntries::of_tree(tree),
+            new: LayerEntries::from_tree(tree),
             tree,
             settings,
         }
     }
 
-    pub(super) fn changed(&self) -> Vec<&str> {
+    pub(super) fn changed_paths(&self) -> Vec<&str> {
         self.old.changed_in(&self.new)
     }
 
@@ -72,7 +72,7 @@ impl<'a> LayerComparison<'a> {
     }
 
     /// Returns the size of a new file in bytes, or 0 for other paths.
-    pub(super) fn size(&self, path: &str) -> u64 {
+    pub(super) fn file_size(&self, path: &str) -> u64 {
         match self.tree.at(path).map(|entry| &entry.kind) {
             Some(Kind::File(body)) => body.bytes().len() as u64,
             _ => 0,
@@ -81,7 +81,7 @@ impl<'a> LayerComparison<'a> {
 
     /// Whether imgbuild has issued the file as a certificate or key, or it is their metadata.
     pub(super) fn is_certificate(&self, path: &str) -> bool {
-        is_stamp(path) || rule(&self.new, path) == Some(&PathRule::Certificate)
+        is_stamp(path) || path_rule(&self.new, path) == Some(&PathRule::Certificate)
     }
 
     /// Whether `renew` may change the path. etcd's users and settings go with the certificates,
@@ -100,10 +100,10 @@ impl<'a> LayerComparison<'a> {
         let changes_type = old
             .zip(new)
             .is_some_and(|(old, new)| discriminant(old) != discriminant(new));
-        let is_file = new.or(old) != Some(&Content::Directory);
+        let is_file = new.or(old) != Some(&EntryContent::Directory);
         // A path unit watches etcd's users.
         let is_users = path == ETCD_USERS && new.is_some();
-        if changes_type || [old, new].contains(&Some(&Content::Device)) {
+        if changes_type || [old, new].contains(&Some(&EntryContent::Device)) {
             return Activation::Reboot(RebootReason::FileType);
         } else if path.contains('\n') {
             // Agents read one path per line.
@@ -116,7 +116,7 @@ impl<'a> LayerComparison<'a> {
             return Activation::Etcd;
         }
         let owner = if new.is_some() { &self.new } else { self.old };
-        match rule(owner, path) {
+        match path_rule(owner, path) {
             Some(PathRule::Readers { restart, reload }) => {
                 let restart = restart
                     .iter()

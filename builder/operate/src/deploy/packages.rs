@@ -10,19 +10,19 @@ use imgbuild_engine::resources::Resources;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Versions by package name.
-type Versions = BTreeMap<String, String>;
+type PackageVersions = BTreeMap<String, String>;
 
 /// The directory with a list of files for each package.
 const FILE_LISTS: &str = "var/lib/dpkg/info/";
 
 /// A shared layer, in this process's memory or on the node.
-pub(super) enum Layer<'a> {
+pub(super) enum ComparedLayer<'a> {
     Built(Digest, &'a Bytes),
     OnNode(Digest, &'a str),
 }
 
-impl<'a> Layer<'a> {
-    pub(super) fn of_system(system: &'a NodeSystem) -> Vec<Self> {
+impl<'a> ComparedLayer<'a> {
+    pub(super) fn from_system(system: &'a NodeSystem) -> Vec<Self> {
         let shared = system
             .layers
             .split_last()
@@ -33,8 +33,8 @@ impl<'a> Layer<'a> {
             .collect()
     }
 
-    pub(super) fn of_generation(generation: &'a Generation) -> Vec<Self> {
-        let (shared, _) = generation.split();
+    pub(super) fn from_generation(generation: &'a Generation) -> Vec<Self> {
+        let (shared, _) = generation.split_shared();
         shared
             .iter()
             .filter(|(role, ..)| *role == FileRole::Layer)
@@ -62,10 +62,10 @@ impl PackageComparison<'_> {
     /// Compares two lists of shared layers, each beginning with the base layer.
     pub(super) fn between(
         &self,
-        old: &[Layer<'_>],
-        new: &[Layer<'_>],
+        old: &[ComparedLayer<'_>],
+        new: &[ComparedLayer<'_>],
     ) -> Result<Vec<PackageChange>, NodeError> {
-        match self.compare(old, new) {
+        match self.compare_layers(old, new) {
             // The deploy may be what replaces the damaged layer.
             Err(error) if error.is_unmountable() => {
                 self.events
@@ -76,30 +76,41 @@ impl PackageComparison<'_> {
         }
     }
 
-    fn compare(
+    fn compare_layers(
         &self,
-        old: &[Layer<'_>],
-        new: &[Layer<'_>],
+        old: &[ComparedLayer<'_>],
+        new: &[ComparedLayer<'_>],
     ) -> Result<Vec<PackageChange>, NodeError> {
         let (Some((old_base, old)), Some((new_base, new))) = (old.split_first(), new.split_first())
         else {
             return Ok(Vec::new());
         };
-        let mut changes = differences(&self.etcd(old, new)?, &self.etcd(new, old)?);
+        let mut changes = diff_versions(
+            &self.etcd_versions(old, new)?,
+            &self.etcd_versions(new, old)?,
+        );
         if old_base.digest() != new_base.digest() {
-            changes.extend(match (self.versions(old_base)?, self.versions(new_base)?) {
-                (Some(old), Some(new)) => differences(&old, &new),
-                _ => self.without_versions(old_base, new_base)?,
-            });
+            changes.extend(
+                match (
+                    self.package_versions(old_base)?,
+                    self.package_versions(new_base)?,
+                ) {
+                    (Some(old), Some(new)) => diff_versions(&old, &new),
+                    _ => self.without_versions(old_base, new_base)?,
+                },
+            );
         }
         changes.sort_by(|a, b| a.name.cmp(&b.name));
         Ok(changes)
     }
 
-    fn versions(&self, base: &Layer<'_>) -> Result<Option<Versions>, NodeError> {
+    fn package_versions(
+        &self,
+        base: &ComparedLayer<'_>,
+    ) -> Result<Option<PackageVersions>, NodeError> {
         Ok(match *base {
-            Layer::Built(_, bytes) => layer_contents::package_versions(bytes),
-            Layer::OnNode(digest, path) => self.node.packages(path)?.or_else(|| {
+            ComparedLayer::Built(_, bytes) => layer_contents::package_versions(bytes),
+            ComparedLayer::OnNode(digest, path) => self.node.packages(path)?.or_else(|| {
                 layer_contents::package_versions(&layer_contents::read_from_store(
                     self.resources,
                     digest,
@@ -109,17 +120,23 @@ impl PackageComparison<'_> {
     }
 
     /// Returns the version of the etcd in `layers`, unless its layer is also in `others`.
-    fn etcd(&self, layers: &[Layer<'_>], others: &[Layer<'_>]) -> Result<Versions, NodeError> {
+    fn etcd_versions(
+        &self,
+        layers: &[ComparedLayer<'_>],
+        others: &[ComparedLayer<'_>],
+    ) -> Result<PackageVersions, NodeError> {
         for layer in layers {
             if others.iter().any(|other| other.digest() == layer.digest()) {
                 continue;
             }
             let note = match *layer {
-                Layer::Built(_, bytes) => {
+                ComparedLayer::Built(_, bytes) => {
                     layer_contents::read_files(bytes, |path| path.as_str() == EtcdNote::PATH)
                         .and_then(|tree| tree.file(EtcdNote::PATH).cloned())
                 }
-                Layer::OnNode(_, path) => self.node.origin(path, self.state)?.map(Bytes::from),
+                ComparedLayer::OnNode(_, path) => {
+                    self.node.etcd_origin(path, self.state)?.map(Bytes::from)
+                }
             };
             let version = note.and_then(|note| {
                 let note: EtcdNote = serde_json::from_slice(&note).ok()?;
@@ -130,20 +147,22 @@ impl PackageComparison<'_> {
                 return Ok([("etcd".to_owned(), version)].into());
             }
         }
-        Ok(Versions::new())
+        Ok(PackageVersions::new())
     }
 
     /// Compares with the base layer of an older agent, which reports only the checksums of files.
     fn without_versions(
         &self,
-        old: &Layer<'_>,
-        new: &Layer<'_>,
+        old: &ComparedLayer<'_>,
+        new: &ComparedLayer<'_>,
     ) -> Result<Vec<PackageChange>, NodeError> {
         let name = self.node.name;
         let why = format!(
             "{name} runs an older system that does not report versions, and the store lacks its base layer"
         );
-        if let (Layer::OnNode(_, path), Layer::Built(_, bytes), true) = (old, new, self.may_hash) {
+        if let (ComparedLayer::OnNode(_, path), ComparedLayer::Built(_, bytes), true) =
+            (old, new, self.may_hash)
+        {
             self.events.note(format!("{why}: comparing files instead"));
             match self.node.layer_digests(path) {
                 Err(error) if error.is_layer_in_use(self.state) => {}
@@ -156,7 +175,7 @@ impl PackageComparison<'_> {
     }
 }
 
-fn differences(old: &Versions, new: &Versions) -> Vec<PackageChange> {
+fn diff_versions(old: &PackageVersions, new: &PackageVersions) -> Vec<PackageChange> {
     let names: BTreeSet<&String> = old.keys().chain(new.keys()).collect();
     names
         .into_iter()
@@ -208,7 +227,7 @@ fn by_files(old: &BTreeMap<String, String>, layer: &[u8]) -> Option<Vec<PackageC
         let same = new.get(&name).filter(|_| !changed.contains(&name));
         (name, same.cloned().unwrap_or_default())
     });
-    let changes = differences(&assumed.collect(), &new).into_iter();
+    let changes = diff_versions(&assumed.collect(), &new).into_iter();
     Some(
         changes
             .map(|change| PackageChange {

@@ -6,13 +6,13 @@
 use super::boot_chain::{self, BootChainUpdate, SignerChange};
 use super::changes::UntrustedCa;
 use super::node_files::LayerComparison;
-use super::packages::{Layer, PackageComparison};
+use super::packages::{ComparedLayer, PackageComparison};
 use super::renewal::Renewal;
 use super::source::DeploySource;
-use super::space::Placement;
+use super::space::SpacePlan;
 use super::upload::UploadPlan;
-use super::{Changes, Effect, NewGeneration, NodePlan, accounts, machine};
-use crate::addresses::Addresses;
+use super::{DeployEffect, NewGeneration, NodeChanges, NodePlan, accounts, machine};
+use crate::addresses::ClusterAddresses;
 use crate::node::{BootAttempts, NodeError, NodeState, RemoteNode, SshKeys};
 use crate::patience::with_progress;
 use crate::stage::{PackageChange, RebootReason};
@@ -35,7 +35,7 @@ const SSH_TIMEOUT: Duration = Duration::from_secs(30);
 #[derive(Clone, Copy)]
 pub(super) struct DeployPlanner<'a> {
     pub(super) recipe: &'a Recipe,
-    pub(super) addresses: &'a Addresses,
+    pub(super) addresses: &'a ClusterAddresses,
     pub(super) keys: &'a SshKeys,
     pub(super) resources: &'a Resources,
     pub(super) survey: &'a Survey,
@@ -57,14 +57,14 @@ impl<'a> DeployPlanner<'a> {
         machine::check(self.recipe, node.name, &state)?;
         self.check_membership(&node, &state, system)?;
         boot_chain::check(system, &state.protection, self.signer_change)?;
-        self.warn_of_withheld(&node, &state, system, "this deploy removes")?;
-        let mut plan = planned(node, state, DeploySource::Built(system), system)?;
+        self.warn_about_withheld(&node, &state, system, "this deploy removes")?;
+        let mut plan = node_plan(node, state, DeploySource::Built(system), system)?;
         // A generation on trial must be confirmed or rolled back first.
-        if plan.changes.effect != Effect::AwaitConfirmation {
+        if plan.changes.effect != DeployEffect::AwaitConfirmation {
             plan.boot_chain =
                 BootChainUpdate::plan(system, &plan.state.protection, self.signer_change)?;
         }
-        for change in plan.boot_chain.changes() {
+        for change in plan.boot_chain.describe_changes() {
             // Only a reboot proves that the machine still boots.
             plan.changes
                 .require_reboot(RebootReason::Image, Some(change));
@@ -72,12 +72,13 @@ impl<'a> DeployPlanner<'a> {
         if self.always_reboots
             && matches!(
                 plan.changes.effect,
-                Effect::Certificates | Effect::Etcd | Effect::Live
+                DeployEffect::Certificates | DeployEffect::Etcd | DeployEffect::Live
             )
         {
             plan.changes.require_reboot(RebootReason::Requested, None);
         }
-        plan.packages = self.packages(&plan.node, &plan.state, &Layer::of_system(system))?;
+        plan.packages =
+            self.compare_packages(&plan.node, &plan.state, &ComparedLayer::from_system(system))?;
         self.with_upload(plan)
     }
 
@@ -85,13 +86,13 @@ impl<'a> DeployPlanner<'a> {
     pub(super) fn with_upload(&self, mut plan: NodePlan<'a>) -> Result<NodePlan<'a>, AnyError> {
         if matches!(
             plan.changes.effect,
-            Effect::Nothing | Effect::AwaitConfirmation
+            DeployEffect::Nothing | DeployEffect::AwaitConfirmation
         ) {
             return Ok(plan);
         }
         // With an older agent, an interrupted upload would look like a lack of space forever.
         let may_clean = plan.state.leftovers.is_none() && !self.looks_only;
-        if may_clean && !Placement::predict(plan.recipient(), &plan.state)?.fits() {
+        if may_clean && !SpacePlan::predict(plan.recipient(), &plan.state)?.fits() {
             plan.node.remove_leftovers()?;
             plan.state.free = plan.node.health()?.free;
         }
@@ -100,16 +101,16 @@ impl<'a> DeployPlanner<'a> {
     }
 
     /// Compares the packages that the node runs with those of `target`.
-    pub(super) fn packages(
+    pub(super) fn compare_packages(
         &self,
         node: &RemoteNode<'_>,
         state: &NodeState,
-        target: &[Layer<'_>],
+        target: &[ComparedLayer<'_>],
     ) -> Result<Vec<PackageChange>, NodeError> {
         let running = state
             .generations
             .get(&state.running)
-            .map(Layer::of_generation);
+            .map(ComparedLayer::from_generation);
         let comparison = PackageComparison {
             node,
             state,
@@ -125,7 +126,7 @@ impl<'a> DeployPlanner<'a> {
 
     /// Warns if the node has an API server certificate that is no longer issued to it, and returns
     /// the certificate and key paths.
-    fn warn_of_withheld(
+    fn warn_about_withheld(
         &self,
         node: &RemoteNode<'_>,
         state: &NodeState,
@@ -141,7 +142,8 @@ impl<'a> DeployPlanner<'a> {
             return Ok(Vec::new());
         };
         // The recipe may install a [[pki.client]] certificate at the same path.
-        if system.own.at(&certificate).is_some() || !node.own_files(running)?.contains(&certificate)
+        if system.own.at(&certificate).is_some()
+            || !node.node_layer_entries(running)?.contains(&certificate)
         {
             return Ok(Vec::new());
         }
@@ -163,7 +165,7 @@ impl<'a> DeployPlanner<'a> {
     ) -> Result<(), AnyError> {
         let name = node.name;
         let runs_etcd = |path: &str| [config::UNIT, MANIFEST_PATH].contains(&path);
-        let member = self.survey.named(name);
+        let member = self.survey.find_by_name(name);
         let is_listed = member.is_some_and(|member| member.listed.is_some());
         let will_run = system.own.iter().any(|(path, _)| runs_etcd(path.as_str()));
         let has_list = self.survey.leader.is_some();
@@ -179,7 +181,7 @@ impl<'a> DeployPlanner<'a> {
             return Ok(());
         };
         let runs = node
-            .own_files(running)?
+            .node_layer_entries(running)?
             .paths
             .keys()
             .any(|path| runs_etcd(path));
@@ -213,14 +215,15 @@ impl<'a> DeployPlanner<'a> {
         let (node, state) = self.inspect_node(system.node.as_str())?;
         machine::check(self.recipe, node.name, &state)?;
         boot_chain::check(system, &state.protection, SignerChange::Refuse)?;
-        let withheld = self.warn_of_withheld(&node, &state, system, "`renew` does not renew")?;
-        let is_enough = |changes: &Changes| changes.effect != Effect::Restart && !changes.has_edits;
-        match planned(node, state.clone(), DeploySource::Built(system), system) {
+        let withheld = self.warn_about_withheld(&node, &state, system, "`renew` does not renew")?;
+        let is_enough =
+            |changes: &NodeChanges| changes.effect != DeployEffect::Restart && !changes.has_edits;
+        match node_plan(node, state.clone(), DeploySource::Built(system), system) {
             Ok(planned) if is_enough(&planned.changes) => return self.with_upload(planned),
             // Renewing would confirm the edits, or cancel their rollback.
             Ok(planned)
                 if state.is_on_deploy_trial()
-                    && planned.changes.effect == Effect::Live
+                    && planned.changes.effect == DeployEffect::Live
                     && is_deploying(&state) =>
             {
                 let error =
@@ -243,7 +246,7 @@ impl<'a> DeployPlanner<'a> {
             ));
         }
         let source = DeploySource::Renewed(system, renewal);
-        self.with_upload(planned(node, state, source, system)?)
+        self.with_upload(node_plan(node, state, source, system)?)
     }
 
     pub(super) fn inspect_node(
@@ -261,9 +264,9 @@ impl<'a> DeployPlanner<'a> {
         } else {
             self.patience
         };
-        node.wait(patience, self.events)?;
+        node.wait_for_agent(patience, self.events)?;
         if !self.looks_only {
-            node.hold()?;
+            node.lock()?;
         }
         let what = format!("inspecting {name}");
         let task = self.events.start(what, None, Unit::Items);
@@ -274,14 +277,14 @@ impl<'a> DeployPlanner<'a> {
     }
 }
 
-fn planned<'a>(
+fn node_plan<'a>(
     node: RemoteNode<'a>,
     state: NodeState,
     source: DeploySource<'a>,
     system: &NodeSystem,
 ) -> Result<NodePlan<'a>, AnyError> {
-    let target = source.target(&node, &state)?;
-    let changes = changes(&node, &state, &target, system)?;
+    let target = source.target_generation(&node, &state)?;
+    let changes = find_changes(&node, &state, &target, system)?;
     Ok(NodePlan {
         node,
         state,
@@ -294,7 +297,7 @@ fn planned<'a>(
 }
 
 /// config.txt allows only one atomic write, and kernel selection uses it.
-fn config_txt_changed(node: &str) -> AnyError {
+fn config_txt_error(node: &str) -> AnyError {
     let error = Failure::Recipe.error(format!(
         "`image.config_txt` has changed for {node}, and config.txt cannot be changed on a running node"
     ));
@@ -304,19 +307,19 @@ fn config_txt_changed(node: &str) -> AnyError {
     )
 }
 
-fn changes(
+fn find_changes(
     node: &RemoteNode<'_>,
     state: &NodeState,
     target: &NewGeneration,
     system: &NodeSystem,
-) -> Result<Changes, AnyError> {
+) -> Result<NodeChanges, AnyError> {
     let NodeSystem { own, settings, .. } = system;
     let Some(running) = state.generations.get(&state.running) else {
-        return Ok(Changes::new(Effect::Restart));
+        return Ok(NodeChanges::new(DeployEffect::Restart));
     };
     if state.on_trial && state.applying.is_none() {
-        if target.is(running) {
-            return Ok(Changes::new(Effect::AwaitConfirmation));
+        if target.has_same_files(running) {
+            return Ok(NodeChanges::new(DeployEffect::AwaitConfirmation));
         }
         // A first boot may be waiting for this very repair.
         if state.is_on_deploy_trial() {
@@ -331,34 +334,36 @@ fn changes(
             )));
         }
     }
-    let mut changes = Changes::new(Effect::Nothing);
-    for number in left_in_system(state) {
+    let mut changes = NodeChanges::new(DeployEffect::Nothing);
+    for number in generations_with_live_files(state) {
         let Some(left) = state.generations.get(&number) else {
             continue;
         };
         // Only node layers are ever applied to a running system.
-        if target.is(left) || number != state.running && !target.has_same_system(left) {
+        if target.has_same_files(left) || number != state.running && !target.has_same_system(left) {
             continue;
         }
-        let before = node.own_files(left)?;
+        let before = node.node_layer_entries(left)?;
         let layers = LayerComparison::new(&before, own, settings);
-        let more = Changes::between(left, target, &system.layers, &layers)
-            .map_err(|UntrustedCa| untrusted_ca(node.name))?;
+        let more = NodeChanges::between(left, target, &system.layers, &layers)
+            .map_err(|UntrustedCa| untrusted_ca_error(node.name))?;
         if more.files.contains(CONFIG_TXT) {
-            return Err(config_txt_changed(node.name));
+            return Err(config_txt_error(node.name));
         }
-        changes.include(more);
+        changes.merge(more);
     }
     if state.applying.is_some() {
-        changes.include(Changes::new(if state.is_on_deploy_trial() {
-            Effect::Etcd
+        changes.merge(NodeChanges::new(if state.is_on_deploy_trial() {
+            DeployEffect::Etcd
         } else {
-            Effect::Certificates
+            DeployEffect::Certificates
         }));
     }
-    let next = state.generations.get(&state.next());
-    if changes.effect == Effect::Nothing && !next.is_some_and(|next| target.is(next)) {
-        changes.effect = Effect::Certificates;
+    let next = state.generations.get(&state.next_to_boot());
+    if changes.effect == DeployEffect::Nothing
+        && !next.is_some_and(|next| target.has_same_files(next))
+    {
+        changes.effect = DeployEffect::Certificates;
         changes.what.push("the next boot entry".to_owned());
     }
     Ok(changes)
@@ -369,10 +374,10 @@ fn is_deploying(state: &NodeState) -> bool {
     let applying = state
         .applying
         .and_then(|number| state.generations.get(&number));
-    applying.is_some_and(|generation| generation.split().1.len() == 1)
+    applying.is_some_and(|generation| generation.split_shared().1.len() == 1)
 }
 
-fn untrusted_ca(node: &str) -> AnyError {
+fn untrusted_ca_error(node: &str) -> AnyError {
     let text = format!("{node} would trust only a CA that the other members do not use");
     Failure::Cluster.error(text).hint(
         "members must trust both CAs for a while: `imgbuild renew NAME --ca` does that for a CA derived from the \
@@ -383,8 +388,8 @@ fn untrusted_ca(node: &str) -> AnyError {
 /// Returns the generations that may have left files in the running system: the running one, one
 /// that was being applied, and the next one if it is confirmed. The last case covers older agents,
 /// which do not report what they were applying but select the generation afterwards.
-fn left_in_system(state: &NodeState) -> BTreeSet<u32> {
-    let next = state.next();
+fn generations_with_live_files(state: &NodeState) -> BTreeSet<u32> {
+    let next = state.next_to_boot();
     let tries = state.generations.get(&next).and_then(|next| next.tries);
     let next = (tries == Some(BootAttempts::Unlimited)).then_some(next);
     let all = [Some(state.running), state.applying, next];

@@ -3,18 +3,18 @@
 
 use super::plan::DeployPlanner;
 use super::rollout::{DeployRollout, NodeDeploy, refuse_new_pi_kernel};
-use super::run::{Consent, create_planner, describe_plans, identify_deploy};
+use super::run::{ConsentFn, create_planner, describe_plans, identify_deploy};
 use super::{
-    DeployGoal, DeployOptions, Effect, NewGeneration, NodePlan, check_versions, clocks, space,
+    DeployEffect, DeployGoal, DeployOptions, NewGeneration, NodePlan, check_versions, clocks, space,
 };
 use crate::cluster_access::ClusterAccess;
 use crate::data_loss;
-use crate::node::{FileRole, NodeError, RemoteNode, ask_each};
-use crate::patience::{Waited, wait_for};
-use crate::rollout::Change;
-use crate::stage::{Report, Stage};
+use crate::node::{FileRole, NodeError, RemoteNode, query_each};
+use crate::patience::{PollResult, wait_for};
+use crate::rollout::NodeChange;
+use crate::stage::{OperationStage, StageCallback};
 use crate::survey::Survey;
-use crate::unfinished::Unfinished;
+use crate::unfinished::OperationGuard;
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_engine::images::node_disk::NodeSystem;
 use imgbuild_engine::output::node_history::NodeHistory;
@@ -26,13 +26,13 @@ pub(crate) struct Relocation<'a> {
     pub(crate) access: &'a ClusterAccess,
     pub(crate) history: &'a NodeHistory,
     pub(crate) options: &'a DeployOptions,
-    pub(crate) consent: Consent<'a>,
-    pub(crate) report: Report<'a>,
+    pub(crate) consent: ConsentFn<'a>,
+    pub(crate) report: StageCallback<'a>,
 }
 
 impl Relocation<'_> {
     /// Reboots one node at a time into its system, and then calls `arrived` with its name.
-    pub(crate) fn reboot_in_turn(
+    pub(crate) fn reboot_one_at_a_time(
         &self,
         systems: &[NodeSystem],
         arrived: &dyn Fn(&str),
@@ -41,7 +41,7 @@ impl Relocation<'_> {
             for change in changes {
                 let node = change.node();
                 let mut generation = change.planned_state().running;
-                if change.plan.changes.effect != Effect::Nothing {
+                if change.plan.changes.effect != DeployEffect::Nothing {
                     let target = change.prepare()?;
                     generation = start_trial(change, &target)?;
                     self.confirm_arrival(change, &target, generation)?;
@@ -59,7 +59,7 @@ impl Relocation<'_> {
         self.install_systems(systems, false, &|changes| {
             let mut trials = Vec::new();
             for change in changes {
-                if change.plan.changes.effect != Effect::Nothing {
+                if change.plan.changes.effect != DeployEffect::Nothing {
                     let target = change.prepare()?;
                     trials.push((change, start_trial(change, &target)?, target));
                 }
@@ -84,16 +84,19 @@ impl Relocation<'_> {
             always_reboots,
             ..create_planner(request, access, &survey, self.options)
         };
-        let plans = ask_each(systems, |system| planner.plan(system));
+        let plans = query_each(systems, |system| planner.plan(system));
         let plans: Vec<NodePlan<'_>> = plans.into_iter().collect::<Result<_, _>>()?;
         let (nodes, doubts) = describe_plans(request, DeployGoal::Built, &plans, &survey);
-        if nodes.iter().any(|node| node.effect != Effect::Nothing) {
-            (self.report)(Stage::Planned(&nodes));
+        if nodes
+            .iter()
+            .any(|node| node.effect != DeployEffect::Nothing)
+        {
+            (self.report)(OperationStage::Planned(&nodes));
         }
         doubts.iter().for_each(|doubt| request.events.warn(doubt));
         let rebooting = plans
             .iter()
-            .filter(|it| it.changes.effect == Effect::Restart);
+            .filter(|it| it.changes.effect == DeployEffect::Restart);
         data_loss::warn_about_nodes(request, &rebooting.map(|it| it.node).collect::<Vec<_>>());
         let uploads = plans.iter().filter_map(|plan| plan.upload.as_ref());
         space::check(uploads.map(|upload| &upload.placement))?;
@@ -105,13 +108,15 @@ impl Relocation<'_> {
         }
         clocks::advance(&Vec::from_iter(&plans), &survey, &access.addresses)?;
         let deploy = &DeployRollout {
-            cx: access.rollout(request, &self.options.rollout),
+            cx: access.rollout_context(request, &self.options.rollout),
             id: &identify_deploy(systems),
             lock_time: request.times.now,
             record: Cell::new(None),
         };
-        let unfinished = Unfinished::begin();
-        unfinished.now("the move has not finished, and etcd may have no quorum until it has");
+        let unfinished = OperationGuard::begin();
+        unfinished.set_current_state(
+            "the move has not finished, and etcd may have no quorum until it has",
+        );
         let changes = plans.iter().map(|plan| NodeDeploy { plan, deploy });
         apply(&changes.collect::<Vec<_>>())
     }
@@ -128,22 +133,22 @@ impl Relocation<'_> {
         let former = own.map(|own| self.history.list_addresses(&own.name));
         let former = former.unwrap_or_default();
         let look = || match node.generations() {
-            Err(error) => Waited::NotYet(error.reason()),
+            Err(error) => PollResult::NotYet(error.reason()),
             Ok(state) if state.running != generation || state.applying.is_some() => {
                 let why = format!("it has not started generation {generation}");
                 let has_failed = state.failed_trials().any(|it| it == generation);
                 if has_failed {
-                    Waited::Done(Err(why))
+                    PollResult::Done(Err(why))
                 } else {
-                    Waited::NotYet(why)
+                    PollResult::NotYet(why)
                 }
             }
             // As with DHCP, while the old reservation lasts.
             Ok(_) if former.contains(&node.find_address().ip()) => {
                 node.reconnect();
-                Waited::NotYet("it still has its former address".to_owned())
+                PollResult::NotYet("it still has its former address".to_owned())
             }
-            Ok(_) => Waited::Done(Ok(())),
+            Ok(_) => PollResult::Done(Ok(())),
         };
         let what = format!("waiting for {} at {}", node.name, node.address.ip());
         let waited = wait_for(
@@ -160,13 +165,13 @@ impl Relocation<'_> {
                  this machine reaches the new address, then run the same command again",
             )
         })?;
-        node.renew_hold()?;
+        node.renew_lock()?;
         change.confirm(target, generation)
     }
 }
 
 fn start_trial(change: &NodeDeploy<'_, '_>, target: &NewGeneration) -> Result<u32, AnyError> {
-    change.node().hold_unchanged(change.planned_state())?;
+    change.node().lock_unchanged(change.planned_state())?;
     change.apply(target)
 }
 

@@ -27,7 +27,7 @@ pub(super) struct Renewal {
 }
 
 /// Returns the generation that a node is running.
-pub(super) fn running<'s>(
+pub(super) fn running_generation<'s>(
     system: &NodeSystem,
     state: &'s NodeState,
 ) -> Result<&'s Generation, AnyError> {
@@ -64,7 +64,7 @@ impl Renewal {
     ) -> Result<Self, AnyError> {
         let name = &system.node;
         let own = &system.own;
-        let before = node.own_files(running(system, state)?)?;
+        let before = node.node_layer_entries(running_generation(system, state)?)?;
         let layers = LayerComparison::new(&before, own, &system.settings);
         let keys = own
             .iter()
@@ -79,7 +79,7 @@ impl Renewal {
                 "the user {user} has a different UID on {name} than in the new system"
             )));
         }
-        let changed = layers.changed();
+        let changed = layers.changed_paths();
         // The settings of etcd may be those for a different version, and the packages stay as old as
         // they are.
         let is_renewed = |path: &&str| {
@@ -130,7 +130,7 @@ impl Renewal {
             .into_iter()
             .filter(is_own_pem)
             .map(|path| format!("/{path}"));
-        let layer = certificates(own, &layers)
+        let layer = build_certificate_layer(own, &layers)
             .map_err(|error| Failure::Other.error(with_causes(&error)))?;
         Ok(Self {
             layer: match &system.boot_keys {
@@ -144,7 +144,7 @@ impl Renewal {
 }
 
 /// Builds a layer with only the certificates and their parent directories.
-fn certificates(
+fn build_certificate_layer(
     own: &Tree,
     layers: &LayerComparison<'_>,
 ) -> Result<Body, squashfs::SquashWriteError> {
@@ -180,7 +180,7 @@ fn certificates(
 mod tests {
     use super::super::new_generation::NewGeneration;
     use super::*;
-    use crate::node::{BootAttempts, FileRole, LayerEntries, Loader};
+    use crate::node::{BootAttempts, BootSelector, FileRole, LayerEntries};
     use imgbuild_base::Meta;
     use imgbuild_cluster::live::LIVE_RULES;
 
@@ -223,7 +223,7 @@ mod tests {
             ..Generation::default()
         };
         let state = NodeState {
-            loader: Loader::SystemdBoot,
+            loader: BootSelector::SystemdBoot,
             ..NodeState::default()
         };
         let renew = |running: &Generation, text: &'static str, is_whole| {
@@ -237,7 +237,7 @@ mod tests {
                 },
                 &state,
             );
-            assert!(target.has_same_system(running) && !target.is(running));
+            assert!(target.has_same_system(running) && !target.has_same_files(running));
             stored(&target)
         };
         let names = |generation: &Generation| -> Vec<_> {
@@ -268,7 +268,7 @@ mod tests {
             generations: [(0, first), (1, second)].into(),
             ..state
         };
-        assert_eq!(state.fallback(1), Some(0));
+        assert_eq!(state.fallback_generation(1), Some(0));
     }
 
     #[test]
@@ -289,7 +289,8 @@ mod tests {
             own.put_file(path, Meta::root(0o644, Epoch::ZERO), text);
         }
         let (old, settings) = (LayerEntries::default(), BTreeSet::new());
-        let layer = certificates(&own, &LayerComparison::new(&old, &own, &settings)).unwrap();
+        let layer =
+            build_certificate_layer(&own, &LayerComparison::new(&old, &own, &settings)).unwrap();
         let tree = squashfs::read(layer.bytes()).unwrap();
         let files: Vec<&str> = tree
             .iter()

@@ -1,10 +1,10 @@
 //! Plans the rollback of a node.
 
 use super::boot_chain::BootChainUpdate;
-use super::packages::Layer;
+use super::packages::ComparedLayer;
 use super::plan::DeployPlanner;
-use super::source::{DeploySource, no_previous_generation};
-use super::{Changes, Effect, NodePlan, versions};
+use super::source::{DeploySource, no_previous_generation_error};
+use super::{DeployEffect, NodeChanges, NodePlan, versions};
 use crate::node::{FileRole, NodeState, RemoteNode};
 use crate::stage::RebootReason;
 use crate::survey::SurveyedMember;
@@ -19,25 +19,31 @@ impl<'a> DeployPlanner<'a> {
         let running = state.generations.get(&state.running);
         let is_rollback = running.is_some_and(|running| running.is_rollback);
         let (number, changes) = if is_rollback && state.on_trial && state.applying.is_none() {
-            (state.running, Changes::new(Effect::AwaitConfirmation))
+            (
+                state.running,
+                NodeChanges::new(DeployEffect::AwaitConfirmation),
+            )
         } else if is_rollback && !state.is_changing() {
-            (state.running, Changes::new(Effect::Nothing))
+            (state.running, NodeChanges::new(DeployEffect::Nothing))
         } else {
             let before = if state.is_changing() {
-                state.proven()
+                state.rollback_target()
             } else {
-                state.fallback(state.running)
+                state.fallback_generation(state.running)
             };
-            let before = before.ok_or_else(|| no_previous_generation(name))?;
+            let before = before.ok_or_else(|| no_previous_generation_error(name))?;
             self.check_version(&node, &state, before)?;
-            let mut changes = Changes::new(Effect::Restart);
+            let mut changes = NodeChanges::new(DeployEffect::Restart);
             changes.what.push(format!("back to generation {before}"));
             changes.require_reboot(RebootReason::Rollback, None);
             (before, changes)
         };
-        let target = state.generations.get(&number).map(Layer::of_generation);
+        let target = state
+            .generations
+            .get(&number)
+            .map(ComparedLayer::from_generation);
         self.with_upload(NodePlan {
-            packages: self.packages(&node, &state, &target.unwrap_or_default())?,
+            packages: self.compare_packages(&node, &state, &target.unwrap_or_default())?,
             node,
             state,
             source: DeploySource::Before(number),
@@ -73,7 +79,7 @@ impl<'a> DeployPlanner<'a> {
             if running.contains(digest) {
                 continue;
             }
-            let note = node.origin(path, state)?;
+            let note = node.etcd_origin(path, state)?;
             if let (Some(answer), Some(to)) = (answer, note.as_deref().and_then(parse_etcd_version))
             {
                 versions::check(&answer.status, to)?;

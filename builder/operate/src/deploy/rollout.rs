@@ -2,9 +2,11 @@
 
 use super::new_generation::NewGeneration;
 use super::source::DeploySource;
-use super::{Effect, NodePlan, clocks};
-use crate::node::{BootAttempts, Loader, NodeState, RemoteNode};
-use crate::rollout::{Change, Ending, Impact, Rollout, RolloutContext, RolloutProgress};
+use super::{DeployEffect, NodePlan, clocks};
+use crate::node::{BootAttempts, BootSelector, NodeState, RemoteNode};
+use crate::rollout::{
+    ChangeImpact, NodeChange, Rollout, RolloutContext, RolloutOutcome, RolloutProgress,
+};
 use crate::{advice, kept_files, updates};
 use imgbuild_base::{AnyError, Epoch, Failure, Untrusted, with_causes};
 use imgbuild_cluster::ETCD_USERS;
@@ -26,25 +28,25 @@ pub(super) struct DeployRollout<'a> {
 
 impl DeployRollout<'_> {
     /// Applies the plans to the nodes.
-    pub(super) fn roll(
+    pub(super) fn apply_plans(
         &self,
         plans: &[NodePlan<'_>],
         progress: &mut RolloutProgress,
-    ) -> Result<Ending, AnyError> {
-        let (changed, unchanged): (Vec<_>, Vec<_>) = plans
-            .iter()
-            .partition(|plan| plan.changes.effect != Effect::Nothing || plan.state.in_rollout);
+    ) -> Result<RolloutOutcome, AnyError> {
+        let (changed, unchanged): (Vec<_>, Vec<_>) = plans.iter().partition(|plan| {
+            plan.changes.effect != DeployEffect::Nothing || plan.state.in_rollout
+        });
         unchanged.into_iter().try_for_each(remove_rejected)?;
         if changed.is_empty() {
-            return self.record_once().map(|()| Ending::Finished);
+            return self.record_once().map(|()| RolloutOutcome::Finished);
         }
         let rollout = Rollout::begin(self.cx, "imgbuild deploy")?;
         clocks::advance(&changed, &rollout.survey, self.cx.addresses)?;
         let deploys = changed.iter().map(|plan| NodeDeploy { plan, deploy: self });
         let ending = rollout.run(&deploys.collect::<Vec<_>>(), progress)?;
-        if ending == Ending::Finished {
+        if ending == RolloutOutcome::Finished {
             let expected = plans.iter().map(|plan| (plan.node, plan.state.running));
-            rollout.verify(expected, progress)?;
+            rollout.verify_generations(expected, progress)?;
         }
         Ok(ending)
     }
@@ -62,7 +64,7 @@ fn remove_rejected(plan: &NodePlan<'_>) -> Result<(), AnyError> {
     if matches!(plan.source, DeploySource::Built(_)) && state.failed_trials().next().is_some() {
         let kept: Vec<u32> = [state.running]
             .into_iter()
-            .chain(state.fallback(state.running))
+            .chain(state.fallback_generation(state.running))
             .collect();
         plan.node.prune_generations(&kept)?;
     }
@@ -70,8 +72,9 @@ fn remove_rejected(plan: &NodePlan<'_>) -> Result<(), AnyError> {
 }
 
 pub(super) fn refuse_new_pi_kernel(plans: &[NodePlan<'_>]) -> Result<(), AnyError> {
-    let is_risky =
-        |plan: &&NodePlan<'_>| plan.changes.other_kernel && plan.state.loader == Loader::Firmware;
+    let is_risky = |plan: &&NodePlan<'_>| {
+        plan.changes.other_kernel && plan.state.loader == BootSelector::Firmware
+    };
     let Some(risky) = plans.iter().find(is_risky) else {
         return Ok(());
     };
@@ -90,7 +93,7 @@ pub(super) struct NodeDeploy<'a, 'd> {
     pub(super) deploy: &'a DeployRollout<'d>,
 }
 
-impl Change for NodeDeploy<'_, '_> {
+impl NodeChange for NodeDeploy<'_, '_> {
     type Prepared = NewGeneration;
 
     fn node(&self) -> RemoteNode<'_> {
@@ -101,30 +104,35 @@ impl Change for NodeDeploy<'_, '_> {
         &self.plan.state
     }
 
-    fn impact(&self) -> Impact {
+    fn impact(&self) -> ChangeImpact {
         let changes = &self.plan.changes;
-        let mut impact = Impact::default();
+        let mut impact = ChangeImpact::default();
         match changes.effect {
-            Effect::Nothing | Effect::AwaitConfirmation => impact.is_resumed = true,
-            Effect::Certificates => impact.changes_etcd_users = changes.files.contains(ETCD_USERS),
-            Effect::Etcd => impact.stops_etcd = true,
-            Effect::Live => {
+            DeployEffect::Nothing | DeployEffect::AwaitConfirmation => impact.is_resumed = true,
+            DeployEffect::Certificates => {
+                impact.changes_etcd_users = changes.files.contains(ETCD_USERS)
+            }
+            DeployEffect::Etcd => impact.stops_etcd = true,
+            DeployEffect::Live => {
                 impact.stops_etcd = changes.stops_etcd();
                 impact.stops_services = changes.stops_services();
             }
-            Effect::Restart => impact = Impact::reboot(),
+            DeployEffect::Restart => impact = ChangeImpact::reboot(),
         }
-        impact.is_trial = !matches!(changes.effect, Effect::Nothing | Effect::Certificates);
+        impact.is_trial = !matches!(
+            changes.effect,
+            DeployEffect::Nothing | DeployEffect::Certificates
+        );
         impact
     }
 
     fn activity(&self) -> String {
         let doing = match self.plan.changes.effect {
-            Effect::Nothing | Effect::AwaitConfirmation => "waiting for",
-            Effect::Certificates => "replacing certificates on",
-            Effect::Etcd => "restarting etcd on",
-            Effect::Live => "updating",
-            Effect::Restart => "restarting",
+            DeployEffect::Nothing | DeployEffect::AwaitConfirmation => "waiting for",
+            DeployEffect::Certificates => "replacing certificates on",
+            DeployEffect::Etcd => "restarting etcd on",
+            DeployEffect::Live => "updating",
+            DeployEffect::Restart => "restarting",
         };
         format!("{doing} {}", self.plan.name())
     }
@@ -132,7 +140,10 @@ impl Change for NodeDeploy<'_, '_> {
     fn prepare(&self) -> Result<NewGeneration, AnyError> {
         let mut target = match &self.plan.upload {
             Some(upload) => upload.run(self.plan.recipient(), self.deploy.cx.events)?,
-            None => self.plan.source.target(&self.plan.node, &self.plan.state)?,
+            None => self
+                .plan
+                .source
+                .target_generation(&self.plan.node, &self.plan.state)?,
         };
         if matches!(self.plan.source, DeploySource::Built(_)) {
             target.deploy = Some(self.deploy.id.to_owned());
@@ -147,25 +158,25 @@ impl Change for NodeDeploy<'_, '_> {
         let number = self.store_list(target)?;
         self.deploy.record_once()?;
         match self.plan.changes.effect {
-            Effect::Nothing | Effect::AwaitConfirmation => {}
-            Effect::Certificates => {
+            DeployEffect::Nothing | DeployEffect::AwaitConfirmation => {}
+            DeployEffect::Certificates => {
                 // In this order, the next run detects an interruption between the two steps.
-                self.select(target, number, BootAttempts::Unlimited)?;
+                self.select_generation(target, number, BootAttempts::Unlimited)?;
                 self.copy_files(target, number)?;
             }
-            Effect::Etcd => {
+            DeployEffect::Etcd => {
                 self.copy_files(target, number)?;
                 node.restart_etcd(self.deploy.cx.options.patience)?;
             }
-            Effect::Live => node.switch(
+            DeployEffect::Live => node.switch(
                 number,
                 self.deploy.cx.options.patience,
-                &self.plan.changes.orders(),
+                &self.plan.changes.switch_input(),
             )?,
-            Effect::Restart => {
+            DeployEffect::Restart => {
                 self.block_replaced_release(target);
                 self.plan.boot_chain.apply(node, [state.running, number])?;
-                self.select(target, number, BootAttempts::Some(1))?;
+                self.select_generation(target, number, BootAttempts::Some(1))?;
                 node.reboot()?;
             }
         }
@@ -174,7 +185,7 @@ impl Change for NodeDeploy<'_, '_> {
 
     fn confirm(&self, target: &NewGeneration, number: u32) -> Result<(), AnyError> {
         if self.impact().is_trial {
-            self.select(target, number, BootAttempts::Unlimited)?;
+            self.select_generation(target, number, BootAttempts::Unlimited)?;
             self.warn_about_state();
         }
         self.prune_other_generations(number)
@@ -213,7 +224,7 @@ impl NodeDeploy<'_, '_> {
             return;
         }
         let release = Untrusted(release).to_string();
-        match updates::block(cx.client, &cx.addresses.members, &release, self.plan.name()) {
+        match updates::block_release(cx.client, &cx.addresses.members, &release, self.plan.name()) {
             Ok(()) => cx.events.warn_once(format!(
                 "no node will install release {release} again, until `imgbuild updates NAME resume`"
             )),
@@ -232,32 +243,37 @@ impl NodeDeploy<'_, '_> {
         }
         let last = self.plan.state.generations.last_key_value();
         let number = last.map_or(0, |(number, _)| *number) + 1;
-        self.plan.node.list(number, &target.list())?;
+        self.plan
+            .node
+            .upload_list(number, &target.render_file_list())?;
         Ok(number)
     }
 
     /// Selects the generation for the next boot.
-    fn select(
+    fn select_generation(
         &self,
         target: &NewGeneration,
         number: u32,
         tries: BootAttempts,
     ) -> Result<(), AnyError> {
-        let entry = target.entry(number, self.deploy.cx.options.patience);
+        let entry = target.render_boot_entry(number, self.deploy.cx.options.patience);
         Ok(self.plan.node.set_next_generation(number, tries, &entry)?)
     }
 
     /// Copies the changed files into the running system.
     fn copy_files(&self, target: &NewGeneration, number: u32) -> Result<(), AnyError> {
         let files: Vec<String> = self.plan.changes.files.iter().cloned().collect();
-        Ok(self.plan.node.apply(number, target.own_layer(), &files)?)
+        Ok(self
+            .plan
+            .node
+            .apply_files(number, target.node_layer_path(), &files)?)
     }
 
     /// Removes all generations except `number` and the one to roll back to.
     fn prune_other_generations(&self, number: u32) -> Result<(), AnyError> {
         let state = &self.plan.state;
-        let before = state.proven().filter(|before| *before != number);
-        let before = before.or_else(|| state.fallback(number));
+        let before = state.rollback_target().filter(|before| *before != number);
+        let before = before.or_else(|| state.fallback_generation(number));
         let kept: Vec<u32> = [number].into_iter().chain(before).collect();
         Ok(self.plan.node.prune_generations(&kept)?)
     }

@@ -1,14 +1,14 @@
 //! Runs a deploy, from the request to the report.
 
 use super::boot_chain::SignerChange;
-use super::gateway::warn_of_first_users;
+use super::gateway::warn_about_first_users;
 use super::plan::DeployPlanner;
 use super::rollout::{DeployRollout, RolloutRecorder, refuse_new_pi_kernel};
 use super::{DeployGoal, DeployOptions, DeployScope, NodePlan, check_versions, doubts, space};
 use crate::cluster_access::ClusterAccess;
-use crate::node::{FIRST_BOOT_TIMEOUT, NodeError, ask_each};
-use crate::rollout::{Ending, RolloutProgress};
-use crate::stage::{DeployReport, Effect, NodeReport, Report, Stage};
+use crate::node::{FIRST_BOOT_TIMEOUT, NodeError, query_each};
+use crate::rollout::{RolloutOutcome, RolloutProgress};
+use crate::stage::{DeployEffect, DeployReport, NodeReport, OperationStage, StageCallback};
 use crate::survey::Survey;
 use crate::{data_loss, defrag, moved_nodes};
 use imgbuild_base::{AnyError, Digest, Events, Failure};
@@ -25,18 +25,18 @@ use std::time::Duration;
 const RENEW_SSH_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Called after warnings about the plan, before any node changes. An error ends the deploy.
-pub type Consent<'a> = &'a dyn Fn() -> Result<(), AnyError>;
+pub type ConsentFn<'a> = &'a dyn Fn() -> Result<(), AnyError>;
 
 #[derive(Clone, Copy)]
-pub(crate) struct Callbacks<'a> {
+pub(crate) struct DeployCallbacks<'a> {
     pub(crate) record: RolloutRecorder<'a>,
-    pub(crate) consent: Consent<'a>,
-    pub(crate) report: Report<'a>,
+    pub(crate) consent: ConsentFn<'a>,
+    pub(crate) report: StageCallback<'a>,
 }
 
-impl<'a> Callbacks<'a> {
+impl<'a> DeployCallbacks<'a> {
     /// For commands that write the lock which they deploy, and ask nothing.
-    pub(crate) fn recording(record: RolloutRecorder<'a>, report: Report<'a>) -> Self {
+    pub(crate) fn with_recorder(record: RolloutRecorder<'a>, report: StageCallback<'a>) -> Self {
         Self {
             record,
             consent: &|| Ok(()),
@@ -49,10 +49,10 @@ impl<'a> Callbacks<'a> {
 pub fn run(
     request: &BuildRequest,
     options: DeployOptions,
-    consent: Consent<'_>,
-    report: Report<'_>,
+    consent: ConsentFn<'_>,
+    report: StageCallback<'_>,
 ) -> Result<(), AnyError> {
-    let callbacks = Callbacks {
+    let callbacks = DeployCallbacks {
         record: &|| Ok(()),
         consent,
         report,
@@ -63,7 +63,7 @@ pub fn run(
 pub(crate) fn run_with_callbacks(
     request: &BuildRequest,
     options: DeployOptions,
-    callbacks: Callbacks<'_>,
+    callbacks: DeployCallbacks<'_>,
 ) -> Result<(), AnyError> {
     let mut outcome = change_nodes(request, &options, callbacks)?;
     // Every new lock reissues the certificates.
@@ -97,12 +97,16 @@ impl DeployOutcome {
     }
 
     /// Reports the result. Fails if any node was unreachable.
-    pub(crate) fn finish(self, request: &BuildRequest, report: Report<'_>) -> Result<(), AnyError> {
-        report(Stage::Deployed(request, &self.result));
+    pub(crate) fn finish(
+        self,
+        request: &BuildRequest,
+        report: StageCallback<'_>,
+    ) -> Result<(), AnyError> {
+        report(OperationStage::Deployed(request, &self.result));
         if self.away.is_empty() {
             Ok(())
         } else {
-            Err(unreachable(&self.away))
+            Err(unreachable_error(&self.away))
         }
     }
 
@@ -112,7 +116,7 @@ impl DeployOutcome {
     }
 }
 
-fn unreachable(nodes: &[String]) -> AnyError {
+fn unreachable_error(nodes: &[String]) -> AnyError {
     let have = if nodes.len() == 1 { "has" } else { "have" };
     let error = Failure::Cluster.error(format!(
         "{} cannot be reached and still {have} the old certificates",
@@ -125,7 +129,7 @@ fn unreachable(nodes: &[String]) -> AnyError {
 pub(crate) fn change_nodes(
     request: &BuildRequest,
     options: &DeployOptions,
-    callbacks: Callbacks<'_>,
+    callbacks: DeployCallbacks<'_>,
 ) -> Result<DeployOutcome, AnyError> {
     let access = ClusterAccess::find(request)?;
     let (events, report) = (&request.events, callbacks.report);
@@ -149,14 +153,14 @@ pub(crate) fn change_nodes(
     let planner = create_planner(request, &access, &survey, options);
     let plan = || plan_nodes(&planner, options.goal, &chosen, &systems);
     let (mut planned, away) = plan()?;
-    warn_of_first_users(&request.project.recipe, &planned, events)?;
+    warn_about_first_users(&request.project.recipe, &planned, events)?;
     note_renewals(&planned, events);
     let (mut nodes, doubts) = describe_plans(request, options.goal, &planned, &survey);
-    report(Stage::Planned(&nodes));
+    report(OperationStage::Planned(&nodes));
     doubts.iter().for_each(|doubt| events.warn(doubt));
     let rebooting = planned
         .iter()
-        .filter(|plan| plan.changes.effect == Effect::Restart);
+        .filter(|plan| plan.changes.effect == DeployEffect::Restart);
     let rebooting: Vec<_> = rebooting.map(|plan| plan.node).collect();
     data_loss::warn_about_nodes(request, &rebooting);
     let uploads = planned.iter().filter_map(|plan| plan.upload.as_ref());
@@ -169,13 +173,13 @@ pub(crate) fn change_nodes(
             (callbacks.consent)()?;
         }
         let deploy = DeployRollout {
-            cx: access.rollout(request, &options.rollout),
+            cx: access.rollout_context(request, &options.rollout),
             id: &id,
             lock_time: request.times.now,
             record: Cell::new(Some(callbacks.record)),
         };
         let mut progress = RolloutProgress::default();
-        while deploy.roll(&planned, &mut progress)? == Ending::Postponed {
+        while deploy.apply_plans(&planned, &mut progress)? == RolloutOutcome::Postponed {
             (planned, _) = plan()?;
         }
         for done in &progress.done {
@@ -184,7 +188,7 @@ pub(crate) fn change_nodes(
                 known.took = Some(done.took);
             }
         }
-        report(Stage::Updated(progress.done.len()));
+        report(OperationStage::Updated(progress.done.len()));
         clear_alarms(&access, &survey, events)?;
     }
     Ok(DeployOutcome {
@@ -238,9 +242,9 @@ fn plan_nodes<'a>(
     systems: &'a [NodeSystem],
 ) -> Result<(Vec<NodePlan<'a>>, Vec<String>), AnyError> {
     let results = match goal {
-        DeployGoal::Before => ask_each(nodes, |node| planner.plan_rollback(node.name.as_str())),
-        DeployGoal::Built => ask_each(systems, |system| planner.plan(system)),
-        DeployGoal::Certificates => ask_each(systems, |system| planner.plan_certificates(system)),
+        DeployGoal::Before => query_each(nodes, |node| planner.plan_rollback(node.name.as_str())),
+        DeployGoal::Built => query_each(systems, |system| planner.plan(system)),
+        DeployGoal::Certificates => query_each(systems, |system| planner.plan_certificates(system)),
     };
     let (mut planned, mut away) = (Vec::new(), Vec::new());
     for result in results {
@@ -255,7 +259,7 @@ fn plan_nodes<'a>(
         }
     }
     if planned.is_empty() && !away.is_empty() {
-        return Err(unreachable(&away));
+        return Err(unreachable_error(&away));
     }
     Ok((planned, away))
 }
@@ -301,7 +305,7 @@ fn clear_alarms(access: &ClusterAccess, survey: &Survey, events: &Events) -> Res
     if survey.alarms.is_empty() {
         return Ok(());
     }
-    for alarm in defrag::disarm(&access.client, &access.addresses.members)? {
+    for alarm in defrag::clear_resolved_alarms(&access.client, &access.addresses.members)? {
         events.note(format!(
             "cleared the alarm {} of {}",
             alarm.kind.as_str(),

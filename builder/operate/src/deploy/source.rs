@@ -18,20 +18,20 @@ pub(super) enum DeploySource<'a> {
 
 impl DeploySource<'_> {
     /// Returns the generation to install on a node in this `state`.
-    pub(super) fn target(
+    pub(super) fn target_generation(
         &self,
         node: &RemoteNode<'_>,
         state: &NodeState,
     ) -> Result<NewGeneration, AnyError> {
         match self {
-            Self::Built(system) => NewGeneration::of_system(system, state),
+            Self::Built(system) => NewGeneration::from_system(system, state),
             Self::Renewed(system, renewal) => {
-                let running = renewal::running(system, state)?;
+                let running = renewal::running_generation(system, state)?;
                 Ok(NewGeneration::renewed(running, renewal, state))
             }
             Self::Before(number) => match state.generations.get(number) {
                 Some(generation) => Ok(NewGeneration::from_existing(generation)),
-                None => Err(no_previous_generation(node.name)),
+                None => Err(no_previous_generation_error(node.name)),
             },
         }
     }
@@ -45,7 +45,7 @@ pub(super) struct Recipient<'a> {
     pub(super) source: &'a DeploySource<'a>,
 }
 
-pub(super) fn no_previous_generation(node: &str) -> AnyError {
+pub(super) fn no_previous_generation_error(node: &str) -> AnyError {
     let text = format!("{node} has no previous generation to roll back to");
     Failure::Cluster.error(text)
 }

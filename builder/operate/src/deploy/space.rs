@@ -17,18 +17,18 @@ const CLUSTER_SIZE: u64 = 4096;
 
 /// A generation, and the space that a node has for it.
 #[derive(Debug)]
-pub(super) struct Placement {
+pub(super) struct SpacePlan {
     pub(super) target: NewGeneration,
     node: String,
     needed: u64,
     free: u64,
 }
 
-impl Placement {
+impl SpacePlan {
     fn new(recipient: Recipient<'_>, state: &NodeState) -> Result<Self, AnyError> {
-        let target = recipient.source.target(recipient.node, state)?;
+        let target = recipient.source.target_generation(recipient.node, state)?;
         let files: u64 = target
-            .missing()
+            .missing_files()
             .filter(|(path, _)| !path.starts_with(PRIVATE))
             .map(|(_, body)| (body.bytes().len() as u64).next_multiple_of(CLUSTER_SIZE))
             .sum();
@@ -58,12 +58,12 @@ impl Placement {
 }
 
 /// Fails with all nodes that lack space.
-pub(super) fn check<'a>(all: impl IntoIterator<Item = &'a Placement>) -> Result<(), AnyError> {
+pub(super) fn check<'a>(all: impl IntoIterator<Item = &'a SpacePlan>) -> Result<(), AnyError> {
     let full: Vec<_> = all.into_iter().filter(|it| !it.fits()).collect();
     let Some(first) = full.first() else {
         return Ok(());
     };
-    let line = |it: &&Placement| {
+    let line = |it: &&SpacePlan| {
         let [needed, free] = [it.needed, it.free].map(ByteSize::bytes);
         let node = &it.node;
         format!("\n  {node} needs {needed}, and has {free} free without its old generations")
@@ -81,10 +81,10 @@ pub(super) fn check<'a>(all: impl IntoIterator<Item = &'a Placement>) -> Result<
 pub(super) fn make_space(recipient: Recipient<'_>) -> Result<NewGeneration, AnyError> {
     let mut state = recipient.state.clone();
     let mut stages = pruning_stages(recipient).into_iter().peekable();
-    while !Placement::new(recipient, &state)?.fits()
+    while !SpacePlan::new(recipient, &state)?.fits()
         && let Some(kept) = stages.next()
     {
-        check([&Placement::predict(recipient, &state)?])?;
+        check([&SpacePlan::predict(recipient, &state)?])?;
         match recipient.node.prune_generations(&kept) {
             // The fallback's list may be damaged. Any other cause also fails the next stage.
             Err(NodeError::Refused { .. }) if stages.peek().is_some() => {}
@@ -92,7 +92,7 @@ pub(super) fn make_space(recipient: Recipient<'_>) -> Result<NewGeneration, AnyE
         }
         state = recipient.node.state()?;
     }
-    let placement = Placement::new(recipient, &state)?;
+    let placement = SpacePlan::new(recipient, &state)?;
     check([&placement])?;
     Ok(placement.target)
 }
@@ -101,11 +101,11 @@ pub(super) fn make_space(recipient: Recipient<'_>) -> Result<NewGeneration, AnyE
 fn pruning_stages(recipient: Recipient<'_>) -> Vec<Vec<u32>> {
     let state = recipient.state;
     let mut needed = vec![state.running];
-    needed.extend(state.proven());
+    needed.extend(state.rollback_target());
     if let DeploySource::Before(number) = *recipient.source {
         needed.push(number);
     }
-    match state.fallback(state.running) {
+    match state.fallback_generation(state.running) {
         Some(fallback) => vec![[&needed[..], &[fallback]].concat(), needed],
         None => vec![needed],
     }

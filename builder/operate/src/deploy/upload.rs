@@ -3,8 +3,8 @@
 use super::generation_file::GenerationFile;
 use super::new_generation::NewGeneration;
 use super::source::Recipient;
-use super::space::{Placement, make_space};
-use crate::node::{FileRole, NodeError, NodeState, Refusal, RemoteNode};
+use super::space::{SpacePlan, make_space};
+use crate::node::{AgentErrorKind, FileRole, NodeError, NodeState, RemoteNode};
 use crate::patience::with_progress;
 use imgbuild_base::{AnyError, Body, ByteSize, Digest, Events, event::Unit};
 use imgbuild_formats::delta::{BlockIndex, Delta};
@@ -16,14 +16,14 @@ const DELTA_PROTOCOL: u32 = 4;
 
 #[derive(Debug)]
 pub(super) struct UploadPlan {
-    pub(super) placement: Placement,
+    pub(super) placement: SpacePlan,
     /// By the digest of the new file. All other files are sent whole.
     deltas: BTreeMap<Digest, Delta>,
 }
 
 impl UploadPlan {
     pub(super) fn new(recipient: Recipient<'_>, events: &Events) -> Result<Self, AnyError> {
-        let placement = Placement::predict(recipient, recipient.state)?;
+        let placement = SpacePlan::predict(recipient, recipient.state)?;
         let mut deltas = BTreeMap::new();
         for file in &placement.target.parts {
             if let Some(delta) = find_delta(recipient, file, events)? {
@@ -33,12 +33,12 @@ impl UploadPlan {
         Ok(Self { placement, deltas })
     }
 
-    pub(super) fn sent(&self) -> ByteSize {
+    pub(super) fn bytes_sent(&self) -> ByteSize {
         ByteSize::bytes(bytes_to_send(&self.placement.target, &self.deltas))
     }
 
-    pub(super) fn stored(&self) -> ByteSize {
-        self.placement.target.size()
+    pub(super) fn bytes_stored(&self) -> ByteSize {
+        self.placement.target.missing_size()
     }
 
     /// Uploads the files that the node lacks. They belong to no generation until its list is
@@ -52,12 +52,12 @@ impl UploadPlan {
         let node = recipient.node;
         let size = bytes_to_send(&target, &self.deltas);
         let task = events.start(format!("sending to {}", node.name), Some(size), Unit::Bytes);
-        for (path, body) in target.missing() {
+        for (path, body) in target.missing_files() {
             match self.deltas.get(&body.digest()) {
                 None => node.upload(path, body.bytes(), &task)?,
-                Some(delta) => match node.assemble(path, body.digest(), delta.clone(), &task) {
+                Some(delta) => match node.upload_delta(path, body.digest(), delta.clone(), &task) {
                     Err(error) if allows_fallback(&error) => {
-                        resend(node, path, body, &error, events)?
+                        resend_whole_file(node, path, body, &error, events)?
                     }
                     result => result?,
                 },
@@ -69,7 +69,7 @@ impl UploadPlan {
 }
 
 fn bytes_to_send(target: &NewGeneration, deltas: &BTreeMap<Digest, Delta>) -> u64 {
-    let sizes = target.missing().map(|(_, body)| {
+    let sizes = target.missing_files().map(|(_, body)| {
         let delta = deltas.get(&body.digest());
         delta.map_or(body.bytes().len() as u64, Delta::size)
     });
@@ -104,7 +104,7 @@ fn find_delta(
     match with_progress(&what, events, ask) {
         Ok(delta) => Ok((delta.size() < body.bytes().len() as u64).then_some(delta)),
         Err(error) if allows_fallback(&error) => {
-            warn_of_fallback(&error, events);
+            warn_about_fallback(&error, events);
             Ok(None)
         }
         Err(error) => Err(error),
@@ -117,26 +117,26 @@ const fn allows_fallback(error: &NodeError) -> bool {
         error,
         NodeError::Answer { .. }
             | NodeError::Refused {
-                kind: Refusal::Other | Refusal::UnknownAction,
+                kind: AgentErrorKind::Other | AgentErrorKind::UnknownAction,
                 ..
             }
     )
 }
 
-fn warn_of_fallback(error: &NodeError, events: &Events) {
+fn warn_about_fallback(error: &NodeError, events: &Events) {
     events.warn(format!(
         "{error}. Sending the whole file, because the files that the node runs may be damaged"
     ));
 }
 
-fn resend(
+fn resend_whole_file(
     node: &RemoteNode<'_>,
     path: &str,
     body: &Body,
     cause: &NodeError,
     events: &Events,
 ) -> Result<(), NodeError> {
-    warn_of_fallback(cause, events);
+    warn_about_fallback(cause, events);
     let what = format!("sending the whole file to {}", node.name);
     let task = events.start(what, Some(body.bytes().len() as u64), Unit::Bytes);
     node.upload(path, body.bytes(), &task)?;

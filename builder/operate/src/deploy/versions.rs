@@ -62,7 +62,7 @@ pub(super) fn check(status: &EndpointStatus, to: EtcdVersion) -> Result<(), Vers
     let Ok(from) = status.version.parse::<EtcdVersion>() else {
         return Ok(());
     };
-    let stored = status.stored_as().unwrap_or(from);
+    let stored = status.storage_schema_version().unwrap_or(from);
     let ready = OLDEST_UPGRADABLE
         .into_iter()
         .find(|ready| ready.minor == from.minor);

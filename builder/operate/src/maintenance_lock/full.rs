@@ -6,7 +6,7 @@
 //! themselves while an alarm is active.
 
 use super::held::{
-    HEARTBEAT_INTERVAL, KEY, LOCK_TTL, LOOK, MaintenanceLock, MaintenanceLockError, first,
+    HEARTBEAT_INTERVAL, KEY, LOCK_TTL, LOOK, MaintenanceLock, MaintenanceLockError, try_each_member,
 };
 use crate::addresses::MemberAddress;
 use crate::api::{ApiError, EtcdClient, KeyAccess};
@@ -15,16 +15,16 @@ use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 /// Waits until the role lock is free. Removes a stale one, and returns whether it did.
-pub(super) fn wait(
+pub(super) fn wait_until_free(
     client: &EtcdClient,
     addresses: &[MemberAddress],
     events: &Events,
 ) -> Result<bool, MaintenanceLockError> {
-    let look = || first(addresses, |at| client.permissions(at, KEY));
+    let look = || try_each_member(addresses, |at| client.role_permissions(at, KEY));
     let Some(before) = look()? else {
         return Ok(false);
     };
-    let name = holder(&before);
+    let name = holder_name(&before);
     events.note(format!(
         "waiting for {name}, which is changing this cluster"
     ));
@@ -37,12 +37,12 @@ pub(super) fn wait(
             Some(_) => {}
         }
     }
-    first(addresses, |at| client.delete_role(at, KEY))?;
+    try_each_member(addresses, |at| client.delete_role(at, KEY))?;
     Ok(true)
 }
 
 /// Extracts the holder's name from the role's permission.
-fn holder(permissions: &[(String, KeyAccess)]) -> String {
+fn holder_name(permissions: &[(String, KeyAccess)]) -> String {
     permissions
         .first()
         .and_then(|(key, _)| key.rsplit_once(' '))
@@ -52,29 +52,31 @@ fn holder(permissions: &[(String, KeyAccess)]) -> String {
 
 /// Acquires the lock for `who` if it is free. `was_left` means that a stale lock was just removed:
 /// another process may have seen it too, and could remove ours by mistake.
-pub(super) fn take(
+pub(super) fn try_acquire(
     client: &EtcdClient,
     addresses: &[MemberAddress],
     who: &str,
     was_left: bool,
 ) -> Result<MaintenanceLock, MaintenanceLockError> {
     // A lease-based lock may date from before the database filled up.
-    let leased = first(addresses, |at| client.values(at, KEY))?;
+    let leased = try_each_member(addresses, |at| client.get_prefix(at, KEY))?;
     if let Some(holder) = leased.into_values().next() {
         return Err(MaintenanceLockError::Taken(holder));
     }
     let taken = || MaintenanceLockError::Taken("another imgbuild deploy".to_owned());
-    if !first(addresses, |at| client.create_role(at, KEY))? {
+    if !try_each_member(addresses, |at| client.create_role(at, KEY))? {
         return Err(taken());
     }
     let now = SystemTime::now().duration_since(UNIX_EPOCH);
     let nanoseconds = now.map_or(0, |now| now.as_nanos());
     let own = format!("{who} {}-{nanoseconds}", std::process::id());
-    let lock = hold(client.clone(), addresses.to_vec(), own.clone())?;
+    let lock = hold_with_heartbeat(client.clone(), addresses.to_vec(), own.clone())?;
     if was_left {
         std::thread::sleep(LOOK);
     }
-    if first(addresses, |at| is_own(client.permissions(at, KEY), &own))? {
+    if try_each_member(addresses, |at| {
+        is_own(client.role_permissions(at, KEY), &own)
+    })? {
         Ok(lock)
     } else {
         Err(taken())
@@ -89,13 +91,13 @@ fn is_own(
     Ok(permissions.iter().any(|(key, _)| key == own))
 }
 
-fn hold(
+fn hold_with_heartbeat(
     client: EtcdClient,
     addresses: Vec<MemberAddress>,
     own: String,
 ) -> Result<MaintenanceLock, ApiError> {
-    first(&addresses, |at| {
-        client.permit(at, KEY, &own, KeyAccess::Read)
+    try_each_member(&addresses, |at| {
+        client.grant_permission(at, KEY, &own, KeyAccess::Read)
     })?;
     let (end, ended) = channel();
     let beat = std::thread::spawn(move || {
@@ -107,12 +109,16 @@ fn hold(
             };
             // Recreate the role: when their users change, nodes delete roles that are not in their
             // recipe.
-            let _ = first(&addresses, |at| client.create_role(at, KEY));
-            let _ = first(&addresses, |at| client.permit(at, KEY, &own, access));
+            let _ = try_each_member(&addresses, |at| client.create_role(at, KEY));
+            let _ = try_each_member(&addresses, |at| {
+                client.grant_permission(at, KEY, &own, access)
+            });
         }
-        let is_own = first(&addresses, |at| is_own(client.permissions(at, KEY), &own));
+        let is_own = try_each_member(&addresses, |at| {
+            is_own(client.role_permissions(at, KEY), &own)
+        });
         if is_own.unwrap_or(false) {
-            let _ = first(&addresses, |at| client.delete_role(at, KEY));
+            let _ = try_each_member(&addresses, |at| client.delete_role(at, KEY));
         }
     });
     Ok(MaintenanceLock {

@@ -64,7 +64,7 @@ impl Drop for MaintenanceLock {
 }
 
 /// Tries each member in turn, and returns the first success or the last error.
-pub(crate) fn first<T>(
+pub(crate) fn try_each_member<T>(
     addresses: &[MemberAddress],
     ask: impl Fn(&Endpoint) -> Result<T, ApiError>,
 ) -> Result<T, ApiError> {

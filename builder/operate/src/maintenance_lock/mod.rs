@@ -4,7 +4,7 @@
 mod full;
 mod held;
 
-pub(crate) use held::{KEY, first};
+pub(crate) use held::{KEY, try_each_member};
 pub use held::{MaintenanceLock, MaintenanceLockError};
 
 use crate::addresses::MemberAddress;
@@ -24,11 +24,11 @@ impl MaintenanceLock {
         who: &str,
         events: &Events,
     ) -> Result<Self, MaintenanceLockError> {
-        let was_left = full::wait(client, addresses, events)?;
+        let was_left = full::wait_until_free(client, addresses, events)?;
         match Self::take_by_lease(client, addresses, who, events) {
             // The deploy may be needed to free space, so it must still get a lock.
             Err(MaintenanceLockError::Api(error)) if error.is_no_space() => {
-                full::take(client, addresses, who, was_left)
+                full::try_acquire(client, addresses, who, was_left)
             }
             taken => taken,
         }
@@ -43,8 +43,8 @@ impl MaintenanceLock {
         let deadline = Instant::now() + LOCK_TTL + HEARTBEAT_INTERVAL;
         let mut told = false;
         loop {
-            let holder = match first(addresses, |at| Self::try_take(client, at, who))? {
-                Ok(lease) => return Ok(Self::hold(client, addresses, who, lease)),
+            let holder = match try_each_member(addresses, |at| Self::try_take(client, at, who))? {
+                Ok(lease) => return Ok(Self::hold_with_lease(client, addresses, who, lease)),
                 Err(holder) => holder,
             };
             if Instant::now() >= deadline {
@@ -66,16 +66,21 @@ impl MaintenanceLock {
         at: &Endpoint,
         who: &str,
     ) -> Result<Result<Lease, String>, ApiError> {
-        let lease = client.lease(at, LOCK_TTL)?;
-        if client.create(at, KEY, who, lease)? {
+        let lease = client.grant_lease(at, LOCK_TTL)?;
+        if client.create_key(at, KEY, who, lease)? {
             return Ok(Ok(lease));
         }
-        client.revoke(at, lease)?;
-        let holder = client.values(at, KEY)?.into_values().next();
+        client.revoke_lease(at, lease)?;
+        let holder = client.get_prefix(at, KEY)?.into_values().next();
         Ok(Err(holder.unwrap_or_else(|| "another operation".to_owned())))
     }
 
-    fn hold(client: &EtcdClient, addresses: &[MemberAddress], who: &str, lease: Lease) -> Self {
+    fn hold_with_lease(
+        client: &EtcdClient,
+        addresses: &[MemberAddress],
+        who: &str,
+        lease: Lease,
+    ) -> Self {
         let lease = Arc::new(Mutex::new(Ok(lease)));
         let (end, ended) = channel();
         let keep = {
@@ -83,7 +88,7 @@ impl MaintenanceLock {
             let lease = Arc::clone(&lease);
             move || {
                 while ended.recv_timeout(HEARTBEAT_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                    Self::keep(&client, &addresses, &who, &lease);
+                    Self::renew(&client, &addresses, &who, &lease);
                 }
                 Self::release(&client, &addresses, &lease);
             }
@@ -101,7 +106,7 @@ impl MaintenanceLock {
     }
 
     /// Renews the lock. If it has expired, it is acquired again, unless another process holds it.
-    fn keep(
+    fn renew(
         client: &EtcdClient,
         addresses: &[MemberAddress],
         who: &str,
@@ -112,8 +117,8 @@ impl MaintenanceLock {
         };
         // A single-member cluster does not respond while it restarts. It renews its leases
         // afterwards.
-        if let Ok(false) = first(addresses, |at| client.keep_alive(at, lease))
-            && let Ok(taken) = first(addresses, |at| Self::try_take(client, at, who))
+        if let Ok(false) = try_each_member(addresses, |at| client.keep_alive(at, lease))
+            && let Ok(taken) = try_each_member(addresses, |at| Self::try_take(client, at, who))
         {
             *held.lock().unwrap_or_else(PoisonError::into_inner) = taken;
         }
@@ -125,7 +130,7 @@ impl MaintenanceLock {
         held: &Mutex<Result<Lease, String>>,
     ) {
         if let Ok(lease) = *held.lock().unwrap_or_else(PoisonError::into_inner) {
-            let _ = first(addresses, |at| client.revoke(at, lease));
+            let _ = try_each_member(addresses, |at| client.revoke_lease(at, lease));
         }
     }
 }

@@ -21,13 +21,13 @@ pub struct LayerEntries {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct LayerEntry {
-    pub(crate) content: Content,
+    pub(crate) content: EntryContent,
     /// The mode, UID and GID. `None` for links, and if they are unknown.
     pub(crate) permissions: Option<(u16, u32, u32)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Content {
+pub(crate) enum EntryContent {
     Directory,
     /// With its SHA-256.
     File(String),
@@ -37,14 +37,14 @@ pub(crate) enum Content {
 }
 
 impl LayerEntries {
-    pub fn of_tree(layer: &Tree) -> Self {
+    pub fn from_tree(layer: &Tree) -> Self {
         let paths = layer.iter().map(|(path, entry)| {
             let permissions = Some((entry.meta.mode, entry.meta.uid, entry.meta.gid));
             let (content, permissions) = match &entry.kind {
-                Kind::Directory => (Content::Directory, permissions),
-                Kind::File(body) => (Content::File(body.digest().to_string()), permissions),
-                Kind::Symlink(target) => (Content::Link(target.clone()), None),
-                Kind::CharDevice { .. } => (Content::Device, permissions),
+                Kind::Directory => (EntryContent::Directory, permissions),
+                Kind::File(body) => (EntryContent::File(body.digest().to_string()), permissions),
+                Kind::Symlink(target) => (EntryContent::Link(target.clone()), None),
+                Kind::CharDevice { .. } => (EntryContent::Device, permissions),
             };
             (
                 path.to_string(),
@@ -74,8 +74,8 @@ impl LayerEntries {
                     let entry = LayerEntry {
                         // Files and links have a second record.
                         content: match mode & S_IFMT {
-                            S_IFDIR => Content::Directory,
-                            _ => Content::Device,
+                            S_IFDIR => EntryContent::Directory,
+                            _ => EntryContent::Device,
                         },
                         permissions: Some((mode & !S_IFMT, uid, gid)),
                     };
@@ -85,7 +85,7 @@ impl LayerEntries {
                 }
                 ("link", path) => {
                     *layer.paths.get_mut(path.strip_prefix("./")?)? = LayerEntry {
-                        content: Content::Link(records.next()?.to_owned()),
+                        content: EntryContent::Link(records.next()?.to_owned()),
                         permissions: None,
                     };
                 }
@@ -96,18 +96,18 @@ impl LayerEntries {
                 }
                 (digest, path) => {
                     let entry = layer.paths.get_mut(path.strip_prefix(" ./")?)?;
-                    entry.content = Content::File(digest.to_owned());
+                    entry.content = EntryContent::File(digest.to_owned());
                 }
             }
         }
     }
 
     /// Converts the answer of an older agent to `sums`.
-    pub(super) fn of_sums(sums: BTreeMap<String, String>) -> Self {
+    pub(super) fn from_checksums(sums: BTreeMap<String, String>) -> Self {
         let paths = sums.into_iter().map(|(path, sum)| {
             let content = match sum.strip_prefix("-> ") {
-                Some(target) => Content::Link(target.to_owned()),
-                None => Content::File(sum),
+                Some(target) => EntryContent::Link(target.to_owned()),
+                None => EntryContent::File(sum),
             };
             (
                 path,
@@ -124,7 +124,7 @@ impl LayerEntries {
     }
 
     /// Adds a higher layer.
-    pub(super) fn stack(&mut self, upper: Self) {
+    pub(super) fn add_upper_layer(&mut self, upper: Self) {
         // A certificates-only layer lists all trusted CAs, replacing those of the layer below.
         self.paths.retain(|path, _| !path.starts_with(trust::DIR));
         self.paths.extend(upper.paths);
@@ -142,14 +142,14 @@ impl LayerEntries {
         let has_directories = self
             .paths
             .values()
-            .any(|old| old.content == Content::Directory);
+            .any(|old| old.content == EntryContent::Directory);
         let changed = new
             .paths
             .iter()
             .filter(|(path, new)| match self.paths.get(*path) {
                 Some(old) if old.permissions.is_none() => old.content != new.content,
                 Some(old) => old != *new,
-                None => has_directories || new.content != Content::Directory,
+                None => has_directories || new.content != EntryContent::Directory,
             });
         let removed = self.paths.iter().filter(|(path, _)| !new.contains(path));
         let mut paths: Vec<&str> = changed

@@ -1,6 +1,6 @@
 //! Errors of requests to a node.
 
-use super::protocol::{NO_MESSAGE, Refusal};
+use super::protocol::{AgentErrorKind, NO_MESSAGE};
 use super::state::{NodeState, StateError};
 use imgbuild_base::{Classified, ErrorClass, Failure, Untrusted, with_causes};
 use std::io;
@@ -24,10 +24,10 @@ pub enum NodeError {
     #[error("{node}: {message}")]
     Refused {
         node: String,
-        kind: Refusal,
+        kind: AgentErrorKind,
         message: String,
     },
-    #[error("{node} {}: {}{}", .hook.consequence(), Untrusted(.message), indented(.output))]
+    #[error("{node} {}: {}{}", .hook.consequence(), Untrusted(.message), indent_output(.output))]
     Hook {
         node: String,
         hook: Hook,
@@ -56,7 +56,7 @@ impl Hook {
     }
 }
 
-fn indented(output: &str) -> String {
+fn indent_output(output: &str) -> String {
     let lines = output.lines();
     lines
         .map(|line| format!("\n  {}", Untrusted(line)))
@@ -96,7 +96,7 @@ impl NodeError {
                  address has changed, see docs/moving-nodes.md"
             }
             Self::Refused {
-                kind: Refusal::Busy,
+                kind: AgentErrorKind::Busy,
                 ..
             } => {
                 "wait for it to finish, then retry. If it has lost its connection, the node \
@@ -104,7 +104,7 @@ impl NodeError {
             }
             Self::Changed(_)
             | Self::Refused {
-                kind: Refusal::HoldLost,
+                kind: AgentErrorKind::HoldLost,
                 ..
             } => {
                 "the node has rebooted, or another command may have changed it meanwhile. Check \
@@ -142,7 +142,7 @@ impl NodeError {
         matches!(
             self,
             Self::Refused {
-                kind: Refusal::UnknownAction,
+                kind: AgentErrorKind::UnknownAction,
                 ..
             }
         )

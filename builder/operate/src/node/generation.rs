@@ -7,7 +7,7 @@ use imgbuild_formats::boot_partition::{
 
 /// The mechanism that selects a generation at boot.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Loader {
+pub enum BootSelector {
     /// systemd-boot, using the names of its entries (systemd-boot(7), "Boot counting").
     SystemdBoot,
     /// GRUB on a BIOS machine, using its environment block.
@@ -20,7 +20,7 @@ pub enum Loader {
     None,
 }
 
-impl Loader {
+impl BootSelector {
     /// Parses the name that the agent reports.
     pub(super) fn parse(word: &str) -> Self {
         match word {
@@ -105,7 +105,7 @@ pub struct Generation {
 }
 
 /// Returns the number of node layers, given the path of the topmost layer.
-pub(crate) fn own_layers(highest: &str) -> usize {
+pub(crate) fn count_node_layers(highest: &str) -> usize {
     if highest.ends_with(CERTIFICATES_EXTENSION) {
         2
     } else {
@@ -115,14 +115,17 @@ pub(crate) fn own_layers(highest: &str) -> usize {
 
 impl Generation {
     /// Splits the files into the shared ones and the node layers, lowest first.
-    pub(crate) fn split(&self) -> (&[ListedFile], &[ListedFile]) {
-        let own = self.parts.last().map_or(0, |(.., path)| own_layers(path));
+    pub(crate) fn split_shared(&self) -> (&[ListedFile], &[ListedFile]) {
+        let own = self
+            .parts
+            .last()
+            .map_or(0, |(.., path)| count_node_layers(path));
         self.parts.split_at(self.parts.len().saturating_sub(own))
     }
 
     /// Returns the digests of the shared layers, lowest first.
     pub(crate) fn shared_layers(&self) -> Vec<Digest> {
-        let (shared, _) = self.split();
+        let (shared, _) = self.split_shared();
         shared
             .iter()
             .filter(|(role, ..)| *role == FileRole::Layer)

@@ -8,19 +8,19 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 /// The node locks that this process holds, by node name.
 #[derive(Debug)]
-pub(super) struct Held {
+pub(super) struct HeldLocks {
     name: String,
-    nodes: Mutex<BTreeMap<String, Holding>>,
+    nodes: Mutex<BTreeMap<String, LockConnection>>,
 }
 
 /// An ssh connection that holds a node's lock until its stdin is closed.
 #[derive(Debug)]
-pub(super) struct Holding {
+pub(super) struct LockConnection {
     input: Option<ChildStdin>,
     ssh: Child,
 }
 
-impl Holding {
+impl LockConnection {
     pub(super) fn new(mut ssh: Child) -> Self {
         Self {
             input: ssh.stdin.take(),
@@ -29,7 +29,7 @@ impl Holding {
     }
 }
 
-impl Drop for Holding {
+impl Drop for LockConnection {
     fn drop(&mut self) {
         self.input = None;
         // The node may be rebooting and never close the connection.
@@ -38,7 +38,7 @@ impl Drop for Holding {
     }
 }
 
-impl Default for Held {
+impl Default for HeldLocks {
     fn default() -> Self {
         let now = SystemTime::now()
             .duration_since(UNIX_EPOCH)
@@ -50,33 +50,33 @@ impl Default for Held {
     }
 }
 
-impl Held {
+impl HeldLocks {
     pub(super) fn name(&self) -> &str {
         &self.name
     }
 
-    pub(super) fn add(&self, node: &str, holding: Holding) {
-        self.with(|nodes| nodes.insert(node.to_owned(), holding));
+    pub(super) fn add(&self, node: &str, holding: LockConnection) {
+        self.with_nodes(|nodes| nodes.insert(node.to_owned(), holding));
     }
 
     /// Releases a node's lock.
-    pub(super) fn end(&self, node: &str) {
-        self.with(|nodes| nodes.remove(node));
+    pub(super) fn release(&self, node: &str) {
+        self.with_nodes(|nodes| nodes.remove(node));
     }
 
     /// Whether the connection that holds a node is still open, as far as this machine can tell.
     pub(super) fn is_connected(&self, node: &str) -> bool {
-        self.with(|nodes| {
+        self.with_nodes(|nodes| {
             let holding = nodes.get_mut(node);
             holding.is_some_and(|holding| matches!(holding.ssh.try_wait(), Ok(None)))
         })
     }
 
     pub(super) fn contains(&self, node: &str) -> bool {
-        self.with(|nodes| nodes.contains_key(node))
+        self.with_nodes(|nodes| nodes.contains_key(node))
     }
 
-    fn with<T>(&self, act: impl FnOnce(&mut BTreeMap<String, Holding>) -> T) -> T {
+    fn with_nodes<T>(&self, act: impl FnOnce(&mut BTreeMap<String, LockConnection>) -> T) -> T {
         act(&mut self.nodes.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }

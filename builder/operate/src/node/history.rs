@@ -1,6 +1,6 @@
 //! The states of a node's generations, and the choices that follow from them.
 
-use super::generation::{Generation, GenerationState, Loader};
+use super::generation::{BootSelector, Generation, GenerationState};
 use super::state::NodeState;
 use imgbuild_formats::boot_partition::{
     BASE_LAYER, BootAttempts, CERTIFICATES_EXTENSION, FileRole, NODE_LAYER_PREFIX, next_generation,
@@ -8,7 +8,7 @@ use imgbuild_formats::boot_partition::{
 
 impl NodeState {
     /// Returns the generation that will boot next.
-    pub fn next(&self) -> u32 {
+    pub fn next_to_boot(&self) -> u32 {
         let attempts = self
             .generations
             .iter()
@@ -24,27 +24,27 @@ impl NodeState {
 
     /// Whether a change has begun that the node has neither completed nor undone.
     pub(crate) fn is_changing(&self) -> bool {
-        let would_change = self.first_boot.is_none() && self.next() != self.running;
+        let would_change = self.first_boot.is_none() && self.next_to_boot() != self.running;
         self.is_on_deploy_trial() || self.applying.is_some() || would_change
     }
 
     /// Returns the rollback target for a new generation: the running one, if it is confirmed as
     /// healthy.
-    pub fn proven(&self) -> Option<u32> {
+    pub fn rollback_target(&self) -> Option<u32> {
         let running = self.generations.get(&self.running);
         if running.is_some_and(|running| running.state.is_confirmed()) {
             Some(self.running)
         } else {
-            self.fallback(self.running)
+            self.fallback_generation(self.running)
         }
     }
 
     /// Returns the newest complete and confirmed generation before `number`.
-    pub fn fallback(&self, number: u32) -> Option<u32> {
+    pub fn fallback_generation(&self, number: u32) -> Option<u32> {
         let mut earlier = self.generations.range(..number).rev();
         let found = earlier.find(|(other, generation)| {
             // The entry has the kernel's options.
-            let has_entry = self.loader != Loader::SystemdBoot || generation.tries.is_some();
+            let has_entry = self.loader != BootSelector::SystemdBoot || generation.tries.is_some();
             let is_complete = **other != 0 || self.is_factory_complete();
             generation.state.is_confirmed() && has_entry && is_complete
         });

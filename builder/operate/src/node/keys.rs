@@ -2,7 +2,7 @@
 //! the cluster secret. The user's own ssh configuration is never changed, and is read only for
 //! their own logins.
 
-use super::held::Held;
+use super::held::HeldLocks;
 use super::logins::Logins;
 use super::signer::{SigningSocket, remove_abandoned};
 use fs_err::os::unix::fs::OpenOptionsExt as _;
@@ -32,7 +32,7 @@ const SHORT_CONNECT_TIMEOUT: &str = "ConnectTimeout=15";
 #[derive(Debug)]
 pub struct SshKeys {
     /// The node locks that this run holds.
-    pub(super) held: Held,
+    pub(super) held: HeldLocks,
     pub(crate) logins: Arc<Logins>,
     signer: SigningSocket,
     dir: PartialPath,
@@ -55,17 +55,22 @@ impl SshKeys {
         }
         let agent =
             SshAgent::new(&key).map_err(|error| Failure::Other.error(with_causes(&error)))?;
-        Self::write(key.public(), &known, agent, logins)
+        Self::create_in_temp_dir(key.public(), &known, agent, logins)
             .map_err(|error| AnyError::from(error).while_doing("writing the ssh keys"))
     }
 
-    fn write(public: &str, known: &str, agent: SshAgent, logins: Arc<Logins>) -> io::Result<Self> {
+    fn create_in_temp_dir(
+        public: &str,
+        known: &str,
+        agent: SshAgent,
+        logins: Arc<Logins>,
+    ) -> io::Result<Self> {
         let dir = tempfile::Builder::new().prefix(PREFIX).tempdir()?;
         let dir = PartialPath::new(dir.keep());
-        private(&dir.path().join("key.pub"), public)?;
-        private(&dir.path().join("known_hosts"), known)?;
+        write_private(&dir.path().join("key.pub"), public)?;
+        write_private(&dir.path().join("known_hosts"), known)?;
         Ok(Self {
-            held: Held::default(),
+            held: HeldLocks::default(),
             logins,
             signer: SigningSocket::start(agent, dir.path())?,
             dir,
@@ -91,7 +96,7 @@ impl SshKeys {
 
     /// Gives up sooner on a node that does not answer, for commands that are cheap to repeat.
     #[must_use]
-    pub fn failing_fast(mut self) -> Self {
+    pub fn with_short_timeout(mut self) -> Self {
         self.connect_timeout = SHORT_CONNECT_TIMEOUT;
         self
     }
@@ -119,7 +124,7 @@ impl SshKeys {
     }
 
     /// Returns the ssh options (ssh_config(5)) that accept only this node's host key.
-    pub(super) fn options(&self, node: &str) -> Vec<OsString> {
+    pub(super) fn ssh_options(&self, node: &str) -> Vec<OsString> {
         let mut options = ["-F", "none", "-T", "-i"].map(OsString::from).to_vec();
         // The public key selects the agent's identity.
         options.push(self.dir.path().join("key.pub").into());
@@ -151,7 +156,7 @@ impl SshKeys {
 }
 
 /// Writes a file with mode 0600.
-fn private(path: &Path, text: &str) -> io::Result<()> {
+fn write_private(path: &Path, text: &str) -> io::Result<()> {
     let mut options = fs_err::OpenOptions::new();
     options.write(true).create_new(true).mode(0o600);
     options.open(path)?.write_all(text.as_bytes())

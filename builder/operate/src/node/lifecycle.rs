@@ -3,7 +3,7 @@
 use super::RemoteNode;
 use super::data_in_ram::DataInRam;
 use super::error::{Hook, NodeError};
-use super::problem::{Problem, ProblemKind};
+use super::problem::{NodeProblem, ProblemKind};
 use std::io::{self, Read as _};
 use std::net::{SocketAddr, TcpStream};
 use std::process::Stdio;
@@ -17,7 +17,7 @@ impl RemoteNode<'_> {
     /// `selector`, it is the only blank disk.
     pub(crate) fn replace_disk(&self, name: &str, selector: &str) -> Result<String, NodeError> {
         let action = format!("replace-disk {name}");
-        let device = self.send(&action, &mut selector.as_bytes(), None)?;
+        let device = self.send_input(&action, &mut selector.as_bytes(), None)?;
         Ok(imgbuild_base::Untrusted(device.trim()).to_string())
     }
 
@@ -47,37 +47,37 @@ impl RemoteNode<'_> {
     }
 
     /// Returns everything that is wrong with the node. This runs the recipe's checks.
-    pub fn problems(&self) -> Result<Vec<Problem>, NodeError> {
-        match self.ask("problems") {
+    pub fn problems(&self) -> Result<Vec<NodeProblem>, NodeError> {
+        match self.request("problems") {
             Err(error) if error.is_unknown() => self.legacy_problems(),
-            answer => Ok(Problem::parse_list(&answer?)),
+            answer => Ok(NodeProblem::parse_list(&answer?)),
         }
     }
 
     /// Before protocol 3, an agent reports its failed units, and only the first other problem.
-    fn legacy_problems(&self) -> Result<Vec<Problem>, NodeError> {
+    fn legacy_problems(&self) -> Result<Vec<NodeProblem>, NodeError> {
         let failed = self.boot_state()?.failed;
         let ignored: String = failed.iter().map(|unit| format!("{unit}\n")).collect();
-        let first = match self.send("well", &mut ignored.as_bytes(), None) {
+        let first = match self.send_input("well", &mut ignored.as_bytes(), None) {
             Err(error) if error.is_unknown() => None,
             answer => match answer?.trim() {
                 "well" => None,
                 why => Some(match why.strip_prefix("check failed: ") {
-                    Some(check) => Problem::new(ProblemKind::Check, check),
-                    None => Problem::new(ProblemKind::Unchecked, why),
+                    Some(check) => NodeProblem::new(ProblemKind::Check, check),
+                    None => NodeProblem::new(ProblemKind::Unchecked, why),
                 }),
             },
         };
         let units = failed.into_iter();
-        let units = units.map(|unit| Problem::new(ProblemKind::FailedUnit, unit));
+        let units = units.map(|unit| NodeProblem::new(ProblemKind::FailedUnit, unit));
         Ok(units.chain(first).collect())
     }
 
     /// Like [`Self::problems`], but a failed query is a problem.
-    pub(crate) fn problems_or_failure(&self) -> Vec<Problem> {
+    pub(crate) fn problems_or_failure(&self) -> Vec<NodeProblem> {
         self.problems().unwrap_or_else(|error| {
             let why = format!("cannot query its health: {}", error.reason());
-            vec![Problem::new(ProblemKind::Unchecked, why)]
+            vec![NodeProblem::new(ProblemKind::Unchecked, why)]
         })
     }
 
@@ -85,7 +85,7 @@ impl RemoteNode<'_> {
     /// query, which finds the user name.
     pub fn find_data_in_ram(&self, disposable: &[String]) -> Result<Vec<DataInRam>, NodeError> {
         let input = DataInRam::format_request(disposable);
-        match self.send(DataInRam::ACTION, &mut input.as_bytes(), None) {
+        match self.send_input(DataInRam::ACTION, &mut input.as_bytes(), None) {
             Err(error) if error.is_unknown() => Ok(Vec::new()),
             answer => Ok(DataInRam::parse_list(&answer?)),
         }
@@ -93,12 +93,16 @@ impl RemoteNode<'_> {
 
     /// Records the problems that the node has before a change. Returns the record, which may be
     /// that of an interrupted rollout, or `None` if the agent is too old to keep one.
-    pub(crate) fn record(&self, problems: &[Problem]) -> Result<Option<Vec<Problem>>, NodeError> {
-        let line = |problem: &Problem| format!("{} {}\n", problem.kind.as_str(), problem.subject);
+    pub(crate) fn record_problems(
+        &self,
+        problems: &[NodeProblem],
+    ) -> Result<Option<Vec<NodeProblem>>, NodeError> {
+        let line =
+            |problem: &NodeProblem| format!("{} {}\n", problem.kind.as_str(), problem.subject);
         let lines: String = problems.iter().map(line).collect();
-        match self.send("record", &mut lines.as_bytes(), None) {
+        match self.send_input("record", &mut lines.as_bytes(), None) {
             Err(error) if error.is_unknown() => Ok(None),
-            answer => Ok(Some(Problem::parse_list(&answer?))),
+            answer => Ok(Some(NodeProblem::parse_list(&answer?))),
         }
     }
 
@@ -108,7 +112,7 @@ impl RemoteNode<'_> {
     }
 
     pub(crate) fn schedule_after_restart(&self) -> Result<(), NodeError> {
-        match self.ask("before-restart skip") {
+        match self.request("before-restart skip") {
             Err(error) if error.is_unknown() => Ok(()),
             answer => answer.map(drop),
         }
@@ -122,8 +126,8 @@ impl RemoteNode<'_> {
     /// Does nothing with an agent that predates the hook.
     fn run_hook(&self, action: &str, hook: Hook) -> Result<(), NodeError> {
         let login = self.login();
-        let output = self.call(login, action, &mut io::empty(), None)?;
-        match self.judge(login, &output) {
+        let output = self.run_ssh(login, action, &mut io::empty(), None)?;
+        match self.check_output(login, &output) {
             Err(error) if error.is_unknown() => Ok(()),
             Err(NodeError::Refused { node, message, .. }) => Err(NodeError::Hook {
                 node,
@@ -136,20 +140,20 @@ impl RemoteNode<'_> {
     }
 
     pub fn reboot(&self) -> Result<(), NodeError> {
-        self.go_down("reboot")
+        self.request_shutdown("reboot")
     }
 
     pub(crate) fn power_off(&self) -> Result<(), NodeError> {
-        self.go_down("poweroff")
+        self.request_shutdown("poweroff")
     }
 
-    fn go_down(&self, action: &str) -> Result<(), NodeError> {
-        match self.ask(action) {
+    fn request_shutdown(&self, action: &str) -> Result<(), NodeError> {
+        match self.request(action) {
             // The node may close the connection first. The caller checks what became of it.
             Err(error) if error.is_hang_up() || error.reason().contains("closed by remote") => {}
             answer => drop(answer?),
         }
-        self.keys.held.end(self.name);
+        self.keys.held.release(self.name);
         // Requests over the shared connection would hang.
         self.control_connection("exit");
         Ok(())
@@ -161,7 +165,7 @@ impl RemoteNode<'_> {
     }
 
     fn control_connection(&self, command: &str) {
-        let mut ssh = self.ssh(self.login(), &["-O", command]);
+        let mut ssh = self.ssh_command(self.login(), &["-O", command]);
         // It fails if no connection is open.
         let _ = ssh.stdout(Stdio::null()).stderr(Stdio::null()).status();
         self.keys.logins.forget_address(self.name);

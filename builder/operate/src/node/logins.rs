@@ -31,17 +31,17 @@ pub(crate) struct Logins(BTreeMap<String, NodeLogins>);
 struct NodeLogins {
     /// The most likely first.
     addresses: Vec<SocketAddr>,
-    found: Mutex<Found>,
+    found: Mutex<WorkingLogin>,
 }
 
 #[derive(Debug)]
-struct Found {
+struct WorkingLogin {
     user: &'static str,
     address: Option<SocketAddr>,
 }
 
 impl NodeLogins {
-    fn found(&self) -> MutexGuard<'_, Found> {
+    fn lock_working(&self) -> MutexGuard<'_, WorkingLogin> {
         self.found.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -58,7 +58,7 @@ impl Logins {
             };
             let logins = NodeLogins {
                 addresses: ssh_addresses::candidates(server.as_ref(), node, out),
-                found: Mutex::new(Found {
+                found: Mutex::new(WorkingLogin {
                     user,
                     address: None,
                 }),
@@ -88,7 +88,7 @@ impl Logins {
                 address: usual,
             };
         };
-        let mut found = logins.found();
+        let mut found = logins.lock_working();
         // `imgbuild run` forwards a loopback port to whichever port the node uses.
         let addresses = if usual.ip().is_loopback() {
             &[usual][..]
@@ -109,14 +109,14 @@ impl Logins {
     /// Makes the next login search for the address again.
     pub(super) fn forget_address(&self, node: &str) {
         if let Some(logins) = self.0.get(node) {
-            logins.found().address = None;
+            logins.lock_working().address = None;
         }
     }
 
     /// Makes the next login use the other of the two user names.
     pub(super) fn switch_user(&self, node: &str) {
         if let Some(logins) = self.0.get(node) {
-            let mut found = logins.found();
+            let mut found = logins.lock_working();
             found.user = if found.user == ROOT {
                 sshd::DEPLOY_USER
             } else {

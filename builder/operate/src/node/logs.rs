@@ -33,7 +33,7 @@ pub enum LogSource {
 pub type LogSink<'a> = dyn FnMut(LogEntry) -> ControlFlow<()> + 'a;
 
 impl LogQuery<'_> {
-    pub(super) fn action(&self) -> String {
+    pub(super) fn agent_action(&self) -> String {
         let source = match self.source {
             LogSource::Current => "current",
             LogSource::Previous => "previous",
@@ -45,9 +45,9 @@ impl LogQuery<'_> {
         }
     }
 
-    /// Passes the entries from `ssh`, which runs [`Self::action`], to `sink`. Returns how ssh ended,
-    /// or `None` if the sink stopped it.
-    pub(super) fn stream(
+    /// Passes the entries from `ssh`, which runs [`Self::agent_action`], to `sink`. Returns how ssh
+    /// ended, or `None` if the sink stopped it.
+    pub(super) fn stream_entries(
         &self,
         mut ssh: Child,
         sink: &mut LogSink<'_>,
@@ -115,7 +115,7 @@ impl LogEntry {
         }
     }
 
-    fn time(&self) -> Option<String> {
+    fn format_time(&self) -> Option<String> {
         let nanoseconds = i128::from(self.microseconds?) * 1000;
         let format = format_description!("[year]-[month]-[day]T[hour]:[minute]:[second]Z");
         let time = OffsetDateTime::from_unix_timestamp_nanos(nanoseconds).ok()?;
@@ -138,7 +138,7 @@ fn field_text(value: &Value) -> Option<String> {
 
 impl fmt::Display for LogEntry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some(time) = self.time() {
+        if let Some(time) = self.format_time() {
             write!(f, "{time} ")?;
         }
         match (&self.program, self.pid) {

@@ -5,16 +5,16 @@ use std::time::UNIX_EPOCH;
 
 /// Part of the names of the old and new data on a node, and of a restored cluster's token.
 #[derive(Clone, Copy, Debug)]
-pub struct Mark(pub(crate) u64);
+pub struct DataTag(pub(crate) u64);
 
-impl Mark {
+impl DataTag {
     /// Ignores `SOURCE_DATE_EPOCH`, which would repeat a mark.
     pub fn now() -> Self {
         Self(UNIX_EPOCH.elapsed().unwrap_or_default().as_secs())
     }
 }
 
-impl fmt::Display for Mark {
+impl fmt::Display for DataTag {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)
     }

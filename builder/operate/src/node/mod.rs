@@ -25,30 +25,30 @@ mod switch;
 
 pub use data_in_ram::DataInRam;
 pub use disks::{DiskState, DiskUsage, NodeDisk};
-pub(crate) use entries::Content;
+pub(crate) use entries::EntryContent;
 pub use entries::LayerEntries;
 pub use error::{Hook, NodeError};
-pub(crate) use generation::own_layers;
-pub use generation::{FirstBoot, Generation, GenerationState, Loader};
+pub(crate) use generation::count_node_layers;
+pub use generation::{BootSelector, FirstBoot, Generation, GenerationState};
 pub use imgbuild_formats::boot_partition::{BootAttempts, FileRole};
 pub use keys::SshKeys;
 pub(crate) use logins::Logins;
 pub use logs::{LogEntry, LogQuery, LogSink, LogSource};
-pub use mark::Mark;
-pub(crate) use parallel::ask_each;
-pub use parallel::healths;
-pub use problem::{Problem, ProblemKind};
-pub(crate) use protection::own_directory;
+pub use mark::DataTag;
+pub(crate) use parallel::query_each;
+pub use parallel::query_health;
+pub use problem::{NodeProblem, ProblemKind};
+pub(crate) use protection::node_layer_dir;
 pub use protection::{DbUpdate, Protection};
-pub use protocol::{PROTOCOL_VERSION, Refusal, STATES_PROTOCOL};
+pub use protocol::{AgentErrorKind, PROTOCOL_VERSION, STATES_PROTOCOL};
 pub use snapshots::{LastSnapshot, NodeSnapshots};
 pub use space::{EtcdDisk, NodeSpace, Quota, QuotaLimit};
 pub use state::{BootState, NodeState, StateError, StoredFile};
 
-use crate::addresses::Addresses;
-use crate::patience::{Waited, wait_for, with_progress};
+use crate::addresses::ClusterAddresses;
+use crate::patience::{PollResult, wait_for, with_progress};
 use bytes::Bytes;
-use held::Holding;
+use held::LockConnection;
 use imgbuild_base::event::Task;
 use imgbuild_base::{Digest, Epoch, Events, TreePath};
 use imgbuild_formats::delta::{BlockIndex, Delta};
@@ -79,18 +79,18 @@ pub struct RemoteNode<'a> {
 /// Parameters for restoring a member's data from a snapshot.
 #[derive(Clone, Copy, Debug)]
 pub struct RestoreSpec<'a> {
-    pub mark: Mark,
+    pub mark: DataTag,
     /// The snapshot's size in bytes.
     pub size: u64,
     pub dirs: &'a [&'a TreePath],
 }
 
-fn piped(command: &mut Command) -> &mut Command {
+fn pipe_stdio(command: &mut Command) -> &mut Command {
     let command = command.stdin(Stdio::piped()).stdout(Stdio::piped());
     command.stderr(Stdio::piped())
 }
 
-fn join(dirs: &[&TreePath]) -> String {
+fn join_dirs(dirs: &[&TreePath]) -> String {
     let dirs: Vec<&str> = dirs.iter().map(|dir| dir.as_str()).collect();
     dirs.join(" ")
 }
@@ -99,57 +99,61 @@ impl<'a> RemoteNode<'a> {
     /// Looks up a node by name.
     pub fn find(
         name: &'a str,
-        addresses: &Addresses,
+        addresses: &ClusterAddresses,
         keys: &'a SshKeys,
     ) -> Result<Self, NodeError> {
         Ok(Self {
             name,
             address: addresses
-                .ssh(name)
+                .ssh_address(name)
                 .ok_or_else(|| NodeError::Nowhere(name.to_owned()))?,
             keys,
         })
     }
 
     /// Waits up to `patience` for the agent to respond, as the node may have just been switched on.
-    pub fn wait(&self, patience: Duration, events: &Events) -> Result<BootState, NodeError> {
+    pub fn wait_for_agent(
+        &self,
+        patience: Duration,
+        events: &Events,
+    ) -> Result<BootState, NodeError> {
         let what = format!("waiting for {}, which does not respond over ssh", self.name);
         let look = || match self.boot_state() {
-            Err(error) if error.is_transient() => Waited::NotYet(error),
-            answer => Waited::Done(answer),
+            Err(error) if error.is_transient() => PollResult::NotYet(error),
+            answer => PollResult::Done(answer),
         };
         // A busy node answers slowly, so only a failed attempt counts as no answer.
         let started = Instant::now();
         let first = with_progress(&format!("connecting to {}", self.name), events, look);
         match (first, patience.checked_sub(started.elapsed())) {
-            (Waited::Done(answer), _) => answer,
-            (Waited::NotYet(error), None) => Err(error),
-            (Waited::NotYet(_), Some(left)) => wait_for(&what, left, events, look)?,
+            (PollResult::Done(answer), _) => answer,
+            (PollResult::NotYet(error), None) => Err(error),
+            (PollResult::NotYet(_), Some(left)) => wait_for(&what, left, events, look)?,
         }
     }
 
     /// Locks the node against other runs of imgbuild until the keys are dropped or it reboots. Does
     /// nothing with an older agent.
-    pub fn hold(&self) -> Result<(), NodeError> {
+    pub fn lock(&self) -> Result<(), NodeError> {
         let held = &self.keys.held;
         if held.contains(self.name) {
             return Ok(());
         }
         let login = self.login();
-        let mut ssh = self.ssh(login, &[]);
+        let mut ssh = self.ssh_command(login, &[]);
         ssh.arg(format!("hold {}", held.name()));
-        let mut ssh = piped(&mut ssh).spawn().map_err(NodeError::NoSsh)?;
+        let mut ssh = pipe_stdio(&mut ssh).spawn().map_err(NodeError::NoSsh)?;
         let mut answer = String::new();
         if let Some(output) = ssh.stdout.take() {
             // If the agent refuses, it exits without any output.
             let _ = BufReader::new(output).read_line(&mut answer);
         }
         if !answer.is_empty() {
-            held.add(self.name, Holding::new(ssh));
+            held.add(self.name, LockConnection::new(ssh));
             return Ok(());
         }
         let output = ssh.wait_with_output().map_err(NodeError::NoSsh)?;
-        match self.judge(login, &output) {
+        match self.check_output(login, &output) {
             Err(error) if error.is_unknown() => Ok(()),
             answer => answer.map(drop),
         }
@@ -157,20 +161,20 @@ impl<'a> RemoteNode<'a> {
 
     /// Locks the node again if the lock was lost, and returns its generations. The lock lasts from then on,
     /// or else the agent refuses all changes.
-    pub(crate) fn renew_hold(&self) -> Result<NodeState, NodeError> {
+    pub(crate) fn renew_lock(&self) -> Result<NodeState, NodeError> {
         let state = self.generations()?;
         let is_reported = state.is_held || state.protocol < STATES_PROTOCOL;
         if is_reported && self.keys.held.is_connected(self.name) {
             return Ok(state);
         }
-        self.keys.held.end(self.name);
-        self.hold()?;
+        self.keys.held.release(self.name);
+        self.lock()?;
         self.generations()
     }
 
-    /// Like [`Self::renew_hold`], but fails unless the node's generations are those of `planned`.
-    pub(crate) fn hold_unchanged(&self, planned: &NodeState) -> Result<(), NodeError> {
-        if planned.has_same_generations(&self.renew_hold()?) {
+    /// Like [`Self::renew_lock`], but fails unless the node's generations are those of `planned`.
+    pub(crate) fn lock_unchanged(&self, planned: &NodeState) -> Result<(), NodeError> {
+        if planned.has_same_generations(&self.renew_lock()?) {
             Ok(())
         } else {
             Err(NodeError::Changed(self.name.to_owned()))
@@ -178,41 +182,43 @@ impl<'a> RemoteNode<'a> {
     }
 
     pub fn boot_state(&self) -> Result<BootState, NodeError> {
-        let message = self.ask("running")?;
-        BootState::parse(&message).map_err(|source| self.wrong(source))
+        let message = self.request("running")?;
+        BootState::parse(&message).map_err(|source| self.reply_error(source))
     }
 
     /// Returns the node's state, without its boot partition's files and its users.
     pub fn health(&self) -> Result<NodeState, NodeError> {
-        let message = self.ask("health")?;
-        NodeState::parse(&message).map_err(|source| self.wrong(source))
+        let message = self.request("health")?;
+        NodeState::parse(&message).map_err(|source| self.reply_error(source))
     }
 
     /// Like [`Self::health`], but only the generations and their states are certain to be set.
     pub(crate) fn generations(&self) -> Result<NodeState, NodeError> {
-        match self.ask("generations") {
+        match self.request("generations") {
             Err(error) if error.is_unknown() => self.health(),
-            answer => NodeState::parse(&answer?).map_err(|source| self.wrong(source)),
+            answer => NodeState::parse(&answer?).map_err(|source| self.reply_error(source)),
         }
     }
 
     /// Returns the node's full state. This hashes its files, which takes a few seconds on a small
     /// board.
     pub fn state(&self) -> Result<NodeState, NodeError> {
-        let message = self.ask("state")?;
-        NodeState::parse(&message).map_err(|source| self.wrong(source))
+        let message = self.request("state")?;
+        NodeState::parse(&message).map_err(|source| self.reply_error(source))
     }
 
     /// Lists a layer on the boot partition: files with their digests, and symlinks with their
     /// targets.
     pub fn layer_digests(&self, layer: &str) -> Result<BTreeMap<String, String>, NodeError> {
-        Ok(state::sums(&self.ask(&format!("sums {layer}"))?))
+        Ok(state::parse_checksums(
+            &self.request(&format!("sums {layer}"))?,
+        ))
     }
 
     /// Returns the origin note of the etcd in a layer, or `None` if it has none or the agent is too
     /// old.
-    pub fn origin(&self, layer: &str, state: &NodeState) -> Result<Option<String>, NodeError> {
-        match self.ask(&format!("origin {layer}")) {
+    pub fn etcd_origin(&self, layer: &str, state: &NodeState) -> Result<Option<String>, NodeError> {
+        match self.request(&format!("origin {layer}")) {
             Err(error) if error.is_unmountable() && !error.is_layer_in_use(state) => Err(error),
             // Older agents fail if the layer has no note.
             Err(NodeError::Refused { .. }) if state.protocol < 3 => Ok(None),
@@ -222,7 +228,7 @@ impl<'a> RemoteNode<'a> {
 
     /// Returns the versions of the packages in a base layer, or `None` if the agent is too old.
     pub fn packages(&self, layer: &str) -> Result<Option<BTreeMap<String, String>>, NodeError> {
-        let list = match self.ask(&format!("packages {layer}")) {
+        let list = match self.request(&format!("packages {layer}")) {
             Err(error) if error.is_unknown() => return Ok(None),
             answer => answer?,
         };
@@ -241,16 +247,17 @@ impl<'a> RemoteNode<'a> {
             return Err(error);
         }
         let login = self.login();
-        let ssh = piped(self.ssh(login, &[]).arg(query.action())).spawn();
-        let ended = ssh.and_then(|ssh| query.stream(ssh, sink));
+        let ssh = pipe_stdio(self.ssh_command(login, &[]).arg(query.agent_action())).spawn();
+        let ended = ssh.and_then(|ssh| query.stream_entries(ssh, sink));
         let output = ended.map_err(NodeError::NoSsh)?;
-        output.map_or(Ok(()), |output| self.judge(login, &output).map(drop))
+        output.map_or(Ok(()), |output| self.check_output(login, &output).map(drop))
     }
 
     /// Uploads a file to the boot partition.
     pub fn upload(&self, path: &str, bytes: &[u8], progress: &Task) -> Result<(), NodeError> {
         let words = format!("put {path} {}", Digest::of(bytes));
-        self.send(&words, &mut &bytes[..], Some(progress)).map(drop)
+        self.send_input(&words, &mut &bytes[..], Some(progress))
+            .map(drop)
     }
 
     /// Asks which blocks of a new file the running generation already has.
@@ -261,12 +268,12 @@ impl<'a> RemoteNode<'a> {
         file: &Bytes,
     ) -> Result<Delta, NodeError> {
         let words = format!("match {} {}", role.name(), file.len());
-        let steps = self.send(&words, &mut index.to_string().as_bytes(), None)?;
-        Delta::new(&steps, file).ok_or_else(|| self.wrong(StateError(steps)))
+        let steps = self.send_input(&words, &mut index.to_string().as_bytes(), None)?;
+        Delta::new(&steps, file).ok_or_else(|| self.reply_error(StateError(steps)))
     }
 
     /// Like [`Self::upload`], but sends only the blocks that the node lacks.
-    pub fn assemble(
+    pub fn upload_delta(
         &self,
         path: &str,
         digest: Digest,
@@ -274,37 +281,39 @@ impl<'a> RemoteNode<'a> {
         progress: &Task,
     ) -> Result<(), NodeError> {
         let words = format!("assemble {path} {digest}");
-        self.send(&words, &mut delta, Some(progress)).map(drop)
+        self.send_input(&words, &mut delta, Some(progress))
+            .map(drop)
     }
 
     /// Removes the remains of interrupted uploads. Every agent does that before an upload, and this
     /// one stores nothing, because it has no valid digest.
     pub fn remove_leftovers(&self) -> Result<(), NodeError> {
-        match self.ask("put store/nothing -") {
+        match self.request("put store/nothing -") {
             Err(NodeError::Refused { .. }) => Ok(()),
             answer => answer.map(drop),
         }
     }
 
     /// Replaces the boot loader, or the db that it enrols.
-    pub fn replace(&self, path: &str, bytes: &[u8]) -> Result<(), NodeError> {
+    pub fn replace_file(&self, path: &str, bytes: &[u8]) -> Result<(), NodeError> {
         let words = format!("replace {path} {}", Digest::of(bytes));
-        self.send(&words, &mut &bytes[..], None).map(drop)
+        self.send_input(&words, &mut &bytes[..], None).map(drop)
     }
 
     /// Writes a signed update to the firmware's db.
-    pub fn enrol(&self, kind: DbUpdate, update: &[u8]) -> Result<(), NodeError> {
+    pub fn enrol_db(&self, kind: DbUpdate, update: &[u8]) -> Result<(), NodeError> {
         let words = match kind {
             DbUpdate::TrustNew => "enrol more",
             DbUpdate::RevokeOld => "enrol last",
         };
-        self.send(words, &mut &update[..], None).map(drop)
+        self.send_input(words, &mut &update[..], None).map(drop)
     }
 
     /// Uploads a generation's file list.
-    pub fn list(&self, number: u32, text: &str) -> Result<(), NodeError> {
+    pub fn upload_list(&self, number: u32, text: &str) -> Result<(), NodeError> {
         let words = format!("list {number} {}", Digest::of(text.as_bytes()));
-        self.send(&words, &mut text.as_bytes(), None).map(drop)
+        self.send_input(&words, &mut text.as_bytes(), None)
+            .map(drop)
     }
 
     /// Selects the generation for the next boot. `entry` is its boot loader entry.
@@ -318,32 +327,35 @@ impl<'a> RemoteNode<'a> {
             BootAttempts::Some(_) => "try",
             BootAttempts::Unlimited => "take",
         };
-        self.send(&format!("{verb} {number}"), &mut entry.as_bytes(), None)
+        self.send_input(&format!("{verb} {number}"), &mut entry.as_bytes(), None)
             .map(drop)
     }
 
     /// Removes all generations except `numbers`.
     pub fn prune_generations(&self, numbers: &[u32]) -> Result<(), NodeError> {
         let numbers: Vec<String> = numbers.iter().map(u32::to_string).collect();
-        self.ask(&format!("keep {}", numbers.join(" "))).map(drop)
+        self.request(&format!("keep {}", numbers.join(" ")))
+            .map(drop)
     }
 
     /// Advances the node's clock if certificates issued at `to` would not be valid there yet.
     pub fn advance_clock(&self, to: Epoch) -> Result<(), NodeError> {
-        self.ask(&format!("clock {}", to.seconds())).map(drop)
+        self.request(&format!("clock {}", to.seconds())).map(drop)
     }
 
     /// Copies files from a layer into the running system, which then counts as generation `number`.
-    pub fn apply(&self, number: u32, layer: &str, paths: &[String]) -> Result<(), NodeError> {
+    pub fn apply_files(&self, number: u32, layer: &str, paths: &[String]) -> Result<(), NodeError> {
         let lines: String = paths.iter().map(|path| format!("{path}\n")).collect();
         let words = format!("apply {number} {layer}");
-        self.send(&words, &mut lines.as_bytes(), None).map(drop)
+        self.send_input(&words, &mut lines.as_bytes(), None)
+            .map(drop)
     }
 
     /// Restarts etcd with the applied files. Unless the running generation is confirmed within
     /// `trial`, the node reboots into the previous one.
     pub fn restart_etcd(&self, trial: Duration) -> Result<(), NodeError> {
-        self.ask(&format!("again {}", trial.as_secs())).map(drop)
+        self.request(&format!("again {}", trial.as_secs()))
+            .map(drop)
     }
 
     /// Uploads a snapshot into the first of the member's directories, and runs `command` to restore
@@ -356,29 +368,30 @@ impl<'a> RemoteNode<'a> {
         progress: &Task,
     ) -> Result<(), NodeError> {
         let RestoreSpec { mark, size, dirs } = restored;
-        let words = format!("restore {mark} {size} {}", join(dirs));
+        let words = format!("restore {mark} {size} {}", join_dirs(dirs));
         let line = format!("{command}\n");
         let mut input = line.as_bytes().chain(snapshot);
-        self.send(&words, &mut input, Some(progress)).map(drop)
+        self.send_input(&words, &mut input, Some(progress))
+            .map(drop)
     }
 
     pub fn stop_etcd(&self) -> Result<(), NodeError> {
-        self.ask("stop").map(drop)
+        self.request("stop").map(drop)
     }
 
     /// Starts the member with the restored data. The previous data is moved to `before-MARK` in its
     /// directories.
-    pub fn start_restored_etcd(&self, mark: Mark, dirs: &[&TreePath]) -> Result<(), NodeError> {
-        self.begin("begin-restored", mark, dirs)
+    pub fn start_restored_etcd(&self, mark: DataTag, dirs: &[&TreePath]) -> Result<(), NodeError> {
+        self.start_etcd("begin-restored", mark, dirs)
     }
 
     /// Like [`Self::start_restored_etcd`], without any data.
-    pub fn start_empty_etcd(&self, mark: Mark, dirs: &[&TreePath]) -> Result<(), NodeError> {
-        self.begin("begin-empty", mark, dirs)
+    pub fn start_empty_etcd(&self, mark: DataTag, dirs: &[&TreePath]) -> Result<(), NodeError> {
+        self.start_etcd("begin-empty", mark, dirs)
     }
 
-    fn begin(&self, action: &str, mark: Mark, dirs: &[&TreePath]) -> Result<(), NodeError> {
-        let ask = |action| self.ask(&format!("{action} {mark} {}", join(dirs)));
+    fn start_etcd(&self, action: &str, mark: DataTag, dirs: &[&TreePath]) -> Result<(), NodeError> {
+        let ask = |action| self.request(&format!("{action} {mark} {}", join_dirs(dirs)));
         match ask(action) {
             Err(error) if error.is_unknown() => ask("begin").map(drop),
             answer => answer.map(drop),
@@ -390,27 +403,27 @@ impl<'a> RemoteNode<'a> {
     }
 
     /// Returns an ssh command with this node's options, up to its destination.
-    fn ssh(&self, login: Login, options: &[&str]) -> Command {
+    fn ssh_command(&self, login: Login, options: &[&str]) -> Command {
         let mut ssh = Command::new("ssh");
         // Keep Ctrl-C from reaching ssh. The agent then sees its input end early, and discards the
         // partial upload.
         ssh.process_group(0);
-        ssh.args(self.keys.options(self.name));
+        ssh.args(self.keys.ssh_options(self.name));
         ssh.args(["-p", &login.address.port().to_string()]);
         ssh.args(options);
         ssh.arg(format!("{}@{}", login.user, login.address.ip()));
         ssh
     }
 
-    fn wrong(&self, source: StateError) -> NodeError {
+    fn reply_error(&self, source: StateError) -> NodeError {
         NodeError::Answer {
             node: self.name.to_owned(),
             source,
         }
     }
 
-    fn ask(&self, words: &str) -> Result<String, NodeError> {
-        let send = || self.send(words, &mut io::empty(), None);
+    fn request(&self, words: &str) -> Result<String, NodeError> {
+        let send = || self.send_input(words, &mut io::empty(), None);
         // The running generation may differ from the recipe in which user name it accepts.
         // After a hang-up the action may have run, so only queries are repeated.
         let is_query = matches!(
@@ -432,31 +445,31 @@ impl<'a> RemoteNode<'a> {
         }
     }
 
-    fn send(
+    fn send_input(
         &self,
         words: &str,
         input: &mut dyn Read,
         progress: Option<&Task>,
     ) -> Result<String, NodeError> {
         let login = self.login();
-        self.judge(login, &self.call(login, words, input, progress)?)
+        self.check_output(login, &self.run_ssh(login, words, input, progress)?)
     }
 
-    fn call(
+    fn run_ssh(
         &self,
         login: Login,
         words: &str,
         input: &mut dyn Read,
         progress: Option<&Task>,
     ) -> Result<Output, NodeError> {
-        let mut ssh = self.ssh(login, &[]);
+        let mut ssh = self.ssh_command(login, &[]);
         let held = &self.keys.held;
         if held.contains(self.name) {
             ssh.arg(format!("as {} {words}", held.name()));
         } else {
             ssh.arg(words);
         };
-        let mut child = piped(&mut ssh).spawn().map_err(NodeError::NoSsh)?;
+        let mut child = pipe_stdio(&mut ssh).spawn().map_err(NodeError::NoSsh)?;
         if let Some(mut stdin) = child.stdin.take() {
             let mut piece = vec![0; CHUNK_SIZE];
             loop {
@@ -473,7 +486,7 @@ impl<'a> RemoteNode<'a> {
         child.wait_with_output().map_err(NodeError::NoSsh)
     }
 
-    fn judge(&self, login: Login, output: &Output) -> Result<String, NodeError> {
+    fn check_output(&self, login: Login, output: &Output) -> Result<String, NodeError> {
         let stderr = String::from_utf8_lossy(&output.stderr);
         let message = protocol::error_message(&stderr).to_owned();
         let node = self.name.to_owned();
@@ -489,7 +502,7 @@ impl<'a> RemoteNode<'a> {
             }
             status => Err(NodeError::Refused {
                 node,
-                kind: Refusal::classify(status, &stderr),
+                kind: AgentErrorKind::classify(status, &stderr),
                 message,
             }),
         }

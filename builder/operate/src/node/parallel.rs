@@ -1,12 +1,12 @@
 //! Queries several nodes at once.
 
-use super::{NodeError, NodeState, Problem, ProblemKind, RemoteNode, SshKeys};
-use crate::addresses::Addresses;
+use super::{NodeError, NodeProblem, NodeState, ProblemKind, RemoteNode, SshKeys};
+use crate::addresses::ClusterAddresses;
 use std::collections::BTreeMap;
 use std::panic::resume_unwind;
 
 /// Returns the answers in the order of `nodes`.
-pub(crate) fn ask_each<'a, N: Sync, T: Send>(
+pub(crate) fn query_each<'a, N: Sync, T: Send>(
     nodes: &'a [N],
     ask: impl Fn(&'a N) -> T + Sync,
 ) -> Vec<T> {
@@ -20,8 +20,8 @@ pub(crate) fn ask_each<'a, N: Sync, T: Send>(
 }
 
 /// Returns each node's state with its problems and its data in RAM, or the reason why it does not respond.
-pub fn healths(
-    addresses: &Addresses,
+pub fn query_health(
+    addresses: &ClusterAddresses,
     keys: &SshKeys,
     disposable: &[String],
 ) -> BTreeMap<String, Result<NodeState, String>> {
@@ -33,12 +33,14 @@ pub fn healths(
             Ok(found) => state.data_in_ram = found,
             Err(error) => {
                 let why = format!("cannot look for data in RAM: {}", error.reason());
-                state.problems.push(Problem::new(ProblemKind::System, why));
+                state
+                    .problems
+                    .push(NodeProblem::new(ProblemKind::System, why));
             }
         }
         Ok(state)
     };
-    let names: Vec<String> = addresses.nodes().map(str::to_owned).collect();
-    let answers = ask_each(&names, |name| health(name).map_err(|error| error.reason()));
+    let names: Vec<String> = addresses.node_names().map(str::to_owned).collect();
+    let answers = query_each(&names, |name| health(name).map_err(|error| error.reason()));
     names.into_iter().zip(answers).collect()
 }

@@ -50,7 +50,7 @@ impl ProblemKind {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Problem {
+pub struct NodeProblem {
     pub kind: ProblemKind,
     /// The unit, the check's command, or a description.
     pub subject: String,
@@ -58,7 +58,7 @@ pub struct Problem {
     pub output: Vec<String>,
 }
 
-impl Problem {
+impl NodeProblem {
     pub fn new(kind: ProblemKind, subject: impl Into<String>) -> Self {
         Self {
             kind,
@@ -101,7 +101,7 @@ impl Problem {
     }
 }
 
-impl fmt::Display for Problem {
+impl fmt::Display for NodeProblem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let subject = Untrusted(&self.subject);
         match self.kind {
@@ -120,12 +120,14 @@ mod tests {
 
     #[test]
     fn unit_is_the_same_problem_whether_failed_or_restarting() {
-        let known = Problem::parse_list("failed a.service\noutput no such file\ncheck b.service\n");
+        let known =
+            NodeProblem::parse_list("failed a.service\noutput no such file\ncheck b.service\n");
         assert_eq!(
             known[0].with_output(),
             "a.service has failed\n  no such file"
         );
-        let now = Problem::parse_list("restarting a.service\nrestarting b.service\nfan too hot\n");
+        let now =
+            NodeProblem::parse_list("restarting a.service\nrestarting b.service\nfan too hot\n");
         let is_known: Vec<bool> = now.iter().map(|it| it.is_among(&known)).collect();
         assert_eq!(is_known, [true, false, false]);
     }

@@ -59,7 +59,7 @@ pub enum DbUpdate {
 
 impl Protection {
     /// Parses a line of the agent's output. Returns `None` if it is a known line but malformed.
-    pub(super) fn read(&mut self, words: &[&str]) -> Option<()> {
+    pub(super) fn parse_line(&mut self, words: &[&str]) -> Option<()> {
         match *words {
             ["secure-boot", state] => self.secure_boot = Some(state == "on"),
             ["signer", digest] => self.signer = Some(digest.parse().ok()?),
@@ -114,7 +114,7 @@ impl Protection {
 }
 
 /// Returns the directory for layers that contain a node's keys.
-pub(crate) const fn own_directory(encryption: Encryption) -> &'static str {
+pub(crate) const fn node_layer_dir(encryption: Encryption) -> &'static str {
     match encryption {
         Encryption::No => STORE,
         Encryption::Key | Encryption::Tpm2 => PRIVATE,

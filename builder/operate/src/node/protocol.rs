@@ -18,7 +18,7 @@ const LEGACY_BUSY: &str = "is changing this node";
 
 /// The kind of error reported by an agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Refusal {
+pub enum AgentErrorKind {
     /// The agent is too old to support the action.
     UnknownAction,
     /// Another process holds the node's lock.
@@ -28,7 +28,7 @@ pub enum Refusal {
     Other,
 }
 
-impl Refusal {
+impl AgentErrorKind {
     /// Classifies a failed call by its exit status and standard error.
     pub fn classify(status: Option<i32>, stderr: &str) -> Self {
         if stderr.lines().any(is_version_line) {
@@ -76,11 +76,14 @@ mod tests {
 
     #[test]
     fn versioned_agent_errors_are_classified_by_exit_status() {
-        let classify = |status, text| Refusal::classify(Some(status), text);
+        let classify = |status, text| AgentErrorKind::classify(Some(status), text);
         let from_etcdutl = "protocol 1\nError: unknown command \"restore\"\n";
-        assert_eq!(classify(1, from_etcdutl), Refusal::Other);
-        assert_eq!(classify(64, "protocol 2\nno\n"), Refusal::UnknownAction);
-        assert_eq!(classify(75, "protocol 2\nno\n"), Refusal::Busy);
+        assert_eq!(classify(1, from_etcdutl), AgentErrorKind::Other);
+        assert_eq!(
+            classify(64, "protocol 2\nno\n"),
+            AgentErrorKind::UnknownAction
+        );
+        assert_eq!(classify(75, "protocol 2\nno\n"), AgentErrorKind::Busy);
     }
 
     #[test]

@@ -40,7 +40,9 @@ impl SigningSocket {
                 }
                 let agent = Arc::clone(&agent);
                 // A client that disconnects during a request needs no reply.
-                std::thread::spawn(move || stream.and_then(|stream| serve(&agent, stream)));
+                std::thread::spawn(move || {
+                    stream.and_then(|stream| serve_connection(&agent, stream))
+                });
             }
         });
         Ok(Self { socket, has_ended })
@@ -59,7 +61,7 @@ impl Drop for SigningSocket {
     }
 }
 
-fn serve(agent: &SshAgent, mut stream: UnixStream) -> io::Result<()> {
+fn serve_connection(agent: &SshAgent, mut stream: UnixStream) -> io::Result<()> {
     stream.set_read_timeout(Some(IDLE_TIMEOUT))?;
     loop {
         let mut length = [0; 4];

@@ -22,7 +22,7 @@ pub struct LastSnapshot {
 
 impl NodeSnapshots {
     /// Parses the line `snapshot KEY VALUE`.
-    pub(super) fn read(&mut self, key: &str, value: &str) {
+    pub(super) fn parse_line(&mut self, key: &str, value: &str) {
         let age = value.parse().ok();
         match (key, value) {
             ("every", "hourly") => self.interval = Some(HOUR),

@@ -40,7 +40,7 @@ pub struct EtcdDisk {
 
 impl NodeSpace {
     /// Parses one of the agent's lines. Returns `None` if it is malformed.
-    pub(super) fn read(&mut self, words: &[&str]) -> Option<()> {
+    pub(super) fn parse_line(&mut self, words: &[&str]) -> Option<()> {
         match *words {
             ["inodes", total, free] => self.inodes = (total.parse().ok()?, free.parse().ok()?),
             ["etcd-quota", bytes, _, limit] => {

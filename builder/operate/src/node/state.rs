@@ -2,8 +2,8 @@
 
 use super::data_in_ram::DataInRam;
 use super::disks::NodeDisk;
-use super::generation::{FirstBoot, Generation, GenerationState, Loader};
-use super::problem::Problem;
+use super::generation::{BootSelector, FirstBoot, Generation, GenerationState};
+use super::problem::NodeProblem;
 use super::protection::Protection;
 use super::snapshots::NodeSnapshots;
 use super::space::NodeSpace;
@@ -42,7 +42,7 @@ pub struct NodeState {
     pub on_trial: bool,
     /// Set if that trial is the first boot of a generation that was confirmed without a reboot.
     pub first_boot: Option<FirstBoot>,
-    /// Older agents leave it to the client to work out: see [`Self::next`].
+    /// Older agents leave it to the client to work out: see [`Self::next_to_boot`].
     pub(crate) reported_next: Option<u32>,
     /// Whether this process still holds the node's lock. Older agents do not report it.
     pub(crate) is_held: bool,
@@ -53,16 +53,16 @@ pub struct NodeState {
     pub applying: Option<u32>,
     /// Whether a rollout has begun on the node and not finished.
     pub in_rollout: bool,
-    /// Only [`super::healths`] asks for them, because that runs the recipe's checks.
-    pub problems: Vec<Problem>,
-    /// Only [`super::healths`] asks for it.
+    /// Only [`super::query_health`] asks for them, because that runs the recipe's checks.
+    pub problems: Vec<NodeProblem>,
+    /// Only [`super::query_health`] asks for it.
     pub data_in_ram: Vec<DataInRam>,
     pub kernel: String,
     /// Free bytes on the boot partition.
     pub free: u64,
     /// Bytes of interrupted uploads, which the next write frees. Older agents do not report them.
     pub leftovers: Option<u64>,
-    pub loader: Loader,
+    pub loader: BootSelector,
     pub protection: Protection,
     /// All generations on the boot partition, by number.
     pub generations: BTreeMap<u32, Generation>,
@@ -166,10 +166,10 @@ impl NodeState {
                 ["free", _] => state.free = number(1).ok_or_else(wrong)?,
                 ["leftovers", _] => state.leftovers = number(1),
                 ["booted", generation] => state.booted = generation.parse().ok(),
-                ["loader", loader] => state.loader = Loader::parse(loader),
+                ["loader", loader] => state.loader = BootSelector::parse(loader),
                 ["entry", name, ref options @ ..] => {
                     // Older agents do not name the loader, but only systemd-boot has entries.
-                    state.loader = Loader::SystemdBoot;
+                    state.loader = BootSelector::SystemdBoot;
                     // Ignore entries that imgbuild did not create.
                     if let Some((generation, tries)) = parse_entry_name(name) {
                         entries.push((generation, tries, options.join(" ")));
@@ -230,7 +230,7 @@ impl NodeState {
                 ["certificates-until", _] => state.certificates_until = time(),
                 // The node layer and an automatic update each have one.
                 ["packages-locked", _] => state.packages_locked = state.packages_locked.max(time()),
-                ["snapshot", key, value] => state.snapshots.read(key, value),
+                ["snapshot", key, value] => state.snapshots.parse_line(key, value),
                 ["data-disk", ref rest @ ..] => {
                     let disk = NodeDisk::parse_words(rest).ok_or_else(wrong)?;
                     state.data_disks.push(disk);
@@ -242,7 +242,7 @@ impl NodeState {
                     state.state = (number(1).unwrap_or(0), number(2).unwrap_or(0));
                 }
                 ["inodes" | "etcd-quota" | "etcd-disk", ..] => {
-                    state.space.read(&words).ok_or_else(wrong)?;
+                    state.space.parse_line(&words).ok_or_else(wrong)?;
                 }
                 ["failed", unit] => {
                     state.failed.insert(unit.to_owned());
@@ -251,10 +251,10 @@ impl NodeState {
                     state.kept.insert(path.join(" "));
                 }
                 ["written", _] => state.written = number(1).unwrap_or(0),
-                _ => state.protection.read(&words).ok_or_else(wrong)?,
+                _ => state.protection.parse_line(&words).ok_or_else(wrong)?,
             }
         }
-        parts.insert(0, state.first());
+        parts.insert(0, state.factory_files());
         for (number, parts) in parts {
             let entry = entries.iter().find(|(of, ..)| *of == number);
             let tries = entry.map(|(_, tries, _)| *tries);
@@ -298,7 +298,7 @@ impl NodeState {
     }
 
     /// Returns the files of the flashed image, with the layers sorted by name.
-    fn first(&self) -> Vec<(FileRole, Digest, String)> {
+    fn factory_files(&self) -> Vec<(FileRole, Digest, String)> {
         let mut parts: Vec<_> = self
             .files
             .iter()
@@ -320,7 +320,7 @@ fn parse_arch(name: &str) -> Option<Arch> {
 }
 
 /// Parses the output of the `sums` command: digests of files and targets of symlinks, by path.
-pub(super) fn sums(text: &str) -> BTreeMap<String, String> {
+pub(super) fn parse_checksums(text: &str) -> BTreeMap<String, String> {
     text.lines()
         .filter_map(|line| {
             let (first, rest) = line.split_once(' ')?;
@@ -351,7 +351,7 @@ mod tests {
              part 3.part layer {own} x\nuser 0 root\nMemTotal 4\nsomething new\n"
         );
         let state = NodeState::parse(&text).unwrap();
-        assert!(state.on_trial && state.loader == Loader::SystemdBoot);
+        assert!(state.on_trial && state.loader == BootSelector::SystemdBoot);
         assert_eq!((state.running, state.free, state.memory.0), (2, 1000, 4));
         let second = &state.generations[&2];
         assert_eq!(second.tries, Some(BootAttempts::Some(2)));
@@ -385,15 +385,18 @@ mod tests {
             "running 2\nloader systemd-boot\n{factory}{entries}{}part 2 back - -\n",
             lists(&[1, 2, 3])
         ));
-        assert_eq!((uefi.fallback(2), uefi.fallback(1)), (Some(1), None));
+        assert_eq!(
+            (uefi.fallback_generation(2), uefi.fallback_generation(1)),
+            (Some(1), None)
+        );
         assert!(uefi.generations[&2].is_rollback && !uefi.generations[&1].is_rollback);
         let pi = state(format!(
             "running 2\nchosen 2 2 0\n{factory}{}",
             lists(&[1, 2])
         ));
-        assert_eq!(pi.fallback(2), Some(1));
+        assert_eq!(pi.fallback_generation(2), Some(1));
         let first = state(format!("running 1\nchosen 1 1 0\n{factory}{}", lists(&[1])));
-        assert_eq!(first.fallback(1), None);
+        assert_eq!(first.fallback_generation(1), None);
     }
 
     #[test]
@@ -414,13 +417,22 @@ mod tests {
         };
         let [base, etcd, own] = ["layers/00-base", "layers/10-etcd", "layers/20-own"];
         let four = ["store/base", "store/modules", etcd, own];
-        assert_eq!(state(&[base, etcd, own], &[&four]).fallback(1), Some(0));
+        assert_eq!(
+            state(&[base, etcd, own], &[&four]).fallback_generation(1),
+            Some(0)
+        );
         let three = ["store/old", etcd, own];
-        assert_eq!(state(&[etcd, own], &[&three, &four]).fallback(2), Some(1));
+        assert_eq!(
+            state(&[etcd, own], &[&three, &four]).fallback_generation(2),
+            Some(1)
+        );
         // Generation 0 was discarded and lost its base or etcd layer.
-        assert_eq!(state(&[etcd, own], &[&four]).fallback(1), None);
+        assert_eq!(state(&[etcd, own], &[&four]).fallback_generation(1), None);
         let upgraded = [base, "store/etcd", own];
-        assert_eq!(state(&[base, own], &[&upgraded]).fallback(1), None);
+        assert_eq!(
+            state(&[base, own], &[&upgraded]).fallback_generation(1),
+            None
+        );
     }
 
     #[test]
@@ -460,7 +472,11 @@ mod tests {
             d = Digest::of(b"")
         ))
         .unwrap();
-        assert_eq!(state.fallback(1), None, "the other one has failed");
+        assert_eq!(
+            state.fallback_generation(1),
+            None,
+            "the other one has failed"
+        );
         let generations = state.generations;
         assert_eq!(generations[&1].tries, Some(BootAttempts::Unlimited));
         assert_eq!(generations[&2].tries, Some(BootAttempts::Some(0)));

@@ -5,22 +5,27 @@ use std::time::Duration;
 
 impl RemoteNode<'_> {
     /// Lists the contents of a generation's node layers.
-    pub(crate) fn own_files(&self, generation: &Generation) -> Result<LayerEntries, NodeError> {
+    pub(crate) fn node_layer_entries(
+        &self,
+        generation: &Generation,
+    ) -> Result<LayerEntries, NodeError> {
         let mut entries = LayerEntries::default();
-        let (_, own) = generation.split();
+        let (_, own) = generation.split_shared();
         for (.., path) in own {
-            entries.stack(self.entries(path)?);
+            entries.add_upper_layer(self.layer_entries(path)?);
         }
         Ok(entries)
     }
 
-    fn entries(&self, layer: &str) -> Result<LayerEntries, NodeError> {
+    fn layer_entries(&self, layer: &str) -> Result<LayerEntries, NodeError> {
         let action = format!("entries {layer}");
-        match self.ask(&action) {
+        match self.request(&action) {
             Err(error) if error.is_unknown() => {
-                self.layer_digests(layer).map(LayerEntries::of_sums)
+                self.layer_digests(layer).map(LayerEntries::from_checksums)
             }
-            answer => LayerEntries::parse(&answer?).ok_or_else(|| self.wrong(StateError(action))),
+            answer => {
+                LayerEntries::parse(&answer?).ok_or_else(|| self.reply_error(StateError(action)))
+            }
         }
     }
 
@@ -33,6 +38,7 @@ impl RemoteNode<'_> {
         orders: &str,
     ) -> Result<(), NodeError> {
         let action = format!("switch {number} {}", trial.as_secs());
-        self.send(&action, &mut orders.as_bytes(), None).map(drop)
+        self.send_input(&action, &mut orders.as_bytes(), None)
+            .map(drop)
     }
 }

@@ -94,7 +94,7 @@ impl WorkDir {
     }
 
     /// Returns an error with the last line that the program has printed.
-    fn failure(&self, what: &str) -> AnyError {
+    fn error_from_log(&self, what: &str) -> AnyError {
         let log = fs_err::read_to_string(self.path.join("log")).unwrap_or_default();
         let last = log.lines().next_back().unwrap_or("no error message");
         Failure::Other.error(format!("{what}: {}", Untrusted(last)))
@@ -139,7 +139,7 @@ impl LocalEtcd {
         io::copy(snapshot, &mut fs_err::File::create(&copy)?)?;
         etcdutl.args(["snapshot", "restore", "snapshot"]);
         if !dir.spawn(&mut etcdutl)?.wait()?.success() {
-            return Err(dir.failure("etcdutl failed"));
+            return Err(dir.error_from_log("etcdutl failed"));
         }
         fs_err::remove_file(copy)?;
 
@@ -168,7 +168,7 @@ impl LocalEtcd {
             match self.client.alarms(&self.at) {
                 Ok(alarms) => break alarms,
                 Err(_) if !self.process.is_running() => {
-                    return Err(self.dir.failure("etcd exited"));
+                    return Err(self.dir.error_from_log("etcd exited"));
                 }
                 Err(error) if Instant::now() > deadline => return Err(error.into()),
                 Err(_) => std::thread::sleep(POLL_INTERVAL),

@@ -13,14 +13,14 @@ pub use stale_keys::DroppedKeys;
 
 use crate::backup;
 use crate::cluster_access::ClusterAccess;
-use crate::defrag::disarm_restored;
+use crate::defrag::clear_restored_alarms;
 use crate::interrupted_restore::InterruptedRestore;
 use crate::leadership::retry_until_settled;
-use crate::node::{FIRST_BOOT_TIMEOUT, Mark, NodeError, RemoteNode, RestoreSpec};
+use crate::node::{DataTag, FIRST_BOOT_TIMEOUT, NodeError, RemoteNode, RestoreSpec};
 use crate::snapshot::{self, OpenSnapshot};
-use crate::stage::Report;
+use crate::stage::StageCallback;
 use crate::survey::Survey;
-use crate::unfinished::Unfinished;
+use crate::unfinished::OperationGuard;
 use imgbuild_base::{AnyError, Events, Failure, TreePath, event::Unit, with_causes};
 use imgbuild_cluster::{config::peer_urls, directories, log_dir};
 use imgbuild_engine::project::request::BuildRequest;
@@ -41,7 +41,7 @@ pub enum RestoreSource<'a> {
 }
 
 /// A member's node, which this process holds.
-struct HeldMember<'a> {
+struct LockedMember<'a> {
     node: MemberNode<'a>,
     agent: RemoteNode<'a>,
     dirs: Vec<&'a TreePath>,
@@ -53,7 +53,7 @@ pub fn run(
     request: &BuildRequest,
     source: RestoreSource<'_>,
     without: Option<&[KeyGlob]>,
-    report: Report<'_>,
+    report: StageCallback<'_>,
 ) -> Result<DroppedKeys, AnyError> {
     let events = &request.events;
     let cluster = ClusterAccess::find(request)?;
@@ -67,38 +67,40 @@ pub fn run(
         }
     };
 
-    let unfinished = Unfinished::begin();
-    unfinished.now("the cluster has not changed");
-    verify(&mut snapshot)?;
-    let mut members = hold_members(request, &cluster)?;
+    let unfinished = OperationGuard::begin();
+    unfinished.set_current_state("the cluster has not changed");
+    verify_snapshot(&mut snapshot)?;
+    let mut members = lock_members(request, &cluster)?;
     local_etcd::remove_leftovers(&request.out)?;
     let dropped = match without {
         None => DroppedKeys::default(),
         Some(globs) => stale_keys::remove(request, &before, globs, &mut snapshot.content)
-            .map_err(cannot_edit)?,
+            .map_err(edit_error)?,
     };
-    let mark = Mark::now();
+    let mark = DataTag::now();
     for member in &members {
-        prepare(request, member, &mut snapshot, mark)?;
+        stage_snapshot(request, member, &mut snapshot, mark)?;
     }
 
     interrupted.begin(&snapshot.path, survivor.as_ref())?;
-    unfinished.now("not all members have switched to the restored data");
+    unfinished.set_current_state("not all members have switched to the restored data");
     if let Some(survivor) = &survivor {
         // While it runs, members with blank disks do not form an empty cluster.
         members.sort_by_key(|member| member.agent.name != survivor.name);
     }
-    switch(&members, mark, events).map_err(|error| cannot_switch(&error, &snapshot.path))?;
+    switch_to_restored(&members, mark, events)
+        .map_err(|error| switch_error(&error, &snapshot.path))?;
 
-    unfinished.now("all members have started from the snapshot and are forming a cluster");
+    unfinished
+        .set_current_state("all members have started from the snapshot and are forming a cluster");
     wait_for_cluster(request, &cluster, &before, &snapshot.path)?;
     // The snapshot may contain alarms of members that no longer exist.
-    disarm_restored(&cluster.client, &cluster.addresses.members)?;
+    clear_restored_alarms(&cluster.client, &cluster.addresses.members)?;
     interrupted.end()?;
     Ok(dropped)
 }
 
-fn verify(snapshot: &mut OpenSnapshot) -> Result<(), AnyError> {
+fn verify_snapshot(snapshot: &mut OpenSnapshot) -> Result<(), AnyError> {
     snapshot::check(&mut snapshot.content)?.map(drop).ok_or_else(|| {
         Failure::Verify.error(format!(
             "{} is not a snapshot or is damaged: its SHA-256 does not match the one at the end of the file",
@@ -107,40 +109,40 @@ fn verify(snapshot: &mut OpenSnapshot) -> Result<(), AnyError> {
     })
 }
 
-fn hold_members<'a>(
+fn lock_members<'a>(
     request: &'a BuildRequest,
     cluster: &'a ClusterAccess,
-) -> Result<Vec<HeldMember<'a>>, NodeError> {
+) -> Result<Vec<LockedMember<'a>>, NodeError> {
     let hold = |node: MemberNode<'a>| {
         let agent = RemoteNode::find(node.node.name.as_str(), &cluster.addresses, &cluster.keys)?;
-        agent.wait(FIRST_BOOT_TIMEOUT, &request.events)?;
-        agent.hold()?;
+        agent.wait_for_agent(FIRST_BOOT_TIMEOUT, &request.events)?;
+        agent.lock()?;
         let dirs = directories(node.etcd).collect();
-        Ok(HeldMember { node, agent, dirs })
+        Ok(LockedMember { node, agent, dirs })
     };
     request.project.recipe.members().map(hold).collect()
 }
 
-fn cannot_edit(error: AnyError) -> AnyError {
+fn edit_error(error: AnyError) -> AnyError {
     error
         .while_doing("running etcd on this machine to apply `snapshots.restore_without`")
         .hint("the cluster has not changed. To restore all keys, including stale ones, pass --keep-all")
 }
 
 /// Restores the snapshot next to a member's current data.
-fn prepare(
+fn stage_snapshot(
     request: &BuildRequest,
-    member: &HeldMember<'_>,
+    member: &LockedMember<'_>,
     snapshot: &mut OpenSnapshot,
-    mark: Mark,
+    mark: DataTag,
 ) -> Result<(), AnyError> {
-    let HeldMember { node, agent, dirs } = member;
+    let LockedMember { node, agent, dirs } = member;
     let content = &mut snapshot.content;
     let size = content.metadata()?.len();
     content.rewind()?;
     let what = format!("restoring on {}", node.name);
     let task = request.events.start(what, Some(size), Unit::Bytes);
-    let command = command(&request.project.recipe, *node, mark);
+    let command = restore_command(&request.project.recipe, *node, mark);
     agent
         .restore(RestoreSpec { mark, size, dirs }, &command, content, &task)
         .map_err(|error| {
@@ -154,13 +156,17 @@ fn prepare(
 }
 
 /// Restarts all members with the restored data. The first one stops last, and starts first.
-fn switch(members: &[HeldMember<'_>], mark: Mark, events: &Events) -> Result<(), NodeError> {
-    for HeldMember { node, agent, .. } in members.iter().rev() {
+fn switch_to_restored(
+    members: &[LockedMember<'_>],
+    mark: DataTag,
+    events: &Events,
+) -> Result<(), NodeError> {
+    for LockedMember { node, agent, .. } in members.iter().rev() {
         let task = events.start(format!("stopping etcd on {}", node.name), None, Unit::Items);
         agent.stop_etcd()?;
         task.done();
     }
-    for HeldMember { node, agent, dirs } in members {
+    for LockedMember { node, agent, dirs } in members {
         let what = format!("starting etcd on {} with the restored data", node.name);
         let task = events.start(what, None, Unit::Items);
         agent.start_restored_etcd(mark, dirs)?;
@@ -169,7 +175,7 @@ fn switch(members: &[HeldMember<'_>], mark: Mark, events: &Events) -> Result<(),
     Ok(())
 }
 
-fn cannot_switch(error: &NodeError, file: &Path) -> AnyError {
+fn switch_error(error: &NodeError, file: &Path) -> AnyError {
     let cause = with_causes(error);
     let text = format!("not all members have switched to the restored data: {cause}");
     Failure::Cluster.error(text).hint(format!(
@@ -193,14 +199,14 @@ fn wait_for_cluster(
     // Only the outer error is retried.
     retry_until_settled(|| {
         let survey = Survey::take(&cluster.client, &cluster.addresses.members);
-        if let Some(name) = not_restored(before, &survey) {
+        if let Some(name) = find_unrestored_member(before, &survey) {
             let text = format!("{name} has started without the restored data");
             return Ok(Err(Failure::Cluster.error(text).hint(format!(
                 "check its disk, then run `imgbuild restore NAME {}`",
                 file.display()
             ))));
         }
-        if survey.voters().filter(|voter| voter.serves()).count() == all {
+        if survey.voters().filter(|voter| voter.is_serving()).count() == all {
             return Ok(Ok(()));
         }
         let text = "the members have started with the restored data, but not all are healthy yet";
@@ -213,7 +219,7 @@ fn wait_for_cluster(
 }
 
 /// Finds a member that is still in a former cluster, or has started without any data.
-fn not_restored<'a>(before: &Survey, now: &'a Survey) -> Option<&'a str> {
+fn find_unrestored_member<'a>(before: &Survey, now: &'a Survey) -> Option<&'a str> {
     let is_former = |id| before.responding().any(|(_, old)| old.cluster() == id);
     now.responding()
         .find(|(_, status)| status.revision < MORE_REVISIONS || is_former(status.cluster()))
@@ -222,7 +228,7 @@ fn not_restored<'a>(before: &Survey, now: &'a Survey) -> Option<&'a str> {
 
 /// Builds the command that restores the snapshot in a node's data directory. No argument contains a
 /// space.
-fn command(recipe: &Recipe, node: MemberNode<'_>, mark: Mark) -> String {
+fn restore_command(recipe: &Recipe, node: MemberNode<'_>, mark: DataTag) -> String {
     let data = node.etcd.data_dir.absolute();
     let restored = format!("{data}/restored-{mark}");
     let members: Vec<String> = recipe
@@ -268,7 +274,7 @@ mod tests {
                  subnet = \"10.0.0.0/24\"\n[[node]]\nname = \"a\"\naddress = \"10.0.0.10\"\n"
             );
             let recipe = imgbuild_recipe::load(&text, "home.toml").unwrap();
-            command(&recipe, recipe.members().next().unwrap(), Mark(7))
+            restore_command(&recipe, recipe.members().next().unwrap(), DataTag(7))
         };
         let plain = command("");
         assert!(

@@ -42,12 +42,12 @@ pub(super) fn remove(
     let mut dropped = DroppedKeys::default();
     dropped.revoke_short_leases(&etcd)?;
     let lock = maintenance_lock::KEY;
-    dropped.delete(&etcd, lock, |key| key == lock.as_bytes())?;
+    dropped.delete_stale(&etcd, lock, |key| key == lock.as_bytes())?;
     for glob in globs {
-        dropped.delete(&etcd, glob.prefix(), |key| glob.matches(key))?;
+        dropped.delete_stale(&etcd, glob.prefix(), |key| glob.matches(key))?;
     }
     *content = tempfile::tempfile_in(&request.out)?;
-    snapshot::receive(&etcd.client, &etcd.at, content, events, &AnyError::from)?;
+    snapshot::receive_snapshot(&etcd.client, &etcd.at, content, events, &AnyError::from)?;
     task.done();
     Ok(dropped)
 }
@@ -73,12 +73,12 @@ fn check_version(local: &EndpointStatus, survey: &Survey) -> Result<(), AnyError
 impl DroppedKeys {
     fn revoke_short_leases(&mut self, etcd: &LocalEtcd) -> Result<(), ApiError> {
         let LocalEtcd { client, at, .. } = etcd;
-        for lease in client.leases(at)? {
+        for lease in client.list_leases(at)? {
             let (ttl, keys) = client.lease_details(at, lease)?;
             if ttl > MAX_STALE_TTL {
                 continue;
             }
-            match client.revoke(at, lease) {
+            match client.revoke_lease(at, lease) {
                 Err(error) if error.is_unknown_lease() => {}
                 revoked => revoked?,
             }
@@ -88,13 +88,13 @@ impl DroppedKeys {
         Ok(())
     }
 
-    fn delete(
+    fn delete_stale(
         &mut self,
         etcd: &LocalEtcd,
         prefix: &str,
         is_stale: impl Fn(&[u8]) -> bool,
     ) -> Result<(), ApiError> {
-        for key in etcd.client.keys(&etcd.at, prefix)? {
+        for key in etcd.client.list_keys(&etcd.at, prefix)? {
             if is_stale(&key) {
                 etcd.client.delete_key(&etcd.at, &key)?;
                 self.keys.insert(key);

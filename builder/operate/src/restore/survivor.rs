@@ -3,7 +3,7 @@
 use crate::api::EtcdClient;
 use crate::backup;
 use crate::interrupted_restore::{InterruptedRestore, RestoreRecord, Survivor};
-use crate::stage::Report;
+use crate::stage::StageCallback;
 use crate::survey::Survey;
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_engine::project::request::BuildRequest;
@@ -14,13 +14,15 @@ pub(super) fn save(
     request: &BuildRequest,
     client: &EtcdClient,
     mut survey: Survey,
-    report: Report<'_>,
+    report: StageCallback<'_>,
 ) -> Result<RestoreRecord, AnyError> {
     let events = &request.events;
     let interrupted = InterruptedRestore::of(&request.out);
     let survivor = match interrupted.read()? {
-        None => newest(&survey),
-        Some(record) if survey.responding().count() == 0 && interrupted.snapshot().is_some() => {
+        None => newest_member(&survey),
+        Some(record)
+            if survey.responding().count() == 0 && interrupted.recent_snapshot().is_some() =>
+        {
             events.warn(format!(
                 "no member responds; resuming the interrupted restore from {}",
                 record.file.display()
@@ -52,14 +54,14 @@ pub(super) fn save(
 }
 
 /// Picks the member with the newest data, preferably a healthy one.
-fn newest(survey: &Survey) -> Option<Survivor> {
+fn newest_member(survey: &Survey) -> Option<Survivor> {
     let (member, status) = survey.responding().max_by_key(|(member, status)| {
         let is_sound = !survey.is_corrupt(member);
         (
             is_sound,
             !status.is_learner,
             status.revision,
-            member.serves(),
+            member.is_serving(),
             status.index,
         )
     })?;

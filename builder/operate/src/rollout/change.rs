@@ -1,6 +1,6 @@
 //! The interface between the rollout loop and the commands that use it.
 
-use crate::addresses::{Addresses, MemberAddress};
+use crate::addresses::{ClusterAddresses, MemberAddress};
 use crate::api::{EndpointStatus, EtcdClient};
 use crate::node::{NodeState, RemoteNode, SshKeys};
 use imgbuild_base::{AnyError, Events, Failure};
@@ -44,7 +44,7 @@ impl Default for RolloutOptions {
 }
 
 impl RolloutOptions {
-    pub(super) fn ignores(&self, node: &str) -> bool {
+    pub(super) fn is_ignored(&self, node: &str) -> bool {
         self.ignore_unhealthy.iter().any(|name| name == node)
     }
 
@@ -55,7 +55,7 @@ impl RolloutOptions {
     ) -> Result<Vec<&'r Node>, AnyError> {
         self.check_names(&request.project.recipe)?;
         let mut nodes = request.nodes();
-        let is_ignored = |node: &&Node| self.ignores(node.name.as_str());
+        let is_ignored = |node: &&Node| self.is_ignored(node.name.as_str());
         if nodes.len() < request.project.recipe.nodes.len() || nodes.iter().all(is_ignored) {
             return Ok(nodes);
         }
@@ -85,7 +85,7 @@ impl RolloutOptions {
 pub(crate) struct RolloutContext<'a> {
     pub(crate) recipe: &'a Recipe,
     pub(crate) client: &'a EtcdClient,
-    pub(crate) addresses: &'a Addresses,
+    pub(crate) addresses: &'a ClusterAddresses,
     pub(crate) keys: &'a SshKeys,
     pub(crate) options: &'a RolloutOptions,
     pub(crate) events: &'a Events,
@@ -93,20 +93,23 @@ pub(crate) struct RolloutContext<'a> {
 
 impl RolloutContext<'_> {
     /// Returns `None` for a node that is not a member.
-    pub(super) fn member(&self, node: &str) -> Option<&MemberAddress> {
+    pub(super) fn member_address(&self, node: &str) -> Option<&MemberAddress> {
         let mut members = self.addresses.members.iter();
         members.find(|address| address.node.as_deref() == Some(node))
     }
 
     pub(super) fn member_status(&self, node: &str) -> Option<EndpointStatus> {
-        let (status, _) = self.client.status(&self.member(node)?.endpoint).ok()?;
+        let (status, _) = self
+            .client
+            .status(&self.member_address(node)?.endpoint)
+            .ok()?;
         Some(status)
     }
 }
 
 /// The properties of a change that decide which steps it needs.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Impact {
+pub(crate) struct ChangeImpact {
     pub(crate) stops_etcd: bool,
     /// Whether a service other than etcd stops, so that the recipe's hooks run.
     pub(crate) stops_services: bool,
@@ -118,7 +121,7 @@ pub(crate) struct Impact {
     pub(crate) is_resumed: bool,
 }
 
-impl Impact {
+impl ChangeImpact {
     pub(crate) fn reboot() -> Self {
         Self {
             stops_etcd: true,
@@ -136,7 +139,7 @@ impl Impact {
 }
 
 /// A change to one node.
-pub(crate) trait Change {
+pub(crate) trait NodeChange {
     type Prepared;
 
     fn node(&self) -> RemoteNode<'_>;
@@ -144,7 +147,7 @@ pub(crate) trait Change {
     /// The state for which the change was planned. It is not made in any other.
     fn planned_state(&self) -> &NodeState;
 
-    fn impact(&self) -> Impact;
+    fn impact(&self) -> ChangeImpact;
 
     /// The progress message, such as "restarting NODE".
     fn activity(&self) -> String;

@@ -6,21 +6,21 @@ mod progress;
 mod spare;
 mod wait;
 
-pub(crate) use change::{Change, Impact, RolloutContext};
+pub(crate) use change::{ChangeImpact, NodeChange, RolloutContext};
 pub use change::{ClientOrder, RolloutOptions};
-pub(crate) use progress::{Ending, RolloutProgress};
+pub(crate) use progress::{RolloutOutcome, RolloutProgress};
 pub use wait::SETTLE_TIME;
 
 use crate::leadership::move_leader;
 use crate::maintenance_lock::{MaintenanceLock, MaintenanceLockError};
-use crate::node::{NodeError, Problem, ProblemKind, RemoteNode, ask_each};
+use crate::node::{NodeError, NodeProblem, ProblemKind, RemoteNode, query_each};
 use crate::patience::with_progress;
 use crate::survey::{Survey, SurveyedMember};
-use crate::unfinished::Unfinished;
+use crate::unfinished::OperationGuard;
 use imgbuild_base::{AnyError, Failure, event::Unit, with_causes};
 use progress::ChangedNode;
 use std::time::Instant;
-use wait::{Baseline, Verdict};
+use wait::{Baseline, WaitOutcome};
 
 /// A rollout in progress. It holds the maintenance lock until it is dropped.
 pub(crate) struct Rollout<'a> {
@@ -28,14 +28,14 @@ pub(crate) struct Rollout<'a> {
     /// The members at the start.
     pub(crate) survey: Survey,
     lock: Option<MaintenanceLock>,
-    unfinished: Unfinished,
+    unfinished: OperationGuard,
 }
 
 impl<'a> Rollout<'a> {
     /// Takes the maintenance lock in the name of `command`.
     pub(crate) fn begin(cx: RolloutContext<'a>, command: &str) -> Result<Self, AnyError> {
         cx.options.check_names(cx.recipe)?;
-        let unfinished = Unfinished::begin();
+        let unfinished = OperationGuard::begin();
         let survey = Survey::take(cx.client, &cx.addresses.members);
         let lock = acquire_lock(cx, &survey, command)?;
         Ok(Self {
@@ -49,34 +49,40 @@ impl<'a> Rollout<'a> {
     /// Makes the changes, and stops at the first failure. Finished nodes stay finished.
     pub(crate) fn run(
         &self,
-        changes: &[impl Change],
+        changes: &[impl NodeChange],
         progress: &mut RolloutProgress,
-    ) -> Result<Ending, AnyError> {
-        let ordered = self.order(changes, &progress.postponed);
+    ) -> Result<RolloutOutcome, AnyError> {
+        let ordered = self.order_changes(changes, &progress.postponed);
         for (index, (change, _)) in ordered.iter().enumerate() {
             let (node, started) = (change.node(), Instant::now());
             let mut unrepaired = Vec::new();
-            let generation = match self.roll(*change, &mut unrepaired) {
+            let generation = match self.change_node(*change, &mut unrepaired) {
                 Ok(generation) => generation,
                 Err(error) => {
                     let rest = ordered.iter().skip(index + 1);
                     let rest = rest.map(|(other, problems)| (other.node().name, &problems[..]));
-                    return progress.postpone(node.name, &unrepaired, rest, error, self.cx.events);
+                    return progress.postpone_or_fail(
+                        node.name,
+                        &unrepaired,
+                        rest,
+                        error,
+                        self.cx.events,
+                    );
                 }
             };
-            self.unfinished.done(node.name);
+            self.unfinished.mark_done(node.name);
             progress.done.push(ChangedNode {
                 node: node.name.to_owned(),
                 generation,
                 took: started.elapsed(),
             });
         }
-        Ok(Ending::Finished)
+        Ok(RolloutOutcome::Finished)
     }
 
     /// Fails if a node no longer runs its new generation, or else the given one. Its lock may have
     /// been lost while the others were changed.
-    pub(crate) fn verify<'n>(
+    pub(crate) fn verify_generations<'n>(
         &self,
         expected: impl Iterator<Item = (RemoteNode<'n>, u32)>,
         progress: &RolloutProgress,
@@ -85,7 +91,7 @@ impl<'a> Rollout<'a> {
         if expected.len() == 1 {
             return Ok(());
         }
-        let states = ask_each(&expected, |(node, _)| node.generations());
+        let states = query_each(&expected, |(node, _)| node.generations());
         for ((node, unchanged), state) in expected.iter().zip(states) {
             let done = progress.done.iter().rfind(|done| done.node == node.name);
             let generation = done.map_or(*unchanged, |done| done.generation);
@@ -99,20 +105,24 @@ impl<'a> Rollout<'a> {
 
     /// Changes one node. If it rolls back only because of checks that it failed before too, those are
     /// put into `unrepaired`.
-    fn roll(&self, change: &impl Change, unrepaired: &mut Vec<Problem>) -> Result<u32, AnyError> {
+    fn change_node(
+        &self,
+        change: &impl NodeChange,
+        unrepaired: &mut Vec<NodeProblem>,
+    ) -> Result<u32, AnyError> {
         let (node, impact) = (change.node(), change.impact());
         let problems = self.check_spare(&node, impact)?;
-        node.hold_unchanged(change.planned_state())?;
+        node.lock_unchanged(change.planned_state())?;
         let prepared = change.prepare()?;
-        let record = self.record(&node, impact, problems)?;
+        let record = self.record_state(&node, impact, problems)?;
         let generation = self.finish_on_error(&node, || {
             self.hand_over(&node, impact, &record.current)?;
             self.note_changing(node.name, impact);
             let task = self.cx.events.start(change.activity(), None, Unit::Items);
             let generation = change.apply(&prepared)?;
-            let verdict = self.wait(&node, generation, impact, &record);
-            if matches!(verdict, Verdict::Healthy | Verdict::Irreversible(_)) {
-                self.reclaim(change, generation, &record)?;
+            let verdict = self.wait_for_change(&node, generation, impact, &record);
+            if matches!(verdict, WaitOutcome::Healthy | WaitOutcome::Irreversible(_)) {
+                self.restore_lock_and_record(change, generation, &record)?;
                 change.confirm(&prepared, generation)?;
             } else if impact.is_trial {
                 *unrepaired = verdict.unrepaired_checks(&record.baseline);
@@ -121,16 +131,16 @@ impl<'a> Rollout<'a> {
             task.done();
             Ok(generation)
         })?;
-        self.finish(&node)?;
+        self.finish_node(&node)?;
         Ok(generation)
     }
 
     /// Takes the steps up to the hand-over, and powers the node off. It takes the last one itself,
     /// after its next boot.
     pub(crate) fn shut_down(&self, node: &RemoteNode<'_>) -> Result<(), AnyError> {
-        let impact = Impact::reboot();
+        let impact = ChangeImpact::reboot();
         let problems = self.check_spare(node, impact)?;
-        let record = self.record(node, impact, problems)?;
+        let record = self.record_state(node, impact, problems)?;
         self.finish_on_error(node, || {
             self.hand_over(node, impact, &record.current)?;
             Ok(node.power_off()?)
@@ -139,27 +149,27 @@ impl<'a> Rollout<'a> {
 
     /// Orders the changes: interrupted ones, unhealthy nodes, non-members, the leader, and last the
     /// postponed ones. Each comes with its node's problems.
-    fn order<'c, C: Change>(
+    fn order_changes<'c, C: NodeChange>(
         &self,
         changes: &'c [C],
         postponed: &[String],
-    ) -> Vec<(&'c C, Vec<Problem>)> {
+    ) -> Vec<(&'c C, Vec<NodeProblem>)> {
         if let [only] = changes {
             return vec![(only, Vec::new())];
         }
-        let nodes: Vec<_> = changes.iter().map(Change::node).collect();
+        let nodes: Vec<_> = changes.iter().map(NodeChange::node).collect();
         let problems = with_progress("checking the nodes", self.cx.events, || {
-            ask_each(&nodes, RemoteNode::problems_or_failure)
+            query_each(&nodes, RemoteNode::problems_or_failure)
         });
         let mut ordered: Vec<_> = changes.iter().zip(problems).collect();
         ordered.sort_by_key(|(change, problems)| {
             let name = change.node().name;
-            let member = self.survey.named(name);
-            let is_down = member.is_some_and(|member| !member.serves());
+            let member = self.survey.find_by_name(name);
+            let is_down = member.is_some_and(|member| !member.is_serving());
             let is_unhealthy = problems.iter().any(spare::blocks_others);
             let is_late = match self.cx.options.clients {
-                ClientOrder::First => self.cx.member(name).is_some(),
-                ClientOrder::Last => self.cx.member(name).is_none(),
+                ClientOrder::First => self.cx.member_address(name).is_some(),
+                ClientOrder::Last => self.cx.member_address(name).is_none(),
             };
             let leader = self.survey.leader;
             let leads = leader.is_some() && member.and_then(SurveyedMember::id) == leader;
@@ -181,29 +191,37 @@ impl<'a> Rollout<'a> {
     }
 
     /// Fails unless the cluster can spare the node. Returns the node's problems.
-    fn check_spare(&self, node: &RemoteNode<'_>, impact: Impact) -> Result<Vec<Problem>, AnyError> {
+    fn check_spare(
+        &self,
+        node: &RemoteNode<'_>,
+        impact: ChangeImpact,
+    ) -> Result<Vec<NodeProblem>, AnyError> {
         spare::check_etcd(self.cx, node.name, impact)?;
         let what = format!("checking {}", node.name);
-        let problems = with_progress(&what, self.cx.events, || wait::problems(self.cx, node));
+        let problems = with_progress(&what, self.cx.events, || {
+            wait::current_problems(self.cx, node)
+        });
         let problems = self.warn_if_refused(problems)?.unwrap_or_default();
         spare::check_peers(self.cx, node.name, impact, &problems)?;
         Ok(problems)
     }
 
     /// Stores the node's problems on the node, for a run that has to resume this one.
-    fn record(
+    fn record_state(
         &self,
         node: &RemoteNode<'_>,
-        impact: Impact,
-        current: Vec<Problem>,
-    ) -> Result<Record, AnyError> {
+        impact: ChangeImpact,
+        current: Vec<NodeProblem>,
+    ) -> Result<NodeRecord, AnyError> {
         let is_resumed_trial = impact.is_trial && impact.is_resumed;
         // The generation on trial may have caused the current problems.
-        let before: &[Problem] = if is_resumed_trial { &[] } else { &current };
-        let stored = self.warn_if_refused(node.record(before))?.flatten();
+        let before: &[NodeProblem] = if is_resumed_trial { &[] } else { &current };
+        let stored = self
+            .warn_if_refused(node.record_problems(before))?
+            .flatten();
         let had_record = current.iter().any(|it| it.kind == ProblemKind::Unfinished);
         let status = self.cx.member_status(node.name);
-        Ok(Record {
+        Ok(NodeRecord {
             is_missing: stored.is_none() || is_resumed_trial && !had_record,
             baseline: Baseline {
                 boot_id: node.boot_state()?.id,
@@ -229,8 +247,8 @@ impl<'a> Rollout<'a> {
     fn hand_over(
         &self,
         node: &RemoteNode<'_>,
-        impact: Impact,
-        problems: &[Problem],
+        impact: ChangeImpact,
+        problems: &[NodeProblem],
     ) -> Result<(), AnyError> {
         let (cx, name) = (self.cx, node.name);
         // The upload and the hook take time, in which other nodes may have failed.
@@ -251,7 +269,7 @@ impl<'a> Rollout<'a> {
         let members = &cx.addresses.members;
         if impact.stops_etcd
             && members.len() > 1
-            && let Some((member, status)) = cx.member(name).zip(cx.member_status(name))
+            && let Some((member, status)) = cx.member_address(name).zip(cx.member_status(name))
         {
             move_leader(cx.client, members, name, status.id(), &member.endpoint)?;
         }
@@ -259,9 +277,9 @@ impl<'a> Rollout<'a> {
     }
 
     /// Sets the message that an interruption prints.
-    fn note_changing(&self, node: &str, impact: Impact) {
+    fn note_changing(&self, node: &str, impact: ChangeImpact) {
         let minutes = self.cx.options.patience.as_secs().div_ceil(60);
-        self.unfinished.now(if impact.is_trial {
+        self.unfinished.set_current_state(if impact.is_trial {
             format!(
                 "{node} is running its new generation on trial, and rolls back in {minutes} min \
                  unless this command is run again"
@@ -275,43 +293,44 @@ impl<'a> Rollout<'a> {
 
     /// Waits for the change. After a rollback, also waits for the old generation, whose services
     /// `after_restart` may need.
-    fn wait(
+    fn wait_for_change(
         &self,
         node: &RemoteNode<'_>,
         generation: u32,
-        impact: Impact,
-        record: &Record,
-    ) -> Verdict {
+        impact: ChangeImpact,
+        record: &NodeRecord,
+    ) -> WaitOutcome {
         let baseline = &record.baseline;
         let mut verdict = wait::until_healthy(self.cx, node, generation, impact, baseline);
-        if let Verdict::RolledBack(old, ref mut problems) = verdict {
+        if let WaitOutcome::RolledBack(old, ref mut problems) = verdict {
             if problems.is_empty() && impact.is_resumed {
                 // The trial was about to expire when this run took over.
                 problems.clone_from(&record.current);
-                problems.retain(|problem| !baseline.excuses(problem, impact));
+                problems.retain(|problem| !baseline.tolerates(problem, impact));
             }
             if problems.is_empty() {
-                problems.extend(wait::previous_boot(node));
+                problems.extend(wait::explain_early_rollback(node));
             }
-            self.unfinished.now(format!("{} rolled back", node.name));
-            wait::until_healthy(self.cx, node, old, Impact::default(), baseline);
+            self.unfinished
+                .set_current_state(format!("{} rolled back", node.name));
+            wait::until_healthy(self.cx, node, old, ChangeImpact::default(), baseline);
         }
         verdict
     }
 
     /// Restores what a reboot has lost: the node's lock, and the record if the previous system's
     /// agent could not keep it.
-    fn reclaim(
+    fn restore_lock_and_record(
         &self,
-        change: &impl Change,
+        change: &impl NodeChange,
         generation: u32,
-        record: &Record,
+        record: &NodeRecord,
     ) -> Result<(), NodeError> {
         let (node, impact) = (change.node(), change.impact());
-        let state = node.renew_hold()?;
+        let state = node.renew_lock()?;
         // Another command may have taken over while the node was not locked.
         if state.running != generation
-            || state.next() > generation.max(change.planned_state().next())
+            || state.next_to_boot() > generation.max(change.planned_state().next_to_boot())
         {
             return Err(NodeError::Changed(node.name.to_owned()));
         }
@@ -321,7 +340,7 @@ impl<'a> Rollout<'a> {
         Ok(())
     }
 
-    fn finish(&self, node: &RemoteNode<'_>) -> Result<(), NodeError> {
+    fn finish_node(&self, node: &RemoteNode<'_>) -> Result<(), NodeError> {
         let what = format!("running after_restart on {}", node.name);
         with_progress(&what, self.cx.events, || node.finish_rollout())
     }
@@ -334,7 +353,7 @@ impl<'a> Rollout<'a> {
         steps().inspect_err(|_| {
             // A node that is unreachable or still on trial finishes on its own.
             let is_ready = node.generations().is_ok_and(|state| !state.on_trial);
-            if is_ready && let Err(error) = self.finish(node) {
+            if is_ready && let Err(error) = self.finish_node(node) {
                 self.cx.events.warn(error.to_string());
             }
         })
@@ -342,10 +361,10 @@ impl<'a> Rollout<'a> {
 }
 
 /// The state of a node when its turn begins.
-struct Record {
+struct NodeRecord {
     baseline: Baseline,
     /// They differ from those of the baseline if the rollout is resumed.
-    current: Vec<Problem>,
+    current: Vec<NodeProblem>,
     /// Whether the node does not know that it is in a rollout.
     is_missing: bool,
 }
@@ -357,7 +376,7 @@ fn acquire_lock(
     survey: &Survey,
     command: &str,
 ) -> Result<Option<MaintenanceLock>, AnyError> {
-    if survey.spare().is_none() {
+    if survey.failure_tolerance().is_none() {
         return Ok(None);
     }
     match MaintenanceLock::acquire(cx.client, &cx.addresses.members, command, cx.events) {

@@ -1,6 +1,6 @@
 //! The nodes that a rollout has finished, and those that it has put off.
 
-use crate::node::Problem;
+use crate::node::NodeProblem;
 use imgbuild_base::{AnyError, Events};
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ pub(crate) struct RolloutProgress {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Ending {
+pub(crate) enum RolloutOutcome {
     Finished,
     /// A node has rolled back, and comes last when the remaining ones are planned again.
     Postponed,
@@ -28,16 +28,16 @@ impl RolloutProgress {
     /// Returns the error of a node, unless one of the `rest` fails the same checks and has not been
     /// tried yet. A repair of a fault on all nodes may work only in one order: a replica is not
     /// healthy until its primary is.
-    pub(super) fn postpone<'a>(
+    pub(super) fn postpone_or_fail<'a>(
         &mut self,
         node: &str,
-        unrepaired: &[Problem],
-        mut rest: impl Iterator<Item = (&'a str, &'a [Problem])>,
+        unrepaired: &[NodeProblem],
+        mut rest: impl Iterator<Item = (&'a str, &'a [NodeProblem])>,
         error: AnyError,
         events: &Events,
-    ) -> Result<Ending, AnyError> {
+    ) -> Result<RolloutOutcome, AnyError> {
         let is_untried = |name: &str| !self.postponed.iter().any(|it| it == name);
-        let is_candidate = |(name, problems): (&str, &[Problem])| {
+        let is_candidate = |(name, problems): (&str, &[NodeProblem])| {
             is_untried(name) && unrepaired.iter().all(|check| check.is_among(problems))
         };
         if unrepaired.is_empty() || !is_untried(node) || !rest.any(is_candidate) {
@@ -48,6 +48,6 @@ impl RolloutProgress {
              again after them"
         ));
         self.postponed.push(node.to_owned());
-        Ok(Ending::Postponed)
+        Ok(RolloutOutcome::Postponed)
     }
 }

@@ -1,9 +1,9 @@
 //! Decides whether the cluster can do without a node for a while.
 
-use super::change::{Impact, RolloutContext, RolloutOptions};
+use super::change::{ChangeImpact, RolloutContext, RolloutOptions};
 use crate::api::AlarmKind;
-use crate::node::{Problem, ProblemKind, RemoteNode, ask_each};
-use crate::patience::{Waited, wait_for};
+use crate::node::{NodeProblem, ProblemKind, RemoteNode, query_each};
+use crate::patience::{PollResult, wait_for};
 use crate::survey::{Survey, SurveyedMember};
 use imgbuild_base::{AnyError, Failure};
 use std::time::Duration;
@@ -16,21 +16,26 @@ pub(super) const UNHEALTHY_GRACE: Duration = Duration::from_secs(30);
 pub(super) fn check_etcd(
     cx: RolloutContext<'_>,
     node: &str,
-    impact: Impact,
+    impact: ChangeImpact,
 ) -> Result<(), AnyError> {
     // Any trial may end in a reboot.
     let may_stop = impact.stops_etcd || impact.is_trial && !impact.is_resumed;
-    if !may_stop || cx.member(node).is_none() {
+    if !may_stop || cx.member_address(node).is_none() {
         return Ok(());
     }
     let is_needed = wait_for("waiting for etcd", UNHEALTHY_GRACE, cx.events, || {
         let survey = Survey::take(cx.client, &cx.addresses.members);
         // Restarting a member that is already down does no harm, and may repair it.
-        if survey.named(node).is_some_and(|own| own.answer.is_err()) {
-            return Waited::Done(false);
+        if survey
+            .find_by_name(node)
+            .is_some_and(|own| own.answer.is_err())
+        {
+            return PollResult::Done(false);
         }
-        etcd_trouble(&survey, cx.options)
-            .map_or(Waited::Done(survey.spare() == Some(0)), Waited::NotYet)
+        find_etcd_blocker(&survey, cx.options).map_or(
+            PollResult::Done(survey.failure_tolerance() == Some(0)),
+            PollResult::NotYet,
+        )
     })
     .map_err(|why| {
         let error = Failure::Cluster.error(format!("the cluster is not healthy: {why}"));
@@ -50,15 +55,15 @@ pub(super) fn check_etcd(
 pub(super) fn check_peers(
     cx: RolloutContext<'_>,
     node: &str,
-    impact: Impact,
-    own: &[Problem],
+    impact: ChangeImpact,
+    own: &[NodeProblem],
 ) -> Result<(), AnyError> {
     if impact.is_resumed {
         return Ok(());
     }
-    let peers = peers(cx, node)?;
+    let peers = peers_to_check(cx, node)?;
     let find_unhealthy = || {
-        let answers = ask_each(&peers, RemoteNode::problems_or_failure);
+        let answers = query_each(&peers, RemoteNode::problems_or_failure);
         peers.iter().zip(answers).find_map(|(peer, problems)| {
             let mut problems = problems.into_iter();
             let problem = problems.find(|it| blocks_others(it) && !it.is_among(own))?;
@@ -74,7 +79,7 @@ pub(super) fn check_peers(
     }
     let look = || {
         let found = find_unhealthy().or_else(|| find_trial(cx, node, &peers));
-        found.map_or(Waited::Done(()), Waited::NotYet)
+        found.map_or(PollResult::Done(()), PollResult::NotYet)
     };
     wait_for("checking the other nodes", UNHEALTHY_GRACE, cx.events, look).map_err(
         |(peer, problem)| {
@@ -94,22 +99,23 @@ fn find_trial<'a>(
     cx: RolloutContext<'a>,
     node: &str,
     peers: &[RemoteNode<'a>],
-) -> Option<(&'a str, Problem)> {
+) -> Option<(&'a str, NodeProblem)> {
     let is_up = |name| cx.member_status(name).is_some();
-    let (is_member, is_needed) = (cx.member(node).is_some(), is_up(node));
+    let (is_member, is_needed) = (cx.member_address(node).is_some(), is_up(node));
     // Restarting a member that is already down does no harm.
     if is_member && !is_needed {
         return None;
     }
     let others = cx.recipe.nodes.iter().filter_map(|other| {
         let name = other.name.as_str();
-        let counts =
-            peers.iter().any(|it| it.name == name) || is_member && cx.member(name).is_some();
-        let is_asked = counts && other.access.deploy && name != node && !cx.options.ignores(name);
+        let counts = peers.iter().any(|it| it.name == name)
+            || is_member && cx.member_address(name).is_some();
+        let is_asked =
+            counts && other.access.deploy && name != node && !cx.options.is_ignored(name);
         is_asked.then(|| RemoteNode::find(name, cx.addresses, cx.keys).ok())?
     });
     let others: Vec<RemoteNode<'a>> = others.collect();
-    let states = ask_each(&others, RemoteNode::generations);
+    let states = query_each(&others, RemoteNode::generations);
     others.iter().zip(states).find_map(|(other, state)| {
         let why = match state {
             Ok(state) if state.on_trial => format!("generation {} is on trial", state.running),
@@ -119,12 +125,12 @@ fn find_trial<'a>(
             }
             _ => return None,
         };
-        Some((other.name, Problem::new(ProblemKind::Unfinished, why)))
+        Some((other.name, NodeProblem::new(ProblemKind::Unfinished, why)))
     })
 }
 
 /// Whether a node with this problem keeps the others from stopping.
-pub(super) const fn blocks_others(problem: &Problem) -> bool {
+pub(super) const fn blocks_others(problem: &NodeProblem) -> bool {
     matches!(
         problem.kind,
         ProblemKind::Check | ProblemKind::Unchecked | ProblemKind::Unfinished
@@ -132,18 +138,18 @@ pub(super) const fn blocks_others(problem: &Problem) -> bool {
 }
 
 /// Returns the other nodes that have checks or hooks to wait for.
-fn peers<'a>(cx: RolloutContext<'a>, node: &str) -> Result<Vec<RemoteNode<'a>>, AnyError> {
+fn peers_to_check<'a>(cx: RolloutContext<'a>, node: &str) -> Result<Vec<RemoteNode<'a>>, AnyError> {
     let mut peers = Vec::new();
     for peer in &cx.recipe.nodes {
         let name = peer.name.as_str();
         if name == node
-            || cx.options.ignores(name)
+            || cx.options.is_ignored(name)
             || peer.checks.is_empty() && peer.after_restart.is_empty()
         {
             continue;
         }
         // `imgbuild run --node` starts only some nodes.
-        if peer.access.deploy && cx.addresses.ssh(name).is_some() {
+        if peer.access.deploy && cx.addresses.ssh_address(name).is_some() {
             peers.push(RemoteNode::find(name, cx.addresses, cx.keys)?);
         } else {
             cx.events.warn_once(format!(
@@ -155,7 +161,7 @@ fn peers<'a>(cx: RolloutContext<'a>, node: &str) -> Result<Vec<RemoteNode<'a>>, 
 }
 
 /// Returns the reason why no member may be stopped now, if any.
-fn etcd_trouble(survey: &Survey, options: &RolloutOptions) -> Option<String> {
+fn find_etcd_blocker(survey: &Survey, options: &RolloutOptions) -> Option<String> {
     // Ignore NOSPACE: a full database accepts no writes anyway, and the deploy may be raising its
     // quota.
     let is_corrupt = |kind| kind == AlarmKind::Corrupt;
@@ -163,7 +169,7 @@ fn etcd_trouble(survey: &Survey, options: &RolloutOptions) -> Option<String> {
         return Some("a member's data is inconsistent with the others".to_owned());
     }
     let is_silent =
-        |member: &&SurveyedMember| member.answer.is_err() && !options.ignores(&member.name);
+        |member: &&SurveyedMember| member.answer.is_err() && !options.is_ignored(&member.name);
     if let Some(silent) = survey.members.iter().find(is_silent) {
         return Some(format!("{} does not respond", silent.name));
     }
@@ -174,6 +180,6 @@ fn etcd_trouble(survey: &Survey, options: &RolloutOptions) -> Option<String> {
     if let Some(learner) = survey.members.iter().find(is_learner) {
         return Some(format!("{} is a learner", learner.name));
     }
-    let has_quorum = survey.spare().is_some();
+    let has_quorum = survey.failure_tolerance().is_some();
     (!has_quorum).then(|| "there is no quorum".to_owned())
 }

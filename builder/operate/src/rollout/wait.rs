@@ -1,9 +1,9 @@
 //! Waits until a changed node is healthy.
 
-use super::change::{Impact, RolloutContext};
+use super::change::{ChangeImpact, RolloutContext};
 use super::spare::UNHEALTHY_GRACE;
 use crate::api::EndpointStatus;
-use crate::node::{LogQuery, LogSource, NodeError, Problem, ProblemKind, RemoteNode};
+use crate::node::{LogQuery, LogSource, NodeError, NodeProblem, ProblemKind, RemoteNode};
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_recipe::values::EtcdVersion;
 use std::ops::ControlFlow;
@@ -23,7 +23,7 @@ const REBOOT_MARGIN: Duration = Duration::from_secs(300);
 /// A node's state before a change.
 pub(super) struct Baseline {
     pub(super) boot_id: String,
-    pub(super) problems: Vec<Problem>,
+    pub(super) problems: Vec<NodeProblem>,
     /// The newest storage schema that the previous generation's etcd is known to read.
     pub(super) storage: Option<EtcdVersion>,
 }
@@ -31,7 +31,7 @@ pub(super) struct Baseline {
 impl Baseline {
     /// A trial excuses only units that were already failing. A change that cannot be undone is
     /// judged by the problems that it adds.
-    pub(super) fn excuses(&self, problem: &Problem, impact: Impact) -> bool {
+    pub(super) fn tolerates(&self, problem: &NodeProblem, impact: ChangeImpact) -> bool {
         match problem.kind {
             ProblemKind::Unfinished => true,
             ProblemKind::Users if impact.changes_etcd_users => false,
@@ -42,34 +42,34 @@ impl Baseline {
 }
 
 /// The end of a wait. The problems are those that were last seen.
-pub(super) enum Verdict {
+pub(super) enum WaitOutcome {
     Healthy,
     /// The node is back on this generation.
-    RolledBack(u32, Vec<Problem>),
+    RolledBack(u32, Vec<NodeProblem>),
     /// The previous etcd could no longer read the data, so the generation must be kept.
-    Irreversible(Vec<Problem>),
-    Unhealthy(Vec<Problem>),
+    Irreversible(Vec<NodeProblem>),
+    Unhealthy(Vec<NodeProblem>),
     /// Another command has changed the node.
     Replaced,
 }
 
-impl Verdict {
+impl WaitOutcome {
     /// Returns the checks that caused a rollback, if the node failed all of them before too.
-    pub(super) fn unrepaired_checks(&self, baseline: &Baseline) -> Vec<Problem> {
+    pub(super) fn unrepaired_checks(&self, baseline: &Baseline) -> Vec<NodeProblem> {
         let Self::RolledBack(_, problems) = self else {
             return Vec::new();
         };
         // Other kinds of problems appear whenever a node goes down to roll back.
         let mut causes = problems.clone();
         causes.retain(|it| it.kind == ProblemKind::Check || it.kind.is_unit());
-        let is_old = |it: &Problem| !it.kind.is_unit() && it.is_among(&baseline.problems);
+        let is_old = |it: &NodeProblem| !it.kind.is_unit() && it.is_among(&baseline.problems);
         if !causes.iter().all(is_old) {
             causes.clear();
         }
         causes
     }
 
-    pub(super) fn into_result(self, node: &str, impact: Impact) -> Result<(), AnyError> {
+    pub(super) fn into_result(self, node: &str, impact: ChangeImpact) -> Result<(), AnyError> {
         let (what, problems, boot) = match self {
             Self::Healthy => return Ok(()),
             Self::Replaced => return Err(NodeError::Changed(node.to_owned()).into()),
@@ -88,7 +88,7 @@ impl Verdict {
             }
             Self::Unhealthy(problems) => ("is not healthy".to_owned(), problems, ""),
         };
-        let mut reasons: Vec<String> = problems.iter().map(Problem::with_output).collect();
+        let mut reasons: Vec<String> = problems.iter().map(NodeProblem::with_output).collect();
         if reasons.is_empty() {
             reasons.push("it did not respond in time".to_owned());
         }
@@ -100,15 +100,15 @@ impl Verdict {
 }
 
 /// Returns the node's own problems, and that of its member as a client sees it.
-pub(super) fn problems(
+pub(super) fn current_problems(
     cx: RolloutContext<'_>,
     node: &RemoteNode<'_>,
-) -> Result<Vec<Problem>, NodeError> {
+) -> Result<Vec<NodeProblem>, NodeError> {
     let mut problems = node.problems()?;
-    if let Some(member) = cx.member(node.name)
-        && let Err(error) = cx.client.serves(&member.endpoint)
+    if let Some(member) = cx.member_address(node.name)
+        && let Err(error) = cx.client.check_serving(&member.endpoint)
     {
-        problems.push(Problem::new(ProblemKind::Member, error.reason()));
+        problems.push(NodeProblem::new(ProblemKind::Member, error.reason()));
     }
     Ok(problems)
 }
@@ -118,9 +118,9 @@ pub(super) fn until_healthy(
     cx: RolloutContext<'_>,
     node: &RemoteNode<'_>,
     generation: u32,
-    impact: Impact,
+    impact: ChangeImpact,
     baseline: &Baseline,
-) -> Verdict {
+) -> WaitOutcome {
     let mut deadline = Instant::now() + cx.options.patience;
     if !impact.only_replaces_files() {
         deadline += REBOOT_MARGIN;
@@ -139,21 +139,21 @@ pub(super) fn until_healthy(
         };
         let has_rebooted = now.id != baseline.boot_id;
         if now.generation > generation {
-            return Verdict::Replaced;
+            return WaitOutcome::Replaced;
         }
         if has_rebooted && now.generation != generation {
-            return Verdict::RolledBack(now.generation, seen);
+            return WaitOutcome::RolledBack(now.generation, seen);
         }
         if impact.reboots && !has_rebooted {
             continue;
         }
-        let Ok(mut new) = problems(cx, node) else {
+        let Ok(mut new) = current_problems(cx, node) else {
             continue;
         };
-        new.retain(|problem| !baseline.excuses(problem, impact));
+        new.retain(|problem| !baseline.tolerates(problem, impact));
         if new.is_empty() && now.generation == generation {
             if is_second_answer || !affects_services(cx, node.name, impact) {
-                return Verdict::Healthy;
+                return WaitOutcome::Healthy;
             }
             // The second answer also proves that a later run can still log in.
             node.reconnect();
@@ -161,7 +161,7 @@ pub(super) fn until_healthy(
             continue;
         }
         let has_failed_unit = new.iter().any(|it| it.kind == ProblemKind::FailedUnit);
-        remember(&mut seen, new);
+        update_seen_problems(&mut seen, new);
         let waited = back_since.get_or_insert_with(Instant::now).elapsed();
         let is_overdue = !impact.is_trial && waited > cx.options.patience;
         if is_overdue || impact.only_replaces_files() && has_failed_unit {
@@ -171,21 +171,21 @@ pub(super) fn until_healthy(
         if has_upgraded_storage(cx, node.name, baseline)
             && upgraded_since.get_or_insert_with(Instant::now).elapsed() > UNHEALTHY_GRACE
         {
-            return Verdict::Irreversible(seen);
+            return WaitOutcome::Irreversible(seen);
         }
     }
-    Verdict::Unhealthy(seen)
+    WaitOutcome::Unhealthy(seen)
 }
 
 /// Explains a rollback that happened before the node had reported a problem.
-pub(super) fn previous_boot(node: &RemoteNode<'_>) -> Option<Problem> {
+pub(super) fn explain_early_rollback(node: &RemoteNode<'_>) -> Option<NodeProblem> {
     let query = LogQuery {
         unit: None,
         source: LogSource::Previous,
         lines: Some(20),
     };
     let text = "it was not confirmed in time. The previous boot's journal ends with:";
-    let mut problem = Problem::new(ProblemKind::System, text);
+    let mut problem = NodeProblem::new(ProblemKind::System, text);
     let read = node.logs(&query, &mut |entry| {
         problem.output.push(entry.to_string());
         ControlFlow::Continue(())
@@ -195,14 +195,14 @@ pub(super) fn previous_boot(node: &RemoteNode<'_>) -> Option<Problem> {
 
 /// Keeps the latest problems. A node stops its units in order to roll back, and then no longer
 /// reports the one that failed, so units stay until others are reported.
-fn remember(seen: &mut Vec<Problem>, new: Vec<Problem>) {
+fn update_seen_problems(seen: &mut Vec<NodeProblem>, new: Vec<NodeProblem>) {
     let has_units = new.iter().any(|problem| problem.kind.is_unit());
     seen.retain(|problem| problem.kind.is_unit() && !has_units);
     seen.extend(new);
 }
 
 /// Whether a service may fail some time after the change.
-fn affects_services(cx: RolloutContext<'_>, name: &str, impact: Impact) -> bool {
+fn affects_services(cx: RolloutContext<'_>, name: &str, impact: ChangeImpact) -> bool {
     let mut nodes = cx.recipe.nodes.iter();
     let node = nodes.find(|node| node.name.as_str() == name);
     !impact.only_replaces_files()
@@ -215,11 +215,11 @@ fn affects_services(cx: RolloutContext<'_>, name: &str, impact: Impact) -> bool 
 /// Returns [`Baseline::storage`] for a member with this status before the change.
 pub(super) fn find_readable_storage(
     status: &EndpointStatus,
-    impact: Impact,
+    impact: ChangeImpact,
 ) -> Option<EtcdVersion> {
     if impact.is_resumed {
         // The new etcd runs already.
-        return status.stored_as();
+        return status.storage_schema_version();
     }
     // Not the current schema: a new member reports an older one until it has stored its own.
     status.version.parse().ok()
@@ -228,7 +228,7 @@ pub(super) fn find_readable_storage(
 fn has_upgraded_storage(cx: RolloutContext<'_>, node: &str, baseline: &Baseline) -> bool {
     let now = cx.member_status(node);
     let now = now.filter(|now| now.storage_version.is_some());
-    let now = now.and_then(|now| now.stored_as());
+    let now = now.and_then(|now| now.storage_schema_version());
     let versions = baseline.storage.zip(now);
     versions.is_some_and(|(before, now)| now.minor > before.minor)
 }
@@ -239,9 +239,11 @@ mod tests {
 
     #[test]
     fn unhealthy_node_that_cannot_roll_back_stops_the_rollout() {
-        let problem = Problem::new(ProblemKind::FailedUnit, "app.service");
-        let verdict = Verdict::Irreversible(vec![problem]);
-        let error = verdict.into_result("a", Impact::reboot()).unwrap_err();
+        let problem = NodeProblem::new(ProblemKind::FailedUnit, "app.service");
+        let verdict = WaitOutcome::Irreversible(vec![problem]);
+        let error = verdict
+            .into_result("a", ChangeImpact::reboot())
+            .unwrap_err();
         assert_eq!(error.class().failure, Failure::Cluster);
         assert!(error.to_string().ends_with("app.service has failed"));
     }
@@ -251,7 +253,7 @@ mod tests {
         let mut status = EndpointStatus::default();
         "3.6.16".clone_into(&mut status.version);
         status.storage_version = Some("3.5.0".to_owned());
-        let mut impact = Impact::reboot();
+        let mut impact = ChangeImpact::reboot();
         assert_eq!(find_readable_storage(&status, impact).unwrap().minor, 6);
         impact.is_resumed = true;
         assert_eq!(find_readable_storage(&status, impact).unwrap().minor, 5);
@@ -259,15 +261,15 @@ mod tests {
 
     #[test]
     fn change_of_users_waits_even_if_they_were_pending_before() {
-        let problem = Problem::new(ProblemKind::Users, "pending");
+        let problem = NodeProblem::new(ProblemKind::Users, "pending");
         let baseline = Baseline {
             boot_id: String::new(),
             problems: vec![problem.clone()],
             storage: None,
         };
-        let mut impact = Impact::default();
-        assert!(baseline.excuses(&problem, impact));
+        let mut impact = ChangeImpact::default();
+        assert!(baseline.tolerates(&problem, impact));
         impact.changes_etcd_users = true;
-        assert!(!baseline.excuses(&problem, impact));
+        assert!(!baseline.tolerates(&problem, impact));
     }
 }

@@ -7,7 +7,7 @@ use imgbuild_formats::boot_partition::{
     confirmed_generation, grub, list_path, raspberry_pi, systemd_boot,
 };
 use imgbuild_operate::deploy::NewGeneration;
-use imgbuild_operate::node::Loader;
+use imgbuild_operate::node::BootSelector;
 use std::collections::BTreeMap;
 
 const ON_TRIAL: Choice = Choice {
@@ -35,7 +35,7 @@ fn assert_boot_partition(node: &Sandbox, expected: &Files, when: &str) {
 
 /// Checks that both the Rust code and the agent expect this generation to boot next.
 fn assert_next(node: &Sandbox, expected: u32) {
-    assert_eq!(node.state().next(), expected);
+    assert_eq!(node.state().next_to_boot(), expected);
     let script = format!(
         "for part in {AGENT}.d/common {AGENT}.d/*; do . $part; done; detect_loader; next_generation"
     );
@@ -72,18 +72,18 @@ fn run_pi_initramfs(node: &Sandbox) -> (String, Vec<String>) {
 
 /// Installs a release the way an automatic update does. After each step, compares the whole boot
 /// partition with the files that the Rust code writes for the same system.
-fn update_matches_rust(machine: Machine, kernel: u32, loader: Loader) {
+fn update_matches_rust(machine: Machine, kernel: u32, loader: BootSelector) {
     let node = machine.node();
     let state = node.state();
     assert_eq!(state.loader, loader);
     let system = machine.system(kernel, 1);
-    let generation = NewGeneration::of_system(&system, &state).unwrap();
-    let mut list = GenerationList::parse(&generation.list()).unwrap();
+    let generation = NewGeneration::from_system(&system, &state).unwrap();
+    let mut list = GenerationList::parse(&generation.render_file_list()).unwrap();
     list.release = Some("r1 1790000000".to_owned());
     let start = list.path_of(FileRole::Start).unwrap_or_default();
 
     let mut expected = node.files(BOOT);
-    for (path, body) in generation.missing() {
+    for (path, body) in generation.missing_files() {
         expected.insert(path.to_owned(), body.bytes().to_vec());
     }
     expected.insert(list_path(1), list.to_string().into());
@@ -93,7 +93,7 @@ fn update_matches_rust(machine: Machine, kernel: u32, loader: Loader) {
     assert_boot_partition(&node, &expected, "staged");
     assert_next(&node, 0);
 
-    let entry = generation.entry(1, TRIAL);
+    let entry = generation.render_boot_entry(1, TRIAL);
     let trial_entry = systemd_boot::entry_path(1, BootAttempts::Some(1));
     let (path, text) = match machine {
         Machine::Pi => (raspberry_pi::CHOSEN, raspberry_pi::chosen(&ON_TRIAL)),
@@ -141,24 +141,24 @@ fn update_matches_rust(machine: Machine, kernel: u32, loader: Loader) {
 
 #[test]
 fn update_matches_rust_with_systemd_boot() {
-    update_matches_rust(Machine::Uefi, 1, Loader::SystemdBoot);
-    update_matches_rust(Machine::Hybrid, 1, Loader::SystemdBoot);
+    update_matches_rust(Machine::Uefi, 1, BootSelector::SystemdBoot);
+    update_matches_rust(Machine::Hybrid, 1, BootSelector::SystemdBoot);
 }
 
 #[test]
 fn update_matches_rust_with_a_signed_kernel() {
-    update_matches_rust(Machine::Signed, 1, Loader::SystemdBoot);
+    update_matches_rust(Machine::Signed, 1, BootSelector::SystemdBoot);
 }
 
 #[test]
 fn update_matches_rust_with_grub() {
-    update_matches_rust(Machine::Bios, 1, Loader::Grub);
-    update_matches_rust(Machine::Bios, 0, Loader::Grub);
+    update_matches_rust(Machine::Bios, 1, BootSelector::Grub);
+    update_matches_rust(Machine::Bios, 0, BootSelector::Grub);
 }
 
 #[test]
 fn update_matches_rust_on_a_pi() {
-    update_matches_rust(Machine::Pi, 0, Loader::Firmware);
+    update_matches_rust(Machine::Pi, 0, BootSelector::Firmware);
 }
 
 #[test]
@@ -216,14 +216,14 @@ fn pi_boots_a_deployed_kernel_once_and_then_rolls_back() {
     let node = Machine::Pi.node();
     let config = |start| node.boot_file(start) + PI_SETTINGS;
     let generation = upload(&node, &Machine::Pi.system(1, 1), 1);
-    let list = GenerationList::parse(&generation.list()).unwrap();
+    let list = GenerationList::parse(&generation.render_file_list()).unwrap();
     let start = list.path_of(FileRole::Start).unwrap();
     let layers: Vec<&str> = list
         .files_of(FileRole::Layer)
         .map(|(_, path)| path)
         .collect();
 
-    node.call("try 1", generation.entry(1, TRIAL));
+    node.call("try 1", generation.render_boot_entry(1, TRIAL));
     assert_eq!(node.boot_file("config.txt"), config(start));
     let (booted, mounted) = run_pi_initramfs(&node);
     assert_eq!(booted, "1 yes 900");
@@ -263,9 +263,9 @@ fn pi_with_an_edited_config_switches_only_layers() {
     let node = Machine::Pi.node();
     node.edit_boot("sed -i '1i gpu_mem=16' config.txt");
     let config = node.boot_file("config.txt");
-    assert_eq!(node.state().loader, Loader::None);
+    assert_eq!(node.state().loader, BootSelector::None);
     let generation = upload(&node, &Machine::Pi.system(0, 1), 1);
-    node.call("try 1", generation.entry(1, TRIAL));
+    node.call("try 1", generation.render_boot_entry(1, TRIAL));
     assert_eq!(run_pi_initramfs(&node).0, "1 yes 900");
     assert_eq!(node.boot_file("config.txt"), config);
 }
@@ -275,7 +275,7 @@ fn failed_generation_never_becomes_the_fallback() {
     for machine in [Machine::Uefi, Machine::Bios, Machine::Pi] {
         let node = machine.node();
         let failed = upload(&node, &machine.system(1, 1), 1);
-        node.call("try 1", failed.entry(1, TRIAL));
+        node.call("try 1", failed.render_boot_entry(1, TRIAL));
         machine.boot(&node);
         machine.boot(&node);
         assert_eq!(
@@ -285,8 +285,8 @@ fn failed_generation_never_becomes_the_fallback() {
         );
 
         let second = upload(&node, &machine.system(2, 2), 2);
-        node.call("try 2", second.entry(2, TRIAL));
+        node.call("try 2", second.render_boot_entry(2, TRIAL));
         assert_next(&node, 2);
-        assert_eq!(node.state().fallback(2), Some(0), "{machine:?}");
+        assert_eq!(node.state().fallback_generation(2), Some(0), "{machine:?}");
     }
 }

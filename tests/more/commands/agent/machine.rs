@@ -215,11 +215,11 @@ impl Release {
 
 /// Stores a system as generation `number`, as `imgbuild deploy` does.
 pub(crate) fn upload(node: &Sandbox, system: &NodeSystem, number: u32) -> NewGeneration {
-    let generation = NewGeneration::of_system(system, &node.state()).unwrap();
-    for (path, body) in generation.missing() {
+    let generation = NewGeneration::from_system(system, &node.state()).unwrap();
+    for (path, body) in generation.missing_files() {
         node.call(&format!("put {path} {}", body.digest()), body.bytes());
     }
-    let list = generation.list();
+    let list = generation.render_file_list();
     node.call(
         &format!("list {number} {}", Digest::of(list.as_bytes())),
         list,

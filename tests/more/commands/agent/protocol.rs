@@ -3,7 +3,7 @@
 use super::machine::{Machine, TRIAL, upload};
 use crate::released::kept;
 use crate::support::nodes::sandbox::{AGENT, Sandbox};
-use imgbuild_operate::node::{PROTOCOL_VERSION, Refusal};
+use imgbuild_operate::node::{AgentErrorKind, PROTOCOL_VERSION};
 
 /// Returns the paths of the released agents inside the sandbox.
 fn released_agents() -> impl Iterator<Item = String> {
@@ -13,10 +13,10 @@ fn released_agents() -> impl Iterator<Item = String> {
     })
 }
 
-fn refusal(node: &Sandbox, wrapper: &[&str], action: &str) -> Refusal {
+fn refusal(node: &Sandbox, wrapper: &[&str], action: &str) -> AgentErrorKind {
     let output = node.try_call(wrapper, action, b"");
     assert!(!output.status.success(), "{} {action}", node.agent);
-    Refusal::classify(
+    AgentErrorKind::classify(
         output.status.code(),
         &String::from_utf8_lossy(&output.stderr),
     )
@@ -47,11 +47,19 @@ fn classifies_errors_from_every_agent_version() {
         node.agent.clone_from(&agent);
         assert_eq!(
             refusal(&node, &[], "dance"),
-            Refusal::UnknownAction,
+            AgentErrorKind::UnknownAction,
             "{agent}"
         );
-        assert_eq!(refusal(&node, &locked, "keep 0"), Refusal::Busy, "{agent}");
-        assert_eq!(refusal(&node, &[], "try 9"), Refusal::Other, "{agent}");
+        assert_eq!(
+            refusal(&node, &locked, "keep 0"),
+            AgentErrorKind::Busy,
+            "{agent}"
+        );
+        assert_eq!(
+            refusal(&node, &[], "try 9"),
+            AgentErrorKind::Other,
+            "{agent}"
+        );
     }
 }
 
@@ -62,15 +70,23 @@ fn released_agents_accept_a_deploy_with_every_boot_loader() {
             let mut node = machine.node();
             let loader = node.state().loader;
             node.agent.clone_from(&agent);
-            let entry = upload(&node, &machine.system(1, 1), 1).entry(1, TRIAL);
+            let entry = upload(&node, &machine.system(1, 1), 1).render_boot_entry(1, TRIAL);
             node.call("try 1", &entry);
             let state = node.state();
-            let found = (state.loader, state.next(), state.fallback(1));
+            let found = (
+                state.loader,
+                state.next_to_boot(),
+                state.fallback_generation(1),
+            );
             assert_eq!(found, (loader, 1, Some(0)), "{agent}, {machine:?}");
 
             node.write("/run/imgbuild/generation", "1\n");
             node.call("take 1", &entry);
-            assert_eq!(node.state().proven(), Some(1), "{agent}, {machine:?}");
+            assert_eq!(
+                node.state().rollback_target(),
+                Some(1),
+                "{agent}, {machine:?}"
+            );
         }
     }
 }

@@ -9,7 +9,7 @@ use imgbuild_engine::images::node_disk::NodeSystem;
 const MACHINES: [Machine; 3] = [Machine::Uefi, Machine::Bios, Machine::Pi];
 
 pub(super) fn deploy(node: &Sandbox, system: &NodeSystem, number: u32) {
-    let entry = upload(node, system, number).entry(number, TRIAL);
+    let entry = upload(node, system, number).render_boot_entry(number, TRIAL);
     node.call(&format!("try {number}"), &entry);
     node.write("/run/imgbuild/generation", &format!("{number}\n"));
     node.call(&format!("take {number}"), &entry);
@@ -28,9 +28,9 @@ fn deploy_that_only_adds_a_layer_can_be_rolled_back() {
         };
         system.layers.insert(2, layer);
         deploy(&node, &system, 1);
-        assert_eq!(node.state().fallback(1), Some(0), "{machine:?}");
+        assert_eq!(node.state().fallback_generation(1), Some(0), "{machine:?}");
         deploy(&node, &machine.system(0, 0), 2);
-        assert_eq!(node.state().fallback(2), Some(1), "{machine:?}");
+        assert_eq!(node.state().fallback_generation(2), Some(1), "{machine:?}");
     }
 }
 
@@ -41,8 +41,8 @@ fn deploy_that_only_removes_a_layer_can_be_rolled_back_while_the_layer_exists() 
         let mut system = machine.system(0, 0);
         system.layers.remove(1);
         deploy(&node, &system, 1);
-        assert_eq!(node.state().fallback(1), Some(0), "{machine:?}");
+        assert_eq!(node.state().fallback_generation(1), Some(0), "{machine:?}");
         node.call("keep 1", "");
-        assert_eq!(node.state().fallback(1), None, "{machine:?}");
+        assert_eq!(node.state().fallback_generation(1), None, "{machine:?}");
     }
 }

@@ -52,9 +52,9 @@ fn update_removes_the_rollback_generation_only_if_the_release_then_fits() {
     node.sh(&fill());
     let error = refusal(&node, "stage", &Release::of(&system(400)).list);
     assert_says(&error, &["not enough space"]);
-    assert_eq!(node.state().fallback(2), Some(1));
+    assert_eq!(node.state().fallback_generation(2), Some(1));
     Release::of(&system(200)).download(&node);
-    assert_eq!(node.state().fallback(2), None);
+    assert_eq!(node.state().fallback_generation(2), None);
 }
 
 #[test]

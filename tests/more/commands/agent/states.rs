@@ -18,7 +18,7 @@ fn describe(state: &NodeState) -> String {
     format!(
         "runs {}, next {}: {}",
         state.running,
-        state.next(),
+        state.next_to_boot(),
         each.join(", ")
     )
 }
@@ -113,7 +113,10 @@ fn first_boot_falls_back_after_two_attempts_even_behind_a_failed_trial() {
         }
         let state = node.state();
         assert_eq!(state.failed_trials().collect::<Vec<_>>(), [2, 3]);
-        assert_eq!((state.next(), state.fallback(1)), (1, None));
+        assert_eq!(
+            (state.next_to_boot(), state.fallback_generation(1)),
+            (1, None)
+        );
         node.call("keep 1", "");
         machine.boot(&node);
         assert_eq!(node.state().running, 1, "{machine:?}");
@@ -124,7 +127,7 @@ fn first_boot_falls_back_after_two_attempts_even_behind_a_failed_trial() {
 fn rollback_of_a_trial_does_not_confirm_it() {
     for machine in MACHINES {
         let node = machine.node();
-        let entry = upload(&node, &machine.system(0, 1), 1).entry(1, TRIAL);
+        let entry = upload(&node, &machine.system(0, 1), 1).render_boot_entry(1, TRIAL);
         node.call("try 1", entry);
         machine.boot(&node);
         upload(&node, &machine.system(0, 0), 2);
@@ -159,7 +162,7 @@ fn node_with_ssh_does_not_fall_back_to_unusable_certificates() {
         let node = in_first_boot(machine, until);
         node.sh(script);
         node.call("reject-boot", "");
-        assert_eq!(node.state().next(), next, "{until} {script}");
+        assert_eq!(node.state().next_to_boot(), next, "{until} {script}");
     }
 }
 
@@ -206,7 +209,7 @@ fn generations_of_the_last_release_get_their_states() {
             &node,
             "runs 3, next 3: 0 confirmed, 1 confirmed, 2 staged, 3 booted",
         );
-        assert_eq!(node.state().fallback(3), Some(1));
+        assert_eq!(node.state().fallback_generation(3), Some(1));
     }
 }
 

@@ -55,7 +55,7 @@ fn store_images(
     for (layer, image) in system.layers.iter_mut().zip(images) {
         layer.body = Body::new(image);
     }
-    let list = GenerationList::parse(&upload(node, &system, number).list()).unwrap();
+    let list = GenerationList::parse(&upload(node, &system, number).render_file_list()).unwrap();
     let layers = list
         .files
         .into_iter()
@@ -116,7 +116,7 @@ fn switching_between_random_layers_equals_a_fresh_mount() {
             let old =
                 LayerEntries::parse(&node.call(&format!("entries {}", layers[1]), "")).unwrap();
             let own = random_layer(&mut random);
-            let new = LayerEntries::of_tree(&own);
+            let new = LayerEntries::from_tree(&own);
             let orders: String = old
                 .changed_in(&new)
                 .iter()
@@ -147,7 +147,7 @@ fn entries_lists_a_large_layer_with_any_names() {
     let answer = node.call(&format!("entries {}", layers[1]), "");
     let (found, built) = (
         LayerEntries::parse(&answer).unwrap(),
-        LayerEntries::of_tree(&own),
+        LayerEntries::from_tree(&own),
     );
     assert_eq!(built.changed_in(&found), [""; 0]);
     assert_eq!(

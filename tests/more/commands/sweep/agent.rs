@@ -79,11 +79,11 @@ fn encrypt(node: &Sandbox) {
 
 fn sweep_trial(machine: Machine) {
     let node = machine.node();
-    let entry = upload(&node, &machine.system(1, 1), 1).entry(1, TRIAL);
+    let entry = upload(&node, &machine.system(1, 1), 1).render_boot_entry(1, TRIAL);
     writing(machine, Scenario::agent(&node, "try 1"))
         .input(entry)
         .sweep();
-    assert_eq!(node.state().next(), 1);
+    assert_eq!(node.state().next_to_boot(), 1);
     node.write("/run/imgbuild/generation", "1\n");
     node.write("/run/imgbuild/trial", "");
     writing(machine, Scenario::agent(&node, "take 1")).sweep();

@@ -37,5 +37,5 @@ fn rejecting() {
     // This caches the digests.
     node.state();
     with_states(Scenario::agent(&node, "reject-boot")).sweep();
-    assert_eq!(node.state().next(), 1);
+    assert_eq!(node.state().next_to_boot(), 1);
 }

@@ -36,7 +36,7 @@ fn looking_for_a_release() {
         )
         .stride(5)
         .sweep();
-    assert!(holds_lock(&node) && node.state().next() == 1);
+    assert!(holds_lock(&node) && node.state().next_to_boot() == 1);
 }
 
 #[test]
@@ -94,8 +94,8 @@ fn judging(node: &Sandbox, generation: u32) -> Scenario<'_> {
 fn confirming_a_release() {
     let node = node();
     judging(&node, 1).sweep();
-    assert_eq!(node.state().proven(), Some(1));
-    assert_eq!(node.state().fallback(1), Some(0));
+    assert_eq!(node.state().rollback_target(), Some(1));
+    assert_eq!(node.state().fallback_generation(1), Some(0));
     assert!(node.path("/srv/after").exists() && !holds_lock(&node));
 }
 

@@ -7,7 +7,7 @@ use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_lab::{AgentQuery, Lab, NodeStatus, Phase};
 use imgbuild_operate::cluster_access::ClusterAccess;
 use imgbuild_operate::data_loss;
-use imgbuild_operate::node::{DataInRam, NodeError, Problem, ProblemKind, RemoteNode};
+use imgbuild_operate::node::{DataInRam, NodeError, NodeProblem, ProblemKind, RemoteNode};
 use imgbuild_operate::rollout::SETTLE_TIME;
 use imgbuild_recipe::resolved::Node;
 use std::time::{Duration, Instant};
@@ -41,7 +41,7 @@ pub(super) struct HealthMonitor<'a> {
     verdict: Verdict,
     next_query: Instant,
     /// The latest answers, with their nodes' names.
-    problems: Vec<(&'a str, Problem)>,
+    problems: Vec<(&'a str, NodeProblem)>,
 }
 
 impl<'a> HealthMonitor<'a> {
@@ -146,16 +146,16 @@ impl<'a> HealthMonitor<'a> {
         remote.map_or(Route::None, Route::Ssh)
     }
 
-    fn find_problems(&self, lab: &mut Lab, node: &Node, status: &NodeStatus) -> Vec<Problem> {
+    fn find_problems(&self, lab: &mut Lab, node: &Node, status: &NodeStatus) -> Vec<NodeProblem> {
         let answer = match self.find_route(lab, node) {
             Route::Port => {
-                ask_over_port(lab, node, "problems", "").map(|text| Problem::parse_list(&text))
+                ask_over_port(lab, node, "problems", "").map(|text| NodeProblem::parse_list(&text))
             }
             Route::Ssh(remote) => remote.problems().map_err(|error: NodeError| error.reason()),
             Route::None => Ok(read_console_problems(status)),
         };
         let mut problems = answer.unwrap_or_else(|why| {
-            vec![Problem::new(
+            vec![NodeProblem::new(
                 ProblemKind::Unchecked,
                 format!("cannot query its health: {why}"),
             )]
@@ -164,9 +164,9 @@ impl<'a> HealthMonitor<'a> {
         problems
     }
 
-    fn note_new_problems(&self, problems: &[(&str, Problem)]) {
+    fn note_new_problems(&self, problems: &[(&str, NodeProblem)]) {
         let summarise =
-            |(node, problem): &(&str, Problem)| format!("waiting for {node}: {problem}");
+            |(node, problem): &(&str, NodeProblem)| format!("waiting for {node}: {problem}");
         let known: Vec<String> = self.problems.iter().map(summarise).collect();
         let new = problems
             .iter()
@@ -200,14 +200,14 @@ fn ask_over_port(
     answer.map_err(|error| error.to_string())
 }
 
-fn read_console_problems(status: &NodeStatus) -> Vec<Problem> {
+fn read_console_problems(status: &NodeStatus) -> Vec<NodeProblem> {
     let units = status.failed.iter();
-    let mut problems: Vec<Problem> = units
-        .map(|unit| Problem::new(ProblemKind::FailedUnit, unit))
+    let mut problems: Vec<NodeProblem> = units
+        .map(|unit| NodeProblem::new(ProblemKind::FailedUnit, unit))
         .collect();
     let report = status.report.as_deref().unwrap_or_default();
     if problems.is_empty() && !report.contains(" state=running ") {
-        problems.push(Problem::new(
+        problems.push(NodeProblem::new(
             ProblemKind::System,
             "systemd has not finished starting",
         ));

@@ -2,7 +2,7 @@
 
 use crate::messages::run;
 use imgbuild_lab::{NodeStatus, Phase};
-use imgbuild_operate::addresses::{Addresses, MemberAddress, OtherAddress};
+use imgbuild_operate::addresses::{ClusterAddresses, MemberAddress, NonMemberAddress};
 use imgbuild_operate::api::Endpoint;
 use std::net::Ipv4Addr;
 
@@ -98,8 +98,8 @@ pub(super) fn endpoints(status: &[NodeStatus]) -> String {
 }
 
 /// Returns the nodes' addresses on this machine.
-pub(super) fn addresses(status: &[NodeStatus]) -> Addresses {
-    let mut addresses = Addresses::default();
+pub(super) fn addresses(status: &[NodeStatus]) -> ClusterAddresses {
+    let mut addresses = ClusterAddresses::default();
     for one in status {
         let node = one.name.to_string();
         let ssh = one.ports.ssh;
@@ -112,7 +112,7 @@ pub(super) fn addresses(status: &[NodeStatus]) -> Addresses {
                 is_raspberry_pi: one.is_raspberry_pi,
                 ssh,
             }),
-            None => addresses.others.push(OtherAddress { node, ssh }),
+            None => addresses.others.push(NonMemberAddress { node, ssh }),
         }
     }
     addresses
