@@ -10,8 +10,8 @@ use crate::terminal::{Terminal, table};
 use imgbuild_base::{ByteSize, Untrusted, counted, quoted};
 use imgbuild_engine::project::request::{self, BuildOptions};
 use imgbuild_engine::project::{Project, boot_keys};
-use imgbuild_publish::release::{self, Released};
-use imgbuild_publish::verify::{self, Verified};
+use imgbuild_publish::release::{self, ReleaseOutput};
+use imgbuild_publish::verify::{self, VerifiedRelease};
 use imgbuild_recipe::resolved::ImageFormat;
 
 /// Runs `imgbuild release`.
@@ -62,7 +62,7 @@ pub(crate) fn release(terminal: &Terminal, global: &GlobalArgs, args: &ReleaseAr
     Ok(())
 }
 
-fn released_message(released: &Released) -> messages::release::Release {
+fn released_message(released: &ReleaseOutput) -> messages::release::Release {
     let files = released.files.iter().map(|file| messages::release::File {
         path: file.path.to_string(),
         size: file.size,
@@ -76,7 +76,7 @@ fn released_message(released: &Released) -> messages::release::Release {
     }
 }
 
-fn released_text(released: &Released, invocation: &CliInvocation) -> String {
+fn released_text(released: &ReleaseOutput, invocation: &CliInvocation) -> String {
     let rows: Vec<Vec<String>> = released
         .files
         .iter()
@@ -125,7 +125,7 @@ pub(crate) fn verify(terminal: &Terminal, global: &GlobalArgs, args: &VerifyArgs
     Ok(())
 }
 
-fn verified_message(verified: &Verified) -> messages::release::VerifiedReleaseReport {
+fn verified_message(verified: &VerifiedRelease) -> messages::release::VerifiedReleaseReport {
     messages::release::VerifiedReleaseReport {
         name: verified.name.clone(),
         files: verified.files,
@@ -135,7 +135,7 @@ fn verified_message(verified: &Verified) -> messages::release::VerifiedReleaseRe
     }
 }
 
-fn verified_text(verified: &Verified) -> String {
+fn verified_text(verified: &VerifiedRelease) -> String {
     let signature = match &verified.signed_by {
         Some(id) => format!("signed by the key {id}"),
         None => "the signature was not checked: no key was given".to_owned(),

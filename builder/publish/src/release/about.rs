@@ -44,7 +44,7 @@ impl Instructions {
 
 impl ReleaseDraft<'_> {
     /// Returns the kinds of machine that the images boot on.
-    pub(super) fn machine(&self) -> &'static str {
+    pub(super) fn describe_machines(&self) -> &'static str {
         let machines = self.recipe.machines();
         let has_board = |board| machines.iter().any(|machine| machine.board == board);
         match (has_board(Board::Vm), has_board(Board::RaspberryPi)) {
@@ -54,12 +54,12 @@ impl ReleaseDraft<'_> {
         }
     }
 
-    pub(super) fn archs(&self) -> String {
+    pub(super) fn describe_archs(&self) -> String {
         Vec::from_iter(self.recipe.archs().into_iter().map(Arch::debian)).join(" and ")
     }
 
     /// Returns the kind of cluster that the images are for.
-    pub(super) fn what(&self) -> &'static str {
+    pub(super) fn describe_cluster(&self) -> &'static str {
         match self.recipe.members().next() {
             Some(_) => "an etcd cluster",
             None => "a cluster",
@@ -68,7 +68,7 @@ impl ReleaseDraft<'_> {
 
     /// Returns the etcd versions in the images as a prefix for the OS name, or an empty string if
     /// there is no etcd.
-    pub(super) fn etcd_on(&self) -> String {
+    pub(super) fn etcd_prefix(&self) -> String {
         let versions: BTreeSet<String> = self
             .recipe
             .etcd_sources()
@@ -85,7 +85,7 @@ impl ReleaseDraft<'_> {
         }
     }
 
-    pub(super) fn nodes(&self) -> Vec<&str> {
+    pub(super) fn node_names(&self) -> Vec<&str> {
         self.recipe
             .nodes
             .iter()
@@ -94,7 +94,7 @@ impl ReleaseDraft<'_> {
     }
 
     /// Returns instructions for verifying the files, quickest method first.
-    pub(super) fn checks(&self) -> [Instructions; 2] {
+    pub(super) fn verify_instructions(&self) -> [Instructions; 2] {
         let sums = format!("sha256sum -c {SUMS}");
         let key = self.key.map(|key| key.public().to_line());
         let signature = key
@@ -112,11 +112,11 @@ impl ReleaseDraft<'_> {
 
     /// Returns instructions for writing an image to a disk and creating a machine from it, for each of
     /// the recipe's machines.
-    pub(super) fn ways(&self) -> Vec<Instructions> {
+    pub(super) fn install_instructions(&self) -> Vec<Instructions> {
         let machines = self.recipe.machines();
         let mut all = Vec::new();
         for &machine in &machines {
-            let mut ways = self.describe_ways(machine);
+            let mut ways = self.instructions_for_machine(machine);
             for way in ways.iter_mut().filter(|_| machines.len() > 1) {
                 way.to = format!("{} ({machine})", way.to);
             }
@@ -126,7 +126,7 @@ impl ReleaseDraft<'_> {
     }
 
     /// Uses the machine's first node as the example.
-    fn describe_ways(&self, machine: Machine) -> Vec<Instructions> {
+    fn instructions_for_machine(&self, machine: Machine) -> Vec<Instructions> {
         let Some(&node) = self.recipe.nodes_on(machine).nodes.first() else {
             return Vec::new();
         };
@@ -140,7 +140,7 @@ impl ReleaseDraft<'_> {
             Board::Vm => "A disk or stick",
             Board::RaspberryPi => "An SD card",
         };
-        let stream = unpacked(image);
+        let stream = unpack_command(image);
         let mut ways = vec![
             Instructions::new(disk, [format!("imgbuild flash --image {file} /dev/sdX")]),
             Instructions::new(
@@ -151,7 +151,7 @@ impl ReleaseDraft<'_> {
             ),
         ];
         if machine.board == Board::Vm {
-            ways.push(self.disk_of(node, image));
+            ways.push(self.disk_instructions(node, image));
             // The platform commands create machines with stock keys, which reject these images.
             if self.recipe.image.secure_boot.is_own() {
                 let steps = [
@@ -165,8 +165,8 @@ impl ReleaseDraft<'_> {
             let arch = machine.arch;
             ways.extend(import::platforms(arch).map(|platform| Instructions {
                 to: platform.name.to_owned(),
-                commands: platform.conversion(node),
-                there: platform.commands(self.name, arch, node),
+                commands: platform.conversion_commands(node),
+                there: platform.import_commands(self.name, arch, node),
             }));
         }
         ways
@@ -174,14 +174,14 @@ impl ReleaseDraft<'_> {
 
     /// Returns instructions for creating a node's disk, from its own image if the release has one
     /// and otherwise from the shared image.
-    fn disk_of(&self, node: &Node, image: &ImageRecord) -> Instructions {
+    fn disk_instructions(&self, node: &Node, image: &ImageRecord) -> Instructions {
         let name = &node.name;
         let own = self
             .images
             .iter()
             .find(|image| image.secret && image.nodes == [name.as_str()]);
         let to = format!("The disk of {name}, which the machines below boot from");
-        let unpack = format!("{} >{name}.img", unpacked(own.unwrap_or(image)));
+        let unpack = format!("{} >{name}.img", unpack_command(own.unwrap_or(image)));
         if own.is_some() {
             return Instructions::new(to, [unpack]);
         }
@@ -203,7 +203,7 @@ impl ReleaseDraft<'_> {
 }
 
 /// Returns a command that writes the raw disk image to stdout.
-fn unpacked(image: &ImageRecord) -> String {
+fn unpack_command(image: &ImageRecord) -> String {
     let file = image.file.path.as_str();
     match image.packing {
         Packing::Raw => format!("cat {file}"),

@@ -3,9 +3,9 @@
 
 use super::about::ReleaseDraft;
 use super::error::ReleaseError;
-use super::names::{MANIFEST, NOTES, PAGE, PROVENANCE, SIGNATURE, SUMS, path};
+use super::names::{MANIFEST, NOTES, PAGE, PROVENANCE, SIGNATURE, SUMS, release_path};
 use super::request::ReleaseRequest;
-use super::staging::Staging;
+use super::staging::StagingDir;
 use super::{go_programs, materials, notes, page};
 use imgbuild_attest::manifest::{self, Builder, ImageRecord};
 use imgbuild_attest::provenance::{ReleaseOrigin, Statement};
@@ -19,16 +19,16 @@ use imgbuild_pki::SecretFingerprint;
 use std::collections::BTreeMap;
 
 /// Inputs and destination for a release's documents.
-pub(super) struct Documents<'a> {
+pub(super) struct DocumentWriter<'a> {
     pub(super) request: &'a ReleaseRequest,
     pub(super) inputs: &'a PublicInputs,
     pub(super) assembly: &'a Assembly<'a>,
-    pub(super) staging: &'a Staging,
+    pub(super) staging: &'a StagingDir,
     /// Fingerprint of the secret that the per-node images were built with.
     pub(super) secret: Option<SecretFingerprint>,
 }
 
-impl Documents<'_> {
+impl DocumentWriter<'_> {
     /// Writes the documents. Returns the manifest and all files except the checksums and their
     /// signature.
     pub(super) fn write(
@@ -51,10 +51,13 @@ impl Documents<'_> {
         };
         let mut bills = BTreeMap::new();
         for arch in project.recipe.archs() {
-            bills.insert(arch, self.bill(arch)?);
+            bills.insert(arch, self.build_sbom(arch)?);
         }
-        let put = |name: &str, text: String| self.staging.put(path(name)?, text.as_bytes());
-        let notes = put(NOTES, notes::text(&about))?;
+        let put = |name: &str, text: String| {
+            self.staging
+                .put_public(release_path(name)?, text.as_bytes())
+        };
+        let notes = put(NOTES, notes::render(&about))?;
         let labels = self
             .assembly
             .disk_layers()
@@ -66,7 +69,7 @@ impl Documents<'_> {
         for (arch, bill) in &bills {
             sboms.insert(*arch, put(&format!("sbom-{arch}.cdx.json"), json(bill)?)?);
         }
-        let (recipe, lock) = self.inputs()?;
+        let (recipe, lock) = self.write_inputs()?;
         let manifest = Manifest {
             version: manifest::VERSION,
             name: project.name().to_owned(),
@@ -86,21 +89,23 @@ impl Documents<'_> {
             images,
         };
         let text = json(&manifest)?;
-        let own = self.staging.put(path(MANIFEST)?, text.as_bytes())?;
+        let own = self
+            .staging
+            .put_public(release_path(MANIFEST)?, text.as_bytes())?;
         let mut files: Vec<FileRecord> = manifest.files().cloned().chain([own]).collect();
-        let provenance = self.provenance(&manifest, &files)?;
+        let provenance = self.write_provenance(&manifest, &files)?;
         files.push(provenance);
         files.sort_by(|a, b| a.path.cmp(&b.path));
-        self.sums(&manifest, &files)?;
+        self.write_checksums(&manifest, &files)?;
         Ok((manifest, files))
     }
 
     /// Writes the recipe and lock, which allow the build to be reproduced.
-    fn inputs(&self) -> Result<(FileRecord, FileRecord), ReleaseError> {
+    fn write_inputs(&self) -> Result<(FileRecord, FileRecord), ReleaseError> {
         let name = self.request.build.project.name();
         let put = |kind: &str, text: &str| {
-            let path = path(&format!("recipe/{name}.{kind}"))?;
-            self.staging.put(path, text.as_bytes())
+            let path = release_path(&format!("recipe/{name}.{kind}"))?;
+            self.staging.put_public(path, text.as_bytes())
         };
         Ok((
             put("toml", &self.inputs.recipe)?,
@@ -108,7 +113,7 @@ impl Documents<'_> {
         ))
     }
 
-    fn bill(&self, arch: Arch) -> Result<Bom, ReleaseError> {
+    fn build_sbom(&self, arch: Arch) -> Result<Bom, ReleaseError> {
         let build = &self.request.build;
 
         let plan = self.assembly.plan();
@@ -124,18 +129,18 @@ impl Documents<'_> {
             name: build.project.name(),
             arch,
             epoch: plan.epoch,
-            parts: materials::contained(
-                materials::of_arch(&build.lock, &build.project.recipe, arch),
+            parts: materials::sbom_items(
+                materials::arch_materials(&build.lock, &build.project.recipe, arch),
                 &packages,
                 &boots,
             ),
             debian: build.project.recipe.image.suite.version(),
-            embedded: go_programs::modules(self.assembly, arch)?,
+            embedded: go_programs::embedded_modules(self.assembly, arch)?,
             files: materials::public_files(self.assembly, arch)?,
         })?)
     }
 
-    fn provenance(
+    fn write_provenance(
         &self,
         manifest: &Manifest,
         files: &[FileRecord],
@@ -152,26 +157,33 @@ impl Documents<'_> {
             lock: &manifest.lock,
             secrets: self.request.secrets,
             packing: self.request.packing,
-            materials: &materials::of_lock(&self.request.build.lock),
+            materials: &materials::lock_materials(&self.request.build.lock),
             outputs: &outputs,
         });
         let statement = serde_json::to_vec(&statement)?;
         let envelope = Envelope::seal(&statement, self.request.key.as_ref());
         let line = envelope.to_line()?;
-        self.staging.put(path(PROVENANCE)?, line.as_bytes())
+        self.staging
+            .put_public(release_path(PROVENANCE)?, line.as_bytes())
     }
 
-    fn sums(&self, manifest: &Manifest, files: &[FileRecord]) -> Result<(), ReleaseError> {
+    fn write_checksums(
+        &self,
+        manifest: &Manifest,
+        files: &[FileRecord],
+    ) -> Result<(), ReleaseError> {
         let sums = files
             .iter()
             .map(|file| (file.path.clone(), file.sha256))
             .collect::<Sums>()
             .to_string();
-        self.staging.put(path(SUMS)?, sums.as_bytes())?;
+        self.staging
+            .put_public(release_path(SUMS)?, sums.as_bytes())?;
         if let Some(key) = &self.request.key {
             let comment = format!("imgbuild release {} {}", manifest.name, manifest.epoch);
             let signature = key.sign(sums.as_bytes(), &comment);
-            self.staging.put(path(SIGNATURE)?, signature.as_bytes())?;
+            self.staging
+                .put_public(release_path(SIGNATURE)?, signature.as_bytes())?;
         }
         Ok(())
     }

@@ -17,7 +17,7 @@ const UNVERSIONED: &str = "(devel)";
 
 /// Lists the modules recorded in the build information of upstream's etcd binaries, and of the
 /// programs in content layers.
-pub(super) fn modules(
+pub(super) fn embedded_modules(
     assembly: &Assembly<'_>,
     arch: Arch,
 ) -> Result<BTreeSet<EmbeddedModule>, ReleaseError> {
@@ -41,14 +41,14 @@ pub(super) fn modules(
             if let Kind::File(body) = &entry.kind
                 && let Ok(info) = BuildInfo::of(body.bytes())
             {
-                modules.extend(of_program(&info));
+                modules.extend(program_modules(&info));
             }
         }
     }
     Ok(modules)
 }
 
-fn of_program(info: &BuildInfo) -> Vec<EmbeddedModule> {
+fn program_modules(info: &BuildInfo) -> Vec<EmbeddedModule> {
     let module = |path: &str, version: &str| EmbeddedModule::Module {
         path: path.to_owned(),
         version: version.to_owned(),

@@ -1,7 +1,7 @@
 //! Writes and describes a release's images.
 
 use super::error::ReleaseError;
-use super::staging::{FilePermissions, Staging};
+use super::staging::{FilePermissions, StagingDir};
 use imgbuild_attest::manifest::{ImageRecord, Packing};
 use imgbuild_attest::{FileRecord, ReleasePath};
 use imgbuild_base::event::Unit;
@@ -29,11 +29,11 @@ pub(super) struct PlannedImage<'a> {
 pub(super) fn write(
     images: &[PlannedImage<'_>],
     packing: Packing,
-    staging: &Staging,
+    staging: &StagingDir,
     events: &Events,
 ) -> Result<Vec<ImageRecord>, ReleaseError> {
     let disks: Vec<&DiskImage> = images.iter().map(|image| image.disk).collect();
-    let files = pack(images, &disks, packing, staging, events)?;
+    let files = write_image_files(images, &disks, packing, staging, events)?;
     let maps = bmap::maps(&disks);
     images
         .par_iter()
@@ -43,7 +43,7 @@ pub(super) fn write(
             let path: ReleasePath = format!("{}.img.bmap", image.stem).parse()?;
             // The block map reveals information about blocks that contain keys, though not the keys
             // themselves.
-            let mut out = staging.create(&path, image.access)?;
+            let mut out = staging.create_file(&path, image.access)?;
             out.write_all(map.as_bytes())?;
             out.sync_data()?;
             let block_map = FileRecord {
@@ -74,19 +74,18 @@ pub(super) fn write(
         .collect()
 }
 
-/// Writes only the image files.
-fn pack(
+fn write_image_files(
     images: &[PlannedImage<'_>],
     disks: &[&DiskImage],
     packing: Packing,
-    staging: &Staging,
+    staging: &StagingDir,
     events: &Events,
 ) -> Result<Vec<FileRecord>, ReleaseError> {
     let mut paths: Vec<ReleasePath> = Vec::with_capacity(images.len());
     let mut files = Vec::with_capacity(images.len());
     for image in images {
         let path = format!("{}{}", image.stem, packing.suffix()).parse()?;
-        files.push(staging.create(&path, image.access)?);
+        files.push(staging.create_file(&path, image.access)?);
         paths.push(path);
     }
     let total = disks.iter().map(|disk| disk.size().get()).sum();

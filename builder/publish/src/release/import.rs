@@ -39,11 +39,11 @@ pub(super) fn platforms(arch: Arch) -> impl Iterator<Item = Platform> {
     };
     PAGES
         .into_iter()
-        .flat_map(read)
+        .flat_map(parse_platforms)
         .filter(|platform| !others.contains(&platform.name))
 }
 
-fn read(page: &'static str) -> Vec<Platform> {
+fn parse_platforms(page: &'static str) -> Vec<Platform> {
     let mut found = Vec::new();
     let mut name = "";
     let mut lines = page.lines();
@@ -55,7 +55,7 @@ fn read(page: &'static str) -> Vec<Platform> {
             continue;
         }
         let commands: Vec<&str> = lines.by_ref().take_while(|line| *line != "```").collect();
-        let suffix = commands.iter().find_map(|command| suffix(command));
+        let suffix = commands.iter().find_map(|command| input_suffix(command));
         found.extend(suffix.map(|suffix| Platform {
             name,
             suffix,
@@ -66,7 +66,7 @@ fn read(page: &'static str) -> Vec<Platform> {
 }
 
 /// Returns the suffix of a command's input file, if there is a conversion to that format.
-fn suffix(command: &'static str) -> Option<&'static str> {
+fn input_suffix(command: &'static str) -> Option<&'static str> {
     // It assembles the raw disk itself, and checks the machine and its disk first.
     if command.starts_with("imgbuild install ") {
         return Some(".img");
@@ -111,7 +111,7 @@ const CONVERSIONS: [(&str, &[&str]); 6] = [
 impl Platform {
     /// Returns the commands that convert the node's raw disk to the platform's format, in the same
     /// directory.
-    pub(super) fn conversion(&self, node: &Node) -> Vec<String> {
+    pub(super) fn conversion_commands(&self, node: &Node) -> Vec<String> {
         let commands = CONVERSIONS
             .iter()
             .find(|(suffix, _)| *suffix == self.suffix)
@@ -125,7 +125,7 @@ impl Platform {
 
     /// Returns the vendor's commands for a node, assuming that the file is in the current
     /// directory.
-    pub(super) fn commands(&self, recipe: &str, arch: Arch, node: &Node) -> Vec<String> {
+    pub(super) fn import_commands(&self, recipe: &str, arch: Arch, node: &Node) -> Vec<String> {
         let arch = match arch {
             Arch::Amd64 => ARCH,
             Arch::Arm64 | Arch::Armhf => "arm64",
@@ -168,7 +168,7 @@ mod tests {
 
     #[test]
     fn finds_each_documented_platform_once() {
-        let all: Vec<Platform> = PAGES.into_iter().flat_map(read).collect();
+        let all: Vec<Platform> = PAGES.into_iter().flat_map(parse_platforms).collect();
         let names: Vec<&str> = all.iter().map(|platform| platform.name).collect();
         assert_eq!(names, DOCUMENTED_PLATFORMS);
         let limited: BTreeSet<&str> = AMD64_ONLY.into_iter().chain(ARM64_ONLY).collect();
@@ -184,7 +184,7 @@ mod tests {
         let hetzner = platforms(Arch::Amd64).find(|it| it.name == "Hetzner Cloud");
         let text = hetzner
             .unwrap()
-            .commands("mine", Arch::Amd64, node)
+            .import_commands("mine", Arch::Amd64, node)
             .join("\n");
         assert!(
             text.contains("imgbuild install mine etcd-1 root@SERVER"),
@@ -199,8 +199,10 @@ mod tests {
         let recipe = recipe.load().unwrap().recipe;
         let node = &recipe.nodes[1];
         for platform in platforms(Arch::Arm64) {
-            let commands = platform.commands("mine", Arch::Arm64, node);
-            let text = [platform.conversion(node), commands].concat().join("\n");
+            let commands = platform.import_commands("mine", Arch::Arm64, node);
+            let text = [platform.conversion_commands(node), commands]
+                .concat()
+                .join("\n");
             for example in ["images/", "etcd-0", "NODE", "10.40.0", "vm-3node", "x86_64"] {
                 assert!(
                     !text.contains(example),

@@ -20,15 +20,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Returns all materials pinned by a lock.
-pub(crate) fn of_lock(lock: &Lock) -> Vec<Material> {
+pub(crate) fn lock_materials(lock: &Lock) -> Vec<Material> {
     let archs = lock.machines().map(|(machine, _)| machine.arch).collect();
     collect_materials(lock, &archs, lock.pinned_etcds(), &lock.content)
 }
 
 /// Returns the materials of the images for one architecture.
-pub(crate) fn of_arch(lock: &Lock, recipe: &Recipe, arch: Arch) -> Vec<Material> {
+pub(crate) fn arch_materials(lock: &Lock, recipe: &Recipe, arch: Arch) -> Vec<Material> {
     if recipe.archs().len() == 1 {
-        return of_lock(lock);
+        return lock_materials(lock);
     }
     let group = recipe.nodes_with_arch(arch);
     let sources = group.etcd_sources();
@@ -63,7 +63,7 @@ fn collect_materials<'a>(
         .filter(|(machine, _)| archs.contains(&machine.arch));
     let packages = machines
         .flat_map(|(_, debian)| &debian.packages)
-        .map(of_package);
+        .map(package_material);
     let etcds = etcds.flat_map(|etcd| match etcd {
         EtcdLock::Release(release) => {
             let archives = release
@@ -75,11 +75,11 @@ fn collect_materials<'a>(
                 .map(|(arch, digest)| Material::archive(&tag, *arch, *digest))
                 .collect()
         }
-        EtcdLock::Build(build) => of_go(&build.go),
+        EtcdLock::Build(build) => go_materials(&build.go),
     });
     // Machines may share packages, and programs may share modules.
     let mut materials = Vec::new();
-    for material in packages.chain(etcds).chain(of_content(content)) {
+    for material in packages.chain(etcds).chain(content_materials(content)) {
         if !materials.contains(&material) {
             materials.push(material);
         }
@@ -87,7 +87,7 @@ fn collect_materials<'a>(
     materials
 }
 
-fn of_content(content: &ContentLock) -> Vec<Material> {
+fn content_materials(content: &ContentLock) -> Vec<Material> {
     let mut materials = Vec::new();
     for one in &content.downloads {
         let version = one.version.as_deref();
@@ -96,11 +96,16 @@ fn of_content(content: &ContentLock) -> Vec<Material> {
     for one in &content.images {
         materials.push(Material::container_image(&one.name, one.sha256));
     }
-    materials.extend(content.programs.iter().flat_map(|one| of_go(&one.go)));
+    materials.extend(
+        content
+            .programs
+            .iter()
+            .flat_map(|one| go_materials(&one.go)),
+    );
     materials
 }
 
-fn of_package(package: &LockedPackage) -> Material {
+fn package_material(package: &LockedPackage) -> Material {
     let (name, version) = (package.name.as_str(), package.version.to_string());
     let arch = package.arch.to_string();
     match package.origin() {
@@ -113,7 +118,7 @@ fn of_package(package: &LockedPackage) -> Material {
     }
 }
 
-fn of_go(go: &GoLock) -> Vec<Material> {
+fn go_materials(go: &GoLock) -> Vec<Material> {
     let modules = go.modules().map(|(module, hash)| {
         let h1 = Digest::from_bytes(*hash.as_bytes());
         Material::go_module(&module.path, &module.version, h1)
@@ -131,7 +136,7 @@ fn of_go(go: &GoLock) -> Vec<Material> {
 
 /// Returns the components of the images, with their licences. `boots` holds the files of their boot
 /// partitions.
-pub(super) fn contained(
+pub(super) fn sbom_items(
     materials: Vec<Material>,
     packages: &[(LockedPackage, Arc<UnpackedDeb>)],
     boots: &[Tree],
@@ -162,7 +167,7 @@ pub(super) fn contained(
                     let field = package.control().get("Source");
                     SourcePackage::new(field, name, &contained.material.version)
                 });
-                if let Some((path, text)) = copyright_of(&trees, name) {
+                if let Some((path, text)) = find_copyright(&trees, name) {
                     let licences = copyright::licences(text).unwrap_or_default();
                     let licences = licences.iter().map(|one| Licence::of_debian(one));
                     contained.licences = licences.collect();
@@ -200,7 +205,7 @@ pub(super) fn public_files(
 
 /// Returns the path and content of a package's copyright file. The doc directory may be a symlink
 /// to that of a different package (Debian Policy 12.5).
-fn copyright_of<'a>(trees: &'a BTreeMap<&str, Tree>, name: &str) -> Option<(String, &'a Bytes)> {
+fn find_copyright<'a>(trees: &'a BTreeMap<&str, Tree>, name: &str) -> Option<(String, &'a Bytes)> {
     let directory = format!("usr/share/doc/{name}");
     let own = trees.get(name)?;
     let owner = match &own.at(&directory)?.kind {

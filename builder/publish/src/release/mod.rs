@@ -24,7 +24,7 @@ pub(crate) use names::{MANIFEST, PROVENANCE, SIGNATURE, SUMS};
 pub use request::ReleaseRequest;
 pub(crate) use secure_boot::BOOT_SIGNATURES;
 
-use documents::Documents;
+use documents::DocumentWriter;
 use images::PlannedImage;
 use imgbuild_attest::manifest::ImageRecord;
 use imgbuild_attest::{FileRecord, Manifest};
@@ -37,12 +37,12 @@ use imgbuild_engine::project::passphrase;
 use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_pki::ClusterSecret;
 use imgbuild_recipe::resolved::Node;
-use names::path;
-use staging::{FilePermissions, Staging};
+use names::release_path;
+use staging::{FilePermissions, StagingDir};
 use std::path::PathBuf;
 
 #[derive(Debug)]
-pub struct Released {
+pub struct ReleaseOutput {
     pub path: PathBuf,
     pub manifest: Manifest,
     /// All files except the checksums and their signature, with sizes and digests.
@@ -51,7 +51,7 @@ pub struct Released {
     pub key: Option<(String, String)>,
 }
 
-pub fn release(request: &ReleaseRequest) -> Result<Released, ReleaseError> {
+pub fn release(request: &ReleaseRequest) -> Result<ReleaseOutput, ReleaseError> {
     let build = &request.build;
     updates::check(request)?;
     let inputs = build.public_inputs()?;
@@ -65,8 +65,8 @@ pub fn release(request: &ReleaseRequest) -> Result<Released, ReleaseError> {
     } else {
         None
     };
-    let boot_keys = secure_boot::keys(request)?;
-    let staging = Staging::open(&request.out, access, &build.events)?;
+    let boot_keys = secure_boot::signing_keys(request)?;
+    let staging = StagingDir::open(&request.out, access, &build.events)?;
     if request.secrets {
         keep_out_of_git(PrivateFile::Directory(&request.out), &build.events);
     }
@@ -75,7 +75,7 @@ pub fn release(request: &ReleaseRequest) -> Result<Released, ReleaseError> {
     let images = write_images(request, &assembly, secret.as_ref(), &staging)?;
     let layers = write_layers(&assembly, &staging)?;
     let updates = updates::write(&assembly, &layers, &staging)?;
-    let documents = Documents {
+    let documents = DocumentWriter {
         request,
         inputs: &inputs,
         assembly: &assembly,
@@ -84,7 +84,7 @@ pub fn release(request: &ReleaseRequest) -> Result<Released, ReleaseError> {
     };
     let (manifest, files) = documents.write(images, layers, updates, secure_boot)?;
     let key = request.key.as_ref();
-    Ok(Released {
+    Ok(ReleaseOutput {
         path: staging.publish()?,
         manifest,
         files,
@@ -97,7 +97,7 @@ fn write_images(
     request: &ReleaseRequest,
     assembly: &Assembly<'_>,
     secret: Option<&ClusterSecret>,
-    staging: &Staging,
+    staging: &StagingDir,
 ) -> Result<Vec<ImageRecord>, ReleaseError> {
     let build = &request.build;
     let shared = assembly.shared_disks();
@@ -111,7 +111,7 @@ fn write_images(
         .zip(&blanks)
         .enumerate()
         .map(|(at, (shared, blank))| PlannedImage {
-            stem: stem(request, at, shared),
+            stem: blank_image_stem(request, at, shared),
             machine: if_other(shared.machine()),
             nodes: shared.nodes.iter().map(ToString::to_string).collect(),
             access: FilePermissions::Public,
@@ -119,12 +119,12 @@ fn write_images(
         })
         .collect();
     let own = match secret {
-        Some(secret) => own_disks(build, assembly, secret)?,
+        Some(secret) => build_node_disks(build, assembly, secret)?,
         None => Vec::new(),
     };
     for disk in &own {
         planned.push(PlannedImage {
-            stem: format!("{}.SECRET", own_stem(request, disk.node)),
+            stem: format!("{}.SECRET", node_image_stem(request, disk.node)),
             nodes: vec![disk.node.name.to_string()],
             machine: if_other(disk.node.machine()),
             access: FilePermissions::Private,
@@ -139,7 +139,7 @@ fn write_images(
 
 /// Returns the file stem of a blank image. If there are several, each additional one is named after
 /// its first node.
-fn stem(request: &ReleaseRequest, at: usize, shared: &SharedDisk) -> String {
+fn blank_image_stem(request: &ReleaseRequest, at: usize, shared: &SharedDisk) -> String {
     let build = &request.build;
     let recipe = &build.project.recipe;
     let first = recipe
@@ -161,14 +161,14 @@ fn stem(request: &ReleaseRequest, at: usize, shared: &SharedDisk) -> String {
 }
 
 /// Returns the file stem of a per-node image.
-fn own_stem(request: &ReleaseRequest, node: &Node) -> String {
+fn node_image_stem(request: &ReleaseRequest, node: &Node) -> String {
     let (build, name) = (&request.build, node.name.as_str());
     let template = request.names.clone().unwrap_or_default();
     template.expand(&build.project.recipe, &build.lock, node, name)
 }
 
 /// Builds the disks of all nodes.
-fn own_disks<'a>(
+fn build_node_disks<'a>(
     build: &BuildRequest,
     assembly: &Assembly<'a>,
     secret: &ClusterSecret,
@@ -184,14 +184,14 @@ fn own_disks<'a>(
 /// Writes each shared layer once.
 fn write_layers(
     assembly: &Assembly<'_>,
-    staging: &Staging,
+    staging: &StagingDir,
 ) -> Result<Vec<FileRecord>, ReleaseError> {
     assembly
         .disk_layers()
         .into_iter()
         .map(|(name, layer)| {
             let layer = assembly.read_layer(layer)?;
-            staging.put(path(&format!("layers/{name}"))?, layer.body.bytes())
+            staging.put_public(release_path(&format!("layers/{name}"))?, layer.body.bytes())
         })
         .collect()
 }

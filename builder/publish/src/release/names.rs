@@ -15,6 +15,6 @@ pub(crate) const PAGE: &str = "index.html";
 pub(crate) const NOTES: &str = "RELEASE.md";
 
 /// Parses a path within a release.
-pub(super) fn path(text: &str) -> Result<ReleasePath, ReleasePathError> {
+pub(super) fn release_path(text: &str) -> Result<ReleasePath, ReleasePathError> {
     text.parse()
 }

@@ -5,21 +5,21 @@ use imgbuild_attest::FileRecord;
 use imgbuild_base::{ByteSize, date};
 use std::fmt::Write as _;
 
-pub(super) fn text(about: &ReleaseDraft<'_>) -> String {
+pub(super) fn render(about: &ReleaseDraft<'_>) -> String {
     let image = &about.recipe.image;
     let mut text = format!(
         "# {}\n\nDisk images of {}, made by imgbuild {} from the recipe and \
          lock in `recipe/`; inputs as of {}.\n\n\
          - machines: {}, {}\n- {}Debian {}\n- nodes: {}\n\n",
         about.name,
-        about.what(),
+        about.describe_cluster(),
         env!("CARGO_PKG_VERSION"),
         date(about.epoch),
-        about.machine(),
-        about.archs(),
-        about.etcd_on(),
+        about.describe_machines(),
+        about.describe_archs(),
+        about.etcd_prefix(),
         image.suite.as_str(),
-        about.nodes().join(", "),
+        about.node_names().join(", "),
     );
     text.push_str("## Files\n\n| file | what it is | size |\n|---|---|---|\n");
     for image in about.images {
@@ -29,10 +29,10 @@ pub(super) fn text(about: &ReleaseDraft<'_>) -> String {
         } else {
             format!("image for {nodes}, without keys")
         };
-        row(&mut text, &image.file, &what);
+        write_file_row(&mut text, &image.file, &what);
     }
     for layer in about.layers {
-        row(&mut text, layer, "layer, as it is in the images");
+        write_file_row(&mut text, layer, "layer, as it is in the images");
     }
     text.push_str(
         "\n`index.html` shows all this in a browser. `manifest.json` lists the parts of every \
@@ -52,22 +52,22 @@ pub(super) fn text(about: &ReleaseDraft<'_>) -> String {
         ),
         None => "**This release is not signed**: its checksums detect damage, but not tampering.\n".to_owned(),
     });
-    ways(&mut text, &about.checks());
+    write_instructions(&mut text, &about.verify_instructions());
     text.push_str(
         "\n## Use\n\nAn image without keys does not boot yet: it needs the node's own layer, \
          `20-NODE-….squashfs`, in `layers/` on its first partition. Create it from the cluster's \
          own recipe and secret: `imgbuild node-layer NAME NODE`.\n",
     );
-    ways(&mut text, &about.ways());
+    write_instructions(&mut text, &about.install_instructions());
     text
 }
 
-fn row(text: &mut String, file: &FileRecord, what: &str) {
+fn write_file_row(text: &mut String, file: &FileRecord, what: &str) {
     let size = ByteSize::bytes(file.size);
     let _ = writeln!(text, "| `{}` | {what} | {size} |", file.path);
 }
 
-fn ways(text: &mut String, ways: &[Instructions]) {
+fn write_instructions(text: &mut String, ways: &[Instructions]) {
     for way in ways {
         let _ = write!(text, "\n{}:\n\n```sh\n", way.to);
         for command in way.commands.iter().chain(&way.there) {

@@ -36,15 +36,15 @@ pub(super) fn html(
         name => about.name,
         builder => env!("CARGO_PKG_VERSION"),
         date => date(about.epoch),
-        machine => about.machine(),
-        arch => about.archs(),
+        machine => about.describe_machines(),
+        arch => about.describe_archs(),
         suite => about.recipe.image.suite.as_str(),
-        what => about.what(),
-        etcd_on => about.etcd_on(),
-        nodes => about.nodes(),
+        what => about.describe_cluster(),
+        etcd_on => about.etcd_prefix(),
+        nodes => about.node_names(),
         key => about.key.map(|key| key.id().to_string()),
-        checks => about.checks(),
-        ways => about.ways(),
+        checks => about.verify_instructions(),
+        ways => about.install_instructions(),
         images => about.images,
         pictures => about.images.iter().map(|image| ImageSizes::of(image, labels)).collect::<Vec<_>>(),
         contents,
@@ -73,7 +73,7 @@ const NODE_LAYER: &str = "the node's own: address, certificates, keys";
 
 impl<'a> ImageSizes<'a> {
     fn of(image: &'a ImageRecord, labels: &LayerLabels<'a>) -> Self {
-        let parts = Self::parts(&image.disk.boot, labels);
+        let parts = Self::group_by_purpose(&image.disk.boot, labels);
         Self {
             image: image.file.path.as_str(),
             total: parts.iter().map(|part| part.size).sum(),
@@ -81,7 +81,7 @@ impl<'a> ImageSizes<'a> {
         }
     }
 
-    fn parts(boot: &BootRecord, labels: &LayerLabels<'a>) -> Vec<PageLayer<'a>> {
+    fn group_by_purpose(boot: &BootRecord, labels: &LayerLabels<'a>) -> Vec<PageLayer<'a>> {
         let what = |path: &str| match path.strip_prefix("layers/") {
             Some(name) => labels.get(name).copied().unwrap_or(NODE_LAYER),
             None => "kernel and firmware",
@@ -129,7 +129,7 @@ mod tests {
             ("00-base-amd64-1.squashfs", "operating system"),
             ("05-modules-amd64-1.squashfs", "kernel modules"),
         ]);
-        let parts = ImageSizes::parts(&boot, &labels);
+        let parts = ImageSizes::group_by_purpose(&boot, &labels);
         let told: Vec<(&str, u64)> = parts.iter().map(|part| (part.what, part.size)).collect();
         assert_eq!(
             told,

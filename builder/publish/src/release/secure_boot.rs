@@ -1,9 +1,9 @@
 //! Support for releases whose images are signed with the cluster's own key.
 
 use super::error::ReleaseError;
-use super::names::path;
+use super::names::release_path;
 use super::request::ReleaseRequest;
-use super::staging::Staging;
+use super::staging::StagingDir;
 use imgbuild_attest::FileRecord;
 use imgbuild_base::AnyError;
 use imgbuild_engine::images::assembly::Assembly;
@@ -16,7 +16,7 @@ use std::sync::Arc;
 pub(crate) const BOOT_SIGNATURES: &str = "secure-boot/signatures.pem";
 
 /// Returns the signing keys, or `None` if Debian's signatures are used.
-pub(super) fn keys(request: &ReleaseRequest) -> Result<Option<Arc<BootKeys>>, AnyError> {
+pub(super) fn signing_keys(request: &ReleaseRequest) -> Result<Option<Arc<BootKeys>>, AnyError> {
     let build = &request.build;
     if request.boot_keys.is_some() || build.project.recipe.image.secure_boot.is_debian() {
         return Ok(request.boot_keys.clone());
@@ -34,7 +34,7 @@ pub(super) fn keys(request: &ReleaseRequest) -> Result<Option<Arc<BootKeys>>, An
 /// not included.
 pub(super) fn write(
     assembly: &Assembly<'_>,
-    staging: &Staging,
+    staging: &StagingDir,
 ) -> Result<Vec<FileRecord>, ReleaseError> {
     let Some(keys) = assembly.boot_keys() else {
         return Ok(Vec::new());
@@ -45,8 +45,8 @@ pub(super) fn write(
     }
     let mut files = Vec::new();
     for (name, bytes) in signed::enrolment_files(keys)? {
-        files.push(staging.put(path(&format!("{DIRECTORY}/{name}"))?, &bytes)?);
+        files.push(staging.put_public(release_path(&format!("{DIRECTORY}/{name}"))?, &bytes)?);
     }
-    files.push(staging.put(path(BOOT_SIGNATURES)?, keys.public_pem().as_bytes())?);
+    files.push(staging.put_public(release_path(BOOT_SIGNATURES)?, keys.public_pem().as_bytes())?);
     Ok(files)
 }

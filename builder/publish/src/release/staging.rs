@@ -20,14 +20,14 @@ pub(crate) enum FilePermissions {
 }
 
 impl FilePermissions {
-    const fn of_file(self) -> u32 {
+    const fn file_mode(self) -> u32 {
         match self {
             Self::Public => 0o644,
             Self::Private => 0o600,
         }
     }
 
-    const fn of_directory(self) -> u32 {
+    const fn directory_mode(self) -> u32 {
         match self {
             Self::Public => 0o755,
             Self::Private => 0o700,
@@ -37,7 +37,7 @@ impl FilePermissions {
 
 /// A release in progress, staged in a hidden directory next to its destination.
 #[derive(Debug)]
-pub(crate) struct Staging {
+pub(crate) struct StagingDir {
     target: PathBuf,
     directory: PartialPath,
     access: FilePermissions,
@@ -45,14 +45,14 @@ pub(crate) struct Staging {
     _lock: File,
 }
 
-impl Staging {
+impl StagingDir {
     /// Starts staging a release for `target`, which must be absent, empty or an older release.
     pub(crate) fn open(
         target: &Path,
         access: FilePermissions,
         events: &Events,
     ) -> Result<Self, ReleaseError> {
-        refuse_foreign(target)?;
+        check_replaceable(target)?;
         Self::open_io(target, access, events).map_err(|source| ReleaseError::Open {
             path: target.to_owned(),
             source,
@@ -94,7 +94,7 @@ impl Staging {
                 fs_err::remove_file(entry.path())?
             }
         }
-        fs_err::set_permissions(&path, Permissions::from_mode(access.of_directory()))?;
+        fs_err::set_permissions(&path, Permissions::from_mode(access.directory_mode()))?;
         Ok(Self {
             target: target.to_owned(),
             directory: PartialPath::new(path),
@@ -104,7 +104,7 @@ impl Staging {
     }
 
     /// Creates a file and its parent directories.
-    pub(crate) fn create(
+    pub(crate) fn create_file(
         &self,
         path: &ReleasePath,
         access: FilePermissions,
@@ -113,7 +113,7 @@ impl Staging {
         let file = self.directory.path().join(path.as_str());
         if let Some(parent) = file.parent() {
             fs_err::create_dir_all(parent)?;
-            let mode = Permissions::from_mode(self.access.of_directory());
+            let mode = Permissions::from_mode(self.access.directory_mode());
             fs_err::set_permissions(parent, mode)?;
         }
         let file = fs_err::OpenOptions::new()
@@ -122,17 +122,17 @@ impl Staging {
             .mode(0o600)
             .open(file)?;
         // Set the mode explicitly to override the umask.
-        file.set_permissions(Permissions::from_mode(access.of_file()))?;
+        file.set_permissions(Permissions::from_mode(access.file_mode()))?;
         Ok(file)
     }
 
     /// Writes a public file.
-    pub(crate) fn put(
+    pub(crate) fn put_public(
         &self,
         path: ReleasePath,
         content: &[u8],
     ) -> Result<FileRecord, ReleaseError> {
-        let mut file = self.create(&path, FilePermissions::Public)?;
+        let mut file = self.create_file(&path, FilePermissions::Public)?;
         file.write_all(content)?;
         file.sync_data()?;
         Ok(FileRecord {
@@ -144,7 +144,7 @@ impl Staging {
 
     /// Moves the finished release into place, replacing any older one.
     pub(crate) fn publish(self) -> Result<PathBuf, ReleaseError> {
-        refuse_foreign(&self.target)?;
+        check_replaceable(&self.target)?;
         let Self {
             target, directory, ..
         } = self;
@@ -186,7 +186,7 @@ fn sync_directories(dir: &Path) -> io::Result<()> {
 }
 
 /// Fails if replacing `target` would delete anything but the files of a release.
-fn refuse_foreign(target: &Path) -> Result<(), ReleaseError> {
+fn check_replaceable(target: &Path) -> Result<(), ReleaseError> {
     let Ok(found) = fs_err::symlink_metadata(target) else {
         return Ok(());
     };
@@ -197,7 +197,7 @@ fn refuse_foreign(target: &Path) -> Result<(), ReleaseError> {
     if fs_err::read_dir(target)?.next().is_none() {
         return Ok(());
     }
-    let sums = sums_of_release(target).ok_or_else(foreign)?;
+    let sums = read_release_checksums(target).ok_or_else(foreign)?;
     match first_unlisted(target, "", &sums)? {
         Some(file) => Err(ReleaseError::Unlisted(file)),
         None => Ok(()),
@@ -205,7 +205,7 @@ fn refuse_foreign(target: &Path) -> Result<(), ReleaseError> {
 }
 
 /// Returns the list of files in `dir`, if that is a release of any version of imgbuild.
-fn sums_of_release(dir: &Path) -> Option<Sums> {
+fn read_release_checksums(dir: &Path) -> Option<Sums> {
     let manifest = fs_err::read(dir.join(MANIFEST)).ok()?;
     let manifest: serde_json::Value = serde_json::from_slice(&manifest).ok()?;
     if manifest["builder"]["name"] != "imgbuild" {
@@ -241,15 +241,17 @@ mod tests {
         text.parse().unwrap()
     }
 
-    fn release(target: &Path, content: &[u8]) -> Staging {
-        let staging = Staging::open(target, FilePermissions::Public, &Events::none()).unwrap();
+    fn release(target: &Path, content: &[u8]) -> StagingDir {
+        let staging = StagingDir::open(target, FilePermissions::Public, &Events::none()).unwrap();
         let manifest = br#"{"builder": {"name": "imgbuild"}}"#;
         let files = [(MANIFEST, &manifest[..]), ("layers/base", content)];
         let lines = files.map(|(name, content)| {
-            let record = staging.put(path(name), content).unwrap();
+            let record = staging.put_public(path(name), content).unwrap();
             format!("{}  {name}\n", record.sha256)
         });
-        staging.put(path(SUMS), lines.concat().as_bytes()).unwrap();
+        staging
+            .put_public(path(SUMS), lines.concat().as_bytes())
+            .unwrap();
         staging
     }
 
@@ -283,7 +285,8 @@ mod tests {
         let target = dir.path().join("x");
         fs_err::create_dir(&target).unwrap();
         fs_err::write(target.join("mine"), "").unwrap();
-        let error = Staging::open(&target, FilePermissions::Public, &Events::none()).unwrap_err();
+        let error =
+            StagingDir::open(&target, FilePermissions::Public, &Events::none()).unwrap_err();
         assert!(matches!(error, ReleaseError::Foreign(_)), "{error:?}");
         assert!(target.join("mine").exists());
     }
@@ -310,23 +313,24 @@ mod tests {
         let target = dir.path().join("x");
         release(&target, b"1").publish().unwrap();
         fs_err::write(target.join(MANIFEST), "{}").unwrap();
-        let error = Staging::open(&target, FilePermissions::Public, &Events::none()).unwrap_err();
+        let error =
+            StagingDir::open(&target, FilePermissions::Public, &Events::none()).unwrap_err();
         assert!(matches!(error, ReleaseError::Foreign(_)), "{error:?}");
     }
 
     #[test]
     fn sets_exact_file_and_directory_modes() {
         let dir = tempfile::tempdir().unwrap();
-        let staging = Staging::open(
+        let staging = StagingDir::open(
             &dir.path().join("x"),
             FilePermissions::Private,
             &Events::none(),
         )
         .unwrap();
         staging
-            .create(&path("a/b"), FilePermissions::Private)
+            .create_file(&path("a/b"), FilePermissions::Private)
             .unwrap();
-        staging.put(path("a/c"), b"").unwrap();
+        staging.put_public(path("a/c"), b"").unwrap();
         let mode = |name: &str| {
             let found = fs_err::metadata(staging.directory.path().join(name)).unwrap();
             found.mode() & 0o777

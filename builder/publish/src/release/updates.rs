@@ -19,9 +19,9 @@
 //! request `updates/NODE`, which does not exist. After one deploy, they request the new path.
 
 use super::error::ReleaseError;
-use super::names::path;
+use super::names::release_path;
 use super::request::ReleaseRequest;
-use super::staging::Staging;
+use super::staging::StagingDir;
 use imgbuild_attest::FileRecord;
 use imgbuild_base::{Digest, NodeName};
 use imgbuild_engine::images::assembly::Assembly;
@@ -61,7 +61,7 @@ pub(super) fn check(request: &ReleaseRequest) -> Result<(), ReleaseError> {
 pub(super) fn write(
     assembly: &Assembly<'_>,
     layers: &[FileRecord],
-    staging: &Staging,
+    staging: &StagingDir,
 ) -> Result<Vec<FileRecord>, ReleaseError> {
     let recipe = &assembly.request().project.recipe;
     if recipe.updates.is_none() {
@@ -69,7 +69,7 @@ pub(super) fn write(
     }
     let mut files: BTreeMap<String, FileRecord> = BTreeMap::new();
     for disk in assembly.shared_disks() {
-        let common = common(disk, layers, staging, &mut files)?;
+        let common = write_shared_files(disk, layers, staging, &mut files)?;
         for node in &recipe.nodes {
             if !disk.nodes.contains(&node.name) {
                 continue;
@@ -97,7 +97,7 @@ pub(super) fn write(
             }
             list.push_str(&common);
             let name = list_name(&node.name);
-            let record = staging.put(path(&name)?, list.as_bytes())?;
+            let record = staging.put_public(release_path(&name)?, list.as_bytes())?;
             files.insert(name, record);
         }
     }
@@ -110,10 +110,10 @@ fn list_name(node: &NodeName) -> String {
 }
 
 /// Writes the kernel of a shared disk and returns the list entries common to its nodes.
-fn common(
+fn write_shared_files(
     disk: &SharedDisk,
     layers: &[FileRecord],
-    staging: &Staging,
+    staging: &StagingDir,
     files: &mut BTreeMap<String, FileRecord>,
 ) -> Result<String, ReleaseError> {
     let mut lines = String::new();
@@ -124,9 +124,9 @@ fn common(
         let name = format!("updates/{kind}-{}.{ending}", Digest::of(bytes).short());
         let record = match files.get(&name) {
             Some(record) => record.clone(),
-            None => staging.put(path(&name)?, bytes)?,
+            None => staging.put_public(release_path(&name)?, bytes)?,
         };
-        Ok(row(files.entry(name).or_insert(record)))
+        Ok(list_entry(files.entry(name).or_insert(record)))
     };
     for path in [KERNEL, INITRAMFS, PI_COMMAND_LINE, VM_COMMAND_LINE] {
         if let Some(bytes) = boot.file(path) {
@@ -161,7 +161,7 @@ fn common(
             .iter()
             .find(|record| record.sha256 == digest)
             .ok_or_else(|| ReleaseError::NoLayer(layer.name.clone()))?;
-        let _ = writeln!(lines, "layer {}", row(record));
+        let _ = writeln!(lines, "layer {}", list_entry(record));
         if let Some(index) = squashfs::read_index(layer.body.bytes()) {
             let index = put("index", "txt", index.to_string().as_bytes())?;
             let _ = writeln!(lines, "index {digest} layer {index}");
@@ -176,6 +176,6 @@ fn common(
     Ok(lines)
 }
 
-fn row(file: &FileRecord) -> String {
+fn list_entry(file: &FileRecord) -> String {
     format!("{} {} {}", file.sha256, file.size, file.path)
 }

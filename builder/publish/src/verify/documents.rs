@@ -1,7 +1,7 @@
 //! Checks the manifest, provenance and SBOM against the files, the lock and each other.
 
 use super::files::ReleaseFiles;
-use super::problems::Problems;
+use super::problems::ProblemList;
 use crate::release::{MANIFEST, PROVENANCE, materials};
 use imgbuild_attest::provenance::Statement;
 use imgbuild_attest::sbom::{Bom, identity};
@@ -15,26 +15,26 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) fn check(
     files: &ReleaseFiles,
     key: Option<&PublicKey>,
-    problems: &mut Problems,
+    problems: &mut ProblemList,
 ) -> Option<Manifest> {
-    let manifest = manifest(files, problems)?;
+    let manifest = read_manifest(files, problems)?;
     let lock = read_lock(files, &manifest, problems);
-    let materials = lock.as_ref().map(materials::of_lock);
-    provenance(files, &manifest, materials.as_deref(), key, problems);
+    let materials = lock.as_ref().map(materials::lock_materials);
+    check_provenance(files, &manifest, materials.as_deref(), key, problems);
     if let Some(by_arch) = lock.and_then(|lock| split_materials(files, &manifest, &lock, problems))
     {
-        bills(files, &manifest, &by_arch, problems);
+        check_sboms(files, &manifest, &by_arch, problems);
     }
-    layers(&manifest, problems);
+    check_layers(&manifest, problems);
     Some(manifest)
 }
 
-fn own(name: &str) -> Option<ReleasePath> {
+fn release_path(name: &str) -> Option<ReleasePath> {
     name.parse().ok()
 }
 
-fn manifest(files: &ReleaseFiles, problems: &mut Problems) -> Option<Manifest> {
-    let path = own(MANIFEST)?;
+fn read_manifest(files: &ReleaseFiles, problems: &mut ProblemList) -> Option<Manifest> {
+    let path = release_path(MANIFEST)?;
     if files.sums().get(&path).is_none() {
         problems.add(format!("{path} is not in SHA256SUMS"));
     }
@@ -56,7 +56,7 @@ fn manifest(files: &ReleaseFiles, problems: &mut Problems) -> Option<Manifest> {
             }
             Some(_) => {
                 let found = files
-                    .file(path)
+                    .local_path(path)
                     .and_then(|file| fs_err::metadata(file).ok());
                 if found.is_some_and(|found| found.len() != file.size) {
                     problems.add(format!("{path} does not match its size in {MANIFEST}"));
@@ -72,7 +72,11 @@ fn manifest(files: &ReleaseFiles, problems: &mut Problems) -> Option<Manifest> {
     Some(manifest)
 }
 
-fn read_lock(files: &ReleaseFiles, manifest: &Manifest, problems: &mut Problems) -> Option<Lock> {
+fn read_lock(
+    files: &ReleaseFiles,
+    manifest: &Manifest,
+    problems: &mut ProblemList,
+) -> Option<Lock> {
     let path = &manifest.lock.path;
     let text = files.read(path)?;
     match Lock::parse(&String::from_utf8_lossy(&text), path.as_str()) {
@@ -90,14 +94,14 @@ fn split_materials(
     files: &ReleaseFiles,
     manifest: &Manifest,
     lock: &Lock,
-    problems: &mut Problems,
+    problems: &mut ProblemList,
 ) -> Option<BTreeMap<Arch, Vec<Material>>> {
     let archs: BTreeSet<Arch> = lock.machines().map(|(machine, _)| machine.arch).collect();
     if archs.len() == 1 {
         return Some(
             archs
                 .into_iter()
-                .map(|arch| (arch, materials::of_lock(lock)))
+                .map(|arch| (arch, materials::lock_materials(lock)))
                 .collect(),
         );
     }
@@ -108,19 +112,19 @@ fn split_materials(
     Some(
         archs
             .into_iter()
-            .map(|arch| (arch, materials::of_arch(lock, &recipe, arch)))
+            .map(|arch| (arch, materials::arch_materials(lock, &recipe, arch)))
             .collect(),
     )
 }
 
-fn provenance(
+fn check_provenance(
     files: &ReleaseFiles,
     manifest: &Manifest,
     materials: Option<&[Material]>,
     key: Option<&PublicKey>,
-    problems: &mut Problems,
+    problems: &mut ProblemList,
 ) -> Option<()> {
-    let path = own(PROVENANCE)?;
+    let path = release_path(PROVENANCE)?;
     if files.sums().get(&path).is_none() {
         problems.add(format!("{path} is not in SHA256SUMS"));
     }
@@ -149,7 +153,7 @@ fn provenance(
         .iter()
         .filter(|(file, _)| **file != path)
         .map(|(file, digest)| (file.to_string(), digest));
-    same(
+    compare_digests(
         path.as_str(),
         "the file",
         &files.collect(),
@@ -169,7 +173,7 @@ fn provenance(
             .dependencies()
             .into_iter()
             .filter_map(|(uri, digest)| Some((uri.to_owned(), digest?)));
-        same(
+        compare_digests(
             path.as_str(),
             "the input",
             &expected,
@@ -192,11 +196,11 @@ fn provenance(
     Some(())
 }
 
-fn bills(
+fn check_sboms(
     files: &ReleaseFiles,
     manifest: &Manifest,
     by_arch: &BTreeMap<Arch, Vec<Material>>,
-    problems: &mut Problems,
+    problems: &mut ProblemList,
 ) {
     for arch in BTreeSet::from_iter(by_arch.keys().chain([&manifest.arch])) {
         if !manifest.sboms.contains_key(arch) {
@@ -224,7 +228,7 @@ fn bills(
                 continue;
             }
         };
-        same(path, "the part", &expected, &bill.contents(), problems);
+        compare_digests(path, "the part", &expected, &bill.contents(), problems);
         if bill.subject_and_builder() != (manifest.name.as_str(), Some(manifest.builder.clone())) {
             problems.add(format!(
                 "{path} belongs to a different release or builder than {MANIFEST}"
@@ -234,7 +238,7 @@ fn bills(
 }
 
 /// Checks that the layers in the images match the release's layer files.
-fn layers(manifest: &Manifest, problems: &mut Problems) {
+fn check_layers(manifest: &Manifest, problems: &mut ProblemList) {
     let layers: BTreeMap<&str, Digest> = manifest
         .layers
         .iter()
@@ -266,12 +270,12 @@ fn layers(manifest: &Manifest, problems: &mut Problems) {
 }
 
 /// Reports the differences between two maps of names to digests.
-fn same(
+fn compare_digests(
     place: &str,
     what: &str,
     expected: &BTreeMap<String, Digest>,
     found: &BTreeMap<String, Digest>,
-    problems: &mut Problems,
+    problems: &mut ProblemList,
 ) {
     for (name, digest) in expected {
         match found.get(name) {

@@ -2,7 +2,7 @@
 
 use super::error::VerifyError;
 use super::location::ReleaseLocation;
-use super::problems::Problems;
+use super::problems::ProblemList;
 use crate::release::{MANIFEST, SIGNATURE, SUMS};
 use imgbuild_attest::{Manifest, ReleasePath, Sums};
 use imgbuild_base::event::Unit;
@@ -43,13 +43,13 @@ impl ReleaseFiles {
     }
 
     /// Returns the local path of a verified file.
-    pub(super) fn file(&self, path: &ReleasePath) -> Option<&Path> {
+    pub(super) fn local_path(&self, path: &ReleasePath) -> Option<&Path> {
         self.files.get(path).map(PathBuf::as_path)
     }
 
     /// Reads a small file and hashes it again, to detect changes since it was verified.
     pub(super) fn read(&self, path: &ReleasePath) -> Option<Vec<u8>> {
-        let file = fs_err::File::open(self.file(path)?).ok()?;
+        let file = fs_err::File::open(self.local_path(path)?).ok()?;
         let mut bytes = Vec::new();
         file.take(LARGEST_IN_MEMORY).read_to_end(&mut bytes).ok()?;
         (self.sums.get(path) == Some(Digest::of(&bytes))).then_some(bytes)
@@ -57,32 +57,32 @@ impl ReleaseFiles {
 }
 
 /// Verifies every file of a release, downloading it first if the release is remote.
-pub(super) fn gather(
+pub(super) fn verify_all(
     place: &ReleaseLocation,
     sums: Sums,
     fetcher: &Fetcher,
     events: &Events,
-    problems: &mut Problems,
+    problems: &mut ProblemList,
 ) -> Result<ReleaseFiles, VerifyError> {
     match place.directory() {
-        Some(directory) => local(directory, sums, events, problems),
-        None => remote(place, sums, fetcher, events, problems),
+        Some(directory) => verify_local(directory, sums, events, problems),
+        None => verify_remote(place, sums, fetcher, events, problems),
     }
 }
 
-fn local(
+fn verify_local(
     directory: &Path,
     sums: Sums,
     events: &Events,
-    problems: &mut Problems,
+    problems: &mut ProblemList,
 ) -> Result<ReleaseFiles, VerifyError> {
     let mut found = BTreeSet::new();
-    list(directory, "", &mut found, problems)?;
+    list_files(directory, "", &mut found, problems)?;
     let task = events.start("hashing files", Some(found.len() as u64), Unit::Items);
     let digests: BTreeMap<&str, io::Result<Digest>> = found
         .par_iter()
         .map(|path| {
-            let digest = digest_of(&directory.join(path));
+            let digest = hash_file(&directory.join(path));
             task.advance(1);
             (path.as_str(), digest)
         })
@@ -129,18 +129,18 @@ fn local(
 
 /// Recursively collects the relative paths of the files in a directory. Reports entries that are
 /// neither files nor directories.
-fn list(
+fn list_files(
     directory: &Path,
     prefix: &str,
     found: &mut BTreeSet<String>,
-    problems: &mut Problems,
+    problems: &mut ProblemList,
 ) -> io::Result<()> {
     for entry in fs_err::read_dir(directory)? {
         let entry = entry?;
         let name = format!("{prefix}{}", entry.file_name().to_string_lossy());
         let kind = entry.file_type()?;
         if kind.is_dir() {
-            list(&entry.path(), &format!("{name}/"), found, problems)?;
+            list_files(&entry.path(), &format!("{name}/"), found, problems)?;
         } else if kind.is_file() {
             found.insert(name);
         } else {
@@ -150,24 +150,24 @@ fn list(
     Ok(())
 }
 
-fn digest_of(path: &Path) -> io::Result<Digest> {
+fn hash_file(path: &Path) -> io::Result<Digest> {
     let mut hasher = Hasher::new();
     io::copy(&mut fs_err::File::open(path)?, &mut hasher)?;
     Ok(hasher.finish())
 }
 
-fn remote(
+fn verify_remote(
     place: &ReleaseLocation,
     sums: Sums,
     fetcher: &Fetcher,
     events: &Events,
-    problems: &mut Problems,
+    problems: &mut ProblemList,
 ) -> Result<ReleaseFiles, VerifyError> {
     let directory = tempfile::Builder::new()
         .prefix("imgbuild-verify-")
         .tempdir()?;
     let task = events.start("fetching the release", None, Unit::Items);
-    let sink = Arc::new(ByDigest(directory.path().to_owned()));
+    let sink = Arc::new(DigestDirSink(directory.path().to_owned()));
     let mut fetch = |items| match fetcher.fetch_all(items, sink.clone()) {
         Ok(_) => Ok(()),
         Err(FetchError::Items(errors)) => {
@@ -232,7 +232,7 @@ fn remote(
 }
 
 /// Stores downloaded files under their digests.
-struct ByDigest(PathBuf);
+struct DigestDirSink(PathBuf);
 
 /// A download in progress.
 struct IncomingFile {
@@ -242,7 +242,7 @@ struct IncomingFile {
     to: PathBuf,
 }
 
-impl Sink for ByDigest {
+impl Sink for DigestDirSink {
     type Target = IncomingFile;
 
     fn begin(&self, item: &FetchItem) -> io::Result<IncomingFile> {

@@ -1,7 +1,7 @@
 //! Checks the contents of each image against the manifest.
 
 use super::files::ReleaseFiles;
-use super::problems::Problems;
+use super::problems::ProblemList;
 use super::secure_boot;
 use imgbuild_attest::Manifest;
 use imgbuild_attest::manifest::{ImageRecord, Packing};
@@ -24,7 +24,7 @@ pub(super) fn check(
     files: &ReleaseFiles,
     manifest: &Manifest,
     events: &Events,
-    problems: &mut Problems,
+    problems: &mut ProblemList,
 ) {
     let task = events.start(
         "opening images",
@@ -34,7 +34,7 @@ pub(super) fn check(
     for image in &manifest.images {
         let path = &image.file.path;
         // Missing or modified files have already been reported.
-        if let Some(file) = files.file(path) {
+        if let Some(file) = files.local_path(path) {
             match check_image(file, image, files, manifest) {
                 Ok(lines) => lines.iter().for_each(|line| problems.add(line.clone())),
                 Err(error) => problems.add(format!("{path}: {}", with_causes(&*error))),
@@ -44,7 +44,7 @@ pub(super) fn check(
     }
     task.done();
     for layer in &manifest.layers {
-        if let Some(file) = files.file(&layer.path)
+        if let Some(file) = files.local_path(&layer.path)
             && let Err(error) = check_layer(file)
         {
             problems.add(format!("{}: {}", layer.path, with_causes(&*error)));
@@ -66,8 +66,8 @@ fn check_image(
     files: &ReleaseFiles,
     manifest: &Manifest,
 ) -> Result<Vec<String>, AnyError> {
-    let medium = open(file, image)?;
-    let digest = digest(&medium)?;
+    let medium = open_image(file, image)?;
+    let digest = hash_disk(&medium)?;
     let found = description::describe(&medium, digest)?;
     let path = &image.file.path;
     let mut lines: Vec<String> = description::differences(&image.disk, &found)
@@ -86,7 +86,7 @@ fn check_image(
 }
 
 /// Opens an image file. Fails if it decompresses to more than the size in the manifest.
-fn open(file: &Path, image: &ImageRecord) -> Result<Medium, AnyError> {
+fn open_image(file: &Path, image: &ImageRecord) -> Result<Medium, AnyError> {
     let expected = image.packing;
     let found = match medium::detect_codec(file)? {
         None => Packing::Raw,
@@ -102,7 +102,7 @@ fn open(file: &Path, image: &ImageRecord) -> Result<Medium, AnyError> {
     }
 }
 
-fn digest(disk: &impl Source) -> io::Result<Digest> {
+fn hash_disk(disk: &impl Source) -> io::Result<Digest> {
     let size = disk.size().get();
     let mut hasher = Hasher::new();
     let mut block = vec![0; usize::try_from(BLOCK).map_err(io::Error::other)?];

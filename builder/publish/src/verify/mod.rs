@@ -27,7 +27,7 @@ use imgbuild_base::Events;
 use imgbuild_engine::output::DESCRIPTION;
 use imgbuild_fetch::{FetchOptions, Fetcher};
 use location::ReleaseLocation;
-use problems::Problems;
+use problems::ProblemList;
 use std::path::Path;
 
 /// Size limit for the checksum file, which has about a hundred bytes per file.
@@ -37,7 +37,7 @@ const LARGEST_SIGNATURE: u64 = 16 << 10;
 
 /// A release that passed verification.
 #[derive(Debug)]
-pub struct Verified {
+pub struct VerifiedRelease {
     pub name: String,
     pub files: usize,
     /// Number of files that are images.
@@ -48,7 +48,7 @@ pub struct Verified {
     pub rebuilt: bool,
 }
 
-pub fn verify(request: &VerifyRequest<'_>) -> Result<Verified, VerifyError> {
+pub fn verify(request: &VerifyRequest<'_>) -> Result<VerifiedRelease, VerifyError> {
     let options = FetchOptions {
         offline: request.resources.offline,
         ..FetchOptions::default()
@@ -62,24 +62,24 @@ pub fn verify(request: &VerifyRequest<'_>) -> Result<Verified, VerifyError> {
     {
         return Err(VerifyError::Build(directory.to_owned()));
     }
-    let sums = sums(&place, &fetcher, request.key.as_ref(), &request.events)?;
-    let mut problems = Problems::default();
-    let files = files::gather(&place, sums, &fetcher, &request.events, &mut problems)?;
+    let sums = fetch_checksums(&place, &fetcher, request.key.as_ref(), &request.events)?;
+    let mut problems = ProblemList::default();
+    let files = files::verify_all(&place, sums, &fetcher, &request.events, &mut problems)?;
     let genuine = problems.is_empty();
     let manifest = documents::check(&files, request.key.as_ref(), &mut problems);
     if let (true, Some(manifest)) = (genuine, &manifest) {
         images::check(&files, manifest, &request.events, &mut problems);
     }
-    problems.or(request.place)?;
+    problems.into_result(request.place)?;
     let Some(manifest) = manifest else {
         return Err(VerifyError::NoManifest);
     };
     if request.rebuild {
-        let mut differences = Problems::default();
+        let mut differences = ProblemList::default();
         rebuild::check(request, &files, &manifest, &mut differences)?;
-        differences.or_not_reproduced(request.place, &manifest.builder.version)?;
+        differences.into_rebuild_result(request.place, &manifest.builder.version)?;
     }
-    Ok(Verified {
+    Ok(VerifiedRelease {
         files: files.len(),
         images: manifest.images.len(),
         name: manifest.name,
@@ -89,7 +89,7 @@ pub fn verify(request: &VerifyRequest<'_>) -> Result<Verified, VerifyError> {
 }
 
 /// Fetches a release's checksums and, if a key is given, verifies their signature.
-fn sums(
+fn fetch_checksums(
     place: &ReleaseLocation,
     fetcher: &Fetcher,
     key: Option<&PublicKey>,

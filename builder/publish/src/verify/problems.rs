@@ -4,9 +4,9 @@ use super::error::VerifyError;
 
 /// A list of problems, one message each.
 #[derive(Debug, Default)]
-pub(super) struct Problems(Vec<String>);
+pub(super) struct ProblemList(Vec<String>);
 
-impl Problems {
+impl ProblemList {
     pub(super) fn add(&mut self, text: impl Into<String>) {
         self.0.push(text.into());
     }
@@ -16,7 +16,7 @@ impl Problems {
     }
 
     /// Returns an error if rebuilding an intact release produced any differences.
-    pub(super) fn or_not_reproduced(self, place: &str, version: &str) -> Result<(), VerifyError> {
+    pub(super) fn into_rebuild_result(self, place: &str, version: &str) -> Result<(), VerifyError> {
         if self.0.is_empty() {
             Ok(())
         } else {
@@ -29,7 +29,7 @@ impl Problems {
     }
 
     /// Returns an error if any problem was found in the release at `place`.
-    pub(super) fn or(self, place: &str) -> Result<(), VerifyError> {
+    pub(super) fn into_result(self, place: &str) -> Result<(), VerifyError> {
         if self.0.is_empty() {
             Ok(())
         } else {

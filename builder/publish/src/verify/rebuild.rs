@@ -2,7 +2,7 @@
 
 use super::error::VerifyError;
 use super::files::ReleaseFiles;
-use super::problems::Problems;
+use super::problems::ProblemList;
 use super::request::VerifyRequest;
 use super::secure_boot;
 use crate::release;
@@ -24,13 +24,13 @@ pub(super) fn check(
     request: &VerifyRequest<'_>,
     files: &ReleaseFiles,
     manifest: &Manifest,
-    problems: &mut Problems,
+    problems: &mut ProblemList,
 ) -> Result<(), VerifyError> {
     let scratch = tempfile::Builder::new()
         .prefix("imgbuild-rebuild-")
         .tempdir()?;
-    let recipe = copy(files, &manifest.recipe.path, scratch.path())?;
-    copy(files, &manifest.lock.path, scratch.path())?;
+    let recipe = copy_release_file(files, &manifest.recipe.path, scratch.path())?;
+    copy_release_file(files, &manifest.lock.path, scratch.path())?;
     let project = Project::find(&recipe)?;
     let events = request.events.clone();
     let mut build = BuildRequest::for_release(
@@ -45,7 +45,7 @@ pub(super) fn check(
         problems.add("the release has no image that can be rebuilt");
         return Ok(());
     };
-    warn_of_local_layers(&build)?;
+    warn_about_local_layers(&build)?;
     let is_signed = build.project.recipe.image.secure_boot.is_own();
     let boot_keys = is_signed.then(|| secure_boot::recorded_keys(files, manifest));
     let again = release::release(&release::ReleaseRequest {
@@ -139,7 +139,7 @@ fn content_layers(files: &ReleaseFiles, manifest: &Manifest) -> ReleasedLayers {
     layers
 }
 
-fn warn_of_local_layers(build: &BuildRequest) -> Result<(), AnyError> {
+fn warn_about_local_layers(build: &BuildRequest) -> Result<(), AnyError> {
     let plan = build.plan()?;
     let layers = plan.platforms.iter().flat_map(|platform| &platform.content);
     let local: BTreeSet<&str> = layers
@@ -156,7 +156,11 @@ fn warn_of_local_layers(build: &BuildRequest) -> Result<(), AnyError> {
 }
 
 /// Copies a release file into `to`, keeping its file name, and returns the new path.
-fn copy(files: &ReleaseFiles, path: &ReleasePath, to: &Path) -> Result<String, VerifyError> {
+fn copy_release_file(
+    files: &ReleaseFiles,
+    path: &ReleasePath,
+    to: &Path,
+) -> Result<String, VerifyError> {
     let bytes = files
         .read(path)
         .ok_or_else(|| VerifyError::Changed(path.clone()))?;
