@@ -24,7 +24,7 @@ pub enum Accelerator {
 
 impl Accelerator {
     /// Returns the value for QEMU's `-accel`.
-    pub const fn qemu(self) -> &'static str {
+    pub const fn qemu_name(self) -> &'static str {
         match self {
             Self::Kvm => "kvm",
             Self::Tcg => "tcg",
@@ -40,7 +40,7 @@ impl Accelerator {
     /// needs a software cipher and SVE's long vectors need loops. The other features of `max` save
     /// a third compared to a Cortex-A53 (no page table switch on each user memory access, and TLB
     /// range invalidation).
-    pub const fn cpu(self, guest: Arch) -> &'static str {
+    pub const fn cpu_model(self, guest: Arch) -> &'static str {
         match (self, guest) {
             (Self::Kvm, _) => "host",
             (Self::Tcg, Arch::Amd64) => "max,-erms,-la57",
@@ -80,7 +80,9 @@ pub(crate) fn accelerated_arch(guests: impl Iterator<Item = Arch>) -> Option<Arc
 /// otherwise. `scratch` is a directory for the probe's files.
 pub fn choose(guest: Arch, scratch: &Path) -> Accelerator {
     let native = cfg!(target_arch = "x86_64") && guest == Arch::Amd64;
-    if native && Path::new("/dev/kvm").exists() && probe(Accelerator::Kvm, scratch).unwrap_or(false)
+    if native
+        && Path::new("/dev/kvm").exists()
+        && probe_boots(Accelerator::Kvm, scratch).unwrap_or(false)
     {
         Accelerator::Kvm
     } else {
@@ -89,8 +91,8 @@ pub fn choose(guest: Arch, scratch: &Path) -> Accelerator {
 }
 
 /// Runs the probe guest and returns whether it booted in time.
-fn probe(accelerator: Accelerator, scratch: &Path) -> io::Result<bool> {
-    let Some((code, _)) = firmware::installed(Arch::Amd64) else {
+fn probe_boots(accelerator: Accelerator, scratch: &Path) -> io::Result<bool> {
+    let Some((code, _)) = firmware::find_installed(Arch::Amd64) else {
         return Ok(false);
     };
     run_guest(accelerator, scratch, Path::new(code), PROBE_TIMEOUT)
@@ -102,13 +104,13 @@ fn run_guest(
     firmware: &Path,
     patience: Duration,
 ) -> io::Result<bool> {
-    let console = scratch.join(format!("probe-{}.log", accelerator.qemu()));
-    let cpu = accelerator.cpu(Arch::Amd64);
+    let console = scratch.join(format!("probe-{}.log", accelerator.qemu_name()));
+    let cpu = accelerator.cpu_model(Arch::Amd64);
     let mut command = Command::new("qemu-system-x86_64");
     command
         .args(["-machine", "q35", "-cpu", cpu, "-m", "128"])
         .args(["-display", "none", "-nodefaults", "-no-reboot"])
-        .args(["-accel", accelerator.qemu(), "-drive"])
+        .args(["-accel", accelerator.qemu_name(), "-drive"])
         .arg(format!(
             "if=pflash,format=raw,unit=0,readonly=on,file={}",
             firmware.display()
@@ -140,7 +142,7 @@ mod tests {
     #[test]
     fn probe_distinguishes_a_running_guest_from_a_hung_one() {
         let dir = tempfile::tempdir().unwrap();
-        let (code, _) = firmware::installed(Arch::Amd64).expect("ovmf is installed");
+        let (code, _) = firmware::find_installed(Arch::Amd64).expect("ovmf is installed");
         let patience = Duration::from_secs(120);
         let tcg = Accelerator::Tcg;
         assert!(run_guest(tcg, dir.path(), Path::new(code), patience).unwrap());

@@ -10,7 +10,7 @@ const CHUNK: usize = 1 << 20;
 
 /// Returns the disk size to use for an image that leaves no space for the state partition. QEMU
 /// requires SD card sizes to be a power of two.
-pub(crate) fn medium_for(image: u64) -> u64 {
+pub(crate) fn medium_size_for(image: u64) -> u64 {
     (image + (256 << 20)).next_power_of_two().max(1 << 30)
 }
 
@@ -59,7 +59,7 @@ mod tests {
 
     #[test]
     fn medium_leaves_space_after_image() {
-        let sizes = [150, 768, 769, 1024, 2000].map(|mib| medium_for(mib << 20) >> 20);
+        let sizes = [150, 768, 769, 1024, 2000].map(|mib| medium_size_for(mib << 20) >> 20);
         assert_eq!(sizes, [1024, 1024, 2048, 2048, 4096]);
     }
 

@@ -46,7 +46,7 @@ impl UefiFirmware {
     }
 
     /// Returns the first pair of code and variables that is installed on this machine.
-    pub(crate) fn installed(&self) -> Option<(&'static str, &'static str)> {
+    pub(crate) fn installed_paths(&self) -> Option<(&'static str, &'static str)> {
         self.pairs
             .iter()
             .copied()
@@ -55,8 +55,8 @@ impl UefiFirmware {
 }
 
 /// Returns the code and variables template of the installed UEFI firmware without keys.
-pub(crate) fn installed(arch: Arch) -> Option<(&'static str, &'static str)> {
-    UefiFirmware::of(arch, FirmwareKeys::None).installed()
+pub(crate) fn find_installed(arch: Arch) -> Option<(&'static str, &'static str)> {
+    UefiFirmware::of(arch, FirmwareKeys::None).installed_paths()
 }
 
 const AMD64: &[(&str, &str)] = &[

@@ -9,7 +9,7 @@ pub struct Hardware {
     pub board: Mainboard,
     pub firmware: MachineFirmware,
     /// The disk controller.
-    pub disk: Controller,
+    pub disk: DiskController,
     pub card: Nic,
     /// The display adapter.
     pub screen: Screen,
@@ -33,7 +33,7 @@ pub enum Mainboard {
 
 /// A disk controller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Controller {
+pub enum DiskController {
     /// virtio-blk: `/dev/vda`.
     Virtio,
     /// virtio-scsi: `/dev/sda`.
@@ -68,11 +68,11 @@ pub enum Screen {
 
 impl Hardware {
     /// Returns the hardware that boots fastest in QEMU: virtio devices and a serial console.
-    pub const fn plain(board: Mainboard, firmware: MachineFirmware) -> Self {
+    pub const fn fastest(board: Mainboard, firmware: MachineFirmware) -> Self {
         Self {
             board,
             firmware,
-            disk: Controller::Virtio,
+            disk: DiskController::Virtio,
             card: Nic::Virtio,
             screen: match firmware {
                 // GRUB writes to the screen on BIOS machines.
@@ -86,7 +86,7 @@ impl Hardware {
     }
 
     /// Returns the value for QEMU's `-machine`.
-    pub(crate) const fn machine(&self) -> &'static str {
+    pub(crate) const fn qemu_machine(&self) -> &'static str {
         match (self.board, self.firmware) {
             (Mainboard::Pc, _) => "pc",
             (
@@ -100,18 +100,20 @@ impl Hardware {
 
     /// Returns the `-device` values for the disk `disk0`, the NIC on network `net0` with the given
     /// MTU, and all other devices except consoles.
-    pub(crate) fn devices(&self, mac: &str, mtu: u16) -> Vec<String> {
+    pub(crate) fn qemu_devices(&self, mac: &str, mtu: u16) -> Vec<String> {
         // Without a boot index, the firmware tries the network first.
         let disk = |device: &str| format!("{device},drive=disk0,bootindex=0");
         let mut devices = match self.disk {
-            Controller::Virtio => vec![disk("virtio-blk-pci")],
-            Controller::VirtioScsi => vec![
+            DiskController::Virtio => vec![disk("virtio-blk-pci")],
+            DiskController::VirtioScsi => vec![
                 "virtio-scsi-pci,id=scsi0".to_owned(),
                 disk("scsi-hd,bus=scsi0.0"),
             ],
-            Controller::Sata => vec!["ich9-ahci,id=sata0".to_owned(), disk("ide-hd,bus=sata0.0")],
-            Controller::Ide => vec![disk("ide-hd,bus=ide.0")],
-            Controller::Nvme => vec![disk("nvme,serial=disk0")],
+            DiskController::Sata => {
+                vec!["ich9-ahci,id=sata0".to_owned(), disk("ide-hd,bus=sata0.0")]
+            }
+            DiskController::Ide => vec![disk("ide-hd,bus=ide.0")],
+            DiskController::Nvme => vec![disk("nvme,serial=disk0")],
         };
         let (model, limit) = match self.card {
             Nic::Virtio => ("virtio-net-pci", String::new()),

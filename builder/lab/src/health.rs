@@ -18,13 +18,13 @@ pub enum Health {
 
 /// Queries members with the credentials of an admin bundle, which may change while they run.
 #[derive(Clone)]
-pub struct Probe {
+pub struct HealthProbe {
     admin: PathBuf,
     credentials: Credentials,
     client: EtcdClient,
 }
 
-impl Probe {
+impl HealthProbe {
     /// Creates a probe that trusts only the cluster's CA and presents the client certificate, both
     /// from the admin bundle in `admin`.
     pub fn new(admin: &Path) -> Result<Self, AnyError> {
@@ -37,12 +37,12 @@ impl Probe {
     }
 
     /// Checks a member's health.
-    pub fn ask(&mut self, at: &Endpoint) -> Health {
+    pub fn check_health(&mut self, at: &Endpoint) -> Health {
         // Avoid /health, which a recipe may move to a different listener.
         let status = match self.client.status(at) {
             Ok((status, _)) => status,
             Err(error) => {
-                self.renew();
+                self.reload_credentials();
                 return Health::Silent(error.reason());
             }
         };
@@ -69,7 +69,7 @@ impl Probe {
 
     /// Reloads the admin bundle, in case the cluster's CA has changed. A partially written bundle
     /// is picked up next time.
-    fn renew(&mut self) {
+    fn reload_credentials(&mut self) {
         if let Ok(credentials) = Credentials::read(&self.admin)
             && credentials != self.credentials
             && let Ok(client) = EtcdClient::new(&credentials)

@@ -75,8 +75,8 @@ pub(crate) fn credentials() -> [String; 2] {
 }
 
 /// Creates the FIFOs between this process and a machine. QEMU expects `PATH.in` and `PATH.out`.
-pub(crate) fn prepare(pipes: &Path) -> io::Result<()> {
-    for pipe in ends(pipes) {
+pub(crate) fn create_fifos(pipes: &Path) -> io::Result<()> {
+    for pipe in fifo_paths(pipes) {
         match mkfifo(&pipe, Mode::S_IRUSR | Mode::S_IWUSR) {
             Ok(()) | Err(Errno::EEXIST) => {}
             Err(error) => return Err(error.into()),
@@ -85,19 +85,19 @@ pub(crate) fn prepare(pipes: &Path) -> io::Result<()> {
     Ok(())
 }
 
-fn ends(pipes: &Path) -> [PathBuf; 2] {
+fn fifo_paths(pipes: &Path) -> [PathBuf; 2] {
     ["in", "out"].map(|end| pipes.with_extension(end))
 }
 
 /// Requests the tail of the journal, optionally for one unit. `number` must be unique per request.
 /// Returns `None` if the node does not respond.
-pub(crate) fn ask(pipes: &Path, number: u32, unit: &str) -> io::Result<Option<String>> {
+pub(crate) fn request_tail(pipes: &Path, number: u32, unit: &str) -> io::Result<Option<String>> {
     let deadline = Instant::now() + RESPONSE_TIMEOUT;
     send_request(pipes, number, unit, &|| Instant::now() < deadline)
 }
 
 /// Returns the agent's output, or `None` if the node does not respond.
-pub(crate) fn ask_agent(
+pub(crate) fn query_agent(
     pipes: &Path,
     number: u32,
     query: AgentQuery<'_>,
@@ -123,7 +123,7 @@ fn send_request(
         let mut options = fs_err::OpenOptions::new();
         options.read(true).write(true).open(pipe)
     };
-    let [question, answer] = ends(pipes).map(open);
+    let [question, answer] = fifo_paths(pipes).map(open);
     let (mut question, mut answer) = (question?, answer?);
     writeln!(question, "{number} {request}")?;
     let end = format!("\u{4}{number}\n");
@@ -142,11 +142,13 @@ fn send_request(
         message.extend_from_slice(part.get(..length).unwrap_or_default());
     }
     message.truncate(message.len() - end.len());
-    Ok(Some(last(&String::from_utf8_lossy(&message)).to_owned()))
+    Ok(Some(
+        last_reply(&String::from_utf8_lossy(&message)).to_owned(),
+    ))
 }
 
 /// Extracts the reply, dropping late replies to earlier requests.
-fn last(message: &str) -> &str {
+fn last_reply(message: &str) -> &str {
     let behind = message.rsplit_once('\u{4}');
     let answer = behind.and_then(|(_, number)| number.split_once('\n'));
     answer.map_or(message, |(_, answer)| answer).trim_end()
@@ -158,9 +160,9 @@ mod tests {
 
     #[test]
     fn drops_late_replies() {
-        assert_eq!(last("a\nb\n"), "a\nb");
-        assert_eq!(last("old\n\u{4}1\n\u{4}2\nnew\n"), "new");
-        assert_eq!(last("old\n\u{4}1\n"), "");
+        assert_eq!(last_reply("a\nb\n"), "a\nb");
+        assert_eq!(last_reply("old\n\u{4}1\n\u{4}2\nnew\n"), "new");
+        assert_eq!(last_reply("old\n\u{4}1\n"), "");
     }
 
     /// A shell stands in for the node.
@@ -168,8 +170,8 @@ mod tests {
     fn replies_are_matched_to_requests() {
         let dir = tempfile::tempdir().unwrap();
         let pipes = dir.path().join("journal");
-        prepare(&pipes).unwrap();
-        prepare(&pipes).unwrap();
+        create_fifos(&pipes).unwrap();
+        create_fifos(&pipes).unwrap();
         let node = "while read -r id unit; do printf 'of %s\\n\\004%s\\n' \"$unit\" \"$id\"; done \
                     <>journal.in 1<>journal.out";
         let mut shell = std::process::Command::new("sh");
@@ -178,7 +180,8 @@ mod tests {
             .current_dir(dir.path())
             .spawn()
             .unwrap();
-        let answers = [(1, "etcd"), (2, "")].map(|(number, unit)| ask(&pipes, number, unit));
+        let answers =
+            [(1, "etcd"), (2, "")].map(|(number, unit)| request_tail(&pipes, number, unit));
         shell.kill().unwrap();
         shell.wait().unwrap();
         let answers = answers.map(|answer| answer.unwrap().unwrap());

@@ -1,18 +1,18 @@
 //! The lab, which combines the nodes, the switch and the gateway.
 
 use crate::accel::{self, Accelerator};
-use crate::disk::{medium_for, working_copy};
-use crate::gateway::{Forward, Gateway, Host, Ports};
+use crate::disk::{medium_size_for, working_copy};
+use crate::gateway::{ForwardRule, Gateway, NetworkHost, NodePorts};
 use crate::hardware::Screen;
-use crate::health::Probe;
+use crate::health::HealthProbe;
 use crate::journal::{self, AgentQuery};
 use crate::machine::{Machine, MachineKind};
 use crate::qemu::{Qemu, QemuExit};
 use crate::spec::{LabNode, LabSpec};
-use crate::status::{ConsoleLog, NodeStatus, Phase, non_member_phase, phase};
+use crate::status::{BootPhase, ConsoleLog, NodeStatus, member_phase, non_member_phase};
 use crate::switch::{MAX_SOCKET_PATH, PortId, Switch, socket_path};
-use crate::unlock::{TPM_SOCKET, Unlock, start_tpm};
-use crate::watch::Watch;
+use crate::unlock::{TPM_SOCKET, UnlockMethod, start_tpm};
+use crate::watch::HealthWatch;
 use imgbuild_base::{AnyError, ByteSize, Failure, NodeName, Tree};
 use imgbuild_formats::disk::SECTOR;
 use imgbuild_formats::{fat, mbr};
@@ -23,32 +23,32 @@ use std::io;
 use std::os::unix::fs::{FileExt as _, FileTypeExt as _};
 use std::path::{Path, PathBuf};
 
-struct Running {
+struct NodeInstance {
     node: LabNode,
     machine: Machine,
     port: PortId,
-    ports: Ports,
+    ports: NodePorts,
     qemu: Option<Qemu>,
     tpm: Option<ChildProcess>,
     /// Polls the node's health, if it is a member.
-    watch: Option<Watch>,
+    watch: Option<HealthWatch>,
     /// Length of the console log at the last power-on. Anything before that is from earlier boots.
     said_before: u64,
     /// Number of journal requests so far.
     asked: u32,
 }
 
-impl Running {
-    fn switch_on(&mut self) -> Result<(), AnyError> {
+impl NodeInstance {
+    fn power_on(&mut self) -> Result<(), AnyError> {
         let boot = boot_partition(&self.machine, &self.node.image)?;
         let arguments = self.machine.arguments(boot.as_ref()).map_err(|error| {
             error.while_doing(format!("preparing the machine of {}", self.node.name))
         })?;
-        let (program, package) = self.machine.kind.program();
+        let (program, package) = self.machine.kind.qemu_program();
         fresh_socket(self.machine.console_socket.clone())?;
         let console = fs_err::metadata(&self.machine.console);
         self.said_before = console.map_or(0, |console| console.len());
-        if let Some(Unlock::Tpm) = self.machine.unlock {
+        if let Some(UnlockMethod::Tpm) = self.machine.unlock {
             self.tpm = None;
             fresh_socket(self.machine.scratch.join(TPM_SOCKET))?;
             self.tpm = Some(start_tpm(&self.machine.scratch)?);
@@ -63,7 +63,7 @@ impl Running {
         Ok(())
     }
 
-    fn switch_off(&mut self) {
+    fn power_off(&mut self) {
         self.set_watched(false);
         self.qemu = None;
         self.tpm = None;
@@ -71,14 +71,14 @@ impl Running {
 
     fn set_watched(&self, on: bool) {
         if let Some(watch) = &self.watch {
-            watch.set_on(on);
+            watch.set_powered(on);
         }
     }
 
-    fn phase(&self, console: &ConsoleLog) -> Phase {
+    fn phase(&self, console: &ConsoleLog) -> BootPhase {
         match &self.watch {
-            _ if self.qemu.is_none() => Phase::Off,
-            Some(watch) => phase(watch.last(), console),
+            _ if self.qemu.is_none() => BootPhase::Off,
+            Some(watch) => member_phase(watch.last_health(), console),
             None => non_member_phase(console),
         }
     }
@@ -86,7 +86,7 @@ impl Running {
 
 /// Running nodes with their network and gateway. Dropping it stops everything.
 pub struct Lab {
-    nodes: Vec<Running>,
+    nodes: Vec<NodeInstance>,
     switch: Switch,
     accelerator: Accelerator,
     gateway: Gateway,
@@ -98,14 +98,14 @@ impl Lab {
     /// Creates the disks, network and gateway without starting any node.
     pub fn prepare(spec: LabSpec) -> Result<Self, AnyError> {
         fs_err::create_dir_all(&spec.work)?;
-        let lock = lock(&spec.work)?;
-        let probe = Probe::new(&spec.admin)?;
+        let lock = lock_work_dir(&spec.work)?;
+        let probe = HealthProbe::new(&spec.admin)?;
         let arch = accel::accelerated_arch(spec.nodes.iter().map(|node| node.machine.arch()));
         let choose = || arch.map_or(Accelerator::Tcg, |arch| accel::choose(arch, &spec.work));
         let accelerator = spec.accelerator.unwrap_or_else(choose);
         let switch = Switch::new(spec.rules);
-        let hosts: Vec<Host> = spec.nodes.iter().map(LabNode::host).collect();
-        let forwards: Vec<Forward> = spec
+        let hosts: Vec<NetworkHost> = spec.nodes.iter().map(LabNode::network_host).collect();
+        let forwards: Vec<ForwardRule> = spec
             .nodes
             .iter()
             .flat_map(|node| node.all_forwards(spec.ssh))
@@ -115,13 +115,13 @@ impl Lab {
         let mut forwarded = gateway.ports().iter().copied();
         let mut nodes = Vec::new();
         for node in spec.nodes {
-            let ports = node.ports(spec.ssh, &mut forwarded);
+            let ports = node.allocate_ports(spec.ssh, &mut forwarded);
             let scratch = spec.work.join(node.name.as_str());
             fs_err::create_dir_all(&scratch)?;
             let network = fresh_socket(socket_path(&spec.work, node.name.as_str()))?;
             let port = switch.listen(&network)?;
             switch.set_vlan(port, node.vlan);
-            switch.set_guest(port, node.guest(gateway.address()));
+            switch.set_guest(port, node.guest_address(gateway.address()));
             let machine = Machine {
                 kind: node.machine,
                 accelerator: if Some(node.machine.arch()) == arch {
@@ -131,7 +131,7 @@ impl Lab {
                 },
                 disk: scratch.join("disk.img"),
                 data_disks: node.data_disks.clone(),
-                memory: spec.memory.unwrap_or(node.machine.memory()),
+                memory: spec.memory.unwrap_or(node.machine.default_memory_mib()),
                 cpus: spec.cpus,
                 mac: node.mac(),
                 network,
@@ -143,24 +143,26 @@ impl Lab {
                 clock: spec.clock.clone(),
                 unlock: node.unlock.clone(),
             };
-            journal::prepare(&machine.journal)?;
+            journal::create_fifos(&machine.journal)?;
             if !machine.disk.exists() {
                 let image = fs_err::metadata(&node.image)?.len();
                 let usual = if node.needs_larger_disk {
-                    medium_for(image)
+                    medium_size_for(image)
                 } else {
                     image
                 };
                 let size = spec.disk_size.unwrap_or(usual);
                 working_copy(&node.image, &machine.disk, size)?;
             }
-            nodes.push(Running {
+            nodes.push(NodeInstance {
                 node,
                 machine,
                 port,
                 qemu: None,
                 tpm: None,
-                watch: ports.client.map(|port| Watch::start(probe.clone(), port)),
+                watch: ports
+                    .client
+                    .map(|port| HealthWatch::start(probe.clone(), port)),
                 ports,
                 said_before: 0,
                 asked: 0,
@@ -180,19 +182,19 @@ impl Lab {
         self.accelerator
     }
 
-    pub fn names(&self) -> impl Iterator<Item = &NodeName> {
+    pub fn node_names(&self) -> impl Iterator<Item = &NodeName> {
         self.nodes.iter().map(|node| &node.node.name)
     }
 
     /// Returns the path of a node's console log.
-    pub fn console(&self, name: &str) -> Result<&Path, AnyError> {
-        let at = self.find(name)?;
+    pub fn console_path(&self, name: &str) -> Result<&Path, AnyError> {
+        let at = self.node_index(name)?;
         Ok(&self.nodes[at].machine.console)
     }
 
     /// Returns the tail of a node's journal for the current boot, optionally for one unit.
     pub fn journal(&mut self, name: &str, unit: Option<&str>) -> Result<String, AnyError> {
-        let at = self.find(name)?;
+        let at = self.node_index(name)?;
         let node = &mut self.nodes[at];
         if !node.machine.kind.has_journal() {
             return Err(Failure::Cluster.error(format!(
@@ -201,73 +203,76 @@ impl Lab {
         }
         node.asked += 1;
         let answer = match node.qemu {
-            Some(_) => journal::ask(&node.machine.journal, node.asked, unit.unwrap_or_default())?,
+            Some(_) => {
+                journal::request_tail(&node.machine.journal, node.asked, unit.unwrap_or_default())?
+            }
             None => None,
         };
-        answer.ok_or_else(|| silent(name))
+        answer.ok_or_else(|| no_response_error(name))
     }
 
-    /// Whether [`Self::ask_agent`] works for this node. Only virtual machines have the port for it.
-    pub fn can_ask_agent(&self, name: &str) -> bool {
-        let at = self.find(name);
+    /// Whether [`Self::query_agent`] works for this node. Only virtual machines have the port for
+    /// it.
+    pub fn can_query_agent(&self, name: &str) -> bool {
+        let at = self.node_index(name);
         at.is_ok_and(|at| self.nodes[at].machine.kind.has_journal())
     }
 
     /// Returns the output of a node's agent. It needs no ssh server.
-    pub fn ask_agent(&mut self, name: &str, query: AgentQuery<'_>) -> Result<String, AnyError> {
-        let at = self.find(name)?;
+    pub fn query_agent(&mut self, name: &str, query: AgentQuery<'_>) -> Result<String, AnyError> {
+        let at = self.node_index(name)?;
         let node = &mut self.nodes[at];
         node.asked += 1;
         let answer = match node.qemu {
-            Some(_) => journal::ask_agent(&node.machine.journal, node.asked, query)?,
+            Some(_) => journal::query_agent(&node.machine.journal, node.asked, query)?,
             None => None,
         };
-        answer.ok_or_else(|| silent(name))
+        answer.ok_or_else(|| no_response_error(name))
     }
 
     /// Saves a screenshot of a node to `picture`, with the extension of the image format. Also
     /// returns the text on the screen if the node has booted far enough to report it.
-    pub fn screen(
+    pub fn screenshot(
         &mut self,
         name: &str,
         picture: &Path,
     ) -> Result<(PathBuf, Option<String>), AnyError> {
-        let at = self.find(name)?;
+        let at = self.node_index(name)?;
         let node = &mut self.nodes[at];
         let MachineKind::Virtual(hardware) = node.machine.kind else {
-            return Err(no_screen(name));
+            return Err(no_screen_error(name));
         };
         if hardware.screen == Screen::None {
-            return Err(no_screen(name));
+            return Err(no_screen_error(name));
         }
         let Some(qemu) = &mut node.qemu else {
-            return Err(silent(name));
+            return Err(no_response_error(name));
         };
-        let picture = qemu.picture(picture)?;
+        let picture = qemu.screenshot(picture)?;
         node.asked += 1;
-        let text = journal::ask(&node.machine.journal, node.asked, journal::SCREEN)?;
+        let text = journal::request_tail(&node.machine.journal, node.asked, journal::SCREEN)?;
         Ok((picture, text))
     }
 
     /// Powers on a node, unless it is already running.
     pub fn start(&mut self, name: &str) -> Result<(), AnyError> {
-        let at = self.find(name)?;
+        let at = self.node_index(name)?;
         if self.nodes[at].qemu.is_none() {
-            self.nodes[at].switch_on()?;
+            self.nodes[at].power_on()?;
         }
         Ok(())
     }
 
     /// Cuts a node's power.
     pub fn kill(&mut self, name: &str) -> Result<(), AnyError> {
-        let at = self.find(name)?;
-        self.nodes[at].switch_off();
+        let at = self.node_index(name)?;
+        self.nodes[at].power_off();
         Ok(())
     }
 
     /// Disconnects a node from the network, or reconnects it.
     pub fn set_cut(&mut self, name: &str, cut: bool) -> Result<(), AnyError> {
-        let at = self.find(name)?;
+        let at = self.node_index(name)?;
         self.switch.set_cut(self.nodes[at].port, cut);
         Ok(())
     }
@@ -301,10 +306,10 @@ impl Lab {
     pub fn reap_and_update(&mut self) -> Result<(), AnyError> {
         for node in &mut self.nodes {
             let Some(qemu) = &mut node.qemu else { continue };
-            match qemu.ending()? {
+            match qemu.exit_reason()? {
                 None => {}
-                Some(QemuExit::Restart) => node.switch_on()?,
-                Some(QemuExit::PowerOff) => node.switch_off(),
+                Some(QemuExit::Restart) => node.power_on()?,
+                Some(QemuExit::PowerOff) => node.power_off(),
                 Some(QemuExit::Fault(message)) => {
                     return Err(Failure::Cluster.error(format!(
                         "QEMU for {} exited unexpectedly: {}",
@@ -317,7 +322,7 @@ impl Lab {
         Ok(())
     }
 
-    fn find(&self, name: &str) -> Result<usize, AnyError> {
+    fn node_index(&self, name: &str) -> Result<usize, AnyError> {
         self.nodes
             .iter()
             .position(|node| node.node.name.as_str() == name)
@@ -325,20 +330,20 @@ impl Lab {
     }
 }
 
-fn silent(node: &str) -> AnyError {
+fn no_response_error(node: &str) -> AnyError {
     Failure::Cluster.error(format!(
         "{node} does not respond: it is off or still booting; see `console {node}`"
     ))
 }
 
-fn no_screen(node: &str) -> AnyError {
+fn no_screen_error(node: &str) -> AnyError {
     Failure::Cluster.error(format!(
         "the machine of {node} has no screen: `console {node}` shows its serial port"
     ))
 }
 
 /// Locks the work directory until the lab exits, even abnormally.
-fn lock(work: &Path) -> Result<Flock<std::fs::File>, AnyError> {
+fn lock_work_dir(work: &Path) -> Result<Flock<std::fs::File>, AnyError> {
     let mut options = fs_err::OpenOptions::new();
     let file = options.append(true).create(true).open(work.join("lock"))?;
     match Flock::lock(file.into_parts().0, FlockArg::LockExclusiveNonblock) {
@@ -418,11 +423,11 @@ mod tests {
     #[test]
     fn work_directory_allows_only_one_lab() {
         let dir = tempfile::tempdir().unwrap();
-        let first = lock(dir.path()).unwrap();
-        let second = lock(dir.path()).unwrap_err();
+        let first = lock_work_dir(dir.path()).unwrap();
+        let second = lock_work_dir(dir.path()).unwrap_err();
         assert!(second.to_string().contains("is using"), "{second:?}");
         drop(first);
-        lock(dir.path()).unwrap();
+        lock_work_dir(dir.path()).unwrap();
     }
 
     #[test]

@@ -4,7 +4,7 @@
 //! and the tests boot a cluster on each. Sources are cited next to each profile.
 
 use crate::firmware::{FirmwareKeys, MachineFirmware};
-use crate::hardware::{Controller, Hardware, Mainboard, Nic, Screen};
+use crate::hardware::{DiskController, Hardware, Mainboard, Nic, Screen};
 use crate::switch::{NetworkRules, Reach};
 
 /// A platform's default VM.
@@ -22,7 +22,7 @@ pub struct Profile {
 const PC: Hardware = Hardware {
     board: Mainboard::Pc,
     firmware: MachineFirmware::Bios,
-    disk: Controller::VirtioScsi,
+    disk: DiskController::VirtioScsi,
     card: Nic::Virtio,
     screen: Screen::Vga,
     serial: false,
@@ -68,7 +68,7 @@ pub const PROFILES: &[Profile] = &[
         name: "virtualbox",
         platform: "VirtualBox, in an internal network",
         hardware: Hardware {
-            disk: Controller::Sata,
+            disk: DiskController::Sata,
             card: Nic::E1000,
             ..PC
         },
@@ -81,7 +81,7 @@ pub const PROFILES: &[Profile] = &[
         hardware: Hardware {
             board: Mainboard::Q35,
             firmware: UEFI,
-            disk: Controller::Sata,
+            disk: DiskController::Sata,
             card: Nic::Vmxnet3,
             ..PC
         },
@@ -110,7 +110,7 @@ pub const PROFILES: &[Profile] = &[
         name: "openstack",
         platform: "OpenStack",
         hardware: Hardware {
-            disk: Controller::Virtio,
+            disk: DiskController::Virtio,
             card: Nic::VirtioWithMtu,
             serial: true,
             identity: &["type=1,manufacturer=OpenStack Foundation,product=OpenStack Nova"],
@@ -144,7 +144,7 @@ pub const PROFILES: &[Profile] = &[
         hardware: Hardware {
             board: Mainboard::Arm,
             firmware: UEFI,
-            disk: Controller::Virtio,
+            disk: DiskController::Virtio,
             screen: Screen::VirtioGpu,
             entropy: true,
             ..PC
@@ -177,11 +177,11 @@ impl Profile {
             }
             .to_owned(),
             match hardware.disk {
-                Controller::Virtio => "virtio disk",
-                Controller::VirtioScsi => "virtio SCSI disk",
-                Controller::Sata => "SATA disk",
-                Controller::Ide => "IDE disk",
-                Controller::Nvme => "NVMe disk",
+                DiskController::Virtio => "virtio disk",
+                DiskController::VirtioScsi => "virtio SCSI disk",
+                DiskController::Sata => "SATA disk",
+                DiskController::Ide => "IDE disk",
+                DiskController::Nvme => "NVMe disk",
             }
             .to_owned(),
             match hardware.card {

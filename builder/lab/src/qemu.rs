@@ -64,29 +64,32 @@ impl Qemu {
 
     /// Saves a screenshot to `to`, with the extension of the format used. That is PNG on QEMU 7.1
     /// and later.
-    pub(crate) fn picture(&mut self, to: &Path) -> io::Result<PathBuf> {
+    pub(crate) fn screenshot(&mut self, to: &Path) -> io::Result<PathBuf> {
         let (png, ppm) = (to.with_extension("png"), to.with_extension("ppm"));
-        if self.ask(json!({"filename": png, "format": "png"}))?.is_ok() {
+        if self
+            .send_screendump(json!({"filename": png, "format": "png"}))?
+            .is_ok()
+        {
             return Ok(png);
         }
-        match self.ask(json!({"filename": ppm}))? {
+        match self.send_screendump(json!({"filename": ppm}))? {
             Ok(()) => Ok(ppm),
             Err(reason) => Err(io::Error::other(reason)),
         }
     }
 
     /// Sends a `screendump` command. The inner error is QEMU's reason for failing.
-    fn ask(&mut self, arguments: serde_json::Value) -> io::Result<Result<(), String>> {
+    fn send_screendump(&mut self, arguments: serde_json::Value) -> io::Result<Result<(), String>> {
         let before = fs_err::metadata(&self.output)?.len();
         let id = before.to_string();
         let ask = json!({"execute": "screendump", "arguments": arguments, "id": id});
         self.process.write_stdin(format!("{ask}\n").as_bytes())?;
-        self.answer(&id, before)
+        self.wait_for_response(&id, before)
     }
 
     /// Waits for the response to request `id` in the log after offset `since`. The inner error is
     /// QEMU's reason for failing.
-    fn answer(&mut self, id: &str, since: u64) -> io::Result<Result<(), String>> {
+    fn wait_for_response(&mut self, id: &str, since: u64) -> io::Result<Result<(), String>> {
         let deadline = Instant::now() + QMP_TIMEOUT;
         let since = usize::try_from(since).unwrap_or(usize::MAX);
         loop {
@@ -107,7 +110,7 @@ impl Qemu {
     }
 
     /// Returns the exit reason, or `None` if QEMU is still running.
-    pub(crate) fn ending(&mut self) -> io::Result<Option<QemuExit>> {
+    pub(crate) fn exit_reason(&mut self) -> io::Result<Option<QemuExit>> {
         if self.process.is_running() {
             return Ok(None);
         }

@@ -1,10 +1,10 @@
 //! The specification of a lab.
 
 use crate::accel::Accelerator;
-use crate::gateway::{Forward, ForwardedPort, Host, Ports};
+use crate::gateway::{ForwardRule, ForwardedPort, NetworkHost, NodePorts};
 use crate::machine::{LabDisk, MachineKind};
 use crate::switch::{GuestAddress, NetworkRules};
-use crate::unlock::Unlock;
+use crate::unlock::UnlockMethod;
 use imgbuild_base::NodeName;
 use ipnet::IpNet;
 use std::net::{IpAddr, SocketAddr};
@@ -24,7 +24,7 @@ pub struct LabNode {
     /// A client address that the firewall allows, if it does not allow the whole subnet.
     pub client: Option<IpAddr>,
     /// Ports to forward in addition to those of etcd and ssh.
-    pub forwards: Vec<Forward>,
+    pub forwards: Vec<ForwardRule>,
     /// The node's image, which is never modified.
     pub image: PathBuf,
     /// Whether the image needs extra space to boot because it is built for a larger medium, as Pi
@@ -35,7 +35,7 @@ pub struct LabNode {
     pub machine: MachineKind,
     pub machine_name: &'static str,
     /// `None` if the node's state is not encrypted.
-    pub unlock: Option<Unlock>,
+    pub unlock: Option<UnlockMethod>,
 }
 
 /// etcd's client port.
@@ -49,8 +49,8 @@ impl LabNode {
         self.mac.unwrap_or_else(|| self.name.mac())
     }
 
-    pub(crate) fn host(&self) -> Host {
-        Host {
+    pub(crate) fn network_host(&self) -> NetworkHost {
+        NetworkHost {
             mac: self.mac(),
             address: self.address,
             router: self.router,
@@ -59,7 +59,7 @@ impl LabNode {
 
     /// Returns the node's addresses on its network. `gateway` is used if it has no router
     /// configured.
-    pub(crate) fn guest(&self, gateway: IpAddr) -> GuestAddress {
+    pub(crate) fn guest_address(&self, gateway: IpAddr) -> GuestAddress {
         GuestAddress {
             mac: self.mac(),
             address: self.address,
@@ -68,12 +68,12 @@ impl LabNode {
     }
 
     /// Returns all of the node's forwards: etcd's, the ssh server's, and the requested ones.
-    pub(crate) fn all_forwards(&self, has_ssh: bool) -> impl Iterator<Item = Forward> {
+    pub(crate) fn all_forwards(&self, has_ssh: bool) -> impl Iterator<Item = ForwardRule> {
         let ports = [
             self.is_member.then_some(CLIENT_PORT),
             has_ssh.then_some(SSH_PORT),
         ];
-        let standard = ports.into_iter().flatten().map(|port| Forward {
+        let standard = ports.into_iter().flatten().map(|port| ForwardRule {
             to: SocketAddr::new(self.address, port),
             from: self.client,
             local: None,
@@ -82,7 +82,11 @@ impl LabNode {
     }
 
     /// Takes one loopback port for each of [`Self::all_forwards`].
-    pub(crate) fn ports(&self, has_ssh: bool, loopback: &mut impl Iterator<Item = u16>) -> Ports {
+    pub(crate) fn allocate_ports(
+        &self,
+        has_ssh: bool,
+        loopback: &mut impl Iterator<Item = u16>,
+    ) -> NodePorts {
         let client = self.is_member.then(|| loopback.next()).flatten();
         let ssh = has_ssh.then(|| loopback.next()).flatten();
         let others = self
@@ -93,7 +97,7 @@ impl LabNode {
                 loopback,
                 node: forward.to.port(),
             });
-        Ports {
+        NodePorts {
             client,
             ssh,
             others: others.collect(),

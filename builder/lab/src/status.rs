@@ -1,6 +1,6 @@
 //! Node boot progress, derived from member responses and console output.
 
-use crate::gateway::Ports;
+use crate::gateway::NodePorts;
 use crate::health::Health;
 use crate::spec::SSH_PORT;
 use imgbuild_base::NodeName;
@@ -9,7 +9,7 @@ use std::path::Path;
 
 /// A node's boot progress.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Phase {
+pub enum BootPhase {
     Off,
     /// Running, but with no kernel output yet.
     Firmware,
@@ -42,11 +42,11 @@ pub struct NodeStatus {
     /// Display name of the machine that the node runs on.
     pub machine: &'static str,
     pub is_raspberry_pi: bool,
-    pub phase: Phase,
+    pub phase: BootPhase,
     /// Whether the node is disconnected from the network.
     pub cut: bool,
     /// The loopback ports forwarded to the node.
-    pub ports: Ports,
+    pub ports: NodePorts,
     /// The node's latest report line on the console, if any.
     pub report: Option<String>,
     /// The failed units listed in that report.
@@ -54,29 +54,29 @@ pub struct NodeStatus {
 }
 
 /// Returns the phase of a member that is powered on.
-pub(crate) fn phase(health: Health, console: &ConsoleLog) -> Phase {
+pub(crate) fn member_phase(health: Health, console: &ConsoleLog) -> BootPhase {
     match health {
-        Health::Healthy { leader, version } => Phase::Healthy { leader, version },
-        Health::Unhealthy(reason) => Phase::Unhealthy(reason),
-        Health::Silent(_) if console.says("address=missing") => Phase::NoAddress,
-        Health::Silent(_) if console.says("etcd=failing") => {
+        Health::Healthy { leader, version } => BootPhase::Healthy { leader, version },
+        Health::Unhealthy(reason) => BootPhase::Unhealthy(reason),
+        Health::Silent(_) if console.report_contains("address=missing") => BootPhase::NoAddress,
+        Health::Silent(_) if console.report_contains("etcd=failing") => {
             let message = console.failed.last().cloned();
-            Phase::Failing(message.unwrap_or_else(|| "no reason given".to_owned()))
+            BootPhase::Failing(message.unwrap_or_else(|| "no reason given".to_owned()))
         }
-        Health::Silent(_) => console.stage(),
+        Health::Silent(_) => console.boot_phase(),
     }
 }
 
 /// Returns the phase of a non-member node, based only on its console report.
-pub(crate) fn non_member_phase(console: &ConsoleLog) -> Phase {
-    if console.says("address=missing") {
-        Phase::NoAddress
-    } else if console.says("state=running") {
-        Phase::Running
-    } else if console.says("state=degraded") {
-        Phase::Degraded(console.failed.clone())
+pub(crate) fn non_member_phase(console: &ConsoleLog) -> BootPhase {
+    if console.report_contains("address=missing") {
+        BootPhase::NoAddress
+    } else if console.report_contains("state=running") {
+        BootPhase::Running
+    } else if console.report_contains("state=degraded") {
+        BootPhase::Degraded(console.failed.clone())
     } else {
-        console.stage()
+        console.boot_phase()
     }
 }
 
@@ -104,7 +104,7 @@ impl ConsoleLog {
 
     /// Reads the part of the file after its first `before` bytes.
     pub(crate) fn read(path: &Path, before: u64) -> Self {
-        Self::tail(path, before).map_or_else(|_| Self::default(), |text| Self::parse(&text))
+        Self::read_tail(path, before).map_or_else(|_| Self::default(), |text| Self::parse(&text))
     }
 
     fn parse(text: &str) -> Self {
@@ -138,25 +138,25 @@ impl ConsoleLog {
     }
 
     /// Whether the node's latest report contains this word.
-    fn says(&self, wanted: &str) -> bool {
+    fn report_contains(&self, wanted: &str) -> bool {
         let report = self.report.as_deref().unwrap_or_default();
         report.split_whitespace().any(|word| word == wanted)
     }
 
     /// Returns the boot phase of a node that has not reported working services yet.
-    fn stage(&self) -> Phase {
+    fn boot_phase(&self) -> BootPhase {
         if let Some(reason) = &self.cannot_start {
-            return Phase::CannotStart(reason.clone());
+            return BootPhase::CannotStart(reason.clone());
         }
         match (self.system, self.kernel) {
-            (true, _) => Phase::System,
-            _ if self.locked => Phase::Locked,
-            (false, true) => Phase::Kernel,
-            (false, false) => Phase::Firmware,
+            (true, _) => BootPhase::System,
+            _ if self.locked => BootPhase::Locked,
+            (false, true) => BootPhase::Kernel,
+            (false, false) => BootPhase::Firmware,
         }
     }
 
-    fn tail(path: &Path, before: u64) -> io::Result<String> {
+    fn read_tail(path: &Path, before: u64) -> io::Result<String> {
         let mut file = fs_err::File::open(path)?;
         let length = file.metadata()?.len();
         let start = length.saturating_sub(Self::TAIL).max(before);
@@ -179,11 +179,11 @@ mod tests {
         let console = ConsoleLog::parse(text);
         assert_eq!(console.failed, ["etcd.service: no such file"]);
         let silent = || Health::Silent(String::new());
-        let failing = Phase::Failing("etcd.service: no such file".to_owned());
-        assert_eq!(phase(silent(), &console), failing);
+        let failing = BootPhase::Failing("etcd.service: no such file".to_owned());
+        assert_eq!(member_phase(silent(), &console), failing);
         let before = ConsoleLog::parse(&text[..text.find("[   9").unwrap()]);
         assert_eq!(before.failed, ["old"]);
-        assert_eq!(phase(silent(), &before), Phase::System);
+        assert_eq!(member_phase(silent(), &before), BootPhase::System);
         assert_eq!(ConsoleLog::parse("").report, None);
     }
 
@@ -191,27 +191,36 @@ mod tests {
     fn boot_failure_is_reported_with_its_reason() {
         let text = "[ 1.0] x\r\nimgbuild: CANNOT START: no node layer\r\nimgbuild: rebooting in 120 seconds\r\n";
         let console = ConsoleLog::parse(text);
-        let expected = Phase::CannotStart("no node layer".to_owned());
-        assert_eq!(phase(Health::Silent(String::new()), &console), expected);
+        let expected = BootPhase::CannotStart("no node layer".to_owned());
+        assert_eq!(
+            member_phase(Health::Silent(String::new()), &console),
+            expected
+        );
         assert_eq!(non_member_phase(&console), expected);
         let incomplete = &text[..text.find(" layer").unwrap()];
-        assert_eq!(ConsoleLog::parse(incomplete).stage(), Phase::Kernel);
+        assert_eq!(
+            ConsoleLog::parse(incomplete).boot_phase(),
+            BootPhase::Kernel
+        );
         let rebooted = format!("{text}[ 0.0] Linux version 6.12\n");
-        assert_eq!(ConsoleLog::parse(&rebooted).stage(), Phase::Kernel);
+        assert_eq!(ConsoleLog::parse(&rebooted).boot_phase(), BootPhase::Kernel);
     }
 
     #[test]
     fn non_member_phase_follows_its_console_report() {
         let phase = |text: &str| non_member_phase(&ConsoleLog::parse(text));
         let report = "imgbuild: node=a state=starting failed=0 err=0 up=4\n";
-        assert_eq!(phase(report), Phase::System);
+        assert_eq!(phase(report), BootPhase::System);
         let report = "imgbuild: node=a state=running failed=0 err=1 up=9\nimgbuild-err: x\n";
-        assert_eq!(phase(report), Phase::Running);
+        assert_eq!(phase(report), BootPhase::Running);
         let report = "imgbuild: node=a state=running failed=0 err=0 address=missing up=9\n";
-        assert_eq!(phase(report), Phase::NoAddress);
+        assert_eq!(phase(report), BootPhase::NoAddress);
         let report =
             "imgbuild: node=a state=degraded failed=1 err=0 up=9\nimgbuild-failed: b.service\n";
-        assert_eq!(phase(report), Phase::Degraded(vec!["b.service".to_owned()]));
+        assert_eq!(
+            phase(report),
+            BootPhase::Degraded(vec!["b.service".to_owned()])
+        );
         // Output from an earlier boot is ignored.
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("console.log");
@@ -219,7 +228,7 @@ mod tests {
         let before = report.len() as u64;
         assert_eq!(
             non_member_phase(&ConsoleLog::read(&path, before)),
-            Phase::Firmware
+            BootPhase::Firmware
         );
     }
 }

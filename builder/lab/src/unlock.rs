@@ -19,13 +19,13 @@ pub(crate) const TPM_SOCKET: &str = "swtpm";
 const SWTPM_START_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Clone)]
-pub enum Unlock {
+pub enum UnlockMethod {
     Tpm,
     /// A key, passed to a VM by the hypervisor and to a Raspberry Pi on a storage medium.
     Key(Arc<PrivateText>),
 }
 
-impl std::fmt::Debug for Unlock {
+impl std::fmt::Debug for UnlockMethod {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self {
             Self::Tpm => "Tpm",
@@ -49,7 +49,7 @@ pub(crate) fn start_tpm(scratch: &Path) -> Result<ChildProcess, AnyError> {
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .stderr(fs_err::File::create(&log)?.into_parts().0);
-    let mut tpm = ChildProcess::start(&mut command).map_err(no_swtpm)?;
+    let mut tpm = ChildProcess::start(&mut command).map_err(missing_swtpm_error)?;
     let deadline = Instant::now() + SWTPM_START_TIMEOUT;
     while !scratch.join(TPM_SOCKET).exists() {
         if !tpm.is_running() || Instant::now() > deadline {
@@ -76,7 +76,7 @@ fn create_tpm(scratch: &Path) -> Result<(), AnyError> {
             "sha256",
         ])
         .output()
-        .map_err(no_swtpm)?;
+        .map_err(missing_swtpm_error)?;
     if !output.status.success() {
         let message = String::from_utf8_lossy(&output.stderr);
         return Err(Failure::Cluster.error(format!("swtpm_setup failed: {}", message.trim())));
@@ -87,7 +87,7 @@ fn create_tpm(scratch: &Path) -> Result<(), AnyError> {
     )?)
 }
 
-fn no_swtpm(error: io::Error) -> AnyError {
+fn missing_swtpm_error(error: io::Error) -> AnyError {
     let error = AnyError::from(error).while_doing("cannot emulate a TPM");
     error.hint("install the packages swtpm and swtpm-tools")
 }
@@ -109,15 +109,15 @@ pub(crate) fn key_file(key: &PrivateText, scratch: &Path) -> io::Result<PathBuf>
 }
 
 /// Writes the key to a FAT image labelled KEY.
-pub(crate) fn key_medium(key: &PrivateText, scratch: &Path) -> io::Result<PathBuf> {
+pub(crate) fn write_key_medium(key: &PrivateText, scratch: &Path) -> io::Result<PathBuf> {
     let path = scratch.join("key.img");
-    medium(key)
+    build_key_disk(key)
         .map_err(io::Error::other)?
         .write_sparse(&private_file(&path)?)?;
     Ok(path)
 }
 
-fn medium(key: &PrivateText) -> Result<DiskImage, Box<dyn Error + Send + Sync>> {
+fn build_key_disk(key: &PrivateText) -> Result<DiskImage, Box<dyn Error + Send + Sync>> {
     // FAT timestamps start in 1980.
     let epoch = Epoch::from_u32(315_532_800);
     let mut files = Tree::new();

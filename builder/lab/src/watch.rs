@@ -1,7 +1,7 @@
 //! Polls one member in its own thread, so that callers never wait for a member that does not
 //! respond.
 
-use crate::health::{Health, Probe};
+use crate::health::{Health, HealthProbe};
 use imgbuild_operate::api::Endpoint;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -14,7 +14,7 @@ const HEALTHY_POLL_INTERVAL: Duration = Duration::from_secs(3);
 
 /// Handle to a thread that polls one member. Polling stops on drop.
 #[derive(Debug)]
-pub(crate) struct Watch(Arc<SharedWatch>);
+pub(crate) struct HealthWatch(Arc<SharedWatch>);
 
 #[derive(Debug, Default)]
 struct SharedWatch {
@@ -32,21 +32,22 @@ struct WatchState {
     last: Option<Health>,
 }
 
-impl Watch {
-    /// Starts watching the member on a loopback port. Polling begins after [`Watch::set_on`].
-    pub(crate) fn start(mut probe: Probe, port: u16) -> Self {
-        Self::over(move || probe.ask(&Endpoint::loopback(port)))
+impl HealthWatch {
+    /// Starts watching the member on a loopback port. Polling begins after
+    /// [`HealthWatch::set_powered`].
+    pub(crate) fn start(mut probe: HealthProbe, port: u16) -> Self {
+        Self::start_with(move || probe.check_health(&Endpoint::loopback(port)))
     }
 
-    fn over(mut ask: impl FnMut() -> Health + Send + 'static) -> Self {
+    fn start_with(mut ask: impl FnMut() -> Health + Send + 'static) -> Self {
         let shared: Arc<SharedWatch> = Arc::default();
         let theirs = Arc::clone(&shared);
-        std::thread::spawn(move || theirs.watch(&mut ask));
+        std::thread::spawn(move || theirs.poll_loop(&mut ask));
         Self(shared)
     }
 
     /// Records that the member was powered on or off, and resets its health to unknown.
-    pub(crate) fn set_on(&self, on: bool) {
+    pub(crate) fn set_powered(&self, on: bool) {
         let mut state = self.0.lock();
         state.on = on;
         state.switches += 1;
@@ -55,13 +56,13 @@ impl Watch {
     }
 
     /// Returns the latest probe result.
-    pub(crate) fn last(&self) -> Health {
+    pub(crate) fn last_health(&self) -> Health {
         let last = self.0.lock().last.clone();
         last.unwrap_or_else(|| Health::Silent("not checked yet".to_owned()))
     }
 }
 
-impl Drop for Watch {
+impl Drop for HealthWatch {
     fn drop(&mut self) {
         self.0.lock().over = true;
         self.0.changed.notify_all();
@@ -73,7 +74,7 @@ impl SharedWatch {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn watch(&self, ask: &mut dyn FnMut() -> Health) {
+    fn poll_loop(&self, ask: &mut dyn FnMut() -> Health) {
         loop {
             let state = self.lock();
             let state = self
@@ -112,8 +113,8 @@ mod tests {
         }
     }
 
-    fn await_last(watch: &Watch, expected: &Health) {
-        while watch.last() != *expected {
+    fn await_last(watch: &HealthWatch, expected: &Health) {
+        while watch.last_health() != *expected {
             std::thread::sleep(Duration::from_millis(5));
         }
     }
@@ -122,21 +123,21 @@ mod tests {
     fn discards_probe_started_before_a_power_cycle() {
         let (answer, answers) = channel();
         let (asked, questions) = channel();
-        let watch = Watch::over(move || {
+        let watch = HealthWatch::start_with(move || {
             asked.send(()).unwrap();
             answers.recv().unwrap_or_else(|_| healthy())
         });
-        watch.set_on(true);
+        watch.set_powered(true);
         questions.recv().unwrap();
         answer.send(healthy()).unwrap();
         await_last(&watch, &healthy());
         // Power-cycle the member while the next probe is in flight.
         questions.recv().unwrap();
-        watch.set_on(false);
-        watch.set_on(true);
+        watch.set_powered(false);
+        watch.set_powered(true);
         answer.send(healthy()).unwrap();
         questions.recv().unwrap();
-        assert!(matches!(watch.last(), Health::Silent(_)));
+        assert!(matches!(watch.last_health(), Health::Silent(_)));
         let unhealthy = Health::Unhealthy("no leader".to_owned());
         answer.send(unhealthy.clone()).unwrap();
         await_last(&watch, &unhealthy);

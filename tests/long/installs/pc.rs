@@ -106,7 +106,7 @@ impl Pc {
 
     /// Switches the PC on. Each disk is a file and its device. `arguments` are shell words.
     pub(super) fn start(&self, disks: &[(&str, &str)], arguments: &str) -> Running {
-        let cpu = Accelerator::Tcg.cpu(Arch::Amd64);
+        let cpu = Accelerator::Tcg.cpu_model(Arch::Amd64);
         let [ssh, etcd] =
             [22, 2379].map(|port| format!("hostfwd=tcp:{ADDRESS}:{port}-{ADDRESS}:{port}"));
         let mut line = format!(

@@ -103,7 +103,7 @@ impl Plain {
         let child = Command::new("qemu-system-x86_64")
             .current_dir(dir)
             .args(["-machine", "q35", "-accel", "tcg"])
-            .args(["-cpu", Accelerator::Tcg.cpu(Arch::Amd64)])
+            .args(["-cpu", Accelerator::Tcg.cpu_model(Arch::Amd64)])
             .args(["-smp", "1", "-m", "384", "-nodefaults", "-no-reboot"])
             .args(["-display", "none", "-kernel", "vmlinuz", "-append"])
             // The kernel has NVMe and ext4 built in, so it needs no initramfs.

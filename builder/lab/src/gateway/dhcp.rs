@@ -1,7 +1,7 @@
 //! A DHCP server (RFC 2131) that identifies nodes by MAC address and leases each its address from
 //! the recipe.
 
-use super::host::Host;
+use super::host::NetworkHost;
 use crate::switch::{NetworkRules, Reach};
 use ipnet::IpNet;
 use smoltcp::iface::{SocketHandle, SocketSet};
@@ -23,7 +23,7 @@ const ROUTES: u8 = 121;
 /// Lease time in seconds.
 const LEASE: u32 = 24 * 3600;
 
-pub(super) struct Server {
+pub(super) struct DhcpServer {
     own: Ipv4Addr,
     mask: Ipv4Addr,
     rules: NetworkRules,
@@ -31,12 +31,12 @@ pub(super) struct Server {
     socket: SocketHandle,
 }
 
-impl Server {
+impl DhcpServer {
     /// Creates a server, or returns `None` if the network is not IPv4.
     pub(super) fn new(
         own: IpAddr,
         subnet: Option<IpNet>,
-        hosts: &[Host],
+        hosts: &[NetworkHost],
         rules: NetworkRules,
         sockets: &mut SocketSet<'_>,
     ) -> Option<Self> {
@@ -70,10 +70,10 @@ impl Server {
     }
 
     /// Replies to all pending requests.
-    pub(super) fn answer(&mut self, sockets: &mut SocketSet<'_>) {
+    pub(super) fn answer_pending(&mut self, sockets: &mut SocketSet<'_>) {
         let socket = sockets.get_mut::<udp::Socket<'_>>(self.socket);
         while let Ok((question, _)) = socket.recv() {
-            let Some(answer) = self.answer_to(question) else {
+            let Some(answer) = self.build_reply(question) else {
                 continue;
             };
             // Broadcast, since the client has no address yet. If the queue is full, the reply is
@@ -85,7 +85,7 @@ impl Server {
 
     /// Builds the reply to a packet. Returns `None` if it is not a request or comes from an unknown
     /// client.
-    fn answer_to(&self, question: &[u8]) -> Option<Vec<u8>> {
+    fn build_reply(&self, question: &[u8]) -> Option<Vec<u8>> {
         let packet = DhcpPacket::new_checked(question).ok()?;
         let asked = DhcpRepr::parse(&packet).ok()?;
         let (_, address, router) = self
@@ -107,7 +107,7 @@ impl Server {
         let refused = message_type == DhcpMessageType::Nak;
         let own = self.own.octets();
         let mtu = self.rules.mtu.map(u16::to_be_bytes);
-        let routes = routes(*router);
+        let routes = encode_routes(*router);
         let mut options = vec![DhcpOption {
             kind: NAME_SERVERS,
             data: &own,
@@ -158,7 +158,7 @@ impl Server {
 
 /// Encodes an on-link route to a router outside the client's subnet, and a default route through
 /// it.
-fn routes(router: Ipv4Addr) -> Vec<u8> {
+fn encode_routes(router: Ipv4Addr) -> Vec<u8> {
     let router = router.octets();
     let (to_router, on_link) = ([&[32][..], &router].concat(), [0; 4]);
     [&to_router[..], &on_link, &[0], &router].concat()

@@ -1,6 +1,6 @@
 //! Forwards connections from a loopback port to a node's port.
 
-use super::host::Forward;
+use super::host::ForwardRule;
 use imgbuild_base::{AnyError, Failure};
 use smoltcp::iface::{Interface, SocketHandle, SocketSet};
 use smoltcp::socket::tcp::{self, State};
@@ -28,7 +28,7 @@ impl SourcePorts {
         Self(FIRST_PORT)
     }
 
-    fn take(&mut self) -> u16 {
+    fn next_port(&mut self) -> u16 {
         let port = self.0;
         self.0 = port.checked_add(1).unwrap_or(FIRST_PORT);
         port
@@ -37,7 +37,7 @@ impl SourcePorts {
 
 /// A loopback listener and its open connections.
 pub(super) struct ForwardListener {
-    forward: Forward,
+    forward: ForwardRule,
     /// The node's port, which can change while the gateway runs.
     pub(super) target: Arc<AtomicU16>,
     listener: TcpListener,
@@ -56,7 +56,7 @@ struct ForwardedConnection {
 }
 
 impl ForwardListener {
-    pub(super) fn new(forward: Forward) -> Result<Self, AnyError> {
+    pub(super) fn new(forward: ForwardRule) -> Result<Self, AnyError> {
         let local = forward.local.unwrap_or(0);
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, local)).map_err(|error| {
             Failure::Cluster
@@ -92,7 +92,7 @@ impl ForwardListener {
             socket.set_keep_alive(Some(KEEP_ALIVE_INTERVAL));
             let from = IpListenEndpoint {
                 addr: self.forward.from.map(IpAddress::from),
-                port: ports.take(),
+                port: ports.next_port(),
             };
             let ready = here.set_nonblocking(true).is_ok() && here.set_nodelay(true).is_ok();
             self.forward
@@ -133,7 +133,7 @@ impl ForwardedConnection {
             // Socket errors show up in the socket's state.
             let _ = socket.recv(|bytes| {
                 let tried = self.here.write(bytes);
-                (moved(tried, &mut stuck, &mut self.broken), ())
+                (bytes_transferred(tried, &mut stuck, &mut self.broken), ())
             });
             if stuck {
                 break;
@@ -144,7 +144,7 @@ impl ForwardedConnection {
             let _ = socket.send(|room| {
                 let tried = self.here.read(room);
                 self.said_all = matches!(tried, Ok(0));
-                (moved(tried, &mut stuck, &mut self.broken), ())
+                (bytes_transferred(tried, &mut stuck, &mut self.broken), ())
             });
             if stuck {
                 break;
@@ -167,7 +167,7 @@ impl ForwardedConnection {
 
 /// Returns the number of bytes that a non-blocking call transferred. Sets `stuck` on any error, and
 /// `broken` on any error other than `WouldBlock`.
-fn moved(tried: io::Result<usize>, stuck: &mut bool, broken: &mut bool) -> usize {
+fn bytes_transferred(tried: io::Result<usize>, stuck: &mut bool, broken: &mut bool) -> usize {
     tried.unwrap_or_else(|error| {
         *stuck = true;
         *broken |= error.kind() != ErrorKind::WouldBlock;

@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 
 /// A node's addresses on its network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Host {
+pub struct NetworkHost {
     pub mac: [u8; 6],
     pub address: IpAddr,
     pub router: Option<IpAddr>,
@@ -12,7 +12,7 @@ pub struct Host {
 
 /// A port to forward from loopback to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Forward {
+pub struct ForwardRule {
     pub to: SocketAddr,
     /// Source address for the connections, if a specific one is needed.
     pub from: Option<IpAddr>,

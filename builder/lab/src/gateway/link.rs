@@ -35,7 +35,7 @@ impl SwitchLink {
     }
 
     /// Waits up to `longest` for a frame.
-    pub(super) fn wait(&mut self, longest: Duration) {
+    pub(super) fn wait_for_frame(&mut self, longest: Duration) {
         if self.inbox.is_empty() {
             self.inbox.extend(self.frames.recv_timeout(longest));
         }
@@ -44,20 +44,20 @@ impl SwitchLink {
 }
 
 impl Device for SwitchLink {
-    type RxToken<'a> = Incoming;
-    type TxToken<'a> = Outgoing<'a>;
+    type RxToken<'a> = IncomingFrame;
+    type TxToken<'a> = TransmitToken<'a>;
 
-    fn receive(&mut self, _: Instant) -> Option<(Incoming, Outgoing<'_>)> {
+    fn receive(&mut self, _: Instant) -> Option<(IncomingFrame, TransmitToken<'_>)> {
         let frame = self.inbox.pop_front()?;
-        let answer = Outgoing {
+        let answer = TransmitToken {
             switch: &self.switch,
             port: self.port,
         };
-        Some((Incoming(frame), answer))
+        Some((IncomingFrame(frame), answer))
     }
 
-    fn transmit(&mut self, _: Instant) -> Option<Outgoing<'_>> {
-        Some(Outgoing {
+    fn transmit(&mut self, _: Instant) -> Option<TransmitToken<'_>> {
+        Some(TransmitToken {
             switch: &self.switch,
             port: self.port,
         })
@@ -72,21 +72,21 @@ impl Device for SwitchLink {
 }
 
 /// A frame from the switch.
-pub(super) struct Incoming(Arc<[u8]>);
+pub(super) struct IncomingFrame(Arc<[u8]>);
 
-impl RxToken for Incoming {
+impl RxToken for IncomingFrame {
     fn consume<R, F: FnOnce(&[u8]) -> R>(self, read: F) -> R {
         read(&self.0)
     }
 }
 
 /// Token for sending a frame to the switch.
-pub(super) struct Outgoing<'a> {
+pub(super) struct TransmitToken<'a> {
     switch: &'a Switch,
     port: PortId,
 }
 
-impl TxToken for Outgoing<'_> {
+impl TxToken for TransmitToken<'_> {
     fn consume<R, F: FnOnce(&mut [u8]) -> R>(self, length: usize, write: F) -> R {
         let mut frame = vec![0; length];
         let result = write(&mut frame);

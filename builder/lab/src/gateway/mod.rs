@@ -12,10 +12,10 @@ mod forward;
 mod host;
 mod link;
 
-pub use host::{Forward, Host};
+pub use host::{ForwardRule, NetworkHost};
 
 use crate::switch::{GATEWAY_MAC, Switch};
-use dhcp::Server;
+use dhcp::DhcpServer;
 use forward::{ForwardListener, SourcePorts};
 use imgbuild_base::{AnyError, Failure};
 use ipnet::IpNet;
@@ -41,7 +41,7 @@ const IDLE_AFTER: Duration = Duration::from_millis(100);
 
 /// The loopback ports forwarded to one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Ports {
+pub struct NodePorts {
     /// Forwarded to etcd's client port, if the node is a member.
     pub client: Option<u16>,
     /// Forwarded to the ssh server, if the node has one.
@@ -73,8 +73,8 @@ impl Gateway {
     pub fn start(
         switch: &Switch,
         subnet: Option<IpNet>,
-        hosts: &[Host],
-        forwards: &[Forward],
+        hosts: &[NetworkHost],
+        forwards: &[ForwardRule],
     ) -> Result<Self, AnyError> {
         let outside = || hosts.first().map(|host| outside_network(host.address));
         let network = subnet.or_else(outside).unwrap_or_default();
@@ -89,7 +89,7 @@ impl Gateway {
         let mut interface = Interface::new(config, &mut cable, Instant::now());
         let mut full = false;
         interface.update_ip_addrs(|addresses| {
-            for cidr in cidrs(own, subnet, hosts, forwards) {
+            for cidr in gateway_cidrs(own, subnet, hosts, forwards) {
                 full |= addresses.push(cidr).is_err();
             }
         });
@@ -106,7 +106,7 @@ impl Gateway {
             .collect::<Result<Vec<_>, _>>()?;
         let ports = listening.iter().map(ForwardListener::port).collect();
         let targets = listening.iter().map(|one| one.target.clone()).collect();
-        let mut server = Server::new(own, subnet, hosts, rules, &mut sockets);
+        let mut server = DhcpServer::new(own, subnet, hosts, rules, &mut sockets);
         let over = Arc::new(AtomicBool::new(false));
         let ended = Arc::clone(&over);
         let thread = std::thread::Builder::new()
@@ -123,10 +123,10 @@ impl Gateway {
                     };
                     let due = interface.poll_delay(Instant::now(), &sockets);
                     let due = due.map_or(longest, |due| longest.min(due.into()));
-                    cable.wait(due);
+                    cable.wait_for_frame(due);
                     let received = interface.poll(Instant::now(), &mut cable, &mut sockets);
                     if let Some(server) = &mut server {
-                        server.answer(&mut sockets);
+                        server.answer_pending(&mut sockets);
                     }
                     for one in &mut listening {
                         one.accept(&mut interface, &mut sockets, &mut source_ports);
@@ -186,7 +186,7 @@ pub fn outside_network(node: IpAddr) -> IpNet {
 }
 
 /// Returns the highest address in the subnet that is not used by a node or router.
-fn free_address(subnet: IpNet, hosts: &[Host]) -> Option<IpAddr> {
+fn free_address(subnet: IpNet, hosts: &[NetworkHost]) -> Option<IpAddr> {
     let taken = |address: &IpAddr| {
         hosts
             .iter()
@@ -217,7 +217,12 @@ fn free_address(subnet: IpNet, hosts: &[Host]) -> Option<IpAddr> {
 }
 
 /// Returns all of the gateway's addresses, without duplicates.
-fn cidrs(own: IpAddr, subnet: Option<IpNet>, hosts: &[Host], forwards: &[Forward]) -> Vec<IpCidr> {
+fn gateway_cidrs(
+    own: IpAddr,
+    subnet: Option<IpNet>,
+    hosts: &[NetworkHost],
+    forwards: &[ForwardRule],
+) -> Vec<IpCidr> {
     let mut all = vec![own];
     all.extend(hosts.iter().filter_map(|host| host.router));
     all.extend(forwards.iter().filter_map(|forward| forward.from));

@@ -9,8 +9,8 @@ use std::net::TcpStream;
 
 const NODE_MAC: [u8; 6] = [0x52, 0x54, 0, 1, 2, 3];
 
-fn host(address: &str, router: Option<&str>) -> Host {
-    Host {
+fn host(address: &str, router: Option<&str>) -> NetworkHost {
+    NetworkHost {
         mac: NODE_MAC,
         address: address.parse().unwrap(),
         router: router.map(|router| router.parse().unwrap()),
@@ -38,7 +38,7 @@ fn node(
     });
     let deadline = std::time::Instant::now() + Duration::from_secs(20);
     loop {
-        cable.wait(Duration::from_millis(2));
+        cable.wait_for_frame(Duration::from_millis(2));
         interface.poll(Instant::now(), &mut cable, sockets);
         let over = done(&mut interface, sockets);
         interface.poll(Instant::now(), &mut cable, sockets);
@@ -54,7 +54,7 @@ fn echo(subnet: Option<&str>, address: &str, router: Option<&str>, from: Option<
     let switch = Switch::new(NetworkRules::default());
     let subnet: Option<IpNet> = subnet.map(|subnet| subnet.parse().unwrap());
     let address: IpAddr = address.parse().unwrap();
-    let forward = Forward {
+    let forward = ForwardRule {
         to: SocketAddr::new(address, 2379),
         from: from.map(|from| from.parse().unwrap()),
         local: None,
@@ -153,8 +153,8 @@ fn reaches_nodes_that_share_no_subnet() {
     assert_eq!(peer.to_string(), "2001:db8:9::1");
 }
 
-fn web_forward(local: Option<u16>) -> Forward {
-    Forward {
+fn web_forward(local: Option<u16>) -> ForwardRule {
+    ForwardRule {
         to: "10.0.0.10:80".parse().unwrap(),
         from: None,
         local,

@@ -13,14 +13,14 @@ impl std::fmt::Display for EscapedPath<'_> {
 }
 
 #[derive(Default)]
-pub(super) struct Arguments(pub(super) Vec<OsString>);
+pub(super) struct QemuArguments(pub(super) Vec<OsString>);
 
-impl Arguments {
+impl QemuArguments {
     pub(super) fn add<const N: usize>(&mut self, words: [&str; N]) {
         self.0.extend(words.map(OsString::from));
     }
 
-    pub(super) fn pair(&mut self, flag: &str, value: impl Into<OsString>) {
+    pub(super) fn add_option(&mut self, flag: &str, value: impl Into<OsString>) {
         self.0.push(flag.into());
         self.0.push(value.into());
     }

@@ -1,6 +1,6 @@
 //! The data disks of a machine, which are blank at its first start.
 
-use super::arguments::{Arguments, EscapedPath};
+use super::arguments::{EscapedPath, QemuArguments};
 use std::io;
 use std::path::Path;
 
@@ -17,7 +17,7 @@ pub struct LabDisk {
 /// Attaches the files `disk-NAME.img` in `dir` as QEMU's `device`. Missing ones are created, so
 /// deleting a file replaces its disk with a blank one.
 pub(super) fn attach_all(
-    args: &mut Arguments,
+    args: &mut QemuArguments,
     disks: &[LabDisk],
     device: &str,
     dir: &Path,
@@ -28,8 +28,8 @@ pub(super) fn attach_all(
             fs_err::File::create(&file)?.set_len(SIZE)?;
         }
         let (file, id) = (EscapedPath(&file), format!("data{number}"));
-        args.pair("-drive", format!("file={file},format=raw,if=none,id={id}"));
-        args.pair("-device", format!("{device},drive={id},serial={serial}"));
+        args.add_option("-drive", format!("file={file},format=raw,if=none,id={id}"));
+        args.add_option("-device", format!("{device},drive={id},serial={serial}"));
     }
     Ok(())
 }

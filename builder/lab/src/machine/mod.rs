@@ -16,8 +16,8 @@ use crate::accel::Accelerator;
 use crate::firmware::{FirmwareKeys, MachineFirmware, UefiFirmware};
 use crate::hardware::{Hardware, Mainboard};
 use crate::journal;
-use crate::unlock::{self, TPM_SOCKET, Unlock};
-use arguments::Arguments;
+use crate::unlock::{self, TPM_SOCKET, UnlockMethod};
+use arguments::QemuArguments;
 use imgbuild_base::{AnyError, Arch, Failure, Tree};
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -49,7 +49,7 @@ impl MachineKind {
     pub const fn for_vm(arch: Arch, firmware: MachineFirmware) -> Option<Self> {
         match (Mainboard::of(arch), firmware) {
             (None, _) | (Some(Mainboard::Arm), MachineFirmware::Bios) => None,
-            (Some(board), _) => Some(Self::Virtual(Hardware::plain(board, firmware))),
+            (Some(board), _) => Some(Self::Virtual(Hardware::fastest(board, firmware))),
         }
     }
 
@@ -74,7 +74,7 @@ impl MachineKind {
     }
 
     /// Returns the QEMU binary and the Debian package that provides it.
-    pub const fn program(self) -> (&'static str, &'static str) {
+    pub const fn qemu_program(self) -> (&'static str, &'static str) {
         match self.arch() {
             Arch::Amd64 => ("qemu-system-x86_64", "qemu-system-x86"),
             Arch::Arm64 => ("qemu-system-aarch64", "qemu-system-arm"),
@@ -92,7 +92,7 @@ impl MachineKind {
     }
 
     /// Returns the default memory size in MiB.
-    pub const fn memory(self) -> u32 {
+    pub const fn default_memory_mib(self) -> u32 {
         match self {
             Self::Virtual(hardware) => match hardware.board {
                 Mainboard::Pc | Mainboard::Q35 => 256,
@@ -129,17 +129,17 @@ pub struct Machine {
     pub scratch: PathBuf,
     /// Clock value at power-on (`-rtc base=`). Defaults to the host's time.
     pub clock: Option<String>,
-    pub unlock: Option<Unlock>,
+    pub unlock: Option<UnlockMethod>,
 }
 
 impl Machine {
     /// Returns the QEMU arguments. `boot` is the content of the disk's boot partition, needed only
     /// for Pi images.
     pub fn arguments(&self, boot: Option<&Tree>) -> Result<Vec<OsString>, AnyError> {
-        let mut args = Arguments::default();
+        let mut args = QemuArguments::default();
         args.add(["-nodefaults", "-display", "none", "-monitor", "none"]);
-        self.processors(&mut args);
-        args.pair(
+        self.add_processors(&mut args);
+        args.add_option(
             "-chardev",
             format!(
                 "socket,id=console,path={},server=on,wait=off,logfile={},logappend=on",
@@ -147,7 +147,7 @@ impl Machine {
                 EscapedPath(&self.console)
             ),
         );
-        args.pair(
+        args.add_option(
             "-netdev",
             format!(
                 "stream,id=net0,server=off,addr.type=unix,addr.path={}",
@@ -155,15 +155,15 @@ impl Machine {
             ),
         );
         if let Some(clock) = &self.clock {
-            args.pair("-rtc", format!("base={clock}"));
+            args.add_option("-rtc", format!("base={clock}"));
         }
         match self.kind {
-            MachineKind::Virtual(hardware) => self.virtual_machine(&mut args, &hardware)?,
-            MachineKind::PiOnVirt(arch) => self.pi_on_virt(&mut args, arch, boot)?,
-            MachineKind::Raspi2b => self.raspi(&mut args, "bcm2836-rpi-2-b.dtb", boot)?,
-            MachineKind::Raspi3b => self.raspi(&mut args, "bcm2837-rpi-3-b.dtb", boot)?,
+            MachineKind::Virtual(hardware) => self.add_virtual_machine(&mut args, &hardware)?,
+            MachineKind::PiOnVirt(arch) => self.add_pi_on_virt(&mut args, arch, boot)?,
+            MachineKind::Raspi2b => self.add_raspi_board(&mut args, "bcm2836-rpi-2-b.dtb", boot)?,
+            MachineKind::Raspi3b => self.add_raspi_board(&mut args, "bcm2837-rpi-3-b.dtb", boot)?,
         }
-        self.unlocking(&mut args)?;
+        self.add_unlock_devices(&mut args)?;
         let device = match self.kind {
             MachineKind::Virtual(_) => "virtio-blk-pci",
             MachineKind::PiOnVirt(_) => "virtio-blk-device",
@@ -173,19 +173,19 @@ impl Machine {
         Ok(args.0)
     }
 
-    fn processors(&self, args: &mut Arguments) {
+    fn add_processors(&self, args: &mut QemuArguments) {
         let chip = match self.kind {
             MachineKind::Raspi2b => "bcm2836",
             MachineKind::Raspi3b => "bcm2837",
             MachineKind::Virtual(_) | MachineKind::PiOnVirt(_) => {
-                args.add(["-accel", self.accelerator.qemu()]);
-                return args.pair("-smp", self.cpus.to_string());
+                args.add(["-accel", self.accelerator.qemu_name()]);
+                return args.add_option("-smp", self.cpus.to_string());
             }
         };
         // These models always have four CPUs. With one thread each, even the disabled ones wake up
         // for every TLB flush.
         args.add(["-accel", "tcg,thread=single"]);
-        args.pair(
+        args.add_option(
             "-global",
             format!("{chip}.enabled-cpus={}", self.board_cpus()),
         );
@@ -195,12 +195,12 @@ impl Machine {
         self.cpus.min(4)
     }
 
-    fn unlocking(&self, args: &mut Arguments) -> std::io::Result<()> {
+    fn add_unlock_devices(&self, args: &mut QemuArguments) -> std::io::Result<()> {
         match (&self.unlock, self.kind) {
             (None, _) => {}
-            (Some(Unlock::Tpm), kind) => {
+            (Some(UnlockMethod::Tpm), kind) => {
                 let socket = self.scratch.join(TPM_SOCKET);
-                args.pair(
+                args.add_option(
                     "-chardev",
                     format!("socket,id=tpm,path={}", EscapedPath(&socket)),
                 );
@@ -211,16 +211,16 @@ impl Machine {
                 };
                 args.add(["-device", device]);
             }
-            (Some(Unlock::Key(key)), MachineKind::Virtual(_)) => {
+            (Some(UnlockMethod::Key(key)), MachineKind::Virtual(_)) => {
                 let file = unlock::key_file(key, &self.scratch)?;
-                args.pair(
+                args.add_option(
                     "-fw_cfg",
                     format!("name=opt/imgbuild/state-key,file={}", EscapedPath(&file)),
                 );
             }
-            (Some(Unlock::Key(key)), kind) => {
-                let file = unlock::key_medium(key, &self.scratch)?;
-                args.pair(
+            (Some(UnlockMethod::Key(key)), kind) => {
+                let file = unlock::write_key_medium(key, &self.scratch)?;
+                args.add_option(
                     "-drive",
                     format!("file={},format=raw,if=none,id=key", EscapedPath(&file)),
                 );
@@ -234,17 +234,21 @@ impl Machine {
         Ok(())
     }
 
-    fn virtual_machine(&self, args: &mut Arguments, hardware: &Hardware) -> Result<(), AnyError> {
-        args.add(["-machine", hardware.machine()]);
-        args.add(["-cpu", self.accelerator.cpu(hardware.board.arch())]);
-        args.pair("-m", self.memory.to_string());
+    fn add_virtual_machine(
+        &self,
+        args: &mut QemuArguments,
+        hardware: &Hardware,
+    ) -> Result<(), AnyError> {
+        args.add(["-machine", hardware.qemu_machine()]);
+        args.add(["-cpu", self.accelerator.cpu_model(hardware.board.arch())]);
+        args.add_option("-m", self.memory.to_string());
         // By default, QEMU boots its bundled SeaBIOS.
         if let MachineFirmware::Uefi(keys) = hardware.firmware {
-            self.firmware(args, hardware.board, keys)?;
+            self.add_firmware(args, hardware.board, keys)?;
         }
-        self.drive(args);
-        for device in hardware.devices(&self.mac_text(), self.mtu) {
-            args.pair("-device", device);
+        self.add_drive(args);
+        for device in hardware.qemu_devices(&self.mac_text(), self.mtu) {
+            args.add_option("-device", device);
         }
         for words in hardware.identity {
             args.add(["-smbios", words]);
@@ -253,10 +257,10 @@ impl Machine {
             // smbios-type-11(7): systemd-boot reads the first, a unified kernel image the second.
             for reader in ["boot", "stub"] {
                 let value = format!("io.systemd.{reader}.kernel-cmdline-extra={word}");
-                args.pair("-smbios", format!("type=11,value={value}"));
+                args.add_option("-smbios", format!("type=11,value={value}"));
             }
         }
-        self.journal(args);
+        self.add_journal_port(args);
         if hardware.serial {
             args.add(["-serial", "chardev:console"]);
         } else {
@@ -267,25 +271,25 @@ impl Machine {
         Ok(())
     }
 
-    fn pi_on_virt(
+    fn add_pi_on_virt(
         &self,
-        args: &mut Arguments,
+        args: &mut QemuArguments,
         arch: Arch,
         boot: Option<&Tree>,
     ) -> Result<(), AnyError> {
-        args.add(["-machine", "virt", "-cpu", self.accelerator.cpu(arch)]);
-        args.pair("-m", self.memory.to_string());
-        let command_line = self.boot_files(args, boot)?;
+        args.add(["-machine", "virt", "-cpu", self.accelerator.cpu_model(arch)]);
+        args.add_option("-m", self.memory.to_string());
+        let command_line = self.add_boot_files(args, boot)?;
         let words: Vec<&str> = command_line
             .split_whitespace()
             .filter(|word| !word.starts_with("console=") && !word.starts_with("cma="))
             .chain(["console=ttyAMA0"])
             .collect();
-        args.pair("-append", words.join(" "));
-        self.drive(args);
+        args.add_option("-append", words.join(" "));
+        self.add_drive(args);
         args.add(["-device", "virtio-blk-device,drive=disk0"]);
         let mac = self.mac_text();
-        args.pair(
+        args.add_option(
             "-device",
             format!("virtio-net-device,netdev=net0,mac={mac}"),
         );
@@ -294,9 +298,9 @@ impl Machine {
         Ok(())
     }
 
-    fn raspi(
+    fn add_raspi_board(
         &self,
-        args: &mut Arguments,
+        args: &mut QemuArguments,
         device_tree: &str,
         boot: Option<&Tree>,
     ) -> Result<(), AnyError> {
@@ -305,20 +309,20 @@ impl Machine {
             _ => "raspi3b",
         };
         args.add(["-machine", model]);
-        let command_line = self.boot_files(args, boot)?;
+        let command_line = self.add_boot_files(args, boot)?;
         // These models reset immediately when the watchdog is enabled, and the kernel must not
         // wait for disabled CPUs.
         let cpus = self.board_cpus();
         let command_line = format!("{command_line} systemd.watchdog_sec=0 nr_cpus={cpus}");
-        args.pair("-append", command_line);
-        let config = self.text(boot, "config.txt")?;
-        let file = self.extract(boot, &with_os_prefix(&config, device_tree))?;
-        args.pair("-dtb", file);
-        args.pair(
+        args.add_option("-append", command_line);
+        let config = self.read_boot_file(boot, "config.txt")?;
+        let file = self.extract_boot_file(boot, &with_os_prefix(&config, device_tree))?;
+        args.add_option("-dtb", file);
+        args.add_option(
             "-drive",
             format!("file={},format=raw,if=sd", EscapedPath(&self.disk)),
         );
-        args.pair(
+        args.add_option(
             "-device",
             format!("usb-net,netdev=net0,mac={}", self.mac_text()),
         );
@@ -332,71 +336,75 @@ impl Machine {
 
     /// Passes the kernel and initramfs to QEMU and returns the command line, all as named in the
     /// boot partition's config.txt.
-    fn boot_files(&self, args: &mut Arguments, boot: Option<&Tree>) -> Result<String, AnyError> {
-        let config = self.text(boot, "config.txt")?;
-        let path = |key| setting(&config, key).map(|name| with_os_prefix(&config, name));
+    fn add_boot_files(
+        &self,
+        args: &mut QemuArguments,
+        boot: Option<&Tree>,
+    ) -> Result<String, AnyError> {
+        let config = self.read_boot_file(boot, "config.txt")?;
+        let path = |key| config_txt_value(&config, key).map(|name| with_os_prefix(&config, name));
         let kernel = path("kernel=").unwrap_or_else(|| "kernel7.img".to_owned());
-        args.pair("-kernel", self.extract(boot, &kernel)?);
+        args.add_option("-kernel", self.extract_boot_file(boot, &kernel)?);
         if let Some(initramfs) = path("initramfs ") {
-            args.pair("-initrd", self.extract(boot, &initramfs)?);
+            args.add_option("-initrd", self.extract_boot_file(boot, &initramfs)?);
         }
         let command_line = path("cmdline=").unwrap_or_else(|| "cmdline.txt".to_owned());
-        let command_line = self.text(boot, &command_line)?;
+        let command_line = self.read_boot_file(boot, &command_line)?;
         let mut words = vec![command_line.trim()];
         words.extend(self.accelerator.kernel_argument());
         Ok(words.join(" "))
     }
 
-    fn text(&self, boot: Option<&Tree>, file: &str) -> Result<String, AnyError> {
+    fn read_boot_file(&self, boot: Option<&Tree>, file: &str) -> Result<String, AnyError> {
         let bytes = boot
             .and_then(|tree| tree.file(file))
-            .ok_or_else(|| self.missing(file))?;
+            .ok_or_else(|| self.missing_file_error(file))?;
         Ok(String::from_utf8_lossy(bytes).into_owned())
     }
 
-    fn extract(&self, boot: Option<&Tree>, file: &str) -> Result<PathBuf, AnyError> {
+    fn extract_boot_file(&self, boot: Option<&Tree>, file: &str) -> Result<PathBuf, AnyError> {
         let bytes = boot
             .and_then(|tree| tree.file(file))
-            .ok_or_else(|| self.missing(file))?;
+            .ok_or_else(|| self.missing_file_error(file))?;
         let path = self.scratch.join(file.replace('/', "_"));
         fs_err::write(&path, bytes)?;
         Ok(path)
     }
 
-    fn missing(&self, file: &str) -> AnyError {
+    fn missing_file_error(&self, file: &str) -> AnyError {
         Failure::Cluster.error(format!(
             "the boot partition of {} has no {file}, so it cannot be started in QEMU",
             self.disk.display()
         ))
     }
 
-    fn drive(&self, args: &mut Arguments) {
+    fn add_drive(&self, args: &mut QemuArguments) {
         let disk = EscapedPath(&self.disk);
-        args.pair("-drive", format!("file={disk},format=raw,if=none,id=disk0"));
+        args.add_option("-drive", format!("file={disk},format=raw,if=none,id=disk0"));
     }
 
     /// Adds the journal port and the credentials for the unit that serves it.
-    fn journal(&self, args: &mut Arguments) {
+    fn add_journal_port(&self, args: &mut QemuArguments) {
         for credential in journal::credentials() {
-            args.pair("-smbios", credential);
+            args.add_option("-smbios", credential);
         }
         let pipes = EscapedPath(&self.journal);
-        args.pair("-chardev", format!("pipe,id=journal,path={pipes}"));
+        args.add_option("-chardev", format!("pipe,id=journal,path={pipes}"));
         args.add(["-device", "virtio-serial-pci"]);
         let port = format!("virtserialport,chardev=journal,name={}", journal::PORT);
-        args.pair("-device", port);
+        args.add_option("-device", port);
     }
 
-    fn firmware(
+    fn add_firmware(
         &self,
-        args: &mut Arguments,
+        args: &mut QemuArguments,
         board: Mainboard,
         keys: FirmwareKeys,
     ) -> Result<(), AnyError> {
         let arch = board.arch();
         let installed = |keys| {
             let firmware = UefiFirmware::of(arch, keys);
-            firmware.installed().ok_or_else(|| {
+            firmware.installed_paths().ok_or_else(|| {
                 let looked: Vec<&str> = firmware.pairs.iter().map(|(code, _)| *code).collect();
                 Failure::Cluster.error(format!(
                     "no UEFI firmware for {arch} was found (looked for {}): install the package {}",
@@ -423,11 +431,11 @@ impl Machine {
             // Debian ships the template read-only, but the copy must be writable.
             fs_err::write(&own, fs_err::read(vars)?)?;
         }
-        args.pair(
+        args.add_option(
             "-drive",
             format!("if=pflash,format=raw,unit=0,readonly=on,file={code}"),
         );
-        args.pair(
+        args.add_option(
             "-drive",
             format!("if=pflash,format=raw,unit=1,file={}", EscapedPath(&own)),
         );
@@ -441,7 +449,7 @@ impl Machine {
 }
 
 /// Returns the value from the last line of config.txt that starts with `key`.
-fn setting<'a>(config: &'a str, key: &str) -> Option<&'a str> {
+fn config_txt_value<'a>(config: &'a str, key: &str) -> Option<&'a str> {
     let rest = config.lines().rev().find_map(|line| line.strip_prefix(key));
     rest?.split_whitespace().next()
 }
@@ -451,7 +459,7 @@ fn setting<'a>(config: &'a str, key: &str) -> Option<&'a str> {
 fn with_os_prefix(config: &str, name: &str) -> String {
     format!(
         "{}{name}",
-        setting(config, "os_prefix=").unwrap_or_default()
+        config_txt_value(config, "os_prefix=").unwrap_or_default()
     )
 }
 

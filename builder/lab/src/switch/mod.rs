@@ -12,7 +12,7 @@ mod rules;
 pub(crate) use rules::GATEWAY_MAC;
 pub use rules::{GuestAddress, NetworkRules, Reach};
 
-use rules::{Mac, Way};
+use rules::{ForwardDecision, Mac};
 use std::collections::HashMap;
 use std::io::{self, Read, Write};
 use std::os::unix::net::{UnixListener, UnixStream};
@@ -82,11 +82,11 @@ impl Switch {
         let (id, receiver) = self.attach();
         let current: Arc<Mutex<Option<UnixStream>>> = Arc::default();
         let writer_stream = Arc::clone(&current);
-        spawn(path, "writer", move || {
+        spawn_port_thread(path, "writer", move || {
             write_frames(&receiver, &writer_stream)
         })?;
         let switch = self.clone();
-        spawn(path, "reader", move || {
+        spawn_port_thread(path, "reader", move || {
             for stream in listener.incoming().map_while(Result::ok) {
                 if let Ok(writer) = stream.try_clone() {
                     *current.lock().unwrap_or_else(PoisonError::into_inner) = Some(writer);
@@ -123,7 +123,7 @@ impl Switch {
         match port.vlan {
             None => fabric.forward(from, frame),
             Some(vlan) => {
-                if let Some(frame) = untagged(frame, vlan) {
+                if let Some(frame) = strip_vlan_tag(frame, vlan) {
                     fabric.forward(from, &frame);
                 }
             }
@@ -172,16 +172,18 @@ impl Switch {
 
 impl Fabric {
     fn forward(&mut self, from: PortId, frame: &[u8]) {
-        let (Some(to), Some(source)) = (mac(frame, 0), mac(frame, 6)) else {
+        let (Some(to), Some(source)) = (read_mac(frame, 0), read_mac(frame, 6)) else {
             return;
         };
-        let way = self.rules.way(self.ports[from.0].guest.as_ref(), frame);
-        if way == Way::Lost {
+        let way = self
+            .rules
+            .route_frame(self.ports[from.0].guest.as_ref(), frame);
+        if way == ForwardDecision::Lost {
             return;
         }
         self.learned.insert(source, from.0);
-        if let Way::Deliver(address) = way
-            && let Some((number, guest)) = self.guest(|guest| guest.address == address)
+        if let ForwardDecision::Deliver(address) = way
+            && let Some((number, guest)) = self.find_guest(|guest| guest.address == address)
         {
             // Rewrite the MAC addresses like a router: from the gateway to the destination machine.
             let routed = [&guest.mac[..], &to, &frame[TYPE..]].concat();
@@ -192,7 +194,7 @@ impl Fabric {
         let shared: Arc<[u8]> = frame.into();
         for (number, port) in self.ports.iter().enumerate() {
             let wanted = match way {
-                Way::Flat => known.is_none_or(|known| known == number),
+                ForwardDecision::Flat => known.is_none_or(|known| known == number),
                 _ => port.guest.is_none(),
             };
             if wanted && number != from.0 {
@@ -202,7 +204,10 @@ impl Fabric {
     }
 
     /// Returns the port index and address of the first matching guest.
-    fn guest(&self, is_wanted: impl Fn(&GuestAddress) -> bool) -> Option<(usize, GuestAddress)> {
+    fn find_guest(
+        &self,
+        is_wanted: impl Fn(&GuestAddress) -> bool,
+    ) -> Option<(usize, GuestAddress)> {
         self.ports
             .iter()
             .enumerate()
@@ -217,7 +222,7 @@ impl Port {
         }
         let frame = match self.vlan {
             None => Arc::clone(frame),
-            Some(vlan) => tagged(frame, vlan),
+            Some(vlan) => add_vlan_tag(frame, vlan),
         };
         match self.sender.try_send(frame) {
             Ok(()) | Err(TrySendError::Full(_) | TrySendError::Disconnected(_)) => {}
@@ -232,7 +237,7 @@ const TAG: [u8; 2] = [0x81, 0x00];
 
 /// Strips the tag of `vlan` from a frame. Returns `None` if the frame is untagged or on a different
 /// VLAN.
-fn untagged(frame: &[u8], vlan: u16) -> Option<Vec<u8>> {
+fn strip_vlan_tag(frame: &[u8], vlan: u16) -> Option<Vec<u8>> {
     let (addresses, rest) = frame.split_at_checked(TYPE)?;
     let (tag, rest) = rest.split_at_checked(4)?;
     let [a, b, high, low] = tag.try_into().ok()?;
@@ -241,17 +246,20 @@ fn untagged(frame: &[u8], vlan: u16) -> Option<Vec<u8>> {
     ([a, b] == TAG && number == vlan).then(|| [addresses, rest].concat())
 }
 
-/// Adds the tag of `vlan` to a frame.
-fn tagged(frame: &[u8], vlan: u16) -> Arc<[u8]> {
+fn add_vlan_tag(frame: &[u8], vlan: u16) -> Arc<[u8]> {
     let (addresses, rest) = frame.split_at(TYPE.min(frame.len()));
     [addresses, &TAG, &vlan.to_be_bytes(), rest].concat().into()
 }
 
-fn mac(frame: &[u8], at: usize) -> Option<Mac> {
+fn read_mac(frame: &[u8], at: usize) -> Option<Mac> {
     frame.get(at..at + 6)?.try_into().ok()
 }
 
-fn spawn(path: &Path, role: &str, body: impl FnOnce() + Send + 'static) -> io::Result<()> {
+fn spawn_port_thread(
+    path: &Path,
+    role: &str,
+    body: impl FnOnce() + Send + 'static,
+) -> io::Result<()> {
     let port = path.file_stem().unwrap_or_default().to_string_lossy();
     std::thread::Builder::new()
         .name(format!("{role} {port}"))
@@ -353,17 +361,17 @@ mod tests {
         let (plain, others) = switch.attach();
         switch.set_vlan(tagging, Some(40));
         let hello = frame(9, 1, b"\x08\x00hello");
-        let with_tag = tagged(&hello, 40);
+        let with_tag = add_vlan_tag(&hello, 40);
         assert_eq!(with_tag[TYPE..TYPE + 4], [0x81, 0x00, 0, 40]);
         switch.inject(tagging, &with_tag);
         assert_eq!(others.try_recv().unwrap().to_vec(), hello);
         // Untagged frames and frames for a different VLAN are dropped.
         switch.inject(tagging, &hello);
-        switch.inject(tagging, &tagged(&hello, 41));
+        switch.inject(tagging, &add_vlan_tag(&hello, 41));
         assert!(others.try_recv().is_err());
         let answer = frame(1, 9, b"\x08\x00answer");
         switch.inject(plain, &answer);
-        assert_eq!(seen.try_recv().unwrap(), tagged(&answer, 40));
+        assert_eq!(seen.try_recv().unwrap(), add_vlan_tag(&answer, 40));
     }
 
     type Frames = Receiver<Arc<[u8]>>;

@@ -45,7 +45,7 @@ pub struct GuestAddress {
 
 /// The forwarding decision for a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Way {
+pub(super) enum ForwardDecision {
     /// Forward by destination MAC address.
     Flat,
     Gateway,
@@ -64,43 +64,46 @@ impl NetworkRules {
     }
 
     /// Decides where to forward a frame. `from` is `None` for frames from the gateway.
-    pub(super) fn way(&self, from: Option<&GuestAddress>, frame: &[u8]) -> Way {
+    pub(super) fn route_frame(&self, from: Option<&GuestAddress>, frame: &[u8]) -> ForwardDecision {
         let packet = Packet::of(frame);
         if self
             .mtu
             .is_some_and(|mtu| packet.length() > usize::from(mtu))
         {
-            return Way::Lost;
+            return ForwardDecision::Lost;
         }
         let Some(guest) = from else {
-            return Way::Flat;
+            return ForwardDecision::Flat;
         };
-        if self.guarded && !(frame.get(6..12) == Some(&guest.mac) && packet.is_of(guest)) {
-            return Way::Lost;
+        if self.guarded && !(frame.get(6..12) == Some(&guest.mac) && packet.has_valid_source(guest))
+        {
+            return ForwardDecision::Lost;
         }
         match self.reach {
-            Reach::Flat => Way::Flat,
+            Reach::Flat => ForwardDecision::Flat,
             Reach::Subnets => match packet {
-                Packet::Ip { to, .. } if frame.starts_with(&GATEWAY_MAC) => Way::Deliver(to),
-                _ => Way::Flat,
+                Packet::Ip { to, .. } if frame.starts_with(&GATEWAY_MAC) => {
+                    ForwardDecision::Deliver(to)
+                }
+                _ => ForwardDecision::Flat,
             },
-            Reach::Alone => Way::Gateway,
+            Reach::Alone => ForwardDecision::Gateway,
             Reach::Routed => match packet {
                 Packet::Arp {
                     request: true,
                     target,
                     ..
-                } if guest.gateway != target => Way::Lost,
+                } if guest.gateway != target => ForwardDecision::Lost,
                 // A unicast frame can only be addressed to the gateway's MAC.
-                Packet::Ip { to, .. } if !is_group(frame) => Way::Deliver(to),
-                _ => Way::Gateway,
+                Packet::Ip { to, .. } if !is_multicast(frame) => ForwardDecision::Deliver(to),
+                _ => ForwardDecision::Gateway,
             },
         }
     }
 }
 
 /// Whether a frame is multicast or broadcast.
-fn is_group(frame: &[u8]) -> bool {
+fn is_multicast(frame: &[u8]) -> bool {
     frame.first().is_some_and(|first| first & 1 == 1)
 }
 
@@ -126,10 +129,10 @@ const HEADER: usize = 14;
 
 impl Packet {
     fn of(frame: &[u8]) -> Self {
-        Self::read(frame).unwrap_or(Self::Other)
+        Self::parse(frame).unwrap_or(Self::Other)
     }
 
-    fn read(frame: &[u8]) -> Option<Self> {
+    fn parse(frame: &[u8]) -> Option<Self> {
         let (header, packet) = frame.split_at_checked(HEADER)?;
         let number = |at: usize| -> Option<usize> {
             let bytes: [u8; 2] = packet.get(at..at + 2)?.try_into().ok()?;
@@ -175,7 +178,7 @@ impl Packet {
 
     /// Whether `guest` may send this packet: the source must be its own address, unspecified or
     /// link-local.
-    fn is_of(&self, guest: &GuestAddress) -> bool {
+    fn has_valid_source(&self, guest: &GuestAddress) -> bool {
         let sender = match self {
             Self::Arp { sender, .. } => IpAddr::V4(*sender),
             Self::Ip { from, .. } => *from,
@@ -231,16 +234,22 @@ mod tests {
             reach: Reach::Routed,
             ..NetworkRules::default()
         };
-        let way = |frame: &[u8]| rules.way(Some(&guest()), frame);
-        assert_eq!(way(&arp(1, OWN, PEER)), Way::Lost);
-        assert_eq!(way(&arp(1, OWN, [10, 0, 0, 1])), Way::Gateway);
-        assert_eq!(way(&arp(2, OWN, PEER)), Way::Gateway);
-        assert_eq!(way(&ip(OWN, PEER, 60)), Way::Deliver(PEER.into()));
+        let way = |frame: &[u8]| rules.route_frame(Some(&guest()), frame);
+        assert_eq!(way(&arp(1, OWN, PEER)), ForwardDecision::Lost);
+        assert_eq!(way(&arp(1, OWN, [10, 0, 0, 1])), ForwardDecision::Gateway);
+        assert_eq!(way(&arp(2, OWN, PEER)), ForwardDecision::Gateway);
+        assert_eq!(
+            way(&ip(OWN, PEER, 60)),
+            ForwardDecision::Deliver(PEER.into())
+        );
         let mut to_all = ip(OWN, [255; 4], 60);
         to_all[..6].fill(0xff);
-        assert_eq!(way(&to_all), Way::Gateway);
+        assert_eq!(way(&to_all), ForwardDecision::Gateway);
         // The gateway can reach every machine.
-        assert_eq!(rules.way(None, &arp(1, PEER, OWN)), Way::Flat);
+        assert_eq!(
+            rules.route_frame(None, &arp(1, PEER, OWN)),
+            ForwardDecision::Flat
+        );
     }
 
     #[test]
@@ -249,12 +258,12 @@ mod tests {
             reach: Reach::Subnets,
             ..NetworkRules::default()
         };
-        let way = |frame: &[u8]| rules.way(Some(&guest()), frame);
-        assert_eq!(way(&arp(1, OWN, PEER)), Way::Flat);
+        let way = |frame: &[u8]| rules.route_frame(Some(&guest()), frame);
+        assert_eq!(way(&arp(1, OWN, PEER)), ForwardDecision::Flat);
         let mut packet = ip(OWN, PEER, 60);
-        assert_eq!(way(&packet), Way::Flat);
+        assert_eq!(way(&packet), ForwardDecision::Flat);
         packet[..6].copy_from_slice(&GATEWAY_MAC);
-        assert_eq!(way(&packet), Way::Deliver(PEER.into()));
+        assert_eq!(way(&packet), ForwardDecision::Deliver(PEER.into()));
     }
 
     #[test]
@@ -263,16 +272,16 @@ mod tests {
             guarded: true,
             ..NetworkRules::default()
         };
-        let way = |frame: &[u8]| rules.way(Some(&guest()), frame);
-        assert_eq!(way(&ip(OWN, PEER, 60)), Way::Flat);
-        assert_eq!(way(&ip(PEER, OWN, 60)), Way::Lost);
+        let way = |frame: &[u8]| rules.route_frame(Some(&guest()), frame);
+        assert_eq!(way(&ip(OWN, PEER, 60)), ForwardDecision::Flat);
+        assert_eq!(way(&ip(PEER, OWN, 60)), ForwardDecision::Lost);
         // Address requests and duplicate address probes are allowed.
-        assert_eq!(way(&ip([0; 4], [255; 4], 60)), Way::Flat);
-        assert_eq!(way(&arp(1, [0; 4], OWN)), Way::Flat);
-        assert_eq!(way(&arp(2, PEER, OWN)), Way::Lost);
+        assert_eq!(way(&ip([0; 4], [255; 4], 60)), ForwardDecision::Flat);
+        assert_eq!(way(&arp(1, [0; 4], OWN)), ForwardDecision::Flat);
+        assert_eq!(way(&arp(2, PEER, OWN)), ForwardDecision::Lost);
         let mut another_card = ip(OWN, PEER, 60);
         another_card[11] = 99;
-        assert_eq!(way(&another_card), Way::Lost);
+        assert_eq!(way(&another_card), ForwardDecision::Lost);
     }
 
     #[test]
@@ -282,8 +291,11 @@ mod tests {
             ..NetworkRules::default()
         };
         for from in [None, Some(guest())] {
-            let way = |length| rules.way(from.as_ref(), &ip(OWN, PEER, length));
-            assert_eq!((way(1450), way(1451)), (Way::Flat, Way::Lost));
+            let way = |length| rules.route_frame(from.as_ref(), &ip(OWN, PEER, length));
+            assert_eq!(
+                (way(1450), way(1451)),
+                (ForwardDecision::Flat, ForwardDecision::Lost)
+            );
         }
         let six = frame(GATEWAY, guest().mac, [0x86, 0xdd], &{
             let mut packet = vec![0x60, 0, 0, 0];
@@ -291,7 +303,7 @@ mod tests {
             packet.resize(40, 0);
             packet
         });
-        assert_eq!(rules.way(None, &six), Way::Lost);
+        assert_eq!(rules.route_frame(None, &six), ForwardDecision::Lost);
     }
 
     #[test]
@@ -305,8 +317,8 @@ mod tests {
             let mut short = ip(OWN, PEER, 60);
             short.resize(length, 0);
             assert!(matches!(
-                rules.way(Some(&guest()), &short),
-                Way::Gateway | Way::Lost
+                rules.route_frame(Some(&guest()), &short),
+                ForwardDecision::Gateway | ForwardDecision::Lost
             ));
         }
     }

@@ -51,7 +51,7 @@ pub(super) fn act(lab: &mut Lab, built: &BuildOutput, line: &str) -> Result<Stri
 
 /// Returns the tail of a node's console, with control characters escaped.
 pub(super) fn console(lab: &Lab, node: &str) -> Result<String, AnyError> {
-    let text = fs_err::read(lab.console(node)?).unwrap_or_default();
+    let text = fs_err::read(lab.console_path(node)?).unwrap_or_default();
     let text = String::from_utf8_lossy(&text);
     let last = lines(&text, LINES);
     Ok(Untrusted(last).lines())
@@ -63,7 +63,7 @@ fn screen(lab: &mut Lab, built: &BuildOutput, node: &str) -> Result<String, Stri
     let dir = built.out.join(CONSOLES);
     fs_err::create_dir_all(&dir).map_err(|error| error.to_string())?;
     let picture = dir.join(format!("{node}.png"));
-    let shown = lab.screen(node, &picture);
+    let shown = lab.screenshot(node, &picture);
     let (picture, text) = shown.map_err(|error| error.to_string())?;
     let text = text.unwrap_or_default();
     let text = Untrusted(text.trim_end()).lines();

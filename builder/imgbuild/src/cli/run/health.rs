@@ -4,7 +4,7 @@ use super::states;
 use crate::failure::Result;
 use crate::interrupt;
 use imgbuild_engine::project::request::BuildRequest;
-use imgbuild_lab::{AgentQuery, Lab, NodeStatus, Phase};
+use imgbuild_lab::{AgentQuery, BootPhase, Lab, NodeStatus};
 use imgbuild_operate::cluster_access::ClusterAccess;
 use imgbuild_operate::data_loss;
 use imgbuild_operate::node::{DataInRam, NodeError, NodeProblem, ProblemKind, RemoteNode};
@@ -47,7 +47,7 @@ pub(super) struct HealthMonitor<'a> {
 impl<'a> HealthMonitor<'a> {
     pub(super) fn new(request: &'a BuildRequest, lab: &Lab) -> Result<Self> {
         let mut boards = request.nodes();
-        boards.retain(|node| !lab.can_ask_agent(node.name.as_str()));
+        boards.retain(|node| !lab.can_query_agent(node.name.as_str()));
         for node in &boards {
             if !node.access.deploy && !node.checks.is_empty() {
                 request.events.warn(format!(
@@ -138,7 +138,7 @@ impl<'a> HealthMonitor<'a> {
 
     fn find_route<'s>(&'s self, lab: &Lab, node: &'s Node) -> Route<'s> {
         let name = node.name.as_str();
-        if lab.can_ask_agent(name) {
+        if lab.can_query_agent(name) {
             return Route::Port;
         }
         let access = self.access.as_ref().filter(|_| node.access.deploy);
@@ -179,7 +179,7 @@ impl<'a> HealthMonitor<'a> {
 const fn has_started(node: &NodeStatus) -> bool {
     matches!(
         node.phase,
-        Phase::Healthy { .. } | Phase::Running | Phase::Degraded(_)
+        BootPhase::Healthy { .. } | BootPhase::Running | BootPhase::Degraded(_)
     )
 }
 
@@ -196,7 +196,7 @@ fn ask_over_port(
         input,
         may_wait: &|| started.elapsed() < timeout && !interrupt::is_pending(),
     };
-    let answer = lab.ask_agent(node.name.as_str(), query);
+    let answer = lab.query_agent(node.name.as_str(), query);
     answer.map_err(|error| error.to_string())
 }
 

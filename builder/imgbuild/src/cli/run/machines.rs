@@ -7,10 +7,10 @@ use imgbuild_base::Failure;
 use imgbuild_cluster::disks::derive_test_serial;
 use imgbuild_engine::built::BuildOutput;
 use imgbuild_engine::project::request::BuildRequest;
-use imgbuild_lab::gateway::Forward;
+use imgbuild_lab::gateway::ForwardRule;
 use imgbuild_lab::switch::{NetworkRules, Reach};
 use imgbuild_lab::{self as lab, Accelerator, Emulation, FirmwareKeys, Hardware};
-use imgbuild_lab::{LabDisk, LabNode, LabSpec, MachineKind, Unlock};
+use imgbuild_lab::{LabDisk, LabNode, LabSpec, MachineKind, UnlockMethod};
 use imgbuild_pki::state_key;
 use imgbuild_recipe::resolved::{
     Addressing, Board, DiskSize, Encryption, Firmware, ImageFormat, Machine, Node,
@@ -247,7 +247,7 @@ fn lab_node(
     let first = || recipe.subnet?.hosts().next();
     let router = router.or_else(|| (reach == Reach::Routed).then(first)?);
     let requested = args.forward.iter().filter(|it| it.node == name.as_str());
-    let forwards = requested.map(|forward| Forward {
+    let forwards = requested.map(|forward| ForwardRule {
         to: SocketAddr::new(node.address, forward.port),
         from: client_of_port(recipe, node, routed, forward.port).unwrap_or(client),
         local: forward.local,
@@ -274,13 +274,13 @@ fn lab_node(
     })
 }
 
-fn unlock(request: &BuildRequest, node: &Node) -> Result<Option<Unlock>> {
+fn unlock(request: &BuildRequest, node: &Node) -> Result<Option<UnlockMethod>> {
     Ok(match node.image.encrypt {
         Encryption::No => None,
-        Encryption::Tpm2 => Some(Unlock::Tpm),
+        Encryption::Tpm2 => Some(UnlockMethod::Tpm),
         Encryption::Key => {
             let secret = request.secret().read(None, &request.events)?;
-            Some(Unlock::Key(state_key(&secret, &node.name).into()))
+            Some(UnlockMethod::Key(state_key(&secret, &node.name).into()))
         }
     })
 }

@@ -108,11 +108,11 @@ impl<'a> RunningCluster<'a> {
         built: &'a BuildOutput,
         mut lab: Lab,
     ) -> Result<Self> {
-        let names: Vec<String> = lab.names().map(ToString::to_string).collect();
+        let names: Vec<String> = lab.node_names().map(ToString::to_string).collect();
         for name in names.iter().filter(|name| !args.powered_off.contains(name)) {
             lab.start(name).map_err(failed)?;
         }
-        let accelerator = lab.accelerator().qemu();
+        let accelerator = lab.accelerator().qemu_name();
         terminal.events().note(format!(
             "{} started in QEMU ({accelerator})",
             counted(names.len(), "node")
@@ -259,8 +259,8 @@ fn publish_addresses(
 fn keep_consoles(lab: &Lab, out: &Path) -> Result<PathBuf> {
     let dir = out.join(CONSOLES);
     fs_err::create_dir_all(&dir)?;
-    for name in lab.names() {
-        let console = lab.console(name.as_str()).map_err(failed)?;
+    for name in lab.node_names() {
+        let console = lab.console_path(name.as_str()).map_err(failed)?;
         let to = dir.join(format!("{name}.log"));
         // A node that was never powered on has no log.
         if console.exists() {

@@ -1,7 +1,7 @@
 //! Describes the state of nodes.
 
 use crate::messages::run;
-use imgbuild_lab::{NodeStatus, Phase};
+use imgbuild_lab::{BootPhase, NodeStatus};
 use imgbuild_operate::addresses::{ClusterAddresses, MemberAddress, NonMemberAddress};
 use imgbuild_operate::api::Endpoint;
 use std::net::Ipv4Addr;
@@ -9,14 +9,16 @@ use std::net::Ipv4Addr;
 pub(super) fn all_healthy(status: &[NodeStatus]) -> bool {
     status
         .iter()
-        .all(|node| matches!(node.phase, Phase::Healthy { .. } | Phase::Running))
+        .all(|node| matches!(node.phase, BootPhase::Healthy { .. } | BootPhase::Running))
 }
 
 /// Returns the reason the cluster cannot become healthy, if any node has reported one.
 pub(super) fn failure(status: &[NodeStatus]) -> Option<String> {
     status.iter().find_map(|node| match &node.phase {
-        Phase::Failing(reason) => Some(format!("etcd does not start on {}: {reason}", node.name)),
-        Phase::CannotStart(reason) => Some(format!("{} cannot start: {reason}", node.name)),
+        BootPhase::Failing(reason) => {
+            Some(format!("etcd does not start on {}: {reason}", node.name))
+        }
+        BootPhase::CannotStart(reason) => Some(format!("{} cannot start: {reason}", node.name)),
         _ => None,
     })
 }
@@ -48,11 +50,11 @@ pub(super) fn state(node: &NodeStatus) -> String {
         .is_some_and(|it| it.contains(" disk=full"));
     // A failing etcd gives it as its reason.
     let full = match node.phase {
-        Phase::Healthy { .. }
-        | Phase::Unhealthy(_)
-        | Phase::Running
-        | Phase::Degraded(_)
-        | Phase::System
+        BootPhase::Healthy { .. }
+        | BootPhase::Unhealthy(_)
+        | BootPhase::Running
+        | BootPhase::Degraded(_)
+        | BootPhase::System
             if is_full =>
         {
             ", but the disk is full"
@@ -124,41 +126,41 @@ pub(super) fn lines(text: &str, count: usize) -> String {
     all[all.len().saturating_sub(count)..].join("\n")
 }
 
-fn describe(phase: &Phase) -> String {
+fn describe(phase: &BootPhase) -> String {
     match phase {
-        Phase::Off => "off".to_owned(),
-        Phase::Firmware => "starting".to_owned(),
-        Phase::Kernel => "booting".to_owned(),
-        Phase::Locked => "waiting for its state key".to_owned(),
-        Phase::CannotStart(reason) => format!("unable to start: {reason}"),
-        Phase::System => "starting services".to_owned(),
-        Phase::NoAddress => "running, but without its address".to_owned(),
-        Phase::Failing(output) => format!("etcd does not start: {output}"),
-        Phase::Unhealthy(reason) if reason.is_empty() => "etcd has no quorum".to_owned(),
-        Phase::Unhealthy(reason) => format!("etcd unhealthy: {reason}"),
-        Phase::Healthy {
+        BootPhase::Off => "off".to_owned(),
+        BootPhase::Firmware => "starting".to_owned(),
+        BootPhase::Kernel => "booting".to_owned(),
+        BootPhase::Locked => "waiting for its state key".to_owned(),
+        BootPhase::CannotStart(reason) => format!("unable to start: {reason}"),
+        BootPhase::System => "starting services".to_owned(),
+        BootPhase::NoAddress => "running, but without its address".to_owned(),
+        BootPhase::Failing(output) => format!("etcd does not start: {output}"),
+        BootPhase::Unhealthy(reason) if reason.is_empty() => "etcd has no quorum".to_owned(),
+        BootPhase::Unhealthy(reason) => format!("etcd unhealthy: {reason}"),
+        BootPhase::Healthy {
             leader: true,
             version,
         } => format!("healthy, leader, etcd {version}"),
-        Phase::Healthy { version, .. } => format!("healthy, etcd {version}"),
-        Phase::Running => "healthy".to_owned(),
-        Phase::Degraded(units) => format!("running, but {} failed", units.join(" and ")),
+        BootPhase::Healthy { version, .. } => format!("healthy, etcd {version}"),
+        BootPhase::Running => "healthy".to_owned(),
+        BootPhase::Degraded(units) => format!("running, but {} failed", units.join(" and ")),
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use imgbuild_lab::gateway::Ports;
+    use imgbuild_lab::gateway::NodePorts;
 
-    fn node(name: &str, phase: Phase) -> NodeStatus {
+    fn node(name: &str, phase: BootPhase) -> NodeStatus {
         NodeStatus {
             is_raspberry_pi: false,
             name: name.parse().unwrap(),
             machine: "fast",
             phase,
             cut: false,
-            ports: Ports {
+            ports: NodePorts {
                 client: Some(2379),
                 ssh: None,
                 others: Vec::new(),
@@ -170,16 +172,16 @@ mod tests {
 
     #[test]
     fn state_mentions_disconnection() {
-        let mut cut = node("a", Phase::Unhealthy(String::new()));
+        let mut cut = node("a", BootPhase::Unhealthy(String::new()));
         cut.cut = true;
         assert_eq!(state(&cut), "etcd has no quorum, disconnected");
     }
 
     #[test]
     fn finds_the_node_with_a_failing_etcd() {
-        let mut nodes = vec![node("a", Phase::System), node("b", Phase::Kernel)];
+        let mut nodes = vec![node("a", BootPhase::System), node("b", BootPhase::Kernel)];
         assert_eq!(failure(&nodes), None);
-        nodes.push(node("c", Phase::Failing("no such file".to_owned())));
+        nodes.push(node("c", BootPhase::Failing("no such file".to_owned())));
         assert_eq!(
             failure(&nodes).unwrap(),
             "etcd does not start on c: no such file"
