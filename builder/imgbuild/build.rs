@@ -8,14 +8,14 @@ const WORKSPACE: &str = "../..";
 fn main() {
     println!("cargo::rerun-if-env-changed=IMGBUILD_COMMIT");
     let version = env!("CARGO_PKG_VERSION");
-    let commit = std::env::var("IMGBUILD_COMMIT").ok().or_else(head);
+    let commit = std::env::var("IMGBUILD_COMMIT").ok().or_else(head_commit);
     match commit.filter(|commit| !commit.is_empty()) {
         Some(commit) => println!("cargo::rustc-env=VERSION_WITH_COMMIT={version} ({commit:.8})"),
         None => println!("cargo::rustc-env=VERSION_WITH_COMMIT={version}"),
     }
 }
 
-fn head() -> Option<String> {
+fn head_commit() -> Option<String> {
     let workspace = Path::new(WORKSPACE);
     // An unpacked archive may be inside some other repository.
     if !workspace.join(".git").exists() {

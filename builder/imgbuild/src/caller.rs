@@ -18,17 +18,17 @@ const KEPT_CAPABILITIES: [Capability; 4] = [
 ];
 
 #[derive(Debug)]
-pub(crate) struct Caller {
+pub(crate) struct SudoCaller {
     uid: Uid,
     gid: Gid,
     name: String,
     home: PathBuf,
 }
 
-impl Caller {
+impl SudoCaller {
     /// Reads the caller from sudo's environment variables. Returns `None` unless a non-root user
     /// became root.
-    pub(crate) fn find() -> Option<Self> {
+    pub(crate) fn from_sudo() -> Option<Self> {
         let number = |name: &str| std::env::var(name).ok()?.parse().ok();
         let uid = Uid::from_raw(number("SUDO_UID")?);
         if uid.is_root() || !Uid::effective().is_root() {
@@ -47,7 +47,7 @@ impl Caller {
 
     /// Returns the store that this user would have without sudo, or `None` if `XDG_CACHE_HOME` is
     /// set.
-    pub(crate) fn store(&self) -> Option<PathBuf> {
+    pub(crate) fn default_store(&self) -> Option<PathBuf> {
         let named = std::env::var_os("XDG_CACHE_HOME").is_some_and(|cache| !cache.is_empty());
         (!named).then(|| self.home.join(".cache/imgbuild"))
     }

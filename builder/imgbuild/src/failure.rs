@@ -74,14 +74,14 @@ fn hint(error: &AnyError) -> Option<String> {
 
 /// Formats the error and its causes. They may quote an image or a server, so they are escaped as
 /// [`Untrusted`].
-fn text(error: &AnyError) -> String {
+fn format_error(error: &AnyError) -> String {
     Untrusted(credentials::hide(&format!("{error:#}"))).lines()
 }
 
 /// Converts the error to its JSON form, expanding any suggested commands.
-pub(crate) fn message(error: &AnyError, invocation: &CliInvocation) -> work::Error {
-    let plain = plain(error);
-    let complete = |text: &str| credentials::hide(&invocation.complete(text));
+pub(crate) fn to_message(error: &AnyError, invocation: &CliInvocation) -> work::Error {
+    let plain = to_plain_message(error);
+    let complete = |text: &str| credentials::hide(&invocation.expand_commands(text));
     work::Error {
         text: complete(&plain.text),
         hint: plain.hint.map(|hint| complete(&hint)),
@@ -89,13 +89,13 @@ pub(crate) fn message(error: &AnyError, invocation: &CliInvocation) -> work::Err
     }
 }
 
-/// Like `message`, but leaves suggested commands unexpanded.
-pub(crate) fn plain(error: &AnyError) -> work::Error {
+/// Like `to_message`, but leaves suggested commands unexpanded.
+pub(crate) fn to_plain_message(error: &AnyError) -> work::Error {
     work::Error {
         exit_code: exit_code(error.class().failure),
-        text: match mistakes(error) {
-            Some(mistakes) => underlined(mistakes, GraphicalTheme::unicode_nocolor()),
-            None => text(error),
+        text: match recipe_errors(error) {
+            Some(mistakes) => render_recipe_errors(mistakes, GraphicalTheme::unicode_nocolor()),
+            None => format_error(error),
         },
         hint: hint(error),
     }
@@ -107,8 +107,8 @@ pub(crate) fn render(
     abilities: TerminalCapabilities,
     invocation: &CliInvocation,
 ) -> String {
-    if let Some(mistakes) = mistakes(error) {
-        return underlined(
+    if let Some(mistakes) = recipe_errors(error) {
+        return render_recipe_errors(
             mistakes,
             match (abilities.unicode, abilities.color) {
                 (true, true) => GraphicalTheme::unicode(),
@@ -125,15 +125,15 @@ pub(crate) fn render(
             text.to_owned()
         }
     };
-    let mut text = format!("{} {}", paint("1;31", "error:"), text(error));
+    let mut text = format!("{} {}", paint("1;31", "error:"), format_error(error));
     if let Some(hint) = hint(error) {
         text.push_str(&format!("\n  {} {hint}", paint("1;36", "help:")));
     }
-    invocation.complete(&text)
+    invocation.expand_commands(&text)
 }
 
 /// Returns the recipe errors in the chain of causes, if any.
-fn mistakes(error: &AnyError) -> Option<&RecipeErrors> {
+fn recipe_errors(error: &AnyError) -> Option<&RecipeErrors> {
     let mut next: Option<&(dyn Error + 'static)> = Some(&**error);
     while let Some(error) = next {
         match error.downcast_ref() {
@@ -170,7 +170,7 @@ impl Classified for PrintError {
 }
 
 /// Renders recipe errors with underlined source excerpts.
-fn underlined(mistakes: &RecipeErrors, theme: GraphicalTheme) -> String {
+fn render_recipe_errors(mistakes: &RecipeErrors, theme: GraphicalTheme) -> String {
     let mut text = String::new();
     let handler = GraphicalReportHandler::new_themed(theme).with_width(100);
     match handler.render_report(&mut text, mistakes) {
@@ -217,7 +217,7 @@ mod tests {
     #[test]
     fn renders_context_first_and_hint_last() {
         let error = AnyError::from(NoLock).while_doing("building x");
-        assert_eq!(plain(&error).exit_code, 4);
+        assert_eq!(to_plain_message(&error).exit_code, 4);
         assert_eq!(
             render(&error, PLAIN, &nothing()),
             "error: building x: no lock\n  help: run imgbuild lock x"

@@ -1,9 +1,9 @@
 //! Records how the program was invoked, and builds the follow-up commands that hints suggest.
 //!
 //! Messages refer to commands in minimal form, in backticks: `` `imgbuild lock` ``.
-//! [`CliInvocation::complete`] expands each into a line that can be pasted, with the program and
-//! recipe as they were given and any of this run's location options that the command accepts. Words
-//! are shell-quoted where necessary.
+//! [`CliInvocation::expand_commands`] expands each into a line that can be pasted, with the program
+//! and recipe as they were given and any of this run's location options that the command accepts.
+//! Words are shell-quoted where necessary.
 
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command};
@@ -84,7 +84,7 @@ impl CliInvocation {
         };
         let mut command = Some((run.grammar.clone(), matches));
         while let Some((grammar, matches)) = command {
-            run.read(&grammar, matches);
+            run.record_arguments(&grammar, matches);
             command = matches.subcommand().and_then(|(name, matches)| {
                 let inner = grammar.find_subcommand(name)?;
                 Some((inner.clone(), matches))
@@ -102,7 +102,7 @@ impl CliInvocation {
     }
 
     /// Records the arguments at one subcommand level.
-    fn read(&mut self, grammar: &Command, matches: &ArgMatches) {
+    fn record_arguments(&mut self, grammar: &Command, matches: &ArgMatches) {
         let words = |id: &str| -> Vec<String> {
             let values = matches.try_get_many::<String>(id).ok().flatten();
             values.into_iter().flatten().cloned().collect()
@@ -138,14 +138,14 @@ impl CliInvocation {
     }
 
     /// Expands every backticked command in `text`.
-    pub(crate) fn complete(&self, text: &str) -> String {
+    pub(crate) fn expand_commands(&self, text: &str) -> String {
         text.split('`')
             .enumerate()
             .map(|(at, part)| {
                 let of_root = part.strip_prefix("sudo imgbuild ");
                 match (part.strip_prefix("imgbuild "), of_root) {
                     _ if at % 2 == 0 => Cow::Borrowed(part),
-                    (Some(words), _) => Cow::Owned(self.command(words)),
+                    (Some(words), _) => Cow::Owned(self.follow_up_command(words)),
                     (_, Some(words)) => Cow::Owned(self.command_as_root(words)),
                     (None, None) => Cow::Borrowed(part),
                 }
@@ -157,14 +157,14 @@ impl CliInvocation {
     /// Builds a shell command line for a follow-up command. `words` follow the program name. NAME
     /// and NODE are replaced with this run's values, and ARGUMENTS on its own expands to all of
     /// this run's arguments.
-    pub(crate) fn command(&self, words: &str) -> String {
-        self.line(&self.program, words, &self.places)
+    pub(crate) fn follow_up_command(&self, words: &str) -> String {
+        self.command_line(&self.program, words, &self.places)
     }
 
-    /// Like `command`, for a command that must run as root.
+    /// Like `follow_up_command`, for a command that must run as root.
     pub(crate) fn command_as_root(&self, words: &str) -> String {
         if rustix::process::geteuid().is_root() {
-            return self.command(words);
+            return self.follow_up_command(words);
         }
         let mut places = self.places.clone();
         if let Some(store) = &self.store
@@ -176,10 +176,10 @@ impl CliInvocation {
             Ok(path) => program_for_root(&path),
             Err(_) => self.program.clone(),
         };
-        self.line(&format!("sudo {program}"), words, &places)
+        self.command_line(&format!("sudo {program}"), words, &places)
     }
 
-    fn line(&self, program: &str, words: &str, places: &[(&str, String)]) -> String {
+    fn command_line(&self, program: &str, words: &str, places: &[(&str, String)]) -> String {
         if words == "ARGUMENTS" {
             let known = |option: &str| self.places.iter().any(|(known, _)| *known == option);
             let more = places

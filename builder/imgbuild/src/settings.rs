@@ -41,7 +41,7 @@ pub(crate) struct CacheSettings {
 impl UserSettings {
     /// Reads the settings, or returns the defaults if the file does not exist.
     pub(crate) fn read() -> Result<Self> {
-        let Some(path) = path() else {
+        let Some(path) = settings_path() else {
             return Ok(Self::default());
         };
         let text = match fs_err::read_to_string(&path) {
@@ -54,7 +54,7 @@ impl UserSettings {
     }
 }
 
-fn path() -> Option<PathBuf> {
+fn settings_path() -> Option<PathBuf> {
     let absolute = |name: &str| {
         let path = std::env::var_os(name).map(PathBuf::from);
         path.filter(|path| path.is_absolute())

@@ -8,12 +8,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 /// Returns a step's name in the graph.
-pub(crate) fn name(span: &TimeSpan) -> String {
+pub(crate) fn step_name(span: &TimeSpan) -> String {
     format!("{}:{}", span.kind, span.subject)
 }
 
 /// Returns the wall-clock time spent on each kind of step. Overlapping time counts once.
-pub(crate) fn by_kind(spans: &[TimeSpan]) -> BTreeMap<&'static str, Duration> {
+pub(crate) fn time_by_kind(spans: &[TimeSpan]) -> BTreeMap<&'static str, Duration> {
     let mut sorted: Vec<&TimeSpan> = spans.iter().collect();
     sorted.sort_by_key(|span| span.began);
     let mut kinds: BTreeMap<&'static str, (Duration, Instant)> = BTreeMap::new();
@@ -32,12 +32,12 @@ pub(crate) fn by_kind(spans: &[TimeSpan]) -> BTreeMap<&'static str, Duration> {
 
 /// Returns the critical path, from first step to last. Each step delayed the next, either by
 /// producing its input or by occupying a thread.
-pub(crate) fn critical<'a>(spans: &'a [TimeSpan], graph: &StepGraph) -> Vec<&'a TimeSpan> {
+pub(crate) fn critical_path<'a>(spans: &'a [TimeSpan], graph: &StepGraph) -> Vec<&'a TimeSpan> {
     let last = spans.iter().max_by_key(|span| span.ended);
     let mut way: Vec<&TimeSpan> = last.into_iter().collect();
     while let Some(last) = way.last() {
         let inputs: BTreeSet<String> = graph
-            .find(&name(last))
+            .find(&step_name(last))
             .map(|step| step.facts.all_inputs())
             .into_iter()
             .flatten()
@@ -45,7 +45,8 @@ pub(crate) fn critical<'a>(spans: &'a [TimeSpan], graph: &StepGraph) -> Vec<&'a 
             .collect();
         let is_before = |span: &&TimeSpan| {
             // Downloads and computation do not compete for threads.
-            let may_hinder = downloads(span) == downloads(last) || inputs.contains(&name(span));
+            let may_hinder =
+                is_download(span) == is_download(last) || inputs.contains(&step_name(span));
             span.ended <= last.began && may_hinder && !way.contains(span)
         };
         match spans.iter().filter(is_before).max_by_key(|span| span.ended) {
@@ -57,7 +58,7 @@ pub(crate) fn critical<'a>(spans: &'a [TimeSpan], graph: &StepGraph) -> Vec<&'a 
     way
 }
 
-fn downloads(span: &TimeSpan) -> bool {
+fn is_download(span: &TimeSpan) -> bool {
     let kinds = [FetchPackage::KIND, FetchToolchain::KIND, FetchModules::KIND];
     kinds.iter().any(|kind| kind.name() == span.kind)
 }
@@ -87,7 +88,7 @@ mod tests {
             ("base-layer", 5, 9),
             ("disk", 9, 10),
         ]);
-        let way = critical(&spans, &StepGraph::default());
+        let way = critical_path(&spans, &StepGraph::default());
         let kinds: Vec<&str> = way.iter().map(|span| span.kind).collect();
         assert_eq!(kinds, ["unpack", "compose", "base-layer", "disk"]);
     }
@@ -101,7 +102,7 @@ mod tests {
             ("unpack", 3, 5),
             ("disk", 7, 9),
         ]);
-        let seconds: Vec<_> = by_kind(&spans)
+        let seconds: Vec<_> = time_by_kind(&spans)
             .into_iter()
             .map(|(kind, time)| (kind, time.as_secs()))
             .collect();

@@ -1,13 +1,13 @@
 //! `imgbuild build`: builds a recipe's images and prints a summary.
 
 use super::args::{BuildArgs, GlobalArgs, TimingsArgs};
-use super::request::request;
-use super::stage::announce_secret;
+use super::request::build_request;
+use super::stage::new_secret_note;
 use crate::drawing;
 use crate::failure::Result;
 use crate::invocation::CliInvocation;
 use crate::messages::{self, Message};
-use crate::terminal::{Terminal, table};
+use crate::terminal::{Terminal, render_table};
 use imgbuild_base::date;
 use imgbuild_base::{ByteSize, NodeName, counted, quoted};
 use imgbuild_engine::build;
@@ -28,7 +28,7 @@ pub(super) fn build(
     args: &BuildArgs,
     timings: &TimingsArgs,
 ) -> Result<()> {
-    let request = request(
+    let request = build_request(
         terminal,
         global,
         name,
@@ -49,8 +49,8 @@ pub(super) fn build(
     if args.check {
         build::check(&request, &built)?;
     }
-    terminal.message(&message(&built, args.check, timings.clone()));
-    let mut text = text(&built, args.check, terminal.invocation());
+    terminal.print_json(&to_message(&built, args.check, timings.clone()));
+    let mut text = format_summary(&built, args.check, terminal.invocation());
     if let Some(page) = timings {
         text.push_str(&format!("\ntimings: {}", quoted(&page)));
     }
@@ -62,7 +62,7 @@ pub(super) fn build(
             expiry.remedy()
         ));
     }
-    terminal.summary(&text);
+    terminal.print_summary(&text);
     Ok(())
 }
 
@@ -82,7 +82,7 @@ fn write_timings(
         took: built.took,
         jobs: request.resources.jobs,
         graph: &request.plan()?.graph,
-        spans: &terminal.ran(),
+        spans: &terminal.finished_steps(),
         unchanged: unchanged.map(|image| image.name.as_str()).collect(),
     });
     let path = file.map_or_else(|| built.out.join("timings.html"), PathBuf::clone);
@@ -91,7 +91,7 @@ fn write_timings(
 }
 
 /// Returns the JSON message for a build. `checked` means that a second build was identical.
-fn message(built: &BuildOutput, checked: bool, timings: Option<PathBuf>) -> Message {
+fn to_message(built: &BuildOutput, checked: bool, timings: Option<PathBuf>) -> Message {
     let (secret, secret_is_new) = built.secret.clone();
     let images = built.images.iter().map(|image| messages::build::Image {
         node: image.owner.as_ref().map(|owner| owner.node.to_string()),
@@ -145,7 +145,7 @@ fn list_reminders(built: &BuildOutput) -> String {
 }
 
 /// Returns the human-readable summary of a build.
-fn text(built: &BuildOutput, checked: bool, invocation: &CliInvocation) -> String {
+fn format_summary(built: &BuildOutput, checked: bool, invocation: &CliInvocation) -> String {
     if !checked && built.images.iter().all(|image| image.unchanged) {
         let text = format!(
             "{} built in {:.2} s: {} in {} unchanged\n{}",
@@ -178,7 +178,7 @@ fn text(built: &BuildOutput, checked: bool, invocation: &CliInvocation) -> Strin
         })
         .collect();
     let head = ["node", "address", "file", "size", "content", ""];
-    let mut text = format!("\n{}\n\n", table(&head, &rows));
+    let mut text = format!("\n{}\n\n", render_table(&head, &rows));
     let quorum = &built.facts.quorum;
     text.push_str(&format!(
         "{} built in {:.2} s: {} done, {} found in the store{}\n{quorum}\n",
@@ -203,7 +203,7 @@ fn text(built: &BuildOutput, checked: bool, invocation: &CliInvocation) -> Strin
     }
     let (secret, new) = &built.secret;
     if *new {
-        text.push_str(&format!("{}\n", announce_secret(secret)));
+        text.push_str(&format!("{}\n", new_secret_note(secret)));
     }
     if built.expiry.on_nodes <= epoch::system_time() {
         // Such images must not get to a node.
@@ -228,7 +228,7 @@ fn text(built: &BuildOutput, checked: bool, invocation: &CliInvocation) -> Strin
         0 => format!("status {out}NAME"),
         _ => format!("etcdctl {out}NAME member list"),
     };
-    let look = invocation.command(&look);
+    let look = invocation.follow_up_command(&look);
     text.push_str(&format!("once the nodes are running: {look}"));
     text
 }
@@ -238,7 +238,7 @@ fn next_step(built: &BuildOutput, format: ImageFormat, invocation: &CliInvocatio
     let file = |name: &str| quoted(built.out.join(name));
     match format {
         ImageFormat::Img => {
-            let run = invocation.command("run NAME");
+            let run = invocation.follow_up_command("run NAME");
             let machine = built.recipe.image.machine;
             match (machine.board, built.recipe.nodes_on(machine).nodes.first()) {
                 (Board::RaspberryPi, Some(first)) => {
@@ -250,7 +250,7 @@ fn next_step(built: &BuildOutput, format: ImageFormat, invocation: &CliInvocatio
                 }
                 (Board::Vm, Some(first)) if built.recipe.image.hardware.is_physical() => {
                     let install = format!("install NAME {} root@{}", first.name, first.address);
-                    let install = invocation.command(&install);
+                    let install = invocation.follow_up_command(&install);
                     format!(
                         "next: boot each machine into a rescue or live system, then: {install}\n\
                          or try the images first: {run}\n"

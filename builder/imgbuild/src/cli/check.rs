@@ -1,7 +1,7 @@
 //! `imgbuild check`: reports a recipe's errors and warnings without building it.
 
 use super::args::{CheckArgs, GlobalArgs};
-use super::request::project;
+use super::request::load_project;
 use crate::failure::Result;
 use crate::messages::{self, Message};
 use crate::terminal::Terminal;
@@ -11,10 +11,10 @@ use imgbuild_engine::project::expiry::ExpiryPolicy;
 use imgbuild_engine::resources::ResourceOptions;
 
 pub(super) fn check(terminal: &Terminal, global: &GlobalArgs, args: &CheckArgs) -> Result<()> {
-    let project = project(terminal, &args.name)?;
+    let project = load_project(terminal, &args.name)?;
     let mut options = args
         .keys
-        .build(Vec::new())
+        .build_args(Vec::new())
         .with_expiry(ExpiryPolicy::Warn)
         .options();
     options.formats.clear();
@@ -22,7 +22,7 @@ pub(super) fn check(terminal: &Terminal, global: &GlobalArgs, args: &CheckArgs) 
     options.secret.ask = Some(crate::terminal::read_passphrase_variable);
     let resources = ResourceOptions {
         offline: true,
-        ..global.resources()?
+        ..global.resource_options()?
     };
     let secrets = if args.no_secret {
         SecretCheck::Skip
@@ -31,7 +31,10 @@ pub(super) fn check(terminal: &Terminal, global: &GlobalArgs, args: &CheckArgs) 
     };
     let mut report = check_inputs(&project, &resources, &options, secrets, &terminal.events());
     if let Some(last) = report.errors.pop() {
-        report.errors.iter().for_each(|error| terminal.error(error));
+        report
+            .errors
+            .iter()
+            .for_each(|error| terminal.print_error(error));
         return Err(last);
     }
     let nodes = project.recipe.nodes.len();
@@ -44,8 +47,8 @@ pub(super) fn check(terminal: &Terminal, global: &GlobalArgs, args: &CheckArgs) 
         let files = counted(report.unopened.len(), "encrypted secret");
         text.push_str(&format!("; {files} not opened without --identity"));
     }
-    terminal.summary(&text);
-    terminal.message(&Message::Check(messages::explain::Check {
+    terminal.print_summary(&text);
+    terminal.print_json(&Message::Check(messages::explain::Check {
         recipe: project.name().to_owned(),
         nodes,
         unopened: report.unopened,

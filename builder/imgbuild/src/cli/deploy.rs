@@ -3,7 +3,7 @@
 use super::args::{
     DeployArgs, GlobalArgs, MemberArgs, NodesArgs, RenewArgs, RestoreArgs, UpgradeArgs,
 };
-use super::request::request;
+use super::request::build_request;
 use super::{cache, stage};
 use crate::failure::{PrintError, Result};
 use crate::messages::{self, Message};
@@ -21,19 +21,19 @@ use imgbuild_operate::{deploy, member, moving, renew, upgrade};
 use std::path::Path;
 
 pub(crate) fn deploy(terminal: &Terminal, global: &GlobalArgs, args: &DeployArgs) -> Result<()> {
-    let build = args.nodes.build(args.node.clone());
+    let build = args.nodes.build_args(args.node.clone());
     let report: StageCallback<'_> = &|done| stage::print(terminal, done);
     let consent = || ask_to_continue(terminal, args);
     if args.keep_ids {
         let source = RequestSource {
             recipe: &args.nodes.name,
-            resources: &cache::resources(terminal, global)?,
+            resources: &cache::resource_options(terminal, global)?,
             build: &build.options(),
             events: &terminal.events(),
         };
         return deploy::run_keeping_ids(&source, args.options(), &consent, report);
     }
-    let request = request(terminal, global, &args.nodes.name, &build)?;
+    let request = build_request(terminal, global, &args.nodes.name, &build)?;
     if args.moves {
         return moving::run(&request, args.options(), &args.moved_from, &consent, report);
     }
@@ -82,22 +82,22 @@ fn with_source(
 ) -> Result<()> {
     act(&RequestSource {
         recipe: &nodes.name,
-        resources: &cache::resources(terminal, global)?,
-        build: &nodes.build(Vec::new()).options(),
+        resources: &cache::resource_options(terminal, global)?,
+        build: &nodes.build_args(Vec::new()).options(),
         events: &terminal.events(),
     })
 }
 
 pub(crate) fn member(terminal: &Terminal, global: &GlobalArgs, args: &MemberArgs) -> Result<()> {
-    let mut build = args.nodes.build(vec![args.node.clone()]);
+    let mut build = args.nodes.build_args(vec![args.node.clone()]);
     if args.change() == MemberChange::Remove {
         build.on_expiry = ExpiryPolicy::Warn;
     }
-    let request = request(terminal, global, &args.nodes.name, &build)?;
+    let request = build_request(terminal, global, &args.nodes.name, &build)?;
     let members = member::run(&request, args.change())?;
     let members: Vec<String> = members.iter().map(ToString::to_string).collect();
-    terminal.summary(&format!("members: {}", members.join(", ")));
-    terminal.message(&Message::Member(messages::deploy::Members {
+    terminal.print_summary(&format!("members: {}", members.join(", ")));
+    terminal.print_json(&Message::Member(messages::deploy::Members {
         node: args.node.clone(),
         members,
     }));
@@ -105,8 +105,8 @@ pub(crate) fn member(terminal: &Terminal, global: &GlobalArgs, args: &MemberArgs
 }
 
 pub(crate) fn restore(terminal: &Terminal, global: &GlobalArgs, args: &RestoreArgs) -> Result<()> {
-    let build = args.nodes.build(Vec::new());
-    let request = request(terminal, global, &args.nodes.name, &build)?;
+    let build = args.nodes.build_args(Vec::new());
+    let request = build_request(terminal, global, &args.nodes.name, &build)?;
     check_members(&request.project.recipe)?;
     let identities = read_identities(&args.nodes.keys.opening.identity, &request.events)?;
     let open = |file: &Path| OpenSnapshot::open(file, &identities, ask_passphrase);
@@ -122,7 +122,7 @@ pub(crate) fn restore(terminal: &Terminal, global: &GlobalArgs, args: &RestoreAr
              `snapshots.restore_without` in the recipe",
         );
     }
-    confirm(terminal, args, recipe.cluster.name.as_str())?;
+    confirm_restore(terminal, args, recipe.cluster.name.as_str())?;
     let dropped = restore::run(&request, source, without, &|done| {
         stage::print(terminal, done)
     })?;
@@ -131,14 +131,14 @@ pub(crate) fn restore(terminal: &Terminal, global: &GlobalArgs, args: &RestoreAr
         .map(|key| String::from_utf8_lossy(key).into())
         .collect();
     if without.is_some() {
-        terminal.result(&describe_dropped(dropped.leases, &dropped_keys));
+        terminal.print_result(&describe_dropped(dropped.leases, &dropped_keys));
     }
     let members: Vec<String> = recipe.members().map(|node| node.name.to_string()).collect();
-    terminal.summary(&format!(
+    terminal.print_summary(&format!(
         "restored the snapshot on {}",
         counted(members.len(), "member")
     ));
-    terminal.message(&Message::Restore(messages::deploy::Restore {
+    terminal.print_json(&Message::Restore(messages::deploy::Restore {
         members,
         dropped_leases: dropped.leases,
         dropped_keys,
@@ -162,7 +162,7 @@ fn describe_dropped(leases: usize, keys: &[String]) -> String {
 }
 
 /// Requires the cluster's name as confirmation, either at a prompt or with `--confirm`.
-fn confirm(terminal: &Terminal, args: &RestoreArgs, name: &str) -> Result<()> {
+fn confirm_restore(terminal: &Terminal, args: &RestoreArgs, name: &str) -> Result<()> {
     let message = match &args.confirm {
         Some(message) => Some(message.clone()),
         None if terminal.can_ask() => {

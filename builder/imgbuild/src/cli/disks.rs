@@ -6,18 +6,18 @@ use crate::failure::Result;
 use crate::messages::Message;
 use crate::messages::disks::ReplacedDisk;
 use crate::messages::operate::NodeState;
-use crate::terminal::{Terminal, table};
+use crate::terminal::{Terminal, render_table};
 use imgbuild_base::ByteSize;
 use imgbuild_engine::project::Project;
 
 pub(super) fn replace_disk(terminal: &Terminal, args: &ReplaceDiskArgs) -> Result<()> {
     let (recipe, name, disk) = (&args.cluster.name, &args.node, &args.disk);
     let project = Project::find(recipe)?;
-    let device = node::find(terminal, &project, &args.cluster, name)?.replace_disk(disk)?;
-    terminal.summary(&format!(
+    let device = node::find_node(terminal, &project, &args.cluster, name)?.replace_disk(disk)?;
+    terminal.print_summary(&format!(
         "formatted {device} as the disk {disk} of {name}; to use it, run `imgbuild reboot {recipe} {name}`"
     ));
-    terminal.message(&Message::ReplaceDisk(ReplacedDisk {
+    terminal.print_json(&Message::ReplaceDisk(ReplacedDisk {
         node: name.clone(),
         disk: disk.clone(),
         device,
@@ -44,5 +44,5 @@ pub(super) fn format_table(nodes: &[NodeState]) -> Option<String> {
         }));
     }
     let head = ["node", "disk", "path", "device", "size", "free", "state"];
-    (!rows.is_empty()).then(|| table(&head, &rows))
+    (!rows.is_empty()).then(|| render_table(&head, &rows))
 }

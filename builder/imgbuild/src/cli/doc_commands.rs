@@ -15,14 +15,14 @@ struct DocumentedCommand {
     in_a_sentence: bool,
 }
 
-fn repository() -> PathBuf {
+fn repository_root() -> PathBuf {
     let here = Path::new(env!("CARGO_MANIFEST_DIR"));
     here.ancestors().nth(2).unwrap().to_owned()
 }
 
 /// Returns the README, the changelog and the handwritten files under docs/.
-fn documents() -> Vec<PathBuf> {
-    let root = repository();
+fn list_documents() -> Vec<PathBuf> {
+    let root = repository_root();
     let mut files = vec![root.join("README.md"), root.join("CHANGELOG.md")];
     for dir in ["docs", "docs/contributing", "docs/examples"] {
         for entry in fs_err::read_dir(root.join(dir)).unwrap() {
@@ -37,7 +37,7 @@ fn documents() -> Vec<PathBuf> {
 }
 
 /// Substitutes a real value for each placeholder whose format is validated.
-fn filled_in(word: &str) -> &str {
+fn fill_placeholders(word: &str) -> &str {
     match word {
         "SHELL" => "bash",
         "DAYS" => "90",
@@ -59,30 +59,30 @@ fn without_expressions(line: &str) -> String {
 }
 
 /// Splits a shell line into words, stopping where the first command ends.
-fn words(line: &str) -> Vec<String> {
+fn split_words(line: &str) -> Vec<String> {
     let line = without_expressions(line);
     let line = line.replace("$(RECIPE)", "RECIPE").replace("<(", "< ");
     let end = |word: &&str| !["#", "|", "&&", ";", ">", "<", "\\", "&"].contains(word);
     line.split_whitespace()
         .take_while(end)
         .map(|word| word.trim_matches(['"', '\'', ',']))
-        .map(|word| filled_in(word.trim_end_matches([';', ')'])).to_owned())
+        .map(|word| fill_placeholders(word.trim_end_matches([';', ')'])).to_owned())
         .collect()
 }
 
 /// Returns the words of an imgbuild command, stripped of any prompt, make or YAML prefix, or make
 /// variable.
-fn command(line: &str) -> Option<Vec<String>> {
+fn parse_command(line: &str) -> Option<Vec<String>> {
     let mut rest = line.trim();
     for mark in ["$ ", "@", "- ", "run: "] {
         rest = rest.strip_prefix(mark).unwrap_or(rest);
     }
     let rest = rest.replace("$(IMGBUILD)", "imgbuild");
     let (program, _) = rest.split_once(' ')?;
-    (program == "imgbuild").then(|| words(&rest))
+    (program == "imgbuild").then(|| split_words(&rest))
 }
 
-fn shown(file: &Path) -> Vec<DocumentedCommand> {
+fn documented_commands(file: &Path) -> Vec<DocumentedCommand> {
     let text = fs_err::read_to_string(file).unwrap();
     let markdown = file.extension().is_some_and(|end| end == "md");
     let mut found = Vec::new();
@@ -100,7 +100,7 @@ fn shown(file: &Path) -> Vec<DocumentedCommand> {
         found.extend(
             candidates
                 .into_iter()
-                .filter_map(command)
+                .filter_map(parse_command)
                 .map(|words| DocumentedCommand {
                     file: file.to_owned(),
                     words,
@@ -140,7 +140,10 @@ fn find_usage_error(grammar: &mut clap::Command, shown: &DocumentedCommand) -> O
 
 #[test]
 fn documented_command_lines_parse() {
-    let all: Vec<DocumentedCommand> = documents().iter().flat_map(|file| shown(file)).collect();
+    let all: Vec<DocumentedCommand> = list_documents()
+        .iter()
+        .flat_map(|file| documented_commands(file))
+        .collect();
     for file in ["README.md", "recipes.md", "release.yml", "Makefile"] {
         let count = all.iter().filter(|it| it.file.ends_with(file)).count();
         assert!(count >= 4, "only {count} command lines found in {file}");
@@ -167,7 +170,7 @@ fn detects_invalid_command_lines() {
     ] {
         let shown = DocumentedCommand {
             file: PathBuf::new(),
-            words: command(line).unwrap(),
+            words: parse_command(line).unwrap(),
             in_a_sentence,
         };
         assert!(find_usage_error(&mut grammar(), &shown).is_some(), "{line}");

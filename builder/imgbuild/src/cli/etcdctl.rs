@@ -20,9 +20,9 @@ pub(super) fn etcdctl(terminal: &Terminal, global: &GlobalArgs, args: &EtcdctlAr
     // Readable only by this user, and removed on drop.
     let dir = tempfile::Builder::new().prefix("imgbuild-").tempdir();
     let dir = dir?;
-    let mut program = program(terminal, global, args, dir.path())?;
+    let mut program = etcdctl_command(terminal, global, args, dir.path())?;
     let credentials = &cluster.credentials;
-    let file = |name: &str, text: &[u8]| write(&dir.path().join(name), text);
+    let file = |name: &str, text: &[u8]| write_private(&dir.path().join(name), text);
     let endpoints: Vec<String> = cluster
         .addresses
         .iter()
@@ -48,7 +48,7 @@ pub(super) fn etcdctl(terminal: &Terminal, global: &GlobalArgs, args: &EtcdctlAr
 
 /// Returns the etcdctl of the cluster's release, falling back to an installed one if it is
 /// unavailable for this machine.
-fn program(
+fn etcdctl_command(
     terminal: &Terminal,
     global: &GlobalArgs,
     args: &EtcdctlArgs,
@@ -57,17 +57,17 @@ fn program(
     let events = terminal.events();
     let project = Project::find(&args.cluster.name)?;
     let lock = project.matching_lock()?;
-    let resources = cache::resources(terminal, global)?;
+    let resources = cache::resource_options(terminal, global)?;
     match host_etcd::etcdctl(&project.recipe, &lock, &resources, &events, dir) {
         Ok(program) => Ok(program),
-        Err(error) => match installed() {
+        Err(error) => match find_in_path() {
             Some(program) => Ok(Command::new(program)),
             None => Err(error),
         },
     }
 }
 
-fn installed() -> Option<PathBuf> {
+fn find_in_path() -> Option<PathBuf> {
     let path = std::env::var_os("PATH")?;
     std::env::split_paths(&path)
         .map(|dir| dir.join("etcdctl"))
@@ -75,7 +75,7 @@ fn installed() -> Option<PathBuf> {
 }
 
 /// Writes a file that only the current user can read.
-fn write(path: &Path, text: &[u8]) -> io::Result<PathBuf> {
+fn write_private(path: &Path, text: &[u8]) -> io::Result<PathBuf> {
     let mut options = fs_err::OpenOptions::new();
     options.write(true).create_new(true).mode(0o600);
     io::Write::write_all(&mut options.open(path)?, text)?;

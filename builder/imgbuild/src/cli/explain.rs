@@ -1,7 +1,7 @@
 //! `show`, `why` and `graph`: explain what a build would do and why.
 
 use super::args::{BuildArgs, GlobalArgs, GraphForm};
-use super::request::project;
+use super::request::load_project;
 use crate::drawing;
 use crate::failure::Result;
 use crate::messages::explain::{StepState, StepsToRun};
@@ -25,7 +25,7 @@ pub(crate) fn show(
     name: &str,
     build: &BuildArgs,
 ) -> Result<()> {
-    let project = project(terminal, name)?;
+    let project = load_project(terminal, name)?;
     let file = project.file_name();
     let places = project.places().clone();
     let complete = imgbuild_recipe::complete(project.text(), &file, &places, project.defaults())?;
@@ -40,13 +40,13 @@ pub(crate) fn show(
     let recipe = project.recipe.clone().masked();
     let request = BuildRequest::new(
         project,
-        &global.resources()?,
+        &global.resource_options()?,
         &build.with_expiry(ExpiryPolicy::Warn).options(),
         terminal.events(),
     );
     let shown = match request {
         Ok(request) => {
-            let (steps, download) = to_do(&request)?;
+            let (steps, download) = pending_steps(&request)?;
             text.push_str("# what a build does\n");
             // Only a build can tell whether a node's own layer and images have changed.
             let of_nodes = [node::NODE_LAYER, node::DISK, node::OVERLAY].map(|kind| kind.name());
@@ -74,7 +74,7 @@ pub(crate) fn show(
         }
         // A recipe can be shown even if it is not locked yet.
         Err(error) if error.class().failure == Failure::Lock => {
-            let lock = credentials::hide(&terminal.invocation().command("lock NAME"));
+            let lock = credentials::hide(&terminal.invocation().follow_up_command("lock NAME"));
             text.push_str(&format!(
                 "# it cannot be built yet: {error}\n# next: {lock}"
             ));
@@ -89,13 +89,13 @@ pub(crate) fn show(
         }
         Err(error) => return Err(error),
     };
-    terminal.result(&text);
-    terminal.message(&Message::Show(Box::new(shown)));
+    terminal.print_result(&text);
+    terminal.print_json(&Message::Show(Box::new(shown)));
     Ok(())
 }
 
 /// Returns the pending steps by kind, and the download size in bytes.
-fn to_do(request: &BuildRequest) -> Result<(BTreeMap<&'static str, StepsToRun>, u64)> {
+fn pending_steps(request: &BuildRequest) -> Result<(BTreeMap<&'static str, StepsToRun>, u64)> {
     let plan = request.plan()?;
     let at_hand = stored_steps(&plan.graph, &request.resources)?;
     let needed = plan.graph.needed_steps_given(&plan.goals(), &at_hand);
@@ -113,23 +113,23 @@ fn to_do(request: &BuildRequest) -> Result<(BTreeMap<&'static str, StepsToRun>, 
 /// Runs `imgbuild graph`, which prints the build steps as Graphviz DOT or SVG.
 pub(crate) fn graph(terminal: &Terminal, request: &BuildRequest, form: GraphForm) -> Result<()> {
     let plan = request.plan()?;
-    terminal.result(&match form {
-        GraphForm::Dot => dot(request, &plan)?,
+    terminal.print_result(&match form {
+        GraphForm::Dot => render_dot(request, &plan)?,
         GraphForm::Svg => {
             let history = terminal.history();
             let name = request.project.name();
-            drawing::steps::svg(name, &plan.graph, |kind| history.last(kind))
+            drawing::steps::svg(name, &plan.graph, |kind| history.last_duration(kind))
         }
     });
     let steps = summary::step_records(&plan)
         .into_iter()
-        .map(|(name, record)| (name, shown(record)));
-    terminal.message(&Message::Graph(steps.collect()));
+        .map(|(name, record)| (name, record_message(record)));
+    terminal.print_json(&Message::Graph(steps.collect()));
     Ok(())
 }
 
 /// Renders the steps as DOT. Steps whose result is in the store are filled.
-fn dot(request: &BuildRequest, plan: &BuildPlan) -> Result<String> {
+fn render_dot(request: &BuildRequest, plan: &BuildPlan) -> Result<String> {
     let at_hand = stored_steps(&plan.graph, &request.resources)?;
     let mut text = format!("digraph \"{}\" {{\n  rankdir=LR;\n", request.project.name());
     for step in plan.graph.views() {
@@ -168,7 +168,7 @@ pub(crate) fn why(terminal: &Terminal, request: &BuildRequest, name: &str) -> Re
     let record = summary::step_record(step);
     let last = last_build(request);
     let before = last.and_then(|mut last| last.steps.remove(name));
-    let state = state(step.kind().kept(), at_hand.contains(step.key));
+    let state = step_state(step.kind().kept(), at_hand.contains(step.key));
     let key = step.key.digest();
     let mut text = format!("{name}\n  key {key}\n  {}\n", describe_state(state));
     for (what, value) in &record.decided_by {
@@ -177,27 +177,27 @@ pub(crate) fn why(terminal: &Terminal, request: &BuildRequest, name: &str) -> Re
     text.push_str(&match &before {
         None => "not part of the last build in the output directory".to_owned(),
         Some(before) if *before == record => "unchanged since the last build".to_owned(),
-        Some(before) => changes(&before.decided_by, &record.decided_by),
+        Some(before) => describe_changes(&before.decided_by, &record.decided_by),
     });
-    terminal.result(&text);
-    terminal.message(&Message::Why(messages::explain::Why {
+    terminal.print_result(&text);
+    terminal.print_json(&Message::Why(messages::explain::Why {
         step: step.name.to_string(),
         state,
-        now: shown(record),
-        before: before.map(shown),
+        now: record_message(record),
+        before: before.map(record_message),
     }));
     Ok(())
 }
 
 /// Converts a step record to its JSON form.
-fn shown(record: StepRecord) -> messages::explain::StepRecord {
+fn record_message(record: StepRecord) -> messages::explain::StepRecord {
     messages::explain::StepRecord {
         key: record.key,
         decided_by: record.decided_by,
     }
 }
 
-fn state(kept: ResultStorage, at_hand: bool) -> StepState {
+fn step_state(kept: ResultStorage, at_hand: bool) -> StepState {
     match (kept, at_hand) {
         (ResultStorage::Store, true) => StepState::Stored,
         (ResultStorage::Store, false) => StepState::ToBeMade,
@@ -220,7 +220,7 @@ fn last_build(request: &BuildRequest) -> Option<Description> {
     serde_json::from_slice(&text).ok()
 }
 
-fn changes(before: &BTreeMap<String, String>, now: &BTreeMap<String, String>) -> String {
+fn describe_changes(before: &BTreeMap<String, String>, now: &BTreeMap<String, String>) -> String {
     let mut lines = vec!["changed since the last build:".to_owned()];
     let mut names: Vec<&String> = before.keys().chain(now.keys()).collect();
     names.sort();

@@ -1,10 +1,10 @@
 //! `imgbuild flash`: writes a node's disk or an image file to a card.
 
 use super::args::{BuildArgs, FlashArgs, GlobalArgs};
-use super::request::request;
+use super::request::build_request;
 use crate::failure::{PrintError, Result};
 use crate::messages::{self, Message};
-use crate::terminal::{Terminal, table};
+use crate::terminal::{Terminal, render_table};
 use imgbuild_base::{AnyError, ByteSize, Epoch, Failure, Untrusted, counted, date, quoted};
 use imgbuild_engine::output::node_history::{NodeHistory, explain_fixed_name};
 use imgbuild_engine::project::epoch;
@@ -51,11 +51,11 @@ impl SourceDisk {
 
 /// Runs `imgbuild flash`.
 pub(crate) fn flash(terminal: &Terminal, global: &GlobalArgs, args: &FlashArgs) -> Result<()> {
-    let (selection, device) = match selection(args)? {
+    let (selection, device) = match parse_selection(args)? {
         Some(selected) => selected,
-        None => return list(terminal, args),
+        None => return list_disks(terminal, args),
     };
-    let session = Session {
+    let session = FlashSession {
         terminal,
         args,
         device: device.map(PathBuf::from),
@@ -76,7 +76,7 @@ pub(crate) fn flash(terminal: &Terminal, global: &GlobalArgs, args: &FlashArgs) 
             if !args.expiry.allow_expired {
                 refuse_expired(file, properties.certificates_until)?;
             }
-            session.one(&SourceDisk {
+            session.flash_one(&SourceDisk {
                 name: file.display().to_string(),
                 node: None,
                 former_names: Vec::new(),
@@ -85,9 +85,9 @@ pub(crate) fn flash(terminal: &Terminal, global: &GlobalArgs, args: &FlashArgs) 
             })
         }
         FlashSource::Node(recipe, node) => {
-            let build = args.keys.build(vec![node.to_owned()]);
-            for disk in session.disks(global, recipe, &build)? {
-                session.one(&disk)?;
+            let build = args.keys.build_args(vec![node.to_owned()]);
+            for disk in session.source_disks(global, recipe, &build)? {
+                session.flash_one(&disk)?;
             }
             Ok(())
         }
@@ -98,9 +98,9 @@ pub(crate) fn flash(terminal: &Terminal, global: &GlobalArgs, args: &FlashArgs) 
                     "without a terminal, run `imgbuild flash NAME NODE DEVICE --yes` for each node",
                 ));
             }
-            let build = args.keys.build(Vec::new());
+            let build = args.keys.build_args(Vec::new());
             let mut written = Vec::new();
-            for disk in session.disks(global, recipe, &build)? {
+            for disk in session.source_disks(global, recipe, &build)? {
                 let device = session.wait_for_card(&disk, &written)?;
                 session.write_card(&disk, &device)?;
                 written.extend(disk.node.map(|(node, _)| node.to_string()));
@@ -124,7 +124,7 @@ fn refuse_expired(image: &Path, certificates_until: Option<Epoch>) -> Result<()>
 }
 
 /// Returns the source and the device, or `None` if neither is given.
-fn selection(args: &FlashArgs) -> Result<Option<(FlashSource<'_>, Option<&str>)>> {
+fn parse_selection(args: &FlashArgs) -> Result<Option<(FlashSource<'_>, Option<&str>)>> {
     let wrong = |what: &str| {
         let usage = "expected NAME NODE [DEVICE], NAME --all [DEVICE], or --image FILE [DEVICE]";
         let error = Failure::Usage.error(format!("{what}: {usage}"));
@@ -158,7 +158,7 @@ fn selection(args: &FlashArgs) -> Result<Option<(FlashSource<'_>, Option<&str>)>
 }
 
 /// Lists the candidate target disks.
-fn list(terminal: &Terminal, args: &FlashArgs) -> Result<()> {
+fn list_disks(terminal: &Terminal, args: &FlashArgs) -> Result<()> {
     let disks = SysRoot::current().disks();
     let listed = disks.iter().map(|disk| {
         // There is no image yet, so no disk is too small.
@@ -168,33 +168,38 @@ fn list(terminal: &Terminal, args: &FlashArgs) -> Result<()> {
             refusal: refusal.map(|refusal| refusal.to_string()),
         }
     });
-    show(terminal, &listed.collect::<Vec<_>>());
+    print_candidates(terminal, &listed.collect::<Vec<_>>());
     Ok(())
 }
 
-fn show(terminal: &Terminal, listed: &[CandidateDisk]) {
-    let devices = listed.iter().map(CandidateDisk::message).collect();
-    terminal.message(&Message::Devices(devices));
-    let rows: Vec<Vec<String>> = listed.iter().map(CandidateDisk::row).collect();
+fn print_candidates(terminal: &Terminal, listed: &[CandidateDisk]) {
+    let devices = listed.iter().map(CandidateDisk::to_message).collect();
+    terminal.print_json(&Message::Devices(devices));
+    let rows: Vec<Vec<String>> = listed.iter().map(CandidateDisk::to_row).collect();
     let head = ["device", "size", "model", "holds", ""];
-    terminal.result(&table(&head, &rows));
+    terminal.print_result(&render_table(&head, &rows));
 }
 
 /// State shared across cards.
-struct Session<'a> {
+struct FlashSession<'a> {
     terminal: &'a Terminal,
     args: &'a FlashArgs,
     device: Option<PathBuf>,
     host: SysRoot,
 }
 
-impl Session<'_> {
+impl FlashSession<'_> {
     /// Returns the selected nodes' disks, assembled in memory without writing files. Falls back to
     /// the last build's images if the store lacks their parts. An unwritable device is rejected
     /// before anything is built.
-    fn disks(&self, global: &GlobalArgs, name: &str, build: &BuildArgs) -> Result<Vec<SourceDisk>> {
+    fn source_disks(
+        &self,
+        global: &GlobalArgs,
+        name: &str,
+        build: &BuildArgs,
+    ) -> Result<Vec<SourceDisk>> {
         let build = build.with_expiry(self.args.expiry.policy());
-        let request = request(self.terminal, global, name, &build)?;
+        let request = build_request(self.terminal, global, name, &build)?;
         if let Some(device) = &self.device {
             let largest = request
                 .nodes()
@@ -260,21 +265,21 @@ impl Session<'_> {
     }
 
     /// Writes one card.
-    fn one(&self, disk: &SourceDisk) -> Result<()> {
+    fn flash_one(&self, disk: &SourceDisk) -> Result<()> {
         self.write_card(disk, &self.find_device(disk)?)
     }
 
     fn find_device(&self, disk: &SourceDisk) -> Result<PathBuf> {
         match &self.device {
             Some(device) => Ok(device.clone()),
-            None => self.choose(&*disk.content),
+            None => self.choose_device(&*disk.content),
         }
     }
 
     /// Asks for a node's card until the device has none of the nodes that were just `written`.
     fn wait_for_card(&self, disk: &SourceDisk, written: &[String]) -> Result<PathBuf> {
         let name = &disk.name;
-        self.ask(&format!("\nInsert the card for {name}, then press Enter "))?;
+        self.prompt(&format!("\nInsert the card for {name}, then press Enter "))?;
         loop {
             let device = self.find_device(disk)?;
             let owner = flash::identify_card(&device).filter(|owner| written.contains(owner));
@@ -309,7 +314,7 @@ impl Session<'_> {
             self.args.allow_fixed,
         )?;
         let old = self.old_disk(disk, device)?;
-        self.confirm(what, device, &found, content)?;
+        self.confirm_overwrite(what, device, &found, content)?;
         let events = self.terminal.events();
         let done = match (&old, &disk.node) {
             (Some(old), _) => {
@@ -321,7 +326,7 @@ impl Session<'_> {
             }
             (None, _) => flash::flash(device, content, disk.old_data, &events)?,
         };
-        self.report(what, &done);
+        self.report_flash(what, &done);
         Ok(())
     }
 
@@ -343,24 +348,24 @@ impl Session<'_> {
     }
 
     /// Prompts for an answer. Returns an empty string at end of input.
-    fn ask(&self, question: &str) -> Result<String> {
+    fn prompt(&self, question: &str) -> Result<String> {
         let answer = self.terminal.ask(question).map_err(PrintError::Ask)?;
         Ok(answer.unwrap_or_default())
     }
 
     /// Prompts for the target device.
-    fn choose(&self, content: &dyn DiskContent) -> Result<PathBuf> {
+    fn choose_device(&self, content: &dyn DiskContent) -> Result<PathBuf> {
         let disks = self.host.disks();
         let listed: Vec<_> = disks
             .iter()
-            .map(|disk| self.candidate(disk, content))
+            .map(|disk| self.to_candidate(disk, content))
             .collect();
-        show(self.terminal, &listed);
+        print_candidates(self.terminal, &listed);
         if !self.terminal.can_ask() {
             let hint = "pass one of the writable devices above as the last argument";
             return Err(Failure::Device.error("no device was given").hint(hint));
         }
-        let answer = self.ask("Which device? ")?;
+        let answer = self.prompt("Which device? ")?;
         match answer.as_str() {
             "" => Err(Failure::Device.error("no device was chosen")),
             name if name.starts_with('/') => Ok(PathBuf::from(name)),
@@ -368,7 +373,7 @@ impl Session<'_> {
         }
     }
 
-    fn candidate(&self, disk: &BlockDevice, content: &dyn DiskContent) -> CandidateDisk {
+    fn to_candidate(&self, disk: &BlockDevice, content: &dyn DiskContent) -> CandidateDisk {
         let refusal = disk.refusal(content.size(), self.args.allow_fixed);
         CandidateDisk {
             disk: disk.clone(),
@@ -377,7 +382,7 @@ impl Session<'_> {
     }
 
     /// Asks for confirmation before overwriting the device.
-    fn confirm(
+    fn confirm_overwrite(
         &self,
         what: &str,
         device: &Path,
@@ -396,7 +401,7 @@ impl Session<'_> {
         }
         let about = match (flash::identify_card(device), found) {
             (Some(owner), _) => format!(", which holds {}", Untrusted(owner.as_str())),
-            (None, PathKind::Disk(disk)) => format!(" ({})", holds(disk)),
+            (None, PathKind::Disk(disk)) => format!(" ({})", describe_contents(disk)),
             (None, _) => String::new(),
         };
         let fate = if self.args.keep_state {
@@ -409,15 +414,15 @@ impl Session<'_> {
             content.size(),
             device.display()
         );
-        match self.ask(&question)?.as_str() {
+        match self.prompt(&question)?.as_str() {
             "y" | "Y" | "yes" => Ok(()),
             _ => Err(report_unchanged(device)),
         }
     }
 
-    fn report(&self, what: &str, done: &FlashReport) {
+    fn report_flash(&self, what: &str, done: &FlashReport) {
         self.terminal
-            .message(&Message::Flash(messages::card::Flash {
+            .print_json(&Message::Flash(messages::card::Flash {
                 what: what.to_owned(),
                 device: done.device.clone(),
                 written: done.written,
@@ -428,20 +433,20 @@ impl Session<'_> {
             0 => String::new(),
             bytes => format!("{} erased, ", ByteSize::bytes(bytes)),
         };
-        self.terminal.summary(&format!(
+        self.terminal.print_summary(&format!(
             "wrote {what} to {}: {erased}{} written and verified in {:.1} s",
             done.device.display(),
             ByteSize::bytes(done.written),
             done.seconds
         ));
         if let Some(old) = &self.args.state_from {
-            self.terminal.summary(&format!(
+            self.terminal.print_summary(&format!(
                 "copied /var from {}: disconnect that disk before you start the node",
                 old.display()
             ));
         }
         if let Some(boards) = imgbuild_media::boards::supported_by_card(&done.device) {
-            self.terminal.summary(&format!("boards: {boards}"));
+            self.terminal.print_summary(&format!("boards: {boards}"));
         }
     }
 }
@@ -458,7 +463,7 @@ struct CandidateDisk {
 }
 
 impl CandidateDisk {
-    fn message(&self) -> messages::card::Candidate {
+    fn to_message(&self) -> messages::card::Candidate {
         let disk = self.disk.clone();
         messages::card::Candidate {
             path: disk.path,
@@ -472,18 +477,18 @@ impl CandidateDisk {
         }
     }
 
-    fn row(&self) -> Vec<String> {
+    fn to_row(&self) -> Vec<String> {
         vec![
             self.disk.path.display().to_string(),
             ByteSize::bytes(self.disk.size).to_string(),
             self.disk.model.clone(),
-            holds(&self.disk),
+            describe_contents(&self.disk),
             self.refusal.clone().unwrap_or_default(),
         ]
     }
 }
 
 /// Describes a disk's contents as the kernel reports them.
-fn holds(disk: &BlockDevice) -> String {
+fn describe_contents(disk: &BlockDevice) -> String {
     counted(disk.partitions.len(), "partition")
 }

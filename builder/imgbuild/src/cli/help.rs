@@ -64,13 +64,13 @@ pub(super) fn is_wanted(args: &[OsString]) -> bool {
 }
 
 /// Returns `grammar` with compact help.
-pub(super) fn on_one_screen(grammar: Command) -> Command {
+pub(super) fn with_compact_help(grammar: Command) -> Command {
     let shared: Vec<Arg> = grammar
         .get_arguments()
         .filter(|option| option.is_global_set())
         .cloned()
         .collect();
-    let text = in_groups(&grammar);
+    let text = format_command_groups(&grammar);
     let grammar = grammar.mut_subcommands(|command| {
         let hidden = shared.iter().map(|option| option.clone().hide(true));
         // If the command already has the option, hide it instead of adding it again.
@@ -83,9 +83,9 @@ pub(super) fn on_one_screen(grammar: Command) -> Command {
                 command.arg(option)
             }
         });
-        compact(command)
+        compact_options(command)
     });
-    let grammar = name_options_of_build(grammar);
+    let grammar = summarize_build_options(grammar);
     let page = Command::new(SHARED).hide(true);
     let page = page.before_help("Options that many commands share.");
     grammar
@@ -97,7 +97,7 @@ pub(super) fn on_one_screen(grammar: Command) -> Command {
         .after_help(text)
 }
 
-fn in_groups(grammar: &Command) -> String {
+fn format_command_groups(grammar: &Command) -> String {
     let mut text = String::new();
     for (group, commands) in GROUPS {
         let _ = writeln!(text, "{group}:");
@@ -117,7 +117,7 @@ fn in_groups(grammar: &Command) -> String {
 }
 
 /// Keeps a command's full description but limits each option to one paragraph.
-fn compact(command: Command) -> Command {
+fn compact_options(command: Command) -> Command {
     let about = command
         .get_long_about()
         .or(command.get_about())
@@ -129,12 +129,12 @@ fn compact(command: Command) -> Command {
         .help_template(BELOW)
         .after_help(format!("For more options, see: imgbuild help {SHARED}"))
         .mut_args(shorten_help)
-        .mut_subcommands(compact)
+        .mut_subcommands(compact_options)
 }
 
 /// Lists the build-only options of `run` by name. `run` builds missing images, but those options
 /// are explained under `build`.
-fn name_options_of_build(grammar: Command) -> Command {
+fn summarize_build_options(grammar: Command) -> Command {
     let explained = ["images", "node"];
     let options = |name: &str| {
         grammar
@@ -187,7 +187,7 @@ fn shorten_help(option: Arg) -> Arg {
 
 #[cfg(test)]
 mod tests {
-    use super::{GROUPS, on_one_screen};
+    use super::{GROUPS, with_compact_help};
     use crate::cli::args::grammar;
     use clap::Command;
 
@@ -227,7 +227,7 @@ mod tests {
             }
         }
         let full = grammar();
-        let grammar = on_one_screen(grammar()).term_width(100);
+        let grammar = with_compact_help(grammar()).term_width(100);
         let mut all = Vec::new();
         paths(&grammar, &["imgbuild".to_owned()], &mut all);
         assert!(all.len() > 33, "{}", all.len());

@@ -2,7 +2,7 @@
 
 use super::args::InitArgs;
 use super::init_copy::{read_adaptation, update_copy};
-use super::prompts::{Interview, usual_file};
+use super::prompts::{Interview, default_file};
 use crate::failure::Result;
 use crate::messages::{self, Message};
 use crate::terminal::Terminal;
@@ -32,19 +32,19 @@ pub(crate) fn init(terminal: &Terminal, args: &InitArgs) -> Result<()> {
         .as_ref()
         .filter(|path| !args.force && path.exists())
     {
-        return Err(exists(path));
+        return Err(already_exists_error(path));
     }
     if let Some(builtin) = args.from {
-        return copy(terminal, args, builtin);
+        return copy_builtin(terminal, args, builtin);
     }
-    let draft = Interview::new(terminal, args)?.draft()?;
+    let draft = Interview::new(terminal, args)?.complete_draft()?;
     let path = args
         .out
         .clone()
-        .unwrap_or_else(|| usual_file(draft.name.as_str()));
+        .unwrap_or_else(|| default_file(draft.name.as_str()));
     let text = draft.render();
     let recipe = imgbuild_recipe::load(&text, &path.display().to_string())?;
-    write(&path, &text, args.force)?;
+    write_recipe(&path, &text, args.force)?;
     let passphrase = draft.wifi.as_ref().map(|wifi| {
         let file = path.with_file_name("").join(wifi.passphrase_file.as_path());
         keep_out_of_git(PrivateFile::File(&file), &terminal.events());
@@ -54,12 +54,12 @@ pub(crate) fn init(terminal: &Terminal, args: &InitArgs) -> Result<()> {
             file.display()
         )
     });
-    finish(terminal, &recipe, path, Start::New(passphrase));
+    report_new_recipe(terminal, &recipe, path, InitialState::New(passphrase));
     Ok(())
 }
 
 /// Writes a built-in recipe under a new name, with its files in a directory of that name.
-fn copy(terminal: &Terminal, args: &InitArgs, builtin: &BuiltinRecipe) -> Result<()> {
+fn copy_builtin(terminal: &Terminal, args: &InitArgs, builtin: &BuiltinRecipe) -> Result<()> {
     let mut source = builtin.to_source();
     source.text = read_adaptation(args)?.apply_to(builtin.text)?;
     let mut recipe = source.load()?.recipe;
@@ -70,7 +70,7 @@ fn copy(terminal: &Terminal, args: &InitArgs, builtin: &BuiltinRecipe) -> Result
     let path = args
         .out
         .clone()
-        .unwrap_or_else(|| usual_file(name.as_str()));
+        .unwrap_or_else(|| default_file(name.as_str()));
     let files = builtin.files_in(name.as_str());
     let files = files.map(|(file, text)| (path.with_file_name("").join(file), text.to_owned()));
     // The recipe comes last, so that it never exists without its files.
@@ -89,7 +89,7 @@ fn copy(terminal: &Terminal, args: &InitArgs, builtin: &BuiltinRecipe) -> Result
         .iter()
         .rfind(|(file, _)| !args.force && file.exists())
     {
-        let error = exists(file);
+        let error = already_exists_error(file);
         return Err(if builtin.files.is_empty() || *file != path {
             error
         } else {
@@ -102,21 +102,21 @@ fn copy(terminal: &Terminal, args: &InitArgs, builtin: &BuiltinRecipe) -> Result
     }
     let is_continued = name.as_str() == builtin.name && continue_cluster(terminal, builtin, &path)?;
     for (file, text) in &missing {
-        write(file, text, args.force)?;
+        write_recipe(file, text, args.force)?;
     }
     if !builtin.files.is_empty() {
         Origin::for_copy(builtin, name)?.write_record(&path)?;
     }
     let start = if is_continued {
-        Start::Continued
+        InitialState::Continued
     } else if source.text == builtin.text {
-        Start::New(Some("edit its board, network and nodes".to_owned()))
+        InitialState::New(Some("edit its board, network and nodes".to_owned()))
     } else {
-        Start::New(Some(
+        InitialState::New(Some(
             "check its board, gateway and other addresses".to_owned(),
         ))
     };
-    finish(terminal, &recipe, path, start);
+    report_new_recipe(terminal, &recipe, path, start);
     Ok(())
 }
 
@@ -134,7 +134,7 @@ fn continue_cluster(terminal: &Terminal, builtin: &BuiltinRecipe, path: &Path) -
         return Ok(false);
     }
     if !lock.exists() {
-        write(&lock, builtin.lock, false)?;
+        write_recipe(&lock, builtin.lock, false)?;
     }
     if secret.is_file() && !copy.exists() {
         keep_out_of_git(PrivateFile::NewSecret(&copy), &terminal.events());
@@ -149,7 +149,7 @@ fn continue_cluster(terminal: &Terminal, builtin: &BuiltinRecipe, path: &Path) -
 }
 
 /// The state in which a new recipe starts.
-enum Start {
+enum InitialState {
     /// It has no lock yet. The text is a step that comes first.
     New(Option<String>),
     /// It describes a cluster that was built from the built-in recipe.
@@ -157,39 +157,39 @@ enum Start {
 }
 
 /// Reports the new recipe and the next steps.
-fn finish(terminal: &Terminal, recipe: &Recipe, path: PathBuf, start: Start) {
-    keep_private(&path, &terminal.events());
+fn report_new_recipe(terminal: &Terminal, recipe: &Recipe, path: PathBuf, start: InitialState) {
+    ignore_private_files(&path, &terminal.events());
     for warning in recipe.warning_messages() {
         terminal.events().warn(warning);
     }
     let name = recipe.cluster.name.to_string();
-    let argument = if path == usual_file(&name) {
+    let argument = if path == default_file(&name) {
         name.clone()
     } else {
         path.display().to_string()
     };
     let invocation = terminal.invocation().with_recipe(&argument);
     let next: Vec<String> = match start {
-        Start::New(first) => first
+        InitialState::New(first) => first
             .into_iter()
             .chain([
-                format!("next: {}", invocation.command("lock NAME")),
-                format!("then: {}", invocation.command("build NAME")),
+                format!("next: {}", invocation.follow_up_command("lock NAME")),
+                format!("then: {}", invocation.follow_up_command("build NAME")),
             ])
             .collect(),
-        Start::Continued => vec![format!(
+        InitialState::Continued => vec![format!(
             "it continues the cluster that was built here, with the same lock. After an edit: {}",
-            invocation.command("lock NAME")
+            invocation.follow_up_command("lock NAME")
         )],
     };
-    terminal.summary(&format!(
+    terminal.print_summary(&format!(
         "wrote {}: {}. {}\n{}",
         path.display(),
         counted(recipe.nodes.len(), "node"),
         Quorum::of(recipe.members().count()),
         next.join("\n")
     ));
-    terminal.message(&Message::Init(messages::program::Init {
+    terminal.print_json(&Message::Init(messages::program::Init {
         path,
         name,
         nodes: recipe.nodes.len(),
@@ -197,7 +197,7 @@ fn finish(terminal: &Terminal, recipe: &Recipe, path: PathBuf, start: Start) {
 }
 
 /// Makes git ignore the files that will hold the cluster's keys.
-fn keep_private(recipe: &Path, events: &Events) {
+fn ignore_private_files(recipe: &Path, events: &Events) {
     let secret = recipe.with_extension("secret");
     keep_out_of_git(PrivateFile::NewSecret(&secret), events);
     let name = recipe.file_stem().unwrap_or_default();
@@ -207,7 +207,7 @@ fn keep_private(recipe: &Path, events: &Events) {
     );
 }
 
-fn write(path: &Path, text: &str, force: bool) -> Result<()> {
+fn write_recipe(path: &Path, text: &str, force: bool) -> Result<()> {
     let dir = match path.parent() {
         Some(dir) if dir != Path::new("") => dir,
         _ => Path::new("."),
@@ -217,12 +217,14 @@ fn write(path: &Path, text: &str, force: bool) -> Result<()> {
         return Ok(put_text(path, text)?);
     }
     match put_new_file(path, text.as_bytes(), 0o644) {
-        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Err(exists(path)),
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
+            Err(already_exists_error(path))
+        }
         done => Ok(done?),
     }
 }
 
-fn exists(path: &Path) -> AnyError {
+fn already_exists_error(path: &Path) -> AnyError {
     let error = Failure::Storage.error(format!("{} already exists", path.display()));
     error.hint("use another --name or --out FILE, or --force to overwrite it")
 }

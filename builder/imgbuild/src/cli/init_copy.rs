@@ -60,14 +60,14 @@ pub(super) fn update_copy(terminal: &Terminal, given: &str, args: &InitArgs) -> 
         format!(
             "updated {shown} from {builtin}\n{}next: {}\nthen: {}",
             if has_kept { merge } else { "" },
-            invocation.command("lock NAME"),
-            invocation.command("deploy NAME --dry-run")
+            invocation.follow_up_command("lock NAME"),
+            invocation.follow_up_command("deploy NAME --dry-run")
         )
     };
     if !lines.is_empty() {
-        terminal.result(&lines.join("\n"));
+        terminal.print_result(&lines.join("\n"));
     }
-    terminal.summary(&summary);
+    terminal.print_summary(&summary);
     let files = update.list_actions().map(|(file, action)| CopyFile {
         path: file.to_owned(),
         action: match action {
@@ -77,7 +77,7 @@ pub(super) fn update_copy(terminal: &Terminal, given: &str, args: &InitArgs) -> 
             FileAction::Retire => CopyFileAction::Retire,
         },
     });
-    terminal.message(&Message::UpdatedCopy(UpdatedCopy {
+    terminal.print_json(&Message::UpdatedCopy(UpdatedCopy {
         path: path.clone(),
         from: builtin.to_owned(),
         dry_run: args.dry_run,

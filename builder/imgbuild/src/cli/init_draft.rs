@@ -14,7 +14,7 @@ const PLACEHOLDER: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
 
 /// Builds a draft from the flags, with compatible placeholders for the rest, so that it can be
 /// validated before it is complete.
-pub(super) fn placeholder(args: &InitArgs) -> Result<RecipeDraft> {
+pub(super) fn draft_from_flags(args: &InitArgs) -> Result<RecipeDraft> {
     let goes = |board: &Board| {
         let arch = args.arch.is_none_or(|arch| board.archs().contains(&arch));
         arch && (args.wifi.is_none() || *board == Board::RaspberryPi)
@@ -23,7 +23,7 @@ pub(super) fn placeholder(args: &InitArgs) -> Result<RecipeDraft> {
         .board
         .or(Board::ALL.into_iter().find(goes))
         .unwrap_or(Board::Vm);
-    let arch = args.arch.unwrap_or_else(|| usual_arch(board));
+    let arch = args.arch.unwrap_or_else(|| default_arch(board));
     let gateway = args.gateway.and_then(AddressOrNone::address);
     let known = gateway
         .or(args.node.first().map(|node| node.address))
@@ -31,7 +31,7 @@ pub(super) fn placeholder(args: &InitArgs) -> Result<RecipeDraft> {
     let subnet = match args.subnet {
         Some(subnet) => Some(subnet),
         None if args.node.iter().any(|node| node.gateway.is_some()) => None,
-        None => network_of(known),
+        None => default_network(known),
     };
     let name = match &args.name {
         Some(name) => name.clone(),
@@ -44,7 +44,7 @@ pub(super) fn placeholder(args: &InitArgs) -> Result<RecipeDraft> {
         board,
         arch,
         hardware: args.hardware.unwrap_or(Hardware::Virtual),
-        source: source(args, arch),
+        source: etcd_source(args, arch),
         subnet,
         gateway,
         dns: args.dns.iter().filter_map(|one| one.address()).collect(),
@@ -55,12 +55,12 @@ pub(super) fn placeholder(args: &InitArgs) -> Result<RecipeDraft> {
 }
 
 /// Returns the network of the usual size around an address.
-fn network_of(address: IpAddr) -> Option<IpNet> {
+fn default_network(address: IpAddr) -> Option<IpNet> {
     let length = if address.is_ipv4() { 24 } else { 64 };
     Some(IpNet::new(address, length).ok()?.trunc())
 }
 
-pub(super) fn machine_kind(answer: &str) -> Result<(Board, Hardware), String> {
+pub(super) fn parse_machine_kind(answer: &str) -> Result<(Board, Hardware), String> {
     if matches!(answer, "physical" | "pc" | "server") {
         return Ok((Board::Vm, Hardware::Physical));
     }
@@ -72,13 +72,13 @@ pub(super) fn machine_kind(answer: &str) -> Result<(Board, Hardware), String> {
 }
 
 /// Returns the etcd source, or `None` with `--no-etcd`.
-pub(super) fn source(args: &InitArgs, arch: Arch) -> Option<Source> {
+pub(super) fn etcd_source(args: &InitArgs, arch: Arch) -> Option<Source> {
     let source = || args.source.unwrap_or_else(|| Source::default_for(arch));
     (!args.no_etcd).then(source)
 }
 
 /// Returns the Wi-Fi settings given by flags.
-pub(super) fn flagged_wifi(args: &InitArgs, draft: &RecipeDraft) -> Result<Option<DraftWifi>> {
+pub(super) fn wifi_from_flags(args: &InitArgs, draft: &RecipeDraft) -> Result<Option<DraftWifi>> {
     let Some((ssid, country)) = args.wifi.clone().zip(args.wifi_country) else {
         return Ok(None);
     };
@@ -101,19 +101,22 @@ pub(super) fn passphrase_file(
 }
 
 /// Returns a board's default architecture.
-pub(super) fn usual_arch(board: Board) -> Arch {
+pub(super) fn default_arch(board: Board) -> Arch {
     board.archs().first().copied().unwrap_or(Arch::Amd64)
 }
 
 /// Replaces the draft's nodes with `count` nodes that have default names and addresses.
-pub(super) fn renumber(draft: &mut RecipeDraft, count: u16) -> Result<(), String> {
+pub(super) fn renumber_nodes(draft: &mut RecipeDraft, count: u16) -> Result<(), String> {
     let name = match draft.source {
         Some(_) => "etcd",
         None => "node",
     };
     // Without a subnet, the addresses and gateways are placeholders until they are asked for.
     let own_gateway = draft.subnet.is_none().then_some(PLACEHOLDER);
-    let subnet = draft.subnet.or(network_of(PLACEHOLDER)).unwrap_or_default();
+    let subnet = draft
+        .subnet
+        .or(default_network(PLACEHOLDER))
+        .unwrap_or_default();
     let nodes = number_nodes(name, subnet, draft.gateway, count);
     draft.nodes = nodes.ok_or_else(|| {
         let nodes = imgbuild_base::counted(count, "node");

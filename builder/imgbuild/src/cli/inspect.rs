@@ -1,10 +1,10 @@
 //! `imgbuild inspect`: describes an image or a card.
 
 use super::args::InspectArgs;
-use super::secret::secret_of;
+use super::secret::read_project_secret;
 use crate::failure::Result;
 use crate::messages::{Message, card};
-use crate::terminal::{Terminal, table};
+use crate::terminal::{Terminal, render_table};
 use imgbuild_base::{AnyError, ByteSize, Failure, Untrusted, date};
 use imgbuild_engine::project::{Project, boot_keys};
 use imgbuild_media::inspect::Inspection;
@@ -22,11 +22,11 @@ pub(crate) fn inspect(terminal: &Terminal, args: &InspectArgs) -> Result<()> {
     if let (Some(signatures), Some(expected)) = (&mut found.signatures, &expected) {
         signatures.compare_keys(expected);
     }
-    terminal.message(&Message::Inspect(message(&found)));
-    terminal.result(&if args.report {
-        report_of(&found)
+    terminal.print_json(&Message::Inspect(to_message(&found)));
+    terminal.print_result(&if args.report {
+        format_board_report(&found)
     } else {
-        text(&found)
+        format_inspection(&found)
     });
     if let Some(layer) = found.layers.iter().find(|layer| !layer.sound) {
         let error = Failure::Verify.error(format!(
@@ -54,7 +54,10 @@ fn signature_problem(
         return Some("the disk is signed by a different key than the cluster's".to_owned());
     }
     let file = found.unverified.first()?;
-    Some(format!("{} does not match its signature", shown(file)))
+    Some(format!(
+        "{} does not match its signature",
+        escape_untrusted(file)
+    ))
 }
 
 fn expected_certificates(
@@ -71,7 +74,7 @@ fn expected_certificates(
         return Ok(None);
     };
     let project = Project::find(name)?;
-    let secret = secret_of(terminal, &project, &args.secret)?;
+    let secret = read_project_secret(terminal, &project, &args.secret)?;
     let keys = boot_keys::from_secret(&project, &project.matching_lock()?, &secret)?
         .ok_or_else(boot_keys::not_configured_error)?;
     Ok(Some(BootCertificates {
@@ -92,7 +95,7 @@ fn read_certificate(path: &Path) -> Result<Certificate> {
 }
 
 /// Converts an inspection to its JSON form.
-fn message(found: &Inspection) -> card::Inspection {
+fn to_message(found: &Inspection) -> card::Inspection {
     let node = found.node.as_ref().map(|identity| card::NodeIdentity {
         cluster: identity.cluster.clone(),
         node: identity.node.clone(),
@@ -137,19 +140,19 @@ fn message(found: &Inspection) -> card::Inspection {
 
 /// Returns the etcd version, "none" if there is no etcd, or "unknown" if the layers could not be
 /// read.
-fn etcd(found: &Inspection) -> &str {
+fn etcd_version(found: &Inspection) -> &str {
     let is_read = !found.layers.is_empty() && found.layers.iter().all(|layer| layer.sound);
     let missing = if is_read { "none" } else { "unknown" };
     found.etcd.as_deref().unwrap_or(missing)
 }
 
-fn text(found: &Inspection) -> String {
+fn format_inspection(found: &Inspection) -> String {
     let unknown = || "unknown".to_owned();
     let mut lines = vec![
         ("board", found.board.map_or_else(unknown, str::to_owned)),
         ("architecture", found.arch.clone().unwrap_or_else(unknown)),
         ("Debian", found.debian.clone().unwrap_or_else(unknown)),
-        ("etcd", etcd(found).to_owned()),
+        ("etcd", etcd_version(found).to_owned()),
     ];
     match &found.node {
         Some(identity) => {
@@ -214,10 +217,16 @@ fn text(found: &Inspection) -> String {
         let rows: Vec<Vec<String>> = found
             .certificates
             .iter()
-            .map(|one| vec![shown(&one.file), shown(&one.subject), date(one.until)])
+            .map(|one| {
+                vec![
+                    escape_untrusted(&one.file),
+                    escape_untrusted(&one.subject),
+                    date(one.until),
+                ]
+            })
             .collect();
         let head = ["certificate", "subject", "valid until"];
-        text.push_str(&format!("\n{}\n", table(&head, &rows)));
+        text.push_str(&format!("\n{}\n", render_table(&head, &rows)));
     }
     let rows: Vec<Vec<String>> = found
         .layers
@@ -225,7 +234,7 @@ fn text(found: &Inspection) -> String {
         .map(|layer| {
             let state = if layer.sound { "" } else { "DAMAGED" };
             vec![
-                shown(&layer.name),
+                escape_untrusted(&layer.name),
                 ByteSize::bytes(layer.size).to_string(),
                 layer.sha256.to_string(),
                 state.to_owned(),
@@ -233,17 +242,17 @@ fn text(found: &Inspection) -> String {
         })
         .collect();
     let head = ["layer", "size", "sha256", ""];
-    text.push_str(&format!("\n{}", table(&head, &rows)));
+    text.push_str(&format!("\n{}", render_table(&head, &rows)));
     text
 }
 
 /// Formats a board report in Markdown, omitting names, addresses and certificates.
-fn report_of(found: &Inspection) -> String {
-    let known = |text: &Option<String>| shown(text.as_deref().unwrap_or("unknown"));
+fn format_board_report(found: &Inspection) -> String {
+    let known = |text: &Option<String>| escape_untrusted(text.as_deref().unwrap_or("unknown"));
     let layers = found.layers.iter().filter(|layer| !layer.own).map(|layer| {
         format!(
             "  - {} {:.16}\n",
-            shown(&layer.name),
+            escape_untrusted(&layer.name),
             layer.sha256.to_string()
         )
     });
@@ -260,13 +269,13 @@ fn report_of(found: &Inspection) -> String {
         board = found.board.unwrap_or("unknown board"),
         arch = known(&found.arch),
         debian = known(&found.debian),
-        etcd = shown(etcd(found)),
+        etcd = escape_untrusted(etcd_version(found)),
         layers = layers.collect::<String>(),
     )
 }
 
 /// Escapes text from the image, so that it cannot spoof imgbuild's own output.
-fn shown(text: &str) -> String {
+fn escape_untrusted(text: &str) -> String {
     Untrusted(text).to_string()
 }
 
@@ -309,12 +318,12 @@ mod tests {
             is_encrypted: false,
             exposed_layers: vec![evil.to_owned()],
         };
-        for text in [text(&found), report_of(&found)] {
+        for text in [format_inspection(&found), format_board_report(&found)] {
             let allowed = |c: char| c == '\n' || c.is_ascii_graphic() || c == ' ';
             assert!(text.chars().all(allowed), "{text:?}");
             assert!(!text.contains("\nDebian        genuine"), "{text}");
         }
-        let line = Message::Inspect(message(&found)).line().unwrap();
+        let line = Message::Inspect(to_message(&found)).to_json_line().unwrap();
         assert!(
             line.chars().all(|c| c.is_ascii_graphic() || c == ' '),
             "{line:?}"

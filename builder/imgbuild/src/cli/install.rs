@@ -1,11 +1,11 @@
 //! `imgbuild install`: writes a node's disk through a rescue system, and waits for the node.
 
 use super::args::{GlobalArgs, InstallArgs};
-use super::request::request;
+use super::request::build_request;
 use crate::failure::{PrintError, Result};
 use crate::messages::Message;
 use crate::messages::card::{Install, InstallDisk, InstallStage};
-use crate::terminal::{Terminal, table};
+use crate::terminal::{Terminal, render_table};
 use imgbuild_base::{ByteSize, Failure};
 use imgbuild_engine::build;
 use imgbuild_engine::images::node_disk::NodeDisk;
@@ -21,9 +21,9 @@ use std::time::Duration;
 
 /// Runs `imgbuild install`.
 pub(crate) fn install(terminal: &Terminal, global: &GlobalArgs, args: &InstallArgs) -> Result<()> {
-    let build = args.keys.build(vec![args.node.clone()]);
+    let build = args.keys.build_args(vec![args.node.clone()]);
     let build = build.with_expiry(args.expiry.policy());
-    let request = request(terminal, global, &args.name, &build)?;
+    let request = build_request(terminal, global, &args.name, &build)?;
     if request
         .nodes()
         .iter()
@@ -58,7 +58,7 @@ impl Installation<'_> {
         machine.check_platform(node)?;
         let DiskSelection { disks, chosen } =
             DiskSelection::new(&system, &plan, self.wanted_disk(node))?;
-        self.show(&disks);
+        self.print_disks(&disks);
         let chosen = chosen?;
         let disk = &chosen.disk;
         let consent = self.consent_from_options(node, disk)?;
@@ -71,22 +71,22 @@ impl Installation<'_> {
                 "would install {} on {}, which contains {content}",
                 node.name, disk.name
             );
-            self.terminal.summary(&text);
+            self.terminal.print_summary(&text);
             (0, InstallStage::Checked)
         } else {
             let consent = consent.map_or_else(|| self.ask_to_erase(disk), Ok)?;
             let written = install::write(&system, &plan, &chosen, consent, &self.request.events)?;
             let size = ByteSize::bytes(written);
-            self.terminal.summary(&match written {
+            self.terminal.print_summary(&match written {
                 0 => format!("{} already contains the image of {}", disk.name, node.name),
                 _ => format!(
                     "installed {} on {}: {size} written and verified",
                     node.name, disk.name
                 ),
             });
-            (written, self.start(system, node)?)
+            (written, self.boot_node(system, node)?)
         };
-        self.terminal.message(&Message::Install(Install {
+        self.terminal.print_json(&Message::Install(Install {
             node: node.name.to_string(),
             disk: disk.name.clone(),
             written,
@@ -103,7 +103,7 @@ impl Installation<'_> {
     }
 
     /// Returns an empty answer at the end of input.
-    fn ask(&self, question: &str) -> Result<String> {
+    fn prompt(&self, question: &str) -> Result<String> {
         Ok(self
             .terminal
             .ask(question)
@@ -125,7 +125,8 @@ impl Installation<'_> {
             "{name} has the host key {fingerprint}\nCompare it with {source}.\nDoes it match? [y/N] "
         );
         if expected.is_some()
-            || self.terminal.can_ask() && matches!(self.ask(&question)?.as_str(), "y" | "Y" | "yes")
+            || self.terminal.can_ask()
+                && matches!(self.prompt(&question)?.as_str(), "y" | "Y" | "yes")
         {
             return Ok(destination.trust(key));
         }
@@ -135,7 +136,7 @@ impl Installation<'_> {
         )))
     }
 
-    fn show(&self, disks: &[RemoteDisk]) {
+    fn print_disks(&self, disks: &[RemoteDisk]) {
         let message = |disk: &RemoteDisk| InstallDisk {
             name: disk.name.clone(),
             id: disk.id.clone(),
@@ -156,9 +157,9 @@ impl Installation<'_> {
             ]
         };
         self.terminal
-            .message(&Message::InstallDisks(disks.iter().map(message).collect()));
+            .print_json(&Message::InstallDisks(disks.iter().map(message).collect()));
         let rows: Vec<_> = disks.iter().map(row).collect();
-        self.terminal.result(&table(
+        self.terminal.print_result(&render_table(
             &["disk", "serial number", "size", "model", "content"],
             &rows,
         ));
@@ -192,7 +193,7 @@ impl Installation<'_> {
 
     fn ask_to_erase(&self, disk: &RemoteDisk) -> Result<WriteConsent> {
         let (name, content) = (&disk.name, disk.describe_content());
-        if self.ask(&format!(
+        if self.prompt(&format!(
             "{name} contains {content}.\nTo destroy all data on it, type its name: "
         ))? == *name
         {
@@ -233,7 +234,7 @@ impl Installation<'_> {
     }
 
     /// Reboots into the node, and follows it as far as possible.
-    fn start(&self, system: RescueSystem, node: &Node) -> Result<InstallStage> {
+    fn boot_node(&self, system: RescueSystem, node: &Node) -> Result<InstallStage> {
         let name = &node.name;
         let booted = |next: String| {
             (
@@ -266,7 +267,7 @@ impl Installation<'_> {
                 format!("{name} is rebooting\nnext: `imgbuild status NAME`"),
             )
         };
-        self.terminal.summary(&text);
+        self.terminal.print_summary(&text);
         Ok(stage)
     }
 }

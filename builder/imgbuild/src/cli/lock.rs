@@ -1,7 +1,7 @@
 //! `imgbuild lock`: pins a recipe's inputs.
 
 use super::args::GlobalArgs;
-use super::request::project;
+use super::request::load_project;
 use super::stage;
 use crate::failure::Result;
 use crate::terminal::Terminal;
@@ -30,7 +30,7 @@ pub(crate) fn lock(
     options: &LockOptions,
     secret: Option<&SecretOptions>,
 ) -> Result<()> {
-    let (project, events) = (project(terminal, name)?, terminal.events());
+    let (project, events) = (load_project(terminal, name)?, terminal.events());
     let new = if options.update == UpdatePolicy::Freeze {
         project.clone()
     } else {
@@ -66,7 +66,7 @@ pub(crate) fn lock(
             "this lock keeps its certificates of one year; for ten years, set `leaf_days = 3650` in [pki]",
         );
     }
-    let mut lock = NewLock::create(&new, &global.resources()?, options, &events)?;
+    let mut lock = NewLock::create(&new, &global.resource_options()?, options, &events)?;
     let secret = secret
         .filter(|_| lock.report.is_first && !options.diff_only)
         .and_then(|secret| FirstSecret::find_or_create(&new, secret, &events));
@@ -76,7 +76,7 @@ pub(crate) fn lock(
     lock.write()?;
     stage::print(terminal, OperationStage::Locked(&lock.report));
     if let Some(path) = secret.and_then(|secret| secret.created) {
-        terminal.summary(&stage::announce_secret(&path));
+        terminal.print_summary(&stage::new_secret_note(&path));
     }
     Ok(())
 }

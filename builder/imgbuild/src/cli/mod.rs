@@ -42,22 +42,22 @@ mod store;
 mod updates;
 mod usage;
 
-use crate::caller::Caller;
+use crate::caller::SudoCaller;
 use crate::failure::{self, Result};
 use crate::interrupt;
-use crate::terminal::{Style, Terminal};
+use crate::terminal::{OutputStyle, Terminal};
 use args::{Cli, CliCommand, Topic};
 use imgbuild_engine::locking::create::LockOptions;
 use imgbuild_engine::project::expiry::ExpiryPolicy;
 use imgbuild_engine::resources;
 use imgbuild_recipe::resolved::ImageFormat;
-use request::request;
+use request::build_request;
 use std::path::Path;
 use std::process::ExitCode;
 
 pub(crate) fn main() -> ExitCode {
-    args::complete::answer(args::grammar);
-    let (mut cli, invocation) = match usage::read(std::env::args_os().collect()) {
+    args::complete::answer_if_requested(args::grammar);
+    let (mut cli, invocation) = match usage::parse_or_report(std::env::args_os().collect()) {
         Ok(read) => read,
         Err(code) => return code,
     };
@@ -65,12 +65,12 @@ pub(crate) fn main() -> ExitCode {
         imgbuild_base::disable_sha_instructions();
     }
     // This must happen before any thread is started.
-    let caller = Caller::find();
-    let owner = caller.as_ref().map_or(Ok(()), Caller::become_owner);
+    let caller = SudoCaller::from_sudo();
+    let owner = caller.as_ref().map_or(Ok(()), SudoCaller::become_owner);
     if cli.global.store.is_none() {
-        cli.global.store = caller.and_then(|caller| caller.store());
+        cli.global.store = caller.and_then(|caller| caller.default_store());
     }
-    let style = Style {
+    let style = OutputStyle {
         quiet: cli.global.quiet,
         json: cli.global.json,
         color: cli.global.color,
@@ -86,7 +86,7 @@ pub(crate) fn main() -> ExitCode {
     match done {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            terminal.error(&error);
+            terminal.print_error(&error);
             ExitCode::from(failure::exit_code(error.class().failure))
         }
     }
@@ -148,11 +148,15 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
         },
         CliCommand::Why { name, step, build } => {
             let build = build.with_expiry(ExpiryPolicy::Warn);
-            explain::why(terminal, &request(terminal, &global, &name, &build)?, &step)
+            explain::why(
+                terminal,
+                &build_request(terminal, &global, &name, &build)?,
+                &step,
+            )
         }
         CliCommand::Graph(args) => {
-            let build = args.build().with_expiry(ExpiryPolicy::Warn);
-            let request = request(terminal, &global, &args.name, &build)?;
+            let build = args.build_args().with_expiry(ExpiryPolicy::Warn);
+            let request = build_request(terminal, &global, &args.name, &build)?;
             explain::graph(terminal, &request, args.form())
         }
         CliCommand::Store(command) => store::store(terminal, &global, &command),
@@ -161,7 +165,7 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
         CliCommand::Run(args) if !args.attach.is_empty() => run::attach(terminal, &args),
         CliCommand::Run(args) => {
             let build = args.build.with_expiry(args.expiry.policy());
-            let mut request = request(terminal, &global, &args.name, &build)?;
+            let mut request = build_request(terminal, &global, &args.name, &build)?;
             // `run` boots raw images, whatever other formats are requested.
             request.formats.insert(ImageFormat::Img);
             run::check(&args, &request)?;

@@ -22,13 +22,13 @@ const INTERRUPT_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Runs `imgbuild logs`.
 pub(super) fn logs(terminal: &Terminal, args: &LogsArgs) -> Result<()> {
     let project = Project::find(&args.cluster.name)?;
-    let node = find(terminal, &project, &args.cluster, &args.node)?;
+    let node = find_node(terminal, &project, &args.cluster, &args.node)?;
     let query = args.query();
     let mut is_empty = true;
     node.logs(&query, &mut |entry| {
         is_empty = false;
-        terminal.result(&entry.to_string());
-        terminal.message(&Message::Log(JournalEntry {
+        terminal.print_result(&entry.to_string());
+        terminal.print_json(&Message::Log(JournalEntry {
             node: args.node.clone(),
             microseconds: entry.microseconds,
             unit: entry.unit,
@@ -64,7 +64,7 @@ fn log_in(terminal: &Terminal, global: &GlobalArgs, args: &SshArgs) -> Result<i3
     }
     let project = Project::find(&args.cluster.name)?;
     let name = &args.destination.node;
-    let node = find(terminal, &project, &args.cluster, name)?;
+    let node = find_node(terminal, &project, &args.cluster, name)?;
     let user = args.destination.user.as_deref();
     let user = user.unwrap_or_else(|| node.default_user());
     let mut ssh = node.login_command(user)?;
@@ -77,7 +77,7 @@ fn log_in(terminal: &Terminal, global: &GlobalArgs, args: &SshArgs) -> Result<i3
         return Ok(interrupt::EXIT_CODE);
     }
     let exit_code = output.status.code().unwrap_or(SSH_FAILURE);
-    terminal.message(&Message::Ssh(RemoteCommand {
+    terminal.print_json(&Message::Ssh(RemoteCommand {
         node: name.clone(),
         user: user.to_owned(),
         exit_code,
@@ -115,7 +115,7 @@ fn run_until_interrupted(ssh: &mut Command) -> io::Result<Output> {
     }
 }
 
-pub(super) fn find<'a>(
+pub(super) fn find_node<'a>(
     terminal: &Terminal,
     project: &'a Project,
     args: &NodesArgs,

@@ -1,7 +1,7 @@
 //! `imgbuild node-layer`: writes the file that turns a published image into a specific node's.
 
 use super::args::{GlobalArgs, NodeLayerArgs};
-use super::request::request;
+use super::request::build_request;
 use crate::failure::Result;
 use crate::messages::{self, Message};
 use crate::terminal::Terminal;
@@ -16,9 +16,9 @@ pub(crate) fn node_layer(
     global: &GlobalArgs,
     args: &NodeLayerArgs,
 ) -> Result<()> {
-    let build = args.keys.build(vec![args.node.clone()]);
+    let build = args.keys.build_args(vec![args.node.clone()]);
     let build = build.with_expiry(args.expiry.policy());
-    let request = request(terminal, global, &args.name, &build)?;
+    let request = build_request(terminal, global, &args.name, &build)?;
     let out = args
         .out
         .clone()
@@ -30,13 +30,13 @@ pub(crate) fn node_layer(
         let (node, LayerFile { name, body, .. }) = (&disk.node.name, &disk.layer);
         put_file(&out, name, body.bytes(), 0o600)?;
         let path = out.join(name);
-        terminal.message(&Message::NodeLayer(messages::card::NodeLayer {
+        terminal.print_json(&Message::NodeLayer(messages::card::NodeLayer {
             node: node.to_string(),
             path: path.clone(),
             sha256: body.digest().to_string(),
             size: body.bytes().len() as u64,
         }));
-        terminal.result(&path.display().to_string());
+        terminal.print_result(&path.display().to_string());
         terminal.events().note(format!(
             "it holds the keys of {node}: copy it into layers/ on the boot partition of a published \
              image, and delete any other 20-….squashfs there"

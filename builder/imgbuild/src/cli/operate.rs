@@ -6,7 +6,7 @@ use super::stage;
 use crate::failure::Result;
 use crate::messages::Message;
 use crate::messages::operate as messages;
-use crate::terminal::{Terminal, table};
+use crate::terminal::{Terminal, render_table};
 use imgbuild_engine::project::Project;
 use imgbuild_operate::access::Credentials;
 use imgbuild_operate::addresses::{self, ClusterAddresses, LocalCluster, MemberAddress};
@@ -93,7 +93,7 @@ impl ClusterConnection {
     }
 
     /// Returns the names of the non-member nodes.
-    pub(crate) fn others(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn non_member_names(&self) -> impl Iterator<Item = &str> {
         self.all.others.iter().map(|other| other.node.as_str())
     }
 
@@ -103,7 +103,7 @@ impl ClusterConnection {
     }
 
     /// Queries the state of each node that is accessible over ssh.
-    pub(crate) fn nodes(&self) -> BTreeMap<String, Result<NodeState, String>> {
+    pub(crate) fn query_nodes(&self) -> BTreeMap<String, Result<NodeState, String>> {
         let keys = self.keys.as_ref();
         let mut answers = keys.map_or_else(BTreeMap::new, |keys| {
             node::query_health(&self.all, keys, &self.disposable)
@@ -128,7 +128,7 @@ pub(crate) fn snapshot(terminal: &Terminal, args: &SnapshotArgs) -> Result<()> {
         None => stage::INSPECT,
         Some(_) => "decrypt it: age --decrypt --identity KEY",
     };
-    stage::saved(terminal, file, &saved, look);
+    stage::print_saved_snapshot(terminal, file, &saved, look);
     Ok(())
 }
 
@@ -147,7 +147,7 @@ pub(crate) fn defrag(terminal: &Terminal, args: &DefragArgs) -> Result<()> {
     let disarmed: Vec<_> = done
         .disarmed
         .iter()
-        .map(|alarm| self::alarm(&survey, *alarm))
+        .map(|alarm| self::alarm_message(&survey, *alarm))
         .collect();
     let rows: Vec<Vec<String>> = done
         .members
@@ -160,15 +160,15 @@ pub(crate) fn defrag(terminal: &Terminal, args: &DefragArgs) -> Result<()> {
             ]
         })
         .collect();
-    let mut text = table(&["node", "database was", "is"], &rows);
+    let mut text = render_table(&["node", "database was", "is"], &rows);
     for alarm in &disarmed {
         text.push_str(&format!(
             "\ncleared the alarm {} of {}",
             alarm.kind, alarm.node
         ));
     }
-    terminal.summary(&text);
-    terminal.message(&Message::Defrag(messages::Defrag {
+    terminal.print_summary(&text);
+    terminal.print_json(&Message::Defrag(messages::Defrag {
         members: done
             .members
             .into_iter()
@@ -184,7 +184,7 @@ pub(crate) fn defrag(terminal: &Terminal, args: &DefragArgs) -> Result<()> {
 }
 
 /// Converts an alarm to its JSON form, with the member's name.
-pub(crate) fn alarm(survey: &Survey, alarm: Alarm) -> messages::Alarm {
+pub(crate) fn alarm_message(survey: &Survey, alarm: Alarm) -> messages::Alarm {
     messages::Alarm {
         node: survey.name_of(alarm.member),
         kind: alarm.kind.as_str(),

@@ -3,7 +3,7 @@
 use super::args::{IdentityArgs, PkiArgs, PkiCommand};
 use crate::failure::Result;
 use crate::messages::{self, Message};
-use crate::terminal::{Terminal, table};
+use crate::terminal::{Terminal, render_table};
 use imgbuild_base::{AnyError, Epoch, Failure, date, with_causes};
 use imgbuild_cluster::{ClientRequest, Composer, RecipeFiles};
 use imgbuild_engine::output::gitignore::{PrivateFile, keep_out_of_git};
@@ -47,7 +47,7 @@ pub(crate) fn pki(terminal: &Terminal, args: &PkiArgs) -> Result<()> {
         &sources,
     )?;
     match &args.command {
-        None => show(terminal, &project, &composer),
+        None => show_certificates(terminal, &project, &composer),
         Some(PkiCommand::Client {
             common_name,
             organisation,
@@ -64,7 +64,7 @@ pub(crate) fn pki(terminal: &Terminal, args: &PkiArgs) -> Result<()> {
             let out = out
                 .clone()
                 .unwrap_or_else(|| project.out_path().join("clients"));
-            client(terminal, &project, &composer, &wanted, &out)
+            issue_client(terminal, &project, &composer, &wanted, &out)
         }
     }
 }
@@ -74,7 +74,11 @@ fn days_left(until: Epoch) -> i64 {
     (signed(until.seconds()) - signed(epoch::system_time().seconds())).div_euclid(86_400)
 }
 
-fn show(terminal: &Terminal, project: &Project, composer: &Composer<'_>) -> Result<()> {
+fn show_certificates(
+    terminal: &Terminal,
+    project: &Project,
+    composer: &Composer<'_>,
+) -> Result<()> {
     let row = |place: &str, file: String, certificate: &imgbuild_pki::Certificate| {
         let validity = certificate.validity();
         messages::pki::Certificate {
@@ -131,8 +135,8 @@ fn show(terminal: &Terminal, project: &Project, composer: &Composer<'_>) -> Resu
         })
         .collect();
     let head = ["of", "file", "subject", "valid until", "left"];
-    terminal.result(&table(&head, &lines));
-    terminal.message(&Message::Pki(rows));
+    terminal.print_result(&render_table(&head, &lines));
+    terminal.print_json(&Message::Pki(rows));
     Ok(())
 }
 
@@ -168,7 +172,7 @@ fn describe_access(recipe: &Recipe, wanted: &ClientRequest<'_>) -> (String, Vec<
     }
 }
 
-fn client(
+fn issue_client(
     terminal: &Terminal,
     project: &Project,
     composer: &Composer<'_>,
@@ -209,7 +213,7 @@ fn client(
     }
     let [ca, cert, key] = files.map(|(file, _)| out.join(file));
     let (power, roles) = describe_access(&project.recipe, wanted);
-    terminal.result(&format!(
+    terminal.print_result(&format!(
         "{} is valid until {}, and {power}\n  --cacert={} --cert={} --key={}",
         issued.certificate.subject(),
         date(until),
@@ -217,7 +221,7 @@ fn client(
         cert.display(),
         key.display()
     ));
-    terminal.message(&Message::PkiClient(messages::pki::Client {
+    terminal.print_json(&Message::PkiClient(messages::pki::Client {
         subject: issued.certificate.subject().to_owned(),
         roles,
         until: until.seconds(),

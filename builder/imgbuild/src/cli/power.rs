@@ -1,7 +1,7 @@
 //! `imgbuild reboot` and `imgbuild shutdown`.
 
 use super::args::{GlobalArgs, PowerArgs, ShutdownArgs};
-use super::request::request;
+use super::request::build_request;
 use crate::failure::{PrintError, Result};
 use crate::messages::{Message, deploy::PoweredNodes};
 use crate::terminal::Terminal;
@@ -15,8 +15,8 @@ pub(crate) fn reboot(terminal: &Terminal, global: &GlobalArgs, args: &PowerArgs)
     let which = args.node.as_deref().unwrap_or("all nodes, one at a time");
     confirm_action(terminal, &request, args, &format!("reboot {which}"))?;
     let nodes = reboot::run(&request, &args.options())?;
-    terminal.summary(&format!("rebooted {}", nodes.join(", ")));
-    terminal.message(&Message::Reboot(PoweredNodes { nodes }));
+    terminal.print_summary(&format!("rebooted {}", nodes.join(", ")));
+    terminal.print_json(&Message::Reboot(PoweredNodes { nodes }));
     Ok(())
 }
 
@@ -38,8 +38,8 @@ pub(crate) fn shutdown(
         confirm_name(terminal, &request, args)?;
         shutdown::cluster(&request)?
     };
-    terminal.summary(&format!("shut down {}", nodes.join(", ")));
-    terminal.message(&Message::Shutdown(PoweredNodes { nodes }));
+    terminal.print_summary(&format!("shut down {}", nodes.join(", ")));
+    terminal.print_json(&Message::Shutdown(PoweredNodes { nodes }));
     Ok(())
 }
 
@@ -48,8 +48,8 @@ fn select_nodes(
     global: &GlobalArgs,
     args: &PowerArgs,
 ) -> Result<BuildRequest> {
-    let build = args.nodes.build(args.node.iter().cloned().collect());
-    request(
+    let build = args.nodes.build_args(args.node.iter().cloned().collect());
+    build_request(
         terminal,
         global,
         &args.nodes.name,
@@ -67,7 +67,7 @@ fn confirm_action(
         data_loss::warn_about_request(request)?;
     }
     let question = format!("This will {action}. Continue? [y/N] ");
-    if args.yes || matches!(&*ask(terminal, &question)?.to_lowercase(), "y" | "yes") {
+    if args.yes || matches!(&*prompt(terminal, &question)?.to_lowercase(), "y" | "yes") {
         return Ok(());
     }
     let error = Failure::Usage.error(format!("this would {action}"));
@@ -86,7 +86,7 @@ fn confirm_name(terminal: &Terminal, request: &BuildRequest, args: &ShutdownArgs
     let question =
         format!("This powers off all nodes. To continue, type the cluster's name ({name}): ");
     let answer = args.confirm.clone();
-    if answer.map_or_else(|| ask(terminal, &question), Ok)? == name {
+    if answer.map_or_else(|| prompt(terminal, &question), Ok)? == name {
         return Ok(());
     }
     let error = Failure::Usage.error(format!("this would power off all nodes of {name}"));
@@ -94,7 +94,7 @@ fn confirm_name(terminal: &Terminal, request: &BuildRequest, args: &ShutdownArgs
 }
 
 /// The answer is empty without a terminal.
-fn ask(terminal: &Terminal, question: &str) -> Result<String> {
+fn prompt(terminal: &Terminal, question: &str) -> Result<String> {
     if !terminal.can_ask() {
         return Ok(String::new());
     }

@@ -5,7 +5,7 @@ use super::manual;
 use crate::failure::{PrintError, Result};
 use crate::messages::program::Reference;
 use crate::messages::{self, Message};
-use crate::terminal::{Terminal, table};
+use crate::terminal::{Terminal, render_table};
 use imgbuild_recipe::RecipeOrigin;
 use std::path::Path;
 
@@ -27,16 +27,16 @@ pub(crate) fn recipes(terminal: &Terminal) -> Result<()> {
         .iter()
         .map(|one| vec![one.name.clone(), one.origin.clone(), one.about.clone()])
         .collect();
-    terminal.result(&table(&["recipe", "from", "what it is"], &rows));
-    terminal.message(&Message::Recipes(listed));
+    terminal.print_result(&render_table(&["recipe", "from", "what it is"], &rows));
+    terminal.print_json(&Message::Recipes(listed));
     Ok(())
 }
 
 /// Runs `imgbuild completions`.
 pub(crate) fn completions(terminal: &Terminal, shell: clap_complete::Shell) -> Result<()> {
     let script = complete::script(shell).map_err(PrintError::Script)?;
-    terminal.result(&script);
-    terminal.message(&Message::Completions(messages::program::Completions {
+    terminal.print_result(&script);
+    terminal.print_json(&Message::Completions(messages::program::Completions {
         shell: shell.to_string(),
         script,
     }));
@@ -47,7 +47,7 @@ pub(crate) fn completions(terminal: &Terminal, shell: clap_complete::Shell) -> R
 pub(crate) fn man(terminal: &Terminal, dir: &Path) -> Result<()> {
     fs_err::create_dir_all(dir)?;
     let pages = manual::write(dir)?;
-    terminal.message(&Message::Man(messages::program::Man { pages }));
+    terminal.print_json(&Message::Man(messages::program::Man { pages }));
     Ok(())
 }
 
@@ -59,16 +59,16 @@ pub(crate) fn reference(terminal: &Terminal, topic: Topic, schema: bool) -> Resu
             Topic::Recipe => imgbuild_recipe::schema(),
             Topic::Output => messages::schema(),
         };
-        terminal.result(&serde_json::to_string_pretty(&schema).map_err(PrintError::Json)?);
+        terminal.print_result(&serde_json::to_string_pretty(&schema).map_err(PrintError::Json)?);
         message.schema = Some(schema);
     } else {
         let text = match topic {
             Topic::Recipe => imgbuild_recipe::reference(),
             Topic::Output => messages::reference(),
         };
-        terminal.result(&text);
+        terminal.print_result(&text);
         message.markdown = Some(text);
     }
-    terminal.message(&Message::Reference(message));
+    terminal.print_json(&Message::Reference(message));
     Ok(())
 }

@@ -3,7 +3,8 @@
 
 use super::args::InitArgs;
 use super::init_draft::{
-    flagged_wifi, machine_kind, passphrase_file, placeholder, renumber, source, usual_arch,
+    default_arch, draft_from_flags, etcd_source, parse_machine_kind, passphrase_file,
+    renumber_nodes, wifi_from_flags,
 };
 use super::ssh_keys;
 use crate::failure::{PrintError, Result};
@@ -59,7 +60,7 @@ impl<'a> Interview<'a> {
             .iter()
             .map(|file| ssh_keys::read(file))
             .collect::<Result<_>>()?;
-        let mut draft = placeholder(args)?;
+        let mut draft = draft_from_flags(args)?;
         draft.ssh_keys = ssh_keys.concat();
         Ok(Self {
             terminal,
@@ -71,21 +72,21 @@ impl<'a> Interview<'a> {
     }
 
     /// Prompts for the remaining values and returns the draft.
-    pub(super) fn draft(mut self) -> Result<RecipeDraft> {
+    pub(super) fn complete_draft(mut self) -> Result<RecipeDraft> {
         let args = self.args;
-        self.number(args.nodes.unwrap_or(1))?;
-        self.draft.wifi = flagged_wifi(args, &self.draft)?;
+        self.generate_nodes(args.nodes.unwrap_or(1))?;
+        self.draft.wifi = wifi_from_flags(args, &self.draft)?;
         if self.prompting == Prompting::Ask {
             // Report conflicting flags now, so that they are not blamed on an answer.
             imgbuild_recipe::load(&self.draft.render(), "the new recipe")?;
         }
-        self.name()?;
-        self.machine()?;
-        self.network()?;
-        self.name_servers()?;
-        self.nodes()?;
-        self.wifi()?;
-        self.ssh_keys()?;
+        self.ask_name()?;
+        self.ask_machine()?;
+        self.ask_network()?;
+        self.ask_name_servers()?;
+        self.ask_nodes()?;
+        self.ask_wifi()?;
+        self.ask_ssh_keys()?;
         if !self.missing.is_empty() {
             let error = Failure::Usage.error(format!(
                 "not a terminal, and required options are missing: {}",
@@ -103,13 +104,13 @@ impl<'a> Interview<'a> {
         Ok(self.draft)
     }
 
-    fn name(&mut self) -> Result<()> {
+    fn ask_name(&mut self) -> Result<()> {
         let args = self.args;
         if args.name.is_some() {
             return Ok(());
         }
         let free = |name: &str| {
-            let file = usual_file(name);
+            let file = default_file(name);
             let taken = args.out.is_none() && !args.force && file.exists();
             if taken {
                 Err(format!("{} already exists", file.display()))
@@ -118,53 +119,53 @@ impl<'a> Interview<'a> {
             }
         };
         let take: ApplyAnswer<'_> = &|draft, answer| {
-            draft.name = answer.parse().map_err(text)?;
+            draft.name = answer.parse().map_err(error_text)?;
             free(answer)
         };
-        self.settle("--name", "Cluster name", None, take)
+        self.resolve_required("--name", "Cluster name", None, take)
     }
 
-    fn machine(&mut self) -> Result<()> {
+    fn ask_machine(&mut self) -> Result<()> {
         let args = self.args;
         if args.board.is_none() && args.hardware.is_none() {
             let take: ApplyAnswer<'_> = &|draft, answer| {
-                (draft.board, draft.hardware) = machine_kind(answer)?;
-                draft.arch = args.arch.unwrap_or_else(|| usual_arch(draft.board));
-                draft.source = source(args, draft.arch);
+                (draft.board, draft.hardware) = parse_machine_kind(answer)?;
+                draft.arch = args.arch.unwrap_or_else(|| default_arch(draft.board));
+                draft.source = etcd_source(args, draft.arch);
                 Ok(())
             };
             let default = Some(Board::Vm.to_string());
             let question = "Machines: vm, physical (PCs and servers) or raspberry-pi";
-            self.settle("--board", question, default, take)?;
+            self.resolve_required("--board", question, default, take)?;
         }
         let archs = self.draft.board.archs();
         if args.arch.is_none() && self.prompting == Prompting::Ask && archs.len() > 1 {
             let words: Vec<&str> = archs.iter().map(|arch| arch.debian()).collect();
             let question = format!("Architecture: {}", words.join(" or "));
             let take: ApplyAnswer<'_> = &|draft, answer| {
-                draft.arch = answer.parse().map_err(text)?;
-                draft.source = source(args, draft.arch);
+                draft.arch = answer.parse().map_err(error_text)?;
+                draft.source = etcd_source(args, draft.arch);
                 Ok(())
             };
             let default = Some(self.draft.arch.to_string());
-            self.settle("--arch", &question, default, take)?;
+            self.resolve_required("--arch", &question, default, take)?;
         }
         Ok(())
     }
 
-    fn network(&mut self) -> Result<()> {
+    fn ask_network(&mut self) -> Result<()> {
         let args = self.args;
         let move_nodes = |draft: &mut RecipeDraft| match args.node[..] {
-            [] => renumber(draft, args.nodes.unwrap_or(1)),
+            [] => renumber_nodes(draft, args.nodes.unwrap_or(1)),
             _ => Ok(()),
         };
         if args.subnet.is_none() && self.draft.subnet.is_some() {
             let question = "Subnet, such as 192.168.1.0/24, or none if each node has its own";
-            self.settle("--subnet", question, None, &|draft, answer| {
+            self.resolve_required("--subnet", question, None, &|draft, answer| {
                 draft.subnet = (answer != NONE)
                     .then(|| parse_subnet(answer))
                     .transpose()
-                    .map_err(text)?;
+                    .map_err(error_text)?;
                 move_nodes(draft)
             })?;
         }
@@ -177,7 +178,7 @@ impl<'a> Interview<'a> {
             let mut guessed = self.draft.clone();
             guessed.gateway = first;
             // The nodes may need that address themselves.
-            let is_possible = move_nodes(&mut guessed).is_ok() && fits(&guessed).is_ok();
+            let is_possible = move_nodes(&mut guessed).is_ok() && validate_draft(&guessed).is_ok();
             if let Some(first) = first.filter(|_| is_possible && args.subnet.is_some()) {
                 self.draft = guessed;
                 self.terminal.events().note(format!(
@@ -187,21 +188,21 @@ impl<'a> Interview<'a> {
             return Ok(());
         }
         let default = first.map_or_else(|| NONE.to_owned(), |first| first.to_string());
-        self.ask(
+        self.ask_until_valid(
             "Gateway address, or none",
             Some(&default),
             &|draft, answer| {
                 draft.gateway = (answer != NONE)
                     .then(|| parse_address(answer))
                     .transpose()
-                    .map_err(text)?;
+                    .map_err(error_text)?;
                 move_nodes(draft)
             },
         )
     }
 
     /// Determines the name servers. The default is the gateway, since most routers also serve DNS.
-    fn name_servers(&mut self) -> Result<()> {
+    fn ask_name_servers(&mut self) -> Result<()> {
         if !self.args.dns.is_empty() {
             return Ok(());
         }
@@ -216,25 +217,25 @@ impl<'a> Interview<'a> {
             draft.dns = match answer {
                 NONE => Vec::new(),
                 _ => all
-                    .map(|one| parse_address(one).map_err(text))
+                    .map(|one| parse_address(one).map_err(error_text))
                     .collect::<Result<_, _>>()?,
             };
             Ok(())
         };
-        self.ask("Name servers", Some(&default), take)
+        self.ask_until_valid("Name servers", Some(&default), take)
     }
 
-    fn nodes(&mut self) -> Result<()> {
+    fn ask_nodes(&mut self) -> Result<()> {
         if !self.args.node.is_empty() {
             return Ok(());
         }
         if self.args.nodes.is_none() {
             let take: ApplyAnswer<'_> = &|draft, answer| {
                 let count = answer.parse().ok().filter(|count| (1..=99).contains(count));
-                renumber(draft, count.ok_or("expected a number from 1 to 99")?)
+                renumber_nodes(draft, count.ok_or("expected a number from 1 to 99")?)
             };
             let default = Some(default_nodes(self.args).to_string());
-            self.settle("--nodes or --node", "Number of nodes", default, take)?;
+            self.resolve_required("--nodes or --node", "Number of nodes", default, take)?;
         }
         if self.prompting != Prompting::Ask {
             return Ok(());
@@ -243,10 +244,10 @@ impl<'a> Interview<'a> {
             Some(nodes.iter().map(of).collect::<Vec<_>>().join(" "))
         };
         let names = known(&|node| node.name.to_string(), &self.draft.nodes);
-        self.settle("--node", "Node names", names, &|draft, answer| {
-            let names = words(answer, draft.nodes.len(), "name")?;
+        self.resolve_required("--node", "Node names", names, &|draft, answer| {
+            let names = split_answer(answer, draft.nodes.len(), "name")?;
             for (node, name) in draft.nodes.iter_mut().zip(names) {
-                node.name = name.parse::<NodeName>().map_err(text)?;
+                node.name = name.parse::<NodeName>().map_err(error_text)?;
             }
             Ok(())
         })?;
@@ -260,20 +261,20 @@ impl<'a> Interview<'a> {
                 None,
             ),
         };
-        self.settle("--node", question, addresses, &|draft, answer| {
-            let addresses = words(answer, draft.nodes.len(), "address")?;
+        self.resolve_required("--node", question, addresses, &|draft, answer| {
+            let addresses = split_answer(answer, draft.nodes.len(), "address")?;
             for (node, given) in draft.nodes.iter_mut().zip(addresses) {
-                *node = DraftNode::with_address(node.name.clone(), given).map_err(text)?;
+                *node = DraftNode::with_address(node.name.clone(), given).map_err(error_text)?;
             }
             Ok(())
         })
     }
 
-    fn wifi(&mut self) -> Result<()> {
+    fn ask_wifi(&mut self) -> Result<()> {
         let args = self.args;
         if args.wifi.is_some() {
             // The file is named after the cluster, so it can be determined only now.
-            self.draft.wifi = flagged_wifi(args, &self.draft)?;
+            self.draft.wifi = wifi_from_flags(args, &self.draft)?;
             return Ok(());
         }
         if self.draft.board != Board::RaspberryPi || self.prompting != Prompting::Ask {
@@ -282,7 +283,7 @@ impl<'a> Interview<'a> {
         let question = "Wi-Fi network (SSID)";
         let mut ssid: Option<Ssid> = None;
         loop {
-            let answer = self.answer(&format!("{question} [none: wired]: "))?;
+            let answer = self.read_answer(&format!("{question} [none: wired]: "))?;
             if answer.is_empty() {
                 break;
             }
@@ -291,7 +292,7 @@ impl<'a> Interview<'a> {
                     ssid = Some(found);
                     break;
                 }
-                Err(why) => self.terminal.report(&text(why)),
+                Err(why) => self.terminal.print_rejection(&error_text(why)),
             }
         }
         let Some(ssid) = ssid else {
@@ -301,15 +302,15 @@ impl<'a> Interview<'a> {
         let take: ApplyAnswer<'_> = &|draft, answer| {
             draft.wifi = Some(DraftWifi {
                 ssid: ssid.clone(),
-                country: answer.to_ascii_uppercase().parse().map_err(text)?,
-                passphrase_file: passphrase_file(args, draft).map_err(text)?,
+                country: answer.to_ascii_uppercase().parse().map_err(error_text)?,
+                passphrase_file: passphrase_file(args, draft).map_err(error_text)?,
             });
             Ok(())
         };
-        self.settle("--wifi-country", question, None, take)
+        self.resolve_required("--wifi-country", question, None, take)
     }
 
-    fn ssh_keys(&mut self) -> Result<()> {
+    fn ask_ssh_keys(&mut self) -> Result<()> {
         if !self.args.ssh_key.is_empty() {
             return Ok(());
         }
@@ -321,9 +322,9 @@ impl<'a> Interview<'a> {
     }
 
     /// Generates `count` nodes, unless flags list them.
-    fn number(&mut self, count: u16) -> Result<()> {
+    fn generate_nodes(&mut self, count: u16) -> Result<()> {
         if self.args.node.is_empty()
-            && renumber(&mut self.draft, count).is_err()
+            && renumber_nodes(&mut self.draft, count).is_err()
             && let Some(subnet) = self.draft.subnet
         {
             let error = Failure::Recipe.error(format!("{subnet} is too small for {count} nodes"));
@@ -333,7 +334,7 @@ impl<'a> Interview<'a> {
     }
 
     /// Determines a required value. If it is missing, records its flag.
-    fn settle(
+    fn resolve_required(
         &mut self,
         flag: &'static str,
         question: &str,
@@ -341,11 +342,11 @@ impl<'a> Interview<'a> {
         take: ApplyAnswer<'_>,
     ) -> Result<()> {
         match (self.prompting, default) {
-            (Prompting::Ask, default) => self.ask(question, default.as_deref(), take),
+            (Prompting::Ask, default) => self.ask_until_valid(question, default.as_deref(), take),
             (Prompting::Defaults, Some(default)) => {
                 let taken = take(&mut self.draft, &default);
                 // Only the default node count can conflict with the other settings.
-                taken.or_else(|_| self.number(default_nodes(self.args)))
+                taken.or_else(|_| self.generate_nodes(default_nodes(self.args)))
             }
             (Prompting::Defaults | Prompting::FlagsOnly, _) => {
                 self.missing.push(flag);
@@ -357,19 +358,24 @@ impl<'a> Interview<'a> {
     /// Prompts for an optional value. An empty answer skips it.
     fn ask_optional(&mut self, question: &str, take: ApplyAnswer<'_>) -> Result<()> {
         match self.prompting {
-            Prompting::Ask => self.ask(&format!("{question} [none]"), Some(""), take),
+            Prompting::Ask => self.ask_until_valid(&format!("{question} [none]"), Some(""), take),
             Prompting::Defaults | Prompting::FlagsOnly => Ok(()),
         }
     }
 
     /// Prompts until the answer is valid. A default of "" makes the value optional.
-    fn ask(&mut self, question: &str, default: Option<&str>, take: ApplyAnswer<'_>) -> Result<()> {
+    fn ask_until_valid(
+        &mut self,
+        question: &str,
+        default: Option<&str>,
+        take: ApplyAnswer<'_>,
+    ) -> Result<()> {
         let question = match default {
             Some("") | None => format!("{question}: "),
             Some(default) => format!("{question} [{default}]: "),
         };
         loop {
-            let answer = self.answer(&question)?;
+            let answer = self.read_answer(&question)?;
             let answer = match (answer.as_str(), default) {
                 ("", Some("")) => return Ok(()),
                 ("", Some(default)) => default,
@@ -377,33 +383,33 @@ impl<'a> Interview<'a> {
                 (answer, _) => answer,
             };
             let mut with = self.draft.clone();
-            match take(&mut with, answer).and_then(|()| fits(&with)) {
+            match take(&mut with, answer).and_then(|()| validate_draft(&with)) {
                 Ok(()) => {
                     self.draft = with;
                     return Ok(());
                 }
-                Err(why) => self.terminal.report(&format!("  {why}")),
+                Err(why) => self.terminal.print_rejection(&format!("  {why}")),
             }
         }
     }
 
-    fn answer(&self, question: &str) -> Result<String> {
+    fn read_answer(&self, question: &str) -> Result<String> {
         let answer = self.terminal.ask(question).map_err(PrintError::Ask)?;
-        answer.ok_or_else(answers_ended)
+        answer.ok_or_else(end_of_input_error)
     }
 }
 
-fn answers_ended() -> AnyError {
+fn end_of_input_error() -> AnyError {
     Failure::Other.error("the input ended before all questions were answered")
 }
 
 /// Returns the default path of the recipe.
-pub(super) fn usual_file(name: &str) -> PathBuf {
+pub(super) fn default_file(name: &str) -> PathBuf {
     Path::new("recipes").join(format!("{name}.toml"))
 }
 
 /// Validates a draft with the recipe loader.
-fn fits(draft: &RecipeDraft) -> Result<(), String> {
+fn validate_draft(draft: &RecipeDraft) -> Result<(), String> {
     let errors = match imgbuild_recipe::load(&draft.render(), "the new recipe") {
         Ok(_) => return Ok(()),
         Err(errors) => errors,
@@ -416,7 +422,7 @@ fn fits(draft: &RecipeDraft) -> Result<(), String> {
 }
 
 /// Splits an answer into exactly `count` words, one for each node.
-fn words<'a>(answer: &'a str, count: usize, what: &str) -> Result<Vec<&'a str>, String> {
+fn split_answer<'a>(answer: &'a str, count: usize, what: &str) -> Result<Vec<&'a str>, String> {
     let words: Vec<&str> = answer
         .split([' ', ','])
         .filter(|word| !word.is_empty())
@@ -430,6 +436,6 @@ fn words<'a>(answer: &'a str, count: usize, what: &str) -> Result<Vec<&'a str>, 
     }
 }
 
-fn text(why: impl ToString) -> String {
+fn error_text(why: impl ToString) -> String {
     why.to_string()
 }

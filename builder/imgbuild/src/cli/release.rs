@@ -6,7 +6,7 @@ use super::signing::{public_key, signing_key};
 use crate::failure::Result;
 use crate::invocation::CliInvocation;
 use crate::messages::{self, Message};
-use crate::terminal::{Terminal, table};
+use crate::terminal::{Terminal, render_table};
 use imgbuild_base::{ByteSize, Untrusted, counted, quoted};
 use imgbuild_engine::project::request::{self, BuildOptions};
 use imgbuild_engine::project::{Project, boot_keys};
@@ -28,7 +28,7 @@ pub(crate) fn release(terminal: &Terminal, global: &GlobalArgs, args: &ReleaseAr
         events.warn(warning);
     }
     let out = args.out.clone().unwrap_or_else(|| project.release_path());
-    let resources = cache::resources(terminal, global)?;
+    let resources = cache::resource_options(terminal, global)?;
     let boot_keys = args
         .boot_key
         .as_ref()
@@ -57,12 +57,12 @@ pub(crate) fn release(terminal: &Terminal, global: &GlobalArgs, args: &ReleaseAr
         names: args.name_template.clone(),
         key,
     })?;
-    terminal.message(&Message::Release(released_message(&released)));
-    terminal.summary(&released_text(&released, terminal.invocation()));
+    terminal.print_json(&Message::Release(release_message(&released)));
+    terminal.print_summary(&format_release(&released, terminal.invocation()));
     Ok(())
 }
 
-fn released_message(released: &ReleaseOutput) -> messages::release::Release {
+fn release_message(released: &ReleaseOutput) -> messages::release::Release {
     let files = released.files.iter().map(|file| messages::release::File {
         path: file.path.to_string(),
         size: file.size,
@@ -76,7 +76,7 @@ fn released_message(released: &ReleaseOutput) -> messages::release::Release {
     }
 }
 
-fn released_text(released: &ReleaseOutput, invocation: &CliInvocation) -> String {
+fn format_release(released: &ReleaseOutput, invocation: &CliInvocation) -> String {
     let rows: Vec<Vec<String>> = released
         .files
         .iter()
@@ -103,10 +103,10 @@ fn released_text(released: &ReleaseOutput, invocation: &CliInvocation) -> String
         Some((_, line)) => format!("verify {path} --key {line}"),
         None => format!("verify {path}"),
     };
-    let check = invocation.command(&check);
+    let check = invocation.follow_up_command(&check);
     format!(
         "\n{}\n\n{path}: {total}\n{signed}\n{secret}next: {check}",
-        table(&["file", "size"], &rows)
+        render_table(&["file", "size"], &rows)
     )
 }
 
@@ -117,15 +117,15 @@ pub(crate) fn verify(terminal: &Terminal, global: &GlobalArgs, args: &VerifyArgs
         place: &args.place,
         key,
         rebuild: args.rebuild,
-        resources: &global.resources()?,
+        resources: &global.resource_options()?,
         events: terminal.events(),
     })?;
-    terminal.message(&Message::Verify(verified_message(&verified)));
-    terminal.summary(&verified_text(&verified));
+    terminal.print_json(&Message::Verify(verify_message(&verified)));
+    terminal.print_summary(&format_verification(&verified));
     Ok(())
 }
 
-fn verified_message(verified: &VerifiedRelease) -> messages::release::VerifiedReleaseReport {
+fn verify_message(verified: &VerifiedRelease) -> messages::release::VerifiedReleaseReport {
     messages::release::VerifiedReleaseReport {
         name: verified.name.clone(),
         files: verified.files,
@@ -135,7 +135,7 @@ fn verified_message(verified: &VerifiedRelease) -> messages::release::VerifiedRe
     }
 }
 
-fn verified_text(verified: &VerifiedRelease) -> String {
+fn format_verification(verified: &VerifiedRelease) -> String {
     let signature = match &verified.signed_by {
         Some(id) => format!("signed by the key {id}"),
         None => "the signature was not checked: no key was given".to_owned(),

@@ -5,7 +5,7 @@ use super::args::GlobalArgs;
 use crate::failure::Result;
 use crate::messages::Message;
 use crate::messages::release::{BuiltOtherwise, Program, Reproduce};
-use crate::terminal::{Terminal, table};
+use crate::terminal::{Terminal, render_table};
 use imgbuild_base::{Arch, Failure};
 use imgbuild_engine::checks::reproduce::{self, ReproductionReport};
 use imgbuild_engine::project::Project;
@@ -19,7 +19,7 @@ pub(crate) fn reproduce(terminal: &Terminal, global: &GlobalArgs, name: &str) ->
     let events = terminal.events();
     let project = Project::find(name)?;
     let lock = project.matching_lock()?;
-    let resources = Resources::new(&global.resources()?, &project.recipe, None, &events)?;
+    let resources = Resources::new(&global.resource_options()?, &project.recipe, None, &events)?;
     // Upstream has no release for armhf.
     let released = project
         .recipe
@@ -29,8 +29,8 @@ pub(crate) fn reproduce(terminal: &Terminal, global: &GlobalArgs, name: &str) ->
     let arch = released.unwrap_or(Arch::Armhf);
     let done = reproduce::reproduce(&lock, arch, &resources, &events)
         .map_err(|error| error.while_doing("comparing with upstream's release"))?;
-    terminal.message(&Message::Reproduce(message(&done)));
-    terminal.result(&text(&done));
+    terminal.print_json(&Message::Reproduce(to_message(&done)));
+    terminal.print_result(&format_report(&done));
     if done.is_identical() {
         return Ok(());
     }
@@ -48,25 +48,25 @@ pub(crate) fn reproduce(terminal: &Terminal, global: &GlobalArgs, name: &str) ->
     Err(error.hint("the differences are listed above; --json has all of them"))
 }
 
-fn message(done: &ReproductionReport) -> Reproduce {
+fn to_message(done: &ReproductionReport) -> Reproduce {
     Reproduce {
         version: done.version.to_string(),
         archive: done.archive.0.clone(),
         sha256: done.archive.1.to_string(),
         go: done.upstream.go.to_string(),
-        commit: commit(done).map(str::to_owned),
+        commit: upstream_commit(done).map(str::to_owned),
         flags: done.upstream.flags(),
         identical: done.is_identical(),
         limits: done.upstream.limitations(),
-        programs: done.programs.iter().map(program).collect(),
+        programs: done.programs.iter().map(program_message).collect(),
     }
 }
 
-fn commit(done: &ReproductionReport) -> Option<&str> {
+fn upstream_commit(done: &ReproductionReport) -> Option<&str> {
     done.upstream.commit.as_ref().map(Commit::revision)
 }
 
-fn text(done: &ReproductionReport) -> String {
+fn format_report(done: &ReproductionReport) -> String {
     let rows: Vec<Vec<String>> = done
         .programs
         .iter()
@@ -86,21 +86,21 @@ fn text(done: &ReproductionReport) -> String {
             vec![name, outcome.to_owned(), one.upstream.to_string(), first]
         })
         .collect();
-    let (go, commit) = (done.upstream.go, commit(done).unwrap_or("unknown"));
+    let (go, commit) = (done.upstream.go, upstream_commit(done).unwrap_or("unknown"));
     let mut text = format!(
         "{}: Go {go}, commit {commit}\n  go build {}\n\n{}",
         done.archive.0,
         done.upstream.flags().join(" "),
-        table(&["program", "", "upstream's sha256", ""], &rows)
+        render_table(&["program", "", "upstream's sha256", ""], &rows)
     );
     for one in &done.programs {
-        text.push_str(&differences(one));
+        text.push_str(&describe_differences(one));
     }
     text
 }
 
 /// Describes the known differences for one binary, one per line.
-fn differences(one: &BinaryComparison) -> String {
+fn describe_differences(one: &BinaryComparison) -> String {
     let Some(place) = &one.place else {
         return String::new();
     };
@@ -121,7 +121,7 @@ fn differences(one: &BinaryComparison) -> String {
     lines
 }
 
-fn program(one: &BinaryComparison) -> Program {
+fn program_message(one: &BinaryComparison) -> Program {
     let place = one.place.clone();
     Program {
         name: one.name.to_owned(),

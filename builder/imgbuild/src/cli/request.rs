@@ -10,7 +10,7 @@ use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_engine::resources::ResourceOptions;
 
 /// Finds a recipe and prints its warnings.
-pub(super) fn project(terminal: &Terminal, name: &str) -> Result<Project> {
+pub(super) fn load_project(terminal: &Terminal, name: &str) -> Result<Project> {
     let project = Project::find(name)?;
     for warning in project.recipe.warning_messages() {
         terminal.events().warn(warning);
@@ -19,15 +19,15 @@ pub(super) fn project(terminal: &Terminal, name: &str) -> Result<Project> {
 }
 
 /// Creates the build request for a recipe and prints its warnings.
-pub(super) fn request(
+pub(super) fn build_request(
     terminal: &Terminal,
     global: &GlobalArgs,
     name: &str,
     args: &BuildArgs,
 ) -> Result<BuildRequest> {
     BuildRequest::new(
-        project(terminal, name)?,
-        &cache::resources(terminal, global)?,
+        load_project(terminal, name)?,
+        &cache::resource_options(terminal, global)?,
         &args.options(),
         terminal.events(),
     )
@@ -35,7 +35,7 @@ pub(super) fn request(
 
 /// Returns a request for each cluster's shared parts. These exclude node-specific parts and need no
 /// secret.
-pub(super) fn shared<'a>(
+pub(super) fn shared_requests<'a>(
     terminal: &'a Terminal,
     resources: &'a ResourceOptions,
     fleet: &'a Fleet,

@@ -25,9 +25,9 @@ use zeroize::Zeroizing;
 pub(crate) fn secret(terminal: &Terminal, command: &SecretCommand) -> Result<()> {
     match command {
         SecretCommand::Fingerprint { name, opening } => {
-            let (file, secret) = read(terminal, name, opening)?;
-            terminal.result(&secret.fingerprint().to_string());
-            report(terminal, file.path(), &secret, file.is_encrypted()?);
+            let (file, secret) = read_secret(terminal, name, opening)?;
+            terminal.print_result(&secret.fingerprint().to_string());
+            report_secret(terminal, file.path(), &secret, file.is_encrypted()?);
             Ok(())
         }
         SecretCommand::Pin { name, secret } => {
@@ -40,10 +40,10 @@ pub(crate) fn secret(terminal: &Terminal, command: &SecretCommand) -> Result<()>
             lock.secret = Some(secret.fingerprint().to_string());
             put_text(&path, &lock.to_text()?)?;
             let shown = path.display();
-            terminal.result(&format!(
+            terminal.print_result(&format!(
                 "{shown} now records the secret's fingerprint: commit it"
             ));
-            report(terminal, file.path(), &secret, file.is_encrypted()?);
+            report_secret(terminal, file.path(), &secret, file.is_encrypted()?);
             Ok(())
         }
         SecretCommand::Encrypt {
@@ -53,8 +53,8 @@ pub(crate) fn secret(terminal: &Terminal, command: &SecretCommand) -> Result<()>
             out,
             opening,
         } => {
-            let (file, secret) = read(terminal, name, opening)?;
-            let (recipients, found) = recipients(recipient, *passphrase)?;
+            let (file, secret) = read_secret(terminal, name, opening)?;
+            let (recipients, found) = read_recipients(recipient, *passphrase)?;
             let sealed = secret.to_text().seal(&recipients).map_err(|error| {
                 Failure::Other.error(format!("encrypting the secret: {}", with_causes(&error)))
             })?;
@@ -71,12 +71,12 @@ pub(crate) fn secret(terminal: &Terminal, command: &SecretCommand) -> Result<()>
                 }
             }
             let path = out.as_deref().unwrap_or(file.path());
-            terminal.result(&format!("{} is encrypted", path.display()));
-            report(terminal, path, &secret, true);
+            terminal.print_result(&format!("{} is encrypted", path.display()));
+            report_secret(terminal, path, &secret, true);
             Ok(())
         }
         SecretCommand::Decrypt { name, out, opening } => {
-            let (file, secret) = read(terminal, name, opening)?;
+            let (file, secret) = read_secret(terminal, name, opening)?;
             let path = out.as_deref().unwrap_or(file.path());
             let text = secret.to_text();
             match out {
@@ -86,11 +86,11 @@ pub(crate) fn secret(terminal: &Terminal, command: &SecretCommand) -> Result<()>
                 }
             }
             keep_out_of_git(PrivateFile::File(path), &terminal.events());
-            terminal.result(&format!("{} is not encrypted", path.display()));
-            report(terminal, path, &secret, false);
+            terminal.print_result(&format!("{} is not encrypted", path.display()));
+            report_secret(terminal, path, &secret, false);
             Ok(())
         }
-        SecretCommand::Show(args) => show(terminal, args),
+        SecretCommand::Show(args) => show_secret(terminal, args),
         SecretCommand::StateKey {
             name,
             node,
@@ -99,8 +99,8 @@ pub(crate) fn secret(terminal: &Terminal, command: &SecretCommand) -> Result<()>
         } => {
             let project = Project::find(name)?;
             let node = encrypted_node(&project, node)?;
-            let key = state_key(&secret_of(terminal, &project, secret)?, node);
-            hand_out(
+            let key = state_key(&read_project_secret(terminal, &project, secret)?, node);
+            output_key(
                 terminal,
                 key.expose(),
                 key.expose().as_bytes(),
@@ -109,8 +109,9 @@ pub(crate) fn secret(terminal: &Terminal, command: &SecretCommand) -> Result<()>
         }
         SecretCommand::BootKey { name, out, secret } => {
             let project = Project::find(name)?;
-            let key = boot_keys::export(&project, &secret_of(terminal, &project, secret)?)?;
-            hand_out(terminal, key.expose(), key.expose().as_bytes(), Some(out))
+            let key =
+                boot_keys::export(&project, &read_project_secret(terminal, &project, secret)?)?;
+            output_key(terminal, key.expose(), key.expose().as_bytes(), Some(out))
         }
         SecretCommand::Split {
             name,
@@ -119,17 +120,17 @@ pub(crate) fn secret(terminal: &Terminal, command: &SecretCommand) -> Result<()>
             out,
             opening,
         } => {
-            let (file, secret) = read(terminal, name, opening)?;
-            let made = secret.split(*threshold, *parts).map_err(wrong_parts)?;
+            let (file, secret) = read_secret(terminal, name, opening)?;
+            let made = secret.split(*threshold, *parts).map_err(parts_error)?;
             let paths = write_parts(terminal, file.path(), out.as_deref(), &made)?;
             for path in &paths {
-                terminal.result(&path.display().to_string());
+                terminal.print_result(&path.display().to_string());
             }
             terminal.events().note(format!(
                 "any {threshold} of them restore the secret (imgbuild secret join); keep them in \
                  different places"
             ));
-            terminal.message(&Message::SecretParts(messages::secret::Parts {
+            terminal.print_json(&Message::SecretParts(messages::secret::Parts {
                 fingerprint: secret.fingerprint().to_string(),
                 needed: *threshold,
                 parts: paths,
@@ -141,25 +142,25 @@ pub(crate) fn secret(terminal: &Terminal, command: &SecretCommand) -> Result<()>
                 .iter()
                 .map(|path| read_part(terminal, path))
                 .collect::<Result<_>>()?;
-            let secret = ClusterSecret::join(&parts).map_err(wrong_parts)?;
+            let secret = ClusterSecret::join(&parts).map_err(parts_error)?;
             write_new(out, secret.to_text().expose().as_bytes())?;
             keep_out_of_git(PrivateFile::File(out), &terminal.events());
-            terminal.result(&format!(
+            terminal.print_result(&format!(
                 "{} is the secret {}",
                 out.display(),
                 secret.fingerprint()
             ));
-            report(terminal, out, &secret, false);
+            report_secret(terminal, out, &secret, false);
             Ok(())
         }
     }
 }
 
 /// Runs `imgbuild secret show`.
-fn show(terminal: &Terminal, args: &ShowSecretArgs) -> Result<()> {
+fn show_secret(terminal: &Terminal, args: &ShowSecretArgs) -> Result<()> {
     let project = Project::find(&args.name)?;
-    let secret = declared(&project, &args.wanted)?;
-    let node = holder(&project, secret, args.node.as_deref())?;
+    let secret = find_declared(&project, &args.wanted)?;
+    let node = find_node(&project, secret, args.node.as_deref())?;
     if args.public && !secret.is_key_pair() {
         let error = Failure::Usage.error(format!("the secret {} is not a key pair", secret.name));
         return Err(error.hint("omit --public"));
@@ -183,12 +184,12 @@ fn show(terminal: &Terminal, args: &ShowSecretArgs) -> Result<()> {
     };
     let out = args.out.as_deref();
     match value.public().filter(|_| args.public) {
-        Some(public) => hand_out(terminal, public, public.as_bytes(), out),
-        None => hand_out(terminal, value.to_text().expose(), value.expose(), out),
+        Some(public) => output_key(terminal, public, public.as_bytes(), out),
+        None => output_key(terminal, value.to_text().expose(), value.expose(), out),
     }
 }
 
-fn declared<'p>(project: &'p Project, name: &str) -> Result<&'p Secret> {
+fn find_declared<'p>(project: &'p Project, name: &str) -> Result<&'p Secret> {
     project.recipe.secret(name).ok_or_else(|| {
         let secrets = project.recipe.secrets.iter();
         let known: Vec<&str> = secrets.map(|secret| secret.name.as_str()).collect();
@@ -202,7 +203,7 @@ fn declared<'p>(project: &'p Project, name: &str) -> Result<&'p Secret> {
 }
 
 /// Looks up the node of `--node`, which a secret needs if each node has its own value.
-fn holder<'p>(
+fn find_node<'p>(
     project: &'p Project,
     secret: &Secret,
     given: Option<&str>,
@@ -241,7 +242,7 @@ fn encrypted_node<'p>(project: &'p Project, name: &str) -> Result<&'p NodeName> 
         })
 }
 
-pub(super) fn secret_of(
+pub(super) fn read_project_secret(
     terminal: &Terminal,
     project: &Project,
     args: &SecretArgs,
@@ -254,16 +255,16 @@ pub(super) fn secret_of(
 }
 
 /// Writes a key's `bytes` to a new file, or prints its `text`.
-fn hand_out(terminal: &Terminal, text: &str, bytes: &[u8], out: Option<&Path>) -> Result<()> {
+fn output_key(terminal: &Terminal, text: &str, bytes: &[u8], out: Option<&Path>) -> Result<()> {
     match out {
         Some(out) => {
             write_new(out, bytes)?;
             keep_out_of_git(PrivateFile::File(out), &terminal.events());
-            terminal.result(&format!("wrote {}", out.display()));
+            terminal.print_result(&format!("wrote {}", out.display()));
         }
-        None => terminal.result(text.strip_suffix('\n').unwrap_or(text)),
+        None => terminal.print_result(text.strip_suffix('\n').unwrap_or(text)),
     }
-    terminal.message(&Message::SecretKey(messages::secret::DerivedKey {
+    terminal.print_json(&Message::SecretKey(messages::secret::DerivedKey {
         path: out.map(Path::to_owned),
         key: out.is_none().then(|| text.to_owned()),
     }));
@@ -271,7 +272,7 @@ fn hand_out(terminal: &Terminal, text: &str, bytes: &[u8], out: Option<&Path>) -
 }
 
 /// Reads the secret of the recipe `name`, or from the file `name`.
-fn read(
+fn read_secret(
     terminal: &Terminal,
     name: &str,
     opening: &IdentityArgs,
@@ -288,8 +289,8 @@ fn read(
     Ok((file, secret))
 }
 
-fn report(terminal: &Terminal, path: &Path, secret: &ClusterSecret, encrypted: bool) {
-    terminal.message(&Message::Secret(messages::secret::Secret {
+fn report_secret(terminal: &Terminal, path: &Path, secret: &ClusterSecret, encrypted: bool) {
+    terminal.print_json(&Message::Secret(messages::secret::Secret {
         path: path.to_owned(),
         fingerprint: secret.fingerprint().to_string(),
         encrypted,
@@ -298,7 +299,7 @@ fn report(terminal: &Terminal, path: &Path, secret: &ClusterSecret, encrypted: b
 
 /// Returns the recipients to encrypt for, and any private keys found next to the public ones, where
 /// ssh-keygen puts them.
-fn recipients(to: &[String], passphrase: bool) -> Result<(Recipients, Vec<PathBuf>)> {
+fn read_recipients(to: &[String], passphrase: bool) -> Result<(Recipients, Vec<PathBuf>)> {
     if passphrase {
         let what = "the encrypted secret";
         let text = ask_passphrase(what)
@@ -329,7 +330,7 @@ pub(super) fn public_keys(to: &[String]) -> Result<(Recipients, Vec<PathBuf>)> {
         } else {
             given.clone()
         };
-        let keys = Recipients::parse(&text).map_err(|error| wrong_key(given, &error))?;
+        let keys = Recipients::parse(&text).map_err(|error| key_error(given, &error))?;
         let beside = file.with_extension("");
         if file.extension().is_some_and(|kind| kind == "pub") && beside.is_file() {
             private.push(beside);
@@ -339,17 +340,17 @@ pub(super) fn public_keys(to: &[String]) -> Result<(Recipients, Vec<PathBuf>)> {
             None => keys,
         });
     }
-    let all = all.ok_or_else(|| wrong_key("", &RecipientError::None))?;
+    let all = all.ok_or_else(|| key_error("", &RecipientError::None))?;
     Ok((all, private))
 }
 
-fn wrong_key(given: &str, error: &RecipientError) -> AnyError {
+fn key_error(given: &str, error: &RecipientError) -> AnyError {
     let text = format!("reading the public key {given:?}: {}", with_causes(error));
     let hint = "pass an age or ssh public key, or a file such as ~/.ssh/id_ed25519.pub";
     Failure::Other.error(text).hint(hint)
 }
 
-fn wrong_parts(error: PartError) -> AnyError {
+fn parts_error(error: PartError) -> AnyError {
     let text = with_causes(&error);
     match error {
         PartError::Numbers { .. } => Failure::Usage.error(text),
@@ -361,7 +362,7 @@ fn wrong_parts(error: PartError) -> AnyError {
     }
 }
 
-fn exists(path: &Path) -> AnyError {
+fn already_exists_error(path: &Path) -> AnyError {
     let error = Failure::Storage.error(format!("{} already exists", path.display()));
     error.hint("rename it, or choose another path with --out")
 }
@@ -389,7 +390,9 @@ fn check_decryptable(path: &Path, sealed: &str, opening: &IdentityArgs) -> Resul
 /// Creates a file that only its owner can read. Fails if it already exists.
 fn write_new(path: &Path, content: &[u8]) -> Result<()> {
     match put_new_file(path, content, 0o600) {
-        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Err(exists(path)),
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
+            Err(already_exists_error(path))
+        }
         done => Ok(done?),
     }
 }
@@ -411,7 +414,7 @@ fn write_parts(
         .map(|at| dir.join(format!("{stem}.part-{at}-of-{count}.secret")))
         .collect();
     if let Some(taken) = names.iter().find(|path| path.exists()) {
-        return Err(exists(taken));
+        return Err(already_exists_error(taken));
     }
     for (path, part) in names.iter().zip(parts) {
         write_new(path, part.to_text().expose().as_bytes())?;

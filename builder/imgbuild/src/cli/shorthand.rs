@@ -18,7 +18,7 @@ pub(super) fn expand_shorthand(
     words: Vec<OsString>,
     dir: &Path,
 ) -> Vec<OsString> {
-    let mut line = Line {
+    let mut line = CommandLine {
         grammar,
         words,
         dir,
@@ -35,7 +35,7 @@ pub(super) fn explain_missing_recipe(
     words: &[OsString],
     dir: &Path,
 ) -> Option<String> {
-    let line = Line {
+    let line = CommandLine {
         grammar,
         words: words.to_vec(),
         dir,
@@ -87,14 +87,14 @@ fn list_own_recipes(dir: &Path) -> Vec<RecipeSource> {
     all
 }
 
-struct Line<'a> {
+struct CommandLine<'a> {
     grammar: &'a Command,
     words: Vec<OsString>,
     dir: &'a Path,
 }
 
 /// The positions of a line's parts.
-struct Layout<'a> {
+struct WordPositions<'a> {
     /// The deepest command that the line names, down to one that takes a recipe.
     command: &'a Command,
     command_at: usize,
@@ -104,7 +104,7 @@ struct Layout<'a> {
     options: Vec<(&'a Arg, Range<usize>)>,
 }
 
-impl<'a> Line<'a> {
+impl<'a> CommandLine<'a> {
     fn word_at(&self, at: usize) -> &str {
         self.words
             .get(at)
@@ -112,8 +112,8 @@ impl<'a> Line<'a> {
             .unwrap_or_default()
     }
 
-    fn scan_words(&self) -> Layout<'a> {
-        let mut layout = Layout {
+    fn scan_words(&self) -> WordPositions<'a> {
+        let mut layout = WordPositions {
             command: self.grammar,
             command_at: 0,
             arguments: Vec::new(),
@@ -153,14 +153,14 @@ impl<'a> Line<'a> {
         )
     }
 
-    fn is_erasing(&self, layout: &Layout<'_>) -> bool {
+    fn is_erasing(&self, layout: &WordPositions<'_>) -> bool {
         erases_data(layout.command, |word| {
             self.words.iter().any(|own| own == word)
         })
     }
 
     /// Whether the first argument is a recipe, or the path of a missing one.
-    fn starts_with_recipe(&self, layout: &Layout<'_>) -> bool {
+    fn starts_with_recipe(&self, layout: &WordPositions<'_>) -> bool {
         let Some(word) = layout.arguments.first().map(|at| self.word_at(*at)) else {
             return false;
         };

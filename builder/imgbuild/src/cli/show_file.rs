@@ -1,6 +1,6 @@
 //! `show --file`: prints one of the recipe's files as a node gets it, with secrets masked.
 
-use super::request::project;
+use super::request::load_project;
 use crate::failure::Result;
 use crate::messages::Message;
 use crate::messages::explain::ShownFile;
@@ -14,27 +14,27 @@ use imgbuild_recipe::{Recipe, closest_match};
 const UNITS: &str = "/etc/systemd/system";
 
 pub(super) fn show(terminal: &Terminal, name: &str, path: &str, nodes: &[String]) -> Result<()> {
-    let project = project(terminal, name)?;
+    let project = load_project(terminal, name)?;
     let (recipe, sources) = (&project.recipe, project.sources()?);
     let shown = match (path.strip_prefix("admin/"), nodes) {
-        (Some(inner), _) => of_admin(recipe, &sources, inner)?,
-        (None, []) => of_any_node(recipe, &sources, path)?,
+        (Some(inner), _) => show_admin_file(recipe, &sources, inner)?,
+        (None, []) => show_on_any_node(recipe, &sources, path)?,
         (None, [name]) => {
             let node = recipe.nodes.iter().find(|node| node.name.as_str() == name);
             let node = node.ok_or_else(|| {
                 let error = Failure::Usage.error(format!("the recipe has no node {name:?}"));
                 error.hint(format!("the nodes are {}", node_names(recipe)))
             })?;
-            of_node(recipe, &sources, node, path)?
-                .ok_or_else(|| not_found(name, path, &paths(node)))?
+            show_on_node(recipe, &sources, node, path)?
+                .ok_or_else(|| not_found_error(name, path, &file_paths(node)))?
         }
         (None, _) => {
             let error = Failure::Usage.error("--file prints the file of a single node");
             return Err(error.hint("pass --node only once"));
         }
     };
-    terminal.result(&shown.text);
-    terminal.message(&Message::File(shown));
+    terminal.print_result(&shown.text);
+    terminal.print_json(&Message::File(shown));
     Ok(())
 }
 
@@ -43,7 +43,7 @@ fn node_names(recipe: &Recipe) -> String {
     names.join(", ")
 }
 
-fn not_found(owner: &str, path: &str, known: &[String]) -> AnyError {
+fn not_found_error(owner: &str, path: &str, known: &[String]) -> AnyError {
     let hint = match closest_match(path, known.iter().map(String::as_str)) {
         Some(near) => format!("did you mean {near}?"),
         None if known.is_empty() => {
@@ -55,18 +55,18 @@ fn not_found(owner: &str, path: &str, known: &[String]) -> AnyError {
     error.hint(hint)
 }
 
-fn of_admin(recipe: &Recipe, sources: &RecipeFiles, inner: &str) -> Result<ShownFile> {
+fn show_admin_file(recipe: &Recipe, sources: &RecipeFiles, inner: &str) -> Result<ShownFile> {
     let path = format!("admin/{inner}");
     let files = &recipe.admin_files;
     let Some(file) = files.iter().find(|file| file.path.as_str() == inner) else {
         let known: Vec<_> = (files.iter())
             .map(|file| format!("admin/{}", file.path))
             .collect();
-        return Err(not_found("the admin bundle", &path, &known));
+        return Err(not_found_error("the admin bundle", &path, &known));
     };
     let data = ContentResolver::masked(sources, recipe, Scope::Admin).resolve(&file.content)?;
     Ok(ShownFile {
-        text: text(&path, &data.bytes, Some(&file.content), FileMode::PRIVATE)?,
+        text: displayable_text(&path, &data.bytes, Some(&file.content), FileMode::PRIVATE)?,
         path,
         node: None,
         mode: FileMode::PRIVATE.to_string(),
@@ -74,17 +74,17 @@ fn of_admin(recipe: &Recipe, sources: &RecipeFiles, inner: &str) -> Result<Shown
 }
 
 /// Returns the file if it is the same on all nodes that have it.
-fn of_any_node(recipe: &Recipe, sources: &RecipeFiles, path: &str) -> Result<ShownFile> {
+fn show_on_any_node(recipe: &Recipe, sources: &RecipeFiles, path: &str) -> Result<ShownFile> {
     let mut found = Vec::new();
     for node in &recipe.nodes {
-        found.extend(of_node(recipe, sources, node, path)?);
+        found.extend(show_on_node(recipe, sources, node, path)?);
     }
     let mut found = found.into_iter();
     let Some(first) = found.next() else {
-        let mut known: Vec<String> = recipe.nodes.iter().flat_map(paths).collect();
+        let mut known: Vec<String> = recipe.nodes.iter().flat_map(file_paths).collect();
         known.sort();
         known.dedup();
-        return Err(not_found("its nodes", path, &known));
+        return Err(not_found_error("its nodes", path, &known));
     };
     if found.any(|other| other.text != first.text) {
         let error = Failure::Usage.error(format!("{path} differs between nodes"));
@@ -99,13 +99,13 @@ fn unit_file(unit: &UnitChange) -> Option<(String, &ContentSource)> {
     Some((path.absolute(), content))
 }
 
-fn paths(node: &Node) -> Vec<String> {
+fn file_paths(node: &Node) -> Vec<String> {
     let files = node.system.files.iter().map(|file| file.path.absolute());
     let units = node.system.units.iter().filter_map(unit_file);
     files.chain(units.map(|(path, _)| path)).collect()
 }
 
-fn of_node(
+fn show_on_node(
     recipe: &Recipe,
     sources: &RecipeFiles,
     node: &Node,
@@ -125,7 +125,7 @@ fn of_node(
     if let Some((path, content)) = units.find(|(own, _)| own == path || *own == by_name) {
         let data = contents.resolve(content)?;
         let mode = data.default_mode();
-        let text = text(&path, &data.bytes, Some(content), mode)?;
+        let text = displayable_text(&path, &data.bytes, Some(content), mode)?;
         return Ok(shown(path, mode, text));
     }
     let Ok(path) = TreePath::new(path) else {
@@ -137,7 +137,7 @@ fn of_node(
             continue;
         };
         let text = match &entry.kind {
-            Kind::File(body) => text(
+            Kind::File(body) => displayable_text(
                 &path.absolute(),
                 body.bytes(),
                 file.content.data(),
@@ -165,7 +165,7 @@ fn listing_line(entry: &FileEntry) -> String {
 
 /// Returns a file's text. Only templates mark their secrets, so other private files are hidden
 /// entirely.
-fn text(
+fn displayable_text(
     path: &str,
     bytes: &[u8],
     content: Option<&ContentSource>,

@@ -28,7 +28,7 @@ pub(super) fn signing_key(
         error.while_doing(what.clone())
     })?;
     let passphrase = match passphrase {
-        Some(file) => Some(read(file)?),
+        Some(file) => Some(read_key_file(file)?),
         None => std::env::var(PASSPHRASE).ok(),
     };
     let passphrase = passphrase.map(Zeroizing::new);
@@ -57,7 +57,7 @@ pub(super) fn signing_key(
 pub(super) fn public_key(text: &str) -> Result<PublicKey> {
     let file = PathBuf::from(text);
     let content = if file.is_file() {
-        read(&file)?
+        read_key_file(&file)?
     } else {
         text.to_owned()
     };
@@ -71,7 +71,7 @@ pub(super) fn public_key(text: &str) -> Result<PublicKey> {
     })
 }
 
-fn read(file: &Path) -> Result<String> {
+fn read_key_file(file: &Path) -> Result<String> {
     let text = fs_err::read_to_string(file);
     text.map_err(|error| AnyError::from(error).as_failure(Failure::Other))
 }

@@ -1,7 +1,7 @@
 //! Prints the progress of operations, as text and as JSON.
 
 use crate::messages::{self, Message};
-use crate::terminal::{Terminal, table};
+use crate::terminal::{Terminal, render_table};
 use imgbuild_base::{ByteSize, Untrusted, counted, quoted};
 use imgbuild_cluster::RotationStage;
 use imgbuild_engine::build::ADMIN;
@@ -17,29 +17,36 @@ pub(super) const INSPECT: &str = "inspect it: etcdutl snapshot status";
 
 pub(super) fn print(terminal: &Terminal, stage: OperationStage<'_>) {
     match stage {
-        OperationStage::Saved(file, snapshot) => saved(terminal, file, snapshot, INSPECT),
-        OperationStage::Locked(report) => locked(terminal, report),
-        OperationStage::Planned(nodes) => {
-            terminal.summary(&(planned(nodes) + &consequences(nodes) + &packages(nodes)))
+        OperationStage::Saved(file, snapshot) => {
+            print_saved_snapshot(terminal, file, snapshot, INSPECT)
         }
-        OperationStage::Updated(0) => terminal.summary("all nodes are up to date"),
+        OperationStage::Locked(report) => print_lock_report(terminal, report),
+        OperationStage::Planned(nodes) => terminal.print_summary(
+            &(format_plan(nodes) + &format_consequences(nodes) + &format_package_changes(nodes)),
+        ),
+        OperationStage::Updated(0) => terminal.print_summary("all nodes are up to date"),
         OperationStage::Updated(some) => {
-            terminal.summary(&format!("{} updated", counted(some, "node")))
+            terminal.print_summary(&format!("{} updated", counted(some, "node")))
         }
-        OperationStage::Deployed(request, report) => deployed(terminal, request, report),
+        OperationStage::Deployed(request, report) => print_deploy_report(terminal, request, report),
         OperationStage::CaReplaced(exchange) => {
-            if let Some(next) = next_for_ca(exchange) {
-                terminal.summary(&format!("\n{next}"));
+            if let Some(next) = next_ca_step(exchange) {
+                terminal.print_summary(&format!("\n{next}"));
             }
         }
     }
 }
 
 /// Reports a saved snapshot. `look` is a hint such as [`INSPECT`].
-pub(super) fn saved(terminal: &Terminal, file: &Path, snapshot: &Snapshot, look: &str) {
+pub(super) fn print_saved_snapshot(
+    terminal: &Terminal,
+    file: &Path,
+    snapshot: &Snapshot,
+    look: &str,
+) {
     let revision = snapshot.revision;
     let revision = revision.map_or_else(String::new, |at| format!(" at revision {at}"));
-    terminal.summary(&format!(
+    terminal.print_summary(&format!(
         "{} contains the data of {}{revision}: {}, SHA-256 {}\nto {look} {}",
         file.display(),
         snapshot.member,
@@ -47,7 +54,7 @@ pub(super) fn saved(terminal: &Terminal, file: &Path, snapshot: &Snapshot, look:
         snapshot.sha256,
         file.display(),
     ));
-    terminal.message(&Message::Snapshot(messages::operate::Snapshot {
+    terminal.print_json(&Message::Snapshot(messages::operate::Snapshot {
         path: file.to_owned(),
         node: snapshot.member.clone(),
         revision: snapshot.revision,
@@ -56,14 +63,14 @@ pub(super) fn saved(terminal: &Terminal, file: &Path, snapshot: &Snapshot, look:
     }));
 }
 
-pub(super) fn announce_secret(path: &Path) -> String {
+pub(super) fn new_secret_note(path: &Path) -> String {
     format!(
         "created a new cluster secret: back up {}, every key is derived from it",
         quoted(path)
     )
 }
 
-fn locked(terminal: &Terminal, report: &LockReport) {
+fn print_lock_report(terminal: &Terminal, report: &LockReport) {
     let shown = report.path.display();
     let outcome = match report.outcome {
         LockOutcome::UpToDate => format!("{shown} is up to date"),
@@ -80,16 +87,19 @@ fn locked(terminal: &Terminal, report: &LockReport) {
         .map(|change| vec![change.what.clone(), cell(&change.old), cell(&change.new)])
         .collect();
     let is_new = report.is_first && report.outcome == LockOutcome::Written;
-    terminal.summary(&if rows.is_empty() || is_new {
+    terminal.print_summary(&if rows.is_empty() || is_new {
         outcome
     } else {
-        format!("{}\n{outcome}", table(&["input", "was", "is"], &rows))
+        format!(
+            "{}\n{outcome}",
+            render_table(&["input", "was", "is"], &rows)
+        )
     });
-    terminal.message(&Message::Lock(report.into()));
+    terminal.print_json(&Message::Lock(report.into()));
 }
 
 /// Formats the planned changes to each node.
-fn planned(nodes: &[NodeReport]) -> String {
+fn format_plan(nodes: &[NodeReport]) -> String {
     let rows = nodes.iter().map(|node| {
         let effect = match node.effect {
             DeployEffect::Nothing => "nothing",
@@ -108,17 +118,17 @@ fn planned(nodes: &[NodeReport]) -> String {
                 effect.to_owned()
             },
             node.size.to_string(),
-            abridged(&node.changes),
+            abridge_changes(&node.changes),
         ]
     });
-    table(
+    render_table(
         &["node", "generation", "effect", "to send", "changes"],
         &rows.collect::<Vec<_>>(),
     )
 }
 
 /// Lists the first few changes, and counts the rest.
-fn abridged(changes: &[String]) -> String {
+fn abridge_changes(changes: &[String]) -> String {
     const SHOWN: usize = 4;
     let shown = changes
         .iter()
@@ -129,12 +139,12 @@ fn abridged(changes: &[String]) -> String {
 }
 
 /// Formats the affected units or the causes of the reboot, once for all nodes that share them.
-fn consequences(nodes: &[NodeReport]) -> String {
+fn format_consequences(nodes: &[NodeReport]) -> String {
     let mut groups: Vec<((&str, String), Vec<&str>)> = Vec::new();
     for node in nodes {
         let section = match node.effect {
-            DeployEffect::Live => ("units on", unit_actions(node)),
-            _ => ("reasons to reboot", reboot_causes(node)),
+            DeployEffect::Live => ("units on", format_unit_actions(node)),
+            _ => ("reasons to reboot", format_reboot_causes(node)),
         };
         match groups.iter_mut().find(|(same, _)| *same == section) {
             Some((_, names)) => names.push(&node.node),
@@ -148,14 +158,14 @@ fn consequences(nodes: &[NodeReport]) -> String {
         .collect()
 }
 
-fn unit_actions(node: &NodeReport) -> String {
+fn format_unit_actions(node: &NodeReport) -> String {
     node.units
         .iter()
         .map(|(unit, action)| format!("\n  {} {}", action.verb(), Untrusted(unit.as_str())))
         .collect()
 }
 
-fn reboot_causes(node: &NodeReport) -> String {
+fn format_reboot_causes(node: &NodeReport) -> String {
     let mut lines = Vec::new();
     for causes in node.reboot_causes.chunk_by(|a, b| a.reason == b.reason) {
         let reason = causes[0].reason;
@@ -166,7 +176,7 @@ fn reboot_causes(node: &NodeReport) -> String {
         let colon = if changes.is_empty() { "" } else { ": " };
         lines.push(format!(
             "\n  {}{colon}{}",
-            abridged(&changes),
+            abridge_changes(&changes),
             reason.explanation()
         ));
         lines.extend(
@@ -179,7 +189,7 @@ fn reboot_causes(node: &NodeReport) -> String {
 }
 
 /// Formats the changed packages, once for all nodes with the same changes.
-fn packages(nodes: &[NodeReport]) -> String {
+fn format_package_changes(nodes: &[NodeReport]) -> String {
     let mut groups: Vec<(&[PackageChange], Vec<&str>)> = Vec::new();
     for node in nodes.iter().filter(|node| !node.packages.is_empty()) {
         match groups.iter_mut().find(|(same, _)| **same == *node.packages) {
@@ -202,28 +212,28 @@ fn packages(nodes: &[NodeReport]) -> String {
         .into_iter()
         .map(|(changes, names)| {
             let rows: Vec<_> = changes.iter().map(row).collect();
-            let table = table(&["package", "change", "running", "new"], &rows);
+            let table = render_table(&["package", "change", "running", "new"], &rows);
             format!("\n\npackages on {}:\n{table}", names.join(", "))
         })
         .collect()
 }
 
-fn deployed(terminal: &Terminal, request: &BuildRequest, report: &DeployReport) {
+fn print_deploy_report(terminal: &Terminal, request: &BuildRequest, report: &DeployReport) {
     let message = messages::deploy::Deploy::from(report);
     if !message.copies.is_empty() {
-        terminal.summary(&format!(
+        terminal.print_summary(&format!(
             "\nnew files in {}. Update any copies on other machines:\n{}\nTo reissue certificates from \
              `imgbuild pki {} client`, run that command again.",
             request.out.join(ADMIN).display(),
-            copies(&message.copies),
+            format_copies(&message.copies),
             request.project.name()
         ));
     }
-    terminal.message(&Message::Deploy(message));
+    terminal.print_json(&Message::Deploy(message));
 }
 
 /// Formats the table of files that have copies on other machines.
-pub(super) fn copies(copies: &[messages::deploy::Copies]) -> String {
+pub(super) fn format_copies(copies: &[messages::deploy::Copies]) -> String {
     let rows = copies.iter().map(|copies| {
         vec![
             copies.machines.clone(),
@@ -231,11 +241,11 @@ pub(super) fn copies(copies: &[messages::deploy::Copies]) -> String {
             copies.then.clone(),
         ]
     });
-    table(&["machines", "files", "then"], &rows.collect::<Vec<_>>())
+    render_table(&["machines", "files", "then"], &rows.collect::<Vec<_>>())
 }
 
 /// Returns the user's next step in replacing the CA, if any.
-pub(super) const fn next_for_ca(exchange: RotationStage) -> Option<&'static str> {
+pub(super) const fn next_ca_step(exchange: RotationStage) -> Option<&'static str> {
     match exchange {
         RotationStage::Offered => Some(
             "all members trust both the old and the new CA, and still present certificates from the old \

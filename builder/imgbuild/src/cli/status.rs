@@ -6,7 +6,7 @@ use super::{outages, stage};
 use crate::failure::Result;
 use crate::messages::Message;
 use crate::messages::operate as messages;
-use crate::terminal::{Terminal, table};
+use crate::terminal::{Terminal, render_table};
 use imgbuild_base::{ByteSize, Epoch, Failure, Untrusted, date};
 use imgbuild_cluster::admin;
 use imgbuild_engine::lock::Lock;
@@ -36,7 +36,7 @@ const DAY: u64 = 86_400;
 /// Runs `imgbuild status`.
 pub(crate) fn status(terminal: &Terminal, global: &GlobalArgs, args: &StatusArgs) -> Result<()> {
     let cluster = ClusterConnection::new(terminal, &args.cluster)?;
-    let others: Vec<&str> = cluster.others().collect();
+    let others: Vec<&str> = cluster.non_member_names().collect();
     let project = Project::find(&args.cluster.name)?;
     let out = args.cluster.out.clone();
     let out = out.unwrap_or_else(|| project.out_path());
@@ -46,8 +46,8 @@ pub(crate) fn status(terminal: &Terminal, global: &GlobalArgs, args: &StatusArgs
         MaintenanceHints::of(&project),
         cluster.credentials.expires_at(),
     );
-    let look = |nodes: Option<&Answers>| {
-        let (is_asked, none) = (nodes.is_some(), Answers::new());
+    let look = |nodes: Option<&NodeReplies>| {
+        let (is_asked, none) = (nodes.is_some(), NodeReplies::new());
         let nodes = nodes.unwrap_or(&none);
         let survey = cluster.survey();
         let expected = ExpectedCluster {
@@ -60,11 +60,11 @@ pub(crate) fn status(terminal: &Terminal, global: &GlobalArgs, args: &StatusArgs
         let mut now = check_status(&survey, &others, expected);
         outages::explain_restore(&out, &args.cluster.name, &mut now);
         if is_asked {
-            now.to_do.extend(unchecked(&project.recipe, nodes));
+            now.to_do.extend(unchecked_finding(&project.recipe, nodes));
         }
-        unprotected(&project.recipe, nodes, &args.cluster.name, &mut now);
+        add_protection_findings(&project.recipe, nodes, &args.cluster.name, &mut now);
         add_age_findings(lock.as_ref(), global, expected, &mut now);
-        elsewhere(&project.recipe, lock.as_ref(), &args.cluster.name, &mut now);
+        add_copy_findings(&project.recipe, lock.as_ref(), &args.cluster.name, &mut now);
         let members = MemberLookup {
             addresses: &cluster.addresses,
             survey: &survey,
@@ -79,23 +79,23 @@ pub(crate) fn status(terminal: &Terminal, global: &GlobalArgs, args: &StatusArgs
         std::thread::scope(|scope| {
             scope.spawn(|| {
                 loop {
-                    let nodes = cluster.nodes();
+                    let nodes = cluster.query_nodes();
                     *latest() = Some(nodes);
                     std::thread::sleep(NODES_INTERVAL);
                 }
             });
-            watch(terminal, || look(latest().as_ref()))
+            watch_status(terminal, || look(latest().as_ref()))
         });
     }
-    let now = look(Some(&cluster.nodes()));
-    terminal.result(&text(&now));
+    let now = look(Some(&cluster.query_nodes()));
+    terminal.print_result(&format_status(&now));
     let urgent: Vec<String> = now
         .to_do
         .iter()
         .filter(|advice| advice.urgent)
         .filter_map(|advice| advice.finding.lines().next().map(str::to_owned))
         .collect();
-    terminal.message(&Message::Status(now));
+    terminal.print_json(&Message::Status(now));
     if urgent.is_empty() {
         Ok(())
     } else {
@@ -105,7 +105,7 @@ pub(crate) fn status(terminal: &Terminal, global: &GlobalArgs, args: &StatusArgs
 }
 
 /// Prints changes until interrupted. On a terminal, redraws the latest state in place.
-fn watch(terminal: &Terminal, look: impl Fn() -> messages::Status) -> ! {
+fn watch_status(terminal: &Terminal, look: impl Fn() -> messages::Status) -> ! {
     let screen = terminal.live_bars().map(|bars| {
         let bar = bars.add(ProgressBar::new_spinner());
         // The template is a constant, so it always parses.
@@ -117,13 +117,13 @@ fn watch(terminal: &Terminal, look: impl Fn() -> messages::Status) -> ! {
     let mut last = String::new();
     loop {
         let now = look();
-        let shown = text(&now);
+        let shown = format_status(&now);
         if shown != last {
             match &screen {
                 Some(bar) => bar.set_message(shown.clone()),
-                None => terminal.result(&shown),
+                None => terminal.print_result(&shown),
             }
-            terminal.message(&Message::Status(now));
+            terminal.print_json(&Message::Status(now));
             last = shown;
         }
         std::thread::sleep(POLL_INTERVAL);
@@ -131,7 +131,7 @@ fn watch(terminal: &Terminal, look: impl Fn() -> messages::Status) -> ! {
 }
 
 /// Returns a finding if the checks of some nodes were not run.
-fn unchecked(recipe: &Recipe, nodes: &Answers) -> Option<messages::ToDo> {
+fn unchecked_finding(recipe: &Recipe, nodes: &NodeReplies) -> Option<messages::ToDo> {
     let with_checks = recipe.nodes.iter().filter(|node| !node.checks.is_empty());
     let mut names: Vec<&str> = with_checks.map(|node| node.name.as_str()).collect();
     names.retain(|name| !nodes.get(*name).is_some_and(Result::is_ok));
@@ -145,7 +145,12 @@ fn unchecked(recipe: &Recipe, nodes: &Answers) -> Option<messages::ToDo> {
 }
 
 /// Adds findings for nodes that have less protection than the recipe requires.
-fn unprotected(recipe: &Recipe, nodes: &Answers, name: &str, status: &mut messages::Status) {
+fn add_protection_findings(
+    recipe: &Recipe,
+    nodes: &NodeReplies,
+    name: &str,
+    status: &mut messages::Status,
+) {
     for node in &recipe.nodes {
         let Some(Ok(state)) = nodes.get(node.name.as_str()) else {
             continue;
@@ -153,12 +158,14 @@ fn unprotected(recipe: &Recipe, nodes: &Answers, name: &str, status: &mut messag
         let all = protection::advice(recipe, node, &state.protection)
             .into_iter()
             .chain(flaws::advice(recipe, node, &state.protection));
-        status.to_do.extend(all.map(|advice| to_do(advice, name)));
+        status
+            .to_do
+            .extend(all.map(|advice| to_finding(advice, name)));
     }
 }
 
 /// Converts advice that uses `NAME` as a placeholder for the recipe.
-fn to_do(advice: Advice, name: &str) -> messages::ToDo {
+fn to_finding(advice: Advice, name: &str) -> messages::ToDo {
     messages::ToDo {
         urgent: advice.urgency == Urgency::Now,
         finding: advice.finding,
@@ -188,11 +195,16 @@ fn add_age_findings(
         .chain(loaders);
     status
         .to_do
-        .extend(all.map(|advice| to_do(advice, expected.recipe)));
+        .extend(all.map(|advice| to_finding(advice, expected.recipe)));
 }
 
 /// Adds the files that other machines hold copies of, and findings if those need to be replaced.
-fn elsewhere(recipe: &Recipe, lock: Option<&Lock>, name: &str, status: &mut messages::Status) {
+fn add_copy_findings(
+    recipe: &Recipe,
+    lock: Option<&Lock>,
+    name: &str,
+    status: &mut messages::Status,
+) {
     /// Warn this many days before the copies expire.
     const EXPIRY_WARNING_DAYS: u64 = 30;
     status.copies = admin::list_copies(recipe).iter().map(Into::into).collect();
@@ -228,7 +240,7 @@ fn elsewhere(recipe: &Recipe, lock: Option<&Lock>, name: &str, status: &mut mess
             remedy: format!("finish the replacement with `imgbuild renew {name} --boot-key`"),
         });
     }
-    if let Some(next) = stage::next_for_ca(lock.keys().rotation_stage()) {
+    if let Some(next) = stage::next_ca_step(lock.keys().rotation_stage()) {
         status.to_do.push(messages::ToDo {
             urgent: false,
             finding: "the CA is being replaced".to_owned(),
@@ -238,7 +250,7 @@ fn elsewhere(recipe: &Recipe, lock: Option<&Lock>, name: &str, status: &mut mess
 }
 
 /// Each node's state as queried over ssh, by name.
-type Answers = BTreeMap<String, Result<NodeState, String>>;
+type NodeReplies = BTreeMap<String, Result<NodeState, String>>;
 
 /// Builds the status report and recommendations from a survey. `others` are the non-member nodes.
 pub(super) fn check_status(
@@ -260,10 +272,15 @@ pub(super) fn check_status(
         well: !to_do.iter().any(|advice| advice.urgent),
         may_fail: survey.failure_tolerance(),
         leader: survey.leader.map(|leader| survey.name_of(leader)),
-        members: survey.members.iter().map(member).collect(),
-        others: others.iter().map(|name| other(name, nodes)).collect(),
-        nodes: nodes.iter().filter_map(node).collect(),
-        alarms: alarms.map(|alarm| operate::alarm(survey, *alarm)).collect(),
+        members: survey.members.iter().map(member_message).collect(),
+        others: others
+            .iter()
+            .map(|name| other_node_message(name, nodes))
+            .collect(),
+        nodes: nodes.iter().filter_map(node_message).collect(),
+        alarms: alarms
+            .map(|alarm| operate::alarm_message(survey, *alarm))
+            .collect(),
         to_do,
         copies: Vec::new(),
         copies_until: None,
@@ -271,7 +288,7 @@ pub(super) fn check_status(
     }
 }
 
-fn member(seen: &SurveyedMember) -> messages::Member {
+fn member_message(seen: &SurveyedMember) -> messages::Member {
     let answer = seen.answer.as_ref().map(|answer| {
         let (status, connection) = (&answer.status, &answer.connection);
         messages::Answer {
@@ -298,7 +315,7 @@ fn member(seen: &SurveyedMember) -> messages::Member {
     }
 }
 
-fn other(name: &str, nodes: &Answers) -> messages::OtherNode {
+fn other_node_message(name: &str, nodes: &NodeReplies) -> messages::OtherNode {
     let state = match nodes.get(name) {
         None => "not queried".to_owned(),
         Some(Err(reason)) => reason.clone(),
@@ -314,7 +331,9 @@ fn other(name: &str, nodes: &Answers) -> messages::OtherNode {
     }
 }
 
-fn node((name, answer): (&String, &Result<NodeState, String>)) -> Option<messages::NodeState> {
+fn node_message(
+    (name, answer): (&String, &Result<NodeState, String>),
+) -> Option<messages::NodeState> {
     let state = answer.as_ref().ok()?;
     let problems = state.problems.iter().map(|problem| messages::NodeProblem {
         kind: problem.kind.as_str(),
@@ -356,8 +375,7 @@ fn node((name, answer): (&String, &Result<NodeState, String>)) -> Option<message
     })
 }
 
-/// Formats the status as text.
-fn text(status: &messages::Status) -> String {
+fn format_status(status: &messages::Status) -> String {
     let now = system_time().seconds();
     let rows: Vec<Vec<String>> = status
         .members
@@ -401,16 +419,16 @@ fn text(status: &messages::Status) -> String {
         .collect();
     let mut tables = Vec::new();
     if !rows.is_empty() {
-        tables.push(table(&head, &rows));
+        tables.push(render_table(&head, &rows));
     }
     if !others.is_empty() {
-        tables.push(table(&["node", "state"], &others));
+        tables.push(render_table(&["node", "state"], &others));
     }
     if !status.nodes.is_empty() {
-        tables.push(nodes(&status.nodes));
+        tables.push(format_nodes(&status.nodes));
     }
     tables.extend(super::disks::format_table(&status.nodes));
-    tables.extend(snapshots(&status.nodes));
+    tables.extend(format_snapshots(&status.nodes));
     let mut text = tables.join("\n\n");
     text.push_str(&match status.may_fail {
         None if rows.is_empty() => String::new(),
@@ -433,14 +451,14 @@ fn text(status: &messages::Status) -> String {
         text.push_str(&format!(
             "\n\ncertificates were renewed. Older copies of admin/ expire on {}:\n{}",
             date(until),
-            stage::copies(&status.copies)
+            stage::format_copies(&status.copies)
         ));
     }
     // Names, versions and reasons come from the members and are untrusted.
     Untrusted(text).lines()
 }
 
-fn nodes(nodes: &[messages::NodeState]) -> String {
+fn format_nodes(nodes: &[messages::NodeState]) -> String {
     let size = |bytes| ByteSize::bytes(bytes).to_string();
     let rows: Vec<Vec<String>> = nodes
         .iter()
@@ -473,11 +491,11 @@ fn nodes(nodes: &[messages::NodeState]) -> String {
         "Secure Boot",
         "encrypted",
     ];
-    table(&head, &rows)
+    render_table(&head, &rows)
 }
 
 /// Formats the ages of the last snapshots, if any node takes some.
-fn snapshots(nodes: &[messages::NodeState]) -> Option<String> {
+fn format_snapshots(nodes: &[messages::NodeState]) -> Option<String> {
     let age = |last: &messages::LastSnapshot| match last.age {
         None => "none".to_owned(),
         Some(age @ ..7200) => format!("{} min ago", age / 60),
@@ -490,5 +508,5 @@ fn snapshots(nodes: &[messages::NodeState]) -> Option<String> {
         Some(vec![node.node.clone(), local, off_site])
     };
     let rows: Vec<Vec<String>> = nodes.iter().filter_map(row).collect();
-    (!rows.is_empty()).then(|| table(&["node", "last snapshot", "off-site"], &rows))
+    (!rows.is_empty()).then(|| render_table(&["node", "last snapshot", "off-site"], &rows))
 }

@@ -3,7 +3,7 @@
 use super::args::{GlobalArgs, StoreCommand};
 use crate::failure::Result;
 use crate::messages::{self, Message};
-use crate::terminal::{Terminal, table};
+use crate::terminal::{Terminal, render_table};
 use imgbuild_base::{ByteSize, Failure, counted};
 use imgbuild_engine::resources;
 use imgbuild_store::{GcPolicy, KindUsage, Store};
@@ -23,7 +23,7 @@ pub(crate) fn store(
     }
     let store = Store::open(&path, &terminal.events())?;
     match command {
-        StoreCommand::Verify => verify(terminal, &store),
+        StoreCommand::Verify => verify_store(terminal, &store),
         StoreCommand::Gc {
             older_than,
             max_size,
@@ -34,32 +34,32 @@ pub(crate) fn store(
                 now: SystemTime::now(),
                 older_than: Some(*older_than),
                 max_size: max_size.map(ByteSize::get),
-                forget: forget.iter().map(String::as_str).map(owner).collect(),
+                forget: forget.iter().map(String::as_str).map(root_owner).collect(),
                 dry_run: *dry_run,
             };
-            gc(terminal, &store, &policy)
+            collect_garbage(terminal, &store, &policy)
         }
-        StoreCommand::Du => du(terminal, &store),
+        StoreCommand::Du => show_disk_usage(terminal, &store),
     }
 }
 
 /// Returns the store's identifier for a recipe: its absolute path if the file exists, otherwise its
 /// name.
-fn owner(name: &str) -> String {
+fn root_owner(name: &str) -> String {
     match fs_err::canonicalize(name) {
         Ok(path) if path.is_file() => path.to_string_lossy().into_owned(),
         _ => name.to_owned(),
     }
 }
 
-fn verify(terminal: &Terminal, store: &Store) -> Result<()> {
+fn verify_store(terminal: &Terminal, store: &Store) -> Result<()> {
     let report = store.verify(true)?;
     let corrupt: Vec<String> = report
         .corrupt
         .iter()
         .map(|c| c.digest.to_string())
         .collect();
-    terminal.message(&Message::StoreVerify(messages::store::Verify {
+    terminal.print_json(&Message::StoreVerify(messages::store::Verify {
         objects: report.objects,
         bytes: report.bytes,
         corrupt: corrupt.clone(),
@@ -68,7 +68,7 @@ fn verify(terminal: &Terminal, store: &Store) -> Result<()> {
     }));
     let size = ByteSize::bytes(report.bytes);
     if report.is_sound() {
-        terminal.result(&format!(
+        terminal.print_result(&format!(
             "{} ({size}), all intact",
             counted(report.objects, "object")
         ));
@@ -88,17 +88,17 @@ fn verify(terminal: &Terminal, store: &Store) -> Result<()> {
     Err(error.hint("the next build recreates what is missing; check the store's disk"))
 }
 
-fn gc(terminal: &Terminal, store: &Store, policy: &GcPolicy) -> Result<()> {
+fn collect_garbage(terminal: &Terminal, store: &Store, policy: &GcPolicy) -> Result<()> {
     let dry_run = policy.dry_run;
     let report = store.gc(policy)?;
-    terminal.message(&Message::StoreGc(messages::store::Gc {
+    terminal.print_json(&Message::StoreGc(messages::store::Gc {
         objects: report.objects.len(),
         results: report.results.len(),
         freed: report.freed,
         kept: report.kept,
         dry_run,
     }));
-    terminal.result(&format!(
+    terminal.print_result(&format!(
         "{} {} and {} ({}); {} remain",
         if dry_run { "would remove" } else { "removed" },
         counted(report.objects.len(), "object"),
@@ -109,7 +109,7 @@ fn gc(terminal: &Terminal, store: &Store, policy: &GcPolicy) -> Result<()> {
     Ok(())
 }
 
-fn du(terminal: &Terminal, store: &Store) -> Result<()> {
+fn show_disk_usage(terminal: &Terminal, store: &Store) -> Result<()> {
     let usage = store.du()?;
     let row = |kind: &dyn ToString, usage: KindUsage| messages::store::Usage {
         kind: kind.to_string(),
@@ -138,7 +138,7 @@ fn du(terminal: &Terminal, store: &Store) -> Result<()> {
             vec![row.kind.clone(), row.count.to_string(), size]
         })
         .collect();
-    terminal.result(&table(&["kind", "objects", "size"], &cells));
-    terminal.message(&Message::StoreDu(rows));
+    terminal.print_result(&render_table(&["kind", "objects", "size"], &cells));
+    terminal.print_json(&Message::StoreDu(rows));
     Ok(())
 }

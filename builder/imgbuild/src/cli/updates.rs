@@ -5,7 +5,7 @@ use super::operate::ClusterConnection;
 use crate::failure::Result;
 use crate::messages::Message;
 use crate::messages::operate as messages;
-use crate::terminal::{Terminal, table};
+use crate::terminal::{Terminal, render_table};
 use imgbuild_base::{Untrusted, date, quoted};
 use imgbuild_operate::updates::{self, UpdateStatus};
 
@@ -20,12 +20,12 @@ pub(crate) fn updates(terminal: &Terminal, args: &UpdatesArgs) -> Result<()> {
         UpdatesChange::Resume => updates::resume(client, addresses)?,
     }
     let now = updates::status(client, addresses)?;
-    terminal.result(&text(&now, &args.cluster.name));
-    terminal.message(&Message::Updates(message(now)));
+    terminal.print_result(&format_status(&now, &args.cluster.name));
+    terminal.print_json(&Message::Updates(to_message(now)));
     Ok(())
 }
 
-fn text(updates: &UpdateStatus, recipe: &str) -> String {
+fn format_status(updates: &UpdateStatus, recipe: &str) -> String {
     let rows: Vec<Vec<String>> = updates
         .nodes
         .iter()
@@ -34,7 +34,7 @@ fn text(updates: &UpdateStatus, recipe: &str) -> String {
     let mut text = if rows.is_empty() {
         "no node has checked for a release yet".to_owned()
     } else {
-        table(&["node", "since", "updates"], &rows)
+        render_table(&["node", "since", "updates"], &rows)
     };
     for (node, _) in updates.nodes.iter().filter(|(_, last)| last.needs_deploy()) {
         let recipe = quoted(recipe);
@@ -63,7 +63,7 @@ fn text(updates: &UpdateStatus, recipe: &str) -> String {
     Untrusted(text).lines()
 }
 
-fn message(updates: UpdateStatus) -> messages::Updates {
+fn to_message(updates: UpdateStatus) -> messages::Updates {
     let nodes = updates.nodes.into_iter();
     messages::Updates {
         held: updates.held,
@@ -96,7 +96,7 @@ mod tests {
                 nodes: [("etcd-0".to_owned(), report)].into(),
                 ..UpdateStatus::default()
             };
-            text(&status, "home")
+            format_status(&status, "home")
         };
         // From `get_list` in that version's overlays/updates/update.
         let old = shown("no update: the release has none for etcd-0");

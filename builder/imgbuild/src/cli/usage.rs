@@ -6,7 +6,7 @@ use super::shorthand::{expand_shorthand, explain_missing_recipe};
 use crate::failure;
 use crate::invocation::CliInvocation;
 use crate::messages::{Message, work};
-use crate::terminal::{Color, Style, Terminal};
+use crate::terminal::{ColorMode, OutputStyle, Terminal};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::parser::ValueSource;
 use clap::{ArgMatches, ColorChoice, FromArgMatches, ValueEnum};
@@ -29,20 +29,20 @@ const SYNONYMS: [(&str, &str); 7] = [
 
 /// Parses the command line, including the program name. Prints any error or requested help and
 /// returns its exit code.
-pub(super) fn read(args: Vec<OsString>) -> Result<(Cli, CliInvocation), ExitCode> {
+pub(super) fn parse_or_report(args: Vec<OsString>) -> Result<(Cli, CliInvocation), ExitCode> {
     let style = output_style(&args);
     let color = match style.color {
-        Color::Auto => ColorChoice::Auto,
-        Color::Always => ColorChoice::Always,
-        Color::Never => ColorChoice::Never,
+        ColorMode::Auto => ColorChoice::Auto,
+        ColorMode::Always => ColorChoice::Always,
+        ColorMode::Never => ColorChoice::Never,
     };
     let args: Vec<OsString> = args.into_iter().map(expand_tilde).collect();
     let grammar = if help::is_wanted(&args) {
-        help::on_one_screen(grammar())
+        help::with_compact_help(grammar())
     } else {
         grammar()
     };
-    parse(grammar.color(color), args).map_err(|error| {
+    parse_arguments(grammar.color(color), args).map_err(|error| {
         let code = if error.use_stderr() {
             failure::exit_code(Failure::Usage)
         } else {
@@ -54,15 +54,15 @@ pub(super) fn read(args: Vec<OsString>) -> Result<(Cli, CliInvocation), ExitCode
         let original = error.render().to_string();
         let text = credentials::hide(&original);
         if style.json && code != 0 {
-            terminal().message(&Message::Error(work::Error {
+            terminal().print_json(&Message::Error(work::Error {
                 exit_code: code,
                 text: text.trim_end().to_owned(),
                 hint: None,
             }));
         } else if text != original && code != 0 {
-            terminal().report(&text);
+            terminal().print_rejection(&text);
         } else if text != original {
-            terminal().result(&text);
+            terminal().print_result(&text);
         } else {
             // The pipe may be closed.
             let _ = error.print();
@@ -71,7 +71,7 @@ pub(super) fn read(args: Vec<OsString>) -> Result<(Cli, CliInvocation), ExitCode
     })
 }
 
-fn parse(
+fn parse_arguments(
     mut grammar: clap::Command,
     args: Vec<OsString>,
 ) -> Result<(Cli, CliInvocation), clap::Error> {
@@ -79,24 +79,24 @@ fn parse(
     let args = expand_shorthand(&grammar, args, Path::new(""));
     let matches = grammar
         .try_get_matches_from_mut(&args)
-        .map_err(|error| completed(error, &grammar, &args))?;
-    if let Some(error) = misplaced(&mut grammar, &matches) {
+        .map_err(|error| improve_error(error, &grammar, &args))?;
+    if let Some(error) = find_misplaced_option(&mut grammar, &matches) {
         return Err(error);
     }
     let mut cli = Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut grammar))?;
     cli.global.private_files = private_files(&matches);
     if cli.command.is_none() && cli.recipe.is_none() {
         let program = args.first().map(quoted).unwrap_or_default();
-        let text = what_to_do(&program, Path::new(""));
+        let text = suggest_first_steps(&program, Path::new(""));
         return Err(clap::Error::raw(ErrorKind::MissingRequiredArgument, text));
     }
-    let invocation = CliInvocation::new(grammar, &args, &matches, store_of_environment());
+    let invocation = CliInvocation::new(grammar, &args, &matches, store_from_environment());
     Ok((cli, invocation))
 }
 
 /// Returns an error if a non-global option precedes the command. Such options belong to the
 /// implicit build that runs when there is no command.
-fn misplaced(grammar: &mut clap::Command, matches: &ArgMatches) -> Option<clap::Error> {
+fn find_misplaced_option(grammar: &mut clap::Command, matches: &ArgMatches) -> Option<clap::Error> {
     let (command, _) = matches.subcommand()?;
     let given = |id: &str| matches.value_source(id) == Some(ValueSource::CommandLine);
     // clap also reports options that a command shares with its subcommands as given at the top
@@ -121,7 +121,11 @@ fn misplaced(grammar: &mut clap::Command, matches: &ArgMatches) -> Option<clap::
 
 /// Improves clap's errors: adds the usage for an invalid value, and suggests the full command for a
 /// subcommand given at the top level.
-fn completed(mut error: clap::Error, grammar: &clap::Command, args: &[OsString]) -> clap::Error {
+fn improve_error(
+    mut error: clap::Error,
+    grammar: &clap::Command,
+    args: &[OsString],
+) -> clap::Error {
     if let Some(ContextValue::String(name)) = error.get(ContextKind::InvalidSubcommand) {
         let groups = grammar.get_subcommands();
         let meant: Vec<String> = groups
@@ -163,14 +167,14 @@ fn completed(mut error: clap::Error, grammar: &clap::Command, args: &[OsString])
         }
     }
     if error.use_stderr() && error.get(ContextKind::Usage).is_none() {
-        let usage = meant_command(grammar, args).render_usage();
+        let usage = deepest_subcommand(grammar, args).render_usage();
         error.insert(ContextKind::Usage, ContextValue::StyledStr(usage));
     }
     error
 }
 
 /// Returns the deepest subcommand named in `args`.
-fn meant_command(grammar: &clap::Command, args: &[OsString]) -> clap::Command {
+fn deepest_subcommand(grammar: &clap::Command, args: &[OsString]) -> clap::Command {
     let mut command = grammar.clone();
     for word in args {
         if let Some(own) = command.find_subcommand(word).cloned() {
@@ -181,7 +185,7 @@ fn meant_command(grammar: &clap::Command, args: &[OsString]) -> clap::Command {
 }
 
 /// Returns suggestions for an invocation in `dir` that has neither a recipe nor a command.
-fn what_to_do(program: &str, dir: &Path) -> String {
+fn suggest_first_steps(program: &str, dir: &Path) -> String {
     let recipes = imgbuild_recipe::list(dir).unwrap_or_default();
     let own = recipes
         .iter()
@@ -209,7 +213,7 @@ fn what_to_do(program: &str, dir: &Path) -> String {
 }
 
 /// Returns the store set by environment variables, which sudo would not pass on to root.
-fn store_of_environment() -> Option<PathBuf> {
+fn store_from_environment() -> Option<PathBuf> {
     let set = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty());
     let cache = || set("XDG_CACHE_HOME").map(|cache| PathBuf::from(cache).join("imgbuild"));
     set("IMGBUILD_STORE").map(PathBuf::from).or_else(cache)
@@ -228,7 +232,7 @@ fn expand_tilde(word: OsString) -> OsString {
 }
 
 /// Extracts the output style from a command line, even an invalid one.
-fn output_style(args: &[OsString]) -> Style {
+fn output_style(args: &[OsString]) -> OutputStyle {
     let words: Vec<&str> = args
         .iter()
         .map(|word| OsStr::to_str(word).unwrap_or_default())
@@ -239,12 +243,12 @@ fn output_style(args: &[OsString]) -> Style {
             "" => words.get(at + 1)?,
             value => value.strip_prefix('=')?,
         };
-        Color::from_str(value, false).ok()
+        ColorMode::from_str(value, false).ok()
     });
-    Style {
+    OutputStyle {
         quiet: false,
         json: words.contains(&"--json"),
-        color: color.unwrap_or(Color::Auto),
+        color: color.unwrap_or(ColorMode::Auto),
     }
 }
 
@@ -260,19 +264,19 @@ mod tests {
     fn invalid_command_line_still_sets_the_output_style() {
         let style = output_style(&words("imgbuild nonsense --color never --json"));
         assert!(style.json);
-        assert_eq!(style.color, Color::Never);
+        assert_eq!(style.color, ColorMode::Never);
         assert_eq!(
             output_style(&words("imgbuild --color=always")).color,
-            Color::Always
+            ColorMode::Always
         );
         let style = output_style(&words("imgbuild run x -- --json --color=never"));
         assert!(!style.json);
-        assert_eq!(style.color, Color::Auto);
+        assert_eq!(style.color, ColorMode::Auto);
     }
 
     #[test]
     fn requires_a_recipe_or_a_command() {
-        let parsed = |line| parse(grammar(), words(line)).map_err(|error| error.kind());
+        let parsed = |line| parse_arguments(grammar(), words(line)).map_err(|error| error.kind());
         assert!(parsed("imgbuild -r x").is_ok() && parsed("imgbuild recipes").is_ok());
         let missing = Some(ErrorKind::MissingRequiredArgument);
         assert_eq!(parsed("imgbuild --json").err(), missing);
@@ -288,7 +292,7 @@ mod tests {
                 continue;
             };
             for line in text.lines().filter(|line| !line.starts_with('#')) {
-                if let Err(error) = parse(grammar(), words(line)) {
+                if let Err(error) = parse_arguments(grammar(), words(line)) {
                     panic!("{}: {line}\n{error}", file.display());
                 }
                 seen += 1;
@@ -300,7 +304,7 @@ mod tests {
     /// Global options may come before or after the command. Build options must come after it.
     #[test]
     fn only_global_options_may_precede_the_command() {
-        let parsed = |line| parse(grammar(), words(line)).map_err(|error| error.kind());
+        let parsed = |line| parse_arguments(grammar(), words(line)).map_err(|error| error.kind());
         let (cli, _) = parsed("imgbuild --store s --quiet build x --jobs 2").unwrap();
         assert_eq!(cli.global.store.as_deref(), Some(Path::new("s")));
         assert!(cli.global.quiet && cli.global.jobs.is_some());
@@ -317,7 +321,7 @@ mod tests {
 
     #[test]
     fn errors_include_usage_and_suggestions() {
-        let message = |line| match parse(grammar(), words(line)) {
+        let message = |line| match parse_arguments(grammar(), words(line)) {
             Ok(_) => panic!("{line} is right"),
             Err(error) => error.render().to_string(),
         };
@@ -345,12 +349,12 @@ mod tests {
     #[test]
     fn bare_invocation_suggests_next_steps() {
         let dir = tempfile::tempdir().unwrap();
-        let text = what_to_do("bin/imgbuild", dir.path());
+        let text = suggest_first_steps("bin/imgbuild", dir.path());
         assert!(text.contains("bin/imgbuild init\n"), "{text}");
         assert!(text.contains("bin/imgbuild build vm-3node\n"), "{text}");
         fs_err::create_dir(dir.path().join("recipes")).unwrap();
         fs_err::write(dir.path().join("recipes/home.toml"), "").unwrap();
-        let text = what_to_do("imgbuild", dir.path());
+        let text = suggest_first_steps("imgbuild", dir.path());
         assert!(text.contains("imgbuild build home\n"), "{text}");
     }
 
@@ -359,7 +363,10 @@ mod tests {
     fn suggested_commands_inherit_current_options() {
         let told = |line: &[&str], text: &str| {
             let words = line.iter().map(OsString::from).collect();
-            parse(grammar(), words).unwrap().1.complete(text)
+            parse_arguments(grammar(), words)
+                .unwrap()
+                .1
+                .expand_commands(text)
         };
         let build = [
             "./bin/imgbuild",
@@ -430,6 +437,6 @@ mod tests {
             let help = help(command);
             assert!(help.contains(has) && !help.contains(lacks), "{help}");
         }
-        assert!(parse(grammar(), words("imgbuild recipes --store x")).is_ok());
+        assert!(parse_arguments(grammar(), words("imgbuild recipes --store x")).is_ok());
     }
 }

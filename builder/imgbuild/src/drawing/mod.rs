@@ -17,7 +17,7 @@ const ALL_KEPT: [ResultStorage; 3] = [
 ];
 
 /// Returns the CSS class for a kind of result storage.
-const fn class(kept: ResultStorage) -> &'static str {
+const fn css_class(kept: ResultStorage) -> &'static str {
     match kept {
         ResultStorage::Store => "store",
         ResultStorage::Memory => "memory",
@@ -26,7 +26,7 @@ const fn class(kept: ResultStorage) -> &'static str {
 }
 
 /// Returns the legend text for a kind of result storage.
-const fn legend(kept: ResultStorage) -> &'static str {
+const fn legend_text(kept: ResultStorage) -> &'static str {
     match kept {
         ResultStorage::Store => "kept in the store",
         ResultStorage::Memory => "built in memory, never stored",
@@ -35,7 +35,7 @@ const fn legend(kept: ResultStorage) -> &'static str {
 }
 
 /// Escapes text for XML and HTML. Characters that XML does not allow become U+FFFD.
-fn escaped(text: &str) -> String {
+fn escape_xml(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for char in text.chars() {
         match char {
@@ -54,12 +54,12 @@ fn escaped(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::escaped;
+    use super::escape_xml;
 
     #[test]
     fn escapes_markup_and_control_characters() {
         assert_eq!(
-            escaped("a \"b\" <c> & d\u{1}"),
+            escape_xml("a \"b\" <c> & d\u{1}"),
             "a &quot;b&quot; &lt;c&gt; &amp; d\u{fffd}"
         );
     }

@@ -46,8 +46,8 @@ struct Rows {
 /// Lays out boxes connected by arrows.
 pub(super) fn lay_out(boxes: usize, arrows: &BTreeSet<(usize, usize)>) -> RowLayout {
     let (mut rows, ways) = Rows::new(boxes, arrows);
-    rows.untangle();
-    let places = rows.places();
+    rows.minimize_crossings();
+    let places = rows.item_centres();
     let left = |item: usize| places[item].x - rows.width(item) / 2.0;
     let items = 0..places.len();
     let first = items.clone().map(left).fold(f64::INFINITY, f64::min);
@@ -73,7 +73,7 @@ pub(super) fn lay_out(boxes: usize, arrows: &BTreeSet<(usize, usize)>) -> RowLay
 }
 
 /// Returns the length of the longest path from each box, in rows.
-fn heights(boxes: usize, arrows: &BTreeSet<(usize, usize)>) -> Vec<usize> {
+fn longest_paths(boxes: usize, arrows: &BTreeSet<(usize, usize)>) -> Vec<usize> {
     let mut heights = vec![0; boxes];
     // The longest possible path needs one pass per box.
     for _ in 0..boxes {
@@ -87,7 +87,7 @@ fn heights(boxes: usize, arrows: &BTreeSet<(usize, usize)>) -> Vec<usize> {
 impl Rows {
     /// Returns the initial rows, ordered by box number, and the items along each arrow.
     fn new(boxes: usize, arrows: &BTreeSet<(usize, usize)>) -> (Self, Vec<Vec<usize>>) {
-        let heights = heights(boxes, arrows);
+        let heights = longest_paths(boxes, arrows);
         let highest = heights.iter().max().copied().unwrap_or_default();
         let mut rows = vec![Vec::new(); highest + 1];
         for (one, height) in heights.iter().enumerate() {
@@ -129,12 +129,12 @@ impl Rows {
 
     /// Sorts each row by its neighbours' positions, sweeping down and up, and keeps the order with
     /// the fewest crossings.
-    fn untangle(&mut self) {
-        let mut best = (self.crossings(), self.rows.clone());
+    fn minimize_crossings(&mut self) {
+        let mut best = (self.count_crossings(), self.rows.clone());
         for sweep in 0..SWEEPS {
             let above = sweep % 2 == 0;
-            for row in self.in_turn(above) {
-                let order = self.order();
+            for row in self.sweep_order(above) {
+                let order = self.relative_positions();
                 let mut keyed: Vec<(f64, usize)> = self.rows[row]
                     .iter()
                     .map(|&item| {
@@ -145,7 +145,7 @@ impl Rows {
                 keyed.sort_by(|one, other| one.0.total_cmp(&other.0));
                 self.rows[row] = keyed.into_iter().map(|(_, item)| item).collect();
             }
-            let crossings = self.crossings();
+            let crossings = self.count_crossings();
             if crossings < best.0 {
                 best = (crossings, self.rows.clone());
             }
@@ -154,7 +154,7 @@ impl Rows {
     }
 
     /// Returns the rows in sweep order, skipping the first.
-    fn in_turn(&self, downwards: bool) -> Vec<usize> {
+    fn sweep_order(&self, downwards: bool) -> Vec<usize> {
         let rows = 0..self.rows.len();
         if downwards {
             rows.skip(1).collect()
@@ -164,7 +164,7 @@ impl Rows {
     }
 
     /// Returns each item's relative position in its row, from 0 to 1.
-    fn order(&self) -> Vec<f64> {
+    fn relative_positions(&self) -> Vec<f64> {
         let mut order = vec![0.0; self.rows.iter().map(Vec::len).sum()];
         for row in &self.rows {
             for (place, item) in row.iter().enumerate() {
@@ -175,8 +175,8 @@ impl Rows {
     }
 
     /// Counts the pairs of arrows that cross.
-    fn crossings(&self) -> usize {
-        let order = self.order();
+    fn count_crossings(&self) -> usize {
+        let order = self.relative_positions();
         let mut row_of = vec![0; order.len()];
         for (place, row) in self.rows.iter().enumerate() {
             for item in row {
@@ -196,18 +196,21 @@ impl Rows {
     }
 
     /// Returns each item's centre, as close to its neighbours as the rest of its row allows.
-    fn places(&self) -> Vec<Point> {
-        let mut places = vec![Point { x: 0.0, y: 0.0 }; self.order().len()];
+    fn item_centres(&self) -> Vec<Point> {
+        let mut places = vec![Point { x: 0.0, y: 0.0 }; self.relative_positions().len()];
         for (at, row) in self.rows.iter().enumerate() {
             let y = at as f64 * (HEIGHT + ROW_GAP) + HEIGHT / 2.0;
-            for (item, x) in row.iter().zip(self.apart(row, &vec![0.0; row.len()])) {
+            for (item, x) in row
+                .iter()
+                .zip(self.spread_apart(row, &vec![0.0; row.len()]))
+            {
                 places[*item] = Point { x, y };
             }
         }
         // The last sweep goes upwards, so that sources end up above their successors.
         for sweep in 0..SWEEPS {
             let above = sweep % 2 == 0;
-            for row in self.in_turn(above) {
+            for row in self.sweep_order(above) {
                 let row = &self.rows[row];
                 let wanted: Vec<f64> = row
                     .iter()
@@ -216,7 +219,7 @@ impl Rows {
                         mean(beside).unwrap_or(places[item].x)
                     })
                     .collect();
-                for (item, x) in row.iter().zip(self.apart(row, &wanted)) {
+                for (item, x) in row.iter().zip(self.spread_apart(row, &wanted)) {
                     places[*item].x = x;
                 }
             }
@@ -226,7 +229,7 @@ impl Rows {
 
     /// Returns the positions closest to `wanted` that keep a row's items in order and apart. Items
     /// that would overlap are placed side by side around the mean of their wanted positions.
-    fn apart(&self, row: &[usize], wanted: &[f64]) -> Vec<f64> {
+    fn spread_apart(&self, row: &[usize], wanted: &[f64]) -> Vec<f64> {
         let mut offset = 0.0;
         let mut offsets = Vec::with_capacity(row.len());
         for (at, item) in row.iter().enumerate() {
@@ -299,8 +302,8 @@ mod tests {
     #[test]
     fn untangles_crossed_arrows() {
         let (mut rows, _) = Rows::new(4, &[(0, 3), (1, 2)].into());
-        assert_eq!(rows.crossings(), 1);
-        rows.untangle();
-        assert_eq!(rows.crossings(), 0);
+        assert_eq!(rows.count_crossings(), 1);
+        rows.minimize_crossings();
+        assert_eq!(rows.count_crossings(), 0);
     }
 }

@@ -2,8 +2,8 @@
 //! duration.
 
 use super::rows::{HEIGHT, Point, RowLayout, WIDTH, lay_out};
-use super::{ALL_KEPT, class, escaped, legend};
-use crate::duration::precise;
+use super::{ALL_KEPT, css_class, escape_xml, legend_text};
+use crate::duration::format_precise;
 use imgbuild_base::counted;
 use imgbuild_engine::graph::{StepGraph, StepKind};
 use std::collections::{BTreeMap, BTreeSet};
@@ -52,7 +52,7 @@ pub(crate) fn svg(
     graph: &StepGraph,
     last: impl Fn(&str) -> Option<Duration>,
 ) -> String {
-    let steps = Collapsed::of(graph);
+    let steps = CollapsedGraph::of(graph);
     let layout = lay_out(steps.kinds.len(), &steps.arrows);
     let times: Vec<Option<Duration>> = steps
         .kinds
@@ -63,7 +63,7 @@ pub(crate) fn svg(
     let width = layout.width.max(430.0) + 2.0 * MARGIN;
     let foot = HEAD + MARGIN + layout.height + MARGIN;
     let height = foot + legend.len() as f64 * LINE + MARGIN;
-    let title = format!("What a build of {} does", escaped(recipe));
+    let title = format!("What a build of {} does", escape_xml(recipe));
     let mut svg = format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" role=\"img\" width=\"{width:.0}\" \
          height=\"{height:.0}\" viewBox=\"0 0 {width:.0} {height:.0}\">\n\
@@ -72,16 +72,16 @@ pub(crate) fn svg(
     );
     let all: usize = steps.kinds.iter().map(|(_, count)| count).sum();
     let kinds = counted(steps.kinds.len(), "kind");
-    text(&mut svg, "head", MARGIN, MARGIN + 16.0, &title);
+    draw_text(&mut svg, "head", MARGIN, MARGIN + 16.0, &title);
     let about = format!("{} of {kinds}", counted(all, "step"));
-    text(&mut svg, "time", MARGIN, MARGIN + 36.0, &about);
+    draw_text(&mut svg, "time", MARGIN, MARGIN + 36.0, &about);
     let left = (width - layout.width) / 2.0;
     let _ = writeln!(
         svg,
         "<g transform=\"translate({left:.0} {:.0})\">",
         HEAD + MARGIN
     );
-    draw(&mut svg, &steps, &layout, &times);
+    draw_graph(&mut svg, &steps, &layout, &times);
     svg.push_str("</g>\n");
     for (at, (class, words)) in legend.into_iter().enumerate() {
         let y = foot + at as f64 * LINE;
@@ -91,21 +91,21 @@ pub(crate) fn svg(
                 "<rect class=\"{class}\" x=\"{MARGIN:.0}\" y=\"{y:.0}\" width=\"12\" height=\"12\" rx=\"3\"/>"
             );
         }
-        text(&mut svg, "time", MARGIN + 20.0, y + 10.0, &words);
+        draw_text(&mut svg, "time", MARGIN + 20.0, y + 10.0, &words);
     }
     svg.push_str("</svg>");
     svg
 }
 
 /// A graph with one node per kind of step.
-struct Collapsed {
+struct CollapsedGraph {
     /// Each kind and its step count, in order of first appearance.
     kinds: Vec<(StepKind, usize)>,
     /// Edges, as pairs of indices into `kinds`.
     arrows: BTreeSet<(usize, usize)>,
 }
 
-impl Collapsed {
+impl CollapsedGraph {
     fn of(graph: &StepGraph) -> Self {
         let mut kinds: Vec<(StepKind, usize)> = Vec::new();
         let mut places = BTreeMap::new();
@@ -128,12 +128,12 @@ impl Collapsed {
 }
 
 /// Returns the legend lines, each with an optional colour class and its text.
-fn legend_lines(steps: &Collapsed, has_times: bool) -> Vec<(Option<&'static str>, String)> {
+fn legend_lines(steps: &CollapsedGraph, has_times: bool) -> Vec<(Option<&'static str>, String)> {
     let kept: Vec<_> = steps.kinds.iter().map(|(kind, _)| kind.kept()).collect();
     let mut lines: Vec<_> = ALL_KEPT
         .into_iter()
         .filter(|one| kept.contains(one))
-        .map(|one| (Some(class(one)), legend(one).to_owned()))
+        .map(|one| (Some(css_class(one)), legend_text(one).to_owned()))
         .collect();
     lines.push((
         None,
@@ -146,13 +146,18 @@ fn legend_lines(steps: &Collapsed, has_times: bool) -> Vec<(Option<&'static str>
     lines
 }
 
-fn draw(svg: &mut String, steps: &Collapsed, layout: &RowLayout, times: &[Option<Duration>]) {
+fn draw_graph(
+    svg: &mut String,
+    steps: &CollapsedGraph,
+    layout: &RowLayout,
+    times: &[Option<Duration>],
+) {
     for way in &layout.arrows {
-        arrow(svg, way);
+        draw_arrow(svg, way);
     }
     for (((kind, count), corner), time) in steps.kinds.iter().zip(&layout.boxes).zip(times) {
         let Point { x, y } = *corner;
-        let class = class(kind.kept());
+        let class = css_class(kind.kept());
         let inner = x + NUMBER;
         let _ = writeln!(
             svg,
@@ -164,22 +169,22 @@ fn draw(svg: &mut String, steps: &Collapsed, layout: &RowLayout, times: &[Option
             x + NUMBER / 2.0,
             y + HEIGHT / 2.0 + 6.0,
         );
-        text(svg, "kind", inner + 10.0, y + 23.0, kind.name());
-        text(svg, "soft", inner + 10.0, y + 41.0, kind.progress_message());
+        draw_text(svg, "kind", inner + 10.0, y + 23.0, kind.name());
+        draw_text(svg, "soft", inner + 10.0, y + 41.0, kind.progress_message());
         if let Some(time) = time {
             let _ = writeln!(
                 svg,
                 "<text class=\"time\" text-anchor=\"end\" x=\"{:.0}\" y=\"{:.0}\">{}</text>",
                 x + WIDTH - 10.0,
                 y + 23.0,
-                precise(*time)
+                format_precise(*time)
             );
         }
     }
 }
 
 /// Draws an arrow through the given row centres, curving between the rows.
-fn arrow(svg: &mut String, way: &[Point]) {
+fn draw_arrow(svg: &mut String, way: &[Point]) {
     let half = HEIGHT / 2.0;
     let mut path = String::new();
     for pair in way.windows(2) {
@@ -211,7 +216,7 @@ fn arrow(svg: &mut String, way: &[Point]) {
 }
 
 /// Appends a line of text, which must already be escaped.
-fn text(svg: &mut String, class: &str, x: f64, y: f64, words: &str) {
+fn draw_text(svg: &mut String, class: &str, x: f64, y: f64, words: &str) {
     let _ = writeln!(
         svg,
         "<text class=\"{class}\" x=\"{x:.0}\" y=\"{y:.0}\">{words}</text>"

@@ -1,8 +1,8 @@
 //! An HTML page that shows the duration of each build step and the critical path.
 
-use super::{ALL_KEPT, class, escaped, legend};
-use crate::duration::precise;
-use crate::timings::{critical, name};
+use super::{ALL_KEPT, css_class, escape_xml, legend_text};
+use crate::duration::format_precise;
+use crate::timings::{critical_path, step_name};
 use imgbuild_base::counted;
 use imgbuild_base::event::TimeSpan;
 use imgbuild_engine::graph::{ResultStorage, StepGraph};
@@ -53,9 +53,9 @@ pub(crate) struct FinishedBuild<'a> {
 }
 
 pub(crate) fn html(build: &FinishedBuild<'_>) -> String {
-    let recipe = escaped(build.recipe);
-    let critical = critical(build.spans, build.graph);
-    let found = found(build);
+    let recipe = escape_xml(build.recipe);
+    let critical = critical_path(build.spans, build.graph);
+    let found = up_to_date_steps(build);
     let busy: Duration = build.spans.iter().map(TimeSpan::took).sum();
     let at_once = busy.as_secs_f64() / build.took.as_secs_f64().max(f64::MIN_POSITIVE);
     let mut page = format!(
@@ -64,14 +64,14 @@ pub(crate) fn html(build: &FinishedBuild<'_>) -> String {
          <title>{recipe}: how long the build took</title>\n<style>\n{STYLE}</style>\n\
          <h1>The build of {recipe} took {}</h1>\n\
          <p>{} ran, {at_once:.1} in parallel on average, on {}; {} did not have to run.</p>\n",
-        precise(build.took),
+        format_precise(build.took),
         counted(build.spans.len(), "step"),
         counted(build.jobs.get(), "thread"),
         found.values().map(BTreeSet::len).sum::<usize>(),
     );
     if !build.spans.is_empty() {
-        chart(&mut page, build, &critical);
-        table(&mut page, build, &critical);
+        draw_chart(&mut page, build, &critical);
+        write_critical_path(&mut page, build, &critical);
     }
     list_found(&mut page, &found);
     list_all(&mut page, build);
@@ -80,7 +80,7 @@ pub(crate) fn html(build: &FinishedBuild<'_>) -> String {
 }
 
 /// Returns the steps and files that were already up to date, by kind.
-fn found<'a>(build: &FinishedBuild<'a>) -> BTreeMap<&'a str, BTreeSet<&'a str>> {
+fn up_to_date_steps<'a>(build: &FinishedBuild<'a>) -> BTreeMap<&'a str, BTreeSet<&'a str>> {
     let ran: BTreeSet<(&str, &str)> = build
         .spans
         .iter()
@@ -100,12 +100,12 @@ fn found<'a>(build: &FinishedBuild<'a>) -> BTreeMap<&'a str, BTreeSet<&'a str>> 
 }
 
 /// Maps times to x coordinates in the chart.
-struct Scale {
+struct TimeScale {
     began: Instant,
     unit: f64,
 }
 
-impl Scale {
+impl TimeScale {
     fn of(build: &FinishedBuild<'_>) -> Self {
         let whole = build.took.as_secs_f64().max(1e-6);
         Self {
@@ -114,14 +114,14 @@ impl Scale {
         }
     }
 
-    fn at(&self, time: Instant) -> f64 {
+    fn x_at(&self, time: Instant) -> f64 {
         let since = time.saturating_duration_since(self.began);
         (NAMES + since.as_secs_f64() * self.unit).min(WIDTH)
     }
 }
 
 /// Distributes the steps of one kind into lanes, so that steps in a lane do not overlap.
-fn lanes<'a>(spans: &[&'a TimeSpan]) -> Vec<Vec<&'a TimeSpan>> {
+fn assign_lanes<'a>(spans: &[&'a TimeSpan]) -> Vec<Vec<&'a TimeSpan>> {
     let mut lanes: Vec<Vec<&TimeSpan>> = Vec::new();
     for span in spans {
         let is_free =
@@ -134,8 +134,8 @@ fn lanes<'a>(spans: &[&'a TimeSpan]) -> Vec<Vec<&'a TimeSpan>> {
     lanes
 }
 
-fn chart(page: &mut String, build: &FinishedBuild<'_>, critical: &[&TimeSpan]) {
-    let scale = Scale::of(build);
+fn draw_chart(page: &mut String, build: &FinishedBuild<'_>, critical: &[&TimeSpan]) {
+    let scale = TimeScale::of(build);
     let mut sorted: Vec<&TimeSpan> = build.spans.iter().collect();
     sorted.sort_by_key(|span| (span.began, span.ended));
     let mut kinds: Vec<(&str, Vec<&TimeSpan>)> = Vec::new();
@@ -154,10 +154,10 @@ fn chart(page: &mut String, build: &FinishedBuild<'_>, critical: &[&TimeSpan]) {
             y + 14.0
         );
         y += 3.0;
-        let class = kept(build.graph, kind).map_or("output", class);
-        for lane in lanes(spans) {
+        let class = result_storage(build.graph, kind).map_or("output", css_class);
+        for lane in assign_lanes(spans) {
             for span in lane {
-                bar(&mut bars, span, class, y, &scale, critical);
+                draw_bar(&mut bars, span, class, y, &scale, critical);
             }
             y += LANE;
         }
@@ -165,7 +165,7 @@ fn chart(page: &mut String, build: &FinishedBuild<'_>, critical: &[&TimeSpan]) {
     }
     let height = y + 24.0 + CURVE + 4.0;
     let colours = ALL_KEPT.into_iter().map(|one| {
-        let (class, legend) = (class(one), legend(one));
+        let (class, legend) = (css_class(one), legend_text(one));
         format!("<li><span class=\"{class}\">■</span> {legend}")
     });
     let _ = write!(
@@ -173,14 +173,14 @@ fn chart(page: &mut String, build: &FinishedBuild<'_>, critical: &[&TimeSpan]) {
         "<ul class=\"key soft\">{}<li>full colour: on the critical path</ul>\n\
          <svg viewBox=\"0 0 {WIDTH} {height:.0}\" role=\"img\" aria-label=\"When each step ran\">\n{}{bars}",
         colours.collect::<String>(),
-        ticks(build, &scale, y)
+        draw_ticks(build, &scale, y)
     );
-    curve(page, build, &scale, height - 2.0);
+    draw_concurrency(page, build, &scale, height - 2.0);
     page.push_str("</svg>\n");
 }
 
 /// Returns the result storage for a kind of step.
-fn kept(graph: &StepGraph, kind: &str) -> Option<ResultStorage> {
+fn result_storage(graph: &StepGraph, kind: &str) -> Option<ResultStorage> {
     graph
         .views()
         .map(|step| step.kind())
@@ -188,28 +188,28 @@ fn kept(graph: &StepGraph, kind: &str) -> Option<ResultStorage> {
         .map(|one| one.kept())
 }
 
-fn bar(
+fn draw_bar(
     bars: &mut String,
     span: &TimeSpan,
     class: &str,
     y: f64,
-    scale: &Scale,
+    scale: &TimeScale,
     critical: &[&TimeSpan],
 ) {
-    let x = scale.at(span.began);
-    let width = (scale.at(span.ended) - x).max(0.8);
+    let x = scale.x_at(span.began);
+    let width = (scale.x_at(span.ended) - x).max(0.8);
     let critical = if critical.contains(&span) {
         " critical"
     } else {
         ""
     };
-    let subject = escaped(&span.subject);
+    let subject = escape_xml(&span.subject);
     let _ = writeln!(
         bars,
         "<rect class=\"{class}{critical}\" x=\"{x:.1}\" y=\"{y:.1}\" width=\"{width:.1}\" height=\"{BAR}\" \
          rx=\"2\"><title>{}:{subject}, {}</title></rect>",
         span.kind,
-        precise(span.took())
+        format_precise(span.took())
     );
     if span.subject.chars().count() as f64 * LETTER + 6.0 < width {
         let _ = writeln!(
@@ -222,7 +222,7 @@ fn bar(
 }
 
 /// Draws about ten grid lines at round times, with their labels at `y`.
-fn ticks(build: &FinishedBuild<'_>, scale: &Scale, y: f64) -> String {
+fn draw_ticks(build: &FinishedBuild<'_>, scale: &TimeScale, y: f64) -> String {
     let whole = build.took.as_secs_f64();
     let mut step = Duration::from_millis(1);
     // Step through 1, 2, 5, 10 and so on.
@@ -235,13 +235,13 @@ fn ticks(build: &FinishedBuild<'_>, scale: &Scale, y: f64) -> String {
     let mut text = String::new();
     let mut time = Duration::ZERO;
     while time <= build.took {
-        let x = scale.at(build.began + time);
+        let x = scale.x_at(build.began + time);
         let _ = writeln!(
             text,
             "<path class=\"line\" d=\"M{x:.1} 0V{y:.1}\"/>\
              <text class=\"tick\" x=\"{x:.1}\" y=\"{:.1}\">{}</text>",
             y + 13.0,
-            precise(time)
+            format_precise(time)
         );
         time += step;
     }
@@ -249,7 +249,7 @@ fn ticks(build: &FinishedBuild<'_>, scale: &Scale, y: f64) -> String {
 }
 
 /// Draws the number of running steps over time, with its baseline at `floor`.
-fn curve(page: &mut String, build: &FinishedBuild<'_>, scale: &Scale, floor: f64) {
+fn draw_concurrency(page: &mut String, build: &FinishedBuild<'_>, scale: &TimeScale, floor: f64) {
     let begins = build.spans.iter().map(|span| (span.began, 1));
     let ends = build.spans.iter().map(|span| (span.ended, -1));
     let mut changes: Vec<(Instant, i32)> = begins.chain(ends).collect();
@@ -268,7 +268,7 @@ fn curve(page: &mut String, build: &FinishedBuild<'_>, scale: &Scale, floor: f64
     let mut path = format!("M{NAMES} {floor:.1}");
     for (time, count) in counts {
         let y = floor - f64::from(count) * unit;
-        let _ = write!(path, "H{:.1}V{y:.1}", scale.at(time));
+        let _ = write!(path, "H{:.1}V{y:.1}", scale.x_at(time));
     }
     let _ = writeln!(
         page,
@@ -289,7 +289,7 @@ fn curve(page: &mut String, build: &FinishedBuild<'_>, scale: &Scale, floor: f64
     }
 }
 
-fn table(page: &mut String, build: &FinishedBuild<'_>, critical: &[&TimeSpan]) {
+fn write_critical_path(page: &mut String, build: &FinishedBuild<'_>, critical: &[&TimeSpan]) {
     let mut longest = critical.to_vec();
     longest.sort_by_key(|span| (std::cmp::Reverse(span.took()), span.began));
     longest.truncate(MAX_CRITICAL_STEPS);
@@ -305,9 +305,9 @@ fn table(page: &mut String, build: &FinishedBuild<'_>, critical: &[&TimeSpan]) {
         let _ = writeln!(
             page,
             "<tr><td>{}<td class=\"number\">{}<td class=\"number\">{share:.0} %<td class=\"number\">{}",
-            escaped(&name(span)),
-            precise(span.took()),
-            precise(span.began.saturating_duration_since(build.began))
+            escape_xml(&step_name(span)),
+            format_precise(span.took()),
+            format_precise(span.began.saturating_duration_since(build.began))
         );
     }
     page.push_str("</table>\n");
@@ -322,7 +322,7 @@ fn list_found(page: &mut String, found: &BTreeMap<&str, BTreeSet<&str>>) {
          <div id=\"found\">\n",
     );
     for (kind, subjects) in found {
-        let all: Vec<String> = subjects.iter().map(|one| escaped(one)).collect();
+        let all: Vec<String> = subjects.iter().map(|one| escape_xml(one)).collect();
         let _ = writeln!(
             page,
             "<details><summary>{kind}: {}</summary>{}</details>",
@@ -344,9 +344,9 @@ fn list_all(page: &mut String, build: &FinishedBuild<'_>) {
         let _ = writeln!(
             page,
             "<tr><td>{}<td class=\"number\">{}<td class=\"number\">{}",
-            escaped(&name(span)),
-            precise(span.took()),
-            precise(span.began.saturating_duration_since(build.began))
+            escape_xml(&step_name(span)),
+            format_precise(span.took()),
+            format_precise(span.began.saturating_duration_since(build.began))
         );
     }
     page.push_str("</table></details>\n");

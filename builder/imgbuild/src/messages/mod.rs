@@ -1,7 +1,7 @@
 //! The output of `--json`. Each line is a [`Message`] in a versioned envelope.
 //!
 //! Commands fill in this module's types and pass them to
-//! [`Terminal::message`](crate::terminal::Terminal::message). `docs/output.schema.json` and
+//! [`Terminal::print_json`](crate::terminal::Terminal::print_json). `docs/output.schema.json` and
 //! `docs/output.md` are generated from the same types ([`schema`], [`reference`]), so all output is
 //! documented. This module does not depend on the rest of the program.
 //!
@@ -165,7 +165,7 @@ pub(crate) enum Message {
 impl Message {
     /// Serializes the message without a trailing newline. The result is safe to display on a
     /// terminal.
-    pub(crate) fn line(&self) -> Result<String, serde_json::Error> {
+    pub(crate) fn to_json_line(&self) -> Result<String, serde_json::Error> {
         let line = serde_json::to_string(&Line {
             imgbuild: VERSION,
             message: self,

@@ -23,7 +23,7 @@ pub(crate) struct DurationHistory {
 
 impl DurationHistory {
     /// Loads the history from `store`.
-    pub(super) fn of(store: Option<PathBuf>) -> Self {
+    pub(super) fn load(store: Option<PathBuf>) -> Self {
         let text = store.as_ref().map(|store| fs_err::read(store.join(FILE)));
         let seconds = text.and_then(|text| serde_json::from_slice(&text.ok()?).ok());
         Self {
@@ -33,17 +33,17 @@ impl DurationHistory {
     }
 
     /// Returns the last recorded duration of `what`.
-    pub(crate) fn last(&self, what: &str) -> Option<Duration> {
+    pub(crate) fn last_duration(&self, what: &str) -> Option<Duration> {
         let seconds = self.seconds.lock().unwrap_or_else(PoisonError::into_inner);
         Duration::try_from_secs_f64(*seconds.get(what)?).ok()
     }
 
     /// Records the duration of `what`.
-    pub(super) fn remember(&self, what: &str, took: Duration) {
+    pub(super) fn record(&self, what: &str, took: Duration) {
         let mut seconds = self.seconds.lock().unwrap_or_else(PoisonError::into_inner);
         if took < MIN_DURATION {
             if seconds.remove(what).is_some() {
-                self.keep(&seconds);
+                self.save(&seconds);
             }
             return;
         }
@@ -51,20 +51,20 @@ impl DurationHistory {
             seconds.clear();
         }
         seconds.insert(what.to_owned(), took.as_secs_f64().round());
-        self.keep(&seconds);
+        self.save(&seconds);
     }
 
     /// Records step durations by kind, of which there are few. Uses millisecond precision, since
     /// most steps are short.
-    pub(super) fn remember_steps(&self, kinds: &BTreeMap<&'static str, Duration>) {
+    pub(super) fn record_steps(&self, kinds: &BTreeMap<&'static str, Duration>) {
         let mut seconds = self.seconds.lock().unwrap_or_else(PoisonError::into_inner);
         let rounded = |took: &Duration| (took.as_secs_f64() * 1000.0).round() / 1000.0;
         let kinds = kinds.iter();
         seconds.extend(kinds.map(|(kind, took)| ((*kind).to_owned(), rounded(took))));
-        self.keep(&seconds);
+        self.save(&seconds);
     }
 
-    fn keep(&self, seconds: &BTreeMap<String, f64>) {
+    fn save(&self, seconds: &BTreeMap<String, f64>) {
         // Write only to a directory that is already a store.
         let store = self.store.as_ref();
         if let Some(store) = store.filter(|store| store.join("VERSION").exists())
@@ -85,23 +85,23 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let store = Some(dir.path().to_owned());
         let (short, long) = (Duration::from_secs(1), Duration::from_secs(95));
-        DurationHistory::of(store.clone()).remember("compiling", long);
+        DurationHistory::load(store.clone()).record("compiling", long);
         assert_eq!(
-            DurationHistory::of(store.clone()).last("compiling"),
+            DurationHistory::load(store.clone()).last_duration("compiling"),
             None,
             "no store"
         );
         fs_err::write(dir.path().join("VERSION"), "").unwrap();
-        let history = DurationHistory::of(store.clone());
-        history.remember("compiling", long);
-        history.remember("looking", short);
-        let history = DurationHistory::of(store);
-        assert_eq!(history.last("compiling"), Some(long));
-        assert_eq!(history.last("looking"), None);
+        let history = DurationHistory::load(store.clone());
+        history.record("compiling", long);
+        history.record("looking", short);
+        let history = DurationHistory::load(store);
+        assert_eq!(history.last_duration("compiling"), Some(long));
+        assert_eq!(history.last_duration("looking"), None);
         let soon = Duration::from_millis(45);
-        history.remember_steps(&[("unpack", soon)].into());
-        let history = DurationHistory::of(Some(dir.path().to_owned()));
-        assert_eq!(history.last("unpack"), Some(soon));
-        assert_eq!(history.last("compiling"), Some(long));
+        history.record_steps(&[("unpack", soon)].into());
+        let history = DurationHistory::load(Some(dir.path().to_owned()));
+        assert_eq!(history.last_duration("unpack"), Some(soon));
+        assert_eq!(history.last_duration("compiling"), Some(long));
     }
 }

@@ -17,6 +17,6 @@ pub(super) fn write_err(text: &str) {
 }
 
 /// Escapes event text, which may quote a server or an image.
-pub(super) fn shown(text: impl Display) -> String {
+pub(super) fn escape_untrusted(text: impl Display) -> String {
     Untrusted(text).lines()
 }

@@ -11,7 +11,7 @@ mod history;
 mod lines;
 mod progress;
 
-pub(crate) use crate::capabilities::Color;
+pub(crate) use crate::capabilities::ColorMode;
 pub(crate) use history::DurationHistory;
 
 use crate::capabilities::TerminalCapabilities;
@@ -22,7 +22,7 @@ use crate::timings;
 use imgbuild_base::event::{Event, Events, TimeSpan};
 use imgbuild_base::{AnyError, credentials};
 use indicatif::{MultiProgress, ProgressDrawTarget};
-use lines::{shown, write_err, write_line};
+use lines::{escape_untrusted, write_err, write_line};
 use progress::ProgressDisplay;
 use std::io::{self, BufRead as _, IsTerminal as _, Write as _};
 use std::path::PathBuf;
@@ -31,17 +31,17 @@ use zeroize::Zeroizing;
 
 /// The output style.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Style {
+pub(crate) struct OutputStyle {
     /// Whether to print only results, warnings and errors.
     pub(crate) quiet: bool,
     pub(crate) json: bool,
-    pub(crate) color: Color,
+    pub(crate) color: ColorMode,
 }
 
 /// The commands' interface to the terminal.
 #[derive(Clone)]
 pub(crate) struct Terminal {
-    style: Style,
+    style: OutputStyle,
     abilities: TerminalCapabilities,
     invocation: Arc<CliInvocation>,
     events: Events,
@@ -55,8 +55,12 @@ pub(crate) struct Terminal {
 impl Terminal {
     /// Sets up output in the given style. Suggested commands are based on `invocation`, and task
     /// durations are recorded in `store`.
-    pub(crate) fn new(style: Style, invocation: CliInvocation, store: Option<PathBuf>) -> Self {
-        let mut abilities = TerminalCapabilities::find(style.color);
+    pub(crate) fn new(
+        style: OutputStyle,
+        invocation: CliInvocation,
+        store: Option<PathBuf>,
+    ) -> Self {
+        let mut abilities = TerminalCapabilities::detect(style.color);
         // JSON output must not contain colour codes.
         abilities.color &= !style.json;
         let live = abilities.live && !style.quiet && !style.json;
@@ -68,20 +72,22 @@ impl Terminal {
         let invocation = Arc::new(invocation);
         let completed = invocation.clone();
         let events = if style.json {
-            Events::new(move |event| json_event(event, style.quiet, &completed))
+            Events::new(move |event| print_json_event(event, style.quiet, &completed))
         } else {
             let history = if style.quiet {
                 DurationHistory::default()
             } else {
-                DurationHistory::of(store.clone())
+                DurationHistory::load(store.clone())
             };
             let progress = ProgressDisplay::new(bars.clone(), abilities.unicode, history);
             let (progress, bars) = (Mutex::new(progress), bars.clone());
             Events::new(move |event| {
                 let text = match event {
-                    Event::Warning(text) => warning(&completed.complete(&text), abilities.color),
+                    Event::Warning(text) => {
+                        format_warning(&completed.expand_commands(&text), abilities.color)
+                    }
                     _ if style.quiet => return,
-                    Event::Note(text) => shown(completed.complete(&text)),
+                    Event::Note(text) => escape_untrusted(completed.expand_commands(&text)),
                     event => {
                         let mut progress = progress.lock().unwrap_or_else(PoisonError::into_inner);
                         return progress.show(event);
@@ -118,14 +124,14 @@ impl Terminal {
     }
 
     /// Returns the steps that have run so far.
-    pub(crate) fn ran(&self) -> Vec<TimeSpan> {
+    pub(crate) fn finished_steps(&self) -> Vec<TimeSpan> {
         let steps = self.ran.lock().unwrap_or_else(PoisonError::into_inner);
         steps.clone()
     }
 
     /// Returns the durations that earlier runs recorded in the store.
     pub(crate) fn history(&self) -> DurationHistory {
-        DurationHistory::of(self.store.clone())
+        DurationHistory::load(self.store.clone())
     }
 
     /// Returns this run's invocation, for building follow-up commands.
@@ -139,7 +145,7 @@ impl Terminal {
     }
 
     /// Prints a human-readable result. Does nothing in JSON mode.
-    pub(crate) fn result(&self, text: &str) {
+    pub(crate) fn print_result(&self, text: &str) {
         if !self.style.json {
             self.bars.suspend(|| self.write_out(text));
         }
@@ -147,9 +153,9 @@ impl Terminal {
 
     /// Prints a closing summary of a result that is stored elsewhere, expanding any suggested
     /// commands. `--quiet` suppresses it, and failing to write it is not an error.
-    pub(crate) fn summary(&self, text: &str) {
+    pub(crate) fn print_summary(&self, text: &str) {
         if !self.style.quiet && !self.style.json {
-            let text = credentials::hide(&self.invocation.complete(text));
+            let text = credentials::hide(&self.invocation.expand_commands(text));
             self.bars.suspend(|| {
                 if let Err(error) = write_line(io::stdout().lock(), &text)
                     && error.kind() == io::ErrorKind::BrokenPipe
@@ -161,7 +167,7 @@ impl Terminal {
     }
 
     /// Prints a JSON message. Does nothing outside JSON mode.
-    pub(crate) fn message(&self, message: &Message) {
+    pub(crate) fn print_json(&self, message: &Message) {
         if self.style.json {
             self.write_out(&json_line(message));
         }
@@ -190,9 +196,9 @@ impl Terminal {
     /// Finishes a successful command by recording the step durations. Fails if a result could not
     /// be written, unless the reader closed the pipe.
     pub(crate) fn finish(&self) -> Result<(), PrintError> {
-        let ran = self.ran();
+        let ran = self.finished_steps();
         if !ran.is_empty() {
-            self.history().remember_steps(&timings::by_kind(&ran));
+            self.history().record_steps(&timings::time_by_kind(&ran));
         }
         match self.unwritten.get() {
             Some(error) if !self.is_stdout_closed() => Err(PrintError::Unwritten(io::Error::new(
@@ -223,15 +229,18 @@ impl Terminal {
     }
 
     /// Prints the reason that an answer was rejected.
-    pub(crate) fn report(&self, text: &str) {
+    pub(crate) fn print_rejection(&self, text: &str) {
         self.bars.suspend(|| write_err(text));
     }
 
     /// Prints the command's error, as text on standard error or as the last JSON line on standard
     /// output.
-    pub(crate) fn error(&self, error: &AnyError) {
+    pub(crate) fn print_error(&self, error: &AnyError) {
         if self.style.json {
-            self.message(&Message::Error(failure::message(error, &self.invocation)));
+            self.print_json(&Message::Error(failure::to_message(
+                error,
+                &self.invocation,
+            )));
         } else {
             let text = failure::render(error, self.abilities, &self.invocation);
             self.bars.suspend(|| write_err(&text));
@@ -265,17 +274,17 @@ pub(crate) fn prompt_for_passphrase(what: &str) -> Option<Zeroizing<String>> {
 /// Serializes a message. If that fails (for example, on a non-Unicode path), returns an error
 /// message instead, so that the reader still gets a line.
 fn json_line(message: &Message) -> String {
-    message.line().unwrap_or_else(|error| {
-        let failed = failure::plain(&AnyError::from(PrintError::Message(error)));
-        Message::Error(failed).line().unwrap_or_default()
+    message.to_json_line().unwrap_or_else(|error| {
+        let failed = failure::to_plain_message(&AnyError::from(PrintError::Message(error)));
+        Message::Error(failed).to_json_line().unwrap_or_default()
     })
 }
 
-fn json_event(event: Event, quiet: bool, invocation: &CliInvocation) {
+fn print_json_event(event: Event, quiet: bool, invocation: &CliInvocation) {
     let event = match event {
-        Event::Warning(text) => Event::Warning(invocation.complete(&text)),
+        Event::Warning(text) => Event::Warning(invocation.expand_commands(&text)),
         _ if quiet => return,
-        Event::Note(text) => Event::Note(invocation.complete(&text)),
+        Event::Note(text) => Event::Note(invocation.expand_commands(&text)),
         event => event,
     };
     if let Some(event) = work::Event::of(event) {
@@ -283,8 +292,8 @@ fn json_event(event: Event, quiet: bool, invocation: &CliInvocation) {
     }
 }
 
-fn warning(text: &str, color: bool) -> String {
-    let text = shown(text);
+fn format_warning(text: &str, color: bool) -> String {
+    let text = escape_untrusted(text);
     if color {
         format!("\u{1b}[1;33mwarning:\u{1b}[0m {text}")
     } else {
@@ -293,7 +302,7 @@ fn warning(text: &str, color: bool) -> String {
 }
 
 /// Formats rows as aligned columns, without padding the last one.
-pub(crate) fn table(head: &[&str], rows: &[Vec<String>]) -> String {
+pub(crate) fn render_table(head: &[&str], rows: &[Vec<String>]) -> String {
     let mut widths: Vec<usize> = head.iter().map(|cell| cell.chars().count()).collect();
     for row in rows {
         for (width, cell) in widths.iter_mut().zip(row) {
@@ -317,11 +326,14 @@ pub(crate) fn table(head: &[&str], rows: &[Vec<String>]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::table;
+    use super::render_table;
 
     #[test]
     fn columns_line_up() {
         let rows = vec![vec!["e1".to_owned(), "12 MiB".to_owned()]];
-        assert_eq!(table(&["node", "size"], &rows), "node  size\ne1    12 MiB");
+        assert_eq!(
+            render_table(&["node", "size"], &rows),
+            "node  size\ne1    12 MiB"
+        );
     }
 }

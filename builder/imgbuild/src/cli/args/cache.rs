@@ -1,7 +1,7 @@
 //! Options and subcommands for shared caches.
 
 use super::complete;
-use super::values::age;
+use super::values::parse_age;
 use clap::{Args, Subcommand};
 use imgbuild_cache::CacheAddress;
 use std::num::NonZeroUsize;
@@ -80,7 +80,7 @@ pub(crate) enum CacheCommand {
     /// Remove old results from a cache, and files that no result uses any more.
     Gc {
         /// Remove results older than this: a number of days, or a duration such as 2w or 12h.
-        #[arg(long, value_name = "DAYS", default_value = "90", value_parser = age)]
+        #[arg(long, value_name = "DAYS", default_value = "90", value_parser = parse_age)]
         older_than: Duration,
         /// Only show what would be removed.
         #[arg(long)]

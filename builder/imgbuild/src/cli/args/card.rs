@@ -3,7 +3,7 @@
 use super::common::{ExpiryArgs, KeyArgs};
 use super::complete;
 use super::secret::SecretArgs;
-use super::values::number;
+use super::values::number_parser;
 use clap::Args;
 use std::path::PathBuf;
 
@@ -110,7 +110,7 @@ pub(crate) struct InstallArgs {
     pub(crate) no_reboot: bool,
 
     /// Time for the node to boot, and again to become healthy.
-    #[arg(long, value_name = "SECONDS", default_value_t = 900, value_parser = number::<u64>(1, 86_400))]
+    #[arg(long, value_name = "SECONDS", default_value_t = 900, value_parser = number_parser::<u64>(1, 86_400))]
     pub(crate) timeout: u64,
 
     #[command(flatten)]

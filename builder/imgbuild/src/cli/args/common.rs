@@ -2,9 +2,9 @@
 
 use super::cache::CacheArgs;
 use super::complete;
-use super::values::number;
+use super::values::number_parser;
 use crate::settings::UserSettings;
-use crate::terminal::{Color, ask_passphrase};
+use crate::terminal::{ColorMode, ask_passphrase};
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{ArgMatches, Args};
 use imgbuild_engine::output::names::NameTemplate;
@@ -43,7 +43,7 @@ pub(crate) struct GlobalArgs {
     pub(crate) cache: CacheArgs,
 
     /// Number of parallel jobs [default: number of CPUs].
-    #[arg(long, short, global = true, value_name = "N", value_parser = jobs())]
+    #[arg(long, short, global = true, value_name = "N", value_parser = jobs_parser())]
     pub(crate) jobs: Option<NonZeroUsize>,
 
     /// Do not use the network. Fail if an input is not in the store.
@@ -59,8 +59,8 @@ pub(crate) struct GlobalArgs {
     pub(crate) json: bool,
 
     /// When to use colours.
-    #[arg(long, global = true, value_enum, default_value_t = Color::Auto, value_name = "WHEN")]
-    pub(crate) color: Color,
+    #[arg(long, global = true, value_enum, default_value_t = ColorMode::Auto, value_name = "WHEN")]
+    pub(crate) color: ColorMode,
 
     /// Set from [`private_files`] after parsing.
     #[arg(skip)]
@@ -91,7 +91,7 @@ pub(crate) fn private_files(matches: &ArgMatches) -> BTreeMap<PathBuf, String> {
 }
 
 /// Returns the clap IDs of the global options that `command` uses.
-pub(super) fn used_by(command: &str) -> Vec<&'static str> {
+pub(super) fn global_options_used_by(command: &str) -> Vec<&'static str> {
     let output = ["quiet", "json", "color"];
     let work = ["store", "mirror", "etcd_mirror", "jobs", "offline"];
     let building = [
@@ -156,7 +156,7 @@ pub(super) fn list_idle_options(command: &str) -> Vec<&'static str> {
 
 impl GlobalArgs {
     /// Returns the store, network and thread options. Shared caches are opened separately.
-    pub(crate) fn resources(&self) -> crate::failure::Result<ResourceOptions> {
+    pub(crate) fn resource_options(&self) -> crate::failure::Result<ResourceOptions> {
         Ok(ResourceOptions {
             store: self.store.clone(),
             mirrors: self.mirror.clone(),
@@ -172,12 +172,12 @@ impl GlobalArgs {
 }
 
 /// Parses `--jobs`. The upper bound exceeds any real machine's thread count.
-fn jobs() -> impl TypedValueParser<Value = NonZeroUsize> {
-    number::<usize>(1, 4096).try_map(NonZeroUsize::try_from)
+fn jobs_parser() -> impl TypedValueParser<Value = NonZeroUsize> {
+    number_parser::<usize>(1, 4096).try_map(NonZeroUsize::try_from)
 }
 
 /// Parses the values of `--format`.
-fn formats() -> impl TypedValueParser<Value = ImageFormat> {
+fn format_parser() -> impl TypedValueParser<Value = ImageFormat> {
     let words =
         ImageFormat::ALL.map(|one| PossibleValue::new(one.as_str()).help(one.description()));
     PossibleValuesParser::new(words).try_map(|word| word.parse::<ImageFormat>())
@@ -214,7 +214,7 @@ pub(crate) struct BuildArgs {
     pub(crate) new_secret: bool,
 
     /// Output formats, instead of the recipe's image.formats; separated by commas, or repeated.
-    #[arg(long, value_name = "FORMAT", value_delimiter = ',', value_parser = formats())]
+    #[arg(long, value_name = "FORMAT", value_delimiter = ',', value_parser = format_parser())]
     pub(crate) format: Vec<ImageFormat>,
 
     /// Template for the nodes' file names, with {node}, {cluster}, {etcd}, {arch} and {board}
@@ -348,7 +348,7 @@ pub(crate) struct KeyArgs {
 
 impl KeyArgs {
     /// Returns the arguments for building these nodes' disks. An empty list means all nodes.
-    pub(crate) fn build(&self, node: Vec<String>) -> BuildArgs {
+    pub(crate) fn build_args(&self, node: Vec<String>) -> BuildArgs {
         BuildArgs {
             node,
             secret: self.secret.clone(),

@@ -24,14 +24,14 @@ const VARIABLE: &str = "IMGBUILD_COMPLETE";
 const PROGRAM: &str = "imgbuild";
 
 /// Builds the clap command to complete against.
-type Factory = fn() -> Command;
+type CommandFactoryFn = fn() -> Command;
 
 /// Set before completion starts. The option definitions refer to the completers here, which in turn
 /// need to parse the whole command line.
-static COMMAND: OnceLock<Factory> = OnceLock::new();
+static COMMAND: OnceLock<CommandFactoryFn> = OnceLock::new();
 
 /// Prints completions and exits if the program was invoked by a completion script.
-pub(crate) fn answer(command: Factory) {
+pub(crate) fn answer_if_requested(command: CommandFactoryFn) {
     COMMAND.get_or_init(|| command);
     CompleteEnv::with_factory(command)
         .var(VARIABLE)
@@ -89,16 +89,16 @@ pub(super) fn machines() -> ArgValueCompleter {
             .split_once('=')
             .map(|(node, _)| format!("{node}="))
             .unwrap_or_default();
-        let named = ImitatedMachine::names().map(|(name, about)| {
+        let named = ImitatedMachine::names_and_descriptions().map(|(name, about)| {
             CompletionCandidate::new(format!("{node}{name}")).help(Some(about.into()))
         });
-        beginning_with(current, named)
+        filter_by_prefix(current, named)
     })
 }
 
 /// Completes a recipe, then one of its nodes, then a file.
 pub(super) fn recipe_node_device() -> ArgValueCompleter {
-    ArgValueCompleter::new(|current: &OsStr| match flash_arg_count(words()) {
+    ArgValueCompleter::new(|current: &OsStr| match flash_arg_count(typed_words()) {
         0 | 1 => offered_recipes(current),
         2 => offered_nodes(current),
         _ => PathCompleter::any().complete(current),
@@ -107,7 +107,7 @@ pub(super) fn recipe_node_device() -> ArgValueCompleter {
 
 /// Counts the positional arguments of `flash`, including the one being completed.
 fn flash_arg_count(words: Vec<OsString>) -> usize {
-    let matches = matches(words);
+    let matches = parse_partial(words);
     let flash = matches.as_ref().and_then(|matches| matches.subcommand());
     flash
         .and_then(|(_, flash)| flash.try_get_many::<String>("what").ok().flatten())
@@ -119,7 +119,7 @@ fn offered_recipes(current: &OsStr) -> Vec<CompletionCandidate> {
     let named = names.iter().map(|source| {
         CompletionCandidate::new(&source.name).help(Some(source.summary().to_owned().into()))
     });
-    let mut offered = beginning_with(current, named);
+    let mut offered = filter_by_prefix(current, named);
     if offered.is_empty() {
         let toml = |path: &Path| path.extension().is_some_and(|end| end == "toml");
         let paths = PathCompleter::any().filter(move |path| path.is_dir() || toml(path));
@@ -129,7 +129,7 @@ fn offered_recipes(current: &OsStr) -> Vec<CompletionCandidate> {
 }
 
 fn offered_nodes(current: &OsStr) -> Vec<CompletionCandidate> {
-    let nodes = named_recipe(words())
+    let nodes = named_recipe(typed_words())
         .and_then(|name| imgbuild_recipe::find(&name, Path::new("")).ok())
         .and_then(|source| source.load().ok())
         .map(|settled| settled.recipe.nodes)
@@ -137,10 +137,10 @@ fn offered_nodes(current: &OsStr) -> Vec<CompletionCandidate> {
     let named = nodes.iter().map(|node| {
         CompletionCandidate::new(node.name.as_str()).help(Some(node.address.to_string().into()))
     });
-    beginning_with(current, named)
+    filter_by_prefix(current, named)
 }
 
-fn beginning_with(
+fn filter_by_prefix(
     current: &OsStr,
     all: impl Iterator<Item = CompletionCandidate>,
 ) -> Vec<CompletionCandidate> {
@@ -151,7 +151,7 @@ fn beginning_with(
 
 /// Returns the words that the shell passes after `--`, dropping each `=` that bash splits into a
 /// separate word.
-fn words() -> Vec<OsString> {
+fn typed_words() -> Vec<OsString> {
     std::env::args_os()
         .skip_while(|word| word != "--")
         .skip(1)
@@ -160,25 +160,25 @@ fn words() -> Vec<OsString> {
 }
 
 /// Parses an incomplete command line, ignoring errors.
-fn matches(words: Vec<OsString>) -> Option<ArgMatches> {
+fn parse_partial(words: Vec<OsString>) -> Option<ArgMatches> {
     let command = COMMAND.get()?();
     command.ignore_errors(true).try_get_matches_from(words).ok()
 }
 
 /// Returns the recipe named on an incomplete command line.
 fn named_recipe(words: Vec<OsString>) -> Option<String> {
-    named_in(&matches(words)?)
+    find_recipe_argument(&parse_partial(words)?)
 }
 
 /// Finds the recipe in `--recipe` or the subcommand's NAME, which for `flash` is the first
 /// positional argument.
-fn named_in(matches: &ArgMatches) -> Option<String> {
+fn find_recipe_argument(matches: &ArgMatches) -> Option<String> {
     let given = |id: &str| matches.try_get_one::<String>(id).ok().flatten();
     ["name", "recipe", "what"]
         .into_iter()
         .find_map(given)
         .cloned()
-        .or_else(|| named_in(matches.subcommand()?.1))
+        .or_else(|| find_recipe_argument(matches.subcommand()?.1))
 }
 
 #[cfg(test)]

@@ -19,7 +19,7 @@ pub(crate) struct GraphArgs {
         value_name = "FORMAT",
         default_value = "dot",
         value_delimiter = ',',
-        value_parser = forms()
+        value_parser = form_parser()
     )]
     form: Vec<FormOrImage>,
 
@@ -43,7 +43,7 @@ enum FormOrImage {
     Image(ImageFormat),
 }
 
-fn forms() -> impl TypedValueParser<Value = FormOrImage> {
+fn form_parser() -> impl TypedValueParser<Value = FormOrImage> {
     let forms = GraphForm::value_variants()
         .iter()
         .filter_map(GraphForm::to_possible_value);
@@ -70,7 +70,7 @@ impl GraphArgs {
     }
 
     /// Returns the arguments of the build to graph.
-    pub(crate) fn build(&self) -> BuildArgs {
+    pub(crate) fn build_args(&self) -> BuildArgs {
         let mut build = self.build.clone();
         build
             .format

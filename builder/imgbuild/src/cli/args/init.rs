@@ -1,6 +1,6 @@
 //! Options of `imgbuild init`.
 
-use super::values::{WordParser, number};
+use super::values::{WordParser, number_parser};
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser as _};
 use imgbuild_base::{Arch, ClusterName};
@@ -42,7 +42,7 @@ pub(crate) enum AddressOrNone {
 }
 
 impl AddressOrNone {
-    fn read(text: &str) -> Result<Self, ValueError> {
+    fn parse(text: &str) -> Result<Self, ValueError> {
         match text {
             "none" => Ok(Self::None),
             text => parse_address(text).map(Self::At),
@@ -114,7 +114,7 @@ pub(crate) struct InitArgs {
 
     /// The number of nodes. They are named etcd-0 (node-0 without etcd) and so on, and get
     /// addresses in the subnet.
-    #[arg(long, value_name = "N", conflicts_with = "node", value_parser = number::<u16>(1, 99))]
+    #[arg(long, value_name = "N", conflicts_with = "node", value_parser = number_parser::<u16>(1, 99))]
     pub(crate) nodes: Option<u16>,
 
     /// A node's name and address; repeat for each node, instead of using --nodes.
@@ -129,11 +129,11 @@ pub(crate) struct InitArgs {
     pub(crate) subnet: Option<IpNet>,
 
     /// The gateway's address, or `none` [default with --yes: the subnet's first address].
-    #[arg(long, value_name = "ADDRESS", value_parser = AddressOrNone::read)]
+    #[arg(long, value_name = "ADDRESS", value_parser = AddressOrNone::parse)]
     pub(crate) gateway: Option<AddressOrNone>,
 
     /// A name server, or `none`; can be repeated [default: the gateway].
-    #[arg(long, value_name = "ADDRESS", value_parser = AddressOrNone::read)]
+    #[arg(long, value_name = "ADDRESS", value_parser = AddressOrNone::parse)]
     pub(crate) dns: Vec<AddressOrNone>,
 
     /// A file with ssh public keys that may log in as root, such as ~/.ssh/id_ed25519.pub; can be repeated.

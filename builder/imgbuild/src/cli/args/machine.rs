@@ -41,7 +41,7 @@ impl ImitatedMachine {
     }
 
     /// Returns a one-line description.
-    pub(super) fn about(self) -> String {
+    pub(super) fn description(self) -> String {
         match self {
             Self::Fast => "QEMU's fastest machine; works with every image".to_owned(),
             Self::Board => "QEMU's model of a Raspberry Pi, with its SD card; slow".to_owned(),
@@ -50,7 +50,7 @@ impl ImitatedMachine {
     }
 
     /// Whether it can boot the images for `machine`.
-    pub(crate) fn fits(self, machine: Machine) -> bool {
+    pub(crate) fn can_boot(self, machine: Machine) -> bool {
         match self {
             Self::Fast => true,
             Self::Board => machine.is_raspberry_pi(),
@@ -61,16 +61,16 @@ impl ImitatedMachine {
     }
 
     /// Returns the names of those that can boot the images for `machine`.
-    pub(crate) fn fitting(machine: Machine) -> Vec<&'static str> {
+    pub(crate) fn names_for(machine: Machine) -> Vec<&'static str> {
         Self::all()
-            .filter(|one| one.fits(machine))
+            .filter(|one| one.can_boot(machine))
             .map(Self::name)
             .collect()
     }
 
     /// Returns the name and description of every machine.
-    pub(super) fn names() -> impl Iterator<Item = (&'static str, String)> {
-        Self::all().map(|machine| (machine.name(), machine.about()))
+    pub(super) fn names_and_descriptions() -> impl Iterator<Item = (&'static str, String)> {
+        Self::all().map(|machine| (machine.name(), machine.description()))
     }
 }
 
@@ -95,7 +95,9 @@ impl TypedValueParser for MachineParser {
             let machine = ImitatedMachine::all()
                 .find(|machine| machine.name() == name)
                 .ok_or_else(|| {
-                    let names: Vec<&str> = ImitatedMachine::names().map(|(name, _)| name).collect();
+                    let names: Vec<&str> = ImitatedMachine::names_and_descriptions()
+                        .map(|(name, _)| name)
+                        .collect();
                     format!("expected one of {}", names.join(", "))
                 })?;
             Ok::<_, String>(MachineChoice { node, machine })
@@ -104,8 +106,8 @@ impl TypedValueParser for MachineParser {
     }
 
     fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
-        let named =
-            ImitatedMachine::names().map(|(name, about)| PossibleValue::new(name).help(about));
+        let named = ImitatedMachine::names_and_descriptions()
+            .map(|(name, about)| PossibleValue::new(name).help(about));
         Some(Box::new(named))
     }
 }

@@ -58,7 +58,7 @@ pub(crate) fn grammar() -> clap::Command {
         .map(str::to_owned)
         .collect();
     for name in commands {
-        let used = common::used_by(&name);
+        let used = common::global_options_used_by(&name);
         let hidden: Vec<Arg> = options
             .iter()
             .filter(|option| !used.contains(&option.get_id().as_str()))

@@ -2,7 +2,7 @@
 
 use super::complete;
 use super::operate::NodesArgs;
-use super::values::number;
+use super::values::number_parser;
 use clap::Args;
 use imgbuild_operate::node::{LogQuery, LogSource};
 use std::ffi::OsString;
@@ -22,7 +22,7 @@ pub(crate) struct LogsArgs {
     pub(crate) node: String,
 
     /// Show only this unit, such as etcd or backup.timer, or those that match a pattern.
-    #[arg(value_parser = unit)]
+    #[arg(value_parser = parse_unit)]
     unit: Option<String>,
 
     /// Keep running and show new entries until Ctrl-C.
@@ -34,7 +34,7 @@ pub(crate) struct LogsArgs {
     previous: bool,
 
     /// Show only the last N entries [default: all, or 10 with --follow].
-    #[arg(long, short = 'n', value_name = "N", value_parser = number::<u32>(0, 1_000_000))]
+    #[arg(long, short = 'n', value_name = "N", value_parser = number_parser::<u32>(0, 1_000_000))]
     lines: Option<u32>,
 }
 
@@ -52,7 +52,7 @@ impl LogsArgs {
     }
 }
 
-fn unit(text: &str) -> Result<String, &'static str> {
+fn parse_unit(text: &str) -> Result<String, &'static str> {
     if text.is_empty() || !text.bytes().all(|byte| byte.is_ascii_graphic()) {
         return Err("expected a unit name, such as etcd.service");
     }

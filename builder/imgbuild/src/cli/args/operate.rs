@@ -2,7 +2,7 @@
 
 use super::common::{BuildArgs, KeyArgs};
 use super::complete;
-use super::values::number;
+use super::values::number_parser;
 use clap::{Args, ValueEnum};
 use imgbuild_engine::output::node_history::FormerIdentity;
 use imgbuild_operate::deploy::{DeployGoal, DeployOptions, DeployScope};
@@ -142,10 +142,10 @@ pub(crate) struct NodesArgs {
 
 impl NodesArgs {
     /// Returns the arguments for building these nodes' systems. An empty list means all nodes.
-    pub(crate) fn build(&self, node: Vec<String>) -> BuildArgs {
+    pub(crate) fn build_args(&self, node: Vec<String>) -> BuildArgs {
         BuildArgs {
             out: self.out.clone(),
-            ..self.keys.build(node)
+            ..self.keys.build_args(node)
         }
     }
 }
@@ -227,7 +227,7 @@ pub(crate) struct DeployArgs {
         alias = "patience",
         value_name = "SECONDS",
         default_value_t = RolloutOptions::default().patience.as_secs(),
-        value_parser = number::<u64>(30, 86_400)
+        value_parser = number_parser::<u64>(30, 86_400)
     )]
     pub(crate) rollback_after: u64,
 }

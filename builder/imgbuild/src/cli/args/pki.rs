@@ -2,7 +2,7 @@
 
 use super::common::AuthorityArgs;
 use super::complete;
-use super::values::number;
+use super::values::number_parser;
 use clap::{Args, Subcommand};
 use imgbuild_base::HostName;
 use std::path::PathBuf;
@@ -43,7 +43,7 @@ pub(crate) enum PkiCommand {
         #[arg(long = "authority", value_name = "NAME")]
         signer: Option<HostName>,
         /// Validity in days, from the lock's epoch [default: as in the recipe].
-        #[arg(long, value_name = "DAYS", value_parser = number::<u32>(1, 18_250))]
+        #[arg(long, value_name = "DAYS", value_parser = number_parser::<u32>(1, 18_250))]
         days: Option<u32>,
         /// The directory for the certificate and its key [default: images/NAME/clients].
         #[arg(long, short, value_name = "DIR")]

@@ -3,7 +3,7 @@
 use super::common::{BuildArgs, ExpiryArgs};
 use super::complete;
 use super::machine::{MachineChoice, MachineParser};
-use super::values::number;
+use super::values::number_parser;
 use clap::Args;
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -46,15 +46,15 @@ pub(crate) struct RunArgs {
     pub(crate) until: Option<Until>,
 
     /// The timeout for --until, in seconds.
-    #[arg(long, default_value_t = 1800, value_name = "SECONDS", value_parser = number::<u64>(1, 604_800))]
+    #[arg(long, default_value_t = 1800, value_name = "SECONDS", value_parser = number_parser::<u64>(1, 604_800))]
     pub(crate) timeout: u64,
 
     /// Memory per node, in MiB [default: 256, or 512 on 64-bit Pis].
-    #[arg(long, value_name = "MIB", value_parser = number::<u32>(64, 1 << 20))]
+    #[arg(long, value_name = "MIB", value_parser = number_parser::<u32>(64, 1 << 20))]
     pub(crate) memory: Option<u32>,
 
     /// CPUs per node; at most 4 on an emulated Pi.
-    #[arg(long, default_value_t = 1, value_name = "N", value_parser = number::<u16>(1, 8))]
+    #[arg(long, default_value_t = 1, value_name = "N", value_parser = number_parser::<u16>(1, 8))]
     pub(crate) cpus: u16,
 
     /// The machine that QEMU emulates, with its firmware, devices and network: a platform's

@@ -45,7 +45,7 @@ pub(crate) fn find_node_argument(command: &Command) -> Option<usize> {
     let mut own = command
         .get_positionals()
         .filter(|it| it.get_id() != EXTRA_WORDS);
-    own.position(|argument| name_value(argument).ends_with("NODE"))
+    own.position(|argument| value_placeholder(argument).ends_with("NODE"))
 }
 
 /// Returns the option that arguments after the command's own stand for.
@@ -60,7 +60,7 @@ pub(crate) fn find_extra_option(command: &Command) -> Option<&Arg> {
         .find(|it| it.get_id() == id && !it.is_positional())
 }
 
-fn name_value(argument: &Arg) -> String {
+fn value_placeholder(argument: &Arg) -> String {
     match argument.get_value_names() {
         Some([name, ..]) => name.to_string(),
         _ => argument.get_id().as_str().to_uppercase(),
@@ -122,7 +122,7 @@ fn declare_optional_recipe(command: Command, path: &str) -> Command {
         return command;
     }
     let describe = |(at, argument): (usize, &Arg)| {
-        let name = name_value(argument);
+        let name = value_placeholder(argument);
         let dots = if matches!(argument.get_action(), ArgAction::Append) {
             "..."
         } else {

@@ -1,7 +1,7 @@
 //! Subcommands of `store`.
 
 use super::complete;
-use super::values::age;
+use super::values::parse_age;
 use clap::Subcommand;
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ pub(crate) enum StoreCommand {
     /// Remove results that no recent build used. The results of each recipe's last build are kept.
     Gc {
         /// Remove results not used for this long: a number of days, or a duration such as 2w or 12h.
-        #[arg(long, value_name = "DAYS", default_value = "30", value_parser = age)]
+        #[arg(long, value_name = "DAYS", default_value = "30", value_parser = parse_age)]
         older_than: Duration,
         /// Also remove the least recently used results until the store is at most this large, such as 10G.
         #[arg(long, value_name = "SIZE")]

@@ -6,7 +6,7 @@ use std::ffi::OsStr;
 use std::time::Duration;
 
 /// Parses an integer from `least` to `most`, inclusive.
-pub(super) fn number<T>(least: u64, most: u64) -> impl TypedValueParser<Value = T>
+pub(super) fn number_parser<T>(least: u64, most: u64) -> impl TypedValueParser<Value = T>
 where
     T: TryFrom<u64> + Clone + Send + Sync + 'static,
 {
@@ -20,7 +20,7 @@ where
 }
 
 /// Parses a duration in weeks, days, hours or minutes, such as `30d`. The default unit is days.
-pub(super) fn age(text: &str) -> Result<Duration, String> {
+pub(super) fn parse_age(text: &str) -> Result<Duration, String> {
     let digits = text.bytes().take_while(u8::is_ascii_digit).count();
     let (number, unit) = text.split_at(digits);
     let seconds = match unit {
@@ -82,12 +82,12 @@ mod tests {
     #[test]
     fn parses_ages_with_units() {
         let days = |days: u64| Ok(Duration::from_secs(days * 86_400));
-        assert_eq!(age("30"), days(30));
-        assert_eq!(age("30d"), days(30));
-        assert_eq!(age("2w"), days(14));
-        assert_eq!(age("48h"), days(2));
+        assert_eq!(parse_age("30"), days(30));
+        assert_eq!(parse_age("30d"), days(30));
+        assert_eq!(parse_age("2w"), days(14));
+        assert_eq!(parse_age("48h"), days(2));
         for bad in ["", "d", "30 days", "-1", "1y", "99999999999999999999"] {
-            assert!(age(bad).is_err(), "{bad}");
+            assert!(parse_age(bad).is_err(), "{bad}");
         }
     }
 }

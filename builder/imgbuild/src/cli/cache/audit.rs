@@ -20,7 +20,7 @@ pub(super) fn audit(
 ) -> Result<()> {
     let request = BuildRequest::new(
         Project::find(name)?,
-        &global.resources()?,
+        &global.resource_options()?,
         &BuildOptions {
             on_expiry: ExpiryPolicy::Warn,
             ..BuildOptions::default()
@@ -33,7 +33,7 @@ pub(super) fn audit(
         signer: one.signer.clone(),
         differences: one.differences.clone(),
     });
-    terminal.message(&Message::CacheAudit(Audit {
+    terminal.print_json(&Message::CacheAudit(Audit {
         taken_over: audited.taken_over,
         checked: checked.collect(),
     }));
@@ -66,6 +66,6 @@ pub(super) fn audit(
             first.signer
         )));
     }
-    terminal.result(&text);
+    terminal.print_result(&text);
     Ok(())
 }

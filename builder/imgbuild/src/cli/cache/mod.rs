@@ -16,15 +16,18 @@ use imgbuild_store::Store;
 use std::sync::Arc;
 
 /// Returns the resource options for a build, including shared caches.
-pub(super) fn resources(terminal: &Terminal, global: &GlobalArgs) -> Result<ResourceOptions> {
+pub(super) fn resource_options(
+    terminal: &Terminal,
+    global: &GlobalArgs,
+) -> Result<ResourceOptions> {
     Ok(ResourceOptions {
-        cache: open(terminal, global)?.map(Arc::new),
-        ..global.resources()?
+        cache: open_caches(terminal, global)?.map(Arc::new),
+        ..global.resource_options()?
     })
 }
 
 /// Opens the caches configured on the command line, in the environment or in the settings.
-fn open(terminal: &Terminal, global: &GlobalArgs) -> Result<Option<Cache>> {
+fn open_caches(terminal: &Terminal, global: &GlobalArgs) -> Result<Option<Cache>> {
     let (args, settings) = (&global.cache, UserSettings::read()?.cache);
     let mut addresses = args.cache.clone();
     if addresses.is_empty() {
@@ -78,7 +81,7 @@ pub(super) fn cache(
     command: &CacheCommand,
 ) -> Result<()> {
     match command {
-        CacheCommand::Revoke { key } => return revoke(terminal, global, key),
+        CacheCommand::Revoke { key } => return revoke_key(terminal, global, key),
         CacheCommand::Audit { name, sample, seed } => {
             let sample = AuditSample {
                 count: *sample,
@@ -88,37 +91,37 @@ pub(super) fn cache(
         }
         CacheCommand::Du | CacheCommand::Verify | CacheCommand::Gc { .. } => {}
     }
-    let cache = open(terminal, global)?.ok_or(imgbuild_cache::CacheError::NoCache)?;
+    let cache = open_caches(terminal, global)?.ok_or(imgbuild_cache::CacheError::NoCache)?;
     match command {
         CacheCommand::Du => {
             let usage = cache.usage()?;
-            terminal.message(&Message::CacheDu(message(usage)));
-            terminal.result(&text(usage));
+            terminal.print_json(&Message::CacheDu(usage_message(usage)));
+            terminal.print_result(&format_usage(usage));
         }
-        CacheCommand::Verify => return verify(terminal, &cache),
+        CacheCommand::Verify => return verify_cache(terminal, &cache),
         CacheCommand::Gc {
             older_than,
             dry_run,
         } => {
             let done = cache.collect(*older_than, *dry_run)?;
-            terminal.message(&Message::CacheGc(messages::cache::CacheGc {
-                removed: message(done.removed),
-                kept: message(done.kept),
+            terminal.print_json(&Message::CacheGc(messages::cache::CacheGc {
+                removed: usage_message(done.removed),
+                kept: usage_message(done.kept),
                 dry_run: *dry_run,
             }));
             let verb = if *dry_run { "would remove" } else { "removed" };
-            let (removed, kept) = (text(done.removed), text(done.kept));
-            terminal.result(&format!("{verb} {removed}; {kept} remain"));
+            let (removed, kept) = (format_usage(done.removed), format_usage(done.kept));
+            terminal.print_result(&format!("{verb} {removed}; {kept} remain"));
         }
         CacheCommand::Revoke { .. } | CacheCommand::Audit { .. } => {}
     }
     Ok(())
 }
 
-fn verify(terminal: &Terminal, cache: &Cache) -> Result<()> {
+fn verify_cache(terminal: &Terminal, cache: &Cache) -> Result<()> {
     let checked = cache.check()?;
-    terminal.message(&Message::CacheVerify(messages::cache::CacheVerify {
-        usage: message(checked.usage),
+    terminal.print_json(&Message::CacheVerify(messages::cache::CacheVerify {
+        usage: usage_message(checked.usage),
         wrong: checked.wrong.clone(),
     }));
     if !checked.wrong.is_empty() {
@@ -130,11 +133,11 @@ fn verify(terminal: &Terminal, cache: &Cache) -> Result<()> {
         let hint = "no build uses them; remove them from the cache, and find out who wrote them";
         return Err(error.hint(hint));
     }
-    terminal.result(&format!("{}, all intact", text(checked.usage)));
+    terminal.print_result(&format!("{}, all intact", format_usage(checked.usage)));
     Ok(())
 }
 
-fn revoke(terminal: &Terminal, global: &GlobalArgs, key: &str) -> Result<()> {
+fn revoke_key(terminal: &Terminal, global: &GlobalArgs, key: &str) -> Result<()> {
     let is_number = key.len() == 16 && key.bytes().all(|byte| byte.is_ascii_hexdigit());
     let number = if is_number {
         key.to_ascii_uppercase()
@@ -143,18 +146,18 @@ fn revoke(terminal: &Terminal, global: &GlobalArgs, key: &str) -> Result<()> {
     };
     let path = resources::store_path(global.store.as_deref())?;
     let forgotten = Store::open(&path, &terminal.events())?.revoke(&number)?;
-    terminal.message(&Message::CacheRevoke(messages::cache::Revoke {
+    terminal.print_json(&Message::CacheRevoke(messages::cache::Revoke {
         key: number.clone(),
         results: forgotten,
     }));
-    terminal.result(&format!(
+    terminal.print_result(&format!(
         "discarded {} signed with the key {number}; also remove the key from --cache-key and the settings",
         counted(forgotten, "result")
     ));
     Ok(())
 }
 
-fn message(usage: CacheContents) -> messages::cache::CacheUsage {
+fn usage_message(usage: CacheContents) -> messages::cache::CacheUsage {
     messages::cache::CacheUsage {
         results: usage.records,
         objects: usage.objects,
@@ -162,7 +165,7 @@ fn message(usage: CacheContents) -> messages::cache::CacheUsage {
     }
 }
 
-fn text(usage: CacheContents) -> String {
+fn format_usage(usage: CacheContents) -> String {
     format!(
         "{} and {} ({})",
         counted(usage.records, "result"),

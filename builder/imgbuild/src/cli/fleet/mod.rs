@@ -28,17 +28,17 @@ pub(super) fn fleet(
 ) -> Result<()> {
     match command {
         FleetCommand::Plan { recipes, shards } => {
-            plan::plan(terminal, global, &find(terminal, recipes)?, *shards)
+            plan::plan(terminal, global, &load_fleet(terminal, recipes)?, *shards)
         }
-        FleetCommand::Warm { recipes } => warm(terminal, global, recipes),
-        FleetCommand::Build(args) => build(terminal, global, args),
+        FleetCommand::Warm { recipes } => warm_cache(terminal, global, recipes),
+        FleetCommand::Build(args) => build_shard(terminal, global, args),
         FleetCommand::Check { out } => {
             let whole = fleet::check(out)?;
-            terminal.message(&Message::FleetCheck(messages::fleet::Check {
+            terminal.print_json(&Message::FleetCheck(messages::fleet::Check {
                 clusters: whole.clusters,
                 sums: whole.sums.clone(),
             }));
-            terminal.summary(&format!(
+            terminal.print_summary(&format!(
                 "the fleet is complete: {}; the checksums of all files are in {}",
                 counted(whole.clusters, "cluster"),
                 quoted(&whole.sums)
@@ -48,26 +48,26 @@ pub(super) fn fleet(
     }
 }
 
-fn find(terminal: &Terminal, recipes: &Path) -> Result<Fleet> {
-    Fleet::find(recipes, |name| request::project(terminal, name))
+fn load_fleet(terminal: &Terminal, recipes: &Path) -> Result<Fleet> {
+    Fleet::find(recipes, |name| request::load_project(terminal, name))
 }
 
-fn warm(terminal: &Terminal, global: &GlobalArgs, recipes: &Path) -> Result<()> {
-    let fleet = find(terminal, recipes)?;
-    let resources = cache::resources(terminal, global)?;
-    for request in request::shared(terminal, &resources, &fleet) {
+fn warm_cache(terminal: &Terminal, global: &GlobalArgs, recipes: &Path) -> Result<()> {
+    let fleet = load_fleet(terminal, recipes)?;
+    let resources = cache::resource_options(terminal, global)?;
+    for request in request::shared_requests(terminal, &resources, &fleet) {
         let request = request?;
         Assembly::realise(&request, request.plan()?, None)?;
     }
     let clusters = counted(fleet.projects().len(), "cluster");
-    terminal.summary(&format!("the shared parts of {clusters} are built"));
+    terminal.print_summary(&format!("the shared parts of {clusters} are built"));
     Ok(())
 }
 
-fn build(terminal: &Terminal, global: &GlobalArgs, args: &FleetBuildArgs) -> Result<()> {
+fn build_shard(terminal: &Terminal, global: &GlobalArgs, args: &FleetBuildArgs) -> Result<()> {
     let shard = resolve_shard(&args.shard)?;
-    let fleet = find(terminal, &args.recipes)?;
-    let resources = cache::resources(terminal, global)?;
+    let fleet = load_fleet(terminal, &args.recipes)?;
+    let resources = cache::resource_options(terminal, global)?;
     fs_err::create_dir_all(&args.out)?;
     if !args.public {
         keep_out_of_git(PrivateFile::Directory(&args.out), &terminal.events());
@@ -77,11 +77,11 @@ fn build(terminal: &Terminal, global: &GlobalArgs, args: &FleetBuildArgs) -> Res
         let out = args.out.join(project.name());
         let began = Instant::now();
         let files = if args.public {
-            publish(terminal, &resources, project, out)?
+            build_public_files(terminal, &resources, project, out)?
         } else {
-            build_one(terminal, &resources, project, args, out)?
+            build_cluster(terminal, &resources, project, args, out)?
         };
-        terminal.summary(&format!(
+        terminal.print_summary(&format!(
             "{}: {} in {:.1} s",
             project.name(),
             counted(files, "file"),
@@ -89,12 +89,12 @@ fn build(terminal: &Terminal, global: &GlobalArgs, args: &FleetBuildArgs) -> Res
         ));
     }
     let record = fleet.write_record(shard, &args.out)?;
-    terminal.summary(&format!(
+    terminal.print_summary(&format!(
         "shard {shard}: built {}; once all shards are done: imgbuild fleet check {}",
         counted(own.len(), "cluster"),
         quoted(&args.out)
     ));
-    terminal.message(&Message::FleetBuild(messages::fleet::WorkerBuild {
+    terminal.print_json(&Message::FleetBuild(messages::fleet::WorkerBuild {
         shard: shard.to_string(),
         clusters: own.iter().map(|one| one.name().to_owned()).collect(),
         record,
@@ -103,7 +103,7 @@ fn build(terminal: &Terminal, global: &GlobalArgs, args: &FleetBuildArgs) -> Res
 }
 
 /// Builds a cluster's images and returns the number of files.
-fn build_one(
+fn build_cluster(
     terminal: &Terminal,
     resources: &ResourceOptions,
     project: &Project,
@@ -131,7 +131,7 @@ fn build_one(
 }
 
 /// Builds a cluster's public files and returns how many there are.
-fn publish(
+fn build_public_files(
     terminal: &Terminal,
     resources: &ResourceOptions,
     project: &Project,
@@ -153,13 +153,13 @@ fn publish(
 /// Returns the shard given by `text`, or for `auto`, the one that the scheduler assigned.
 fn resolve_shard(text: &str) -> Result<Shard> {
     let Some(count) = text.strip_prefix("auto") else {
-        return shard(text);
+        return parse_shard(text);
     };
     let number = |name: &str| std::env::var(name).ok()?.parse::<usize>().ok();
     let known = match count.strip_prefix('/') {
         // Kubernetes indexes start at 0, and it does not export the total.
         Some(count) => number("JOB_COMPLETION_INDEX").map(|at| format!("{}/{count}", at + 1)),
-        None => slurm(number).or_else(|| {
+        None => slurm_shard(number).or_else(|| {
             let (at, count) = (number("CI_NODE_INDEX")?, number("CI_NODE_TOTAL")?);
             Some(format!("{at}/{count}"))
         }),
@@ -171,16 +171,16 @@ fn resolve_shard(text: &str) -> Result<Shard> {
              I/N",
         )
     })?;
-    shard(&known)
+    parse_shard(&known)
 }
 
-fn shard(text: &str) -> Result<Shard> {
+fn parse_shard(text: &str) -> Result<Shard> {
     text.parse()
         .map_err(|error: ShardError| Failure::Usage.error(with_causes(&error)))
 }
 
 /// Returns the shard for a Slurm job array, whose index range is user-defined.
-fn slurm(number: impl Fn(&str) -> Option<usize>) -> Option<String> {
+fn slurm_shard(number: impl Fn(&str) -> Option<usize>) -> Option<String> {
     let first = number("SLURM_ARRAY_TASK_MIN")?;
     let (at, count) = (
         number("SLURM_ARRAY_TASK_ID")?,

@@ -159,12 +159,12 @@ fn write_pages(
     let source = concat!("imgbuild ", env!("CARGO_PKG_VERSION"));
     let man = Man::new(command.clone()).source(source);
     let file = dir.join(man.get_filename());
-    fs_err::write(&file, page(&man, command, path)?)?;
+    fs_err::write(&file, render_page(&man, command, path)?)?;
     pages.push(file);
     Ok(())
 }
 
-fn page(man: &Man, command: &Command, path: &str) -> io::Result<Vec<u8>> {
+fn render_page(man: &Man, command: &Command, path: &str) -> io::Result<Vec<u8>> {
     let mut page = Vec::new();
     man.render_title(&mut page)?;
     man.render_name_section(&mut page)?;
@@ -176,7 +176,7 @@ fn page(man: &Man, command: &Command, path: &str) -> io::Result<Vec<u8>> {
     }
     let mut roff = Roff::new();
     let examples = EXAMPLES.iter().filter(|(of, ..)| *of == path);
-    list(
+    append_section(
         &mut roff,
         "EXAMPLES",
         examples.map(|(_, what, line)| (format!("{what}:"), *line)),
@@ -190,7 +190,7 @@ fn page(man: &Man, command: &Command, path: &str) -> io::Result<Vec<u8>> {
     };
     for (heading, entries) in [("FILES", FILES), ("ENVIRONMENT", ENVIRONMENT)] {
         let entries = entries.iter().filter(uses);
-        list(
+        append_section(
             &mut roff,
             heading,
             entries.map(|(name, about, _)| ((*name).to_owned(), *about)),
@@ -204,13 +204,17 @@ fn page(man: &Man, command: &Command, path: &str) -> io::Result<Vec<u8>> {
         .into_iter()
         .chain(codes)
         .chain([interrupted]);
-    list(&mut roff, "EXIT STATUS", codes);
+    append_section(&mut roff, "EXIT STATUS", codes);
     roff.to_writer(&mut page)?;
     Ok(page)
 }
 
 /// Appends a section of terms and descriptions, unless `entries` is empty.
-fn list(roff: &mut Roff, heading: &str, entries: impl Iterator<Item = (String, &'static str)>) {
+fn append_section(
+    roff: &mut Roff,
+    heading: &str,
+    entries: impl Iterator<Item = (String, &'static str)>,
+) {
     let mut entries = entries.peekable();
     if entries.peek().is_some() {
         roff.control("SH", [heading]);

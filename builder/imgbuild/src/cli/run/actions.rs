@@ -1,6 +1,6 @@
 //! The text commands that a running lab accepts.
 
-use super::states::{self, lines};
+use super::states::{self, last_lines};
 use imgbuild_base::{AnyError, Untrusted, quoted};
 use imgbuild_engine::built::BuildOutput;
 use imgbuild_lab::Lab;
@@ -22,16 +22,20 @@ pub(super) const CONSOLES: &str = "consoles";
 const LINES: usize = 40;
 
 /// Runs a command line and returns a human-readable reply.
-pub(super) fn act(lab: &mut Lab, built: &BuildOutput, line: &str) -> Result<String, String> {
+pub(super) fn run_command(
+    lab: &mut Lab,
+    built: &BuildOutput,
+    line: &str,
+) -> Result<String, String> {
     let words: Vec<&str> = line.split_whitespace().collect();
     let done = match words.as_slice() {
         ["help"] => return Ok(HELP.to_owned()),
-        ["status"] => return Ok(states::in_lines(&lab.status())),
-        ["env"] => return Ok(env(lab, built)),
-        ["console", node] => return console(lab, node).map_err(|error| error.to_string()),
-        ["screen", node] => return screen(lab, built, node),
-        ["logs", node] => return logs(lab, node, None),
-        ["logs", node, unit] => return logs(lab, node, Some(unit)),
+        ["status"] => return Ok(states::format_lines(&lab.status())),
+        ["env"] => return Ok(etcdctl_exports(lab, built)),
+        ["console", node] => return console_tail(lab, node).map_err(|error| error.to_string()),
+        ["screen", node] => return screen_text(lab, built, node),
+        ["logs", node] => return journal_tail(lab, node, None),
+        ["logs", node, unit] => return journal_tail(lab, node, Some(unit)),
         ["disconnect" | "cut", node] => lab.set_cut(node, true),
         ["connect", node] => lab.set_cut(node, false),
         ["power-off" | "kill", node] => lab.kill(node),
@@ -50,16 +54,16 @@ pub(super) fn act(lab: &mut Lab, built: &BuildOutput, line: &str) -> Result<Stri
 }
 
 /// Returns the tail of a node's console, with control characters escaped.
-pub(super) fn console(lab: &Lab, node: &str) -> Result<String, AnyError> {
+pub(super) fn console_tail(lab: &Lab, node: &str) -> Result<String, AnyError> {
     let text = fs_err::read(lab.console_path(node)?).unwrap_or_default();
     let text = String::from_utf8_lossy(&text);
-    let last = lines(&text, LINES);
+    let last = last_lines(&text, LINES);
     Ok(Untrusted(last).lines())
 }
 
 /// Returns the text on a node's screen, with control characters escaped, and the path of a
 /// screenshot.
-fn screen(lab: &mut Lab, built: &BuildOutput, node: &str) -> Result<String, String> {
+fn screen_text(lab: &mut Lab, built: &BuildOutput, node: &str) -> Result<String, String> {
     let dir = built.out.join(CONSOLES);
     fs_err::create_dir_all(&dir).map_err(|error| error.to_string())?;
     let picture = dir.join(format!("{node}.png"));
@@ -71,7 +75,7 @@ fn screen(lab: &mut Lab, built: &BuildOutput, node: &str) -> Result<String, Stri
 }
 
 /// Returns the tail of a node's journal, with control characters escaped.
-fn logs(lab: &mut Lab, node: &str, unit: Option<&str>) -> Result<String, String> {
+fn journal_tail(lab: &mut Lab, node: &str, unit: Option<&str>) -> Result<String, String> {
     let text = lab.journal(node, unit).map_err(|error| error.to_string())?;
     Ok(match text.as_str() {
         "" => "no output since it started".to_owned(),
@@ -79,8 +83,8 @@ fn logs(lab: &mut Lab, node: &str, unit: Option<&str>) -> Result<String, String>
     })
 }
 
-fn env(lab: &mut Lab, built: &BuildOutput) -> String {
-    let endpoints = states::endpoints(&lab.status());
+fn etcdctl_exports(lab: &mut Lab, built: &BuildOutput) -> String {
+    let endpoints = states::client_urls(&lab.status());
     if endpoints.is_empty() {
         return "the recipe has no etcd".to_owned();
     }

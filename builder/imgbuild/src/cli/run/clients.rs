@@ -9,7 +9,11 @@ use ipnet::IpNet;
 use std::net::IpAddr;
 
 /// Picks the address for etcd and ssh.
-pub(super) fn client_of(recipe: &Recipe, node: &Node, routed: bool) -> Option<Option<IpAddr>> {
+pub(super) fn choose_client_address(
+    recipe: &Recipe,
+    node: &Node,
+    routed: bool,
+) -> Option<Option<IpAddr>> {
     let Some(firewall) = &node.firewall else {
         return Some(None);
     };
@@ -23,7 +27,7 @@ pub(super) fn client_of(recipe: &Recipe, node: &Node, routed: bool) -> Option<Op
 }
 
 /// Picks the address for a TCP port from the rules that open it.
-pub(super) fn client_of_port(
+pub(super) fn choose_client_for_port(
     recipe: &Recipe,
     node: &Node,
     routed: bool,
@@ -102,7 +106,7 @@ mod tests {
         let path = dir.path().join("a.toml");
         fs_err::write(&path, text).unwrap();
         let recipe = &Project::find(path.to_str().unwrap()).unwrap().recipe;
-        let client = |port| client_of_port(recipe, &recipe.nodes[0], true, port).unwrap();
+        let client = |port| choose_client_for_port(recipe, &recipe.nodes[0], true, port).unwrap();
         assert_eq!(client(80), "10.9.0.1".parse().ok());
         assert_eq!(client(81), None);
         assert_eq!(client(82), "10.8.0.1".parse().ok());

@@ -48,7 +48,7 @@ pub(super) fn read_input(commands: Sender<PendingCommand>) {
 }
 
 /// Submits a command and waits for the reply.
-pub(super) fn pass_on(commands: &Sender<PendingCommand>, line: &str) -> CommandReply {
+pub(super) fn submit_command(commands: &Sender<PendingCommand>, line: &str) -> CommandReply {
     let (back, answer) = channel();
     let asked = PendingCommand {
         line: line.trim().to_owned(),
@@ -67,7 +67,7 @@ pub(super) fn pass_on(commands: &Sender<PendingCommand>, line: &str) -> CommandR
 ///
 /// # Errors
 /// Fails if no such lab is running or it rejects the command.
-pub(super) fn ask(out: &Path, line: &str) -> io::Result<String> {
+pub(super) fn send_command(out: &Path, line: &str) -> io::Result<String> {
     let nobody = |_| io::Error::other("these images are not running");
     let address = fs_err::read_to_string(out.join(FILE)).map_err(nobody)?;
     let address = address.trim().strip_prefix("http://").unwrap_or_default();

@@ -18,7 +18,7 @@ const QUERY_INTERVAL: Duration = Duration::from_secs(10);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(90);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum HealthVerdict {
     Unhealthy,
     /// The first good answer. A service that crashes soon after its start passes only that one.
     Settling,
@@ -26,7 +26,7 @@ pub(super) enum Verdict {
 }
 
 /// The way to a node's agent.
-enum Route<'a> {
+enum AgentRoute<'a> {
     /// The serial port of a virtual machine.
     Port,
     Ssh(RemoteNode<'a>),
@@ -38,7 +38,7 @@ pub(super) struct HealthMonitor<'a> {
     request: &'a BuildRequest,
     /// Only if a node is reached over ssh.
     access: Option<ClusterAccess>,
-    verdict: Verdict,
+    verdict: HealthVerdict,
     next_query: Instant,
     /// The latest answers, with their nodes' names.
     problems: Vec<(&'a str, NodeProblem)>,
@@ -62,16 +62,16 @@ impl<'a> HealthMonitor<'a> {
             access: needs_ssh
                 .then(|| ClusterAccess::open(request))
                 .transpose()?,
-            verdict: Verdict::Unhealthy,
+            verdict: HealthVerdict::Unhealthy,
             next_query: Instant::now(),
             problems: Vec::new(),
         })
     }
 
     /// Queries the nodes if all have started and a query is due, and notes each new problem.
-    pub(super) fn poll(&mut self, lab: &mut Lab, status: &[NodeStatus]) -> Verdict {
+    pub(super) fn poll(&mut self, lab: &mut Lab, status: &[NodeStatus]) -> HealthVerdict {
         if !status.iter().all(has_started) {
-            self.verdict = Verdict::Unhealthy;
+            self.verdict = HealthVerdict::Unhealthy;
         } else if Instant::now() >= self.next_query {
             let mut problems = Vec::new();
             for (node, status) in self.pair_nodes(status) {
@@ -80,14 +80,14 @@ impl<'a> HealthMonitor<'a> {
             }
             // The interrupt has cut the answers short, and the earlier ones say more.
             if interrupt::is_pending() {
-                return Verdict::Unhealthy;
+                return HealthVerdict::Unhealthy;
             }
             self.note_new_problems(&problems);
             let pause;
             (self.verdict, pause) = match (problems.is_empty(), self.verdict) {
-                (false, _) => (Verdict::Unhealthy, QUERY_INTERVAL),
-                (true, Verdict::Unhealthy) => (Verdict::Settling, SETTLE_TIME),
-                (true, _) => (Verdict::Healthy, QUERY_INTERVAL),
+                (false, _) => (HealthVerdict::Unhealthy, QUERY_INTERVAL),
+                (true, HealthVerdict::Unhealthy) => (HealthVerdict::Settling, SETTLE_TIME),
+                (true, _) => (HealthVerdict::Healthy, QUERY_INTERVAL),
             };
             self.next_query = Instant::now() + pause;
             self.problems = problems;
@@ -96,9 +96,9 @@ impl<'a> HealthMonitor<'a> {
     }
 
     /// Describes why the cluster is not healthy, with the last lines of each failing unit and check.
-    pub(super) fn describe(&self, status: &[NodeStatus]) -> String {
+    pub(super) fn describe_problems(&self, status: &[NodeStatus]) -> String {
         if self.problems.is_empty() || !status.iter().all(has_started) {
-            return states::in_words(status);
+            return states::format_inline(status);
         }
         let lines = self.problems.iter();
         let lines = lines.map(|(node, problem)| format!("{node}: {}", problem.with_output()));
@@ -113,15 +113,15 @@ impl<'a> HealthMonitor<'a> {
                 continue;
             }
             let answer = match self.find_route(lab, node) {
-                Route::Port => {
+                AgentRoute::Port => {
                     let input = DataInRam::format_request(disposable);
-                    ask_over_port(lab, node, DataInRam::ACTION, &input)
+                    query_over_port(lab, node, DataInRam::ACTION, &input)
                         .map(|text| DataInRam::parse_list(&text))
                 }
-                Route::Ssh(remote) => remote
+                AgentRoute::Ssh(remote) => remote
                     .find_data_in_ram(disposable)
                     .map_err(|error| error.reason()),
-                Route::None => continue,
+                AgentRoute::None => continue,
             };
             let answer = answer.as_deref().map_err(String::clone);
             data_loss::warn_about_answer(node.name.as_str(), answer, &self.request.events);
@@ -136,23 +136,22 @@ impl<'a> HealthMonitor<'a> {
         status.iter().filter_map(pair).collect()
     }
 
-    fn find_route<'s>(&'s self, lab: &Lab, node: &'s Node) -> Route<'s> {
+    fn find_route<'s>(&'s self, lab: &Lab, node: &'s Node) -> AgentRoute<'s> {
         let name = node.name.as_str();
         if lab.can_query_agent(name) {
-            return Route::Port;
+            return AgentRoute::Port;
         }
         let access = self.access.as_ref().filter(|_| node.access.deploy);
         let remote = access.and_then(|access| access.find_node(name).ok());
-        remote.map_or(Route::None, Route::Ssh)
+        remote.map_or(AgentRoute::None, AgentRoute::Ssh)
     }
 
     fn find_problems(&self, lab: &mut Lab, node: &Node, status: &NodeStatus) -> Vec<NodeProblem> {
         let answer = match self.find_route(lab, node) {
-            Route::Port => {
-                ask_over_port(lab, node, "problems", "").map(|text| NodeProblem::parse_list(&text))
-            }
-            Route::Ssh(remote) => remote.problems().map_err(|error: NodeError| error.reason()),
-            Route::None => Ok(read_console_problems(status)),
+            AgentRoute::Port => query_over_port(lab, node, "problems", "")
+                .map(|text| NodeProblem::parse_list(&text)),
+            AgentRoute::Ssh(remote) => remote.problems().map_err(|error: NodeError| error.reason()),
+            AgentRoute::None => Ok(read_console_problems(status)),
         };
         let mut problems = answer.unwrap_or_else(|why| {
             vec![NodeProblem::new(
@@ -183,7 +182,7 @@ const fn has_started(node: &NodeStatus) -> bool {
     )
 }
 
-fn ask_over_port(
+fn query_over_port(
     lab: &mut Lab,
     node: &Node,
     action: &str,

@@ -1,6 +1,6 @@
 //! Maps built images to the virtual machines that run them.
 
-use super::clients::{client_of, client_of_port};
+use super::clients::{choose_client_address, choose_client_for_port};
 use crate::cli::args::{AcceleratorArg, FirmwareArg, ImitatedMachine, NetworkOptions, RunArgs};
 use crate::failure::Result;
 use imgbuild_base::Failure;
@@ -20,7 +20,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 /// Returns the lab specification for the given options.
-pub(super) fn spec(
+pub(super) fn lab_spec(
     args: &RunArgs,
     request: &BuildRequest,
     built: &BuildOutput,
@@ -44,7 +44,7 @@ pub(super) fn spec(
             Some((node, image.path.clone()))
         })
         .collect();
-    let mut rules = rules(args, request);
+    let mut rules = network_rules(args, request);
     if recipe.subnet.is_none() && rules.reach == Reach::Flat {
         rules.reach = Reach::Subnets;
     }
@@ -68,11 +68,11 @@ pub(super) fn spec(
 
 /// Returns a node's machine: the last `--machine` for that node, otherwise the last one for all
 /// nodes. The latter is skipped if it fits only other nodes.
-fn choice(args: &RunArgs, request: &BuildRequest, node: &Node) -> ImitatedMachine {
+fn chosen_machine(args: &RunArgs, request: &BuildRequest, node: &Node) -> ImitatedMachine {
     let last_first = || args.machine.iter().rev();
     let own = last_first().find(|choice| choice.node.as_deref() == Some(node.name.as_str()));
     let applies =
-        |choice: ImitatedMachine| applies_to(request, node, |machine| choice.fits(machine));
+        |choice: ImitatedMachine| applies_to(request, node, |machine| choice.can_boot(machine));
     let shared = || last_first().find(|choice| choice.node.is_none() && applies(choice.machine));
     own.or_else(shared)
         .map_or(ImitatedMachine::Fast, |choice| choice.machine)
@@ -84,9 +84,9 @@ fn applies_to(request: &BuildRequest, node: &Node, fits: impl Fn(Machine) -> boo
     fits(node.machine()) || !request.nodes().iter().any(|other| fits(other.machine()))
 }
 
-fn machine(args: &RunArgs, request: &BuildRequest, node: &Node) -> Result<MachineKind> {
+fn machine_kind(args: &RunArgs, request: &BuildRequest, node: &Node) -> Result<MachineKind> {
     let Machine { board, arch } = node.machine();
-    let machine = choice(args, request, node);
+    let machine = chosen_machine(args, request, node);
     let asked = args.firmware.filter(|asked| {
         !matches!(asked, FirmwareArg::Bios) || applies_to(request, node, |one| one == Machine::PC)
     });
@@ -96,7 +96,7 @@ fn machine(args: &RunArgs, request: &BuildRequest, node: &Node) -> Result<Machin
         {
             lab::MachineFirmware::Uefi(FirmwareKeys::Own)
         }
-        asked => asked.map_or(usual, firmware),
+        asked => asked.map_or(usual, to_firmware),
     };
     let found = match (machine, board) {
         (ImitatedMachine::Platform(profile), Board::Vm)
@@ -125,21 +125,22 @@ fn machine(args: &RunArgs, request: &BuildRequest, node: &Node) -> Result<Machin
             machine.name(),
             node.name
         ));
-        let fitting = ImitatedMachine::fitting(node.machine()).join(", ");
+        let fitting = ImitatedMachine::names_for(node.machine()).join(", ");
         error.hint(format!("pass --machine with one of {fitting}"))
     })
 }
 
 /// Returns the network rules of the nodes' platform. Nodes on different platforms share a plain
 /// Ethernet.
-fn rules(args: &RunArgs, request: &BuildRequest) -> NetworkRules {
-    let mut all = request
-        .nodes()
-        .into_iter()
-        .map(|node| match choice(args, request, node) {
-            ImitatedMachine::Platform(profile) => profile.network,
-            ImitatedMachine::Fast | ImitatedMachine::Board => NetworkRules::default(),
-        });
+fn network_rules(args: &RunArgs, request: &BuildRequest) -> NetworkRules {
+    let mut all =
+        request
+            .nodes()
+            .into_iter()
+            .map(|node| match chosen_machine(args, request, node) {
+                ImitatedMachine::Platform(profile) => profile.network,
+                ImitatedMachine::Fast | ImitatedMachine::Board => NetworkRules::default(),
+            });
     let first = all.next().unwrap_or_default();
     let rules = if all.all(|rules| rules == first) {
         first
@@ -157,7 +158,7 @@ fn rules(args: &RunArgs, request: &BuildRequest) -> NetworkRules {
     }
 }
 
-fn firmware(start: FirmwareArg) -> lab::MachineFirmware {
+fn to_firmware(start: FirmwareArg) -> lab::MachineFirmware {
     match start {
         FirmwareArg::Uefi => lab::MachineFirmware::Uefi(FirmwareKeys::None),
         FirmwareArg::SecureBoot => lab::MachineFirmware::Uefi(FirmwareKeys::Microsoft),
@@ -182,7 +183,7 @@ pub(in crate::cli) fn check(args: &RunArgs, request: &BuildRequest) -> Result<()
         return Err(error.hint(format!("pass one of {}", nodes.join(", "))));
     }
     for node in nodes {
-        let machine = machine(args, request, node)?;
+        let machine = machine_kind(args, request, node)?;
         let MachineKind::Virtual(hardware) = machine else {
             continue;
         };
@@ -236,7 +237,7 @@ fn lab_node(
         Addressing::Dhcp => None,
     };
     let routed = router.is_some() || network.addressing == Addressing::Dhcp;
-    let client = client_of(recipe, node, routed).ok_or_else(|| {
+    let client = choose_client_address(recipe, node, routed).ok_or_else(|| {
         let text =
             format!("the firewall of {name} allows no client network that the node can reach");
         Failure::Cluster.error(text).hint(
@@ -249,7 +250,7 @@ fn lab_node(
     let requested = args.forward.iter().filter(|it| it.node == name.as_str());
     let forwards = requested.map(|forward| ForwardRule {
         to: SocketAddr::new(node.address, forward.port),
-        from: client_of_port(recipe, node, routed, forward.port).unwrap_or(client),
+        from: choose_client_for_port(recipe, node, routed, forward.port).unwrap_or(client),
         local: forward.local,
     });
     let data_disks = node.system.disks.iter().map(|disk| LabDisk {
@@ -268,13 +269,13 @@ fn lab_node(
         image,
         needs_larger_disk: node.machine().is_raspberry_pi() || node.image.size == DiskSize::Fit,
         data_disks: data_disks.collect(),
-        machine: machine(args, request, node)?,
-        machine_name: choice(args, request, node).name(),
-        unlock: unlock(request, node)?,
+        machine: machine_kind(args, request, node)?,
+        machine_name: chosen_machine(args, request, node).name(),
+        unlock: unlock_method(request, node)?,
     })
 }
 
-fn unlock(request: &BuildRequest, node: &Node) -> Result<Option<UnlockMethod>> {
+fn unlock_method(request: &BuildRequest, node: &Node) -> Result<Option<UnlockMethod>> {
     Ok(match node.image.encrypt {
         Encryption::No => None,
         Encryption::Tpm2 => Some(UnlockMethod::Tpm),

@@ -19,9 +19,9 @@ use crate::interrupt;
 use crate::messages::Message;
 use crate::messages::program;
 use crate::terminal::Terminal;
-use actions::{CONSOLES, act};
+use actions::{CONSOLES, run_command};
 use control::PendingCommand;
-use health::{HealthMonitor, Verdict};
+use health::{HealthMonitor, HealthVerdict};
 use imgbuild_base::{AnyError, Failure, counted, quoted};
 use imgbuild_engine::built::BuildOutput;
 use imgbuild_engine::project::Project;
@@ -34,7 +34,7 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
 use user_test::UserTest;
-use view::View;
+use view::ClusterView;
 
 /// Polling interval for the nodes' status.
 const POLL_INTERVAL: Duration = Duration::from_millis(1000);
@@ -70,7 +70,8 @@ fn run_cluster(
         .work_dir
         .clone()
         .unwrap_or_else(|| scratch.path().to_owned());
-    let lab = Lab::prepare(machines::spec(args, request, built, work)?).map_err(failed)?;
+    let lab =
+        Lab::prepare(machines::lab_spec(args, request, built, work)?).map_err(cluster_error)?;
     let mut cluster = RunningCluster::start(terminal, args, built, lab)?;
     if args.until != Some(Until::Healthy) {
         return cluster.serve_until_quit().map(|()| 0);
@@ -95,7 +96,7 @@ struct RunningCluster<'a> {
     built: &'a BuildOutput,
     page: LabPage,
     _addresses: Option<LocalCluster>,
-    view: View,
+    view: ClusterView,
     commands: Receiver<PendingCommand>,
     lab: Lab,
     started: Instant,
@@ -110,14 +111,14 @@ impl<'a> RunningCluster<'a> {
     ) -> Result<Self> {
         let names: Vec<String> = lab.node_names().map(ToString::to_string).collect();
         for name in names.iter().filter(|name| !args.powered_off.contains(name)) {
-            lab.start(name).map_err(failed)?;
+            lab.start(name).map_err(cluster_error)?;
         }
         let accelerator = lab.accelerator().qemu_name();
         terminal.events().note(format!(
             "{} started in QEMU ({accelerator})",
             counted(names.len(), "node")
         ));
-        let view = View::new(terminal, built);
+        let view = ClusterView::new(terminal, built);
         view.print_ssh_commands(&lab.status());
         view.print_forwards(&lab.status());
         let addresses = publish_addresses(built, &lab.status())?;
@@ -146,19 +147,20 @@ impl<'a> RunningCluster<'a> {
 
     /// Restarts the machines that have rebooted, and updates the web page.
     fn refresh(&mut self) -> Result<Vec<NodeStatus>> {
-        self.lab.reap_and_update().map_err(failed)?;
+        self.lab.reap_and_update().map_err(cluster_error)?;
         let status = self.lab.status();
-        self.page.show(&self.lab, &status, self.started.elapsed());
+        self.page
+            .refresh(&self.lab, &status, self.started.elapsed());
         Ok(status)
     }
 
     /// Waits for the next poll, or for a command and runs it. Breaks on `quit` and Ctrl-C.
     fn serve_command(&mut self) -> ControlFlow<()> {
-        match wait(&self.commands) {
-            Next::Look => {}
-            Next::Quit => return ControlFlow::Break(()),
-            Next::Act(asked) => {
-                let answer = act(&mut self.lab, self.built, &asked.line);
+        match wait_for_command(&self.commands) {
+            NextAction::Look => {}
+            NextAction::Quit => return ControlFlow::Break(()),
+            NextAction::Act(asked) => {
+                let answer = run_command(&mut self.lab, self.built, &asked.line);
                 asked.answer(self.terminal, answer);
             }
         }
@@ -186,25 +188,25 @@ impl<'a> RunningCluster<'a> {
             let status = self.refresh()?;
             self.view.show(&status, self.started.elapsed());
             let verdict = health.poll(&mut self.lab, &status);
-            if verdict == Verdict::Healthy {
-                self.view.announce(&status, self.started.elapsed());
+            if verdict == HealthVerdict::Healthy {
+                self.view.announce_healthy(&status, self.started.elapsed());
                 return Ok(());
             }
-            if let Some(reason) = states::failure(&status) {
+            if let Some(reason) = states::fatal_failure(&status) {
                 let consoles = quoted(keep_consoles(&self.lab, &self.built.out)?);
                 let error = Failure::Cluster.error(reason);
                 return Err(error.hint(format!("the nodes' consoles are in {consoles}")));
             }
-            if verdict == Verdict::Unhealthy && self.started.elapsed() >= timeout {
+            if verdict == HealthVerdict::Unhealthy && self.started.elapsed() >= timeout {
                 let consoles = quoted(keep_consoles(&self.lab, &self.built.out)?);
-                let (seconds, states) = (timeout.as_secs(), health.describe(&status));
+                let (seconds, states) = (timeout.as_secs(), health.describe_problems(&status));
                 let text = format!("not healthy after {seconds} s: {states}");
                 return Err(Failure::Cluster.error(text).hint(format!(
                     "the nodes' consoles are in {consoles}; a slow machine needs a larger --timeout"
                 )));
             }
             if self.serve_command().is_break() {
-                let states = health.describe(&status);
+                let states = health.describe_problems(&status);
                 let text = format!("stopped before the cluster was healthy: {states}");
                 return Err(Failure::Cluster.error(text));
             }
@@ -231,7 +233,7 @@ impl<'a> RunningCluster<'a> {
 }
 
 /// Classifies any error from running the machines as a cluster failure.
-fn failed(error: AnyError) -> AnyError {
+fn cluster_error(error: AnyError) -> AnyError {
     error.as_failure(Failure::Cluster)
 }
 
@@ -240,10 +242,10 @@ pub(super) fn attach(terminal: &Terminal, args: &RunArgs) -> Result<()> {
     let project = Project::find(&args.name)?;
     let out = args.build.out.clone().unwrap_or_else(|| project.out_path());
     let line = args.attach.join(" ");
-    let answer = control::ask(&out, &line)
+    let answer = control::send_command(&out, &line)
         .map_err(|error| Failure::Cluster.error(format!("{line}: {error}")))?;
-    terminal.result(&answer);
-    terminal.message(&Message::Answer(program::TextAnswer { text: answer }));
+    terminal.print_result(&answer);
+    terminal.print_json(&Message::Answer(program::TextAnswer { text: answer }));
     Ok(())
 }
 
@@ -252,7 +254,7 @@ fn publish_addresses(
     built: &BuildOutput,
     status: &[NodeStatus],
 ) -> std::io::Result<Option<LocalCluster>> {
-    LocalCluster::publish(&built.out, &states::addresses(status))
+    LocalCluster::publish(&built.out, &states::local_addresses(status))
 }
 
 /// Copies the nodes' console logs to the output directory, so that they outlive the lab.
@@ -260,7 +262,7 @@ fn keep_consoles(lab: &Lab, out: &Path) -> Result<PathBuf> {
     let dir = out.join(CONSOLES);
     fs_err::create_dir_all(&dir)?;
     for name in lab.node_names() {
-        let console = lab.console_path(name.as_str()).map_err(failed)?;
+        let console = lab.console_path(name.as_str()).map_err(cluster_error)?;
         let to = dir.join(format!("{name}.log"));
         // A node that was never powered on has no log.
         if console.exists() {
@@ -270,28 +272,28 @@ fn keep_consoles(lab: &Lab, out: &Path) -> Result<PathBuf> {
     Ok(dir)
 }
 
-enum Next {
+enum NextAction {
     Look,
     Act(PendingCommand),
     Quit,
 }
 
-fn wait(commands: &Receiver<PendingCommand>) -> Next {
+fn wait_for_command(commands: &Receiver<PendingCommand>) -> NextAction {
     let until = Instant::now() + POLL_INTERVAL;
     loop {
         if interrupt::is_pending() {
-            return Next::Quit;
+            return NextAction::Quit;
         }
         let slice = Duration::from_millis(100).min(until - Instant::now().min(until));
         match commands.recv_timeout(slice) {
-            Ok(asked) if matches!(asked.line.as_str(), "quit" | "exit") => return Next::Quit,
-            Ok(asked) => return Next::Act(asked),
+            Ok(asked) if matches!(asked.line.as_str(), "quit" | "exit") => return NextAction::Quit,
+            Ok(asked) => return NextAction::Act(asked),
             // Standard input may be closed while the cluster keeps running.
             Err(RecvTimeoutError::Disconnected) => std::thread::sleep(slice),
             Err(RecvTimeoutError::Timeout) => {}
         }
         if Instant::now() >= until {
-            return Next::Look;
+            return NextAction::Look;
         }
     }
 }

@@ -58,7 +58,7 @@ struct Dashboard {
 }
 
 impl Dashboard {
-    fn change(&self, change: impl FnOnce(&mut PageState)) {
+    fn update(&self, change: impl FnOnce(&mut PageState)) {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         change(&mut state.1);
         state.0 += 1;
@@ -66,7 +66,7 @@ impl Dashboard {
     }
 
     /// Waits until the state's version differs from `seen`, then returns the version and the state.
-    fn next(&self, seen: u64) -> (u64, PageState) {
+    fn wait_for_change(&self, seen: u64) -> (u64, PageState) {
         let state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let state = self.changed.wait_while(state, |state| state.0 == seen);
         state.unwrap_or_else(PoisonError::into_inner).clone()
@@ -93,11 +93,11 @@ impl LabPage {
         is_first: bool,
     ) -> io::Result<Self> {
         let server = Server::http("127.0.0.1:0").map_err(io::Error::other)?;
-        let word = word()?;
+        let word = random_token()?;
         let address = format!("http://{}/{word}/", server.server_addr());
         let file = is_first.then(|| built.out.join(control::FILE));
         if let Some(file) = &file {
-            private(file, &address)?;
+            write_private(file, &address)?;
         }
         let board: Arc<Dashboard> = Arc::default();
         let shown = Arc::clone(&board);
@@ -106,7 +106,7 @@ impl LabPage {
                 let (board, commands) = (Arc::clone(&shown), commands.clone());
                 let path = format!("/{word}/");
                 // Ignore errors from clients that disconnect.
-                std::thread::spawn(move || drop(answer(request, &path, &board, &commands)));
+                std::thread::spawn(move || drop(handle_request(request, &path, &board, &commands)));
             }
         });
         watch_members(built, status, &board);
@@ -123,25 +123,25 @@ impl LabPage {
     }
 
     /// Updates the page with the nodes' current state.
-    pub(super) fn show(&mut self, lab: &Lab, status: &[NodeStatus], elapsed: Duration) {
+    pub(super) fn refresh(&mut self, lab: &Lab, status: &[NodeStatus], elapsed: Duration) {
         let seconds = elapsed.as_secs_f64();
         let nodes: Vec<NodePanel> = status
             .iter()
             .map(|node| {
-                let state = states::state(node);
+                let state = states::describe_state(node);
                 let stages = self.stages.entry(node.name.to_string()).or_default();
                 if stages.last().is_none_or(|(last, _)| *last != state) {
                     stages.push((state.clone(), seconds));
                 }
                 NodePanel {
                     stages: stages.clone(),
-                    console: actions::console(lab, node.name.as_str()).unwrap_or_default(),
-                    node: states::message(node, seconds),
+                    console: actions::console_tail(lab, node.name.as_str()).unwrap_or_default(),
+                    node: states::to_message(node, seconds),
                 }
             })
             .collect();
         let nodes = serde_json::to_value(nodes).unwrap_or_default();
-        self.board.change(|state| state.nodes = nodes);
+        self.board.update(|state| state.nodes = nodes);
     }
 }
 
@@ -153,15 +153,14 @@ impl Drop for LabPage {
     }
 }
 
-/// Generates an unguessable token.
-fn word() -> io::Result<String> {
+fn random_token() -> io::Result<String> {
     let mut bytes = [0; 16];
     fs_err::File::open("/dev/urandom")?.read_exact(&mut bytes)?;
     Ok(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
 }
 
 /// Writes a file that only this user can read.
-fn private(path: &std::path::Path, text: &str) -> io::Result<()> {
+fn write_private(path: &std::path::Path, text: &str) -> io::Result<()> {
     use fs_err::os::unix::fs::OpenOptionsExt as _;
     // A file left by a killed run may have any owner.
     let _ = fs_err::remove_file(path);
@@ -180,7 +179,7 @@ fn watch_members(built: &BuildOutput, status: &[NodeStatus], board: &Arc<Dashboa
     let Some(client) = client.and_then(|credentials| EtcdClient::new(&credentials).ok()) else {
         return;
     };
-    let (addresses, name) = (states::addresses(status), built.name.clone());
+    let (addresses, name) = (states::local_addresses(status), built.name.clone());
     let upkeep = built.expiry.upkeep.clone();
     let board = Arc::downgrade(board);
     std::thread::spawn(move || {
@@ -199,13 +198,13 @@ fn watch_members(built: &BuildOutput, status: &[NodeStatus], board: &Arc<Dashboa
                 };
                 let seen = status::check_status(&survey, &[], expected);
                 let seen = serde_json::to_value(seen).unwrap_or_default();
-                board.change(|state| state.cluster = seen);
+                board.update(|state| state.cluster = seen);
             }
         }
     });
 }
 
-fn answer(
+fn handle_request(
     mut request: Request,
     path: &str,
     board: &Dashboard,
@@ -222,14 +221,14 @@ fn answer(
             }
             request.respond(page)
         }
-        (Method::Get, Some("events")) => events(request, board),
+        (Method::Get, Some("events")) => stream_events(request, board),
         (Method::Post, Some("do")) => {
             let mut line = String::new();
             request
                 .as_reader()
                 .take(MAX_COMMAND_LEN)
                 .read_to_string(&mut line)?;
-            let (code, text) = match control::pass_on(commands, &line) {
+            let (code, text) = match control::submit_command(commands, &line) {
                 Ok(text) => (200, text),
                 Err(problem) => (400, problem),
             };
@@ -240,7 +239,7 @@ fn answer(
 }
 
 /// Streams the state on every change, as server-sent events.
-fn events(request: Request, board: &Dashboard) -> io::Result<()> {
+fn stream_events(request: Request, board: &Dashboard) -> io::Result<()> {
     let mut to = request.into_writer();
     to.write_all(
         b"HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nCache-Control: no-store\r\n\
@@ -248,7 +247,7 @@ fn events(request: Request, board: &Dashboard) -> io::Result<()> {
     )?;
     let mut seen = 0;
     loop {
-        let (number, state) = board.next(seen);
+        let (number, state) = board.wait_for_change(seen);
         seen = number;
         let data = serde_json::to_string(&state)?;
         write!(to, "data: {data}\n\n")?;

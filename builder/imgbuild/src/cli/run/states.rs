@@ -13,7 +13,7 @@ pub(super) fn all_healthy(status: &[NodeStatus]) -> bool {
 }
 
 /// Returns the reason the cluster cannot become healthy, if any node has reported one.
-pub(super) fn failure(status: &[NodeStatus]) -> Option<String> {
+pub(super) fn fatal_failure(status: &[NodeStatus]) -> Option<String> {
     status.iter().find_map(|node| match &node.phase {
         BootPhase::Failing(reason) => {
             Some(format!("etcd does not start on {}: {reason}", node.name))
@@ -24,25 +24,25 @@ pub(super) fn failure(status: &[NodeStatus]) -> Option<String> {
 }
 
 /// Describes all nodes in one sentence.
-pub(super) fn in_words(status: &[NodeStatus]) -> String {
+pub(super) fn format_inline(status: &[NodeStatus]) -> String {
     let states: Vec<String> = status
         .iter()
-        .map(|node| format!("{} is {}", node.name, describe(&node.phase)))
+        .map(|node| format!("{} is {}", node.name, describe_phase(&node.phase)))
         .collect();
     states.join(", ")
 }
 
 /// Describes all nodes, one per line.
-pub(super) fn in_lines(status: &[NodeStatus]) -> String {
+pub(super) fn format_lines(status: &[NodeStatus]) -> String {
     let lines: Vec<String> = status
         .iter()
-        .map(|node| format!("{:16} {}", node.name.as_str(), state(node)))
+        .map(|node| format!("{:16} {}", node.name.as_str(), describe_state(node)))
         .collect();
     lines.join("\n")
 }
 
 /// Describes a node's state, including whether its disk is full and whether it is disconnected.
-pub(super) fn state(node: &NodeStatus) -> String {
+pub(super) fn describe_state(node: &NodeStatus) -> String {
     let cut = if node.cut { ", disconnected" } else { "" };
     let is_full = node
         .report
@@ -61,26 +61,26 @@ pub(super) fn state(node: &NodeStatus) -> String {
         }
         _ => "",
     };
-    format!("{}{full}{cut}", describe(&node.phase))
+    format!("{}{full}{cut}", describe_phase(&node.phase))
 }
 
 /// Converts a node's status to its JSON form. `seconds` is the time since the start.
-pub(super) fn message(node: &NodeStatus, seconds: f64) -> run::RunningNode {
+pub(super) fn to_message(node: &NodeStatus, seconds: f64) -> run::RunningNode {
     run::RunningNode {
         node: node.name.to_string(),
         machine: node.machine,
-        state: state(node),
+        state: describe_state(node),
         cut: node.cut,
-        endpoint: endpoint(node).unwrap_or_default(),
+        endpoint: client_url(node).unwrap_or_default(),
         ssh_port: node.ports.ssh,
-        forwards: forwards(node).collect(),
+        forwards: port_forwards(node).collect(),
         report: node.report.clone(),
         failed: node.failed.clone(),
         seconds,
     }
 }
 
-pub(super) fn forwards(node: &NodeStatus) -> impl Iterator<Item = run::PortForward> {
+pub(super) fn port_forwards(node: &NodeStatus) -> impl Iterator<Item = run::PortForward> {
     node.ports.others.iter().map(|port| run::PortForward {
         port: port.node,
         address: format!("127.0.0.1:{}", port.loopback),
@@ -88,19 +88,19 @@ pub(super) fn forwards(node: &NodeStatus) -> impl Iterator<Item = run::PortForwa
 }
 
 /// Returns a member's client URL on this machine.
-fn endpoint(node: &NodeStatus) -> Option<String> {
+fn client_url(node: &NodeStatus) -> Option<String> {
     let port = node.ports.client?;
     Some(format!("https://127.0.0.1:{port}"))
 }
 
 /// Returns all members' URLs in etcdctl's format. Empty if there is no etcd.
-pub(super) fn endpoints(status: &[NodeStatus]) -> String {
-    let all: Vec<String> = status.iter().filter_map(endpoint).collect();
+pub(super) fn client_urls(status: &[NodeStatus]) -> String {
+    let all: Vec<String> = status.iter().filter_map(client_url).collect();
     all.join(",")
 }
 
 /// Returns the nodes' addresses on this machine.
-pub(super) fn addresses(status: &[NodeStatus]) -> ClusterAddresses {
+pub(super) fn local_addresses(status: &[NodeStatus]) -> ClusterAddresses {
     let mut addresses = ClusterAddresses::default();
     for one in status {
         let node = one.name.to_string();
@@ -121,12 +121,12 @@ pub(super) fn addresses(status: &[NodeStatus]) -> ClusterAddresses {
 }
 
 /// Returns the last `count` lines of `text`.
-pub(super) fn lines(text: &str, count: usize) -> String {
+pub(super) fn last_lines(text: &str, count: usize) -> String {
     let all: Vec<&str> = text.lines().collect();
     all[all.len().saturating_sub(count)..].join("\n")
 }
 
-fn describe(phase: &BootPhase) -> String {
+fn describe_phase(phase: &BootPhase) -> String {
     match phase {
         BootPhase::Off => "off".to_owned(),
         BootPhase::Firmware => "starting".to_owned(),
@@ -174,18 +174,18 @@ mod tests {
     fn state_mentions_disconnection() {
         let mut cut = node("a", BootPhase::Unhealthy(String::new()));
         cut.cut = true;
-        assert_eq!(state(&cut), "etcd has no quorum, disconnected");
+        assert_eq!(describe_state(&cut), "etcd has no quorum, disconnected");
     }
 
     #[test]
     fn finds_the_node_with_a_failing_etcd() {
         let mut nodes = vec![node("a", BootPhase::System), node("b", BootPhase::Kernel)];
-        assert_eq!(failure(&nodes), None);
+        assert_eq!(fatal_failure(&nodes), None);
         nodes.push(node("c", BootPhase::Failing("no such file".to_owned())));
         assert_eq!(
-            failure(&nodes).unwrap(),
+            fatal_failure(&nodes).unwrap(),
             "etcd does not start on c: no such file"
         );
-        assert!(in_words(&nodes).ends_with("c is etcd does not start: no such file"));
+        assert!(format_inline(&nodes).ends_with("c is etcd does not start: no such file"));
     }
 }

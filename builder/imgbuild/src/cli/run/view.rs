@@ -12,7 +12,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 /// Displays the nodes as a live table on a terminal, and otherwise as one line per change.
-pub(super) struct View {
+pub(super) struct ClusterView {
     terminal: Terminal,
     bars: BTreeMap<String, ProgressBar>,
     last: BTreeMap<String, String>,
@@ -20,7 +20,7 @@ pub(super) struct View {
     admin: PathBuf,
 }
 
-impl View {
+impl ClusterView {
     pub(super) fn new(terminal: &Terminal, built: &BuildOutput) -> Self {
         Self {
             terminal: terminal.clone(),
@@ -33,12 +33,12 @@ impl View {
 
     pub(super) fn show(&mut self, status: &[NodeStatus], elapsed: Duration) {
         for node in status {
-            let state = states::state(node);
-            self.live(node, &state);
+            let state = states::describe_state(node);
+            self.update_live_row(node, &state);
             let report = node.report.clone().unwrap_or_default();
             let line = format!("{state}\n{report}");
             if self.last.insert(node.name.to_string(), line.clone()) != Some(line) {
-                self.plain(node, state, elapsed);
+                self.print_change(node, state, elapsed);
             }
         }
     }
@@ -47,7 +47,7 @@ impl View {
     pub(super) fn announce_if_healthy(&mut self, status: &[NodeStatus], elapsed: Duration) {
         let healthy = states::all_healthy(status);
         if healthy && !self.announced {
-            self.announce(status, elapsed);
+            self.announce_healthy(status, elapsed);
         }
         self.announced = healthy;
     }
@@ -57,7 +57,7 @@ impl View {
         self.bars.values().for_each(ProgressBar::abandon);
     }
 
-    fn live(&mut self, node: &NodeStatus, state: &str) {
+    fn update_live_row(&mut self, node: &NodeStatus, state: &str) {
         let Some(bars) = self.terminal.live_bars() else {
             return;
         };
@@ -76,18 +76,18 @@ impl View {
         bar.set_message(words.collect::<Vec<_>>().join("  "));
     }
 
-    fn plain(&self, node: &NodeStatus, state: String, elapsed: Duration) {
+    fn print_change(&self, node: &NodeStatus, state: String, elapsed: Duration) {
         let seconds = elapsed.as_secs_f64();
         if self.terminal.live_bars().is_none() {
             let text = format!("{seconds:6.1} s  {:16} {state}", node.name.as_str());
-            self.terminal.summary(&text);
+            self.terminal.print_summary(&text);
         }
         self.terminal
-            .message(&Message::Node(states::message(node, seconds)));
+            .print_json(&Message::Node(states::to_message(node, seconds)));
     }
 
-    pub(super) fn announce(&self, status: &[NodeStatus], elapsed: Duration) {
-        let endpoints = states::endpoints(status);
+    pub(super) fn announce_healthy(&self, status: &[NodeStatus], elapsed: Duration) {
+        let endpoints = states::client_urls(status);
         let seconds = elapsed.as_secs_f64();
         let file = |name: &str| quoted(self.admin.join(name));
         let mut text = format!("healthy after {seconds:.1} s");
@@ -100,17 +100,17 @@ impl View {
                 file("client.key")
             ));
         }
-        self.terminal.summary(&text);
+        self.terminal.print_summary(&text);
         let healthy = messages::run::Healthy { seconds, endpoints };
-        self.terminal.message(&Message::Healthy(healthy));
+        self.terminal.print_json(&Message::Healthy(healthy));
     }
 
     /// Prints the address of each port from `--forward`, even with `--quiet`.
     pub(super) fn print_forwards(&self, status: &[NodeStatus]) {
         for node in status {
-            for messages::run::PortForward { port, address } in states::forwards(node) {
+            for messages::run::PortForward { port, address } in states::port_forwards(node) {
                 let text = format!("forwarding {address} to {}:{port}", node.name);
-                self.terminal.result(&text);
+                self.terminal.print_result(&text);
             }
         }
     }
