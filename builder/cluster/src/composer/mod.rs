@@ -1,3 +1,4 @@
+mod admin_bundle;
 mod member;
 
 use crate::authorities::ServiceAuthorities;
@@ -14,8 +15,8 @@ use crate::secrets::{SecretFiles, SecretValues};
 use crate::sshd::SshdConfig;
 use crate::{
     CLOCK_FLOOR, ClientRequest, ClusterSummary, ComposeNodeError, Issuance, LowerLayers,
-    RecipeFiles, SystemIds, access, accounts, admin, clock, files, identity, kernel, logins,
-    network, permissions, reload, state, summary, trust, units, updates,
+    RecipeFiles, SystemIds, access, accounts, clock, files, identity, kernel, logins, network,
+    permissions, reload, state, summary, trust, units, updates,
 };
 use imgbuild_base::{Digest, Epoch, HostName, Kind, Meta, Tree, TreePath};
 use imgbuild_pki::{Authority, Certificate, ClusterSecret, Issued, KeyLabel};
@@ -25,8 +26,8 @@ use imgbuild_recipe::resolved::{Node, RunMode};
 /// Builds the node layers and the admin bundle of a cluster.
 ///
 /// The same recipe, secret, epoch, sources and lower layers produce identical output. Nodes are
-/// independent, so [`Composer::build_node_layer`] may be called from multiple threads and for any subset of
-/// nodes.
+/// independent, so [`Composer::build_node_layer`] may be called from multiple threads and for any
+/// subset of nodes.
 pub struct Composer<'a> {
     recipe: &'a Recipe,
     secret: &'a ClusterSecret,
@@ -218,7 +219,8 @@ impl<'a> Composer<'a> {
     /// Like [`Composer::build_node_layer`], with a choice of how templates render secrets.
     ///
     /// # Errors
-    /// Fails like [`Composer::build_node_layer`]. With [`SecretRendering::Revealed`], the error may quote a secret.
+    /// Fails like [`Composer::build_node_layer`]. With [`SecretRendering::Revealed`], the error may
+    /// quote a secret.
     pub fn build_node_layer_with(
         &self,
         node: &Node,
@@ -419,47 +421,6 @@ impl<'a> Composer<'a> {
         let owners = KeyOwners::Etcd(ids);
         layout::add(&mut layer, self.recipe, node, &self.issue_context(), owners)?;
         Ok(layer.into_tree())
-    }
-
-    /// Builds the generated files of the admin bundle, at the root of the tree.
-    ///
-    /// # Errors
-    /// Fails like [`Composer::build_node_layer`].
-    pub fn build_admin_files(&self) -> Result<Tree, ComposeNodeError> {
-        let mut layer = LayerTree::new(self.issuance.from);
-        let issuing = self.client_issue_context();
-        admin::add(&mut layer, self.recipe, &issuing, &|node| {
-            self.ssh_port(node)
-        })?;
-        Ok(layer.into_tree())
-    }
-
-    /// Builds the whole admin bundle, including the recipe's `[[admin.file]]` sections.
-    ///
-    /// # Errors
-    /// Fails like [`Composer::build_node_layer`].
-    pub fn admin_bundle(&self) -> Result<Tree, ComposeNodeError> {
-        let mut layer = LayerTree::new(self.issuance.from);
-        let issuing = self.client_issue_context();
-        admin::add(&mut layer, self.recipe, &issuing, &|node| {
-            self.ssh_port(node)
-        })?;
-        let reveal = |secret: &SecretRef| secret.reveal(&self.secrets, &issuing);
-        let contents = self
-            .masked_contents(Scope::Admin)
-            .with_revealed_secrets(&reveal);
-        admin::add_files(&mut layer, self.recipe, &contents)?;
-        Ok(layer.into_tree())
-    }
-
-    /// Issues the admin certificate and key that imgbuild uses to query members. It is signed by
-    /// the members' own CA, because during a CA rotation a member that rolled back to its previous
-    /// generation trusts no other.
-    ///
-    /// # Errors
-    /// Fails like [`Composer::build_node_layer`].
-    pub fn issue_admin_certificate(&self) -> Result<Issued, ComposeNodeError> {
-        admin::issue_admin_certificate(self.recipe, &self.issue_context())
     }
 
     /// Returns a digest of a node's layer that is safe to store. It is keyed with the secret, so it

@@ -38,6 +38,7 @@ mod signing;
 mod ssh_keys;
 mod stage;
 mod status;
+mod status_text;
 mod store;
 mod updates;
 mod usage;
