@@ -376,7 +376,7 @@ fn validates_flags_before_prompting() {
 
 #[test]
 fn copies_every_built_in_recipe_with_its_files() {
-    for builtin in &imgbuild_recipe::builtin::ALL {
+    for builtin in imgbuild_recipe::builtin::ALL.iter() {
         let dir = scratch();
         let flags = format!("--from {} --name mine", builtin.name);
         must(&mut init(dir.path(), &flags));

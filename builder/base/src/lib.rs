@@ -16,6 +16,7 @@
 //! - [`date()`], [`counted()`], [`quoted()`]: formatting of dates, counts (`1 node`, `3 nodes`) and
 //!   shell arguments.
 //! - [`find_closest`]: the suggestion for a misspelt word.
+//! - [`mod@embedded`]: the overlays and recipes that the program contains.
 //! - [`event`]: progress reporting for long-running work. Only the CLI prints.
 //!
 //! This crate does no I/O and never reads the clock or the environment.
@@ -28,6 +29,7 @@ mod count;
 pub mod credentials;
 mod date;
 mod digest;
+pub mod embedded;
 mod epoch;
 mod etcd;
 pub mod event;
@@ -55,6 +57,7 @@ pub use date::date;
 pub use digest::{
     Digest, DigestError, Hasher, SavedHasher, SparseHasher, disable_sha_instructions,
 };
+pub use embedded::Embedded;
 pub use epoch::{Epoch, EpochError};
 pub use etcd::{EtcdNote, EtcdVersion, EtcdVersionError};
 pub use event::{Event, Events};

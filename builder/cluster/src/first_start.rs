@@ -8,16 +8,17 @@
 
 use crate::layer::{LayerTree, Owner};
 use crate::{ComposeNodeError, data_dir};
+use imgbuild_base::{Embedded, embedded};
 use imgbuild_recipe::resolved::Etcd;
 
-const UNBORN: &str = include_str!("../../../overlays/etcd/unborn");
+const UNBORN: Embedded = embedded!("overlays/etcd/unborn");
 
 /// Root-relative path of the guard.
 pub const GUARD: &str = "usr/local/lib/imgbuild/etcd-unborn";
 
 /// Adds the guard to a node's layer.
 pub(crate) fn add(layer: &mut LayerTree) -> Result<(), ComposeNodeError> {
-    layer.add_file(GUARD, 0o755, Owner::ROOT, UNBORN)
+    layer.add_file(GUARD, 0o755, Owner::ROOT, UNBORN.text())
 }
 
 /// Returns the guard's command line for `ExecStartPre=`.

@@ -6,13 +6,13 @@ use crate::layer::{LayerTree, Owner};
 use crate::option_names::{variable_name, yaml_key};
 use crate::template::{Template, overlay};
 use crate::{ComposeNodeError, data_dir};
-use imgbuild_base::{Arch, ByteSize};
+use imgbuild_base::{Arch, ByteSize, Embedded, embedded};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::etcd_options::EtcdSeries;
 use imgbuild_recipe::resolved::MemberNode;
 use minijinja::context;
 
-const SCRIPT: &str = include_str!("../../../overlays/etcd/limits");
+const SCRIPT: Embedded = embedded!("overlays/etcd/limits");
 const TEMPLATE: Template = overlay!("etcd/limits.conf");
 
 /// Root-relative path of the script.
@@ -78,9 +78,9 @@ pub(crate) fn add(
         max_quota => tuning.quota.unwrap_or_else(|| largest_quota(recipe)).get(),
         max_wals => budget::max_wals(node).unwrap_or(0),
         copies => DiskBudget::of(recipe, node).copies,
-        budget => budget::FIGURES,
+        budget => budget::FIGURES.text(),
     })?;
-    layer.add_file(PROGRAM, 0o755, Owner::ROOT, SCRIPT)?;
+    layer.add_file(PROGRAM, 0o755, Owner::ROOT, SCRIPT.text())?;
     layer.add_text(SETTINGS, settings)
 }
 

@@ -7,10 +7,11 @@ use crate::quote;
 use crate::sources::RecipeFiles;
 use crate::template::{Template, overlay};
 use imgbuild_base::credentials::without_login;
+use imgbuild_base::{Embedded, embedded};
 use imgbuild_recipe::resolved::{Node, SnapshotUpload, Snapshots};
 use minijinja::context;
 
-const SCRIPT: &str = include_str!("../../../overlays/etcd/snapshot");
+const SCRIPT: Embedded = embedded!("overlays/etcd/snapshot");
 const SERVICE: Template = overlay!("etcd/snapshot.service");
 const TIMER: Template = overlay!("etcd/snapshot.timer");
 
@@ -27,7 +28,7 @@ pub(crate) fn add(
     snapshots: &Snapshots,
     sources: &RecipeFiles,
 ) -> Result<(), ComposeNodeError> {
-    layer.add_file(PROGRAM, 0o755, Owner::ROOT, SCRIPT)?;
+    layer.add_file(PROGRAM, 0o755, Owner::ROOT, SCRIPT.text())?;
     let mut url = String::new();
     if let Some(upload) = &snapshots.upload {
         layer.add_file(

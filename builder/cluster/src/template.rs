@@ -1,4 +1,5 @@
 use crate::ComposeNodeError;
+use imgbuild_base::Embedded;
 use minijinja::{Environment, UndefinedBehavior, Value};
 
 /// A compiled-in template from `overlays/` with `{{ … }}` placeholders. Undefined variables are
@@ -6,19 +7,15 @@ use minijinja::{Environment, UndefinedBehavior, Value};
 pub(crate) struct Template {
     /// Path relative to `overlays/`, for error messages.
     pub(crate) name: &'static str,
-    pub(crate) text: &'static str,
+    pub(crate) file: Embedded,
 }
 
-/// Embeds the template `overlays/$name`.
+/// Names the template `overlays/$name`. A test in `architecture` checks that each one is embedded.
 macro_rules! overlay {
     ($name:literal) => {
         $crate::template::Template {
             name: $name,
-            text: include_str!(concat!(
-                env!("CARGO_MANIFEST_DIR"),
-                "/../../overlays/",
-                $name
-            )),
+            file: imgbuild_base::Embedded(concat!("overlays/", $name)),
         }
     };
 }
@@ -31,7 +28,7 @@ impl Template {
         environment.set_undefined_behavior(UndefinedBehavior::Strict);
         environment.set_keep_trailing_newline(true);
         environment
-            .render_str(self.text, values)
+            .render_str(self.file.text(), values)
             .map_err(|error| ComposeNodeError::Template(self.name, error))
     }
 }

@@ -28,6 +28,7 @@
 //! use imgbuild_engine::project::request::{BuildOptions, Request};
 //! use imgbuild_recipe::resolved::Format;
 //!
+//! # use imgbuild_checkout as _;
 //! # mod inputs { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/inputs/mod.rs")); }
 //! # fn main() -> Result<(), imgbuild_base::AnyError> {
 //! # let scratch = tempfile::tempdir()?;
@@ -81,3 +82,6 @@ pub mod project;
 pub mod realise;
 pub mod resources;
 pub mod steps;
+
+#[cfg(test)]
+use imgbuild_checkout as _;

@@ -12,6 +12,7 @@ mod capabilities;
 mod cli;
 mod drawing;
 mod duration;
+mod embedded;
 mod failure;
 mod interrupt;
 mod invocation;

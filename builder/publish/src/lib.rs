@@ -5,3 +5,6 @@
 
 pub mod release;
 pub mod verify;
+
+#[cfg(test)]
+use imgbuild_checkout as _;

@@ -16,6 +16,7 @@
 //! the values that the lock pins for omitted keys.
 //!
 //! ```
+//! # use imgbuild_checkout as _;
 //! let recipe = imgbuild_recipe::load(
 //!     r#"
 //!     [cluster]
@@ -77,3 +78,6 @@ pub use write::complete::complete;
 pub use write::edit::{EditError, with_etcd_version};
 pub use write::public::{is_public_recipe, public_recipe};
 pub use write::{adapt, draft};
+
+#[cfg(test)]
+use imgbuild_checkout as _;

@@ -1,5 +1,5 @@
 use bytes::Bytes;
-use imgbuild_base::{Digest, Epoch, Hasher, Meta, Tree, TreePath};
+use imgbuild_base::{Digest, Epoch, Hasher, Meta, Tree, TreePath, embedded};
 use std::collections::BTreeMap;
 
 /// The files from `overlays/` that this crate uses, keyed by relative path.
@@ -26,129 +26,17 @@ pub enum OverlayError {
     },
 }
 
-macro_rules! compiled_in {
-    ($($path:literal),* $(,)?) => {
-        &[$(($path, include_bytes!(concat!("../../../overlays/", $path)))),*]
-    };
-}
-
-/// All files in the `base`, `initramfs`, `pi` and `vm` directories.
-const COMPILED_IN: &[(&str, &[u8])] = compiled_in![
-    "base/documentation.txt",
-    "base/etc/fstab",
-    "base/etc/hosts",
-    "base/etc/pam.d/login",
-    "base/etc/sysctl.d/10-imgbuild.conf",
-    "base/etc/systemd/journald.conf.d/imgbuild.conf",
-    "base/etc/systemd/network/70-usb.link",
-    "base/etc/systemd/system.conf.d/imgbuild.conf",
-    "base/etc/systemd/system/containerd.service.d/imgbuild.conf",
-    "base/etc/systemd/system/docker.service.d/imgbuild.conf",
-    "base/etc/systemd/system/emergency.service.d/imgbuild.conf",
-    "base/etc/systemd/system/getty@tty1.service.d/imgbuild.conf",
-    "base/etc/systemd/system/imgbuild-confirm.service",
-    "base/etc/systemd/system/imgbuild-first-boot-done.service",
-    "base/etc/systemd/system/imgbuild-first-boot.service",
-    "base/etc/systemd/system/imgbuild-hwdb.service",
-    "base/etc/systemd/system/imgbuild-locales.service",
-    "base/etc/systemd/system/imgbuild-podman-images.service",
-    "base/etc/systemd/system/imgbuild-power-button@.service",
-    "base/etc/systemd/system/imgbuild-report.service",
-    "base/etc/systemd/system/imgbuild-reserve.service",
-    "base/etc/systemd/system/imgbuild-reserve.timer",
-    "base/etc/systemd/system/imgbuild-rollout.service",
-    "base/etc/systemd/system/imgbuild-shell@.service",
-    "base/etc/systemd/system/imgbuild-shell@tty1.service.d/imgbuild.conf",
-    "base/etc/systemd/system/imgbuild-space.service",
-    "base/etc/systemd/system/imgbuild-var.service",
-    "base/etc/systemd/system/var.mount",
-    "base/etc/tmpfiles.d/imgbuild.conf",
-    "base/etc/udev/rules.d/70-imgbuild-screen.rules",
-    "base/etc/udev/rules.d/75-imgbuild-power-button.rules",
-    "base/etc/udev/udev.conf.d/imgbuild.conf",
-    "base/imgbuild_bytecode.py",
-    "base/package-modules.txt",
-    "base/packages.toml",
-    "base/prune.txt",
-    "base/units.txt",
-    "base/usr/bin/kill",
-    "base/usr/lib/imgbuild/agent",
-    "base/usr/lib/imgbuild/agent.d/common",
-    "base/usr/lib/imgbuild/agent.d/data-in-ram",
-    "base/usr/lib/imgbuild/agent.d/delta",
-    "base/usr/lib/imgbuild/agent.d/disks",
-    "base/usr/lib/imgbuild/agent.d/entries",
-    "base/usr/lib/imgbuild/agent.d/etcd-data",
-    "base/usr/lib/imgbuild/agent.d/first-boot",
-    "base/usr/lib/imgbuild/agent.d/generations",
-    "base/usr/lib/imgbuild/agent.d/grub",
-    "base/usr/lib/imgbuild/agent.d/health",
-    "base/usr/lib/imgbuild/agent.d/loader",
-    "base/usr/lib/imgbuild/agent.d/locks",
-    "base/usr/lib/imgbuild/agent.d/logs",
-    "base/usr/lib/imgbuild/agent.d/problems",
-    "base/usr/lib/imgbuild/agent.d/raspberry-pi",
-    "base/usr/lib/imgbuild/agent.d/rollout",
-    "base/usr/lib/imgbuild/agent.d/secure-boot",
-    "base/usr/lib/imgbuild/agent.d/snapshots",
-    "base/usr/lib/imgbuild/agent.d/stage",
-    "base/usr/lib/imgbuild/agent.d/states",
-    "base/usr/lib/imgbuild/agent.d/store",
-    "base/usr/lib/imgbuild/agent.d/switch",
-    "base/usr/lib/imgbuild/agent.d/switch-units",
-    "base/usr/lib/imgbuild/agent.d/systemd-boot",
-    "base/usr/lib/imgbuild/agent.d/target",
-    "base/usr/lib/imgbuild/agent.d/trial",
-    "base/usr/lib/imgbuild/budget.conf",
-    "base/usr/lib/imgbuild/disk",
-    "base/usr/lib/imgbuild/emergency",
-    "base/usr/lib/imgbuild/import-images",
-    "base/usr/lib/imgbuild/network",
-    "base/usr/lib/imgbuild/page",
-    "base/usr/lib/imgbuild/power-button",
-    "base/usr/lib/imgbuild/report",
-    "base/usr/lib/imgbuild/screen",
-    "base/usr/lib/imgbuild/set-up",
-    "base/usr/lib/imgbuild/space",
-    "base/usr/lib/imgbuild/sync-state",
-    "base/usr/lib/imgbuild/sync-state.d/legacy",
-    "base/usr/lib/imgbuild/sync-state.d/lists",
-    "base/usr/lib/imgbuild/sync-state.d/mounts",
-    "base/usr/lib/imgbuild/sync-state.d/plan",
-    "base/usr/lib/sysctl.d/50-default.conf",
-    "initramfs/board",
-    "initramfs/boot-growth",
-    "initramfs/boot-partition",
-    "initramfs/console",
-    "initramfs/encrypted",
-    "initramfs/generations",
-    "initramfs/init",
-    "initramfs/layers",
-    "initramfs/protected",
-    "initramfs/raspberry-pi",
-    "initramfs/state",
-    "initramfs/state-content",
-    "initramfs/state-device",
-    "initramfs/unlock",
-    "initramfs/verified",
-    "pi/bcm2712d0.dtbo",
-    "pi/bcm2712d0.dts",
-    "pi/cmdline.txt",
-    "pi/config.txt",
-    "pi/etc/systemd/system.conf.d/imgbuild.pi.conf",
-    "pi/modules.txt",
-    "pi/unsupported-armhf.txt",
-    "vm/cmdline.txt",
-    "vm/grub.cfg",
-    "vm/modules.txt",
-];
+/// The other folders of `overlays/` must stay out of [`Overlays::digest`], or their edits would rebuild base layers.
+const FOLDERS: [&str; 4] = ["base/", "initramfs/", "pi/", "vm/"];
 
 impl Overlays {
     /// Returns the compiled-in files.
     pub fn builtin() -> Self {
-        let files = COMPILED_IN
+        let files = embedded::files()
             .iter()
-            .map(|(path, bytes)| ((*path).to_owned(), Bytes::from_static(bytes)))
+            .filter_map(|&(path, bytes)| Some((path.strip_prefix("overlays/")?, bytes)))
+            .filter(|(path, _)| FOLDERS.iter().any(|folder| path.starts_with(folder)))
+            .map(|(path, bytes)| (path.to_owned(), Bytes::from_static(bytes)))
             .collect();
         Self { files }
     }
@@ -238,30 +126,6 @@ impl Overlays {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn walk(dir: &std::path::Path, below: &str, found: &mut Vec<String>) {
-        for entry in fs_err::read_dir(dir).unwrap() {
-            let entry = entry.unwrap();
-            let name = format!("{below}/{}", entry.file_name().to_str().unwrap());
-            if entry.file_type().unwrap().is_dir() {
-                walk(&entry.path(), &name, found);
-            } else {
-                found.push(name);
-            }
-        }
-    }
-
-    #[test]
-    fn all_overlay_files_are_compiled_in() {
-        let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../../overlays");
-        let mut found = Vec::new();
-        for folder in ["base", "initramfs", "pi", "vm"] {
-            walk(&std::path::Path::new(root).join(folder), folder, &mut found);
-        }
-        found.sort();
-        let table: Vec<&str> = COMPILED_IN.iter().map(|(path, _)| *path).collect();
-        assert_eq!(table, found);
-    }
 
     #[test]
     fn replacement_overrides_builtin_file() {

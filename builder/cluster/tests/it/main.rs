@@ -21,3 +21,5 @@ mod sshd;
 mod state;
 mod system;
 mod walkthroughs;
+
+use imgbuild_checkout as _;

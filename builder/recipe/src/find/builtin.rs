@@ -2,7 +2,9 @@
 
 use crate::find::source::{RecipeOrigin, RecipeSource};
 use crate::write::edit::{EditError, with_value};
-use imgbuild_base::ClusterName;
+use imgbuild_base::{ClusterName, Embedded, embedded};
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
 
 /// A recipe embedded in the binary.
 #[derive(Debug)]
@@ -11,7 +13,7 @@ pub struct BuiltinRecipe {
     pub text: &'static str,
     pub lock: &'static str,
     /// Paths and texts of its templates and parts, which are in a directory named after the recipe.
-    pub files: &'static [(&'static str, &'static str)],
+    pub files: Vec<(&'static str, &'static str)>,
 }
 
 impl BuiltinRecipe {
@@ -46,92 +48,28 @@ pub fn find(name: &str) -> Option<&'static BuiltinRecipe> {
     ALL.iter().find(|one| one.name == name)
 }
 
-macro_rules! builtin {
-    ($name:literal $(, $file:literal)* $(,)?) => {
+/// All built-in recipes, sorted by name.
+pub static ALL: LazyLock<Vec<BuiltinRecipe>> = LazyLock::new(|| {
+    let files: BTreeMap<&str, &str> = embedded::files()
+        .iter()
+        .filter_map(|&(path, _)| Some((path.strip_prefix("recipes/")?, Embedded(path).text())))
+        .collect();
+    let locks = files
+        .iter()
+        .filter_map(|(path, lock)| Some((path.strip_suffix(".lock")?, *lock)));
+    let locks: BTreeMap<&str, &str> = locks.filter(|(name, _)| !name.contains('/')).collect();
+    let assemble = |(name, lock): (&'static str, &'static str)| {
+        let dir = format!("{name}/");
+        let own = files.iter().filter(|(path, _)| path.starts_with(&dir));
         BuiltinRecipe {
-            name: $name,
-            text: include_str!(concat!("../../../../recipes/", $name, ".toml")),
-            lock: include_str!(concat!("../../../../recipes/", $name, ".lock")),
-            files: &[$((
-                concat!($name, "/", $file),
-                include_str!(concat!("../../../../recipes/", $name, "/", $file)),
-            )),*],
+            name,
+            text: files[format!("{name}.toml").as_str()],
+            lock,
+            files: own.map(|(path, text)| (*path, *text)).collect(),
         }
     };
-}
-
-/// All built-in recipes, sorted by name.
-pub static ALL: [BuiltinRecipe; 15] = [
-    builtin!("backup-4node"),
-    builtin!("debian-3node"),
-    builtin!("dns-2node"),
-    builtin!("envfile-3node"),
-    builtin!("kubeadm-3node"),
-    builtin!(
-        "kubernetes-3node",
-        "api-access.toml",
-        "api-server.toml",
-        "containerd.toml",
-        "control-plane.toml",
-        "dns.toml",
-        "drain.toml",
-        "files/Corefile.j2",
-        "files/admin-kubeconfig.j2",
-        "files/containerd.conf",
-        "files/containerd.service",
-        "files/coredns.service",
-        "files/encryption.yaml.j2",
-        "files/haproxy.cfg.j2",
-        "files/keepalived.conf.j2",
-        "files/kube-addons.service",
-        "files/kube-apiserver.service.j2",
-        "files/kube-controller-manager.service.j2",
-        "files/kube-proxy.service.j2",
-        "files/kube-scheduler.service.j2",
-        "files/kubeconfig.j2",
-        "files/kubelet.service.j2",
-        "files/kubelet.yaml.j2",
-        "files/kubernetes-node.j2",
-        "files/pods.conflist.j2",
-        "files/pods.netdev.j2",
-        "files/pods.network.j2",
-        "files/pods.nft.j2",
-        "files/roles.yaml",
-        "files/service-accounts.pub.j2",
-        "kubelet.toml",
-        "network.toml",
-        "pause/go.mod",
-        "pause/main.go",
-    ),
-    builtin!("pi-2node"),
-    builtin!("pi-3node"),
-    builtin!("pi5-3node"),
-    builtin!(
-        "postgres-3node",
-        "backup.toml",
-        "check-settings.sql.j2",
-        "create-database.j2",
-        "etcd.toml",
-        "haproxy-state.j2",
-        "haproxy.cfg.j2",
-        "haproxy.toml",
-        "passwords.j2",
-        "patroni.toml",
-        "patroni.yml.j2",
-        "pg_service.conf.j2",
-        "pgbackrest.conf.j2",
-        "postgres-archive.py",
-        "postgres-backup.j2",
-        "postgres-node.j2",
-        "restart-settings.j2",
-        "tls.toml",
-    ),
-    builtin!("secure-3node"),
-    builtin!("static-pod"),
-    builtin!("vm-1node"),
-    builtin!("vm-1node-arm64"),
-    builtin!("vm-3node"),
-];
+    locks.into_iter().map(assemble).collect()
+});
 
 #[cfg(test)]
 mod tests {
@@ -140,7 +78,7 @@ mod tests {
     /// Every new cluster starts from a copy of these locks.
     #[test]
     fn locks_have_no_cluster_history() {
-        for builtin in &ALL {
+        for builtin in ALL.iter() {
             let lock: toml::Table = builtin.lock.parse().unwrap();
             for key in ["secret", "keys", "certificates-before"] {
                 let name = builtin.name;

@@ -113,7 +113,7 @@ impl RecipeSource {
     /// Returns the paths and texts of a built-in recipe's files.
     pub fn embedded_files(&self) -> &'static [(&'static str, &'static str)] {
         match (&self.origin, builtin::find(&self.name)) {
-            (RecipeOrigin::Builtin { .. }, Some(builtin)) => builtin.files,
+            (RecipeOrigin::Builtin { .. }, Some(builtin)) => &builtin.files,
             _ => &[],
         }
     }

@@ -228,7 +228,7 @@ fn parser_and_schema_reject_missing_required_keys() {
 #[test]
 fn schema_accepts_builtin_recipes_and_rejects_unknown_keys() {
     let validator = validator();
-    for recipe in &builtin::ALL {
+    for recipe in builtin::ALL.iter() {
         let mut table: Table = recipe.text.parse().unwrap();
         let errors: Vec<String> = validator
             .iter_errors(&json(&table))

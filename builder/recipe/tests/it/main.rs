@@ -29,3 +29,5 @@ mod suggestions;
 mod system;
 mod templates;
 mod without_etcd;
+
+use imgbuild_checkout as _;

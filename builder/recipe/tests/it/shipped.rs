@@ -82,7 +82,7 @@ fn non_member_node_adds_no_lock_inputs() {
 #[test]
 fn shipped_virtual_machines_have_the_generic_kernel() {
     let mut seen = 0;
-    for one in &builtin::ALL {
+    for one in builtin::ALL.iter() {
         let recipe = shipped(one.name);
         if recipe.image.machine.board != Board::Vm {
             continue;
