@@ -66,12 +66,12 @@ pub use find::{
 pub use keys::RECIPE;
 pub use load::{LoadedRecipe, can_persist, load, managed_path};
 pub use lock::defaults::LockedDefaults;
-pub use lock::former_defaults::{CONSOLE_KEY, SRV_KEY};
+pub use lock::former_defaults::SRV_KEY;
 pub use lock::inputs::{InputDifference, LockInputs};
 pub use mask::masked_text;
 pub use node_mistake::NodeFileError;
 pub use print::KeyLocations;
-pub use resolved::Recipe;
+pub use resolved::{CONSOLE_KEY, Recipe};
 pub use schema::{reference, schema};
 pub use source_files::SourceLocation;
 pub use write::complete::complete;

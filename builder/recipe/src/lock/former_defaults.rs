@@ -13,7 +13,7 @@
 //! default rather than its value, so a recipe can set, change or omit it without a new lock.
 
 use crate::lock::validity::{DEFAULT_CA_DAYS, DEFAULT_LEAF_DAYS};
-use crate::resolved::{Board, Edition};
+use crate::resolved::{Board, CONSOLE_KEY, Edition, SCREEN_ONLY};
 
 /// A key whose default has changed or will change.
 pub(crate) struct FormerDefault {
@@ -64,11 +64,6 @@ pub(crate) enum RelockEffect {
 /// a `[[directory]]`.
 pub const SRV_KEY: &str = "directory.srv";
 pub(crate) const SRV_PERSISTS: &str = "persistent";
-
-/// The consoles of physical PCs in a lock. Recipes have no such key: they add a console to
-/// `kernel.args`.
-pub const CONSOLE_KEY: &str = "kernel.console";
-pub(crate) const SCREEN_ONLY: &str = "screen";
 
 pub(crate) static SETTINGS: [LockedSetting; 6] = [
     LockedSetting {

@@ -1,11 +1,11 @@
 //! The part of a recipe that its lock depends on.
 
 use crate::lock::former_defaults::{
-    CONSOLE_KEY, FORMER, LockedSetting, RelockEffect, SETTINGS, SRV_KEY, lock_entry,
+    FORMER, LockedSetting, RelockEffect, SETTINGS, SRV_KEY, lock_entry,
 };
 use crate::lock::machines;
 use crate::resolved::{
-    BaseSpec, Board, Edition, EtcdSource, Firmware, Machine, Recipe, RunMode, Suite,
+    BaseSpec, Board, CONSOLE_KEY, Edition, EtcdSource, Firmware, Machine, Recipe, RunMode, Suite,
 };
 use imgbuild_base::{Digest, Hasher, credentials};
 use serde::{Deserialize, Serialize};

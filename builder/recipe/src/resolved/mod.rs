@@ -85,12 +85,16 @@ pub use traffic::TrafficMatch;
 pub use updates::{RestartHook, UpdateSettings};
 pub use warning::{Warning, majority};
 
-use crate::lock::former_defaults::{CONSOLE_KEY, SCREEN_ONLY};
 use crate::values::{ClusterToken, KeyGlob, Vars};
 use imgbuild_base::{Arch, ClusterName};
 use ipnet::IpNet;
 use serde::{Serialize, Serializer};
 use std::collections::BTreeMap;
+
+/// The consoles of physical PCs in a lock. Recipes have no such key: they add a console to
+/// `kernel.args`.
+pub const CONSOLE_KEY: &str = "kernel.console";
+pub(crate) const SCREEN_ONLY: &str = "screen";
 
 /// A validated recipe, ready to build.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
