@@ -16,7 +16,7 @@ const DISKS: [(&str, &str); 5] = [
 const RESCUE: &str = "-m 1024 -kernel rescue/vmlinuz -initrd initrd -append 'console=ttyS0 no_timer_check quiet' \
                       -device virtio-net-pci,romfile=";
 
-const CREATE_DISKS: &str = "mkdir empty; xorriso -as mkisofs -quiet -o medium empty
+const CREATE_DISKS: &str = "xorriso -as mkisofs -quiet -o medium keys
     truncate -s 4G target raid medium usb; truncate -s 16M small";
 
 fn refusals_change_nothing(pc: &Pc) {
