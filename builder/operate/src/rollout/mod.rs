@@ -2,6 +2,7 @@
 //! Automatic updates take the same steps on the node (`overlays/updates/update`).
 
 mod change;
+mod history;
 mod progress;
 mod spare;
 mod wait;

@@ -1,6 +1,7 @@
 //! Waits until a changed node is healthy.
 
 use super::change::{ChangeImpact, RolloutContext};
+use super::history::ProblemHistory;
 use super::spare::UNHEALTHY_GRACE;
 use crate::api::EndpointStatus;
 use crate::node::{LogQuery, LogSource, NodeError, NodeProblem, ProblemKind, RemoteNode};
@@ -129,7 +130,7 @@ pub(super) fn until_healthy(
         // A connection to the system that is going down would hang.
         std::thread::sleep(2 * POLL_INTERVAL);
     }
-    let (mut seen, mut pause) = (Vec::new(), Duration::ZERO);
+    let (mut history, mut pause) = (ProblemHistory::default(), Duration::ZERO);
     let (mut back_since, mut upgraded_since, mut was_healthy) = (None, None, false);
     while was_healthy || Instant::now() < deadline {
         std::thread::sleep(std::mem::replace(&mut pause, POLL_INTERVAL));
@@ -142,7 +143,7 @@ pub(super) fn until_healthy(
             return WaitOutcome::Replaced;
         }
         if has_rebooted && now.generation != generation {
-            return WaitOutcome::RolledBack(now.generation, seen);
+            return WaitOutcome::RolledBack(now.generation, history.into_rollback_causes());
         }
         if impact.reboots && !has_rebooted {
             continue;
@@ -161,7 +162,7 @@ pub(super) fn until_healthy(
             continue;
         }
         let has_failed_unit = new.iter().any(|it| it.kind == ProblemKind::FailedUnit);
-        update_seen_problems(&mut seen, new);
+        history.record(new);
         let waited = back_since.get_or_insert_with(Instant::now).elapsed();
         let is_overdue = !impact.is_trial && waited > cx.options.patience;
         if is_overdue || impact.only_replaces_files() && has_failed_unit {
@@ -171,10 +172,10 @@ pub(super) fn until_healthy(
         if has_upgraded_storage(cx, node.name, baseline)
             && upgraded_since.get_or_insert_with(Instant::now).elapsed() > UNHEALTHY_GRACE
         {
-            return WaitOutcome::Irreversible(seen);
+            return WaitOutcome::Irreversible(history.into_latest());
         }
     }
-    WaitOutcome::Unhealthy(seen)
+    WaitOutcome::Unhealthy(history.into_latest())
 }
 
 /// Explains a rollback that happened before the node had reported a problem.
@@ -191,14 +192,6 @@ pub(super) fn explain_early_rollback(node: &RemoteNode<'_>) -> Option<NodeProble
         ControlFlow::Continue(())
     });
     (read.is_ok() && !problem.output.is_empty()).then_some(problem)
-}
-
-/// Keeps the latest problems. A node stops its units in order to roll back, and then no longer
-/// reports the one that failed, so units stay until others are reported.
-fn update_seen_problems(seen: &mut Vec<NodeProblem>, new: Vec<NodeProblem>) {
-    let has_units = new.iter().any(|problem| problem.kind.is_unit());
-    seen.retain(|problem| problem.kind.is_unit() && !has_units);
-    seen.extend(new);
 }
 
 /// Whether a service may fail some time after the change.
