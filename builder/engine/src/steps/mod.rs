@@ -44,7 +44,7 @@ mod tests {
             (compose::ComposeBase::KIND, "compose", 4),
             (base_layer::WriteBaseLayer::KIND, "base-layer", 5),
             (modules_layer::WriteModulesLayer::KIND, "modules-layer", 1),
-            (boot_files::MakeBootFiles::KIND, "boot", 5),
+            (boot_files::MakeBootFiles::KIND, "boot", 6),
             (program::CompileProgram::KIND, "go-program", 1),
             (etcd::ProvideEtcd::KIND, "etcd", 1),
             (etcd_layer::WriteEtcdLayer::KIND, "etcd-layer", 4),
