@@ -1,10 +1,10 @@
 //! `pi-2node` (armhf): a node that waits a long time for its only peer. The test uses little CPU
 //! for most of that time.
 
+use crate::support::scratch;
 use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
 use crate::support::vm::walkthrough::{Walkthrough, etcd_version};
-use crate::support::{must, scratch};
 use std::time::Duration;
 
 const CONTROLLERS: Walkthrough = Walkthrough {
@@ -53,7 +53,7 @@ fn two_pis_form_a_cluster_in_1970_despite_a_late_peer() {
         "{line}"
     );
     assert_eq!(console.run("uname -m"), "armv7l");
-    let version = must(&mut cluster.curl("controller-0", "/version"));
+    let version = cluster.read_page("controller-0", "/version");
     let expected = format!("\"etcdserver\":\"{}\"", etcd_version("pi-2node"));
     assert!(version.contains(&expected), "{version}");
     cluster.quit();

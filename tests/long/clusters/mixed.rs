@@ -53,7 +53,7 @@ fn assert_kept(cluster: &Cluster, keys: &BTreeSet<String>) {
 }
 
 fn read_quota(cluster: &Cluster, node: &str) -> f64 {
-    let metrics = must(&mut cluster.curl(node, "/metrics"));
+    let metrics = cluster.read_page(node, "/metrics");
     let mut lines = metrics.lines();
     let quota = lines.find_map(|line| line.strip_prefix("etcd_server_quota_backend_bytes "));
     quota.unwrap().parse().unwrap()

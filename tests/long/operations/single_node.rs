@@ -78,7 +78,7 @@ fn data_survives_live_changes_renewals_and_a_restore() {
     halted.end("KILL");
     let done_again = done(deploy().arg("--yes"));
     assert_ne!(done_again["effect"], "nothing", "{done_again}");
-    let metrics = must(&mut cluster.curl(NODE, "/metrics"));
+    let metrics = cluster.read_page(NODE, "/metrics");
     assert_says(
         &metrics,
         &["\netcd_server_quota_backend_bytes 1.073741824e+09\n"],

@@ -53,10 +53,7 @@ fn survives_renew_upgrade_deploy_replace_and_update() {
     must(&mut nodes.imgbuild("renew --keys"));
     must(inputs.add_to(&mut nodes.imgbuild("upgrade 3.6.16")));
     for node in NODES {
-        assert_says(
-            &must(&mut nodes.cluster.curl(node, "/version")),
-            &["\"3.6.16\""],
-        );
+        assert_says(&nodes.cluster.read_page(node, "/version"), &["\"3.6.16\""]);
     }
     replace(&mut nodes, "etcd-2");
 

@@ -145,7 +145,7 @@ fn pi_upgrades_etcd_to_the_next_series_and_keeps_its_kernel() {
 
     let mut upgrade = node.command("upgrade");
     must(upgrade.current_dir(&dir).args(["3.7.2", "--yes"]));
-    let version = must(&mut cluster.curl(NODE, "/version"));
+    let version = cluster.read_page(NODE, "/version");
     assert_says(&version, &[r#""etcdserver":"3.7.2""#]);
     assert_eq!(node.kernel(), kernel);
     assert_eq!(cluster.get(NODE, "kept").as_deref(), Some("by 3.7"));

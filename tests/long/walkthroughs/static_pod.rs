@@ -86,7 +86,7 @@ fn pod_gets_new_certificates_and_settings() {
     drop(console);
     let mut console = POD.verify(&mut cluster);
     check_pod(&mut console);
-    let metrics = must(&mut cluster.curl(node, "/metrics"));
+    let metrics = cluster.read_page(node, "/metrics");
     assert!(metrics.contains("\netcd_server_quota_backend_bytes 1.073741824e+09\n"));
     let history = console.run(&POD.etcdctl("get outside --write-out=fields"));
     assert!(

@@ -63,7 +63,7 @@ pub fn done(command: &mut Command) -> Value {
 
 /// Returns etcd's start time from its metrics.
 pub fn etcd_started(cluster: &Cluster, node: &str) -> String {
-    let metrics = must(&mut cluster.curl(node, "/metrics"));
+    let metrics = cluster.read_page(node, "/metrics");
     metrics
         .lines()
         .find(|line| line.starts_with("process_start_time_seconds "))

@@ -5,7 +5,7 @@ use crate::support::fixtures::inputs::first_nodes;
 use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
 use crate::support::vm::walkthrough::etcd_version;
-use crate::support::{must, scratch, variant};
+use crate::support::{scratch, variant};
 use std::time::{Duration, Instant};
 
 /// Asserts that the recipe's nodes form a cluster. The node `on_board`, if given, runs on its
@@ -33,7 +33,7 @@ pub fn forms_a_cluster(recipe: &str, nodes: &[&str], on_board: Option<&str>) {
     }
     cluster.put(nodes[0], "key", "value");
     assert_eq!(cluster.get(nodes[1], "key").as_deref(), Some("value"));
-    let version = must(&mut cluster.curl(nodes[0], "/version"));
+    let version = cluster.read_page(nodes[0], "/version");
     let expected = format!("\"etcdserver\":\"{}\"", etcd_version(recipe));
     assert!(version.contains(&expected), "{version}");
     cluster.quit();

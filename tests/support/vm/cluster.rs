@@ -319,12 +319,12 @@ impl Cluster {
     /// Sends a request to a member and returns the response. Like any client, it retries during
     /// leader elections. Logs how long the retries took, and panics after [`ELECTION`].
     #[track_caller]
-    fn ask(&self, node: &str, path: &str, body: &str) -> String {
+    fn ask(&self, node: &str, path: &str, options: &[&str]) -> String {
         let begun = Instant::now();
         let mut attempt = 0;
         loop {
             attempt += 1;
-            let output = run(self.curl(node, path).args(["--data", body]));
+            let output = run(self.curl(node, path).args(options));
             let took = begun.elapsed();
             let printed = String::from_utf8_lossy(&output.stderr);
             assert!(
@@ -341,18 +341,23 @@ impl Cluster {
         }
     }
 
+    #[track_caller]
+    pub fn read_page(&self, node: &str, path: &str) -> String {
+        self.ask(node, path, &[])
+    }
+
     /// Writes a key through a member.
     #[track_caller]
     pub fn put(&self, node: &str, key: &str, value: &str) {
         let body = format!(r#"{{"key":"{}","value":"{}"}}"#, base64(key), base64(value));
-        self.ask(node, "/v3/kv/put", &body);
+        self.ask(node, "/v3/kv/put", &["--data", &body]);
     }
 
     /// Reads a key through a member, linearizably.
     #[track_caller]
     pub fn get(&self, node: &str, key: &str) -> Option<String> {
         let body = format!(r#"{{"key":"{}"}}"#, base64(key));
-        let text = self.ask(node, "/v3/kv/range", &body);
+        let text = self.ask(node, "/v3/kv/range", &["--data", &body]);
         let answer: Value = serde_json::from_str(&text).unwrap();
         let value = answer["kvs"][0]["value"].as_str()?;
         let decoded = run(Command::new("sh").args(["-c", &format!("echo {value} | base64 -d")]));

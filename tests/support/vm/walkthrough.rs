@@ -183,7 +183,7 @@ pub fn etcd_version(recipe: &str) -> String {
 /// certificate but is local to the node.
 pub fn check_kubeadm(cluster: &Cluster, console: &mut Console) {
     let (node, _) = KUBEADM.nodes[0];
-    let version = must(&mut cluster.curl(node, "/version"));
+    let version = cluster.read_page(node, "/version");
     assert!(version.contains("\"etcdserver\":\"3.6.16\""), "{version}");
     let origin = console.run("cat /usr/share/doc/imgbuild/etcd-origin.json");
     assert!(
@@ -227,7 +227,7 @@ pub fn check_envfile(console: &mut Console) {
 /// Asserts that the node runs the etcd binary from Debian's package.
 pub fn check_debian(cluster: &Cluster, console: &mut Console) {
     let (node, _) = DEBIAN.nodes[0];
-    let version = must(&mut cluster.curl(node, "/version"));
+    let version = cluster.read_page(node, "/version");
     assert!(version.contains("\"etcdserver\":\"3.5.16\""), "{version}");
     let program = console.run("readlink /proc/$(systemctl show -P MainPID etcd)/exe");
     assert_eq!(program, "/usr/bin/etcd");
