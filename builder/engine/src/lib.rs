@@ -25,8 +25,8 @@
 //! use imgbuild_engine::resources::ResourceOptions;
 //! use imgbuild_engine::build;
 //! use imgbuild_engine::project::Project;
-//! use imgbuild_engine::project::request::{BuildOptions, Request};
-//! use imgbuild_recipe::resolved::Format;
+//! use imgbuild_engine::project::request::{BuildOptions, BuildRequest};
+//! use imgbuild_recipe::resolved::ImageFormat;
 //!
 //! # use imgbuild_checkout as _;
 //! # mod inputs { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/inputs/mod.rs")); }
@@ -42,11 +42,11 @@
 //! };
 //! let options = BuildOptions {
 //!     out: Some(dir.join("out")),
-//!     formats: vec![Format::Overlay],
+//!     formats: vec![ImageFormat::Overlay],
 //!     ..BuildOptions::default()
 //! };
 //! let events = Events::new(|event| println!("{event:?}"));
-//! let request = Request::new(project, &resources, &options, events)?;
+//! let request = BuildRequest::new(project, &resources, &options, events)?;
 //! let built = build::build(&request)?;
 //!
 //! assert_eq!(built.images.len(), 1);

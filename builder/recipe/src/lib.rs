@@ -31,7 +31,7 @@
 //!     "#,
 //!     "home.toml",
 //! )?;
-//! assert_eq!(recipe.nodes[0].https(2379), "https://192.168.1.20:2379");
+//! assert_eq!(recipe.nodes[0].https_url(2379), "https://192.168.1.20:2379");
 //! assert_eq!(recipe.nodes[0].member().unwrap().tuning.heartbeat_ms, 500);
 //! # Ok::<(), imgbuild_recipe::RecipeErrors>(())
 //! ```
