@@ -9,7 +9,7 @@ const SETTINGS: RenderSettings<'_> = RenderSettings {
     cluster: "home",
 };
 
-fn context(text: &str) -> TemplateItem<&'static str> {
+fn make_item(text: &str) -> TemplateItem<&'static str> {
     let node = |name: &str| {
         TemplateItem::map([
             ("name", TemplateItem::text(name)),
@@ -34,12 +34,15 @@ fn context(text: &str) -> TemplateItem<&'static str> {
     ])
 }
 
-fn masked(source: &str) -> Result<RenderedTemplate, ComposeNodeError> {
-    render("t.j2", source.as_bytes(), &context(""), SETTINGS, None)
+fn render_masked(source: &str) -> Result<RenderedTemplate, ComposeNodeError> {
+    render("t.j2", source.as_bytes(), &make_item(""), SETTINGS, None)
 }
 
 /// Returns the underlined text, the message and the hint.
-fn failure(source: &str, result: Result<RenderedTemplate, ComposeNodeError>) -> (&str, String) {
+fn expect_failure(
+    source: &str,
+    result: Result<RenderedTemplate, ComposeNodeError>,
+) -> (&str, String) {
     let Err(ComposeNodeError::Render(errors)) = result else {
         panic!("{source}: {result:?}");
     };
@@ -102,7 +105,7 @@ fn renders_jinja() {
             "fd00:0:0:2::a",
         ),
     ] {
-        let rendered = masked(source).unwrap();
+        let rendered = render_masked(source).unwrap();
         assert_eq!((&*rendered.text, rendered.uses_secrets), (expected, false));
     }
 }
@@ -113,7 +116,7 @@ fn shell_reads_quoted_text_unchanged() {
         let script = render(
             "t",
             b"printf '<%s>' {{ vars.text | quote }}",
-            &context(text),
+            &make_item(text),
             SETTINGS,
             None,
         );
@@ -194,7 +197,7 @@ fn underlines_errors() {
             "has no /25 subnet",
         ),
     ] {
-        let (found, text) = failure(source, masked(source));
+        let (found, text) = expect_failure(source, render_masked(source));
         assert!(
             found == underlined && text.contains(expected),
             "{source}: {found}: {text}"
@@ -237,7 +240,7 @@ fn limits_work_and_output() {
         ),
         ("{% include '/etc/passwd' %}", "cannot read other files"),
     ] {
-        let (_, text) = failure(source, masked(source));
+        let (_, text) = expect_failure(source, render_masked(source));
         assert!(text.contains(expected), "{source}: {text}");
     }
 }
@@ -245,7 +248,7 @@ fn limits_work_and_output() {
 #[test]
 fn derives_only_the_secrets_that_are_read() {
     let source = "{{ secret.db_admin }} {{ secret['db-admin'] | b64encode }}";
-    let hidden = masked(source).unwrap();
+    let hidden = render_masked(source).unwrap();
     assert_eq!(
         hidden.text,
         "<hidden:secret.db-admin> <hidden:secret.db-admin>"
@@ -259,7 +262,7 @@ fn derives_only_the_secrets_that_are_read() {
     let real = render(
         "t",
         source.as_bytes(),
-        &context(""),
+        &make_item(""),
         SETTINGS,
         Some(&reveal),
     )
@@ -280,7 +283,7 @@ fn errors_contain_no_secret() {
         let error = render(
             "t",
             source.as_bytes(),
-            &context(""),
+            &make_item(""),
             SETTINGS,
             Some(&reveal),
         )
@@ -292,13 +295,16 @@ fn errors_contain_no_secret() {
 #[test]
 fn password_hash_is_masked_and_depends_only_on_the_password_and_the_cluster() {
     let source = "{{ secret.db_admin | password_hash(rounds=5000) }}";
-    assert_eq!(masked(source).unwrap().text, "<hidden:secret.db-admin>");
+    assert_eq!(
+        render_masked(source).unwrap().text,
+        "<hidden:secret.db-admin>"
+    );
     let reveal = |_: &&'static str| Ok(Value::from(PASSWORD));
     let [home, work] = ["home", "work"].map(|cluster| {
         render(
             "t",
             source.as_bytes(),
-            &context(""),
+            &make_item(""),
             RenderSettings {
                 cluster,
                 ..SETTINGS
@@ -319,7 +325,7 @@ fn password_hash_is_masked_and_depends_only_on_the_password_and_the_cluster() {
 
 #[test]
 fn masked_secret_can_be_compared_with_a_number() {
-    masked("{{ secret.db_admin | int > 5 }} {{ secret.db_admin | int is odd }}").unwrap();
+    render_masked("{{ secret.db_admin | int > 5 }} {{ secret.db_admin | int is odd }}").unwrap();
 }
 
 #[test]
@@ -348,7 +354,7 @@ fn edition_1_keeps_its_results_unless_they_were_wrong() {
             edition: Edition::First,
             ..SETTINGS
         };
-        let result = render("t", source.as_bytes(), &context(""), settings, None);
+        let result = render("t", source.as_bytes(), &make_item(""), settings, None);
         assert_eq!(
             result.ok().map(|it| it.text).as_deref(),
             expected,

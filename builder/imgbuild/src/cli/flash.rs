@@ -279,7 +279,7 @@ impl FlashSession<'_> {
     /// Asks for a node's card until the device has none of the nodes that were just `written`.
     fn wait_for_card(&self, disk: &SourceDisk, written: &[String]) -> Result<PathBuf> {
         let name = &disk.name;
-        self.prompt(&format!("\nInsert the card for {name}, then press Enter "))?;
+        self.ask_for_answer(&format!("\nInsert the card for {name}, then press Enter "))?;
         loop {
             let device = self.find_device(disk)?;
             let owner = flash::identify_card(&device).filter(|owner| written.contains(owner));
@@ -348,7 +348,7 @@ impl FlashSession<'_> {
     }
 
     /// Prompts for an answer. Returns an empty string at end of input.
-    fn prompt(&self, question: &str) -> Result<String> {
+    fn ask_for_answer(&self, question: &str) -> Result<String> {
         let answer = self.terminal.ask(question).map_err(PrintError::Ask)?;
         Ok(answer.unwrap_or_default())
     }
@@ -365,7 +365,7 @@ impl FlashSession<'_> {
             let hint = "pass one of the writable devices above as the last argument";
             return Err(Failure::Device.error("no device was given").hint(hint));
         }
-        let answer = self.prompt("Which device? ")?;
+        let answer = self.ask_for_answer("Which device? ")?;
         match answer.as_str() {
             "" => Err(Failure::Device.error("no device was chosen")),
             name if name.starts_with('/') => Ok(PathBuf::from(name)),
@@ -414,7 +414,7 @@ impl FlashSession<'_> {
             content.size(),
             device.display()
         );
-        match self.prompt(&question)?.as_str() {
+        match self.ask_for_answer(&question)?.as_str() {
             "y" | "Y" | "yes" => Ok(()),
             _ => Err(report_unchanged(device)),
         }

@@ -103,7 +103,7 @@ impl Installation<'_> {
     }
 
     /// Returns an empty answer at the end of input.
-    fn prompt(&self, question: &str) -> Result<String> {
+    fn ask_for_answer(&self, question: &str) -> Result<String> {
         Ok(self
             .terminal
             .ask(question)
@@ -126,7 +126,7 @@ impl Installation<'_> {
         );
         if expected.is_some()
             || self.terminal.can_ask()
-                && matches!(self.prompt(&question)?.as_str(), "y" | "Y" | "yes")
+                && matches!(self.ask_for_answer(&question)?.as_str(), "y" | "Y" | "yes")
         {
             return Ok(destination.trust(key));
         }
@@ -193,7 +193,7 @@ impl Installation<'_> {
 
     fn ask_to_erase(&self, disk: &RemoteDisk) -> Result<WriteConsent> {
         let (name, content) = (&disk.name, disk.describe_content());
-        if self.prompt(&format!(
+        if self.ask_for_answer(&format!(
             "{name} contains {content}.\nTo destroy all data on it, type its name: "
         ))? == *name
         {

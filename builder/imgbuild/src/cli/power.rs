@@ -67,7 +67,12 @@ fn confirm_action(
         data_loss::warn_about_request(request)?;
     }
     let question = format!("This will {action}. Continue? [y/N] ");
-    if args.yes || matches!(&*prompt(terminal, &question)?.to_lowercase(), "y" | "yes") {
+    if args.yes
+        || matches!(
+            &*ask_for_answer(terminal, &question)?.to_lowercase(),
+            "y" | "yes"
+        )
+    {
         return Ok(());
     }
     let error = Failure::Usage.error(format!("this would {action}"));
@@ -86,7 +91,7 @@ fn confirm_name(terminal: &Terminal, request: &BuildRequest, args: &ShutdownArgs
     let question =
         format!("This powers off all nodes. To continue, type the cluster's name ({name}): ");
     let answer = args.confirm.clone();
-    if answer.map_or_else(|| prompt(terminal, &question), Ok)? == name {
+    if answer.map_or_else(|| ask_for_answer(terminal, &question), Ok)? == name {
         return Ok(());
     }
     let error = Failure::Usage.error(format!("this would power off all nodes of {name}"));
@@ -94,7 +99,7 @@ fn confirm_name(terminal: &Terminal, request: &BuildRequest, args: &ShutdownArgs
 }
 
 /// The answer is empty without a terminal.
-fn prompt(terminal: &Terminal, question: &str) -> Result<String> {
+fn ask_for_answer(terminal: &Terminal, question: &str) -> Result<String> {
     if !terminal.can_ask() {
         return Ok(String::new());
     }

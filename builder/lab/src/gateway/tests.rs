@@ -9,7 +9,7 @@ use std::net::TcpStream;
 
 const NODE_MAC: [u8; 6] = [0x52, 0x54, 0, 1, 2, 3];
 
-fn host(address: &str, router: Option<&str>) -> NetworkHost {
+fn make_host(address: &str, router: Option<&str>) -> NetworkHost {
     NetworkHost {
         mac: NODE_MAC,
         address: address.parse().unwrap(),
@@ -59,7 +59,7 @@ fn echo(subnet: Option<&str>, address: &str, router: Option<&str>, from: Option<
         from: from.map(|from| from.parse().unwrap()),
         local: None,
     };
-    let hosts = [host(&address.to_string(), router)];
+    let hosts = [make_host(&address.to_string(), router)];
     let gateway = Gateway::start(&switch, subnet, &hosts, &[forward]).unwrap();
     let port = gateway.ports()[0];
     let sent: Vec<u8> = (0..300_000_u32).map(|n| n.to_le_bytes()[0]).collect();
@@ -175,7 +175,7 @@ fn reports_a_loopback_port_that_is_in_use() {
 #[test]
 fn two_forwards_to_one_port_connect_at_the_same_time() {
     let switch = Switch::new(NetworkRules::default());
-    let hosts = [host("10.0.0.10", None)];
+    let hosts = [make_host("10.0.0.10", None)];
     let subnet = "10.0.0.0/24".parse().ok();
     let gateway = Gateway::start(&switch, subnet, &hosts, &[web_forward(None); 2]).unwrap();
     let mut sockets = SocketSet::new(Vec::new());
@@ -197,7 +197,7 @@ fn two_forwards_to_one_port_connect_at_the_same_time() {
 /// Returns the DHCP lease that node 192.168.1.20 gets on a network with these rules.
 fn lease(rules: NetworkRules) -> Vec<u8> {
     let switch = Switch::new(rules);
-    let hosts = [host("192.168.1.20", None)];
+    let hosts = [make_host("192.168.1.20", None)];
     let subnet = "192.168.1.0/24".parse().ok();
     let _gateway = Gateway::start(&switch, subnet, &hosts, &[]).unwrap();
     let mut sockets = SocketSet::new(Vec::new());
@@ -254,11 +254,11 @@ fn dhcp_advertises_routes_and_mtu_on_a_routed_network() {
 #[test]
 fn picks_the_highest_free_address() {
     let hosts = [
-        host("192.168.1.254", Some("192.168.1.253")),
-        host("192.168.1.20", None),
+        make_host("192.168.1.254", Some("192.168.1.253")),
+        make_host("192.168.1.20", None),
     ];
     let free = free_address("192.168.1.0/24".parse().unwrap(), &hosts).unwrap();
     assert_eq!(free.to_string(), "192.168.1.252");
-    let full = [host("10.0.0.1", Some("10.0.0.2"))];
+    let full = [make_host("10.0.0.1", Some("10.0.0.2"))];
     assert_eq!(free_address("10.0.0.0/30".parse().unwrap(), &full), None);
 }

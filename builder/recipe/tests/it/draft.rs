@@ -12,7 +12,13 @@ use proptest::prelude::*;
 const KEY: &str =
     "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIG5vdCBhIGtleSBvZiBhbnlib2R5IGF0IGFsbCBoZXJl a@b";
 
-fn draft(board: Board, arch: Arch, subnet: &str, gateway: Option<&str>, count: u16) -> RecipeDraft {
+fn make_draft(
+    board: Board,
+    arch: Arch,
+    subnet: &str,
+    gateway: Option<&str>,
+    count: u16,
+) -> RecipeDraft {
     let subnet: IpNet = subnet.parse().unwrap();
     let gateway = gateway.map(|text| text.parse().unwrap());
     RecipeDraft {
@@ -30,8 +36,8 @@ fn draft(board: Board, arch: Arch, subnet: &str, gateway: Option<&str>, count: u
     }
 }
 
-fn full() -> RecipeDraft {
-    let mut draft = draft(
+fn make_full_draft() -> RecipeDraft {
+    let mut draft = make_draft(
         Board::RaspberryPi,
         Arch::Arm64,
         "192.168.1.0/24",
@@ -55,14 +61,14 @@ fn read(text: &str) -> Recipe {
 
 #[test]
 fn renders_minimal_and_full_drafts() {
-    let short = draft(Board::Vm, Arch::Amd64, "10.0.0.0/24", None, 1);
+    let short = make_draft(Board::Vm, Arch::Amd64, "10.0.0.0/24", None, 1);
     insta::assert_snapshot!("short", short.render());
-    insta::assert_snapshot!("full", full().render());
+    insta::assert_snapshot!("full", make_full_draft().render());
 }
 
 #[test]
 fn renders_draft_without_etcd() {
-    let mut draft = draft(Board::Vm, Arch::Amd64, "10.0.0.0/24", None, 2);
+    let mut draft = make_draft(Board::Vm, Arch::Amd64, "10.0.0.0/24", None, 2);
     draft.source = None;
     let text = draft.render();
     let recipe = read(&text);
@@ -74,7 +80,7 @@ fn renders_draft_without_etcd() {
 
 #[test]
 fn draft_settings_survive_loading() {
-    let recipe = read(&full().render());
+    let recipe = read(&make_full_draft().render());
     assert_eq!(recipe.cluster.name.as_str(), "home");
     assert_eq!(recipe.nodes.len(), 2);
     assert_eq!(recipe.nodes[1].address.to_string(), "192.168.1.11");
@@ -107,13 +113,13 @@ fn defaults(
 fn commented_values_are_the_defaults() {
     let mut all = Vec::new();
     defaults(&RECIPE, &mut all, "");
-    let mut without_etcd = draft(Board::Vm, Arch::Amd64, "10.2.0.0/16", None, 1);
+    let mut without_etcd = make_draft(Board::Vm, Arch::Amd64, "10.2.0.0/16", None, 1);
     without_etcd.source = None;
     for draft in [
-        full(),
+        make_full_draft(),
         without_etcd,
-        draft(Board::Vm, Arch::Amd64, "fd00:7::/64", None, 3),
-        draft(
+        make_draft(Board::Vm, Arch::Amd64, "fd00:7::/64", None, 3),
+        make_draft(
             Board::RaspberryPi,
             Arch::Armhf,
             "10.1.0.0/16",
@@ -204,10 +210,10 @@ proptest! {
         wifi: bool,
     ) {
         let (board, arch) = machine;
-        let mut draft = draft(board, arch, &format!("10.{octet}.0.0/24"), None, count);
+        let mut draft = make_draft(board, arch, &format!("10.{octet}.0.0/24"), None, count);
         draft.name = name.parse().unwrap();
         if wifi && board == Board::RaspberryPi && let Ok(ssid) = ssid.parse() {
-            draft.wifi = Some(DraftWifi { ssid, ..full().wifi.unwrap() });
+            draft.wifi = Some(DraftWifi { ssid, ..make_full_draft().wifi.unwrap() });
         }
         let recipe = read(&draft.render());
         prop_assert_eq!(recipe.cluster.name, draft.name);

@@ -54,7 +54,7 @@ fn required(section: &'static Section) -> Table {
 }
 
 /// Returns values that are invalid for every key of this shape.
-fn wrong(shape: &ValueShape) -> Vec<Value> {
+fn list_wrong_values(shape: &ValueShape) -> Vec<Value> {
     match shape {
         ValueShape::Text(_) => vec![7.into(), true.into(), "\u{7} no \"such\" value ".into()],
         ValueShape::Integer { min, max } => {
@@ -70,7 +70,11 @@ fn wrong(shape: &ValueShape) -> Vec<Value> {
         ValueShape::Choice(_) => vec!["nonesuch".into(), 7.into()],
         ValueShape::List(item) => {
             let mut all = vec![right(item), 7.into()];
-            all.extend(wrong(item).into_iter().map(|one| Value::Array(vec![one])));
+            all.extend(
+                list_wrong_values(item)
+                    .into_iter()
+                    .map(|one| Value::Array(vec![one])),
+            );
             all
         }
         ValueShape::Table(_) | ValueShape::Tables(_) => vec![7.into(), "x".into()],
@@ -167,7 +171,7 @@ fn parser_and_schema_reject_every_invalid_value() {
     assert!(places.len() > 50, "the whole language is walked through");
     for place in &places {
         let name = place.path.join(".");
-        for value in wrong(&place.shape) {
+        for value in list_wrong_values(&place.shape) {
             let recipe = with(&place.path, value.clone());
             assert!(
                 !validator.is_valid(&json(&recipe)),

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 use toml::{Table, Value};
 
-fn mistakes(recipe: &Table) -> Vec<RecipeError> {
+fn collect_errors(recipe: &Table) -> Vec<RecipeError> {
     match load(&toml::to_string(recipe).unwrap(), "test.toml") {
         Ok(_) => Vec::new(),
         Err(errors) => errors.mistakes().to_vec(),
@@ -59,13 +59,13 @@ fn leading_value(text: &str) -> Option<Value> {
 
 /// Returns the error that rejects the form of `value` at `path`. Errors about how the key goes
 /// together with others do not count, since the test's recipe has nothing else.
-fn refusal(path: &[&'static str], value: &Value) -> Option<RecipeError> {
+fn find_error(path: &[&'static str], value: &Value) -> Option<RecipeError> {
     // Examples of keys and hashes are abbreviated.
     if value.to_string().contains("...") {
         return None;
     }
     let name = format!("`{}`", path.join("."));
-    mistakes(&with(path, value.clone()))
+    collect_errors(&with(path, value.clone()))
         .into_iter()
         .find(|mistake| {
             let is_about_form = mistake.label.starts_with("expected: ")
@@ -93,7 +93,7 @@ fn proposal(hint: &str) -> Option<Value> {
 }
 
 /// Returns values that people write by mistake, for any key.
-fn slips(shape: &ValueShape) -> Vec<Value> {
+fn list_near_misses(shape: &ValueShape) -> Vec<Value> {
     let good = right(shape);
     let mut all: Vec<Value> = vec![0.into(), 7.into(), 644.into(), 8080.into(), 3.6.into()];
     all.extend([true.into(), "yes".into(), "7".into(), "".into()]);
@@ -145,8 +145,8 @@ fn suggested_values_are_accepted() {
             continue;
         }
         let mut tried = Vec::new();
-        for value in slips(&shape) {
-            let Some(hint) = refusal(&path, &value).and_then(|mistake| mistake.help) else {
+        for value in list_near_misses(&shape) {
+            let Some(hint) = find_error(&path, &value).and_then(|mistake| mistake.help) else {
                 continue;
             };
             // A hint about an item of an array proposes an item.
@@ -159,7 +159,7 @@ fn suggested_values_are_accepted() {
                 continue;
             }
             followed += 1;
-            if let Some(again) = refusal(&path, &next) {
+            if let Some(again) = find_error(&path, &next) {
                 let name = path.join(".");
                 failures.insert(format!("{name} = {value}: {hint} -> {again}"));
             }
@@ -183,7 +183,7 @@ fn follow_unknown(
     let section = section_mut(&mut recipe, path);
     section.retain(|name, _| name == word || edit_distance(name, word) > 1);
     let unknown = format!("has no key `{word}`");
-    let mut all = mistakes(&recipe).into_iter();
+    let mut all = collect_errors(&recipe).into_iter();
     let hint = all.find(|one| one.message.ends_with(&unknown))?.help?;
     let mut value = value.clone();
     if let Some((_, example)) = hint
@@ -218,7 +218,7 @@ fn follow_unknown(
         failures.insert(format!("{written} -> there is no {target}"));
         return None;
     };
-    if let Some(again) = refusal(&target.path, &value) {
+    if let Some(again) = find_error(&target.path, &value) {
         failures.insert(format!("{written} -> {again}"));
     }
     Some(target.path.clone())
@@ -281,7 +281,7 @@ fn misplaced_keys_lead_to_a_section_that_accepts_them() {
 }
 
 fn hint_for(path: &[&'static str], word: &str, value: Value) -> String {
-    let mut all = mistakes(&with_word(path, word, value)).into_iter();
+    let mut all = collect_errors(&with_word(path, word, value)).into_iter();
     let about = all.find(|mistake| {
         mistake.message.contains(word) && !mistake.message.contains("has no effect")
     });
@@ -342,7 +342,10 @@ fn examples_in_messages_are_accepted() {
                 continue;
             };
             followed += 1;
-            if keys.iter().all(|key| refusal(&key.path, &value).is_some()) {
+            if keys
+                .iter()
+                .all(|key| find_error(&key.path, &value).is_some())
+            {
                 failures.insert(format!("{}: {example}", file.display()));
             }
         }

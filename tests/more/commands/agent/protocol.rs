@@ -13,7 +13,7 @@ fn released_agents() -> impl Iterator<Item = String> {
     })
 }
 
-fn refusal(node: &Sandbox, wrapper: &[&str], action: &str) -> AgentErrorKind {
+fn expect_refusal(node: &Sandbox, wrapper: &[&str], action: &str) -> AgentErrorKind {
     let output = node.try_call(wrapper, action, b"");
     assert!(!output.status.success(), "{} {action}", node.agent);
     AgentErrorKind::classify(
@@ -46,17 +46,17 @@ fn classifies_errors_from_every_agent_version() {
     for agent in released_agents().chain([AGENT.to_owned()]) {
         node.agent.clone_from(&agent);
         assert_eq!(
-            refusal(&node, &[], "dance"),
+            expect_refusal(&node, &[], "dance"),
             AgentErrorKind::UnknownAction,
             "{agent}"
         );
         assert_eq!(
-            refusal(&node, &locked, "keep 0"),
+            expect_refusal(&node, &locked, "keep 0"),
             AgentErrorKind::Busy,
             "{agent}"
         );
         assert_eq!(
-            refusal(&node, &[], "try 9"),
+            expect_refusal(&node, &[], "try 9"),
             AgentErrorKind::Other,
             "{agent}"
         );
