@@ -339,10 +339,12 @@ fn other_unit_load_errors_match_systemd() {
 
 #[test]
 fn calendar_parsing_matches_systemd() {
+    // Builds do not read the clock: for them, the future begins with 2026.
+    let base_time = "--base-time=2025-12-31 23:59:59 UTC";
     for line in include_str!("../src/calendar.txt").lines() {
         let (_, text) = line.split_once(' ').unwrap();
         let ran = Command::new("systemd-analyze")
-            .args(["calendar", "--", text])
+            .args(["calendar", base_time, "--", text])
             .output()
             .expect("systemd-analyze of Debian's package systemd");
         let expected = if ran.status.success() {
