@@ -11,6 +11,7 @@
 # make audit                    before a release: also known vulnerabilities of crates, which needs the internet
 # make docs                     generate the reference pages and build the book: target/book/index.html
 # make bench                    the figures that docs/performance.md claims, against the field's tools
+# make locks                    before a release: update the locks of the built-in recipes
 # make install PREFIX=/usr/local     the program, its manual pages and completions
 # make dist                     static binaries for x86_64 and aarch64, and archives to install from
 # make dist-test                the tests of the program alone, on this machine's binary of these
@@ -34,7 +35,7 @@ MORE_PACKAGES = ansible-core chromium chromium-driver containerd device-tree-com
 LONG_PACKAGES = buildah containernetworking-plugins postgresql-client runc slurm-client slurmctld slurmd
 LONG_PACKAGES += $(if $(shell command -v npm),,npm)
 
-.PHONY: all build quick install images test test-more test-long test-long-pending test-fast test-packages test-conda fuzz check check-style check-docs clippy audit bench dist dist-test docs book recording clean
+.PHONY: all build quick install images test test-more test-long test-long-pending test-fast test-packages test-conda fuzz check check-style check-docs clippy audit bench locks dist dist-test docs book recording clean
 
 all: build
 
@@ -152,6 +153,11 @@ check-docs:
 
 bench: build
 	bash benches/run $(IMGBUILD)
+
+# New clusters start from these locks, so they must not say that certificates were renewed.
+locks: quick
+	for recipe in recipes/*.toml; do $(QUICK) lock $$recipe --all --no-secret || exit 1; \
+	  sed -i '/^certificates-before = /d' $${recipe%.toml}.lock; done
 
 dist:
 	CARGO=$(CARGO) packaging/dist
