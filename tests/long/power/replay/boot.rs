@@ -2,6 +2,7 @@
 //! initramfs.
 
 use imgbuild_base::{Digest, TreePath};
+use imgbuild_formats::boot_partition::FileRole;
 use imgbuild_formats::fat::{self, Listed, ListedKind};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -121,6 +122,7 @@ impl<'a> Boot<'a> {
             return Err("the list is damaged".to_owned());
         }
         body.lines()
+            .filter(|line| line.split(' ').next().and_then(FileRole::parse).is_some())
             .map(|line| {
                 let words: Vec<String> = line.split(' ').map(str::to_owned).collect();
                 words
@@ -144,7 +146,7 @@ impl<'a> Boot<'a> {
         let parts = self.parts(number)?;
         parts
             .iter()
-            .filter(|[_, digest, path]| digest != "-" && !path.starts_with("private/"))
+            .filter(|[.., path]| !path.starts_with("private/"))
             .try_for_each(|[_, digest, path]| is_right(path, digest))
     }
 
