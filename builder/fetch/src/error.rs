@@ -370,6 +370,16 @@ impl FetchError {
         self.has_fault(MirrorFault::is_outage)
     }
 
+    /// Whether the preferred location answered that it does not have the file.
+    pub fn is_missing_at_first_location(&self) -> bool {
+        let Self::Items(errors) = self else {
+            return false;
+        };
+        errors.iter().any(|error| {
+            matches!(error, ItemError::Failed { tries, .. } if tries.first().is_some_and(|one| one.fault.is_missing()))
+        })
+    }
+
     fn has_fault(&self, matches: fn(&MirrorFault) -> bool) -> bool {
         let Self::Items(errors) = self else {
             return false;

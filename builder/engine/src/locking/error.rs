@@ -137,7 +137,7 @@ impl Classified for LockingError {
                     "check the network and try again later, or pass a mirror with --mirror URL"
                 })
             }
-            Self::FetchIndex { source, .. } if source.is_throttled() || source.is_outage() => {
+            Self::FetchIndex { source, .. } if is_server_trouble(source) => {
                 Failure::Fetch.hint(fetch_hint(source))
             }
             // A mirror that is mid-update or broken serves an index that does not match its
@@ -157,6 +157,13 @@ impl Classified for LockingError {
             }
         }
     }
+}
+
+/// Whether failing servers alone explain the error. Behind a firewall, the fallback mirrors are
+/// always unreachable, which must not hide what is wrong with the user's own mirror.
+fn is_server_trouble(error: &FetchError) -> bool {
+    let is_outage = error.is_outage() && !error.is_missing_at_first_location();
+    error.class().failure == Failure::Fetch && (error.is_throttled() || is_outage)
 }
 
 /// The reason that a mirror's release file was rejected.
@@ -179,6 +186,54 @@ impl Classified for InReleaseError {
         match self {
             Self::Fetch(error) => error.class().failure.hint(fetch_hint(error)),
             Self::Release(_) => Failure::Verify.into(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use imgbuild_base::Digest;
+    use imgbuild_fetch::{Attempt, ItemError, MirrorFault};
+
+    fn classify_index_error(faults: [&MirrorFault; 2]) -> ErrorClass {
+        let tries = faults.map(|fault| Attempt {
+            location: "http://mirror.example/Packages.xz".parse().unwrap(),
+            times: 1,
+            fault: fault.clone(),
+        });
+        let error = LockingError::FetchIndex {
+            suite: "trixie-updates".parse().unwrap(),
+            source: FetchError::Items(vec![ItemError::Failed {
+                what: "the index".to_owned(),
+                tries: tries.into(),
+            }]),
+        };
+        error.class()
+    }
+
+    #[test]
+    fn unreachable_fallback_does_not_hide_a_bad_index() {
+        let down = MirrorFault::Connect("refused".to_owned());
+        let missing = MirrorFault::Status {
+            code: 404,
+            reason: None,
+        };
+        let wrong = MirrorFault::WrongBytes {
+            expected: Digest::of(b"a"),
+            found: Digest::of(b"b"),
+            len: 1,
+        };
+        for (faults, failure, advice) in [
+            ([&wrong, &down], Failure::Verify, "--skip-suite"),
+            ([&down, &wrong], Failure::Verify, "--skip-suite"),
+            ([&missing, &down], Failure::Fetch, "--skip-suite"),
+            ([&down, &missing], Failure::Fetch, "downloads are kept"),
+            ([&down, &down], Failure::Fetch, "downloads are kept"),
+        ] {
+            let class = classify_index_error(faults);
+            assert_eq!(class.failure, failure, "{faults:?}");
+            assert!(class.hint.unwrap().contains(advice), "{faults:?}");
         }
     }
 }
