@@ -260,6 +260,8 @@ fn stanza(package: &Package, all: &[Package]) -> String {
     others.retain(|other| other != name);
     let depends = match name.as_str() {
         "base-files" => format!("Depends: {}\n", others.join(", ")),
+        // As in Debian. Without it, the image would lack a library of arpd.
+        "iproute2" => "Depends: libdb5.3t64\n".to_owned(),
         _ => String::new(),
     };
     format!(
