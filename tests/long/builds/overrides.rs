@@ -104,7 +104,7 @@ fn node_can_override_the_etcd_release() {
     add_release(&dir.path().join("upstream"), "3.6.15");
     let server = Server::start(&upstream);
     let there = ["--etcd-mirror", &server.url("")];
-    let changes = must(&mut lock(&recipe, &archive, &there));
+    let changes = must(lock(&recipe, &archive, &there).arg("--json"));
     assert!(changes.contains("3.6.15 release"), "{changes}");
     let locked = fs_err::read_to_string(&file).unwrap();
     assert!(locked.contains("[[further-etcd]]"), "{locked}");
