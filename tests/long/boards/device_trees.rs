@@ -8,8 +8,8 @@ use crate::support::{extract_boot, imgbuild, must, repository, scratch};
 use std::collections::BTreeMap;
 use std::path::Path;
 
-/// Replaces the kernel in a lock file with the newer one from a different lock file.
-fn update_kernel(lock: &Path) {
+/// Replaces the kernel in a lock file with the one from a lock in the repository.
+fn copy_kernel(from: &str, lock: &Path) {
     let read =
         |path: &Path| -> toml::Table { fs_err::read_to_string(path).unwrap().parse().unwrap() };
     let is_kernel = |package: &toml::Value| {
@@ -18,13 +18,13 @@ fn update_kernel(lock: &Path) {
             .unwrap()
             .starts_with("linux-image-")
     };
-    let newer = read(&repository().join("tests/recipes/encrypted-pi.lock"));
+    let source = read(&repository().join(from));
     let mut table = read(lock);
     let packages = table["debian"]["package"].as_array_mut().unwrap();
     packages.retain(|package| !is_kernel(package));
-    let kernel = newer["debian"]["package"].as_array().unwrap().iter();
+    let kernel = source["debian"]["package"].as_array().unwrap().iter();
     packages.extend(kernel.filter(|package| is_kernel(package)).cloned());
-    table["debian"]["snapshot"] = newer["debian"]["snapshot"].clone();
+    table["debian"]["snapshot"] = source["debian"]["snapshot"].clone();
     fs_err::write(lock, table.to_string()).unwrap();
 }
 
@@ -58,6 +58,9 @@ fn device_trees_are_deployed_and_rolled_back_with_their_kernel() {
     let _slot = boot_slots::machine();
     let dir = scratch();
     let recipe = recipe_without_etcd(dir.path(), "pi-2node", &[""]);
+    let lock = recipe.with_extension("lock");
+    // Released locks never change, so this kernel stays older than the built-in one.
+    copy_kernel("tests/released/v0.2.0/recipes/pi-2node.lock", &lock);
     let out = dir.path().join("out");
     let on_cluster = |command: &str, options: &[&str]| {
         must(
@@ -74,7 +77,7 @@ fn device_trees_are_deployed_and_rolled_back_with_their_kernel() {
     let written = selected_trees(&cluster.disk("n0"));
     assert_eq!(written.0, "");
 
-    update_kernel(&recipe.with_extension("lock"));
+    copy_kernel("recipes/pi-2node.lock", &lock);
     on_cluster("deploy", &["--yes", "--allow-kernel-change"]);
     let (prefix, trees) = selected_trees(&cluster.disk("n0"));
     assert!(prefix.starts_with("store/"), "{prefix}");
