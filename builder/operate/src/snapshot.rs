@@ -135,7 +135,7 @@ fn choose_source(survey: &Survey) -> Result<(&SurveyedMember, &Endpoint), AnyErr
         if survey.members.iter().any(|it| it.expired_on().is_some()) {
             error.hint(EXPIRED_HINT)
         } else {
-            error
+            error.hint("run `imgbuild status NAME` to see why")
         }
     })
 }

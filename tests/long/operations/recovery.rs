@@ -57,6 +57,14 @@ fn documented_recovery_steps_work() {
     install_expired_certificates(&nodes, &dir.path().join("expired"));
     let error = must_fail(&mut nodes.imgbuild("snapshot unused.db"), 9);
     assert_says(&error, &["no member responds", "certificate expired on"]);
+    // The members' open connections have outlived their certificates. After a restart there is no
+    // quorum, so etcd does not even present its certificate.
+    for node in NODES {
+        let restart = "systemctl stop etcd.service && systemctl --no-block start etcd.service";
+        must(&mut nodes.shell(node, "root", restart));
+    }
+    let error = must_fail(&mut nodes.imgbuild("snapshot unused.db"), 9);
+    assert_says(&error, &["no member responds", "imgbuild status"]);
     must(&mut nodes.imgbuild("renew"));
     nodes.wait();
     assert_eq!(state(&nodes), "new");
@@ -88,10 +96,5 @@ fn install_expired_certificates(nodes: &Machines, dir: &Path) {
             let certificate = tool("unsquashfs", &["-cat", layer.trim(), &path]);
             fs_err::write(nodes.root(node).join(&path), certificate).unwrap();
         }
-    }
-    // Open connections between the members would outlive their certificates.
-    for node in NODES {
-        let restart = "systemctl stop etcd.service && systemctl --no-block start etcd.service";
-        must(&mut nodes.shell(node, "root", restart));
     }
 }
