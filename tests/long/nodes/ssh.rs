@@ -107,7 +107,7 @@ fn check_network(console: &mut Console) {
         "52:54:00:0a:0b:0c"
     );
     // The NIC's MTU is raised to the larger VLAN's. The other VLAN keeps the default.
-    let sizes = console.run("cd /sys/class/net; cat eth0/mtu lan.7/mtu lan.40/mtu");
+    let sizes = console.run("cd /sys/class/net; cat lan/mtu lan.7/mtu lan.40/mtu");
     assert_eq!(sizes, "9000\n9000\n1500");
     assert_eq!(
         console.run("cat /etc/resolv.conf"),
