@@ -322,6 +322,25 @@ mod tests {
     }
 
     #[test]
+    fn hint_depends_on_why_no_member_responds() {
+        let hint = |reason: &str| {
+            let member = SurveyedMember {
+                name: "etcd-0".to_owned(),
+                endpoint: Some(Endpoint::loopback(1)),
+                listed: None,
+                answer: Err(reason.to_owned()),
+            };
+            let survey = Survey {
+                members: vec![member],
+                ..Survey::default()
+            };
+            choose_source(&survey).unwrap_err().class().hint.unwrap()
+        };
+        assert_eq!(hint("timed out"), "run `imgbuild status NAME` to see why");
+        assert_eq!(hint("its certificate expired on 2020-01-01"), EXPIRED_HINT);
+    }
+
+    #[test]
     fn verifies_a_snapshot_while_streaming() {
         let database = vec![7; 100_000];
         let digest = *Digest::of(&database).as_bytes();
