@@ -138,17 +138,25 @@ const MACHINES: &str = r#"
         : >"$name.log"
         SYSTEMD_LOG_TARGET=console /lib/systemd/systemd-networkd >"$name.log" 2>&1 &
         started="$started $!"
-        is_configured() {
+        has_state() {
             index=$(ip -o link show "$1" 2>/dev/null | cut -d : -f 1)
+            grep -qsx "ADMIN_STATE=$2" "/run/systemd/netif/links/$index"
+        }
+        is_configured() {
             # Router advertisements never come, so a link with a lease may still be configuring.
             if [ "$1" = "$LEASED" ]; then ip address show "$1" 2>/dev/null | grep -q 10.0.0.11/; return; fi
-            grep -qs ADMIN_STATE=configured "/run/systemd/netif/links/$index"
+            has_state "$1" configured
         }
         for _ in $(seq 600); do
             missing=
             grep -q 'Enumeration completed' "$name.log" || missing=networkd
-            for link; do is_configured "$link" || missing="$missing $link"; done
-            [ -n "$missing" ] && ! grep -q ': Failed$' "$name.log" || break
+            for link; do
+                ! is_configured "$link" || continue
+                missing="$missing $link"
+                # Other links may fail at any moment, for example on a kernel without VLANs.
+                ! has_state "$link" failed || break 2
+            done
+            [ -n "$missing" ] || break
             sleep 0.1
         done
         [ -z "$missing" ] || { echo "not configured: $missing"; cat "$name.log"; }
