@@ -84,6 +84,15 @@ impl MirrorHistory {
     }
 }
 
+/// One attempt at each location of a file.
+struct Round {
+    /// Starts at 1.
+    number: usize,
+    /// How many of the earlier rounds failed for a reason other than an outage.
+    retries: usize,
+    begun: Instant,
+}
+
 impl DownloadContext {
     pub(crate) async fn fetch_pinned<T: PartialFile>(
         &self,
@@ -139,7 +148,11 @@ impl DownloadContext {
             .start(format!("fetching {what}"), total, Unit::Bytes);
         task.advance(target.len());
         let mut history = MirrorHistory::new(wanted.places);
-        let mut round = 1;
+        let mut round = Round {
+            number: 1,
+            retries: 0,
+            begun: Instant::now(),
+        };
         let mut ask_again: fn(&MirrorFault) -> bool = MirrorFault::is_transient;
         loop {
             for (place, times, fault) in &mut history.0 {
@@ -149,7 +162,7 @@ impl DownloadContext {
                 }
                 let tried = match self.outages.state(place) {
                     ServerState::Abandoned(latest) => Err(latest.into()),
-                    ServerState::Down(latest) if round == 1 => Err(latest.into()),
+                    ServerState::Down(latest) if round.number == 1 => Err(latest.into()),
                     ServerState::Up | ServerState::Down(_) => {
                         self.try_location(wanted, place, times, target, &check, &task)
                             .await
@@ -184,7 +197,7 @@ impl DownloadContext {
                 continue;
             }
             ask_again = MirrorFault::is_transient;
-            let Some(pause) = self.choose_pause(what, &history, round) else {
+            let Some(pause) = self.choose_pause(what, &history, &mut round) else {
                 for (place, fault) in history.faults() {
                     if matches!(fault, MirrorFault::Connect(_)) {
                         self.outages.abandon(place);
@@ -192,18 +205,25 @@ impl DownloadContext {
                 }
                 return Err(history.into_error(what, self.options.offline));
             };
-            round += 1;
             tokio::time::sleep(pause).await;
+            round.number += 1;
+            round.begun = Instant::now();
         }
     }
 
-    /// Returns the delay after a failed round, or `None` if another round is pointless.
-    fn choose_pause(&self, what: &str, history: &MirrorHistory, round: usize) -> Option<Duration> {
-        let pause = self.options.pause * (1 << (round - 1).min(MAX_DOUBLINGS));
+    /// Returns the delay after a failed round, or `None` if another round is pointless. Counts the
+    /// next round as a retry, unless this one met an outage.
+    fn choose_pause(
+        &self,
+        what: &str,
+        history: &MirrorHistory,
+        round: &mut Round,
+    ) -> Option<Duration> {
+        let pause = self.options.pause * (1 << (round.number - 1).min(MAX_DOUBLINGS));
         let mut may_recover = false;
         // Throttled locations are retried on a separate schedule.
         let faults = history.faults();
-        for (place, _) in faults.filter(|(_, it)| it.is_transient() && !it.is_throttled()) {
+        for (place, fault) in faults.filter(|(_, it)| it.is_transient() && !it.is_throttled()) {
             match self.outages.state(place) {
                 ServerState::Abandoned(_) => {}
                 // A machine without a network should not wait that long.
@@ -211,12 +231,20 @@ impl DownloadContext {
                     self.told.report_outage(place, &latest, self.options.outage);
                     return Some(pause);
                 }
+                // Another file got through while this one's request was failing.
+                ServerState::Up
+                    if fault.is_outage()
+                        && self.outages.has_recovered_since(place, round.begun) =>
+                {
+                    return Some(pause);
+                }
                 ServerState::Up | ServerState::Down(_) => may_recover = true,
             }
         }
-        (may_recover && round <= self.options.retries).then(|| {
+        (may_recover && round.retries < self.options.retries).then(|| {
+            round.retries += 1;
             self.told
-                .report_retry(what, round + 1, self.options.retries + 1);
+                .report_retry(what, round.retries + 1, self.options.retries + 1);
             pause
         })
     }

@@ -14,7 +14,7 @@ pub struct FetchOptions {
     /// Minimum transfer rate in bytes per second, averaged over `stall_timeout`. A server that only
     /// sends an occasional byte is effectively stalled.
     pub slowest: u64,
-    /// Number of additional rounds over the locations after the first.
+    /// Number of additional rounds over the locations after the first, besides those during an outage.
     pub retries: usize,
     /// Delay before the second round. It doubles with each round.
     pub pause: Duration,

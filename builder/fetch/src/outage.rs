@@ -14,9 +14,17 @@ use std::time::{Duration, Instant};
 /// Fewer consecutive failures may be due to single files.
 const FAILURES_UNTIL_DOWN: u32 = 3;
 
-/// The servers whose latest request failed, by origin.
 #[derive(Default)]
-pub(crate) struct Outages(Mutex<BTreeMap<String, Outage>>);
+pub(crate) struct Outages(Mutex<Servers>);
+
+/// The keys are origins.
+#[derive(Default)]
+struct Servers {
+    /// The servers whose latest request failed.
+    failing: BTreeMap<String, Outage>,
+    /// When each server last answered again after it was down.
+    recovered: BTreeMap<String, Instant>,
+}
 
 struct Outage {
     /// The start of the first request that failed.
@@ -33,19 +41,29 @@ pub(crate) enum ServerState {
 }
 
 impl Outages {
-    fn lock_servers(&self) -> MutexGuard<'_, BTreeMap<String, Outage>> {
+    fn lock_servers(&self) -> MutexGuard<'_, Servers> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn state(&self, place: &Location) -> ServerState {
         let servers = self.lock_servers();
-        match place.server().and_then(|server| servers.get(&server)) {
+        match place
+            .server()
+            .and_then(|server| servers.failing.get(&server))
+        {
             Some(outage) if outage.is_abandoned => ServerState::Abandoned(outage.latest.clone()),
             Some(outage) if outage.failures >= FAILURES_UNTIL_DOWN => {
                 ServerState::Down(outage.latest.clone())
             }
             _ => ServerState::Up,
         }
+    }
+
+    /// Whether the server was down, and has answered again since `time`.
+    pub(crate) fn has_recovered_since(&self, place: &Location, time: Instant) -> bool {
+        let servers = self.lock_servers();
+        let recovered = place.server().and_then(|it| servers.recovered.get(&it));
+        recovered.is_some_and(|recovered| *recovered >= time)
     }
 
     /// Records the result of a request that started at `begun`. `limit` is the longest outage to
@@ -62,15 +80,17 @@ impl Outages {
         };
         let Some(fault) = fault.filter(|fault| fault.is_outage()) else {
             // A response that was under way does not lift a block.
-            if servers
-                .get(&server)
-                .is_some_and(|it| !it.latest.is_blocked())
+            if let Some(outage) = servers.failing.get(&server)
+                && !outage.latest.is_blocked()
             {
-                servers.remove(&server);
+                if outage.failures >= FAILURES_UNTIL_DOWN {
+                    servers.recovered.insert(server.clone(), Instant::now());
+                }
+                servers.failing.remove(&server);
             }
             return;
         };
-        let outage = servers.entry(server).or_insert_with(|| Outage {
+        let outage = servers.failing.entry(server).or_insert_with(|| Outage {
             since: begun,
             failures: 0,
             latest: fault.clone(),
@@ -87,7 +107,10 @@ impl Outages {
     /// Stops all requests to a server whose latest request failed.
     pub(crate) fn abandon(&self, place: &Location) {
         let mut servers = self.lock_servers();
-        if let Some(outage) = place.server().and_then(|server| servers.get_mut(&server)) {
+        if let Some(outage) = place
+            .server()
+            .and_then(|server| servers.failing.get_mut(&server))
+        {
             outage.is_abandoned = true;
         }
     }

@@ -9,16 +9,23 @@ use std::time::Duration;
 const FILES: usize = 40;
 const JOBS: usize = 4;
 
-/// Fetches many files, each from the path /fox of `servers`.
-fn fetch_many(servers: &[&Server], outage: Duration) -> Result<(), FetchError> {
+fn create_fetcher(outage: Duration) -> Fetcher {
     let options = FetchOptions {
         jobs: JOBS,
+        // Enough for one file to find out that a server is down, before the others have started.
+        retries: 2,
         outage,
         ..options()
     };
+    Fetcher::new(options, &Events::none()).unwrap()
+}
+
+/// Fetches many files, each from the path /fox of `servers`.
+fn fetch_many(servers: &[&Server], outage: Duration) -> Result<(), FetchError> {
     let file = item(servers.iter().map(|server| server.at("fox")).collect());
-    let fetcher = Fetcher::new(options, &Events::none()).unwrap();
-    fetcher.fetch_bytes(vec![file; FILES]).map(drop)
+    create_fetcher(outage)
+        .fetch_bytes(vec![file; FILES])
+        .map(drop)
 }
 
 fn start_server(replies: Vec<Reply>) -> Server {
@@ -48,6 +55,28 @@ fn short_outage_is_waited_out() {
     let mut replies = vec![Reply::Status(503); 6 * JOBS];
     replies.push(Reply::Whole(BODY));
     fetch_many(&[&start_server(replies)], Duration::MAX).unwrap();
+}
+
+#[test]
+fn request_that_outlasts_an_outage_costs_no_retry() {
+    let (busy, cut, whole) = (Reply::Status(503), Reply::Cut(BODY, 0), Reply::Whole(BODY));
+    let server = Server::start([
+        ("/early", vec![busy, busy, busy, whole]),
+        ("/late", vec![Reply::Stall(BODY, 0), cut, cut, whole]),
+    ]);
+    let files = ["early", "late"].map(|name| item(vec![server.at(name)]));
+    let fetched = create_fetcher(Duration::MAX).fetch_bytes(files.into());
+    assert_eq!(fetched.unwrap(), [BODY, BODY]);
+}
+
+#[test]
+fn server_that_keeps_failing_in_different_ways_is_given_up() {
+    let busy = Reply::Status(503);
+    let server = start_server([busy, busy, busy, Reply::Cut(BODY, 0)].repeat(5));
+    let file = item(vec![server.at("fox")]);
+    let fetched = create_fetcher(Duration::MAX).fetch_bytes(vec![file]);
+    assert!(fetched.is_err());
+    assert_eq!(server.asked().len(), 4);
 }
 
 #[test]
