@@ -23,7 +23,8 @@ fn options() -> FetchOptions {
         connect_timeout: Duration::from_secs(5),
         // A loaded machine may take a second to respond.
         stall_timeout: Duration::from_secs(2),
-        slowest: 10,
+        // On a loaded machine, the few bytes of a test can arrive at any rate.
+        slowest: 0,
         retries: 1,
         pause: Duration::from_millis(10),
         ..FetchOptions::default()
