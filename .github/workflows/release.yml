@@ -25,7 +25,7 @@ jobs:
         run: |
           rustup toolchain install --profile minimal "$RUSTUP_TOOLCHAIN"
           python3 -m venv "$RUNNER_TEMP/zig"
-          "$RUNNER_TEMP/zig/bin/pip" install cargo-zigbuild==0.24.1
+          "$RUNNER_TEMP/zig/bin/pip" install cargo-zigbuild==0.24.1 ziglang==0.17.1
           echo "$RUNNER_TEMP/zig/bin" >>"$GITHUB_PATH"
       - name: Build the archives
         run: |
