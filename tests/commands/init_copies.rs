@@ -17,6 +17,15 @@ impl Site {
         site
     }
 
+    /// Unpacks the copy that a released version made of a service's recipe.
+    fn unpack_released(version: &str, service: &str) -> Self {
+        let site = Self(scratch());
+        let archive = repository().join(format!("tests/released/{version}/{service}-copy.tar.gz"));
+        let mut tar = Command::new("tar");
+        must(tar.arg("-xzf").arg(archive).current_dir(&site.0));
+        site
+    }
+
     fn imgbuild(&self, line: &str) -> Command {
         let mut command = imgbuild();
         command.current_dir(&self.0).args(line.split_whitespace());
@@ -130,6 +139,18 @@ fn update_refuses_a_copy_from_a_newer_imgbuild() {
 }
 
 #[test]
+fn update_reads_the_origin_of_a_released_copy() {
+    let site = Site::unpack_released("v0.3.0", "postgres");
+    site.backdate_file("db/postgres-node.j2");
+    assert_says(&site.list_warnings(), &["a copy of postgres-3node"]);
+    must(&mut site.imgbuild("init --update db"));
+    let new = Site::copy_from("postgres-3node");
+    for name in ["db.toml", "db.origin", "db/postgres-node.j2"] {
+        assert_eq!(site.read_file(name), new.read_file(name), "{name}");
+    }
+}
+
+#[test]
 fn update_recognises_released_copies_by_their_content() {
     let postgres = ["db/postgres-node.j2", "db/postgres-archive.py"];
     let kubernetes = ["db/api-server.toml", "db/files/kubernetes-node.j2"];
@@ -138,14 +159,7 @@ fn update_recognises_released_copies_by_their_content() {
         ("v0.2.0", "postgres", postgres),
         ("v0.2.0", "kubernetes", kubernetes),
     ] {
-        let site = Site(scratch());
-        let archive = repository().join(format!("tests/released/{version}/{service}-copy.tar.gz"));
-        must(
-            Command::new("tar")
-                .arg("-xzf")
-                .arg(archive)
-                .current_dir(&site.0),
-        );
+        let site = Site::unpack_released(version, service);
         let recipe = format!("{service}-3node");
         assert_says(&site.list_warnings(), &[&format!("a copy of {recipe}")]);
         let printed = must(&mut site.imgbuild("init --update db"));
