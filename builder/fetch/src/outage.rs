@@ -22,7 +22,7 @@ pub(crate) struct Outages(Mutex<Servers>);
 struct Servers {
     /// The servers whose latest request failed.
     failing: BTreeMap<String, Outage>,
-    /// When each server last answered again after it was down.
+    /// When each server last delivered a file after it was down.
     recovered: BTreeMap<String, Instant>,
 }
 
@@ -59,7 +59,7 @@ impl Outages {
         }
     }
 
-    /// Whether the server was down, and has answered again since `time`.
+    /// Whether the server was down, and has delivered a file since `time`.
     pub(crate) fn has_recovered_since(&self, place: &Location, time: Instant) -> bool {
         let servers = self.lock_servers();
         let recovered = place.server().and_then(|it| servers.recovered.get(&it));
@@ -83,7 +83,8 @@ impl Outages {
             if let Some(outage) = servers.failing.get(&server)
                 && !outage.latest.is_blocked()
             {
-                if outage.failures >= FAILURES_UNTIL_DOWN {
+                // A different failure does not count, or the retries might never end.
+                if fault.is_none() && outage.failures >= FAILURES_UNTIL_DOWN {
                     servers.recovered.insert(server.clone(), Instant::now());
                 }
                 servers.failing.remove(&server);

@@ -80,6 +80,23 @@ fn server_that_keeps_failing_in_different_ways_is_given_up() {
 }
 
 #[test]
+fn file_that_fails_in_different_ways_on_one_server_is_given_up() {
+    let (busy, cut) = (Reply::Status(503), Reply::Cut(BODY, 0));
+    // Endless retries would get the file in the end.
+    let mut last = vec![cut; 10];
+    last.push(Reply::Whole(BODY));
+    let server = Server::start([
+        ("/a", vec![busy]),
+        ("/b", vec![busy]),
+        ("/c", vec![busy]),
+        ("/d", last),
+    ]);
+    let file = item(["a", "b", "c", "d"].map(|name| server.at(name)).into());
+    let fetched = create_fetcher(Duration::MAX).fetch_bytes(vec![file]);
+    assert!(fetched.is_err(), "{:?}", server.paths());
+}
+
+#[test]
 fn failing_or_silent_server_is_abandoned_once() {
     for reply in [Reply::Status(503), Reply::Stall(BODY, 0)] {
         let server = start_server(vec![reply]);
