@@ -1,9 +1,9 @@
 # For a directory that holds recipes and their locks:
 #
 #   make                        build the images of RECIPE
-#   make check                  build them twice and compare to the bit, then boot them
+#   make check                  build them twice and compare bit for bit, then boot them
 #   make release                sign what can be published, check it, and copy it to PUBLISH
-#   make renew                  certificates that are valid from now on
+#   make renew                  give the running nodes new certificates; commit the lock afterwards
 #   make outdated               shows which packages and etcd are newer
 #   make update                 pins them
 RECIPE ?= home
@@ -26,7 +26,7 @@ release: check
 	rsync --archive --delete releases/$(RECIPE)/ $(PUBLISH)/$(RECIPE)/
 
 renew:
-	$(IMGBUILD) lock $(RECIPE) --renew
+	$(IMGBUILD) renew $(RECIPE)
 
 outdated:
 	$(IMGBUILD) lock $(RECIPE) --all --dry-run
