@@ -10,7 +10,7 @@
 # make check                    these, and clippy, generated files, licences, duplicate crates
 # make audit                    before a release: also known vulnerabilities of crates, which needs the internet
 # make docs                     generate the reference pages and build the book: target/book/index.html
-# make bench                    the figures that docs/performance.md claims, against the field's tools
+# make bench                    the figures that docs/contributing/performance.md claims, against the field's tools
 # make locks                    before a release: update the locks of the built-in recipes
 # make install PREFIX=/usr/local     the program, its manual pages and completions
 # make dist                     static binaries for x86_64 and aarch64, and archives to install from

@@ -11,9 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::process::Command;
 
-/// The page that documents commands and environment variables.
+/// The page that documents commands, environment variables and exit codes.
 const COMMANDS: &str = "docs/commands.md";
-const EXIT_CODES: &str = "docs/exit-codes.md";
 
 fn committed(path: &str) -> String {
     fs_err::read_to_string(repository().join(path)).unwrap()
@@ -144,7 +143,7 @@ fn documented_exit_codes_match_the_program() {
         })
         .collect();
     assert!(of_program.len() > 8, "{page}");
-    let of_documents: BTreeMap<u32, String> = committed(EXIT_CODES)
+    let of_documents: BTreeMap<u32, String> = section(&committed(COMMANDS), "Exit codes")
         .lines()
         .filter_map(|line| {
             let mut cells = line.trim_matches('|').split('|').map(str::trim);
@@ -251,7 +250,7 @@ fn every_command_has_a_man_page() {
     }
 }
 
-/// Every command in the first-year guide must be run against a cluster by some test.
+/// Every command in the untagged blocks of "How do I…" must be run against a cluster by some test.
 #[test]
 fn every_first_year_command_is_tested() {
     let boots = [

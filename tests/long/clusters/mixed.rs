@@ -1,4 +1,4 @@
-//! Follows docs/mixed-clusters.md on two amd64 machines and a 32-bit Raspberry Pi.
+//! Follows "Mixing PCs and Raspberry Pis" in docs/recipes.md on two amd64 machines and a 32-bit Pi.
 
 use crate::support::fixtures::inputs::{assert_says, own_recipe, replace_in};
 use crate::support::vm::boot_slots;

@@ -115,7 +115,7 @@ fn write_recipe(dir: &Path, key: &str) {
     );
     write("wg0.conf.j2", &find_block("networks.md", "[Interface]"));
     // The tests reach no registry, so a local program stands in for the image.
-    let compose = find_block("containers.md", "docker-compose")
+    let compose = find_block("programs.md", "docker-compose")
         .replace("redis:8\"\n", "redis:8\"\nprogram = 'greeter'\n")
         .replace("docker.io/library/", "localhost/");
     write(
@@ -139,7 +139,8 @@ struct Pipeline {
 
 impl Pipeline {
     fn start(checkout: &Checkout) -> Self {
-        let example = find_block("ci.md", "git worktree");
+        // This checkout has its recipe at the top.
+        let example = find_block("ci.md", "git worktree").replace("previous/recipes/", "previous/");
         let (boot, deploy) = example.split_once(" -- \\\n").unwrap();
         let test = format!(
             "echo paused; read -r _; {}; echo paused; read -r _; exit 7",

@@ -1,4 +1,4 @@
-//! Follows docs/first-year.md on three nodes. `single_node.rs` does the same with one.
+//! Follows docs/how-to.md on three nodes. `single_node.rs` does the same with one.
 
 use crate::support::fixtures::inputs::{assert_says, recipe_copy};
 use crate::support::nodes::namespaces::Machines;

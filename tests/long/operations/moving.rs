@@ -1,5 +1,5 @@
 //! Migrates the data of an externally managed cluster onto running nodes, following
-//! docs/moving-clusters.md.
+//! docs/existing-systems.md.
 
 use crate::support::fixtures::inputs::{object, packages, recipe_copy};
 use crate::support::nodes::namespaces::Machines;

@@ -86,12 +86,12 @@ fn slurm_builds_a_fleet_despite_a_killed_worker() {
     build_by_slurm(&small, &[4]);
 }
 
-/// Uses the Makefile from docs/fleets.md.
+/// Uses the Makefile from docs/ci.md.
 #[test]
 fn make_builds_shards_in_parallel() {
     let small = Small::new();
     recipes(&small, 5, |_| 1);
-    let page = fs_err::read_to_string(repository().join("docs/fleets.md")).unwrap();
+    let page = fs_err::read_to_string(repository().join("docs/ci.md")).unwrap();
     let (_, rest) = page.split_once("## Make\n").unwrap();
     let text = rest.split("```\n").nth(1).unwrap();
     let out = small.join("out");

@@ -13,13 +13,10 @@ fn slurm_builds_334_clusters() {
     build_by_slurm(&small, &[1, 4, 16]);
 }
 
-/// Returns the Job from docs/fleets.md, patched to use a local image and mirror instead of a
+/// Returns the example Job, patched to use a local image and mirror instead of a
 /// registry and a download site.
 fn job() -> String {
-    let page = fs_err::read_to_string(repository().join("docs/fleets.md")).unwrap();
-    let (_, rest) = page.split_once("## Kubernetes").unwrap();
-    let (_, rest) = rest.split_once("```yaml\n").unwrap();
-    let (text, _) = rest.split_once("```").unwrap();
+    let text = fs_err::read_to_string(repository().join("docs/examples/fleet-job.yml")).unwrap();
     let here = [
         (
             "          volumeMounts:\n",
@@ -32,7 +29,7 @@ fn job() -> String {
             "      volumes:\n        - { name: mirror, hostPath: { path: HERE } }\n",
         ),
     ];
-    here.iter().fold(text.to_owned(), |text, (old, new)| {
+    here.iter().fold(text, |text, (old, new)| {
         assert_eq!(text.matches(old).count(), 1, "{text}");
         text.replace(old, new)
     })

@@ -61,18 +61,19 @@ fn blocks(file: &Path, into: &mut Vec<Block>) {
     }
 }
 
-/// Returns all shell blocks except those in the first-year guide, which is tested on booted
+/// Returns all shell blocks except the untagged ones of "How do I…", which are tested on booted
 /// clusters.
 fn documented() -> Vec<Block> {
     let mut files = vec![PathBuf::from("README.md")];
     for file in files_below(&repository().join("docs")) {
         let file = file.strip_prefix(repository()).unwrap().to_owned();
-        if file.extension().is_some_and(|end| end == "md") && file != Path::new(first_year::PAGE) {
+        if file.extension().is_some_and(|end| end == "md") {
             files.push(file);
         }
     }
     let mut all = Vec::new();
     files.iter().for_each(|file| blocks(file, &mut all));
+    all.retain(|block| block.why_not.is_some() || !block.place.starts_with(first_year::PAGE));
     assert!(all.len() > 30, "only {} blocks", all.len());
     all
 }

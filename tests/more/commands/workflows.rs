@@ -97,7 +97,7 @@ fn examples_work_with_a_pinned_and_encrypted_secret() {
 
 /// `minisign -G` and `imgbuild release` both ask for the key's passphrase.
 fn run_release_example(checkout: &Checkout) {
-    let page = fs_err::read_to_string(repository().join("docs/releases.md")).unwrap();
+    let page = fs_err::read_to_string(repository().join("docs/guide-release.md")).unwrap();
     let block = page.split("```").nth(1).unwrap();
     let [_, generate, release] = block.lines().collect::<Vec<_>>()[..] else {
         panic!("{block}");

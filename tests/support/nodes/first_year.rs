@@ -1,4 +1,4 @@
-//! Runs the commands in `docs/first-year.md` against booted clusters.
+//! Runs the commands in `docs/how-to.md` against booted clusters.
 
 use crate::support::program::json_output::message;
 use crate::support::vm::cluster::Cluster;
@@ -7,7 +7,7 @@ use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-pub const PAGE: &str = "docs/first-year.md";
+pub const PAGE: &str = "docs/how-to.md";
 /// The cluster name used in the guide.
 const NAME: &str = "vm-3node";
 
@@ -17,7 +17,7 @@ pub struct Year {
     out: PathBuf,
 }
 
-/// Returns the guide's commands in order.
+/// Returns the commands of the blocks without a tag, in order.
 pub fn commands() -> Vec<String> {
     let text = fs_err::read_to_string(repository().join(PAGE)).unwrap();
     text.split("```sh\n")
