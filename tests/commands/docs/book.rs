@@ -78,6 +78,22 @@ fn overview_links_to_every_page() {
     assert!(missing.is_empty(), "{OVERVIEW} lacks links to {missing:?}");
 }
 
+/// The limits come from docs/contributing/style.md.
+#[test]
+fn users_pages_stay_within_their_budget() {
+    let generated = ["recipe-reference.md", "output.md"];
+    let summary = committed(SUMMARY);
+    let (for_users, _) = summary.split_once("# For contributors").unwrap();
+    let words: Vec<usize> = targets(for_users)
+        .filter(|page| !generated.contains(page))
+        .map(|page| committed(&format!("docs/{page}")))
+        .map(|text| text.split_whitespace().count())
+        .collect();
+    let total: usize = words.iter().sum();
+    assert!(words.len() <= 45, "{} pages", words.len());
+    assert!(total <= 40_000, "{total} words");
+}
+
 /// Returns the anchors that GitHub and mdBook generate for a document's headings.
 fn fragments(text: &str) -> BTreeSet<String> {
     let mut in_block = false;
@@ -184,6 +200,29 @@ fn sources() -> String {
         }
     }
     all
+}
+
+/// Messages name a page as `docs/PAGE.md`, and a section as `"HEADING" in docs/PAGE.md`.
+#[test]
+fn pages_and_headings_in_messages_exist() {
+    let sources = sources();
+    let mut sections = 0;
+    for (at, _) in sources.match_indices(" docs/") {
+        let rest = &sources[at + 1..];
+        let end = rest.find(|c: char| !c.is_ascii_alphanumeric() && !"/-.".contains(c));
+        let path = rest[..end.unwrap()].trim_end_matches('.');
+        if !path.ends_with(".md") {
+            continue;
+        }
+        let page = committed(path);
+        if let Some(before) = sources[..at].strip_suffix("\\\" in") {
+            let (_, heading) = before.rsplit_once('"').unwrap();
+            let line = format!("# {heading}\n");
+            assert!(page.contains(&line), "{path} lacks {heading:?}");
+            sections += 1;
+        }
+    }
+    assert!(sections >= 3, "only {sections} sections");
 }
 
 #[test]
