@@ -1,24 +1,43 @@
-//! Recovery from a power cut during etcd's first start. The guard, `overlays/etcd/unborn`, runs
-//! before every start.
+//! The scripts that run before every start of etcd, and keep it from starting with the wrong data.
 //!
-//! etcd creates its write-ahead log some time before it writes the first entry, which lists the
-//! cluster's members. A power cut in between leaves a member without a cluster, and etcd then waits
-//! forever (observed with 3.4.23). The log format is defined in etcd's `server/storage/wal`
-//! package.
+//! - `overlays/etcd/location` brings the data along if its directories have changed.
+//! - `overlays/etcd/unborn` recovers from a power cut during the first start. etcd creates its write-ahead log
+//!   some time before it writes the first entry, which lists the cluster's members. A power cut in between leaves
+//!   a member without a cluster, and etcd then waits forever (observed with 3.4.23). The log format is defined in
+//!   etcd's `server/storage/wal` package.
+//! - `overlays/etcd/founding` keeps new nodes from founding a second cluster.
 
+use crate::config::{EtcdSetting, client_urls};
 use crate::layer::{LayerTree, Owner};
-use crate::{ComposeNodeError, data_dir};
+use crate::{ComposeNodeError, data_dir, limits, quote};
 use imgbuild_base::{Embedded, embedded};
-use imgbuild_recipe::resolved::Etcd;
+use imgbuild_recipe::Recipe;
+use imgbuild_recipe::resolved::{Etcd, MemberNode};
+use sha1::{Digest as _, Sha1};
+use std::collections::{BTreeMap, BTreeSet};
 
-const UNBORN: Embedded = embedded!("overlays/etcd/unborn");
-
-/// Root-relative path of the guard.
+/// Root-relative path of the guard against a log without entries.
 pub const GUARD: &str = "usr/local/lib/imgbuild/etcd-unborn";
+/// Root-relative path of the script that moves the data.
+pub const LOCATION: &str = "usr/local/lib/imgbuild/etcd-location";
+/// Root-relative path of the guard against a second cluster.
+pub const FOUNDING: &str = "usr/local/lib/imgbuild/etcd-founding";
 
-/// Adds the guard to a node's layer.
+/// The files that etcd's unit needs before it starts etcd.
+pub const UNIT_NEEDS: [&str; 5] = [GUARD, LOCATION, FOUNDING, limits::PROGRAM, limits::SETTINGS];
+
+const SCRIPTS: [(&str, Embedded); 3] = [
+    (GUARD, embedded!("overlays/etcd/unborn")),
+    (LOCATION, embedded!("overlays/etcd/location")),
+    (FOUNDING, embedded!("overlays/etcd/founding")),
+];
+
+/// Adds the scripts to a node's layer.
 pub(crate) fn add(layer: &mut LayerTree) -> Result<(), ComposeNodeError> {
-    layer.add_file(GUARD, 0o755, Owner::ROOT, UNBORN.text())
+    for (path, script) in SCRIPTS {
+        layer.add_file(path, 0o755, Owner::ROOT, script.text())?;
+    }
+    Ok(())
 }
 
 /// Returns the guard's command line for `ExecStartPre=`.
@@ -32,4 +51,67 @@ pub(crate) fn guard_command(etcd: &Etcd) -> Result<String, ComposeNodeError> {
         words.push(log);
     }
     Ok(words.join(" "))
+}
+
+pub(crate) fn location_command(etcd: &Etcd) -> String {
+    format!("/{LOCATION} {}", join_directories(etcd))
+}
+
+/// Returns `None` for a member that joins a cluster, or has no peers.
+pub(crate) fn founding_command(
+    recipe: &Recipe,
+    node: MemberNode<'_>,
+    settings: &[EtcdSetting],
+) -> Option<String> {
+    let read = |name| {
+        let setting = settings.iter().find(|setting| setting.name == name)?;
+        Some(setting.value.to_plain_text())
+    };
+    let peers = recipe.members().filter(|peer| peer.name != node.name);
+    let urls: Vec<String> = peers
+        .filter_map(|peer| Some(quote::unit_word(&client_urls(peer).next()?)))
+        .collect();
+    if urls.is_empty() || read("initial-cluster-state")? != "new" {
+        return None;
+    }
+    let id = derive_cluster_id(&read("initial-cluster")?, &read("initial-cluster-token")?);
+    let (dirs, urls) = (join_directories(node.etcd), urls.join(" "));
+    Some(format!("/{FOUNDING} {dirs} {id} {urls}"))
+}
+
+fn join_directories(etcd: &Etcd) -> String {
+    let data = etcd.data_dir.absolute();
+    format!("{data} {}", data_dir::resolve_log_dir(etcd))
+}
+
+/// Returns the ID of the cluster that these members found, as etcd derives it in
+/// `server/etcdserver/api/membership`.
+fn derive_cluster_id(initial_cluster: &str, token: &str) -> u64 {
+    let hash = |bytes: &[u8]| -> [u8; 8] {
+        let digest = Sha1::digest(bytes);
+        std::array::from_fn(|index| digest[index])
+    };
+    let mut members: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    for (name, url) in initial_cluster
+        .split(',')
+        .filter_map(|it| it.split_once('='))
+    {
+        members.entry(name).or_default().insert(url);
+    }
+    let ids: BTreeSet<[u8; 8]> = members
+        .into_values()
+        .map(|urls| hash(String::from_iter(urls.into_iter().chain([token])).as_bytes()))
+        .collect();
+    u64::from_be_bytes(hash(&Vec::from_iter(ids.into_iter().flatten())))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn derives_the_id_that_etcd_logs_with_its_defaults() {
+        let id = derive_cluster_id("default=http://localhost:2380", "etcd-cluster");
+        assert_eq!(id, 0xcdf8_1819_4e3a_8c32);
+    }
 }

@@ -64,7 +64,7 @@ pub(crate) fn add(
     let data = data_dir::persistent_path(&node.etcd.data_dir)?;
     let log_home = data_dir::directories(node.etcd).last();
     let settings = TEMPLATE.render(context! {
-        log => data_dir::log_dir(node.etcd).unwrap_or_else(|| format!("{data}/member/wal")),
+        log => data_dir::resolve_log_dir(node.etcd),
         log_home => data_dir::persistent_path(log_home.unwrap_or(&node.etcd.data_dir))?,
         data,
         output => OUTPUT,

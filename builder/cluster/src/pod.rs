@@ -33,6 +33,7 @@ pub(crate) struct Pod<'a> {
     pub(crate) node: MemberNode<'a>,
     pub(crate) image: &'a str,
     pub(crate) config: &'a RenderedConfig,
+    pub(crate) founding: Option<&'a str>,
     pub(crate) files: &'a CertificatePaths,
     pub(crate) ids: SystemIds,
 }
@@ -44,6 +45,8 @@ impl Pod<'_> {
         let kube = KUBE.render(context! {
             name => self.node.name.as_str(),
             cluster => self.recipe.cluster.name.as_str(),
+            location => first_start::location_command(self.node.etcd),
+            founding => self.founding,
             guard => first_start::guard_command(self.node.etcd)?,
             limits => limits::start_command(),
             manifest => format!("{}/{MANIFEST_PATH}", limits::OUTPUT),

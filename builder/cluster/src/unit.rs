@@ -15,7 +15,8 @@ use minijinja::context;
 
 const TEMPLATE: Template = overlay!("etcd/etcd.service");
 
-/// Renders the unit for `node`, with the settings in `config`.
+/// Renders the unit for `node`, with the settings in `config`. `founding` is the command that keeps it from
+/// founding a second cluster.
 ///
 /// On 32-bit ARM it sets `ETCD_UNSUPPORTED_ARCH=arm`, without which upstream's etcd exits.
 ///
@@ -26,6 +27,7 @@ pub fn render_unit(
     recipe: &Recipe,
     node: MemberNode<'_>,
     config: &RenderedConfig,
+    founding: Option<&str>,
 ) -> Result<String, ComposeNodeError> {
     let mut environment = Vec::new();
     if node.machine().arch == Arch::Armhf {
@@ -59,6 +61,8 @@ pub fn render_unit(
         cluster => recipe.cluster.name.as_str(),
         environment,
         environment_file => config.environment_file,
+        location => first_start::location_command(node.etcd),
+        founding,
         guard => first_start::guard_command(node.etcd)?,
         limits => limits::start_command(),
         limits_environment => format!("{}/environment", limits::OUTPUT),

@@ -58,8 +58,10 @@ drwxr-xr-x etc/systemd/system/etcd.service.d/
 lrwxrwxrwx etc/systemd/system/multi-user.target.wants/etcd.service -> /etc/systemd/system/etcd.service
 -rw-r--r-- etc/sysusers.d/etcd.conf
 drwxr-xr-x usr/local/lib/imgbuild/
+-rwxr-xr-x usr/local/lib/imgbuild/etcd-founding
 -rwxr-xr-x usr/local/lib/imgbuild/etcd-limits
 -rw-r--r-- usr/local/lib/imgbuild/etcd-limits.conf
+-rwxr-xr-x usr/local/lib/imgbuild/etcd-location
 -rw-r--r-- usr/local/lib/imgbuild/etcd-owners.conf
 -rwxr-xr-x usr/local/lib/imgbuild/etcd-unborn
 -rwxr-xr-x usr/local/sbin/etcdctl

@@ -142,3 +142,64 @@ fn guard_removes_only_a_log_without_entries() {
     Scenario::new(&node, "etcd/unborn", GUARD).sweep();
     assert!(!node.path(log).exists());
 }
+
+/// A rollback runs the script with the former directories.
+#[test]
+fn moving_the_data_to_new_directories() {
+    let node = Sandbox::empty();
+    let locate = |dirs| format!("sh /overlays/etcd/location {dirs} >/dev/null");
+    let (old, new) = (
+        locate("/var/old /var/old/member/wal"),
+        locate("/srv/new /var/log/wal"),
+    );
+    node.write("/var/old/member/snap/db", "old keys\n");
+    node.write("/var/old/member/wal/0.wal", "old log\n");
+    node.sh(&format!(
+        "mkdir -p /srv/new /var/log; chown -R etcd:etcd /var/old /srv/new /var/log; {old}"
+    ));
+    let has_data = |dirs: &str| format!("[ \"$(cat {dirs})\" = 'old keys\nold log' ]");
+    let at_new = has_data("/srv/new/member/snap/db /var/log/wal/0.wal");
+    Scenario::new(&node, "etcd/location", &new)
+        .keeps("old keys")
+        .keeps("old log")
+        .always(
+            "etcd starts only with its data",
+            &format!("[ $STATUS != 0 ] || {at_new}"),
+        )
+        .sweep();
+    assert_eq!(node.sh("ls /var/old/member"), "");
+
+    node.sh(&old);
+    node.sh(&has_data(
+        "/var/old/member/snap/db /var/old/member/wal/0.wal",
+    ));
+    node.write("/srv/new/member/snap/db", "other keys\n");
+    assert!(!run(&mut node.script(&new)).status.success());
+    node.sh("rm -r /srv/new/member /var/old/member");
+    assert!(!run(&mut node.script(&new)).status.success());
+}
+
+#[test]
+fn new_node_remembers_a_cluster_that_exists_without_it() {
+    let node = Sandbox::empty();
+    let guard = "sh /overlays/etcd/founding /var/data /var/data/wal 7 https://a https://b";
+    node.sh("install -d -o etcd -g etcd /var/data");
+    let answer = |id: u32| {
+        let json = format!(r#"[{{"Status":{{"header":{{"cluster_id":{id},"member_id":1}}}}}}]"#);
+        node.stub(
+            "etcdctl",
+            &format!("case $1 in */b) echo '{json}' ;; *) exit 1 ;; esac"),
+        );
+    };
+    let may_start = || run(&mut node.script(guard)).status.success();
+    answer(7);
+    Scenario::new(&node, "etcd/founding", guard)
+        .may_fail("etcdctl", "the peers of a new cluster do not answer either")
+        .sweep();
+    answer(77);
+    assert!(!may_start());
+    node.stub("etcdctl", "exit 1");
+    assert!(!may_start());
+    node.write("/var/data/wal/0.wal", "log");
+    assert!(may_start());
+}

@@ -95,6 +95,10 @@ fn systemd_accepts_the_unit() {
             assert_ne!(here, named, "{key} does not run {there}");
             here = named;
         }
+        for script in [first_start::LOCATION, first_start::FOUNDING] {
+            let path = desk.path().join(script);
+            here = here.replace(&format!("=+/{script}"), &format!("=+{}", path.display()));
+        }
         fs::write(unit, here).unwrap();
         let (taken, output) = run(
             desk.path(),
@@ -280,7 +284,11 @@ fn address_change_affects_only_the_expected_files() {
     };
     assert_eq!(
         changed(1),
-        ["etc/etcd/etcd.conf.yml", "etc/hosts"],
+        [
+            "etc/etcd/etcd.conf.yml",
+            "etc/hosts",
+            "etc/systemd/system/etcd.service"
+        ],
         "of another node"
     );
     assert_eq!(
