@@ -1,9 +1,9 @@
 //! Snapshots taken before risky operations.
 
 use crate::api::EtcdClient;
+use crate::diagnosis::Diagnosis;
 use crate::snapshot;
 use crate::stage::{OperationStage, StageCallback};
-use crate::survey::Survey;
 use imgbuild_base::AnyError;
 use imgbuild_engine::output::gitignore::{PrivateFile, keep_out_of_git};
 use imgbuild_engine::output::make_private_dir;
@@ -15,12 +15,12 @@ use std::path::{Path, PathBuf};
 pub(crate) fn save(
     request: &BuildRequest,
     client: &EtcdClient,
-    survey: &Survey,
+    diagnosis: &Diagnosis,
     name: &str,
     report: StageCallback<'_>,
 ) -> Result<(PathBuf, String), AnyError> {
     let file = unused_path(output_dir(request)?, name);
-    let saved = snapshot::save(client, survey, &file, None, &request.events)?;
+    let saved = snapshot::save(client, diagnosis, &file, None, &request.events)?;
     report(OperationStage::Saved(&file, &saved));
     Ok((file, saved.member))
 }

@@ -16,7 +16,8 @@
 //! - [`access`] provides the administrator's credentials, and [`addresses`] the members' addresses
 //!   on their network or under `imgbuild run`.
 //! - [`api`] queries one member over mutual TLS, [`survey`] queries all of them in parallel, and
-//!   [`advice`] derives problems and their remedies.
+//!   [`diagnosis`] establishes that they are one cluster with the same data that accepts writes.
+//! - [`advice`] derives problems and their remedies, and [`status`] adds those that need the recipe.
 //! - [`snapshot`] saves a cluster's data to a file, [`defrag`] reclaims the space of deleted keys.
 //! - [`node`] changes a node over ssh, [`updates`] shows and pauses the updates that nodes install on their own.
 //! - [`data_loss`] warns about the data in RAM that a reboot would lose.
@@ -31,10 +32,12 @@ pub mod addresses;
 pub mod advice;
 pub mod api;
 mod backup;
+mod capacity;
 pub mod cluster_access;
 pub mod data_loss;
 pub mod defrag;
 pub mod deploy;
+pub mod diagnosis;
 mod downgrade;
 pub mod first_boot;
 pub mod flaws;
@@ -49,7 +52,7 @@ pub mod moved_nodes;
 pub mod moving;
 pub mod node;
 pub mod node_access;
-mod patience;
+pub mod patience;
 pub mod process;
 pub mod protection;
 pub mod reboot;
@@ -59,6 +62,7 @@ pub mod rollout;
 pub mod shutdown;
 pub mod snapshot;
 pub mod stage;
+pub mod status;
 pub mod survey;
 pub mod unfinished;
 pub mod updates;

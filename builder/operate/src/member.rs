@@ -1,15 +1,25 @@
-//! Adds, removes or replaces a member of a running cluster.
+//! Adds, removes or replaces the members of a running cluster.
 
 use crate::addresses::check_members;
+use crate::capacity::LeaderDatabase;
 use crate::cluster_access::ClusterAccess;
+use crate::diagnosis::{Checks, ClusterFault, diagnose};
+use crate::leadership::retry_for;
 use crate::membership::{JoiningNode, Membership};
-use crate::node::{FIRST_BOOT_TIMEOUT, RemoteNode};
+use crate::node::{FIRST_BOOT_TIMEOUT, NodeError, NodeState, RemoteNode};
+use crate::patience::with_progress;
 use crate::protection;
 use imgbuild_base::{AnyError, Failure, NodeName};
 use imgbuild_cluster::config::JoinMode;
 use imgbuild_engine::build;
+use imgbuild_engine::images::node_disk::NodeSystem;
 use imgbuild_engine::project::request::BuildRequest;
+use imgbuild_recipe::resolved::{MemberNode, Node};
 use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// How long a node may take from answering ssh to creating the directories of etcd.
+const LIMITS_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MemberChange {
@@ -22,59 +32,138 @@ pub enum MemberChange {
     Remove,
 }
 
-/// Changes the membership of the request's single node, and returns the resulting members.
+/// A node that is ready to join, and that this process holds.
+struct Newcomer<'a> {
+    node: MemberNode<'a>,
+    agent: RemoteNode<'a>,
+    /// The system in its image, which would found a cluster.
+    founding: NodeSystem,
+}
+
+/// Changes the membership of the request's nodes, one at a time, and returns the resulting members.
 pub fn run(request: &BuildRequest, change: MemberChange) -> Result<BTreeSet<NodeName>, AnyError> {
     check_members(&request.project.recipe)?;
+    let mut nodes = request.nodes();
+    if change != MemberChange::Add && nodes.len() > 1 {
+        let error = Failure::Usage.error("only `add` takes several nodes");
+        return Err(error.hint("run the command for one node at a time"));
+    }
     let cluster = ClusterAccess::find(request)?;
     let membership = Membership {
         client: &cluster.client,
         addresses: &cluster.addresses.members,
     };
-    let [node] = request.nodes()[..] else {
-        return Err(Failure::Other.error("only one node can join or leave at a time"));
-    };
-    if change != MemberChange::Remove && node.member().is_none() {
+    let all = &request.project.recipe.nodes;
+    if change == MemberChange::Remove {
+        for node in nodes {
+            membership.remove(node, true)?;
+        }
+        return membership.current_members(all);
+    }
+    if nodes.len() > 1 {
+        // An interrupted run may have added the first ones.
+        let voters = membership.current_voters(all)?;
+        nodes.retain(|node| !voters.contains(&node.name));
+    }
+    check_data(request, &cluster, &nodes)?;
+    // Check all nodes first, so that no member is removed for a replacement that cannot join.
+    let newcomers = nodes
+        .into_iter()
+        .map(|node| prepare_newcomer(request, &cluster, node));
+    for newcomer in newcomers.collect::<Result<Vec<_>, _>>()? {
+        let Newcomer {
+            node,
+            agent,
+            founding,
+        } = &newcomer;
+        let mut others = membership.current_members(all)?;
+        let is_member = others.remove(&node.name);
+        let system = build_system(request, &cluster, node, &JoinMode::Joins(others))?;
+        if let MemberChange::Replace { may_serve } = change
+            && is_member
+        {
+            membership.remove(node, may_serve)?;
+        }
+        let joining = JoiningNode {
+            node: *node,
+            reached: agent,
+            system: &system,
+            founding: &founding.own,
+        };
+        membership.add(joining, &request.events)?;
+    }
+    membership.current_members(all)
+}
+
+/// A new member may copy damaged data, which would then outvote the right one.
+fn check_data(
+    request: &BuildRequest,
+    cluster: &ClusterAccess,
+    nodes: &[&Node],
+) -> Result<(), AnyError> {
+    let diagnosis = with_progress("comparing the members' data", &request.events, || {
+        diagnose(&cluster.client, &cluster.addresses.members, Checks::Data)
+    });
+    let mut faults = diagnosis.list_faults();
+    faults.retain(|it| {
+        matches!(
+            it,
+            ClusterFault::OddData(_) | ClusterFault::UndecidedData(_)
+        )
+    });
+    let is_chosen = |name: &str| nodes.iter().any(|node| node.name.as_str() == name);
+    match faults.first() {
+        Some(fault) if !faults.iter().any(|it| it.is_limited_to(is_chosen)) => {
+            let error = Failure::Cluster.error(fault.to_string());
+            Err(error.hint("repair that first: `imgbuild status NAME` shows how"))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn prepare_newcomer<'a>(
+    request: &BuildRequest,
+    cluster: &'a ClusterAccess,
+    node: &'a Node,
+) -> Result<Newcomer<'a>, AnyError> {
+    let Some(node) = node.member() else {
         let text = format!("{} has `member = false` in the recipe", node.name);
         let hint = "remove that setting, rebuild, and reflash the node's disk so that it can join";
         return Err(Failure::Recipe.error(text).hint(hint));
-    }
-    // Reach the new node first, so that no member is removed for a replacement that cannot join.
-    let newcomer = match change {
-        MemberChange::Remove => None,
-        MemberChange::Add | MemberChange::Replace { .. } => {
-            let newcomer = RemoteNode::find(node.name.as_str(), &cluster.addresses, &cluster.keys)?;
-            newcomer.wait_for_agent(FIRST_BOOT_TIMEOUT, &request.events)?;
-            newcomer.lock()?;
-            Some(newcomer)
-        }
     };
-    let nodes = &request.project.recipe.nodes;
-    let mut others = membership.current_members(nodes)?;
-    let is_member = others.remove(&node.name);
-    let mut systems = Vec::new();
-    if newcomer.is_some() {
-        for mode in [JoinMode::Founds, JoinMode::Joins(others)] {
-            systems.extend(build::node_systems(request, &cluster.secret, &mode)?);
-        }
+    let agent = cluster.find_node(node.node.name.as_str())?;
+    agent.wait_for_agent(FIRST_BOOT_TIMEOUT, &request.events)?;
+    agent.lock()?;
+    let founding = build_system(request, cluster, &node, &JoinMode::Founds)?;
+    let state = await_limits(&agent)?;
+    protection::check_kind(&founding, &state.protection)?;
+    if let Some(database) = LeaderDatabase::measure(cluster) {
+        database.check_fit(agent.name, &state)?;
     }
-    if let (Some(reached), Some(system)) = (&newcomer, systems.first()) {
-        protection::check_kind(system, &reached.health()?.protection)?;
-    }
-    match change {
-        MemberChange::Remove => membership.remove(node, true)?,
-        MemberChange::Replace { may_serve } if is_member => membership.remove(node, may_serve)?,
-        MemberChange::Replace { .. } | MemberChange::Add => {}
-    }
-    if let (Some(reached), [founding, system], Some(node)) =
-        (&newcomer, &systems[..], node.member())
-    {
-        let newcomer = JoiningNode {
-            node,
-            reached,
-            system,
-            founding: &founding.own,
-        };
-        membership.add(newcomer, &request.events)?;
-    }
-    membership.current_members(nodes)
+    Ok(Newcomer {
+        node,
+        agent,
+        founding,
+    })
+}
+
+/// Returns the node's state once it includes etcd's limits. Older nodes never report them.
+fn await_limits(agent: &RemoteNode<'_>) -> Result<NodeState, NodeError> {
+    let query = || match agent.health() {
+        Ok(state) if state.space.quota.is_none() => Err(()),
+        answer => Ok(answer),
+    };
+    retry_for(LIMITS_TIMEOUT, query).unwrap_or_else(|()| agent.health())
+}
+
+fn build_system(
+    request: &BuildRequest,
+    cluster: &ClusterAccess,
+    node: &Node,
+    mode: &JoinMode,
+) -> Result<NodeSystem, AnyError> {
+    let mut systems = build::node_systems(request, &cluster.secret, mode)?.into_iter();
+    systems
+        .find(|system| system.node == node.name)
+        .ok_or_else(|| Failure::Other.error(format!("no system was built for {}", node.name)))
 }

@@ -6,13 +6,14 @@
 use crate::addresses::MemberAddress;
 use crate::api::{Endpoint, EtcdClient, Member, MemberId};
 use crate::defrag::clear_resolved_alarms;
+use crate::diagnosis::ClusterFault;
 use crate::leadership::{SETTLE_TIMEOUT, move_leader, retry_until_settled};
 use crate::node::{DataTag, NodeError, RemoteNode, node_layer_dir};
 use crate::survey::{MemberRole, Survey};
 use imgbuild_base::event::Unit;
 use imgbuild_base::{AnyError, Events, Failure, Kind, NodeName, Tree, TreePath};
 use imgbuild_cluster::config::peer_urls;
-use imgbuild_cluster::{Quorum, directories};
+use imgbuild_cluster::{Quorum, directories, first_start};
 use imgbuild_engine::images::node_disk::NodeSystem;
 use imgbuild_recipe::resolved::{self, MemberNode};
 use std::collections::BTreeSet;
@@ -53,6 +54,21 @@ impl Membership<'_> {
             .into_iter()
             .filter(|node| find_member(&listed, node).is_some())
             .map(|node| node.name.clone())
+            .collect())
+    }
+
+    /// Like [`Self::current_members`], without learners.
+    pub(crate) fn current_voters(
+        &self,
+        nodes: &[resolved::Node],
+    ) -> Result<BTreeSet<NodeName>, AnyError> {
+        let listed = self.client.members(&self.leader_endpoint()?)?;
+        let votes =
+            |node: &&resolved::Node| find_member(&listed, node).is_some_and(|it| !it.is_learner);
+        Ok(nodes
+            .iter()
+            .filter(votes)
+            .map(|it| it.name.clone())
             .collect())
     }
 
@@ -156,22 +172,32 @@ impl Membership<'_> {
             }
             std::thread::sleep(POLL_INTERVAL);
         }
+        if let Some(own) = self.find_endpoint(node.name.as_str()) {
+            retry_until_settled(|| self.client.check_writing(own))?;
+        }
         task.done();
         Ok(())
     }
 
+    fn find_endpoint(&self, node: &str) -> Option<&Endpoint> {
+        let mut addresses = self.addresses.iter();
+        let address = addresses.find(|address| address.node.as_deref() == Some(node))?;
+        Some(&address.endpoint)
+    }
+
     fn responds_as(&self, node: &str, member: MemberId) -> bool {
-        let address = self
-            .addresses
-            .iter()
-            .find(|address| address.node.as_deref() == Some(node));
-        let status = address.map(|address| self.client.status(&address.endpoint));
+        let status = self.find_endpoint(node).map(|at| self.client.status(at));
         matches!(status, Some(Ok((status, _))) if status.id() == member)
     }
 
     /// Returns the leader's endpoint, provided that the cluster has a quorum.
     fn leader_endpoint(&self) -> Result<Endpoint, AnyError> {
         let survey = Survey::take(self.client, self.addresses);
+        if survey.is_ambiguous {
+            let fault = ClusterFault::TwoClusters(&survey.strangers);
+            let error = Failure::Cluster.error(fault.to_string());
+            return Err(error.hint("run `imgbuild status NAME` for the steps"));
+        }
         survey.members.iter()
             .filter(|member| member.role() == Some(MemberRole::Leader))
             .find_map(|member| member.endpoint.clone())
@@ -215,7 +241,9 @@ fn apply_join_config(
         .iter()
         .filter(|(path, entry)| {
             let before = newcomer.founding.get(path).map(|before| &before.kind);
-            matches!(entry.kind, Kind::File(_)) && before != Some(&entry.kind)
+            // The node may run an older image, which lacks what the new unit runs.
+            let is_needed = first_start::UNIT_NEEDS.contains(&path.as_str());
+            matches!(entry.kind, Kind::File(_)) && (is_needed || before != Some(&entry.kind))
         })
         .map(|(path, _)| path.to_string())
         .collect();

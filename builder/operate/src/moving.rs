@@ -4,6 +4,7 @@
 //! 2. If etcd has no quorum then, the members forward their former addresses for a while.
 //! 3. etcd's list of members gets the new addresses.
 //! 4. An ordinary deploy ends the forwarding, and updates the remaining nodes.
+//! 5. All nodes must be healthy: the steps before have waited only for ssh and etcd.
 //!
 //! Each step starts from what the nodes report, so an interrupted run is simply repeated.
 
@@ -13,9 +14,10 @@ use crate::deploy::relocation::{Relocation, runs_system};
 use crate::deploy::{self, ConsentFn, DeployOptions};
 use crate::leadership::{SETTLE_TIMEOUT, retry_for};
 use crate::moved_nodes::{MemberLookup, has_peer_urls};
-use crate::node::{NodeError, query_each};
+use crate::node::{NodeError, NodeProblem, query_each};
 use crate::patience::with_progress;
-use crate::stage::StageCallback;
+use crate::rollout::{RolloutOptions, await_health};
+use crate::stage::{NodeMove, OperationStage, StageCallback};
 use crate::survey::Survey;
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_cluster::Quorum;
@@ -51,8 +53,17 @@ pub fn run(
     let nodes = options.rollout.choose_nodes(request)?;
     check_names(&nodes, &history)?;
     let former = collect_former_addresses(recipe, &history)?;
-    history.write(backup::output_dir(request)?)?;
-    {
+    let moves = list_moves(&nodes, &history);
+    if !moves.is_empty() {
+        report(OperationStage::Moving(&moves));
+    }
+    if !options.dry_run {
+        if !moves.is_empty() {
+            consent()?;
+        }
+        history.write(backup::output_dir(request)?)?;
+    }
+    let problems = {
         // Dropping it releases the nodes for the deploy.
         let access = ClusterAccess::find(request)?.follow_history(request, &history)?;
         let relocation = Relocation {
@@ -63,10 +74,53 @@ pub fn run(
             consent,
             report,
         };
+        let problems = find_nodes(&relocation, &nodes)?;
         move_nodes(&relocation, &nodes, former)?;
+        problems
+    };
+    if options.dry_run {
+        return Ok(());
     }
     options.rollout.may_interrupt = true;
-    deploy::run(request, options, consent, report)
+    let rollout = options.rollout.clone();
+    deploy::run(request, options, consent, report)?;
+    check_health(
+        request,
+        &rollout,
+        &Vec::from_iter(nodes.into_iter().zip(problems)),
+    )
+}
+
+fn list_moves(nodes: &[&Node], history: &NodeHistory) -> Vec<NodeMove> {
+    let moves = nodes.iter().map(|node| NodeMove {
+        node: node.name.to_string(),
+        former: history.list_former(&node.name).to_vec(),
+        address: node.address,
+    });
+    moves.filter(|it| !it.former.is_empty()).collect()
+}
+
+/// Waits until the nodes are healthy, apart from the units that were failing before. It takes all
+/// nodes, because a repeated run cannot tell which have moved.
+fn check_health(
+    request: &BuildRequest,
+    options: &RolloutOptions,
+    nodes: &[(&Node, Vec<NodeProblem>)],
+) -> Result<(), AnyError> {
+    let access = ClusterAccess::find(request)?;
+    let cx = access.rollout_context(request, options);
+    let results = query_each(nodes, |(node, before)| {
+        let name = node.name.as_str();
+        await_health(cx, &access.find_node(name)?, before).map_err(|problems| {
+            let reasons: Vec<String> = problems.iter().map(NodeProblem::with_output).collect();
+            let error = format!("{name} is not healthy after the move: {}", reasons.join("\n"));
+            Failure::Cluster.error(error).hint(
+                "look for former addresses in the services' own files and data, and run `imgbuild \
+                 deploy NAME`. To undo the move, put the former addresses into the recipe, and move again",
+            )
+        })
+    });
+    results.into_iter().collect()
 }
 
 fn check_names(nodes: &[&Node], history: &NodeHistory) -> Result<(), AnyError> {
@@ -141,7 +195,6 @@ fn move_nodes(
     let mut forwarding = build_systems(&JoinMode::Moves(former))?;
     forwarding.retain(|system| members.iter().any(|node| node.name == system.node));
     let mut systems = build_systems(&JoinMode::Founds)?;
-    find_nodes(cx, nodes)?;
 
     let has_changed = |system: &NodeSystem| !cx.history.list_former(&system.node).is_empty();
     let has_firewall = |system: &NodeSystem| {
@@ -171,7 +224,7 @@ fn move_nodes(
             let _ = update_members(cx, &arrived, SEARCH_TIMEOUT);
         }
     })?;
-    if members.is_empty() {
+    if members.is_empty() || cx.options.dry_run {
         return Ok(());
     }
 
@@ -183,19 +236,21 @@ fn move_nodes(
     update_members(cx, &members, SETTLE_TIMEOUT)
 }
 
-/// Fails before any change unless all nodes answer, at a new or a former address.
-fn find_nodes(cx: &Relocation<'_>, nodes: &[&Node]) -> Result<(), AnyError> {
+/// Fails before any change unless all nodes answer, at a new or a former address. Returns their problems.
+fn find_nodes(cx: &Relocation<'_>, nodes: &[&Node]) -> Result<Vec<Vec<NodeProblem>>, AnyError> {
     let answers = query_each(nodes, |node| {
         let remote = cx.access.find_node(node.name.as_str())?;
         let what = format!("looking for {}", node.name);
         let probe = || retry_for(SEARCH_TIMEOUT, || remote.probe());
         with_progress(&what, &cx.request.events, probe)?;
-        remote.wait_for_agent(SEARCH_TIMEOUT, &cx.request.events)
+        remote.wait_for_agent(SEARCH_TIMEOUT, &cx.request.events)?;
+        Ok::<_, NodeError>(remote.problems_or_failure())
     });
+    let mut problems = Vec::new();
     for (node, answer) in nodes.iter().zip(answers) {
         let (name, former) = (&node.name, cx.history.list_former(&node.name));
         match answer {
-            Ok(_) => {}
+            Ok(found) => problems.push(found),
             Err(error @ NodeError::Unreachable { .. }) if former.is_empty() => {
                 return Err(AnyError::from(error).hint(format!(
                     "if it had a different address or name, pass --moved-from {name}=FORMER. To go on \
@@ -217,7 +272,7 @@ fn find_nodes(cx: &Relocation<'_>, nodes: &[&Node]) -> Result<(), AnyError> {
             Err(error) => return Err(error.into()),
         }
     }
-    Ok(())
+    Ok(problems)
 }
 
 fn has_quorum(access: &ClusterAccess) -> bool {

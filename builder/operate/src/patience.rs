@@ -39,7 +39,7 @@ pub(crate) fn wait_for<T, E>(
 }
 
 /// Runs `act`, and shows `what` as progress if it takes more than a few seconds.
-pub(crate) fn with_progress<T>(what: &str, events: &Events, act: impl FnOnce() -> T) -> T {
+pub fn with_progress<T>(what: &str, events: &Events, act: impl FnOnce() -> T) -> T {
     std::thread::scope(|scope| {
         let (end, ended) = channel::<()>();
         scope.spawn(move || {

@@ -180,6 +180,23 @@ fn deploy_lock(
     Ok((request, done))
 }
 
+/// Returns the user's next step in replacing the CA, if any.
+pub const fn describe_next_ca_step(stage: RotationStage) -> Option<&'static str> {
+    match stage {
+        RotationStage::Offered => Some(
+            "all members trust both the old and the new CA, and still present certificates from the old \
+             one. Distribute the new files to all clients: they work both before and after the switch. \
+             Then switch the members to the new CA: `imgbuild renew NAME --ca --switch`",
+        ),
+        RotationStage::Switched => Some(
+            "members now present certificates from the new CA, and still accept client certificates \
+             from the old one. Once all clients have new certificates, run `imgbuild renew NAME --ca \
+             --finish`",
+        ),
+        RotationStage::Settled | RotationStage::Introduced | RotationStage::Withdrawn => None,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -4,7 +4,8 @@
 //! so only its owner may read it. It gets its final name only once it is complete.
 
 use crate::api::{EXPIRED_HINT, Endpoint, EtcdClient};
-use crate::survey::{MemberRole, Survey, SurveyedMember};
+use crate::diagnosis::{ClusterFault, DataVerdict, Diagnosis};
+use crate::survey::{MemberRole, SurveyedMember};
 use imgbuild_base::{AnyError, Digest, Events, Failure, Hashed, Hasher, event::Unit, with_causes};
 use imgbuild_engine::output::PendingFile;
 use imgbuild_pki::{AskPassphrase, IdentityFile, OpenSecretError, Recipients, is_sealed};
@@ -34,7 +35,7 @@ const DIGEST: usize = 32;
 /// acknowledged writes. An incomplete file is removed.
 pub fn save(
     client: &EtcdClient,
-    survey: &Survey,
+    diagnosis: &Diagnosis,
     file: &Path,
     recipients: Option<&Recipients>,
     events: &Events,
@@ -43,8 +44,9 @@ pub fn save(
         let error = Failure::Storage.error(format!("{} already exists", file.display()));
         return Err(error.hint("snapshots are never overwritten: use a different name"));
     }
-    let (member, at) = choose_source(survey)?;
-    if survey.is_corrupt(member) {
+    check_sources(diagnosis, events)?;
+    let (member, at) = choose_source(diagnosis)?;
+    if diagnosis.is_contradicted(member) {
         events.warn(format!(
             "the snapshot may be corrupt: the data of {} is inconsistent with the other members",
             member.name
@@ -96,9 +98,26 @@ pub fn save(
     })
 }
 
+/// Fails if it is unknown which members have the right data, and warns about those that do not.
+fn check_sources(diagnosis: &Diagnosis, events: &Events) -> Result<(), AnyError> {
+    for fault in diagnosis.list_faults() {
+        if let ClusterFault::TwoClusters(_) | ClusterFault::UndecidedData(_) = fault {
+            let hint = "save each member's data with `imgbuild snapshot NAME FILE --endpoints URL`, \
+                        and compare the files";
+            return Err(Failure::Cluster.error(fault.to_string()).hint(hint));
+        }
+        events.warn(format!("{fault}, so it is not used"));
+    }
+    if let DataVerdict::Failed(why) = &diagnosis.data {
+        events.warn(format!("cannot compare the members' data: {why}"));
+    }
+    Ok(())
+}
+
 /// Picks the member to take the snapshot from: preferably a follower, then the leader, then one
 /// without a leader. Ties go to the highest raft index. A corrupt member comes last.
-fn choose_source(survey: &Survey) -> Result<(&SurveyedMember, &Endpoint), AnyError> {
+fn choose_source(diagnosis: &Diagnosis) -> Result<(&SurveyedMember, &Endpoint), AnyError> {
+    let survey = &diagnosis.survey;
     let rank = |role| match role {
         MemberRole::Follower => 0,
         MemberRole::Leader => 1,
@@ -114,7 +133,7 @@ fn choose_source(survey: &Survey) -> Result<(&SurveyedMember, &Endpoint), AnyErr
             let index = member.answer.as_ref().ok()?.status.index;
             Some((
                 (
-                    survey.is_corrupt(member),
+                    diagnosis.is_contradicted(member),
                     rank(member.role()?),
                     Reverse(index),
                 ),
@@ -294,7 +313,7 @@ impl OpenSnapshot {
 mod tests {
     use super::*;
     use crate::api::{ConnectionInfo, EndpointStatus, MemberId};
-    use crate::survey::MemberStatus;
+    use crate::survey::{MemberStatus, Survey};
 
     #[test]
     fn corrupt_member_is_the_last_choice() {
@@ -312,13 +331,14 @@ mod tests {
             members: vec![member(7), member(8)],
             ..Survey::default()
         };
-        assert_eq!(choose_source(&survey).unwrap().0.name, "7");
+        let choose = |it: &Survey| choose_source(&it.clone().into()).unwrap().0.name.clone();
+        assert_eq!(choose(&survey), "7");
         let mut status = EndpointStatus::of_member(MemberId(8));
         status.errors.push("memberID:7 alarm:CORRUPT ".to_owned());
         survey.alarms.extend(status.alarms());
-        assert_eq!(choose_source(&survey).unwrap().0.name, "8");
+        assert_eq!(choose(&survey), "8");
         survey.members.pop();
-        assert_eq!(choose_source(&survey).unwrap().0.name, "7");
+        assert_eq!(choose(&survey), "7");
     }
 
     #[test]
@@ -334,7 +354,11 @@ mod tests {
                 members: vec![member],
                 ..Survey::default()
             };
-            choose_source(&survey).unwrap_err().class().hint.unwrap()
+            choose_source(&survey.into())
+                .unwrap_err()
+                .class()
+                .hint
+                .unwrap()
         };
         assert_eq!(hint("timed out"), "run `imgbuild status NAME` to see why");
         assert_eq!(hint("its certificate expired on 2020-01-01"), EXPIRED_HINT);

@@ -5,8 +5,10 @@ use imgbuild_base::ByteSize;
 use imgbuild_cluster::RotationStage;
 use imgbuild_cluster::admin::ClientCopies;
 use imgbuild_engine::locking::create::LockReport;
+use imgbuild_engine::output::node_history::FormerIdentity;
 use imgbuild_engine::project::request::BuildRequest;
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
 
@@ -17,6 +19,8 @@ pub enum OperationStage<'a> {
     Saved(&'a Path, &'a Snapshot),
     /// The lock was written, or compared in a dry run.
     Locked(&'a LockReport),
+    /// The nodes that get a new name or address. Nothing has changed yet.
+    Moving(&'a [NodeMove]),
     /// The plan for each node. Nothing has changed yet.
     Planned(&'a [NodeReport]),
     /// The number of nodes that were changed.
@@ -29,6 +33,13 @@ pub enum OperationStage<'a> {
 
 /// A callback for finished stages.
 pub type StageCallback<'a> = &'a dyn Fn(OperationStage<'_>);
+
+#[derive(Clone, Debug)]
+pub struct NodeMove {
+    pub node: String,
+    pub former: Vec<FormerIdentity>,
+    pub address: IpAddr,
+}
 
 #[derive(Clone, Debug)]
 pub struct DeployReport {

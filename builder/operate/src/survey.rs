@@ -5,7 +5,12 @@ use crate::api::{
     Alarm, AlarmKind, ApiError, ConnectionInfo, Endpoint, EndpointStatus, EtcdClient, Member,
     MemberId, expiry_date,
 };
+use crate::node::query_each;
 use imgbuild_cluster::Quorum;
+use std::collections::BTreeMap;
+
+/// The reason in the answer of a stranger.
+const STRANGER: &str = "not in this cluster";
 
 /// The observed state of a cluster.
 #[derive(Clone, Debug, Default)]
@@ -15,6 +20,10 @@ pub struct Survey {
     /// The leader of the latest term that any responding member reports.
     pub leader: Option<MemberId>,
     pub alarms: Vec<Alarm>,
+    /// The nodes that respond, but not as members of this cluster. Their answers count as errors.
+    pub strangers: Vec<String>,
+    /// Whether the strangers' cluster could just as well be the right one.
+    pub is_ambiguous: bool,
 }
 
 /// The observed state of one member.
@@ -100,31 +109,38 @@ impl SurveyedMember {
 }
 
 impl Survey {
-    /// Queries the members at `addresses` in parallel.
+    /// Queries the members at `addresses` in parallel. If they form several clusters, it describes
+    /// the original one.
     pub fn take(client: &EtcdClient, addresses: &[MemberAddress]) -> Self {
-        let answers: Vec<_> = std::thread::scope(|scope| {
-            let ask = |address| scope.spawn(move || query_member(client, address));
-            let asked: Vec<_> = addresses.iter().map(ask).collect();
-            asked
-                .into_iter()
-                .map(|one| one.join())
-                .map(|answer| answer.unwrap_or_else(|_| Err("the query failed".to_owned())))
-                .collect()
-        });
+        let mut answers = query_each(addresses, |address| query_member(client, address));
+        let clusters = group_by_cluster(client, addresses, &answers);
+        let original = clusters
+            .iter()
+            .find(|one| clusters.iter().all(|other| one.precedes(other)));
+        let chosen = original.or_else(|| clusters.iter().max_by_key(|one| one.revision));
+        let mut is_stranger = Vec::new();
+        for answer in &mut answers {
+            let status = answer.as_ref().ok().map(|answer| &answer.status);
+            let is_foreign = chosen
+                .zip(status)
+                .is_some_and(|(it, own)| !it.includes(own));
+            if is_foreign {
+                *answer = Err(STRANGER.to_owned());
+            }
+            is_stranger.push(is_foreign);
+        }
         let leader = latest_leader(answers.iter().flatten());
-        let (list, alarms) = match preferred_endpoint(addresses, &answers, leader) {
-            None => Default::default(),
-            Some(at) => (
-                // Without the list, there are no voters, and so no quorum.
-                client.members(at).unwrap_or_default(),
-                // Listing alarms needs a leader.
-                leader
-                    .and_then(|_| client.alarms(at).ok())
-                    .unwrap_or_else(|| reported_alarms(answers.iter().flatten())),
-            ),
-        };
+        // Listing alarms needs a leader.
+        let alarms = leader
+            .and_then(|_| client.alarms(chosen?.endpoint).ok())
+            .unwrap_or_else(|| reported_alarms(answers.iter().flatten()));
+        let list = chosen.map(|one| one.list.clone()).unwrap_or_default();
+        let members = merge_answers(addresses, answers, list);
+        let strangers = members.iter().zip(is_stranger).filter(|(_, is)| *is);
         Self {
-            members: merge_answers(addresses, answers, list),
+            strangers: strangers.map(|(member, _)| member.name.clone()).collect(),
+            is_ambiguous: original.is_none() && chosen.is_some(),
+            members,
             leader,
             alarms,
         }
@@ -158,6 +174,11 @@ impl Survey {
     pub(crate) fn responding(&self) -> impl Iterator<Item = (&SurveyedMember, &EndpointStatus)> {
         let members = self.members.iter();
         members.filter_map(|member| Some((member, &member.answer.as_ref().ok()?.status)))
+    }
+
+    /// Whether the cluster has listed its members, and this is not one of them.
+    pub(crate) fn lacks(&self, member: &SurveyedMember) -> bool {
+        member.listed.is_none() && self.voters().next().is_some()
     }
 
     /// Returns the voting members.
@@ -205,21 +226,75 @@ fn latest_leader<'a>(answers: impl Iterator<Item = &'a MemberStatus>) -> Option<
         .map(|(_, leader)| leader)
 }
 
-/// Picks the member to query for the member list: the leader, or else any that responds.
-fn preferred_endpoint<'a>(
+/// The responding members that have the same cluster ID.
+struct ObservedCluster<'a> {
+    id: u64,
+    /// Of the leader, or else of any member.
+    endpoint: &'a Endpoint,
+    /// Empty if the query has failed. Then there are no voters, and so no quorum.
+    list: Vec<Member>,
+    responding: Vec<MemberId>,
+    revision: u64,
+}
+
+impl ObservedCluster<'_> {
+    /// The revision of a cluster that has never had a key.
+    const EMPTY: u64 = 1;
+
+    fn includes(&self, status: &EndpointStatus) -> bool {
+        let is_listed = self.list.is_empty() || self.list.iter().any(|it| it.id == status.id());
+        status.cluster() == self.id && is_listed
+    }
+
+    /// Whether it expects a member with the name of one that responds in `other`.
+    fn lists_member_of(&self, other: &Self) -> bool {
+        let mut theirs = other.list.iter();
+        theirs.any(|member| {
+            other.responding.contains(&member.id)
+                && self.list.iter().any(|own| own.name == member.name)
+        })
+    }
+
+    /// Whether `other` is this cluster, or a mistaken copy of it: an empty one, or one that new nodes
+    /// have founded. These list the old nodes, while the old cluster does not list them.
+    fn precedes(&self, other: &Self) -> bool {
+        let [has_data, other_has_data] = [self, other].map(|it| it.revision > Self::EMPTY);
+        if has_data != other_has_data && self.lists_member_of(other) == other.lists_member_of(self)
+        {
+            return has_data;
+        }
+        let is_grown = !self.list.is_empty() && !self.lists_member_of(other);
+        let is_older = is_grown && other.lists_member_of(self);
+        self.id == other.id || is_older && (has_data || !other_has_data)
+    }
+}
+
+fn group_by_cluster<'a>(
+    client: &EtcdClient,
     addresses: &'a [MemberAddress],
     answers: &[Result<MemberStatus, String>],
-    leader: Option<MemberId>,
-) -> Option<&'a Endpoint> {
-    let best = addresses
-        .iter()
-        .zip(answers)
-        .filter_map(|(address, answer)| {
-            let id = answer.as_ref().ok()?.status.id();
-            Some((Some(id) == leader, &address.endpoint))
+) -> Vec<ObservedCluster<'a>> {
+    let mut groups: BTreeMap<u64, Vec<(&Endpoint, &MemberStatus)>> = BTreeMap::new();
+    for (address, answer) in addresses.iter().zip(answers) {
+        if let Ok(answer) = answer {
+            let group = groups.entry(answer.status.cluster()).or_default();
+            group.push((&address.endpoint, answer));
+        }
+    }
+    let observe = |(id, group): (u64, Vec<(&'a Endpoint, &MemberStatus)>)| {
+        let leader = latest_leader(group.iter().map(|(_, answer)| *answer));
+        let (endpoint, _) = *group
+            .iter()
+            .max_by_key(|(_, it)| (Some(it.status.id()) == leader, it.status.index))?;
+        Some(ObservedCluster {
+            id,
+            endpoint,
+            list: client.members(endpoint).unwrap_or_default(),
+            responding: group.iter().map(|(_, it)| it.status.id()).collect(),
+            revision: group.iter().map(|(_, it)| it.status.revision).max()?,
         })
-        .max_by_key(|(leads, _)| *leads);
-    best.map(|(_, endpoint)| endpoint)
+    };
+    groups.into_iter().filter_map(observe).collect()
 }
 
 fn merge_answers(
@@ -261,4 +336,54 @@ fn merge_answers(
         listed: Some(listed),
     }));
     members
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns which of two clusters is the original. Each has its listed names, of which the capital
+    /// ones respond, and a revision.
+    fn find_original(clusters: [(&str, u64); 2]) -> Option<usize> {
+        let endpoint = Endpoint::loopback(1);
+        let [first, second] = [0, 1].map(|index: usize| {
+            let (names, revision) = clusters[index];
+            let id = |name: char| MemberId(u64::from(name));
+            let list = names.chars().map(|name| Member {
+                id: id(name),
+                name: name.to_lowercase().to_string(),
+                ..Member::default()
+            });
+            ObservedCluster {
+                id: index as u64,
+                endpoint: &endpoint,
+                list: list.collect(),
+                responding: names
+                    .chars()
+                    .filter(|it| it.is_uppercase())
+                    .map(id)
+                    .collect(),
+                revision,
+            }
+        });
+        assert!(first.precedes(&first));
+        let verdicts = [first.precedes(&second), second.precedes(&first)];
+        assert_ne!(verdicts, [true, true]);
+        verdicts.iter().position(|it| *it)
+    }
+
+    #[test]
+    fn cluster_of_new_nodes_is_never_the_original() {
+        assert_eq!(find_original([("A", 1), ("aBC", 1)]), Some(0));
+        assert_eq!(find_original([("aBC", 90), ("A", 5)]), Some(1));
+        assert_eq!(find_original([("AB", 5), ("abC", 90)]), Some(0));
+        // The only data is in the cluster that looks newer.
+        assert_eq!(find_original([("A", 1), ("aBC", 90)]), None);
+    }
+
+    #[test]
+    fn clusters_that_list_each_other_differ_only_by_being_empty() {
+        assert_eq!(find_original([("Abc", 5), ("aBC", 1)]), Some(0));
+        assert_eq!(find_original([("Abc", 5), ("aBC", 2)]), None);
+    }
 }

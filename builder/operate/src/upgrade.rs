@@ -5,6 +5,7 @@ use crate::backup;
 use crate::cluster_access::ClusterAccess;
 use crate::deploy::run::{DeployCallbacks, run_with_callbacks};
 use crate::deploy::{DeployOptions, VersionChangeError, check_versions};
+use crate::diagnosis::{Checks, diagnose};
 use crate::downgrade;
 use crate::rollout::{ClientOrder, RolloutOptions};
 use crate::stage::{OperationStage, StageCallback};
@@ -60,7 +61,8 @@ pub fn run(
     };
     if !options.dry_run {
         let name = format!("before-etcd-{version}");
-        backup::save(&request, &client, &survey, &name, report)?;
+        let diagnosis = diagnose(&client, &addresses, Checks::Data);
+        backup::save(&request, &client, &diagnosis, &name, report)?;
     }
     let lock_options = LockOptions {
         update: UpdatePolicy::Freeze,

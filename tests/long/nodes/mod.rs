@@ -4,6 +4,7 @@ mod data_in_ram;
 mod debian;
 mod disks;
 mod engines;
+mod etcd_disk;
 mod firmware;
 mod many_layers;
 mod network;

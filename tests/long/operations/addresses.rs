@@ -3,6 +3,7 @@
 use crate::support::fixtures::inputs::{assert_says, first_nodes, recipe_copy};
 use crate::support::fixtures::manual::find_block;
 use crate::support::nodes::containers::{Containers, eventually, output};
+use crate::support::program::terminal::run_on_terminal;
 use crate::support::{boot_range, build, imgbuild, must, must_fail, run, scratch};
 use imgbuild_operate::api::{Credentials, EtcdClient};
 use std::collections::BTreeSet;
@@ -252,7 +253,7 @@ fn rewritten_nodes_keep_their_data_when_the_old_network_is_gone() {
     }
     // As in a colleague's checkout.
     fs_err::remove_dir_all(&site.out).unwrap();
-    assert_says(&site.read_status(), &["no quorum", "moving-nodes.md"]);
+    assert_says(&site.read_status(), &["moving-nodes.md"]);
     let printed = site.follow_page("imgbuild deploy NAME --move --moved-from etcd-0=10.40.0.10");
     assert_says(&printed, &[FORWARDING]);
     site.assert_moved(&keys, &NEW_MEMBERS);
@@ -328,4 +329,26 @@ fn ipv6_members_that_listen_everywhere_move_without_a_lost_one() {
         "[fd00:50::12]:2380",
     ];
     site.assert_moved(&["key".to_owned(), "key-later".to_owned()], &members);
+}
+
+#[test]
+fn move_shows_its_addresses_asks_and_fails_if_a_check_does() {
+    let check = "case $(cat /proc/net/fib_trie) in *.0.10*) ;; *) exit 1 ;; esac";
+    let site = Site::start(&MEMBERS[..1], "10.40.0.1/24", |text| {
+        format!("{}[updates]\nchecks = ['{check}']\n", first_nodes(text, 1))
+    });
+    site.edit_recipe("10.40.0.10", "10.40.0.20");
+    let plan = must(&mut site.create_shell("imgbuild deploy NAME --move --dry-run 2>&1"));
+    assert_says(&plan, &["etcd-0 10.40.0.10 10.40.0.20", "reboots"]);
+    let (code, printed) = run_on_terminal(&site.nodes.imgbuild("deploy --move"), "n");
+    assert_says(&printed, &["10.40.0.20", "Continue?"]);
+    assert_eq!(code, Some(2));
+    assert!(site.has_text("etcd-0", "etc/hosts", "10.40.0.10"));
+
+    let mut deploy = site.nodes.imgbuild("deploy --move --rollback-after 90");
+    let expected = ["etcd-0 is not healthy after the move", "check failed"];
+    assert_says(&must_fail(&mut deploy, 9), &expected);
+    site.edit_recipe("10.40.0.20", "10.40.0.10");
+    site.follow_page(MOVE);
+    site.nodes.wait_healthy();
 }

@@ -2,8 +2,11 @@
 
 mod addresses;
 mod clients;
+mod comparison;
+mod directories;
 mod expiry;
 mod first_year;
+mod growth;
 mod moving;
 mod others;
 mod recovery;

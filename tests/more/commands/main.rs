@@ -16,6 +16,7 @@ mod checksums;
 mod container_images;
 mod damage;
 mod data_disks;
+mod diagnosis;
 mod downloads;
 mod etcd_options;
 mod etcd_tls;

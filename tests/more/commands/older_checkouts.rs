@@ -5,32 +5,10 @@ use crate::support::fixtures::inputs::{assert_says, first_nodes, keep_few_module
 use crate::support::fixtures::old_lock::{DAY, set_epoch};
 use crate::support::nodes::first_year::done;
 use crate::support::nodes::namespaces::Machines;
+use crate::support::program::terminal::run_on_terminal;
 use crate::support::servers::debian_archive::now;
 use crate::support::{build, must, must_fail, repository, run, scratch};
 use std::process::Command;
-
-/// Runs a command on a terminal, and types `answer`. Returns the exit code and the output.
-fn run_on_terminal(command: &Command, answer: &str) -> (Option<i32>, String) {
-    let words = std::iter::once(command.get_program()).chain(command.get_args());
-    let line: String = words.map(|word| format!("'{}' ", word.display())).collect();
-    let mut shell = Command::new("sh");
-    shell.args([
-        "-c",
-        r#"echo "$1" | script -qec "$0" /dev/null"#,
-        &line,
-        answer,
-    ]);
-    shell.envs(
-        command
-            .get_envs()
-            .filter_map(|(name, value)| Some((name, value?))),
-    );
-    let output = run(&mut shell);
-    (
-        output.status.code(),
-        String::from_utf8_lossy(&output.stdout).into_owned(),
-    )
-}
 
 #[test]
 fn plan_shows_an_older_lock_and_refuses_a_different_machine() {

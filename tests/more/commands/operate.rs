@@ -5,9 +5,6 @@ use crate::support::nodes::loopback::{Cluster, QUOTA};
 use crate::support::program::json_output::message;
 use crate::support::{etcd_binaries, imgbuild, must, must_fail, run};
 use imgbuild_base::Events;
-use imgbuild_operate::access::Credentials;
-use imgbuild_operate::addresses::MemberAddress;
-use imgbuild_operate::api::{Endpoint, EtcdClient};
 use imgbuild_operate::maintenance_lock::MaintenanceLock;
 use serde_json::Value;
 use std::net::TcpListener;
@@ -117,18 +114,7 @@ impl Cluster {
     /// space need it too.
     #[track_caller]
     fn assert_lock_works_when_full(&self) {
-        let credentials = Credentials::read(&self.dir.path().join("admin")).unwrap();
-        let client = EtcdClient::new(&credentials).unwrap();
-        let places: Vec<MemberAddress> = self.members[..3]
-            .iter()
-            .map(|member| MemberAddress {
-                is_raspberry_pi: false,
-                node: Some(member.name.clone()),
-                endpoint: Endpoint::loopback(member.client),
-                http: None,
-                ssh: None,
-            })
-            .collect();
+        let (client, places) = self.connect();
         let take = |who| MaintenanceLock::acquire(&client, &places, who, &Events::none());
         let turn = take("one").unwrap();
         let refused = take("another").unwrap_err();

@@ -6,15 +6,27 @@ use crate::support::servers::debian_archive::now;
 use crate::support::{etcd_binaries, imgbuild, run, scratch};
 use imgbuild_base::{Epoch, Kind};
 use imgbuild_cluster::{Composer, RecipeFiles};
+use imgbuild_operate::addresses::MemberAddress;
+use imgbuild_operate::api::{Credentials, Endpoint, EtcdClient};
 use imgbuild_recipe::Recipe;
 use serde_json::Value;
 use std::net::TcpListener;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 /// Database quota in bytes, small enough to fill quickly.
 pub const QUOTA: u64 = 16 << 20;
+
+/// Changes a value in the database of a stopped member, as a failing disk might.
+pub fn damage_database(data_dir: &Path, old: &str, new: &str) {
+    let file = data_dir.join("member/snap/db");
+    let mut bytes = fs_err::read(&file).unwrap();
+    while let Some(at) = bytes.windows(old.len()).position(|it| it == old.as_bytes()) {
+        bytes[at..at + old.len()].copy_from_slice(new.as_bytes());
+    }
+    fs_err::write(file, bytes).unwrap();
+}
 
 /// An etcd member, killed on drop.
 pub struct Member {
@@ -44,11 +56,17 @@ pub struct Cluster {
     pub recipe: PathBuf,
     pub epoch: u64,
     pub members: Vec<Member>,
+    /// In bytes.
+    quota: u64,
 }
 
 impl Cluster {
     /// Starts three members of `vm-3node` and picks ports for a fourth.
     pub fn start() -> Self {
+        Self::start_with_quota(QUOTA)
+    }
+
+    pub fn start_with_quota(quota: u64) -> Self {
         let dir = scratch();
         let recipe = recipe_copy(dir.path(), "vm-3node");
         let text = fs_err::read_to_string(&recipe).unwrap();
@@ -70,6 +88,7 @@ impl Cluster {
             epoch: now(),
             dir,
             recipe,
+            quota,
         };
         cluster.certificates(&text);
         for at in 0..3 {
@@ -122,7 +141,7 @@ impl Cluster {
             ("initial-advertise-peer-urls", url(*peer)),
             ("initial-cluster", peers.join(",")),
             ("initial-cluster-state", state.to_owned()),
-            ("quota-backend-bytes", QUOTA.to_string()),
+            ("quota-backend-bytes", self.quota.to_string()),
             ("cert-file", pki.join("server.crt").display().to_string()),
             ("key-file", pki.join("server.key").display().to_string()),
             ("trusted-ca-file", pki.join("ca.crt").display().to_string()),
@@ -158,6 +177,19 @@ impl Cluster {
             .args(["--endpoints", &urls.collect::<Vec<_>>().join(",")])
             .env("SOURCE_DATE_EPOCH", self.epoch.to_string());
         command
+    }
+
+    /// Returns a client, and the addresses of the first three members.
+    pub fn connect(&self) -> (EtcdClient, Vec<MemberAddress>) {
+        let credentials = Credentials::read(&self.dir.path().join("admin")).unwrap();
+        let addresses = self.members[..3].iter().map(|member| MemberAddress {
+            is_raspberry_pi: false,
+            node: Some(member.name.clone()),
+            endpoint: Endpoint::loopback(member.client),
+            http: None,
+            ssh: None,
+        });
+        (EtcdClient::new(&credentials).unwrap(), addresses.collect())
     }
 
     /// Returns the output of `status --json` and whether it succeeded.

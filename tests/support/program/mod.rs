@@ -2,3 +2,4 @@
 
 pub mod json_output;
 pub mod paused;
+pub mod terminal;

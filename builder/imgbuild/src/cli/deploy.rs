@@ -45,8 +45,9 @@ fn ask_to_continue(terminal: &Terminal, args: &DeployArgs) -> Result<()> {
     if args.yes || !terminal.can_ask() {
         return Ok(());
     }
+    let anyway = if args.moves { "" } else { " anyway" };
     let answer = terminal
-        .ask("Continue anyway? [y/N] ")
+        .ask(&format!("Continue{anyway}? [y/N] "))
         .map_err(PrintError::Ask)?;
     if matches!(&*answer.unwrap_or_default().to_lowercase(), "y" | "yes") {
         return Ok(());
@@ -89,7 +90,7 @@ fn with_source(
 }
 
 pub(crate) fn member(terminal: &Terminal, global: &GlobalArgs, args: &MemberArgs) -> Result<()> {
-    let mut build = args.nodes.build_args(vec![args.node.clone()]);
+    let mut build = args.nodes.build_args(args.node.clone());
     if args.change() == MemberChange::Remove {
         build.on_expiry = ExpiryPolicy::Warn;
     }
@@ -97,10 +98,12 @@ pub(crate) fn member(terminal: &Terminal, global: &GlobalArgs, args: &MemberArgs
     let members = member::run(&request, args.change())?;
     let members: Vec<String> = members.iter().map(ToString::to_string).collect();
     terminal.print_summary(&format!("members: {}", members.join(", ")));
-    terminal.print_json(&Message::Member(messages::deploy::Members {
-        node: args.node.clone(),
-        members,
-    }));
+    for node in &args.node {
+        terminal.print_json(&Message::Member(messages::deploy::Members {
+            node: node.clone(),
+            members: members.clone(),
+        }));
+    }
     Ok(())
 }
 

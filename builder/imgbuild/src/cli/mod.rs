@@ -22,7 +22,6 @@ mod manual;
 mod node;
 mod node_layer;
 mod operate;
-mod outages;
 mod pki;
 mod power;
 mod program;

@@ -12,10 +12,16 @@ use imgbuild_operate::access::Credentials;
 use imgbuild_operate::addresses::{self, ClusterAddresses, LocalCluster, MemberAddress};
 use imgbuild_operate::api::{Alarm, EtcdClient};
 use imgbuild_operate::defrag::{self, DefragOptions};
+use imgbuild_operate::diagnosis::{Checks, Diagnosis, diagnose};
 use imgbuild_operate::node::{self, NodeState, SshKeys};
+use imgbuild_operate::patience::with_progress;
 use imgbuild_operate::snapshot;
+use imgbuild_operate::status::find_foreign_subnet;
 use imgbuild_operate::survey::Survey;
 use std::collections::BTreeMap;
+
+/// The progress message of a diagnosis, which takes long with a large database.
+pub(super) const DIAGNOSING: &str = "checking the members";
 
 /// A connection to a running cluster.
 pub(crate) struct ClusterConnection {
@@ -23,6 +29,8 @@ pub(crate) struct ClusterConnection {
     /// The members' addresses.
     pub(crate) addresses: Vec<MemberAddress>,
     pub(super) credentials: Credentials,
+    /// The recipe's subnet, if its addresses are used and this machine is outside it.
+    pub(super) foreign_subnet: Option<String>,
     all: ClusterAddresses,
     /// The ssh keys for the nodes, if available.
     keys: Option<SshKeys>,
@@ -64,6 +72,7 @@ impl ClusterConnection {
             members: given.collect::<Result<Vec<_>>>()?,
             others: Vec::new(),
         };
+        let mut foreign_subnet = None;
         if all.members.is_empty() {
             let out = args.out.clone().unwrap_or_else(|| project.out_path());
             all = match LocalCluster::find(&out) {
@@ -73,7 +82,10 @@ impl ClusterConnection {
                         .note("using the cluster that `imgbuild run` has started on this machine");
                     running
                 }
-                None => addresses::from_recipe(&project.recipe)?,
+                None => {
+                    foreign_subnet = find_foreign_subnet(&project.recipe);
+                    addresses::from_recipe(&project.recipe)?
+                }
             };
         }
         let closed = project
@@ -85,6 +97,7 @@ impl ClusterConnection {
             client: EtcdClient::new(&credentials)?,
             credentials,
             addresses: all.members.clone(),
+            foreign_subnet,
             all,
             keys,
             closed: closed.map(|node| node.name.to_string()).collect(),
@@ -100,6 +113,10 @@ impl ClusterConnection {
     /// Queries the status of all members.
     pub(crate) fn survey(&self) -> Survey {
         Survey::take(&self.client, &self.addresses)
+    }
+
+    pub(crate) fn diagnose(&self, checks: Checks) -> Diagnosis {
+        diagnose(&self.client, &self.addresses, checks)
     }
 
     /// Queries the state of each node that is accessible over ssh.
@@ -121,9 +138,10 @@ pub(crate) fn snapshot(terminal: &Terminal, args: &SnapshotArgs) -> Result<()> {
     } else {
         Some(public_keys(&args.recipient)?.0)
     };
-    let (survey, events) = (cluster.survey(), terminal.events());
+    let events = terminal.events();
+    let diagnosis = with_progress(DIAGNOSING, &events, || cluster.diagnose(Checks::Data));
     let (file, recipients) = (&args.file, recipients.as_ref());
-    let saved = snapshot::save(&cluster.client, &survey, file, recipients, &events)?;
+    let saved = snapshot::save(&cluster.client, &diagnosis, file, recipients, &events)?;
     let look = match recipients {
         None => stage::INSPECT,
         Some(_) => "decrypt it: age --decrypt --identity KEY",

@@ -3,13 +3,13 @@
 use crate::messages::{self, Message};
 use crate::terminal::{Terminal, render_table};
 use imgbuild_base::{ByteSize, Untrusted, counted, quoted};
-use imgbuild_cluster::RotationStage;
 use imgbuild_engine::build::ADMIN;
 use imgbuild_engine::locking::create::{LockOutcome, LockReport};
 use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_operate::deploy::{DeployEffect, PackageChange, PackageChangeKind};
+use imgbuild_operate::renew::describe_next_ca_step;
 use imgbuild_operate::snapshot::Snapshot;
-use imgbuild_operate::stage::{DeployReport, NodeReport, OperationStage};
+use imgbuild_operate::stage::{DeployReport, NodeMove, NodeReport, OperationStage};
 use std::path::Path;
 
 /// Hint for inspecting a snapshot.
@@ -24,13 +24,14 @@ pub(super) fn print(terminal: &Terminal, stage: OperationStage<'_>) {
         OperationStage::Planned(nodes) => terminal.print_summary(
             &(format_plan(nodes) + &format_consequences(nodes) + &format_package_changes(nodes)),
         ),
+        OperationStage::Moving(moves) => terminal.print_summary(&format_moves(moves)),
         OperationStage::Updated(0) => terminal.print_summary("all nodes are up to date"),
         OperationStage::Updated(some) => {
             terminal.print_summary(&format!("{} updated", counted(some, "node")))
         }
         OperationStage::Deployed(request, report) => print_deploy_report(terminal, request, report),
         OperationStage::CaReplaced(exchange) => {
-            if let Some(next) = next_ca_step(exchange) {
+            if let Some(next) = describe_next_ca_step(exchange) {
                 terminal.print_summary(&format!("\n{next}"));
             }
         }
@@ -96,6 +97,15 @@ fn print_lock_report(terminal: &Terminal, report: &LockReport) {
         )
     });
     terminal.print_json(&Message::Lock(report.into()));
+}
+
+fn format_moves(moves: &[NodeMove]) -> String {
+    let rows = moves.iter().map(|it| {
+        let former: Vec<String> = it.former.iter().map(ToString::to_string).collect();
+        vec![it.node.clone(), former.join(", "), it.address.to_string()]
+    });
+    let head = ["node", "former address or name", "new address"];
+    render_table(&head, &rows.collect::<Vec<_>>())
 }
 
 /// Formats the planned changes to each node.
@@ -242,21 +252,4 @@ pub(super) fn format_copies(copies: &[messages::deploy::Copies]) -> String {
         ]
     });
     render_table(&["machines", "files", "then"], &rows.collect::<Vec<_>>())
-}
-
-/// Returns the user's next step in replacing the CA, if any.
-pub(super) const fn next_ca_step(exchange: RotationStage) -> Option<&'static str> {
-    match exchange {
-        RotationStage::Offered => Some(
-            "all members trust both the old and the new CA, and still present certificates from the old \
-             one. Distribute the new files to all clients: they work both before and after the switch. \
-             Then switch the members to the new CA: `imgbuild renew NAME --ca --switch`",
-        ),
-        RotationStage::Switched => Some(
-            "members now present certificates from the new CA, and still accept client certificates \
-             from the old one. Once all clients have new certificates, run `imgbuild renew NAME --ca \
-             --finish`",
-        ),
-        RotationStage::Settled | RotationStage::Introduced | RotationStage::Withdrawn => None,
-    }
 }

@@ -1,37 +1,39 @@
 //! `imgbuild status`: reports a running cluster's health and recommends actions.
 
 use super::args::{GlobalArgs, StatusArgs};
-use super::operate::{self, ClusterConnection};
-use super::status_text::{DAY, format_status};
-use super::{outages, stage};
+use super::operate::{self, ClusterConnection, DIAGNOSING};
+use super::status_text::format_status;
 use crate::failure::Result;
 use crate::messages::Message;
 use crate::messages::operate as messages;
 use crate::terminal::Terminal;
-use imgbuild_base::{Epoch, Failure, date};
+use imgbuild_base::{Epoch, Failure};
 use imgbuild_cluster::admin;
-use imgbuild_engine::lock::Lock;
 use imgbuild_engine::project::Project;
 use imgbuild_engine::project::epoch::system_time;
 use imgbuild_engine::project::upkeep::MaintenanceHints;
-use imgbuild_operate::advice::{Advice, ExpectedCluster, Urgency, advice, packages};
-use imgbuild_operate::flaws;
-use imgbuild_operate::moved_nodes::MemberLookup;
+use imgbuild_operate::advice::{Advice, ExpectedCluster, Urgency};
+use imgbuild_operate::diagnosis::{Checks, DataVerdict, Diagnosis};
 use imgbuild_operate::node::{
     FirstBoot, GenerationState, LastSnapshot, NodeState, STATES_PROTOCOL,
 };
-use imgbuild_operate::protection;
+use imgbuild_operate::patience::with_progress;
+use imgbuild_operate::status::{ClusterRecords, assess_cluster};
 use imgbuild_operate::survey::{MemberRole, Survey, SurveyedMember};
-use imgbuild_recipe::Recipe;
 use indicatif::{ProgressBar, ProgressStyle};
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Polling interval for `--watch`.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// Running the checks more often would keep a small board busy.
 const NODES_INTERVAL: Duration = Duration::from_secs(60);
+/// A comparison reads the whole database of each member.
+const DATA_INTERVAL: Duration = Duration::from_secs(15 * 60);
+
+/// Each node's state as queried over ssh, by name.
+type NodeReplies = BTreeMap<String, Result<NodeState, String>>;
 
 /// Runs `imgbuild status`.
 pub(crate) fn status(terminal: &Terminal, global: &GlobalArgs, args: &StatusArgs) -> Result<()> {
@@ -40,54 +42,52 @@ pub(crate) fn status(terminal: &Terminal, global: &GlobalArgs, args: &StatusArgs
     let project = Project::find(&args.cluster.name)?;
     let out = args.cluster.out.clone();
     let out = out.unwrap_or_else(|| project.out_path());
-    // A machine used only for monitoring may not have the lock.
     let lock = project.matching_lock().ok();
-    let (upkeep, administrator_until) = (
-        MaintenanceHints::of(&project),
-        cluster.credentials.expires_at(),
-    );
-    let look = |nodes: Option<&NodeReplies>| {
-        let (is_asked, none) = (nodes.is_some(), NodeReplies::new());
-        let nodes = nodes.unwrap_or(&none);
-        let survey = cluster.survey();
+    let records = ClusterRecords {
+        recipe: &project.recipe,
+        lock: lock.as_ref(),
+        out: &out,
+        store: global.store.as_deref(),
+        addresses: &cluster.addresses,
+    };
+    let upkeep = MaintenanceHints::of(&project);
+    let describe = |diagnosis: &Diagnosis, nodes: &NodeReplies| {
         let expected = ExpectedCluster {
             nodes,
             recipe: &args.cluster.name,
             upkeep: &upkeep,
-            administrator_until,
+            administrator_until: cluster.credentials.expires_at(),
             now: system_time(),
+            foreign_subnet: cluster.foreign_subnet.as_deref(),
+            is_moving: false,
         };
-        let mut now = check_status(&survey, &others, expected);
-        outages::explain_restore(&out, &args.cluster.name, &mut now);
-        if is_asked {
-            now.to_do.extend(unchecked_finding(&project.recipe, nodes));
+        let report = assess_cluster(diagnosis, records, expected);
+        let copies = admin::list_copies(&project.recipe);
+        messages::Status {
+            copies: copies.iter().map(Into::into).collect(),
+            copies_until: report.copies_until,
+            packages_locked: report.packages_locked.map(Epoch::seconds),
+            ..status_message(&diagnosis.survey, &others, nodes, report.advice)
         }
-        add_protection_findings(&project.recipe, nodes, &args.cluster.name, &mut now);
-        add_age_findings(lock.as_ref(), global, expected, &mut now);
-        add_copy_findings(&project.recipe, lock.as_ref(), &args.cluster.name, &mut now);
-        let members = MemberLookup {
-            addresses: &cluster.addresses,
-            survey: &survey,
-        };
-        outages::explain_move(&project.recipe, &out, members, expected, &mut now);
-        now
     };
+    let (diagnosis, nodes) = with_progress(DIAGNOSING, &terminal.events(), || {
+        let nodes = cluster.query_nodes();
+        (cluster.diagnose(Checks::All), nodes)
+    });
     if args.watch {
-        let latest = Mutex::new(None);
-        let latest = || latest.lock().unwrap_or_else(PoisonError::into_inner);
+        let latest = Mutex::new((diagnosis, nodes));
         // In a thread of their own, because a node that is down takes long to time out.
         std::thread::scope(|scope| {
-            scope.spawn(|| {
-                loop {
-                    let nodes = cluster.query_nodes();
-                    *latest() = Some(nodes);
-                    std::thread::sleep(NODES_INTERVAL);
-                }
-            });
-            watch_status(terminal, || look(latest().as_ref()))
+            scope.spawn(|| repeat_checks(&cluster, &latest));
+            watch_status(terminal, || {
+                let survey = cluster.survey();
+                let mut latest = latest.lock().unwrap_or_else(PoisonError::into_inner);
+                latest.0.survey = survey;
+                describe(&latest.0, &latest.1)
+            })
         });
     }
-    let now = look(Some(&cluster.query_nodes()));
+    let now = describe(&diagnosis, &nodes);
     terminal.print_result(&format_status(&now));
     let urgent: Vec<String> = now
         .to_do
@@ -101,6 +101,27 @@ pub(crate) fn status(terminal: &Terminal, global: &GlobalArgs, args: &StatusArgs
     } else {
         let why = urgent.join("; ");
         Err(Failure::Cluster.error(format!("the cluster is not healthy: {why}")))
+    }
+}
+
+/// Repeats the checks that are too expensive for each round of `--watch`.
+fn repeat_checks(cluster: &ClusterConnection, latest: &Mutex<(Diagnosis, NodeReplies)>) -> ! {
+    let latest = || latest.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut compared = Instant::now();
+    loop {
+        std::thread::sleep(NODES_INTERVAL);
+        let data = latest().0.data.clone();
+        let diagnosis = if data == DataVerdict::Same && compared.elapsed() < DATA_INTERVAL {
+            Diagnosis {
+                data,
+                ..cluster.diagnose(Checks::Writes)
+            }
+        } else {
+            compared = Instant::now();
+            cluster.diagnose(Checks::All)
+        };
+        let nodes = cluster.query_nodes();
+        *latest() = (diagnosis, nodes);
     }
 }
 
@@ -130,136 +151,14 @@ fn watch_status(terminal: &Terminal, look: impl Fn() -> messages::Status) -> ! {
     }
 }
 
-/// Returns a finding if the checks of some nodes were not run.
-fn unchecked_finding(recipe: &Recipe, nodes: &NodeReplies) -> Option<messages::ToDo> {
-    let with_checks = recipe.nodes.iter().filter(|node| !node.checks.is_empty());
-    let mut names: Vec<&str> = with_checks.map(|node| node.name.as_str()).collect();
-    names.retain(|name| !nodes.get(*name).is_some_and(Result::is_ok));
-    (!names.is_empty()).then(|| messages::ToDo {
-        urgent: false,
-        finding: format!("the checks of {} were not run", names.join(", ")),
-        remedy:
-            "they need the cluster's secret, `access.deploy`, and an ssh connection to the node"
-                .to_owned(),
-    })
-}
-
-/// Adds findings for nodes that have less protection than the recipe requires.
-fn add_protection_findings(
-    recipe: &Recipe,
-    nodes: &NodeReplies,
-    name: &str,
-    status: &mut messages::Status,
-) {
-    for node in &recipe.nodes {
-        let Some(Ok(state)) = nodes.get(node.name.as_str()) else {
-            continue;
-        };
-        let all = protection::advice(recipe, node, &state.protection)
-            .into_iter()
-            .chain(flaws::advice(recipe, node, &state.protection));
-        status
-            .to_do
-            .extend(all.map(|advice| to_finding(advice, name)));
-    }
-}
-
-/// Converts advice that uses `NAME` as a placeholder for the recipe.
-fn to_finding(advice: Advice, name: &str) -> messages::ToDo {
-    messages::ToDo {
-        urgent: advice.urgency == Urgency::Now,
-        finding: advice.finding,
-        remedy: advice.remedy.replace("NAME", name),
-    }
-}
-
-/// Adds the age of the packages, and findings for old packages and boot loaders.
-fn add_age_findings(
-    lock: Option<&Lock>,
-    global: &GlobalArgs,
-    expected: ExpectedCluster<'_>,
-    status: &mut messages::Status,
-) {
-    let locked = lock.map(|lock| lock.epoch);
-    status.packages_locked = packages::find_oldest(expected)
-        .or(locked)
-        .map(Epoch::seconds);
-    let loaders = expected.nodes.iter().filter_map(|(name, state)| {
-        let state = state.as_ref().ok()?;
-        protection::compare_loaders(name, &state.protection, |loader| {
-            loader.find_digest(lock?, state.arch, global.store.as_deref())
-        })
-    });
-    let all = packages::check_age(expected, locked)
-        .into_iter()
-        .chain(loaders);
-    status
-        .to_do
-        .extend(all.map(|advice| to_finding(advice, expected.recipe)));
-}
-
-/// Adds the files that other machines hold copies of, and findings if those need to be replaced.
-fn add_copy_findings(
-    recipe: &Recipe,
-    lock: Option<&Lock>,
-    name: &str,
-    status: &mut messages::Status,
-) {
-    /// Warn this many days before the copies expire.
-    const EXPIRY_WARNING_DAYS: u64 = 30;
-    status.copies = admin::list_copies(recipe).iter().map(Into::into).collect();
-    let Some(lock) = lock else { return };
-    let days = recipe
-        .pki
-        .clients
-        .iter()
-        .map(|client| client.leaf.days)
-        .fold(recipe.pki.leaf.days, u32::min);
-    let until = lock
-        .previous_certificates_start()
-        .map(Epoch::seconds)
-        .map(|from| from + u64::from(days) * DAY);
-    status.copies_until = until.filter(|until| *until > system_time().seconds());
-    if let Some(until) = status.copies_until {
-        let left = (until - system_time().seconds()) / DAY;
-        if left < EXPIRY_WARNING_DAYS {
-            status.to_do.push(messages::ToDo {
-                urgent: false,
-                finding: format!(
-                    "certificates copied to other machines before {} expire in {left} days",
-                    date(lock.certificates_start())
-                ),
-                remedy: "copy the files below to machines that still have the old ones".to_owned(),
-            });
-        }
-    }
-    if lock.keys().boot.is_some_and(|key| key.unfinished) {
-        status.to_do.push(messages::ToDo {
-            urgent: false,
-            finding: "the Secure Boot signing key is being replaced".to_owned(),
-            remedy: format!("finish the replacement with `imgbuild renew {name} --boot-key`"),
-        });
-    }
-    if let Some(next) = stage::next_ca_step(lock.keys().rotation_stage()) {
-        status.to_do.push(messages::ToDo {
-            urgent: false,
-            finding: "the CA is being replaced".to_owned(),
-            remedy: next.replace("NAME", name),
-        });
-    }
-}
-
-/// Each node's state as queried over ssh, by name.
-type NodeReplies = BTreeMap<String, Result<NodeState, String>>;
-
-/// Builds the status report and recommendations from a survey. `others` are the non-member nodes.
-pub(super) fn check_status(
+/// Converts a survey and its advice to their JSON form. `others` are the non-member nodes.
+pub(super) fn status_message(
     survey: &Survey,
     others: &[&str],
-    expected: ExpectedCluster<'_>,
+    nodes: &NodeReplies,
+    advice: Vec<Advice>,
 ) -> messages::Status {
-    let nodes = expected.nodes;
-    let to_do: Vec<messages::ToDo> = advice(survey, expected)
+    let to_do: Vec<messages::ToDo> = advice
         .into_iter()
         .map(|advice| messages::ToDo {
             urgent: advice.urgency == Urgency::Now,

@@ -6,7 +6,7 @@ use crate::terminal::render_table;
 use imgbuild_base::{ByteSize, Epoch, Untrusted, date};
 use imgbuild_engine::project::epoch::system_time;
 
-pub(super) const DAY: u64 = 86_400;
+const DAY: u64 = 86_400;
 
 pub(super) fn format_status(status: &messages::Status) -> String {
     let now = system_time().seconds();
@@ -65,6 +65,8 @@ pub(super) fn format_status(status: &messages::Status) -> String {
     let mut text = tables.join("\n\n");
     text.push_str(&match status.may_fail {
         None if rows.is_empty() => String::new(),
+        // The advice explains it.
+        None if status.members.iter().all(|it| it.answer.is_none()) => String::new(),
         None => "\nno quorum".to_owned(),
         Some(0) => "\ntolerates no further failures".to_owned(),
         Some(some) => format!(

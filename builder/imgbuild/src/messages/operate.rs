@@ -46,7 +46,7 @@ pub(crate) struct Member {
     pub(crate) id: Option<String>,
     /// The URL that was queried; null if its address is unknown.
     pub(crate) endpoint: Option<String>,
-    /// `leader`, `follower`, `learner`, `without a leader`, or the reason that it does not respond.
+    /// `leader`, `follower`, `learner`, `without a leader`, `not in this cluster`, or the reason that it does not respond.
     pub(crate) state: String,
     /// Its reply; null if it did not reply.
     pub(crate) answer: Option<Answer>,

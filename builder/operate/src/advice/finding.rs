@@ -32,6 +32,10 @@ pub struct ExpectedCluster<'a> {
     /// When the certificate expires with which the members were queried.
     pub administrator_until: Option<Epoch>,
     pub now: Epoch,
+    /// The recipe's subnet, if this machine has no address in it.
+    pub foreign_subnet: Option<&'a str>,
+    /// Whether nodes are silent because they do not have the recipe's addresses yet.
+    pub is_moving: bool,
 }
 
 impl ExpectedCluster<'_> {

@@ -2,14 +2,17 @@
 
 mod certificates;
 mod disks;
+mod faults;
 mod finding;
 pub mod packages;
 mod space;
 
 pub use finding::{Advice, ExpectedCluster, Urgency};
+pub use space::check_file_systems;
 pub(crate) use space::check_sizes;
 
 use crate::api::{AlarmKind, MemberId};
+use crate::diagnosis::Diagnosis;
 use crate::node::{FirstBoot, NodeProblem, NodeState, PROTOCOL_VERSION, ProblemKind};
 use crate::survey::{MemberStatus, Survey, SurveyedMember};
 use crate::{data_loss, kept_files};
@@ -23,29 +26,29 @@ const MAX_CLOCK_SKEW: u64 = 10;
 /// unused.
 const DEFRAG_THRESHOLD: u64 = 64 << 20;
 
-pub const NO_QUORUM: &str = "no quorum: writes fail, and reads may return stale data";
-
 /// Returns all problems with their remedies, most urgent first.
-pub fn advice(survey: &Survey, expected: ExpectedCluster<'_>) -> Vec<Advice> {
+pub fn advice(diagnosis: &Diagnosis, expected: ExpectedCluster<'_>) -> Vec<Advice> {
+    let survey = &diagnosis.survey;
     let mut all = certificates::check_expiry(survey, expected);
+    all.extend(faults::advise_on_faults(diagnosis, expected.recipe));
     all.extend(space::check_disks(survey, expected));
     // Members that cannot be queried for this reason may be running, and a restart would also end the
     // connections that still work.
     let is_locked_out = |member| certificates::is_locked_out(member, expected);
-    if !survey.members.iter().any(is_locked_out) {
-        check_quorum(survey, &mut all);
+    // A member with an unknown certificate is reachable, and may have a quorum.
+    if !survey.members.iter().any(is_locked_out) && !refuses_credentials(survey, expected) {
+        all.extend(faults::check_quorum(survey, expected));
     }
     check_alarms(survey, expected, &mut all);
     for member in &survey.members {
         match &member.answer {
             Ok(answer) => check_member(member, answer, expected, consent_flag(survey), &mut all),
-            Err(_) if is_locked_out(member) => {}
+            Err(_) if is_locked_out(member) || survey.strangers.contains(&member.name) => {}
             Err(reason) => all.push(Advice {
                 urgency: Urgency::Now,
                 finding: format!("{} does not respond: {reason}", member.name),
-                remedy: certificates::explain_refusal(reason, expected).unwrap_or_else(|| {
-                    "check its console, or its log over ssh: journalctl -u etcd".to_owned()
-                }),
+                remedy: certificates::explain_refusal(reason, expected)
+                    .unwrap_or_else(|| advise_on_silence(survey, member, expected)),
             }),
         }
         all.extend(certificates::check_clock(member, expected));
@@ -67,16 +70,27 @@ pub fn advice(survey: &Survey, expected: ExpectedCluster<'_>) -> Vec<Advice> {
     all
 }
 
-fn check_quorum(survey: &Survey, all: &mut Vec<Advice>) {
-    if survey.failure_tolerance().is_none() && !survey.members.is_empty() {
-        all.push(Advice {
-            urgency: Urgency::Now,
-            finding: NO_QUORUM.to_owned(),
-            remedy:
-                "restart the members that are down; their data is still on their disks. If their \
-                     addresses have changed, see docs/moving-nodes.md"
-                    .to_owned(),
-        });
+fn refuses_credentials(survey: &Survey, expected: ExpectedCluster<'_>) -> bool {
+    let mut reasons = survey
+        .members
+        .iter()
+        .filter_map(|it| it.answer.as_ref().err());
+    faults::is_unreachable(survey, expected)
+        && reasons.any(|reason| certificates::explain_refusal(reason, expected).is_some())
+}
+
+fn advise_on_silence(
+    survey: &Survey,
+    member: &SurveyedMember,
+    expected: ExpectedCluster<'_>,
+) -> String {
+    let (name, recipe) = (&member.name, expected.recipe);
+    if survey.lacks(member) {
+        format!("it is not a member yet: start it, and run `imgbuild member {recipe} add {name}`")
+    } else if expected.nodes.get(name).is_some_and(Result::is_ok) {
+        format!("check its log: `imgbuild logs {recipe} {name} etcd`")
+    } else {
+        "check its power, its network and its console".to_owned()
     }
 }
 
@@ -105,11 +119,7 @@ fn check_alarms(survey: &Survey, expected: ExpectedCluster<'_>, all: &mut Vec<Ad
             AlarmKind::Corrupt if alarm.member == MemberId::UNKNOWN => (
                 "the members' data is inconsistent, and etcd cannot determine which copy is wrong"
                     .to_owned(),
-                format!(
-                    "save each member's data (`imgbuild snapshot {recipe} FILE --endpoints URL`), find \
-                     out which copy is correct, and restore it on all members: `imgbuild restore \
-                     {recipe} FILE`"
-                ),
+                faults::describe_choice(recipe),
             ),
             AlarmKind::Corrupt => (
                 format!("the data of {name} is inconsistent with the other members"),
@@ -336,11 +346,13 @@ mod tests {
             upkeep: &UPKEEP,
             administrator_until: None,
             now: Epoch::from_u32(1_790_000_000),
+            foreign_subnet: None,
+            is_moving: false,
         }
     }
 
     /// Returns a survey in which the members a and b fail for these reasons.
-    fn failing(reasons: [&str; 2]) -> Survey {
+    fn failing(reasons: [&str; 2]) -> Diagnosis {
         let member = |(name, reason): (&str, &str)| SurveyedMember {
             name: name.to_owned(),
             endpoint: None,
@@ -351,6 +363,7 @@ mod tests {
             members: ["a", "b"].into_iter().zip(reasons).map(member).collect(),
             ..Survey::default()
         }
+        .into()
     }
 
     #[test]
@@ -396,7 +409,7 @@ mod tests {
             node("near", 1_791_000_000),
             node("safe", 1_800_000_000),
         ];
-        let all = advice(&Survey::default(), expected(&nodes.into()));
+        let all = advice(&Diagnosis::default(), expected(&nodes.into()));
         let found: Vec<_> = all.iter().map(|one| (one.urgency, &*one.finding)).collect();
         assert_eq!(
             found,
@@ -425,7 +438,7 @@ mod tests {
                 .clone()
         };
         assert!(about("a ").contains("secret fingerprint home"), "{all:?}");
-        assert!(about("b ").contains("journalctl"), "{all:?}");
+        assert!(about("b ").contains("its power"), "{all:?}");
     }
 
     fn with_protocol(version: u32) -> NodeState {
@@ -453,7 +466,7 @@ mod tests {
             ("ns1".to_owned(), Err("Connection refused".to_owned())),
             ("ns2".to_owned(), Ok(with_protocol(PROTOCOL_VERSION))),
         ];
-        let all = advice(&Survey::default(), expected(&nodes.into()));
+        let all = advice(&Diagnosis::default(), expected(&nodes.into()));
         assert_eq!(all.len(), 1, "{all:?}");
         assert_eq!(all[0].urgency, Urgency::Now);
         assert_eq!(all[0].finding, "ns1 does not respond: Connection refused");

@@ -2,7 +2,7 @@
 //! screen.
 
 use super::finding::{Advice, ExpectedCluster, Urgency};
-use crate::node::{EtcdDisk, NodeState, Quota, QuotaLimit};
+use crate::node::{EtcdDisk, NodeState, Quota, QuotaLimit, RamDisk};
 use crate::survey::{Survey, SurveyedMember};
 use imgbuild_base::ByteSize;
 use imgbuild_cluster::budget::{self, DiskBudget};
@@ -19,14 +19,44 @@ pub(super) fn check_disks(survey: &Survey, expected: ExpectedCluster<'_>) -> Vec
         let Ok(state) = state else { continue };
         let member = survey.find_by_name(name);
         let is_down = member.is_some_and(|member| member.answer.is_err());
-        let quota = state.space.quota;
-        for disk in list_disks(state) {
-            all.extend(check_disk(name, &disk, quota, is_down));
-        }
-        all.extend(check_inodes(name, state));
+        all.extend(check_file_systems(name, state, is_down));
         all.extend(member.and_then(|member| check_limits(member, state, expected.recipe)));
     }
     all
+}
+
+/// Returns the most urgent problem of each of a node's file systems. `is_down` refers to its etcd.
+pub fn check_file_systems(name: &str, state: &NodeState, is_down: bool) -> Vec<Advice> {
+    let disks = list_disks(state).into_iter();
+    let ram_disks = state.space.ram_disks.iter();
+    disks
+        .filter_map(|disk| check_disk(name, &disk, state.space.quota, is_down))
+        .chain(check_inodes(name, state))
+        .chain(ram_disks.filter_map(|disk| check_ram_disk(name, disk)))
+        .collect()
+}
+
+/// Returns the free bytes below which a file system counts as full.
+fn least_free(size: u64) -> u64 {
+    (size / 20).min(16 * MIB)
+}
+
+fn check_ram_disk(name: &str, disk: &RamDisk) -> Option<Advice> {
+    let (urgency, state) = if disk.free < least_free(disk.size) {
+        (Urgency::Now, "is full".to_owned())
+    } else if disk.free < disk.size / 10 {
+        let free = ByteSize::bytes(disk.free);
+        (Urgency::Soon, format!("has only {free} free"))
+    } else {
+        return None;
+    };
+    Some(Advice {
+        urgency,
+        finding: format!("{} on {name}, which is in RAM, {state}", disk.path),
+        remedy: "delete unneeded files, such as those in /root/.cache and /tmp, or reboot. Give \
+                 services that write there a directory below /var"
+            .to_owned(),
+    })
 }
 
 /// Returns advice for each disk of a node that is too small for etcd.
@@ -80,7 +110,7 @@ fn check_full(name: &str, disk: &EtcdDisk, is_down: bool) -> Option<Advice> {
     let least = if is_down {
         budget::log_file().get()
     } else {
-        MIB
+        least_free(disk.size)
     };
     (disk.free < least).then(|| Advice {
         urgency: Urgency::Now,
@@ -129,7 +159,11 @@ fn check_free(name: &str, disk: &EtcdDisk) -> Option<Advice> {
 fn check_inodes(name: &str, state: &NodeState) -> Option<Advice> {
     let (total, free) = state.space.inodes;
     (free < total / 10).then(|| Advice {
-        urgency: Urgency::Soon,
+        urgency: if free == 0 {
+            Urgency::Now
+        } else {
+            Urgency::Soon
+        },
         finding: format!("/var on {name} has inodes for only {free} more files"),
         remedy: "delete unneeded files, or enlarge the disk and reboot".to_owned(),
     })

@@ -123,6 +123,15 @@ impl EndpointStatus {
     }
 }
 
+/// A checksum of a member's keys, values and history (`Maintenance/HashKV`).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct KeyHash {
+    pub(crate) hash: u32,
+    /// The revision of the last compaction, and the last revision that is included. Hashes of
+    /// different ranges cannot be compared.
+    pub(crate) range: (i64, u64),
+}
+
 /// An entry of the member list.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Member {

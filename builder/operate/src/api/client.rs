@@ -1,4 +1,4 @@
-use super::answers::{Alarm, EndpointStatus, Member, MemberId};
+use super::answers::{Alarm, EndpointStatus, KeyHash, Member, MemberId};
 use super::channel::{self, MessageStream};
 use super::credentials::Credentials;
 use super::endpoint::Endpoint;
@@ -30,6 +30,8 @@ const POOL_IDLE_TIMEOUT: Duration = Duration::from_millis(200);
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
 /// Timeout for rewriting the whole database: enough for 2 GiB on the slowest SD card.
 const REWRITE_TIMEOUT: Duration = Duration::from_secs(30 * 60);
+/// Bytes a second that the slowest SD card reads from scattered pages.
+const SLOWEST_READ_RATE: u64 = 2 << 20;
 
 /// Details of the TLS connection to a member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -200,6 +202,27 @@ impl EtcdClient {
             Err(error) if !error.is_denial() => Err(error),
             _ => Ok(()),
         }
+    }
+
+    /// Hashes a member's keys up to `revision`, or up to its latest. The member applies no writes
+    /// meanwhile. `size` is that of its database, in bytes.
+    pub(crate) fn hash_keys(
+        &self,
+        at: &Endpoint,
+        revision: Option<u64>,
+        size: u64,
+    ) -> Result<KeyHash, ApiError> {
+        let request = proto::HashKvRequest {
+            revision: revision.unwrap_or(0),
+        };
+        let timeout = REQUEST_TIMEOUT + Duration::from_secs(size / SLOWEST_READ_RATE);
+        let (response, _): (proto::HashKvResponse, _) =
+            self.call_with_timeout(at, "Maintenance/HashKV", request, timeout)?;
+        let latest = response.header.unwrap_or_default().revision;
+        Ok(KeyHash {
+            hash: response.hash,
+            range: (response.compact_revision, revision.unwrap_or(latest)),
+        })
     }
 
     /// Discards the history before `revision` on all members.

@@ -68,6 +68,11 @@ impl ApiError {
         matches!(self, Self::Refused { why, .. } if why.contains("database space exceeded"))
     }
 
+    /// Whether the requested revision is no longer in the history.
+    pub(crate) fn is_compacted(&self) -> bool {
+        matches!(self, Self::Refused { why, .. } if why.contains("has been compacted"))
+    }
+
     /// Whether the lease has expired or was revoked.
     pub(crate) fn is_unknown_lease(&self) -> bool {
         matches!(self, Self::Refused { why, .. } if why.contains("lease not found"))

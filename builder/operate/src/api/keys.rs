@@ -124,6 +124,22 @@ impl EtcdClient {
         Ok(Lease(id))
     }
 
+    /// Checks that a write through this member commits, with a lease, which changes no key and no
+    /// revision. A denial counts as success if the member has a quorum.
+    pub(crate) fn check_writing(&self, at: &Endpoint) -> Result<(), ApiError> {
+        match self.grant_lease(at, Duration::from_secs(30)) {
+            Ok(lease) => {
+                // Otherwise it expires.
+                let _ = self.revoke_lease(at, lease);
+                Ok(())
+            }
+            Err(error) if error.is_denial() => self.check_serving(at),
+            // The alarm is reported separately, and a deploy may be raising the quota.
+            Err(error) if error.is_no_space() => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+
     pub(crate) fn list_leases(&self, at: &Endpoint) -> Result<Vec<Lease>, ApiError> {
         let proto::LeaseLeasesResponse { leases } =
             self.call_method(at, "Lease/LeaseLeases", ())?;

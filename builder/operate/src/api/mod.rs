@@ -14,6 +14,7 @@ mod keys;
 mod proto;
 mod roles;
 
+pub(crate) use answers::KeyHash;
 pub use answers::{Alarm, AlarmKind, EndpointStatus, KeyAccess, Member, MemberId};
 pub use client::{ConnectionInfo, EtcdClient, SnapshotChunks};
 pub use credentials::Credentials;

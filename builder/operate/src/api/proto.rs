@@ -149,6 +149,22 @@ pub(super) struct CompactionRequest {
     pub(super) physical: bool,
 }
 
+#[derive(Message)]
+pub(super) struct HashKvRequest {
+    #[prost(uint64, tag = "1")]
+    pub(super) revision: u64,
+}
+
+#[derive(Message)]
+pub(super) struct HashKvResponse {
+    #[prost(message, optional, tag = "1")]
+    pub(super) header: Option<ResponseHeader>,
+    #[prost(uint32, tag = "2")]
+    pub(super) hash: u32,
+    #[prost(int64, tag = "3")]
+    pub(super) compact_revision: i64,
+}
+
 /// One chunk of a snapshot (etcd's `SnapshotResponse`).
 #[derive(Message)]
 pub struct SnapshotChunk {

@@ -11,6 +11,7 @@ mod changes;
 mod clocks;
 mod device_trees;
 mod doubts;
+mod etcd_location;
 mod gateway;
 mod generation_file;
 mod keep_ids;

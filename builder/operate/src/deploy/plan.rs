@@ -11,7 +11,7 @@ use super::renewal::Renewal;
 use super::source::DeploySource;
 use super::space::SpacePlan;
 use super::upload::UploadPlan;
-use super::{DeployEffect, NewGeneration, NodeChanges, NodePlan, accounts, machine};
+use super::{DeployEffect, NewGeneration, NodeChanges, NodePlan, accounts, etcd_location, machine};
 use crate::addresses::ClusterAddresses;
 use crate::node::{BootAttempts, NodeError, NodeState, RemoteNode, SshKeys};
 use crate::patience::with_progress;
@@ -56,6 +56,9 @@ impl<'a> DeployPlanner<'a> {
         let (node, state) = self.inspect_node(system.node.as_str())?;
         machine::check(self.recipe, node.name, &state)?;
         self.check_membership(&node, &state, system)?;
+        if let Some(own) = self.recipe.nodes.iter().find(|it| it.name == system.node) {
+            etcd_location::check(own, &state)?;
+        }
         boot_chain::check(system, &state.protection, self.signer_change)?;
         self.warn_about_withheld(&node, &state, system, "this deploy removes")?;
         let mut plan = node_plan(node, state, DeploySource::Built(system), system)?;

@@ -12,7 +12,7 @@ use crate::data_loss;
 use crate::node::{FileRole, NodeError, RemoteNode, query_each};
 use crate::patience::{PollResult, wait_for};
 use crate::rollout::NodeChange;
-use crate::stage::{OperationStage, StageCallback};
+use crate::stage::{DeployReport, OperationStage, StageCallback};
 use crate::survey::Survey;
 use crate::unfinished::OperationGuard;
 use imgbuild_base::{AnyError, Failure};
@@ -100,6 +100,15 @@ impl Relocation<'_> {
         data_loss::warn_about_nodes(request, &rebooting.map(|it| it.node).collect::<Vec<_>>());
         let uploads = plans.iter().filter_map(|plan| plan.upload.as_ref());
         space::check(uploads.map(|upload| &upload.placement))?;
+        if self.options.dry_run {
+            let report = DeployReport {
+                dry_run: true,
+                nodes,
+                copies: Vec::new(),
+            };
+            (self.report)(OperationStage::Deployed(request, &report));
+            return Ok(());
+        }
         if !self.options.may_change_kernel {
             refuse_new_pi_kernel(&plans)?;
         }

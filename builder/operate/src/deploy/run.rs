@@ -4,7 +4,9 @@ use super::boot_chain::SignerChange;
 use super::gateway::warn_about_first_users;
 use super::plan::DeployPlanner;
 use super::rollout::{DeployRollout, RolloutRecorder, refuse_new_pi_kernel};
-use super::{DeployGoal, DeployOptions, DeployScope, NodePlan, check_versions, doubts, space};
+use super::{
+    DeployGoal, DeployOptions, DeployScope, NodePlan, check_versions, doubts, etcd_location, space,
+};
 use crate::cluster_access::ClusterAccess;
 use crate::node::{FIRST_BOOT_TIMEOUT, NodeError, query_each};
 use crate::rollout::{RolloutOutcome, RolloutProgress};
@@ -294,7 +296,12 @@ pub(super) fn describe_plans(
                 node.gets_older_lock = doubt.is_some();
                 first = first.or(doubt);
             }
-            first.into_iter().collect()
+            let removed_disks = planned.iter().filter_map(|plan| {
+                let mut nodes = request.project.recipe.nodes.iter();
+                let node = nodes.find(|node| node.name.as_str() == plan.name())?;
+                etcd_location::describe_removed_disk(node, &plan.state)
+            });
+            first.into_iter().chain(removed_disks).collect()
         }
     };
     (nodes, doubts)

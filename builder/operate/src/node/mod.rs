@@ -41,9 +41,10 @@ pub use parallel::query_health;
 pub use problem::{NodeProblem, ProblemKind};
 pub(crate) use protection::node_layer_dir;
 pub use protection::{DbUpdate, Protection};
+pub(crate) use protocol::LOCATION_PROTOCOL;
 pub use protocol::{AgentErrorKind, PROTOCOL_VERSION, STATES_PROTOCOL};
 pub use snapshots::{LastSnapshot, NodeSnapshots};
-pub use space::{EtcdDisk, NodeSpace, Quota, QuotaLimit};
+pub use space::{EtcdDisk, NodeSpace, Quota, QuotaLimit, RamDisk};
 pub use state::{BootState, NodeState, StateError, StoredFile};
 
 use crate::addresses::ClusterAddresses;

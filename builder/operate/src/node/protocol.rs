@@ -2,9 +2,11 @@
 
 /// The protocol version of the current agent. Agents that do not report a version are treated as
 /// version 0. A release that fixes nodes' scripts increases it, so that `status` asks for a deploy.
-pub const PROTOCOL_VERSION: u32 = 7;
+pub const PROTOCOL_VERSION: u32 = 8;
 /// The first version in which the agent reports the states of generations, and who holds the node.
 pub const STATES_PROTOCOL: u32 = 6;
+/// The first version whose node brings etcd's data along when its directories change.
+pub(crate) const LOCATION_PROTOCOL: u32 = 8;
 
 /// Exit statuses since version 1: `EX_USAGE` and `EX_TEMPFAIL` of sysexits.h.
 const EXIT_UNKNOWN_ACTION: i32 = 64;

@@ -1,13 +1,25 @@
 //! A node's disk space, and the limits that `overlays/etcd/limits` has chosen for etcd.
 
-/// Empty for an older node. Only `inodes` is set if the node is not a member.
+/// Empty for an older node. Only `inodes` and `ram_disks` are set if the node is not a member.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NodeSpace {
     /// Total and free inodes of /var.
     pub inodes: (u64, u64),
     pub quota: Option<Quota>,
-    /// The file systems that etcd uses.
+    /// The quota that etcd would get if it started without data.
+    pub empty_quota: Option<u64>,
+    /// The file systems that etcd uses, that of its data directory first.
     pub disks: Vec<EtcdDisk>,
+    pub ram_disks: Vec<RamDisk>,
+}
+
+/// A file system in RAM. Sizes are in bytes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RamDisk {
+    pub path: String,
+    pub size: u64,
+    /// 0 if no inode is free.
+    pub free: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,6 +73,28 @@ impl NodeSpace {
                 needed_size: needed_size.parse().ok()?,
                 needed_free: needed_free.parse().ok()?,
             }),
+            ["etcd-empty-quota", bytes] => self.empty_quota = Some(bytes.parse().ok()?),
+            ["ram-disk", path, ref figures @ ..] => {
+                let figures: Vec<u64> = figures.iter().map_while(|it| it.parse().ok()).collect();
+                let [blocks, free, block_size, inodes, free_inodes, ..] = figures[..] else {
+                    return None;
+                };
+                let free = if inodes > 0 && free_inodes == 0 {
+                    0
+                } else {
+                    free
+                };
+                let [size, free] = [blocks, free].map(|it| it.saturating_mul(block_size));
+                // /tmp is usually a directory of the root.
+                if self
+                    .ram_disks
+                    .iter()
+                    .all(|it| (it.size, it.free) != (size, free))
+                {
+                    let path = path.to_owned();
+                    self.ram_disks.push(RamDisk { path, size, free });
+                }
+            }
             _ => {}
         }
         Some(())

@@ -241,7 +241,10 @@ impl NodeState {
                 ["state", _, _] => {
                     state.state = (number(1).unwrap_or(0), number(2).unwrap_or(0));
                 }
-                ["inodes" | "etcd-quota" | "etcd-disk", ..] => {
+                [
+                    "inodes" | "etcd-quota" | "etcd-empty-quota" | "etcd-disk" | "ram-disk",
+                    ..,
+                ] => {
                     state.space.parse_line(&words).ok_or_else(wrong)?;
                 }
                 ["failed", unit] => {

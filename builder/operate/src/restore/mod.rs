@@ -14,6 +14,7 @@ pub use stale_keys::DroppedKeys;
 use crate::backup;
 use crate::cluster_access::ClusterAccess;
 use crate::defrag::clear_restored_alarms;
+use crate::diagnosis::{Checks, diagnose};
 use crate::interrupted_restore::InterruptedRestore;
 use crate::leadership::retry_until_settled;
 use crate::node::{DataTag, FIRST_BOOT_TIMEOUT, NodeError, RemoteNode, RestoreSpec};
@@ -62,7 +63,8 @@ pub fn run(
     let (mut snapshot, survivor) = match source {
         RestoreSource::Snapshot(snapshot) => (snapshot, None),
         RestoreSource::Survivor(open) => {
-            let saved = survivor::save(request, &cluster.client, before.clone(), report)?;
+            let diagnosis = diagnose(&cluster.client, &cluster.addresses.members, Checks::Data);
+            let saved = survivor::save(request, &cluster.client, diagnosis, report)?;
             (open(&saved.file)?, saved.survivor)
         }
     };
@@ -198,18 +200,23 @@ fn wait_for_cluster(
     let all = request.project.recipe.members().count();
     // Only the outer error is retried.
     retry_until_settled(|| {
-        let survey = Survey::take(&cluster.client, &cluster.addresses.members);
-        if let Some(name) = find_unrestored_member(before, &survey) {
+        let diagnosis = diagnose(&cluster.client, &cluster.addresses.members, Checks::All);
+        let survey = &diagnosis.survey;
+        if let Some(name) = find_unrestored_member(before, survey) {
             let text = format!("{name} has started without the restored data");
             return Ok(Err(Failure::Cluster.error(text).hint(format!(
                 "check its disk, then run `imgbuild restore NAME {}`",
                 file.display()
             ))));
         }
-        if survey.voters().filter(|voter| voter.is_serving()).count() == all {
-            return Ok(Ok(()));
-        }
-        let text = "the members have started with the restored data, but not all are healthy yet";
+        let why = match diagnosis.list_faults().first() {
+            Some(fault) => fault.to_string(),
+            None if survey.voters().filter(|it| it.is_serving()).count() == all => {
+                return Ok(Ok(()));
+            }
+            None => "not all are healthy yet".to_owned(),
+        };
+        let text = format!("the members have started with the restored data, but {why}");
         Err(Failure::Cluster
             .error(text)
             .hint("run `imgbuild status NAME` for details"))
@@ -224,6 +231,7 @@ fn find_unrestored_member<'a>(before: &Survey, now: &'a Survey) -> Option<&'a st
     now.responding()
         .find(|(_, status)| status.revision < MORE_REVISIONS || is_former(status.cluster()))
         .map(|(member, _)| member.name.as_str())
+        .or_else(|| now.strangers.first().map(String::as_str))
 }
 
 /// Builds the command that restores the snapshot in a node's data directory. No argument contains a

@@ -2,6 +2,7 @@
 
 use crate::api::EtcdClient;
 use crate::backup;
+use crate::diagnosis::Diagnosis;
 use crate::interrupted_restore::{InterruptedRestore, RestoreRecord, Survivor};
 use crate::stage::StageCallback;
 use crate::survey::Survey;
@@ -13,13 +14,13 @@ use imgbuild_engine::project::request::BuildRequest;
 pub(super) fn save(
     request: &BuildRequest,
     client: &EtcdClient,
-    mut survey: Survey,
+    mut diagnosis: Diagnosis,
     report: StageCallback<'_>,
 ) -> Result<RestoreRecord, AnyError> {
-    let events = &request.events;
+    let (events, survey) = (&request.events, &diagnosis.survey);
     let interrupted = InterruptedRestore::of(&request.out);
     let survivor = match interrupted.read()? {
-        None => newest_member(&survey),
+        None => newest_member(&diagnosis),
         Some(record)
             if survey.responding().count() == 0 && interrupted.recent_snapshot().is_some() =>
         {
@@ -33,7 +34,7 @@ pub(super) fn save(
         Some(RestoreRecord {
             survivor: Some(survivor),
             ..
-        }) if is_intact(&survey, &survivor) => Some(survivor),
+        }) if is_intact(survey, &survivor) => Some(survivor),
         // While the survivor is stopped, members with blank disks form an empty cluster.
         Some(record) => {
             let text = "an earlier restore was interrupted, so the members may not have the cluster's data";
@@ -46,25 +47,29 @@ pub(super) fn save(
         }
     };
     if let Some(survivor) = &survivor {
-        survey.members.retain(|member| member.name == survivor.name);
+        let members = &mut diagnosis.survey.members;
+        members.retain(|member| member.name == survivor.name);
     }
-    let (file, member) = backup::save(request, client, &survey, "survivor", report)?;
+    let (file, member) = backup::save(request, client, &diagnosis, "survivor", report)?;
     events.note(format!("using the data of {member}, the surviving member"));
     Ok(RestoreRecord { file, survivor })
 }
 
 /// Picks the member with the newest data, preferably a healthy one.
-fn newest_member(survey: &Survey) -> Option<Survivor> {
-    let (member, status) = survey.responding().max_by_key(|(member, status)| {
-        let is_sound = !survey.is_corrupt(member);
-        (
-            is_sound,
-            !status.is_learner,
-            status.revision,
-            member.is_serving(),
-            status.index,
-        )
-    })?;
+fn newest_member(diagnosis: &Diagnosis) -> Option<Survivor> {
+    let (member, status) = diagnosis
+        .survey
+        .responding()
+        .max_by_key(|(member, status)| {
+            let is_sound = !diagnosis.is_contradicted(member);
+            (
+                is_sound,
+                !status.is_learner,
+                status.revision,
+                member.is_serving(),
+                status.index,
+            )
+        })?;
     Some(Survivor {
         name: member.name.clone(),
         revision: status.revision,

@@ -11,7 +11,9 @@ pub(crate) use change::{ChangeImpact, NodeChange, RolloutContext};
 pub use change::{ClientOrder, RolloutOptions};
 pub(crate) use progress::{RolloutOutcome, RolloutProgress};
 pub use wait::SETTLE_TIME;
+pub(crate) use wait::await_health;
 
+use crate::diagnosis::Checks;
 use crate::leadership::move_leader;
 use crate::maintenance_lock::{MaintenanceLock, MaintenanceLockError};
 use crate::node::{NodeError, NodeProblem, ProblemKind, RemoteNode, query_each};
@@ -197,7 +199,7 @@ impl<'a> Rollout<'a> {
         node: &RemoteNode<'_>,
         impact: ChangeImpact,
     ) -> Result<Vec<NodeProblem>, AnyError> {
-        spare::check_etcd(self.cx, node.name, impact)?;
+        spare::check_etcd(self.cx, node.name, impact, Checks::All)?;
         let what = format!("checking {}", node.name);
         let problems = with_progress(&what, self.cx.events, || {
             wait::current_problems(self.cx, node)
@@ -227,6 +229,7 @@ impl<'a> Rollout<'a> {
             baseline: Baseline {
                 boot_id: node.boot_state()?.id,
                 problems: stored.unwrap_or_else(|| before.to_vec()),
+                revision: status.as_ref().map_or(0, |status| status.revision),
                 storage: status.and_then(|status| wait::find_readable_storage(&status, impact)),
             },
             current,
@@ -256,7 +259,7 @@ impl<'a> Rollout<'a> {
         let check_again = || {
             let held = self.lock.as_ref().map_or(Ok(()), MaintenanceLock::check);
             held.map_err(|error| lock_error(&error))?;
-            spare::check_etcd(cx, name, impact)?;
+            spare::check_etcd(cx, name, impact, Checks::Writes)?;
             spare::check_peers(cx, name, impact, problems)
         };
         check_again()?;

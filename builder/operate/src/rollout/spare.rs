@@ -2,9 +2,10 @@
 
 use super::change::{ChangeImpact, RolloutContext, RolloutOptions};
 use crate::api::AlarmKind;
+use crate::diagnosis::{Checks, ClusterFault, Diagnosis, diagnose};
 use crate::node::{NodeProblem, ProblemKind, RemoteNode, query_each};
 use crate::patience::{PollResult, wait_for};
-use crate::survey::{Survey, SurveyedMember};
+use crate::survey::SurveyedMember;
 use imgbuild_base::{AnyError, Failure};
 use std::time::Duration;
 
@@ -17,6 +18,7 @@ pub(super) fn check_etcd(
     cx: RolloutContext<'_>,
     node: &str,
     impact: ChangeImpact,
+    checks: Checks,
 ) -> Result<(), AnyError> {
     // Any trial may end in a reboot.
     let may_stop = impact.stops_etcd || impact.is_trial && !impact.is_resumed;
@@ -24,7 +26,8 @@ pub(super) fn check_etcd(
         return Ok(());
     }
     let is_needed = wait_for("waiting for etcd", UNHEALTHY_GRACE, cx.events, || {
-        let survey = Survey::take(cx.client, &cx.addresses.members);
+        let diagnosis = diagnose(cx.client, &cx.addresses.members, checks);
+        let survey = &diagnosis.survey;
         // Restarting a member that is already down does no harm, and may repair it.
         if survey
             .find_by_name(node)
@@ -32,7 +35,7 @@ pub(super) fn check_etcd(
         {
             return PollResult::Done(false);
         }
-        find_etcd_blocker(&survey, cx.options).map_or(
+        find_etcd_blocker(&diagnosis, node, cx.options).map_or(
             PollResult::Done(survey.failure_tolerance() == Some(0)),
             PollResult::NotYet,
         )
@@ -160,8 +163,24 @@ fn peers_to_check<'a>(cx: RolloutContext<'a>, node: &str) -> Result<Vec<RemoteNo
     Ok(peers)
 }
 
-/// Returns the reason why no member may be stopped now, if any.
-fn find_etcd_blocker(survey: &Survey, options: &RolloutOptions) -> Option<String> {
+/// Returns the reason why the member `node` may not be stopped now, if any.
+fn find_etcd_blocker(
+    diagnosis: &Diagnosis,
+    node: &str,
+    options: &RolloutOptions,
+) -> Option<String> {
+    let survey = &diagnosis.survey;
+    // If this member accepts no writes either, the change may be the repair.
+    let is_shared = |fault: &ClusterFault<'_>| {
+        matches!(fault, ClusterFault::FailedWrite { .. })
+            && diagnosis.failed_writes.contains_key(node)
+    };
+    let is_excused = |fault: &ClusterFault<'_>| {
+        is_shared(fault) || fault.is_limited_to(|name| options.is_ignored(name))
+    };
+    if let Some(fault) = diagnosis.list_faults().iter().find(|it| !is_excused(it)) {
+        return Some(fault.to_string());
+    }
     // Ignore NOSPACE: a full database accepts no writes anyway, and the deploy may be raising its
     // quota.
     let is_corrupt = |kind| kind == AlarmKind::Corrupt;

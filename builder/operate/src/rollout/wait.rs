@@ -5,6 +5,7 @@ use super::history::ProblemHistory;
 use super::spare::UNHEALTHY_GRACE;
 use crate::api::EndpointStatus;
 use crate::node::{LogQuery, LogSource, NodeError, NodeProblem, ProblemKind, RemoteNode};
+use crate::patience::{PollResult, wait_for};
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_recipe::values::EtcdVersion;
 use std::ops::ControlFlow;
@@ -25,6 +26,8 @@ const REBOOT_MARGIN: Duration = Duration::from_secs(300);
 pub(super) struct Baseline {
     pub(super) boot_id: String,
     pub(super) problems: Vec<NodeProblem>,
+    /// Its member's revision, or 0.
+    pub(super) revision: u64,
     /// The newest storage schema that the previous generation's etcd is known to read.
     pub(super) storage: Option<EtcdVersion>,
 }
@@ -107,7 +110,7 @@ pub(super) fn current_problems(
 ) -> Result<Vec<NodeProblem>, NodeError> {
     let mut problems = node.problems()?;
     if let Some(member) = cx.member_address(node.name)
-        && let Err(error) = cx.client.check_serving(&member.endpoint)
+        && let Err(error) = cx.client.check_writing(&member.endpoint)
     {
         problems.push(NodeProblem::new(ProblemKind::Member, error.reason()));
     }
@@ -152,6 +155,9 @@ pub(super) fn until_healthy(
             continue;
         };
         new.retain(|problem| !baseline.tolerates(problem, impact));
+        if new.is_empty() && impact.is_trial {
+            new.extend(find_lost_data(cx, node.name, baseline));
+        }
         if new.is_empty() && now.generation == generation {
             if is_second_answer || !affects_services(cx, node.name, impact) {
                 return WaitOutcome::Healthy;
@@ -176,6 +182,45 @@ pub(super) fn until_healthy(
         }
     }
     WaitOutcome::Unhealthy(history.into_latest())
+}
+
+/// A single member that has started on an empty directory passes all other checks.
+fn find_lost_data(cx: RolloutContext<'_>, node: &str, baseline: &Baseline) -> Option<NodeProblem> {
+    let (before, now) = (baseline.revision, cx.member_status(node)?.revision);
+    let why = format!("it has lost its data: its revision was {before}, and is {now}");
+    (now < before).then(|| NodeProblem::new(ProblemKind::Member, why))
+}
+
+/// Waits until a node that is not being changed is healthy twice. The units in `failing` are excused.
+///
+/// # Errors
+/// The problems that it still has after the rollout's patience.
+pub(crate) fn await_health(
+    cx: RolloutContext<'_>,
+    node: &RemoteNode<'_>,
+    failing: &[NodeProblem],
+) -> Result<(), Vec<NodeProblem>> {
+    let find_problems = || {
+        let mut problems = current_problems(cx, node)
+            .unwrap_or_else(|error| vec![NodeProblem::new(ProblemKind::Unchecked, error.reason())]);
+        problems.retain(|it| {
+            it.kind != ProblemKind::Unfinished && !(it.kind.is_unit() && it.is_among(failing))
+        });
+        problems
+    };
+    let what = format!("waiting until {} is healthy", node.name);
+    wait_for(&what, cx.options.patience, cx.events, || {
+        let mut problems = find_problems();
+        if problems.is_empty() {
+            std::thread::sleep(SETTLE_TIME);
+            problems = find_problems();
+        }
+        if problems.is_empty() {
+            PollResult::Done(())
+        } else {
+            PollResult::NotYet(problems)
+        }
+    })
 }
 
 /// Explains a rollback that happened before the node had reported a problem.
@@ -258,6 +303,7 @@ mod tests {
         let baseline = Baseline {
             boot_id: String::new(),
             problems: vec![problem.clone()],
+            revision: 0,
             storage: None,
         };
         let mut impact = ChangeImpact::default();

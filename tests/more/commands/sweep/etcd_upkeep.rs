@@ -31,6 +31,10 @@ fn taking_a_snapshot() {
     node.sh(&format!("{} && {}", snapshot(2031), snapshot(2032)));
     Scenario::new(&node, "etcd/snapshot", &snapshot(2033))
         .remote("/bucket")
+        .may_fail(
+            "etcdctl endpoint hashkv",
+            "a snapshot matters most when members are down",
+        )
         .backups("cat /var/saved/*.db | wc -l; cat /bucket/* | wc -l")
         // A second run adds a snapshot, so the older one may differ.
         .result(r#"for dir in /var/saved /bucket; do set -- $dir/*; echo $dir $#; cat "$2"; done"#)

@@ -45,7 +45,8 @@ pub(crate) struct StatusArgs {
     #[command(flatten)]
     pub(crate) cluster: ClusterArgs,
 
-    /// Keep running and show changes until Ctrl-C. The nodes' checks run once a minute.
+    /// Keep running and show changes until Ctrl-C. The nodes' checks run once a minute, and the
+    /// members' data is compared every 15 minutes.
     #[arg(long)]
     pub(crate) watch: bool,
 }
@@ -190,7 +191,7 @@ pub(crate) struct DeployArgs {
 
     /// Give the nodes the recipe's new addresses or names, and keep their data. Writes may fail
     /// meanwhile.
-    #[arg(long = "move", conflicts_with_all = ["node", "dry_run", "rollback", "keep_ids"])]
+    #[arg(long = "move", conflicts_with_all = ["node", "rollback", "keep_ids"])]
     pub(crate) moves: bool,
 
     /// A node's former address or name, if no build has recorded it; can be repeated.
@@ -354,7 +355,7 @@ impl RenewArgs {
 /// Actions of `member`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum MemberVerb {
-    /// Add a node that is in the recipe and running.
+    /// Add nodes that are in the recipe and running.
     Add,
     /// Replace a lost member: the node, running from a new disk, joins as a new member.
     Replace,
@@ -372,9 +373,9 @@ pub(crate) struct MemberArgs {
     #[arg(value_enum)]
     pub(crate) change: MemberVerb,
 
-    /// The node.
-    #[arg(add = complete::nodes())]
-    pub(crate) node: String,
+    /// The node. `add` takes several, and adds them one at a time.
+    #[arg(required = true, add = complete::nodes())]
+    pub(crate) node: Vec<String>,
 
     /// Replace the member even if it is healthy.
     #[arg(long, short)]

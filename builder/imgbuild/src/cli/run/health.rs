@@ -1,13 +1,19 @@
-//! Asks the nodes' agents whether the cluster is healthy, as `deploy` does.
+//! Asks the nodes' agents and the members whether the cluster is healthy, as `deploy` and `status` do.
 
 use super::states;
 use crate::failure::Result;
 use crate::interrupt;
+use imgbuild_engine::built::BuildOutput;
 use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_lab::{AgentQuery, BootPhase, Lab, NodeStatus};
+use imgbuild_operate::advice::{Urgency, check_file_systems};
+use imgbuild_operate::api::{Credentials, EtcdClient};
 use imgbuild_operate::cluster_access::ClusterAccess;
 use imgbuild_operate::data_loss;
-use imgbuild_operate::node::{DataInRam, NodeError, NodeProblem, ProblemKind, RemoteNode};
+use imgbuild_operate::diagnosis::{Checks, diagnose};
+use imgbuild_operate::node::{
+    DataInRam, NodeError, NodeProblem, NodeState, ProblemKind, RemoteNode,
+};
 use imgbuild_operate::rollout::SETTLE_TIME;
 use imgbuild_recipe::resolved::Node;
 use std::time::{Duration, Instant};
@@ -38,6 +44,8 @@ pub(super) struct HealthMonitor<'a> {
     request: &'a BuildRequest,
     /// Only if a node is reached over ssh.
     access: Option<ClusterAccess>,
+    /// `None` without members.
+    client: Option<EtcdClient>,
     verdict: HealthVerdict,
     next_query: Instant,
     /// The latest answers, with their nodes' names.
@@ -45,7 +53,7 @@ pub(super) struct HealthMonitor<'a> {
 }
 
 impl<'a> HealthMonitor<'a> {
-    pub(super) fn new(request: &'a BuildRequest, lab: &Lab) -> Result<Self> {
+    pub(super) fn new(request: &'a BuildRequest, built: &BuildOutput, lab: &Lab) -> Result<Self> {
         let mut boards = request.nodes();
         boards.retain(|node| !lab.can_query_agent(node.name.as_str()));
         for node in &boards {
@@ -57,8 +65,14 @@ impl<'a> HealthMonitor<'a> {
             }
         }
         let needs_ssh = boards.iter().any(|node| node.access.deploy);
+        let client = if request.project.recipe.members().next().is_some() {
+            Some(EtcdClient::new(&Credentials::read(&built.admin)?)?)
+        } else {
+            None
+        };
         Ok(Self {
             request,
+            client,
             access: needs_ssh
                 .then(|| ClusterAccess::open(request))
                 .transpose()?,
@@ -77,6 +91,9 @@ impl<'a> HealthMonitor<'a> {
             for (node, status) in self.pair_nodes(status) {
                 let found = self.find_problems(lab, node, status).into_iter();
                 problems.extend(found.map(|problem| (node.name.as_str(), problem)));
+            }
+            if problems.is_empty() && self.verdict != HealthVerdict::Unhealthy {
+                problems = self.find_faults(lab, status);
             }
             // The interrupt has cut the answers short, and the earlier ones say more.
             if interrupt::is_pending() {
@@ -161,6 +178,39 @@ impl<'a> HealthMonitor<'a> {
         });
         problems.retain(|problem| problem.kind != ProblemKind::Unfinished);
         problems
+    }
+
+    /// Returns the faults of the cluster as a whole, and the file systems that are full.
+    fn find_faults(&self, lab: &mut Lab, status: &[NodeStatus]) -> Vec<(&'a str, NodeProblem)> {
+        let mut found = Vec::new();
+        if let Some(client) = &self.client {
+            let diagnosis = diagnose(
+                client,
+                &states::local_addresses(status).members,
+                Checks::All,
+            );
+            let faults = diagnosis.list_faults().into_iter();
+            found.extend(faults.map(|fault| ("etcd", fault.to_string())));
+        }
+        for (node, _) in self.pair_nodes(status) {
+            let state = match self.find_route(lab, node) {
+                AgentRoute::Port => query_over_port(lab, node, "health", "")
+                    .and_then(|text| NodeState::parse(&text).map_err(|error| error.to_string())),
+                AgentRoute::Ssh(remote) => remote.health().map_err(|error| error.reason()),
+                AgentRoute::None => continue,
+            };
+            let name = node.name.as_str();
+            match state {
+                Ok(state) => {
+                    let advice = check_file_systems(name, &state, false).into_iter();
+                    let urgent = advice.filter(|it| it.urgency == Urgency::Now);
+                    found.extend(urgent.map(|it| (name, it.finding)));
+                }
+                Err(why) => found.push((name, format!("cannot query its health: {why}"))),
+            }
+        }
+        let to_problem = |(name, text)| (name, NodeProblem::new(ProblemKind::System, text));
+        found.into_iter().map(to_problem).collect()
     }
 
     fn note_new_problems(&self, problems: &[(&str, NodeProblem)]) {

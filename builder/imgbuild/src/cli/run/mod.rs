@@ -76,7 +76,7 @@ fn run_cluster(
     if args.until != Some(Until::Healthy) {
         return cluster.serve_until_quit().map(|()| 0);
     }
-    let mut health = HealthMonitor::new(request, &cluster.lab)?;
+    let mut health = HealthMonitor::new(request, built, &cluster.lab)?;
     cluster.wait_until_healthy(&mut health, Duration::from_secs(args.timeout))?;
     let code = match args.test.split_first() {
         Some((program, arguments)) => {

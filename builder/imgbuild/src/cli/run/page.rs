@@ -12,8 +12,9 @@ use imgbuild_engine::built::BuildOutput;
 use imgbuild_engine::project::epoch;
 use imgbuild_lab::{Lab, NodeStatus};
 use imgbuild_operate::access::Credentials;
-use imgbuild_operate::advice::ExpectedCluster;
+use imgbuild_operate::advice::{ExpectedCluster, advice};
 use imgbuild_operate::api::EtcdClient;
+use imgbuild_operate::diagnosis::Diagnosis;
 use imgbuild_operate::survey::Survey;
 use serde::Serialize;
 use serde_json::Value;
@@ -188,15 +189,18 @@ fn watch_members(built: &BuildOutput, status: &[NodeStatus], board: &Arc<Dashboa
             let Some(board) = board.upgrade() else { return };
             // Poll only while a client is connected. The page's own threads hold three references.
             if Arc::strong_count(&board) > 3 {
-                let survey = Survey::take(&client, &addresses.members);
+                let diagnosis = Diagnosis::from(Survey::take(&client, &addresses.members));
                 let expected = ExpectedCluster {
                     nodes: &BTreeMap::new(),
                     recipe: &name,
                     upkeep: &upkeep,
                     administrator_until: None,
                     now: epoch::system_time(),
+                    foreign_subnet: None,
+                    is_moving: false,
                 };
-                let seen = status::check_status(&survey, &[], expected);
+                let advice = advice(&diagnosis, expected);
+                let seen = status::status_message(&diagnosis.survey, &[], expected.nodes, advice);
                 let seen = serde_json::to_value(seen).unwrap_or_default();
                 board.update(|state| state.cluster = seen);
             }

@@ -1,0 +1,202 @@
+//! Compares the members' data by their hashes.
+//!
+//! etcd's `HashKV` has three traps (`server/storage/mvcc/hash.go`):
+//!
+//! - Hashes are comparable only for the same revision and the same last compaction.
+//! - For the revision of a compaction, it returns the hash of that time, or refuses. An idle cluster is
+//!   always at such a revision, so it is asked for its latest instead.
+//! - While a compaction runs and no key exists, the hash depends on how far it has got.
+
+use crate::api::{ApiError, Endpoint, EtcdClient, KeyHash};
+use crate::node::query_each;
+use crate::survey::Survey;
+use std::time::Duration;
+
+/// Each write or compaction at the wrong moment costs one attempt.
+const MAX_ATTEMPTS: usize = 12;
+/// Each may take a whole timeout.
+const MAX_ERRORS: usize = 2;
+/// How often in a row a difference must be seen.
+const CONFIRMATIONS: usize = 3;
+const PAUSE: Duration = Duration::from_millis(300);
+/// A member applies no writes while it hashes, so members with more bytes than this take turns.
+const MAX_PARALLEL_SIZE: u64 = 16 << 20;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum DataVerdict {
+    /// It was not asked for, or fewer than two members respond.
+    #[default]
+    NotCompared,
+    Same,
+    /// A majority contradicts these members.
+    Odd(Vec<String>),
+    /// These members do not all agree, and there is no majority.
+    Undecided(Vec<String>),
+    /// No comparison was possible, for this reason.
+    Failed(String),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Fingerprint {
+    Hash(KeyHash),
+    /// The member has applied the whole log, but has only reached this revision.
+    Behind(u64),
+}
+
+struct ComparedMember<'a> {
+    name: &'a str,
+    endpoint: &'a Endpoint,
+    size: u64,
+}
+
+struct Comparison<'a> {
+    client: &'a EtcdClient,
+    members: Vec<ComparedMember<'a>>,
+    has_quorum: bool,
+    /// The highest revision that any member has reported so far.
+    revision: u64,
+}
+
+pub(super) fn compare(client: &EtcdClient, survey: &Survey, has_quorum: bool) -> DataVerdict {
+    let mut comparison = Comparison::new(client, survey, has_quorum);
+    if comparison.members.len() < 2 {
+        return DataVerdict::NotCompared;
+    }
+    let names: Vec<&str> = comparison.members.iter().map(|it| it.name).collect();
+    let (mut errors, mut sightings, mut last) = (0, 0, None);
+    for _ in 0..MAX_ATTEMPTS {
+        match comparison.take_fingerprints() {
+            Ok(Some(prints)) => {
+                let verdict = judge_fingerprints(&names, &prints);
+                let revision = comparison.revision;
+                // Hashes that change without a write come from a running compaction.
+                let is_repeated = last.is_some_and(|(old_verdict, old_revision, old_prints)| {
+                    old_verdict == verdict && (old_revision != revision || old_prints == prints)
+                });
+                sightings = if is_repeated { sightings + 1 } else { 1 };
+                if verdict == DataVerdict::Same || sightings == CONFIRMATIONS {
+                    return verdict;
+                }
+                last = Some((verdict, revision, prints));
+            }
+            Err(error) if !error.is_compacted() => {
+                errors += 1;
+                if errors == MAX_ERRORS {
+                    return DataVerdict::Failed(error.to_string());
+                }
+            }
+            Ok(None) | Err(_) => {}
+        }
+        std::thread::sleep(PAUSE);
+    }
+    DataVerdict::Failed("they had no revision and compaction in common".to_owned())
+}
+
+impl<'a> Comparison<'a> {
+    fn new(client: &'a EtcdClient, survey: &'a Survey, has_quorum: bool) -> Self {
+        // A learner refuses to hash, and a member that is cut off from the quorum cannot catch up.
+        let chosen: Vec<_> = survey
+            .responding()
+            .filter(|(member, status)| !status.is_learner && (member.is_serving() || !has_quorum))
+            .collect();
+        let members = chosen.iter().filter_map(|(member, status)| {
+            Some(ComparedMember {
+                name: &member.name,
+                endpoint: member.endpoint.as_ref()?,
+                size: status.size,
+            })
+        });
+        Self {
+            client,
+            members: members.collect(),
+            has_quorum,
+            revision: chosen.iter().map(|(_, it)| it.revision).max().unwrap_or(0),
+        }
+    }
+
+    /// Returns `None` if a write or a compaction has come in between.
+    fn take_fingerprints(&mut self) -> Result<Option<Vec<Fingerprint>>, ApiError> {
+        let revisions = query_each(&self.members, |member| self.read_revision(member.endpoint));
+        let revisions = revisions.into_iter().collect::<Result<Vec<u64>, _>>()?;
+        let known = self.revision;
+        self.revision = revisions.iter().copied().fold(known, u64::max);
+        // Without a quorum, members may lag behind each other.
+        let is_behind = |revision: u64| self.has_quorum && revision < known;
+        let current = revisions.iter().copied().filter(|it| !is_behind(*it));
+        let is_idle = current.clone().all(|revision| revision == known);
+        let common = current.min().filter(|_| !is_idle);
+
+        let take = |&(member, revision): &(&ComparedMember<'_>, u64)| {
+            if is_behind(revision) {
+                return Ok(Fingerprint::Behind(revision));
+            }
+            let hash = self.client.hash_keys(member.endpoint, common, member.size);
+            hash.map(Fingerprint::Hash)
+        };
+        let members: Vec<_> = self.members.iter().zip(revisions.iter().copied()).collect();
+        let prints: Result<Vec<_>, _> =
+            if members.iter().all(|(it, _)| it.size <= MAX_PARALLEL_SIZE) {
+                query_each(&members, take).into_iter().collect()
+            } else {
+                members.iter().map(take).collect()
+            };
+        Ok(Some(prints?).filter(|prints| are_comparable(prints)))
+    }
+
+    fn read_revision(&self, at: &Endpoint) -> Result<u64, ApiError> {
+        if self.has_quorum {
+            self.client.catch_up(at)
+        } else {
+            Ok(self.client.status(at)?.0.revision)
+        }
+    }
+}
+
+fn are_comparable(prints: &[Fingerprint]) -> bool {
+    let mut ranges = prints.iter().filter_map(|print| match print {
+        Fingerprint::Hash(hash) => Some(hash.range),
+        Fingerprint::Behind(_) => None,
+    });
+    let first = ranges.next();
+    ranges.all(|range| Some(range) == first)
+}
+
+fn judge_fingerprints(names: &[&str], prints: &[Fingerprint]) -> DataVerdict {
+    let count = |print: &Fingerprint| prints.iter().filter(|other| *other == print).count();
+    let list_except = |right: Option<&Fingerprint>| {
+        let members = names.iter().zip(prints);
+        let others = members.filter(|(_, print)| Some(*print) != right);
+        others.map(|(name, _)| (*name).to_owned()).collect()
+    };
+    match prints.iter().find(|print| 2 * count(print) > prints.len()) {
+        Some(print) if count(print) == prints.len() => DataVerdict::Same,
+        Some(print @ Fingerprint::Hash(_)) => DataVerdict::Odd(list_except(Some(print))),
+        // Members with blank disks agree with each other, too.
+        Some(Fingerprint::Behind(_)) | None => DataVerdict::Undecided(list_except(None)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_majority_with_all_revisions_decides() {
+        let range = (-1, 9);
+        let [good, bad, worse] = [1, 2, 3].map(|hash| Fingerprint::Hash(KeyHash { hash, range }));
+        let behind = Fingerprint::Behind(1);
+        let judge = |prints: &[Fingerprint]| judge_fingerprints(&["a", "b", "c"], prints);
+        assert_eq!(judge(&[good, good, good]), DataVerdict::Same);
+        for odd in [bad, behind] {
+            let expected = DataVerdict::Odd(vec!["b".to_owned()]);
+            assert_eq!(judge(&[good, odd, good]), expected);
+        }
+        for prints in [
+            &[good, bad][..],
+            &[good, bad, worse],
+            &[behind, good, behind],
+        ] {
+            assert!(matches!(judge(prints), DataVerdict::Undecided(_)));
+        }
+    }
+}

@@ -1,0 +1,187 @@
+//! Everything that `imgbuild status` reports: the [`advice`], and the findings that need the recipe,
+//! its lock or the records in the output directory.
+
+use crate::addresses::MemberAddress;
+use crate::advice::{Advice, ExpectedCluster, Urgency, advice, packages};
+use crate::diagnosis::Diagnosis;
+use crate::interrupted_restore::InterruptedRestore;
+use crate::moved_nodes::{MemberLookup, find_unmoved};
+use crate::renew::describe_next_ca_step;
+use crate::{flaws, protection};
+use imgbuild_base::{Epoch, date};
+use imgbuild_engine::lock::Lock;
+use imgbuild_recipe::Recipe;
+use imgbuild_recipe::resolved::Node;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
+use std::path::Path;
+
+const DAY: u64 = 86_400;
+/// Warn this many days before copies of certificates expire.
+const EXPIRY_WARNING_DAYS: u64 = 30;
+
+/// What this machine knows about a cluster.
+#[derive(Clone, Copy, Debug)]
+pub struct ClusterRecords<'a> {
+    pub recipe: &'a Recipe,
+    /// A machine that is used only for monitoring may not have it.
+    pub lock: Option<&'a Lock>,
+    pub out: &'a Path,
+    pub store: Option<&'a Path>,
+    pub addresses: &'a [MemberAddress],
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct StatusReport {
+    /// Most urgent first.
+    pub advice: Vec<Advice>,
+    /// When the oldest running packages were locked, or else those of the recipe.
+    pub packages_locked: Option<Epoch>,
+    /// When the copies from before the last renewal expire, in seconds since 1970.
+    pub copies_until: Option<u64>,
+}
+
+/// Assesses a cluster from its diagnosis, the nodes' states in `expected`, and the records.
+pub fn assess_cluster(
+    diagnosis: &Diagnosis,
+    records: ClusterRecords<'_>,
+    expected: ExpectedCluster<'_>,
+) -> StatusReport {
+    let ClusterRecords { recipe, lock, .. } = records;
+    let members = MemberLookup {
+        addresses: records.addresses,
+        survey: &diagnosis.survey,
+    };
+    let answers_ssh = |node: &Node| Some(expected.nodes.get(node.name.as_str())?.is_ok());
+    let unmoved = find_unmoved(recipe, records.out, members, answers_ssh);
+    let is_moving = unmoved
+        .as_ref()
+        .is_some_and(|it| it.urgency == Urgency::Now);
+    let locked = lock.map(|lock| lock.epoch);
+    let copies_until = lock.and_then(|lock| find_copies_expiry(recipe, lock, expected.now));
+
+    let name_recipe = |advice: Advice| Advice {
+        remedy: advice.remedy.replace("NAME", expected.recipe),
+        ..advice
+    };
+    let mut all = Vec::from_iter(unmoved.map(name_recipe));
+    all.extend(check_restore(diagnosis, records.out, expected.recipe));
+    all.extend(advice(
+        diagnosis,
+        ExpectedCluster {
+            is_moving,
+            ..expected
+        },
+    ));
+    let mut more = Vec::from_iter(find_unchecked_nodes(recipe, expected));
+    more.extend(check_protection(records, expected));
+    more.extend(packages::check_age(expected, locked));
+    if let Some(lock) = lock {
+        more.extend(copies_until.and_then(|until| check_copies(lock, until, expected.now)));
+        more.extend(check_rotations(lock));
+    }
+    all.extend(more.into_iter().map(name_recipe));
+    all.sort_by_key(|advice| advice.urgency);
+    StatusReport {
+        advice: all,
+        packages_locked: packages::find_oldest(expected).or(locked),
+        copies_until,
+    }
+}
+
+/// Returns the recipe's subnet, unless this machine would reach the nodes from an address in it.
+pub fn find_foreign_subnet(recipe: &Recipe) -> Option<String> {
+    let (subnet, node) = (recipe.subnet?, recipe.nodes.first()?.address);
+    let any: IpAddr = match node {
+        IpAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
+        IpAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
+    };
+    // This only looks up the route, and sends nothing.
+    let source = UdpSocket::bind((any, 0)).and_then(|socket| {
+        socket.connect((node, 1))?;
+        socket.local_addr()
+    });
+    let is_inside = source.is_ok_and(|source| subnet.contains(&source.ip()));
+    (!is_inside).then(|| subnet.to_string())
+}
+
+const fn advise_soon(finding: String, remedy: String) -> Advice {
+    Advice {
+        urgency: Urgency::Soon,
+        finding,
+        remedy,
+    }
+}
+
+fn check_restore(diagnosis: &Diagnosis, out: &Path, recipe: &str) -> Option<Advice> {
+    let file = InterruptedRestore::of(out).recent_snapshot()?;
+    (diagnosis.survey.responding().count() == 0).then(|| Advice {
+        urgency: Urgency::Now,
+        finding: "a restore was interrupted after it had stopped the members".to_owned(),
+        remedy: format!("resume it: `imgbuild restore {recipe} {}`", file.display()),
+    })
+}
+
+fn find_unchecked_nodes(recipe: &Recipe, expected: ExpectedCluster<'_>) -> Option<Advice> {
+    let with_checks = recipe.nodes.iter().filter(|node| !node.checks.is_empty());
+    let mut names: Vec<&str> = with_checks.map(|node| node.name.as_str()).collect();
+    names.retain(|name| !expected.nodes.get(*name).is_some_and(Result::is_ok));
+    let remedy =
+        "they need the cluster's secret, `access.deploy`, and an ssh connection to the node";
+    (!names.is_empty()).then(|| {
+        let finding = format!("the checks of {} were not run", names.join(", "));
+        advise_soon(finding, remedy.to_owned())
+    })
+}
+
+/// Reports nodes that have less protection than the recipe requires, or an old boot loader.
+fn check_protection(records: ClusterRecords<'_>, expected: ExpectedCluster<'_>) -> Vec<Advice> {
+    let mut all = Vec::new();
+    for node in &records.recipe.nodes {
+        let name = node.name.as_str();
+        let Some(Ok(state)) = expected.nodes.get(name) else {
+            continue;
+        };
+        all.extend(protection::advice(records.recipe, node, &state.protection));
+        all.extend(flaws::advice(records.recipe, node, &state.protection));
+        all.extend(protection::compare_loaders(
+            name,
+            &state.protection,
+            |loader| loader.find_digest(records.lock?, state.arch, records.store),
+        ));
+    }
+    all
+}
+
+fn find_copies_expiry(recipe: &Recipe, lock: &Lock, now: Epoch) -> Option<u64> {
+    let clients = recipe.pki.clients.iter().map(|client| client.leaf.days);
+    let days = clients.fold(recipe.pki.leaf.days, u32::min);
+    let until = lock.previous_certificates_start()?.seconds() + u64::from(days) * DAY;
+    (until > now.seconds()).then_some(until)
+}
+
+fn check_copies(lock: &Lock, until: u64, now: Epoch) -> Option<Advice> {
+    let left = (until - now.seconds()) / DAY;
+    let renewed = date(lock.certificates_start());
+    (left < EXPIRY_WARNING_DAYS).then(|| {
+        advise_soon(
+            format!("certificates copied to other machines before {renewed} expire in {left} days"),
+            "copy the files below to machines that still have the old ones".to_owned(),
+        )
+    })
+}
+
+/// Reports the replacements of keys that have not finished.
+fn check_rotations(lock: &Lock) -> impl Iterator<Item = Advice> {
+    let boot_key = lock
+        .keys()
+        .boot
+        .is_some_and(|key| key.unfinished)
+        .then_some((
+            "the Secure Boot signing key is being replaced",
+            "finish the replacement with `imgbuild renew NAME --boot-key`",
+        ));
+    let next_step = describe_next_ca_step(lock.keys().rotation_stage());
+    let ca = next_step.map(|step| ("the CA is being replaced", step));
+    let both = boot_key.into_iter().chain(ca);
+    both.map(|(finding, remedy)| advise_soon(finding.to_owned(), remedy.to_owned()))
+}

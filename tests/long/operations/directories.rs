@@ -1,0 +1,68 @@
+//! Deploys that change etcd's directories, and a root file system that fills up.
+
+use crate::support::fixtures::inputs::{assert_says, replace_in};
+use crate::support::nodes::small_members::SmallMembers;
+use crate::support::{must, must_fail};
+
+const NODE: &str = "etcd-0";
+
+fn move_directories(count: usize) {
+    let member = SmallMembers::start(count);
+    let mut keys = String::new();
+    let mut add_key = |key: &str| {
+        member.sh(NODE, &format!("etcdctl put key/{key} {key}"));
+        keys += &format!("{key}\n");
+        assert_eq!(
+            member.sh(NODE, "etcdctl get --prefix key/ --print-value-only"),
+            keys
+        );
+        member.sh(
+            NODE,
+            "du -a /var/lib/etcd /var/ssd /var/wal 2>&1 | cut -f 2",
+        )
+    };
+    add_key("1");
+    for (key, setting, file, former) in [
+        (
+            "2",
+            "wal_dir = '/var/wal'",
+            "/var/wal/wal/0",
+            "/var/lib/etcd/member/wal",
+        ),
+        (
+            "3",
+            "data_dir = '/var/ssd/etcd'",
+            "/var/ssd/etcd/member/snap/db",
+            "/var/lib/etcd/member/snap",
+        ),
+    ] {
+        replace_in(&member.recipe, "[etcd]\n", &format!("[etcd]\n{setting}\n"));
+        must(&mut member.nodes.imgbuild("deploy --yes"));
+        let files = add_key(key);
+        assert!(files.contains(file) && !files.contains(former), "{files}");
+    }
+    must(&mut member.nodes.imgbuild("deploy --rollback --yes"));
+    assert_says(&add_key("4"), &["/var/lib/etcd/member/snap/db"]);
+}
+
+#[test]
+fn single_member_takes_its_data_to_new_directories_and_back() {
+    move_directories(1);
+}
+
+#[test]
+fn three_members_take_their_data_to_new_directories_and_back() {
+    move_directories(3);
+}
+
+#[test]
+fn full_root_is_reported_although_its_files_are_disposable() {
+    let member = SmallMembers::start(1);
+    let fill = "/usr/bin/mount --options-mode ignore -o remount,size=8M /run/initramfs/changes
+        mkdir -p /root/.cache; ! cat /dev/zero >/root/.cache/large";
+    member.sh(NODE, fill);
+    let error = must_fail(&mut member.nodes.imgbuild("status"), 9);
+    assert_says(&error, &["/ on etcd-0, which is in RAM, is full"]);
+    member.sh(NODE, "rm /root/.cache/large");
+    member.nodes.wait_healthy();
+}
