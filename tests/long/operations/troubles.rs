@@ -41,7 +41,7 @@ fn recovers_from_interruptions_and_a_full_database() {
     let text = quota("64M");
     fs_err::write(&recipe, &text).unwrap();
     must(&mut nodes.imgbuild("deploy"));
-    assert!(nodes.put_large("2000"));
+    assert!(nodes.put_large(&nodes.admin(), "2000"));
     must(&mut nodes.imgbuild("status"));
 
     // Interrupt a deploy, then change the recipe before retrying.

@@ -20,3 +20,28 @@ fn parse_seeds(text: &str) -> Range<u64> {
         None => parse(text)..parse(text) + 1,
     }
 }
+
+#[test]
+fn damaged_value_is_found_and_repaired() {
+    assert_holds(r#"[{"mishap": {"damaged-value": 1}}]"#);
+}
+
+#[test]
+fn damaged_value_is_not_copied_to_the_replacement_of_a_lost_node() {
+    assert_holds(r#"[{"mishap": {"damaged-value": 0}}, {"mishap": {"lost-node": 2}}]"#);
+}
+
+#[test]
+fn replacement_with_a_small_disk_stops_no_writes() {
+    assert_holds(r#"[{"mishap": {"small-disk": 2}}]"#);
+}
+
+#[test]
+fn nodes_that_start_early_can_be_added() {
+    assert_holds(r#"[{"mishap": {"early-start": {"is_first_off": false}}}]"#);
+}
+
+#[test]
+fn new_nodes_that_have_founded_a_second_cluster_can_be_added() {
+    assert_holds(r#"[{"mishap": {"early-start": {"is_first_off": true}}}]"#);
+}

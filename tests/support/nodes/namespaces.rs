@@ -276,11 +276,11 @@ impl Machines {
     }
 
     /// Writes a 1 MB value to a base64-encoded key. Returns whether etcd accepted it.
-    pub fn put_large(&self, key: &str) -> bool {
+    pub fn put_large(&self, admin: &Path, key: &str) -> bool {
         let file = self.dir.path().join("value");
         let body = format!(r#"{{"key":"{key}","value":"{}"}}"#, "x".repeat(1_000_000));
         fs_err::write(&file, body).unwrap();
-        let mut curl = self.curl(0, &self.admin(), "/v3/kv/put");
+        let mut curl = self.curl(0, admin, "/v3/kv/put");
         let output = run(curl.args(["--data", &format!("@{}", file.display())]));
         output.status.success()
     }
@@ -288,7 +288,7 @@ impl Machines {
     /// Writes until etcd's quota is exhausted.
     #[track_caller]
     pub fn fill(&self) {
-        let is_full = (1000..1100).any(|at| !self.put_large(&at.to_string()));
+        let is_full = (1000..1100).any(|at| !self.put_large(&self.admin(), &at.to_string()));
         assert!(is_full, "the quota was never reached");
     }
 

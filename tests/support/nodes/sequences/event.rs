@@ -78,6 +78,25 @@ pub enum Event {
     Publish(u8),
     /// The update window opens on a node.
     Window(usize),
+    /// These are played last, once the nodes agree on a recipe.
+    Mishap(Mishap),
+}
+
+/// An event that no command causes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Mishap {
+    /// A byte of a value changes on the node's disk.
+    DamagedValue(usize),
+    BlankDisk(usize),
+    /// The node gets a blank disk that is too small for the database, and the owner runs `member replace`.
+    SmallDisk(usize),
+    /// The node fails for good.
+    LostNode(usize),
+    /// The first node is a cluster of one, and the others start before they were added.
+    EarlyStart {
+        is_first_off: bool,
+    },
 }
 
 /// Returns a sequence that depends only on the seed.
@@ -94,6 +113,9 @@ pub fn generate(seed: u64) -> Vec<Event> {
     events.push(Event::Run(dice.choose_invocation(first, false)));
     for _ in 0..dice.random.gen_range(1..4) {
         events.push(dice.choose_event(false));
+    }
+    for index in 0..dice.choose(&[0, 0, 0, 1, 2]) {
+        events.push(Event::Mishap(dice.choose_mishap(index == 0)));
     }
     events
 }
@@ -139,6 +161,20 @@ impl Dice {
                 Some(Fault::FailsAUnit),
                 Some(Fault::HangsAtBoot),
             ]),
+        }
+    }
+
+    /// Some mishaps need a working cluster, and so come first.
+    fn choose_mishap(&mut self, is_first: bool) -> Mishap {
+        let node = self.choose(&[0, 1, 2]);
+        match self.random.gen_range(if is_first { 0..7 } else { 0..4 }) {
+            0 | 1 => Mishap::DamagedValue(node),
+            2 => Mishap::BlankDisk(node),
+            3 => Mishap::LostNode(node),
+            4 => Mishap::SmallDisk(node),
+            other => Mishap::EarlyStart {
+                is_first_off: other == 5,
+            },
         }
     }
 

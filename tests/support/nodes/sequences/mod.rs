@@ -5,7 +5,10 @@
 mod client;
 mod event;
 mod fixture;
+mod judge;
+mod mishaps;
 mod observe;
+mod poll;
 mod rules;
 mod world;
 

@@ -3,7 +3,10 @@
 use super::client::{Client, Patience};
 use super::event::{Event, Invocation, Verb, Version};
 use super::fixture::{FIXTURE, search_path};
+use super::judge::Judge;
+use super::mishaps::Owner;
 use super::observe::Observation;
+use super::poll::{POLL_INTERVAL, poll};
 use super::rules::Ledger;
 use crate::support::nodes::namespaces::{Machines, NODES};
 use crate::support::{must, run, scratch};
@@ -12,9 +15,6 @@ use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
 pub(super) const FIRMWARE: [&str; 3] = ["bios", "uefi", "bios"];
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// For a step that takes seconds on an idle machine.
-const TIMEOUT: Duration = Duration::from_secs(600);
 const UPDATE: &str = "/usr/local/lib/imgbuild/update";
 
 /// The rule that was broken.
@@ -54,7 +54,17 @@ impl World {
         for event in events.iter().chain([&Event::SwitchOn, &Event::Wait]) {
             self.apply(event)?;
         }
-        self.converge()
+        self.converge()?;
+        let mishaps = events.iter().filter_map(|event| match event {
+            Event::Mishap(mishap) => Some(*mishap),
+            _ => None,
+        });
+        let mut owner = Owner {
+            nodes: &self.nodes,
+            recipe: &self.recipes[0],
+            log: &mut self.log,
+        };
+        owner.endure(&mishaps.collect::<Vec<_>>())
     }
 
     fn apply(&mut self, event: &Event) -> Outcome {
@@ -91,7 +101,7 @@ impl World {
                 let after = self.settle()?;
                 self.ledger.check_update(*node, &before, &after)?;
             }
-            Event::Window(_) => return Ok(()),
+            Event::Window(_) | Event::Mishap(_) => return Ok(()),
         }
         self.check()
     }
@@ -104,6 +114,7 @@ impl World {
             let status = run(status.env("PATH", search_path()));
             // A node may have finished a step of its own meanwhile.
             if self.settle()? == before {
+                Judge(&self.nodes).check_status(&status)?;
                 return self.ledger.check_cluster(&self.nodes, &before, &status);
             }
         }
@@ -334,15 +345,4 @@ impl Drop for World {
 
 fn has_quorum(seen: &Snapshot) -> bool {
     seen.iter().flatten().filter(|it| it.has_ssh).count() > 1
-}
-
-fn poll<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> Result<T, String> {
-    let deadline = Instant::now() + TIMEOUT;
-    while Instant::now() < deadline {
-        if let Some(value) = attempt() {
-            return Ok(value);
-        }
-        std::thread::sleep(POLL_INTERVAL);
-    }
-    Err(format!("timed out waiting for {what}"))
 }
