@@ -2,15 +2,15 @@
 
 use crate::support::fixtures::inputs::{assert_says, first_nodes, keep_few_modules, recipe_copy};
 use crate::support::fixtures::released_version::Older;
-use crate::support::nodes::containers::{Containers, eventually};
+use crate::support::nodes::containers::eventually;
 use crate::support::nodes::first_year::done;
 use crate::support::program::json_output::message;
 use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
 use crate::support::vm::console::Console;
-use crate::support::{build, imgbuild, must, run, scratch};
+use crate::support::{imgbuild, must, run, scratch};
 use serde_json::{Value, json};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 /// It succeeds at once on a running node, but at boot it waits for the etcd that waits for it.
@@ -212,35 +212,40 @@ fn generations_of_fcdc6802_get_their_states() {
     );
 }
 
-fn start_containers(dir: &Path, names: &[&str]) -> (Project, Containers) {
-    let project = Project::new(recipe_copy(dir, "vm-3node"), names.len());
-    build(project.recipe.to_str().unwrap(), &project.out);
-    let nodes = Containers::start(&project.recipe, &project.out, "10.40.0.1/24", names);
-    nodes.wait_healthy();
-    (project, nodes)
-}
-
 #[test]
-fn first_boot_outlasts_its_timer_while_it_waits_for_its_peer() {
+fn late_share_does_not_undo_a_change() {
+    const NODE: &str = "etcd-0";
+    // It stands for a mount that works during the deploy, and fails at the next boot.
+    const SHARE: &str = r#"
+[[unit]]
+name = "share.service"
+wanted_by = ["multi-user.target"]
+content = """
+[Service]
+Type=oneshot
+ExecStart=test ! -e /var/nas-is-late
+"""
+"#;
+    let _turn = boot_slots::machine();
     let dir = scratch();
-    let (project, nodes) = start_containers(dir.path(), &["etcd-0", "etcd-1"]);
-    let status = |expected| await_status(|| nodes.imgbuild("status"), &expected);
-    project.write("second", "");
-    must(&mut nodes.imgbuild("deploy"));
-    must(&mut nodes.shell("etcd-0", SHORTEN_FIRST_BOOT));
-    nodes.power_off("etcd-1");
-    nodes.power_off("etcd-0");
-    nodes.power_on("etcd-0");
-    let waiting = json!({"generation": 1, "on_trial": true, "waits_for_peers": true});
+    let project = Project::new(recipe_copy(dir.path(), "vm-3node"), 1);
+    let mut cluster = Cluster::start(project.recipe.to_str().unwrap(), &project.out, &[]);
+    cluster.wait_healthy(&[NODE], 900);
+    project.write("second", SHARE);
+    assert_eq!(done(&mut project.imgbuild("deploy"))["reboots"], false);
+    run_on_console(&cluster, NODE, "touch /var/nas-is-late; sync");
+    cut_power(&mut cluster, NODE);
+    let kept =
+        json!({"generation": 1, "booted": true, "on_trial": false, "failed": ["share.service"]});
     assert_says(
-        &status(waiting.clone()),
-        &["for the first time, and is waiting for other nodes"],
+        &await_status(|| project.imgbuild("status"), &kept),
+        &["share.service has failed"],
     );
-    let boot = nodes.boot_id("etcd-0");
-    std::thread::sleep(std::time::Duration::from_secs(110));
-    status(waiting);
-
-    nodes.power_on("etcd-1");
-    status(json!({"generation": 1, "on_trial": false, "booted": true}));
-    assert_eq!(nodes.boot_id("etcd-0"), boot);
+    let timers = run_on_console(
+        &cluster,
+        NODE,
+        "systemctl list-timers --no-legend 'imgbuild-trial*' | wc -l",
+    );
+    assert_eq!(timers, "0");
+    cluster.quit();
 }

@@ -45,3 +45,8 @@ fn nodes_that_start_early_can_be_added() {
 fn new_nodes_that_have_founded_a_second_cluster_can_be_added() {
     assert_holds(r#"[{"mishap": {"early-start": {"is_first_off": true}}}]"#);
 }
+
+#[test]
+fn power_cuts_bring_back_no_replaced_ca() {
+    assert_holds(r#"[{"mishap": {"cuts-after-new-ca": 0}}]"#);
+}

@@ -120,12 +120,26 @@ fn member_with_a_stalled_disk_is_not_healthy() {
     shrink_to_one(&mut cluster);
     let etcd = cluster.members[0].child.as_ref().unwrap().id().to_string();
     let mut strace = Command::new("strace");
-    strace.args(["-f", "-qq", "-o", "/dev/null", "-p", &etcd, "--trace=fdatasync"]);
-    let mut strace = strace.arg("--inject=fdatasync:delay_enter=300s").spawn().unwrap();
+    strace.args([
+        "-f",
+        "-qq",
+        "-o",
+        "/dev/null",
+        "-p",
+        &etcd,
+        "--trace=fdatasync",
+    ]);
+    let mut strace = strace
+        .arg("--inject=fdatasync:delay_enter=300s")
+        .spawn()
+        .unwrap();
     let (status, is_healthy) = cluster.wait(1, |status| status["well"] == false);
     strace.kill().unwrap();
     strace.wait().unwrap();
-    assert_says(&status["to_do"].to_string(), &["writes through etcd-0 fail"]);
+    assert_says(
+        &status["to_do"].to_string(),
+        &["writes through etcd-0 fail"],
+    );
     assert!(!is_healthy && status["may_fail"] == 0, "{status:#}");
 }
 

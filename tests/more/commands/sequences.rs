@@ -28,11 +28,10 @@ fn live_change_that_hangs_the_boot_falls_back_also_after_a_renewal() {
 }
 
 #[test]
-fn first_boot_waits_for_its_peers_through_power_cuts() {
+fn live_change_survives_a_late_network_and_power_cuts_without_its_peers() {
     assert_holds(
-        r#"[{"run": {"verb": {"deploy": {"live": 1}}, "node": 1}},
-            {"switch-off": 0}, {"switch-off": 2},
-            {"power-cut": [1]}, {"power-cut": [1]}, {"power-cut": [1]}, "wait"]"#,
+        r#"[{"run": {"verb": {"deploy": {"live": 1}}}},
+            {"switch-off": 0}, {"flicker": 1}, "late-network", "wait"]"#,
     );
 }
 

@@ -205,6 +205,27 @@ impl Machines {
         fs_err::remove_file(self.dir.path().join(name).join("off")).unwrap();
     }
 
+    /// Cuts a node's power, and starts it again. The script `systemctl` describes the `fate` of that boot.
+    #[track_caller]
+    pub fn cycle_power(&self, name: &str, fate: &str) {
+        let await_power = |is_on| {
+            let deadline = Instant::now() + Duration::from_secs(300);
+            while self.is_on(name) != is_on {
+                assert!(Instant::now() < deadline, "{name} ignores its switch");
+                std::thread::sleep(Duration::from_millis(100));
+            }
+        };
+        self.switch_off(name);
+        await_power(false);
+        fs_err::write(
+            self.dir.path().join(name).join("var/fate"),
+            format!("{fate}\n"),
+        )
+        .unwrap();
+        self.switch_on(name);
+        await_power(true);
+    }
+
     pub fn is_switched_off(&self, name: &str) -> bool {
         self.dir.path().join(name).join("off").exists()
     }

@@ -14,7 +14,9 @@ pub(super) fn advise_on_faults(diagnosis: &Diagnosis, recipe: &str) -> Vec<Advic
         DataVerdict::Failed(why) => Some(Advice {
             urgency: Urgency::Soon,
             finding: format!("cannot compare the members' data: {why}"),
-            remedy: format!("run `imgbuild status {recipe}` again"),
+            remedy: format!(
+                "run `imgbuild status {recipe}` again, with a certificate that has the role root"
+            ),
         }),
         _ => None,
     };

@@ -274,7 +274,7 @@ fn check_node(name: &str, state: &NodeState, recipe: &str, all: &mut Vec<Advice>
             FirstBoot::Timed => add(
                 finding,
                 format!(
-                    "it confirms itself once it is healthy, and otherwise falls back to generation {fallback}"
+                    "it is about to confirm itself, and otherwise falls back to generation {fallback}"
                 ),
             ),
             FirstBoot::WaitingForPeers => add(

@@ -9,7 +9,8 @@ use crate::rollout::{
 };
 use crate::{advice, kept_files, updates};
 use imgbuild_base::{AnyError, Epoch, Failure, Untrusted, with_causes};
-use imgbuild_cluster::ETCD_USERS;
+use imgbuild_cluster::sshd::HOST_KEY;
+use imgbuild_cluster::{ETCD_USERS, trust};
 use std::cell::Cell;
 use std::io;
 
@@ -69,6 +70,12 @@ fn remove_rejected(plan: &NodePlan<'_>) -> Result<(), AnyError> {
         plan.node.prune_generations(&kept)?;
     }
     Ok(())
+}
+
+/// Whether the file stands for a CA, the host key or etcd's users. These only move forward: no
+/// fallback may bring back an earlier one.
+fn grants_access(path: &str) -> bool {
+    path.starts_with(trust::DIR) || [HOST_KEY, ETCD_USERS].contains(&path)
 }
 
 pub(super) fn refuse_new_pi_kernel(plans: &[NodePlan<'_>]) -> Result<(), AnyError> {
@@ -157,6 +164,15 @@ impl NodeChange for NodeDeploy<'_, '_> {
         // passes for a rollback target.
         let number = self.store_list(target)?;
         self.deploy.record_once()?;
+        if self
+            .plan
+            .changes
+            .files
+            .iter()
+            .any(|path| grants_access(path))
+        {
+            node.forbid_fallback()?;
+        }
         match self.plan.changes.effect {
             DeployEffect::Nothing | DeployEffect::AwaitConfirmation => {}
             DeployEffect::Certificates => {

@@ -77,9 +77,9 @@ impl GenerationState {
 /// The trial of a generation that was confirmed without a reboot, and has now booted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FirstBoot {
-    /// It falls back unless it is healthy in time.
+    /// It falls back unless it confirms itself in time.
     Timed,
-    /// The timer is stopped until the other nodes are back.
+    /// The timer is stopped until the other nodes are back. Only protocols 6 and 7 have this.
     WaitingForPeers,
 }
 

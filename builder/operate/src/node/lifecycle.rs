@@ -139,6 +139,14 @@ impl RemoteNode<'_> {
         }
     }
 
+    /// Keeps the generations that follow in this boot from falling back. Older agents ignore it.
+    pub(crate) fn forbid_fallback(&self) -> Result<(), NodeError> {
+        match self.request("forbid-fallback") {
+            Err(error) if error.is_unknown() => Ok(()),
+            answer => answer.map(drop),
+        }
+    }
+
     pub fn reboot(&self) -> Result<(), NodeError> {
         self.request_shutdown("reboot")
     }

@@ -3,7 +3,7 @@
 use super::change::{ChangeImpact, RolloutContext, RolloutOptions};
 use crate::api::AlarmKind;
 use crate::diagnosis::{Checks, ClusterFault, Diagnosis, diagnose};
-use crate::node::{NodeProblem, ProblemKind, RemoteNode, query_each};
+use crate::node::{FirstBoot, NodeProblem, ProblemKind, RemoteNode, query_each};
 use crate::patience::{PollResult, wait_for};
 use crate::survey::SurveyedMember;
 use imgbuild_base::{AnyError, Failure};
@@ -121,6 +121,8 @@ fn find_trial<'a>(
     let states = query_each(&others, RemoteNode::generations);
     others.iter().zip(states).find_map(|(other, state)| {
         let why = match state {
+            // Its timer is stopped, and it may be waiting for this very change.
+            Ok(state) if state.first_boot == Some(FirstBoot::WaitingForPeers) => return None,
             Ok(state) if state.on_trial => format!("generation {} is on trial", state.running),
             // The change on trial may be what keeps ssh from responding.
             Err(error) if error.is_transient() && is_up(other.name) => {

@@ -7,7 +7,6 @@ use crate::support::nodes::sandbox::{AGENT, Sandbox};
 use imgbuild_operate::node::{FirstBoot, NodeState};
 
 const MACHINES: [Machine; 3] = [Machine::Uefi, Machine::Bios, Machine::Pi];
-const UNTIL: &str = "usr/lib/imgbuild/certificates-until";
 const RELEASED_AGENT: &str = "/opt/released/v0.2.0/agent";
 
 fn describe(state: &NodeState) -> String {
@@ -28,18 +27,17 @@ fn assert_states(machine: Machine, node: &Sandbox, expected: &str) {
     assert_eq!(describe(&node.state()), expected, "{machine:?}");
 }
 
-/// Stores a generation whose certificates are valid until this Unix time.
-fn store(machine: Machine, node: &Sandbox, number: u32, until: &'static str) {
+fn store(machine: Machine, node: &Sandbox, number: u32) {
     store_on(
         machine,
         node,
         number,
-        [&layer(&[]), &layer(&[(UNTIL, until)])],
+        [&layer(&[]), &layer(&[("etc/file", "new")])],
     );
 }
 
 fn begin_live_trial(machine: Machine, node: &Sandbox, number: u32) {
-    store(machine, node, number, "4000000000\n");
+    store(machine, node, number);
     node.call(&format!("switch {number} 60"), "end\n");
     node.sh(&format!(
         "SSH_ORIGINAL_COMMAND=continue-switch {} >&2",
@@ -48,9 +46,9 @@ fn begin_live_trial(machine: Machine, node: &Sandbox, number: u32) {
 }
 
 /// Returns a node that has booted generation 1, and confirmed generation 2 without a reboot.
-pub(crate) fn never_booted(machine: Machine, until: &'static str) -> Sandbox {
+pub(crate) fn never_booted(machine: Machine) -> Sandbox {
     let node = machine.node();
-    store(machine, &node, 1, until);
+    store(machine, &node, 1);
     node.call("try 1 600", "");
     machine.boot(&node);
     node.call("take 1", "");
@@ -61,8 +59,8 @@ pub(crate) fn never_booted(machine: Machine, until: &'static str) -> Sandbox {
 }
 
 /// Like [`never_booted`], during the first boot of generation 2.
-pub(crate) fn in_first_boot(machine: Machine, until: &'static str) -> Sandbox {
-    let node = never_booted(machine, until);
+pub(crate) fn in_first_boot(machine: Machine) -> Sandbox {
+    let node = never_booted(machine);
     machine.boot(&node);
     node.stub("sleep", "");
     node
@@ -73,7 +71,7 @@ fn generation_passes_through_the_same_states() {
     for machine in MACHINES {
         let node = machine.node();
         let expect = |expected| assert_states(machine, &node, expected);
-        store(machine, &node, 1, "0\n");
+        store(machine, &node, 1);
         expect("runs 0, next 0: 0 booted, 1 staged");
         node.call("try 1 600", "");
         expect("runs 0, next 1: 0 booted, 1 trial");
@@ -101,13 +99,13 @@ fn generation_passes_through_the_same_states() {
 }
 
 #[test]
-fn first_boot_falls_back_after_two_attempts_even_behind_a_failed_trial() {
+fn first_boot_falls_back_after_five_attempts_even_behind_a_failed_trial() {
     for machine in MACHINES {
-        let node = never_booted(machine, "0\n");
+        let node = never_booted(machine);
         node.call("keep 2", "");
         upload(&node, &machine.system(0, 7), 3);
         node.call("try 3 600", "");
-        for running in [3, 2, 2, 1, 1] {
+        for running in [3, 2, 2, 2, 2, 2, 1, 1] {
             machine.boot(&node);
             assert_eq!(node.state().running, running, "{machine:?}");
         }
@@ -143,44 +141,35 @@ fn rollback_of_a_trial_does_not_confirm_it() {
 }
 
 #[test]
-fn node_with_ssh_does_not_fall_back_to_unusable_certificates() {
-    let machine = Machine::Bios;
-    for (until, script, next) in [
-        ("4000000000\n", "", 1),
-        ("1000000000\n", "", 2),
-        (
-            "4000000000\n",
-            "mkdir /usr/lib/imgbuild/trusted; : >/usr/lib/imgbuild/trusted/new",
-            2,
-        ),
-        (
-            "1000000000\n",
-            "echo '[ $2 != is-active ] || exit 3' >>/usr/bin/systemctl",
-            1,
-        ),
-    ] {
-        let node = in_first_boot(machine, until);
-        node.sh(script);
-        node.call("reject-boot", "");
-        assert_eq!(node.state().next_to_boot(), next, "{until} {script}");
-    }
+fn first_boot_waits_only_for_the_ssh_server() {
+    let node = in_first_boot(Machine::Uefi);
+    node.write("/run/failed-units", "mnt-share.mount\n");
+    node.sh("echo '[ \"$2\" != is-active ] || [ -e /run/has-ssh ]' >>/usr/bin/systemctl");
+    node.stub("sleep", "[ -e /run/imgbuild/trial ] && : >/run/has-ssh");
+    node.call("watch-boot", "");
+    assert!(node.path("/run/has-ssh").exists());
+    assert_states(
+        Machine::Uefi,
+        &node,
+        "runs 2, next 2: 0 staged, 1 booted, 2 booted",
+    );
 }
 
 #[test]
-fn first_boot_excuses_the_units_that_failed_before_the_change() {
-    let machine = Machine::Uefi;
-    let node = never_booted(machine, "0\n");
-    node.call("record", "failed old.service\n");
-    node.call("take 2", "");
-    node.call("finish", "");
-    machine.boot(&node);
-    node.write("/run/failed-units", "old.service\nnew.service\n");
-    node.stub("sleep", "echo old.service >/run/failed-units");
-    assert_eq!(
-        node.call("watch-boot", ""),
-        "new.service has failed\nwell\n"
-    );
-    assert!(!node.state().on_trial);
+fn generations_after_a_revocation_have_no_fallback() {
+    for machine in MACHINES {
+        let node = never_booted(machine);
+        node.call("forbid-fallback", "");
+        store(machine, &node, 3);
+        node.call("take 3", "");
+        assert_eq!(node.state().generations[&3].fallback, None);
+        begin_live_trial(machine, &node, 4);
+        node.call("take 4", "");
+        for _ in 0..6 {
+            machine.boot(&node);
+        }
+        assert_eq!(node.state().running, 4, "{machine:?}");
+    }
 }
 
 #[test]

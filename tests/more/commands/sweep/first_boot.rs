@@ -15,7 +15,7 @@ fn with_states(scenario: Scenario<'_>) -> Scenario<'_> {
         .without(Fault::PowerCut)
         .always(
             "the generation is confirmed or has its fallback",
-            &format!("grep -qxE '2 (booted|confirmed 1 [01] 600)' {states}"),
+            &format!("grep -qxE '2 (booted|confirmed 1 [04] 600)' {states}"),
         )
         .result(&format!("cat {states}"))
         .stride(6)
@@ -23,19 +23,16 @@ fn with_states(scenario: Scenario<'_>) -> Scenario<'_> {
 
 #[test]
 fn confirming() {
-    let node = in_first_boot(MACHINE, "4000000000\n");
-    let retried = "the health is queried again";
+    let node = in_first_boot(MACHINE);
     with_states(Scenario::agent(&node, "watch-boot"))
-        .may_fail("", retried)
+        .may_fail("systemctl --quiet is-active", "it is asked again")
         .sweep();
     assert!(!node.state().on_trial);
 }
 
 #[test]
 fn rejecting() {
-    let node = in_first_boot(MACHINE, "4000000000\n");
-    // This caches the digests.
-    node.state();
+    let node = in_first_boot(MACHINE);
     with_states(Scenario::agent(&node, "reject-boot")).sweep();
     assert_eq!(node.state().next_to_boot(), 1);
 }

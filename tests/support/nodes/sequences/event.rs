@@ -69,6 +69,10 @@ pub enum Event {
     Run(Invocation),
     /// These nodes lose their power for a moment.
     PowerCut(Vec<usize>),
+    /// All nodes lose their power, and the switch takes longer to start than they do.
+    LateNetwork,
+    /// The node loses its power, and three more times while it starts.
+    Flicker(usize),
     SwitchOff(usize),
     /// All nodes that are off start.
     SwitchOn,
@@ -93,6 +97,8 @@ pub enum Mishap {
     SmallDisk(usize),
     /// The node fails for good.
     LostNode(usize),
+    /// The owner replaces the CA, and later the power fails more often than a first boot may.
+    CutsAfterNewCa(usize),
     /// The first node is a cluster of one, and the others start before they were added.
     EarlyStart {
         is_first_off: bool,
@@ -167,11 +173,12 @@ impl Dice {
     /// Some mishaps need a working cluster, and so come first.
     fn choose_mishap(&mut self, is_first: bool) -> Mishap {
         let node = self.choose(&[0, 1, 2]);
-        match self.random.gen_range(if is_first { 0..7 } else { 0..4 }) {
+        match self.random.gen_range(if is_first { 0..8 } else { 0..4 }) {
             0 | 1 => Mishap::DamagedValue(node),
             2 => Mishap::BlankDisk(node),
             3 => Mishap::LostNode(node),
             4 => Mishap::SmallDisk(node),
+            7 => Mishap::CutsAfterNewCa(node),
             other => Mishap::EarlyStart {
                 is_first_off: other == 5,
             },
@@ -185,8 +192,10 @@ impl Dice {
             return Event::Window(node);
         }
         let verb = match self.random.gen_range(if is_nested { 0..26 } else { 0..21 }) {
-            0..3 => return Event::PowerCut(vec![node]),
-            3 | 4 => return Event::PowerCut(vec![0, 1, 2]),
+            0 | 1 => return Event::PowerCut(vec![node]),
+            2 => return Event::Flicker(node),
+            3 => return Event::LateNetwork,
+            4 => return Event::PowerCut(vec![0, 1, 2]),
             5 => return Event::SwitchOff(self.choose(&[0, 1, 2])),
             6 => return Event::SwitchOn,
             7 => return Event::Wait,

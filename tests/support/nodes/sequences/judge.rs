@@ -61,7 +61,9 @@ impl Judge<'_> {
 
     pub(super) fn etcdctl(&self, node: usize, words: &str) -> Result<String, String> {
         let mut etcdctl = self.0.command(etcd_binaries().join("etcdctl"));
-        etcdctl.current_dir(FIXTURE.images().join("admin"));
+        // `renew` writes new credentials.
+        let renewed = Some(self.0.admin()).filter(|dir| dir.exists());
+        etcdctl.current_dir(renewed.unwrap_or_else(|| FIXTURE.images().join("admin")));
         etcdctl.arg(format!("--endpoints=https://{}:2379", NODES[node].1));
         etcdctl.args(["--cacert=ca.crt", "--cert=client.crt", "--key=client.key"]);
         output(etcdctl.arg("--command-timeout=20s").args(words.split(' ')))

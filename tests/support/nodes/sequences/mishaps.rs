@@ -63,6 +63,7 @@ impl Owner<'_> {
             Mishap::BlankDisk(node) => self.change_data(node, erase_directory),
             Mishap::LostNode(node) => self.switch_off(node)?,
             Mishap::SmallDisk(node) => self.replace_with_small_disk(node)?,
+            Mishap::CutsAfterNewCa(node) => self.cut_power_after_new_ca(node)?,
             Mishap::EarlyStart { is_first_off } => self.start_early(is_first_off)?,
         }
         Ok(())
@@ -101,6 +102,22 @@ impl Owner<'_> {
         }
         // The owner returns it.
         self.switch_off(node)
+    }
+
+    fn cut_power_after_new_ca(&mut self, node: usize) -> Result<(), String> {
+        self.require_success("renew --ca")?;
+        self.require_success("renew --ca --finish")?;
+        let name = NODES[node].0;
+        let script = "ls /usr/lib/imgbuild/trusted; cat /etc/ssh/ssh_host_ed25519_key.pub";
+        let list_keys = || must(&mut self.nodes.shell(name, "root", script));
+        let before = list_keys();
+        for fate in ["cut"; 6].into_iter().chain([""]) {
+            self.nodes.cycle_power(name, fate);
+        }
+        let is_kept = list_keys() == before;
+        is_kept
+            .then_some(())
+            .ok_or_else(|| "a fallback has brought back replaced keys".to_owned())
     }
 
     fn start_early(&mut self, is_first_off: bool) -> Result<(), String> {

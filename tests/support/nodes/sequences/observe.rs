@@ -58,7 +58,6 @@ pub(super) struct Observation {
     /// Whether a timer would end the trial.
     pub(super) is_timed: bool,
     pub(super) is_first_boot: bool,
-    pub(super) is_waiting: bool,
     has_failed_switch: bool,
     /// Whether it is in the middle of a live change, or about to go down.
     pub(super) is_busy: bool,
@@ -82,7 +81,6 @@ impl Observation {
             on_trial: trial.is_some(),
             is_timed: trial.is_some_and(|trial| !trial.is_file() || has("timer")),
             is_first_boot: has("imgbuild/first-boot"),
-            is_waiting: has("imgbuild/first-boot.waiting"),
             has_failed_switch,
             is_busy: has("reboot") || has("poweroff") || is_switching && !has_failed_switch,
         };

@@ -160,6 +160,20 @@ impl Ledger {
         })
     }
 
+    /// Checks that an event without a command has left the nodes on the versions that work.
+    pub(super) fn check_kept(before: &Snapshot, after: &Snapshot) -> Outcome {
+        each_node(after).try_for_each(|(node, name, seen)| {
+            let old = before[node]
+                .as_ref()
+                .filter(|it| it.is_working() && !it.on_trial);
+            let (old, new) = (old.map(|it| it.system.version), seen.system.version);
+            let is_undone = old.is_some_and(|old| old.fault.is_none() && old != new);
+            require(!is_undone, || {
+                format!("a change that works was undone: {name} ran {old:?}, and runs {new:?}")
+            })
+        })
+    }
+
     /// Checks the nodes once no timer is left.
     pub(super) fn check_working(&self, seen: &Snapshot) -> Outcome {
         each_node(seen).try_for_each(|(_, name, seen)| {
@@ -221,7 +235,7 @@ fn check_status(
         ("generation", json!(seen.system.generation)),
         ("on_trial", json!(seen.on_trial)),
         ("next_generation", json!(next)),
-        ("waits_for_peers", json!(seen.is_waiting)),
+        ("waits_for_peers", json!(false)),
     ] {
         // Earlier versions, on which this test shows their faults, have fewer fields.
         require(node.get(field).is_none_or(|it| *it == truth), || {

@@ -5,7 +5,7 @@ use super::event::{Event, Invocation, Verb, Version};
 use super::fixture::{FIXTURE, search_path};
 use super::judge::Judge;
 use super::mishaps::Owner;
-use super::observe::Observation;
+use super::observe::{NextBoot, Observation};
 use super::poll::{POLL_INTERVAL, poll};
 use super::rules::Ledger;
 use crate::support::nodes::namespaces::{Machines, NODES};
@@ -70,6 +70,12 @@ impl World {
     fn apply(&mut self, event: &Event) -> Outcome {
         self.log += &format!("== {}\n", serde_json::to_string(event).unwrap());
         let before = self.settle()?;
+        let boots_the_same = [0, 1, 2].map(|node| {
+            let next = || NextBoot::of(&self.nodes, NODES[node].0, FIRMWARE[node]).generation();
+            before[node]
+                .as_ref()
+                .is_some_and(|it| it.system.generation == next())
+        });
         match event {
             Event::Run(invocation) => drop(self.run(invocation, Patience::Short)?),
             Event::PowerCut(chosen) => {
@@ -81,6 +87,15 @@ impl World {
                 self.switch_off(&on)?;
                 on.iter()
                     .for_each(|node| self.nodes.switch_on(NODES[*node].0));
+            }
+            Event::LateNetwork => {
+                let on = (0..3).filter(|node| before[*node].is_some());
+                on.for_each(|node| self.nodes.cycle_power(NODES[node].0, "late"));
+            }
+            Event::Flicker(node) if before[*node].is_some() => {
+                for fate in ["cut", "cut", "cut", ""] {
+                    self.nodes.cycle_power(NODES[*node].0, fate);
+                }
             }
             Event::SwitchOff(node) => self.switch_off(&[*node])?,
             Event::SwitchOn if before.iter().all(Option::is_some) => return Ok(()),
@@ -101,7 +116,15 @@ impl World {
                 let after = self.settle()?;
                 self.ledger.check_update(*node, &before, &after)?;
             }
-            Event::Window(_) | Event::Mishap(_) => return Ok(()),
+            Event::Window(_) | Event::Flicker(_) | Event::Mishap(_) => return Ok(()),
+        }
+        if !matches!(event, Event::Run(_) | Event::Window(_)) {
+            // A command that was killed may have selected a different generation.
+            let mut at_rest = before;
+            for (seen, is_selected) in at_rest.iter_mut().zip(boots_the_same) {
+                seen.take_if(|_| !is_selected);
+            }
+            Ledger::check_kept(&at_rest, &self.settle()?)?;
         }
         self.check()
     }
@@ -232,11 +255,8 @@ impl World {
                 let Some(seen) = seen else {
                     return self.nodes.is_switched_off(name) && !self.nodes.is_on(name);
                 };
-                let is_deciding = match (seen.is_working(), has_quorum) {
-                    (false, _) => false,
-                    (true, true) => seen.is_first_boot || self.is_updating(name),
-                    (true, false) => seen.is_first_boot && !seen.is_waiting,
-                };
+                let is_deciding = seen.has_ssh && seen.is_first_boot
+                    || seen.is_working() && has_quorum && self.is_updating(name);
                 !self.nodes.is_switched_off(name) && !seen.is_busy && !is_deciding
             };
             NODES.iter().zip(&seen).all(is_settled).then_some(seen)
@@ -260,12 +280,12 @@ impl World {
         poll("the power cut", || chosen.iter().all(is_off).then_some(()))
     }
 
-    /// A rollback may lead to a first boot, which has two attempts.
+    /// A rollback may lead to a first boot, which may fail too.
     fn end_trials(&mut self) -> Outcome {
         for _ in 0..3 * 4 {
             let before = self.settle()?;
             let timed = (0..3).filter(|node| before[*node].as_ref().is_some_and(|it| it.is_timed));
-            // A healthy node would outlast one that hangs, because it waits for its peers.
+            // The others may need a node that hangs for their quorum.
             let Some(node) = timed.min_by_key(|node| before[*node].as_ref().map(|it| it.has_ssh))
             else {
                 return self.ledger.check_working(&before);
