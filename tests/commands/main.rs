@@ -15,6 +15,7 @@ mod hints;
 mod init;
 mod init_copies;
 mod keys;
+mod private_files;
 mod secret_file;
 mod shorthand;
 mod sudo;

@@ -51,6 +51,7 @@ pub fn imgbuild() -> Command {
 }
 
 /// Creates a temporary directory that is removed on drop.
+#[allow(clippy::disallowed_methods, reason = "tests also act as other users")]
 pub fn scratch() -> tempfile::TempDir {
     tempfile::Builder::new().prefix("it-").tempdir().unwrap()
 }

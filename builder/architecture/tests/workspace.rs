@@ -114,6 +114,24 @@ fn source_files_are_under_500_lines_excluding_tests() {
     assert!(long.is_empty(), "\n{}", long.join("\n"));
 }
 
+/// Clippy forbids the other ways to create one, but it cannot allow a function only in tests.
+#[test]
+fn only_tests_create_temporary_directories_that_others_can_read() {
+    let mut found = Vec::new();
+    for entry in fs_err::read_dir(workspace().join("builder")).unwrap() {
+        for file in sources(&entry.unwrap().path().join("src")) {
+            let text = fs_err::read_to_string(&file).unwrap();
+            // Only tests may unwrap.
+            let mut lines = text.lines().filter(|line| !line.starts_with("//"));
+            let creates = lines.any(|line| line.contains("tempdir") && !line.contains(".unwrap()"));
+            if creates && !file.ends_with("output/temporary.rs") {
+                found.push(file);
+            }
+        }
+    }
+    assert!(found.is_empty(), "use `private_temp_dir` in {found:#?}");
+}
+
 fn is_shell(text: &str) -> bool {
     text.starts_with("#!") || text.starts_with("# shellcheck shell=")
 }

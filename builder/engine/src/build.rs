@@ -9,7 +9,7 @@ use crate::images::summary;
 use crate::lock::selection::describe_missing_for_users;
 use crate::output::gitignore::{PrivateFile, keep_out_of_git};
 use crate::output::node_history::NodeHistory;
-use crate::output::{OutDir, make_private_dir};
+use crate::output::{OutDir, make_private_dir, private_temp_dir};
 use crate::plan::BuildPlan;
 use crate::project::request::BuildRequest;
 use crate::project::secret_choice::compare_with_lock;
@@ -262,9 +262,7 @@ pub fn check(request: &BuildRequest, first: &BuildOutput) -> Result<(), AnyError
     let task = request
         .events
         .start("building a second time", None, Unit::Items);
-    let scratch = tempfile::Builder::new()
-        .prefix("imgbuild-check-")
-        .tempdir()?;
+    let scratch = private_temp_dir("imgbuild-check-")?;
     let second = request.for_second_build(scratch.path())?;
     let again = build_into(&second, OutputUse::Temporary)?;
     task.done();

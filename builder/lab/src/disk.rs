@@ -1,5 +1,6 @@
 //! Working copies of images, so that guest writes never modify the original.
 
+use fs_err::os::unix::fs::OpenOptionsExt as _;
 use rustix::fs::{SeekFrom, seek};
 use std::fs::File;
 use std::io;
@@ -14,12 +15,14 @@ pub(crate) fn medium_size_for(image: u64) -> u64 {
     (image + (256 << 20)).next_power_of_two().max(1 << 30)
 }
 
-/// Copies an image sparsely and grows the copy to at least `size` bytes.
+/// Copies an image sparsely and grows the copy to at least `size` bytes. The copy has the node's keys,
+/// so only its owner can read it.
 pub fn working_copy(image: &Path, copy: &Path, size: u64) -> io::Result<()> {
     let from = fs_err::File::open(image)?;
     let to = fs_err::OpenOptions::new()
         .write(true)
         .create_new(true)
+        .mode(0o600)
         .open(copy)?;
     let length = from.metadata()?.len();
     to.set_len(length.max(size))?;

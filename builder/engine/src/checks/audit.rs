@@ -2,6 +2,7 @@
 //! in the lock, and compares them.
 
 use crate::checks::compare::Differences;
+use crate::output::private_temp_dir;
 use crate::project::request::BuildRequest;
 use crate::realise::Realisation;
 use imgbuild_base::event::Unit;
@@ -75,9 +76,7 @@ pub fn audit(request: &BuildRequest, sample: &AuditSample) -> Result<AuditReport
     let total = Some(taken.len() as u64);
     let doing = "rebuilding results from the cache";
     let task = request.events.start(doing, total, Unit::Items);
-    let scratch = tempfile::Builder::new()
-        .prefix("imgbuild-audit-")
-        .tempdir()?;
+    let scratch = private_temp_dir("imgbuild-audit-")?;
     let again = request.for_second_build(scratch.path())?;
     let run = Realisation::new(&again.resources, &again.events);
     let goals: BTreeSet<StepKey> = taken.iter().map(|one| one.key.clone()).collect();

@@ -18,11 +18,13 @@ pub mod node_history;
 pub mod partial;
 pub mod permissions;
 pub mod ssh_addresses;
+mod temporary;
 
 pub use atomic::{
     FileVisibility, PendingFile, make_private_dir, put_file, put_new_file, put_text, replace_file,
     sync_directory_of,
 };
+pub use temporary::private_temp_dir;
 
 use crate::output::journal::BuildJournal;
 use crate::output::names::NameTemplate;

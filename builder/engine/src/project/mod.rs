@@ -23,6 +23,7 @@ mod underline;
 pub mod upkeep;
 
 use crate::lock::{Lock, LockError};
+use crate::output::private_temp_dir;
 use imgbuild_base::{AnyError, Classified, ErrorClass, Failure, NodeName};
 use imgbuild_cluster::ComposeNodeError;
 use imgbuild_recipe::values::{EtcdVersion, SourcePath};
@@ -382,7 +383,7 @@ fn unpack_to_temp_dir(files: &[(&str, &str)]) -> io::Result<Option<Arc<TempDir>>
     if files.is_empty() {
         return Ok(None);
     }
-    let dir = tempfile::Builder::new().prefix("imgbuild-").tempdir()?;
+    let dir = private_temp_dir("imgbuild-")?;
     for (name, text) in files {
         let path = dir.path().join(name);
         fs_err::create_dir_all(path.with_file_name(""))?;

@@ -9,6 +9,7 @@ use crate::terminal::Terminal;
 use fs_err::os::unix::fs::OpenOptionsExt as _;
 use imgbuild_base::Failure;
 use imgbuild_engine::host_etcd;
+use imgbuild_engine::output::private_temp_dir;
 use imgbuild_engine::project::Project;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -17,9 +18,7 @@ use std::process::Command;
 /// Runs `imgbuild etcdctl`.
 pub(super) fn etcdctl(terminal: &Terminal, global: &GlobalArgs, args: &EtcdctlArgs) -> Result<()> {
     let cluster = ClusterConnection::to_members(terminal, &args.cluster)?;
-    // Readable only by this user, and removed on drop.
-    let dir = tempfile::Builder::new().prefix("imgbuild-").tempdir();
-    let dir = dir?;
+    let dir = private_temp_dir("imgbuild-")?;
     let mut program = etcdctl_command(terminal, global, args, dir.path())?;
     let credentials = &cluster.credentials;
     let file = |name: &str, text: &[u8]| write_private(&dir.path().join(name), text);

@@ -1,6 +1,7 @@
 //! The connection to a rescue system. It uses the user's ssh and its settings, except for host keys.
 
 use imgbuild_base::{AnyError, Embedded, Failure, Untrusted, embedded, quoted};
+use imgbuild_engine::output::private_temp_dir;
 use std::io::{self, Write as _};
 use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
@@ -84,7 +85,7 @@ impl UnverifiedHost {
         Ok(Self {
             name: name.to_owned(),
             options: options.to_vec(),
-            dir: tempfile::Builder::new().prefix("imgbuild-").tempdir()?,
+            dir: private_temp_dir("imgbuild-")?,
         })
     }
 

@@ -10,6 +10,7 @@ use imgbuild_base::{AnyError, Failure, NodeName, with_causes};
 use imgbuild_cluster::HostKeyGenerations;
 use imgbuild_cluster::access::{deploy_key, known_hosts};
 use imgbuild_engine::output::partial::PartialPath;
+use imgbuild_engine::output::private_temp_dir;
 use imgbuild_pki::{ClusterSecret, SshAgent};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::Node;
@@ -65,7 +66,7 @@ impl SshKeys {
         agent: SshAgent,
         logins: Arc<Logins>,
     ) -> io::Result<Self> {
-        let dir = tempfile::Builder::new().prefix(PREFIX).tempdir()?;
+        let dir = private_temp_dir(PREFIX)?;
         let dir = PartialPath::new(dir.keep());
         write_private(&dir.path().join("key.pub"), public)?;
         write_private(&dir.path().join("known_hosts"), known)?;

@@ -7,6 +7,7 @@ use crate::release::{MANIFEST, SIGNATURE, SUMS};
 use imgbuild_attest::{Manifest, ReleasePath, Sums};
 use imgbuild_base::event::Unit;
 use imgbuild_base::{Digest, Events, Hasher};
+use imgbuild_engine::output::private_temp_dir;
 use imgbuild_fetch::{FetchError, FetchItem, Fetcher, Length, PartialFile, Sink};
 use rayon::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
@@ -163,9 +164,7 @@ fn verify_remote(
     events: &Events,
     problems: &mut ProblemList,
 ) -> Result<ReleaseFiles, VerifyError> {
-    let directory = tempfile::Builder::new()
-        .prefix("imgbuild-verify-")
-        .tempdir()?;
+    let directory = private_temp_dir("imgbuild-verify-")?;
     let task = events.start("fetching the release", None, Unit::Items);
     let sink = Arc::new(DigestDirSink(directory.path().to_owned()));
     let mut fetch = |items| match fetcher.fetch_all(items, sink.clone()) {

@@ -9,6 +9,7 @@ use crate::release;
 use imgbuild_attest::manifest::ImageRecord;
 use imgbuild_attest::{Manifest, ReleasePath};
 use imgbuild_base::{AnyError, Body};
+use imgbuild_engine::output::private_temp_dir;
 use imgbuild_engine::plan::ReleasedLayers;
 use imgbuild_engine::project::Project;
 use imgbuild_engine::project::epoch::BuildTimes;
@@ -26,9 +27,7 @@ pub(super) fn check(
     manifest: &Manifest,
     problems: &mut ProblemList,
 ) -> Result<(), VerifyError> {
-    let scratch = tempfile::Builder::new()
-        .prefix("imgbuild-rebuild-")
-        .tempdir()?;
+    let scratch = private_temp_dir("imgbuild-rebuild-")?;
     let recipe = copy_release_file(files, &manifest.recipe.path, scratch.path())?;
     copy_release_file(files, &manifest.lock.path, scratch.path())?;
     let project = Project::find(&recipe)?;

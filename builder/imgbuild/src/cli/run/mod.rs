@@ -24,6 +24,7 @@ use control::PendingCommand;
 use health::{HealthMonitor, HealthVerdict};
 use imgbuild_base::{AnyError, Failure, counted, quoted};
 use imgbuild_engine::built::BuildOutput;
+use imgbuild_engine::output::private_temp_dir;
 use imgbuild_engine::project::Project;
 use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_lab::{Lab, NodeStatus};
@@ -65,7 +66,7 @@ fn run_cluster(
     built: &BuildOutput,
 ) -> Result<i32> {
     interrupt::defer_interrupts();
-    let scratch = tempfile::Builder::new().prefix("imgbuild-").tempdir()?;
+    let scratch = private_temp_dir("imgbuild-")?;
     let work = args
         .work_dir
         .clone()
