@@ -11,6 +11,7 @@ use crate::output::gitignore::{PrivateFile, keep_out_of_git};
 use crate::output::node_history::NodeHistory;
 use crate::output::{OutDir, make_private_dir, private_temp_dir};
 use crate::plan::BuildPlan;
+use crate::project::private::keep_inputs_out_of_git;
 use crate::project::request::BuildRequest;
 use crate::project::secret_choice::compare_with_lock;
 use crate::project::{boot_keys, passphrase};
@@ -76,6 +77,7 @@ fn build_into(request: &BuildRequest, destination: OutputUse) -> Result<BuildOut
     let mut out = OutDir::open(&request.out, &request.events)?;
     if destination == OutputUse::Kept {
         keep_out_of_git(PrivateFile::Directory(&request.out), &request.events);
+        keep_inputs_out_of_git(&request.project, &request.events);
     }
     let record = request.secret_record();
     let file = request.secret();

@@ -3,7 +3,7 @@
 use crate::build::{plan_checked, warn_about_access};
 use crate::images::node_layer::underline_compose_error;
 use crate::lock::Lock;
-use crate::project::private::check_private_files;
+use crate::project::private::{check_private_files, warn_about_tracked_inputs};
 use crate::project::request::{BuildOptions, BuildRequest};
 use crate::project::secret::{SecretFile, SecretFileError};
 use crate::project::secret_choice::{compare_with_lock, find_record};
@@ -47,6 +47,7 @@ pub fn check_inputs(
     };
     let lock = check.record_result(project.matching_lock());
     check.check_files();
+    warn_about_tracked_inputs(project, events);
     let is_buildable = check.report.errors.is_empty();
     let secret = match secrets {
         SecretCheck::Read => check.check_secrets(lock.as_ref()),

@@ -8,6 +8,7 @@ use crate::diagnosis::{ClusterFault, DataVerdict, Diagnosis};
 use crate::survey::{MemberRole, SurveyedMember};
 use imgbuild_base::{AnyError, Digest, Events, Failure, Hashed, Hasher, event::Unit, with_causes};
 use imgbuild_engine::output::PendingFile;
+use imgbuild_engine::output::gitignore::{PrivateFile, keep_out_of_git};
 use imgbuild_pki::{AskPassphrase, IdentityFile, OpenSecretError, Recipients, is_sealed};
 use std::cmp::Reverse;
 use std::fs::File;
@@ -90,6 +91,9 @@ pub fn save(
         ))
     })?;
     pending.persist_new().map_err(broken)?;
+    if recipients.is_none() {
+        keep_out_of_git(PrivateFile::File(file), events);
+    }
     Ok(Snapshot {
         member: member.to_owned(),
         revision,

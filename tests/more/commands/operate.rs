@@ -185,6 +185,17 @@ fn utl(words: &[&str], file: &Path) -> Command {
 }
 
 #[test]
+fn git_ignores_a_plain_snapshot() {
+    let cluster = Cluster::start();
+    let git = |args: &[&str]| must(Command::new("git").current_dir(&cluster.dir).args(args));
+    git(&["init", "-q"]);
+    cluster.wait(3, |status| status["may_fail"] == 1);
+    let file = cluster.dir.path().join("data.db");
+    must(&mut cluster.imgbuild(&["snapshot", file.to_str().unwrap()], 3));
+    git(&["check-ignore", "-q", "data.db"]);
+}
+
+#[test]
 fn monitors_snapshots_and_defragments_a_cluster() {
     let mut cluster = Cluster::start();
     let (status, _) = cluster.wait(3, |status| status["may_fail"] == 1);

@@ -47,12 +47,12 @@ pub fn keep_out_of_git(private: PrivateFile<'_>, events: &Events) {
     match place.append_line(&file, &line) {
         _ if place.git.is_none() => {}
         Ok(()) => events.note(format!(
-            "added `{line}` to {1}, so that git ignores {0}, which contains private keys",
+            "added `{line}` to {1}, so that git ignores {0}, which contains secrets",
             given.display(),
             file.display()
         )),
         Err(error) => events.warn(format!(
-            "git does not ignore {}, which holds private keys, and {} cannot be changed ({error}): \
+            "git does not ignore {}, which contains secrets, and {} cannot be changed ({error}): \
              add the line `{line}` yourself, and do not commit {}",
             given.display(),
             file.display(),
@@ -62,11 +62,11 @@ pub fn keep_out_of_git(private: PrivateFile<'_>, events: &Events) {
 }
 
 /// Warns if the next commit would contain a secret without encryption. `content` is that of the
-/// file. This asks git, if it is installed.
-pub(crate) fn warn_if_tracked(path: &Path, content: &[u8], events: &Events) {
+/// file. Returns whether git, if it is installed, tracks the file in any form.
+pub(crate) fn warn_if_tracked(path: &Path, content: &[u8], events: &Events) -> bool {
     let place = CheckoutPath::find(PrivateFile::File(path));
     let Some(staged) = place.and_then(|place| place.read_staged()) else {
-        return;
+        return false;
     };
     let is_link = fs_err::symlink_metadata(path).is_ok_and(|about| about.is_symlink());
     // Anything else in the index is the work of a filter such as git-crypt.
@@ -81,6 +81,7 @@ pub(crate) fn warn_if_tracked(path: &Path, content: &[u8], events: &Events) {
             shell_quote(path)
         ));
     }
+    true
 }
 
 /// A path in a git checkout, or in a directory that may become one.

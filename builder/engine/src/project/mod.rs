@@ -10,7 +10,7 @@ pub(crate) mod local_content;
 pub mod origin;
 pub(crate) mod own_packages;
 pub mod passphrase;
-pub(crate) mod private;
+pub mod private;
 mod public_files;
 pub mod request;
 pub mod secret;

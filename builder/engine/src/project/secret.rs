@@ -393,7 +393,6 @@ impl SecretFile {
                 let hint = "write the value to that file, or remove `source` to derive one";
                 Failure::Recipe.error(error).hint(hint)
             })?;
-        warn_if_tracked(path, &bytes, events);
         if is_sealed(&bytes) {
             let failed = |source| SecretFileError::Open {
                 path: path.to_owned(),

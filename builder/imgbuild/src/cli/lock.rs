@@ -7,6 +7,7 @@ use crate::failure::Result;
 use crate::terminal::Terminal;
 use imgbuild_engine::locking::create::{LockOptions, NewLock};
 use imgbuild_engine::locking::update_policy::UpdatePolicy;
+use imgbuild_engine::project::private::keep_inputs_out_of_git;
 use imgbuild_engine::project::secret::SecretOptions;
 use imgbuild_engine::project::secret_choice::FirstSecret;
 use imgbuild_operate::stage::OperationStage;
@@ -74,6 +75,9 @@ pub(crate) fn lock(
         lock.pin_secret(secret.fingerprint)?;
     }
     lock.write()?;
+    if !options.diff_only {
+        keep_inputs_out_of_git(&new, &events);
+    }
     stage::print(terminal, OperationStage::Locked(&lock.report));
     if let Some(path) = secret.and_then(|secret| secret.created) {
         terminal.print_summary(&stage::new_secret_note(&path));

@@ -1,9 +1,10 @@
 //! The list of a cluster's private inputs.
 
+use crate::output::gitignore::{PrivateFile, keep_out_of_git, warn_if_tracked};
 use crate::project::Project;
-use imgbuild_base::{AnyError, Failure, Kind, Tree, credentials};
+use imgbuild_base::{AnyError, Events, Failure, Kind, Tree, credentials};
 use imgbuild_golang::LocalModule;
-use imgbuild_pki::ClusterSecret;
+use imgbuild_pki::{ClusterSecret, is_sealed};
 use imgbuild_recipe::public_recipe;
 use imgbuild_recipe::resolved::{PassphraseSource, PkiAuthority, SecureBoot};
 use imgbuild_recipe::values::SourcePath;
@@ -42,8 +43,7 @@ impl PrivateInput {
     /// be read only once.
     fn from_file(path: &Path, role: &str) -> Option<Self> {
         let about = fs_err::metadata(path).ok().filter(|it| it.is_file())?;
-        let content = (about.len() <= MAX_SIZE).then(|| fs_err::read(path).ok());
-        let content = Zeroizing::new(content.flatten().unwrap_or_default());
+        let content = read_small_file(path).unwrap_or_default();
         Some(Self {
             identity: Some((about.dev(), about.ino())),
             ..Self::from_value(&content, format!("{role} ({})", path.display()))
@@ -67,15 +67,48 @@ impl PrivateInput {
     }
 }
 
-/// Returns the private files, each with its role.
+/// Reads a regular file, unless it is too large for a secret or key.
+fn read_small_file(path: &Path) -> Option<Zeroizing<Vec<u8>>> {
+    let about = fs_err::metadata(path).ok()?;
+    let content = (about.is_file() && about.len() <= MAX_SIZE).then(|| fs_err::read(path));
+    content?.ok().map(Zeroizing::new)
+}
+
+/// Warns about each private file that git would commit unencrypted.
+pub(crate) fn warn_about_tracked_inputs(project: &Project, events: &Events) {
+    for path in private_files(project).keys() {
+        if let Some(content) = read_small_file(path) {
+            warn_if_tracked(path, &content, events);
+        }
+    }
+}
+
+/// Makes git ignore the recipe's unencrypted private files, and warns about those that it tracks.
+pub fn keep_inputs_out_of_git(project: &Project, events: &Events) {
+    for path in recipe_private_files(project).keys() {
+        if let Some(content) = read_small_file(path)
+            && !warn_if_tracked(path, &content, events)
+            && !is_sealed(&content)
+        {
+            keep_out_of_git(PrivateFile::File(path), events);
+        }
+    }
+}
+
+/// Returns the private files, each with its role: the recipe's, and the user's own.
 fn private_files(project: &Project) -> BTreeMap<PathBuf, String> {
-    let recipe = &project.recipe;
     let mut files = project.private_files.clone();
+    let logins = imgbuild_fetch::netrc::path();
+    files.extend(logins.map(|path| (path, "your logins for web servers".to_owned())));
+    files.extend(recipe_private_files(project));
+    files
+}
+
+fn recipe_private_files(project: &Project) -> BTreeMap<PathBuf, String> {
+    let recipe = &project.recipe;
+    let mut files = BTreeMap::new();
     let mut add = |path: PathBuf, role: &str| files.insert(path, role.to_owned());
     add(project.secret_path(), "the cluster's secret");
-    if let Some(path) = imgbuild_fetch::netrc::path() {
-        add(path, "your logins for web servers");
-    }
     if let PkiAuthority::Own { key: Some(key), .. } = &recipe.pki.authority {
         add(project.resolve_path(key.as_str()), "the key of your CA");
     }

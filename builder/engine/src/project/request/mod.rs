@@ -16,7 +16,7 @@ use crate::project::expiry::{CertificateExpiry, ExpiryPolicy};
 use crate::project::formats;
 use crate::project::local_content;
 use crate::project::own_packages;
-use crate::project::private::check_private_files;
+use crate::project::private::{check_private_files, warn_about_tracked_inputs};
 use crate::project::secret::{SecretFile, SecretOptions};
 use crate::project::secret_choice::find_record;
 use crate::project::secret_files;
@@ -126,6 +126,7 @@ impl BuildRequest {
     ) -> Result<Self, AnyError> {
         require_full_recipe(&project)?;
         project.private_files.clone_from(&resources.private_files);
+        warn_about_tracked_inputs(&project, &events);
         let lock = project.matching_lock()?;
         lock.ids.apply(&mut project.recipe);
         let wanted = node_indices(&project.recipe, &options.nodes)?;
@@ -185,6 +186,7 @@ impl BuildRequest {
         events: Events,
     ) -> Result<Self, AnyError> {
         project.private_files.clone_from(&resources.private_files);
+        warn_about_tracked_inputs(&project, &events);
         let local = local_content::read(&project)?;
         let request = Self::shared_parts(project, local, resources, events)?;
         // The shared parts contain no certificates, but a pipeline may be all that still runs.
