@@ -259,3 +259,21 @@ fn status_reports_the_age_of_the_lock_after_three_months() {
         assert!(age.is_none_or(|age| age["urgent"] == false), "{status:#}");
     }
 }
+
+#[test]
+fn days_of_a_client_certificate_count_from_now() {
+    let home = Small::new();
+    set_epoch(&home.join("home.lock"), now() - 100 * DAY - 5000);
+    must(&mut home.build());
+    let before = now();
+    let words = ["pki", "home", "client", "anna", "--days", "90", "--json"];
+    let issued = message(&must(&mut home.imgbuild(&words)));
+    let start = issued["data"]["until"].as_u64().unwrap() - 90 * DAY;
+    assert!((before..=now()).contains(&start), "{issued}");
+
+    // It is also valid for a node whose clock still has the lock's time.
+    let mut verify = Command::new("openssl");
+    verify.current_dir(home.join("images/home/clients"));
+    verify.args(["verify", "-CAfile", "ca.crt", "-attime"]);
+    must(verify.arg((before - 100 * DAY).to_string()).arg("anna.crt"));
+}

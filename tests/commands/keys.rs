@@ -101,6 +101,7 @@ fn client_certificate_outliving_the_ca_reports_dates_and_days() {
     let issue = |days: u32| {
         let mut issue = home.imgbuild(&["pki", "home.toml", "client", "me", "--days"]);
         issue.arg(days.to_string());
+        issue.env("SOURCE_DATE_EPOCH", "1790000000");
         issue
     };
     // The lock is dated 2026-09-21, and the CA is valid for 7300 days.

@@ -2,10 +2,12 @@
 
 use crate::ComposeNodeError;
 use crate::layout::{self, CertificateHolder, IssueContext};
-use imgbuild_base::HostName;
+use imgbuild_base::{Epoch, HostName};
 use imgbuild_pki::{Issued, KeyLabel};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::PeerFilter;
+
+const DAY: u32 = 24 * 60 * 60;
 
 /// A user's request for a client certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -14,8 +16,9 @@ pub struct ClientRequest<'a> {
     pub organisation: Option<&'a str>,
     /// The `[[pki.authority]]` to sign with, instead of the cluster's CA.
     pub authority: Option<&'a HostName>,
-    /// Validity in days. Defaults to that of the recipe's certificates.
+    /// Validity in days from `now`. By default, it ends with that of the recipe's certificates.
     pub days: Option<u32>,
+    pub now: Epoch,
 }
 
 impl ClientRequest<'_> {
@@ -43,7 +46,15 @@ impl ClientRequest<'_> {
             .authority
             .and_then(|name| recipe.pki.service_authority(name));
         let default = signer.map_or(leaf.days, |signer| signer.leaf.days.min(leaf.days));
-        leaf.days = self.days.unwrap_or(default);
-        issuing.for_authority(self.authority)?.issue(subject, leaf)
+        let mut issuing = issuing.for_authority(self.authority)?;
+        leaf.days = default;
+        if let Some(days) = self.days {
+            // Only the end follows the clock, so that a node whose clock is behind accepts it too.
+            let from = issuing.issuance.from.seconds_u32();
+            let elapsed = self.now.seconds_u32().saturating_sub(from);
+            issuing.issuance.from = Epoch::from_u32(from + elapsed % DAY);
+            leaf.days = days + elapsed / DAY;
+        }
+        issuing.issue(subject, leaf)
     }
 }

@@ -72,10 +72,8 @@ fn lists_and_issues_certificates() {
     assert_eq!(fs_err::read(clients.join("ca.crt")).unwrap(), admin_ca);
     let again = dir.path().join("again");
     issue(&again);
-    for file in ["prometheus.crt", "prometheus.key"] {
-        let read = |dir: &Path| fs_err::read(dir.join(file)).unwrap();
-        assert_eq!(read(&clients), read(&again), "{file}");
-    }
+    let read_key = |dir: &Path| fs_err::read(dir.join("prometheus.key")).unwrap();
+    assert_eq!(read_key(&clients), read_key(&again));
     let mode = fs_err::metadata(clients.join("prometheus.key"))
         .unwrap()
         .permissions();

@@ -60,6 +60,7 @@ pub(crate) fn pki(terminal: &Terminal, args: &PkiArgs) -> Result<()> {
                 organisation: organisation.as_deref(),
                 authority: signer.as_ref(),
                 days: *days,
+                now: epoch::source_date_epoch()?.unwrap_or_else(epoch::system_time),
             };
             let out = out
                 .clone()
@@ -184,8 +185,7 @@ fn issue_client(
     let name = file_name(wanted.common_name)?;
     if days_left(until) < 0 {
         terminal.events().warn(format!(
-            "the certificate expired on {}: its validity starts at the lock's epoch; use a larger \
-             --days, or {}",
+            "the certificate expired on {}: pass --days, which counts from now, or {}",
             date(until),
             MaintenanceHints::of(project).change_lock_hint("`imgbuild lock NAME --renew`")
         ));

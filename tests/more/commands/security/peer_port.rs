@@ -93,6 +93,7 @@ fn recipe_options_do_not_open_the_peer_port_to_clients() {
             organisation: None,
             authority: None,
             days: None,
+            now: Epoch::ZERO,
         })
     };
     assert!(issue("a").is_err() && issue("b").is_ok());

@@ -42,7 +42,7 @@ pub(crate) enum PkiCommand {
         /// Sign it with this [[pki.authority]] instead of the cluster's CA.
         #[arg(long = "authority", value_name = "NAME")]
         signer: Option<HostName>,
-        /// Validity in days, from the lock's epoch [default: as in the recipe].
+        /// Validity in days, from now [default: until the recipe's certificates expire].
         #[arg(long, value_name = "DAYS", value_parser = number_parser::<u32>(1, 18_250))]
         days: Option<u32>,
         /// The directory for the certificate and its key [default: images/NAME/clients].
