@@ -126,3 +126,24 @@ fn opens_an_encrypted_secret_only_with_a_key() {
     let error = must_fail(&mut home.imgbuild(&["check", "--identity", "key"]), 7);
     assert_says(&error, &["another cluster's secret"]);
 }
+
+#[test]
+fn warns_about_users_on_an_etcd_with_role_bypasses() {
+    let dir = scratch();
+    let check = |name| must_fail(imgbuild().current_dir(&dir).args(["check", name]), 0);
+    assert!(!check("debian-3node").contains("bypasses"));
+    assert_says(
+        &check("postgres-3node"),
+        &["etcd 3.5.16 has published bypasses", "source = \"build\""],
+    );
+
+    let home = Small::new();
+    append_to_recipe(&home, "[[etcd.user]]\nname = 'app'\nroles = ['root']\n");
+    let check = || must_fail(&mut home.imgbuild(&["check"]), 0);
+    assert!(!check().contains("bypasses"));
+    for name in ["home.toml", "home.lock"] {
+        let text = fs_err::read_to_string(home.join(name)).unwrap();
+        fs_err::write(home.join(name), text.replace("3.6.14", "3.6.13")).unwrap();
+    }
+    assert_says(&check(), &["etcd 3.6.13", "set `version = \"3.6.14\"`"]);
+}

@@ -13,6 +13,7 @@ use crate::output::{OutDir, make_private_dir, private_temp_dir};
 use crate::plan::BuildPlan;
 use crate::project::private::keep_inputs_out_of_git;
 use crate::project::request::BuildRequest;
+use crate::project::role_bypasses::warn_about_role_bypasses;
 use crate::project::secret_choice::compare_with_lock;
 use crate::project::{boot_keys, passphrase};
 use imgbuild_base::event::Unit;
@@ -41,6 +42,7 @@ enum OutputUse {
 pub(crate) fn plan_checked(request: &BuildRequest) -> Result<BuildPlan, AnyError> {
     check_overlay(request)?;
     let plan = request.plan()?;
+    warn_about_role_bypasses(&request.project.recipe, &request.lock, &request.events);
     if !plan.platforms.is_empty() {
         for problem in request.script_problems() {
             request.events.warn_once(problem.to_string());

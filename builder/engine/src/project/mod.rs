@@ -13,6 +13,7 @@ pub mod passphrase;
 pub mod private;
 mod public_files;
 pub mod request;
+pub mod role_bypasses;
 pub mod secret;
 pub mod secret_choice;
 pub mod secret_files;

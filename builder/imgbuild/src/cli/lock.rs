@@ -8,6 +8,7 @@ use crate::terminal::Terminal;
 use imgbuild_engine::locking::create::{LockOptions, NewLock};
 use imgbuild_engine::locking::update_policy::UpdatePolicy;
 use imgbuild_engine::project::private::keep_inputs_out_of_git;
+use imgbuild_engine::project::role_bypasses::warn_about_role_bypasses;
 use imgbuild_engine::project::secret::SecretOptions;
 use imgbuild_engine::project::secret_choice::FirstSecret;
 use imgbuild_operate::stage::OperationStage;
@@ -75,6 +76,7 @@ pub(crate) fn lock(
         lock.pin_secret(secret.fingerprint)?;
     }
     lock.write()?;
+    warn_about_role_bypasses(&new.recipe, &lock.lock, &events);
     if !options.diff_only {
         keep_inputs_out_of_git(&new, &events);
     }
