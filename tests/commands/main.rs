@@ -6,6 +6,7 @@
 mod support;
 
 mod boards;
+mod changed_images;
 mod check;
 mod completions;
 mod docs;

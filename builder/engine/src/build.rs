@@ -9,7 +9,7 @@ use crate::images::summary;
 use crate::lock::selection::describe_missing_for_users;
 use crate::output::gitignore::{PrivateFile, keep_out_of_git};
 use crate::output::node_history::NodeHistory;
-use crate::output::{OutDir, make_private_dir, private_temp_dir};
+use crate::output::{OutDir, find_changed, make_private_dir, private_temp_dir};
 use crate::plan::BuildPlan;
 use crate::project::private::keep_inputs_out_of_git;
 use crate::project::request::BuildRequest;
@@ -24,11 +24,22 @@ use imgbuild_pki::ClusterSecret;
 use imgbuild_recipe::resolved::ImageFormat;
 use imgbuild_system::boot::signed;
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::time::Instant;
 
 /// Builds the images of a request.
 pub fn build(request: &BuildRequest) -> Result<BuildOutput, AnyError> {
     build_into(request, OutputUse::Kept)
+}
+
+/// Returns the nodes' images that [`build`] would set aside, because they have changed since they
+/// were built.
+pub fn find_changed_images(request: &BuildRequest) -> Vec<PathBuf> {
+    let names = request.nodes().into_iter().flat_map(|node| {
+        let formats = request.formats.iter().filter(|it| it.suffix().is_some());
+        formats.map(move |format| request.names.file_name(&node.name, *format))
+    });
+    find_changed(&request.out, names)
 }
 
 /// The fate of a build's output.

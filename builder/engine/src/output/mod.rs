@@ -6,7 +6,8 @@
 //! rewritten.
 //!
 //! The directory may hold the user's files too. A file is deleted only if the state or the
-//! [`journal`] proves that imgbuild created it.
+//! [`journal`] proves that imgbuild created it. An image that has changed since it was built may be
+//! a machine's disk, so it is renamed instead of replaced.
 
 mod atomic;
 pub mod build_lock;
@@ -19,6 +20,7 @@ pub mod partial;
 pub mod permissions;
 pub mod ssh_addresses;
 mod temporary;
+mod unrecorded;
 
 pub use atomic::{
     FileVisibility, PendingFile, make_private_dir, put_file, put_new_file, put_text, replace_file,
@@ -43,6 +45,8 @@ pub const DESCRIPTION: &str = "build.json";
 
 const STATE: &str = ".state.json";
 const LOCK: &str = ".lock";
+/// Follows the name of an image that was set aside.
+const CHANGED: &str = ".changed";
 
 /// An output directory, locked for exclusive use by this process.
 #[derive(Debug)]
@@ -91,11 +95,22 @@ pub struct ImageState {
 }
 
 impl OutputState {
-    /// Loads a directory's state file. If it cannot be read, the images are simply rewritten.
+    /// Loads a directory's state file. If it cannot be read, all images count as changed.
     fn load(dir: &Path) -> Self {
         let text = fs_err::read(dir.join(STATE)).ok();
         text.and_then(|text| serde_json::from_slice(&text).ok())
             .unwrap_or_default()
+    }
+
+    /// Whether `name` is a file with content that no build is known to have written.
+    fn has_changed(&self, dir: &Path, name: &str) -> bool {
+        let path = dir.join(name);
+        let is_as_built = |state: &ImageState| state.matches_content(&path).unwrap_or(false);
+        fs_err::symlink_metadata(&path).is_ok_and(|now| {
+            now.is_file()
+                && !unrecorded::has_image(dir, name, &now)
+                && !self.images.get(name).is_some_and(is_as_built)
+        })
     }
 }
 
@@ -132,6 +147,13 @@ pub(crate) fn unchanged_image(dir: &Path, name: &str) -> Option<PathBuf> {
     let path = dir.join(name);
     let state = OutputState::load(dir).images.remove(name)?;
     state.matches_metadata(&path).then_some(path)
+}
+
+/// Returns the paths of those images that have changed since they were built.
+pub(crate) fn find_changed(dir: &Path, names: impl Iterator<Item = String>) -> Vec<PathBuf> {
+    let state = OutputState::load(dir);
+    let changed = names.filter(|name| state.has_changed(dir, name));
+    changed.map(|name| dir.join(name)).collect()
 }
 
 /// Returns the custom name template recorded in a directory, if any.
@@ -187,11 +209,39 @@ impl OutDir {
     ) -> io::Result<T> {
         let pending = self.begin_file(name)?;
         let value = write(pending.file())?;
-        pending.persist()?;
+        self.finish_file(name, pending)?;
         Ok(value)
     }
 
-    /// Starts writing a file. It appears under its final name only after [`PendingFile::persist`].
+    /// Moves a file of [`Self::begin_file`] into place, after setting aside a changed one.
+    pub fn finish_file(&self, name: &str, pending: PendingFile) -> io::Result<()> {
+        if self.state.has_changed(&self.path, name) {
+            let (path, mut number) = (self.path.join(name), 1);
+            let mut aside = self.path.join(format!("{name}{CHANGED}"));
+            while fs_err::symlink_metadata(&aside).is_ok() {
+                number += 1;
+                aside = self.path.join(format!("{name}{CHANGED}-{number}"));
+            }
+            fs_err::rename(&path, &aside)?;
+            self.events.warn(format!(
+                "{} has changed since it was built, so it was renamed to {}: if a machine uses it \
+                 as its disk, give the machine that file; otherwise delete it",
+                path.display(),
+                aside.display()
+            ));
+        }
+        unrecorded::add_image(&self.path, name, &pending.file().metadata()?)?;
+        pending.persist()
+    }
+
+    /// Whether the directory has an image with this suffix that was set aside.
+    pub(crate) fn has_set_aside(&self, suffix: &str) -> io::Result<bool> {
+        let part = format!("{suffix}{CHANGED}");
+        let mut files = fs_err::read_dir(&self.path)?.flatten();
+        Ok(files.any(|file| file.file_name().to_string_lossy().contains(&part)))
+    }
+
+    /// Starts writing a file. It appears under its final name only after [`Self::finish_file`].
     pub fn begin_file(&self, name: &str) -> io::Result<PendingFile> {
         let target = self.path.join(name);
         match target.parent() {
@@ -345,7 +395,8 @@ impl OutDir {
             let error = Failure::Other.error(error);
             error.while_doing("encoding the state of the output directory")
         })?;
-        Ok(self.put_if_changed(STATE, &text)?)
+        self.put_if_changed(STATE, &text)?;
+        Ok(unrecorded::clear(&self.path)?)
     }
 }
 

@@ -4,12 +4,12 @@ use super::args::{BuildArgs, GlobalArgs, TimingsArgs};
 use super::request::build_request;
 use super::stage::new_secret_note;
 use crate::drawing;
-use crate::failure::Result;
+use crate::failure::{PrintError, Result};
 use crate::invocation::CliInvocation;
 use crate::messages::{self, Message};
 use crate::terminal::{Terminal, render_table};
 use imgbuild_base::date;
-use imgbuild_base::{ByteSize, NodeName, counted, quoted};
+use imgbuild_base::{ByteSize, Failure, NodeName, counted, quoted};
 use imgbuild_engine::build;
 use imgbuild_engine::built::BuildOutput;
 use imgbuild_engine::project::epoch;
@@ -34,6 +34,7 @@ pub(super) fn build(
         name,
         &args.with_expiry(ExpiryPolicy::Warn),
     )?;
+    confirm_changed_images(terminal, &request)?;
     let began = Instant::now();
     let built = build::build(&request)?;
     let timings = match &timings.timings {
@@ -63,6 +64,25 @@ pub(super) fn build(
         ));
     }
     terminal.print_summary(&text);
+    Ok(())
+}
+
+/// On a terminal, asks before a build sets aside images that a machine may have used.
+pub(super) fn confirm_changed_images(terminal: &Terminal, request: &BuildRequest) -> Result<()> {
+    if !terminal.can_ask() {
+        return Ok(());
+    }
+    for image in build::find_changed_images(request) {
+        let changed = format!("{} has changed since it was built", image.display());
+        let question = format!(
+            "{changed}: a machine may use it as its disk.\nRename it, and write a new image? [y/N] "
+        );
+        let answer = terminal.ask(&question).map_err(PrintError::Ask)?;
+        if !answer.is_some_and(|it| matches!(it.to_lowercase().as_str(), "y" | "yes")) {
+            let hint = "move it away, or select other nodes with --node or a directory with --out";
+            return Err(Failure::Storage.error(changed).hint(hint));
+        }
+    }
     Ok(())
 }
 

@@ -170,6 +170,7 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
             request.formats.insert(ImageFormat::Img);
             run::check(&args, &request)?;
             run::check_program(&args.test)?;
+            build::confirm_changed_images(terminal, &request)?;
             let built = imgbuild_engine::build::build(&request)?;
             run::run(terminal, &global, &args, &request, &built)
         }

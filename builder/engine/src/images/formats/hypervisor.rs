@@ -188,7 +188,7 @@ where
         error.while_doing(format!("writing {name}"))
     })?;
     let digest = hash_file(pending.file())?;
-    pending.persist()?;
+    out.finish_file(name, pending)?;
     Ok(digest)
 }
 

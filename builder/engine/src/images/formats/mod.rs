@@ -109,7 +109,13 @@ fn write_all(
         files.extend(overlay::write(assembly, composer, secret, out)?);
     }
     let current: BTreeSet<String> = files.iter().map(|file| file.name.clone()).collect();
-    out.retain(|name, state| current.contains(name) || should_keep(request, name, state))?;
+    // A thin disk that was set aside is useless without its backing file.
+    let needs_bases = out.has_set_aside(ImageFormat::Qcow2Thin.suffix().unwrap_or_default())?;
+    out.retain(|name, state| {
+        current.contains(name)
+            || needs_bases && name.starts_with(thin::BASE)
+            || should_keep(request, name, state)
+    })?;
     out.record_names(request.names.template());
     Ok(files)
 }

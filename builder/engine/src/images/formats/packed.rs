@@ -32,11 +32,11 @@ pub(super) fn write(
         })
         .collect();
     let mut missing: Vec<&NodeDisk<'_>> = Vec::new();
-    let mut files: Vec<PendingFile> = Vec::new();
+    let mut files: Vec<(&str, PendingFile)> = Vec::new();
     for (target, one) in targets.iter().zip(disks) {
         if target.is_missing() {
             missing.push(one);
-            files.push(out.begin_file(&target.name)?);
+            files.push((&target.name, out.begin_file(&target.name)?));
         }
     }
     let images: Vec<&DiskImage> = read_disks(&missing)?
@@ -46,7 +46,10 @@ pub(super) fn write(
     let total = images.iter().map(|image| image.size().get()).sum();
     let what = format!("compressing images ({format})");
     let task = request.events.start(what, Some(total), Unit::Bytes);
-    let mut writers: Vec<_> = files.iter().map(|one| Hashed::new(one.file())).collect();
+    let mut writers: Vec<_> = files
+        .iter()
+        .map(|(_, one)| Hashed::new(one.file()))
+        .collect();
     run_timed(
         &request.events,
         &StepName::new(node::DISK, format.as_str()),
@@ -55,7 +58,7 @@ pub(super) fn write(
     let digests: Vec<Digest> = writers.into_iter().map(|one| one.finish().0).collect();
     files
         .into_par_iter()
-        .map(PendingFile::persist)
+        .map(|(name, file)| out.finish_file(name, file))
         .collect::<io::Result<()>>()?;
     task.done();
     target::finish_all(targets, digests, out)
