@@ -333,6 +333,7 @@ fn validates_each_answer_immediately() {
         &[
             "recipes/taken.toml already exists",
             "needs a newer kernel",
+            "init --from pi5-3node",
             "did you mean \"raspberry-pi\"?",
             "is not a subnet",
             "10.0.0.1",
@@ -395,4 +396,20 @@ fn copies_every_built_in_recipe_with_its_files() {
     }
     let unknown = must_fail(&mut init(scratch().path(), "--from vm-3nodes"), 2);
     assert_says(&unknown, &["vm-3node"]);
+}
+
+#[test]
+fn asks_for_the_pi_model_and_takes_none_for_an_answer() {
+    let flags = "--name home --board raspberry-pi --subnet 10.3.0.0/24 --gateway 10.3.0.1 \
+                 --dns 10.3.0.1 --node a=10.3.0.7";
+    for (model, arch) in [("2", "armhf"), ("Zero 2 W", "arm64"), ("Pi 5", "arm64")] {
+        let dir = scratch();
+        let printed = interview(dir.path(), flags, &["1", model, "none", "none"]);
+        assert_says(&printed, &["Raspberry Pi model", "not supported"]);
+        let recipe = fs_err::read_to_string(dir.path().join("recipes/home.toml")).unwrap();
+        assert_says(&recipe, &[&format!("arch = \"{arch}\"")]);
+        assert!(!recipe.contains("ssid"), "{recipe}");
+        let backports = "[[package]]\nname = \"linux-image-arm64\"\nsuite = \"trixie-backports\"";
+        assert_eq!(recipe.contains(backports), model == "Pi 5", "{recipe}");
+    }
 }

@@ -221,6 +221,10 @@ fn format_summary(built: &BuildOutput, checked: bool, invocation: &CliInvocation
             format!("boards for {}: {boards}\n", names.join(", "))
         });
     }
+    if built.boards.keys().any(|it| it.ends_with("(not 5)")) {
+        let init = invocation.follow_up_command("init --from pi5-3node");
+        text.push_str(&format!("for a Raspberry Pi 5, start with: {init}\n"));
+    }
     let (secret, new) = &built.secret;
     if *new {
         text.push_str(&format!("{}\n", new_secret_note(secret)));

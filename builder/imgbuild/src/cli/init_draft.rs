@@ -3,7 +3,7 @@
 use super::args::{AddressOrNone, InitArgs};
 use crate::failure::Result;
 use imgbuild_base::{Arch, Failure, NameError, with_causes};
-use imgbuild_recipe::draft::{DraftWifi, RecipeDraft, Source, number_nodes};
+use imgbuild_recipe::draft::{DraftKernel, DraftWifi, RecipeDraft, Source, number_nodes};
 use imgbuild_recipe::resolved::{Board, Hardware};
 use imgbuild_recipe::values::{HostPath, ValueError};
 use ipnet::IpNet;
@@ -43,6 +43,7 @@ pub(super) fn draft_from_flags(args: &InitArgs) -> Result<RecipeDraft> {
         name,
         board,
         arch,
+        kernel: DraftKernel::Stable,
         hardware: args.hardware.unwrap_or(Hardware::Virtual),
         source: etcd_source(args, arch),
         subnet,
@@ -69,6 +70,20 @@ pub(super) fn parse_machine_kind(answer: &str) -> Result<(Board, Hardware), Stri
             .unwrap_or_else(|| "expected vm, physical or raspberry-pi".to_owned())
     })?;
     Ok((board, Hardware::Virtual))
+}
+
+/// Returns the architecture and kernel that a Raspberry Pi needs. An architecture is accepted too.
+pub(super) fn parse_pi_model(answer: &str) -> Result<(Arch, DraftKernel), String> {
+    let word = answer.to_ascii_lowercase().replace([' ', '-'], "");
+    let model = word
+        .trim_start_matches("raspberry")
+        .trim_start_matches("pi");
+    match model.trim_end_matches(['+', 'b', 'w']) {
+        "2" | "armhf" => Ok((Arch::Armhf, DraftKernel::Stable)),
+        "3" | "4" | "400" | "cm4" | "zero2" | "arm64" => Ok((Arch::Arm64, DraftKernel::Stable)),
+        "5" => Ok((Arch::Arm64, DraftKernel::Backports)),
+        _ => Err("expected 2, 3, 4, 400, 5, cm4 or zero2; other models are not supported".into()),
+    }
 }
 
 /// Returns the etcd source, or `None` with `--no-etcd`.

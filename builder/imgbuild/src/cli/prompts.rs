@@ -3,8 +3,8 @@
 
 use super::args::InitArgs;
 use super::init_draft::{
-    default_arch, draft_from_flags, etcd_source, parse_machine_kind, passphrase_file,
-    renumber_nodes, wifi_from_flags,
+    default_arch, draft_from_flags, etcd_source, parse_machine_kind, parse_pi_model,
+    passphrase_file, renumber_nodes, wifi_from_flags,
 };
 use super::ssh_keys;
 use crate::failure::{PrintError, Result};
@@ -20,7 +20,7 @@ const fn default_nodes(args: &InitArgs) -> u16 {
     if args.no_etcd { 1 } else { 3 }
 }
 
-/// The answer for no shared subnet, no gateway, or no name servers as with `--dns`.
+/// The answer that leaves out an optional value.
 const NONE: &str = "none";
 
 /// The handling of a value that no flag provides.
@@ -139,7 +139,16 @@ impl<'a> Interview<'a> {
             self.resolve_required("--board", question, default, take)?;
         }
         let archs = self.draft.board.archs();
-        if args.arch.is_none() && self.prompting == Prompting::Ask && archs.len() > 1 {
+        let is_open = args.arch.is_none() && self.prompting == Prompting::Ask;
+        if is_open && self.draft.board == Board::RaspberryPi {
+            let take: ApplyAnswer<'_> = &|draft, answer| {
+                (draft.arch, draft.kernel) = parse_pi_model(answer)?;
+                draft.source = etcd_source(args, draft.arch);
+                Ok(())
+            };
+            let question = "Raspberry Pi model: 2, 3, 4, 400, 5, cm4 or zero2";
+            self.ask_until_valid(question, Some("4"), take)?;
+        } else if is_open && archs.len() > 1 {
             let words: Vec<&str> = archs.iter().map(|arch| arch.debian()).collect();
             let question = format!("Architecture: {}", words.join(" or "));
             let take: ApplyAnswer<'_> = &|draft, answer| {
@@ -284,7 +293,7 @@ impl<'a> Interview<'a> {
         let mut ssid: Option<Ssid> = None;
         loop {
             let answer = self.read_answer(&format!("{question} [none: wired]: "))?;
-            if answer.is_empty() {
+            if answer.is_empty() || answer == NONE {
                 break;
             }
             match answer.parse() {
@@ -377,7 +386,7 @@ impl<'a> Interview<'a> {
         loop {
             let answer = self.read_answer(&question)?;
             let answer = match (answer.as_str(), default) {
-                ("", Some("")) => return Ok(()),
+                ("" | NONE, Some("")) => return Ok(()),
                 ("", Some(default)) => default,
                 ("", None) => continue,
                 (answer, _) => answer,

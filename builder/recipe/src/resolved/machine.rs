@@ -93,8 +93,8 @@ impl Board {
         // does. The Pi 1 and Pi Zero are ARMv6, which Debian's armhf does not support.
         let message = match letters.trim_end_matches('b') {
             "pi5" | "rpi5" | "raspberrypi5" | "cm5" => {
-                "a Raspberry Pi 5 needs a newer kernel than the default: start from the output of \
-                 `imgbuild show pi5-3node`, with board = \"raspberry-pi\""
+                "a Raspberry Pi 5 needs a newer kernel than the default: start with \
+                 `imgbuild init --from pi5-3node`"
             }
             "pi1" | "rpi1" | "raspberrypi1" | "pi0" | "pizero" | "rpizero" | "raspberrypizero" => {
                 "Debian's armhf does not support the ARMv6 CPU of a Raspberry Pi 1 or Zero; \

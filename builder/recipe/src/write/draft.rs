@@ -4,7 +4,7 @@
 
 use crate::checker::KeyDeclaration;
 use crate::keys::texts::{IpText, NodeAddress, Subnet};
-use crate::keys::{access, cluster, etcd, firewall, image, network, node, pki};
+use crate::keys::{access, cluster, etcd, firewall, image, network, node, package, pki};
 use crate::language::{DefaultSpec, Section, ValueShape};
 pub use crate::resolved::EtcdSourceKind as Source;
 use crate::resolved::{Board, Hardware};
@@ -22,6 +22,7 @@ pub struct RecipeDraft {
     pub name: ClusterName,
     pub board: Board,
     pub arch: Arch,
+    pub kernel: DraftKernel,
     pub hardware: Hardware,
     /// The source of etcd, or `None` for a recipe without etcd.
     pub source: Option<Source>,
@@ -32,6 +33,14 @@ pub struct RecipeDraft {
     pub wifi: Option<DraftWifi>,
     pub ssh_keys: Vec<SshKey>,
     pub nodes: Vec<DraftNode>,
+}
+
+/// The origin of a new recipe's kernel.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DraftKernel {
+    Stable,
+    /// A Raspberry Pi 5 needs its drivers.
+    Backports,
 }
 
 /// Parses a subnet in recipe syntax.
@@ -200,6 +209,15 @@ impl RecipeDraft {
         page.write_commented_key(&image::SIZE);
         page.write_commented_key(&image::PACKAGES);
         page.write_commented_key(&image::FORMATS);
+        if self.kernel == DraftKernel::Backports {
+            let kernel = format!("linux-image-{}", self.arch.debian());
+            page.write_key(&image::KERNEL, kernel.as_str());
+            page.write_line("");
+            page.write_comment("The kernel of Debian's stable release lacks a Pi 5's drivers.");
+            page.write_line("[[package]]");
+            page.write_key(&package::NAME, kernel);
+            page.write_key(&package::SUITE, "trixie-backports");
+        }
 
         if let Some(source) = self.source {
             page.start_section(&etcd::ETCD, "[etcd]");

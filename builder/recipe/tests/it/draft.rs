@@ -2,7 +2,9 @@
 
 use imgbuild_base::Arch;
 use imgbuild_recipe::RECIPE;
-use imgbuild_recipe::draft::{DraftNode, DraftWifi, RecipeDraft, Source, number_nodes};
+use imgbuild_recipe::draft::{
+    DraftKernel, DraftNode, DraftWifi, RecipeDraft, Source, number_nodes,
+};
 use imgbuild_recipe::language::{DefaultSpec, Section, ValueShape};
 use imgbuild_recipe::resolved::{Board, Hardware};
 use imgbuild_recipe::{Recipe, load};
@@ -26,6 +28,7 @@ fn make_draft(
         board,
         arch,
         source: Some(Source::default_for(arch)),
+        kernel: DraftKernel::Stable,
         hardware: Hardware::Virtual,
         subnet: Some(subnet),
         gateway,
