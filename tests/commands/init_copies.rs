@@ -264,3 +264,23 @@ fn certificate_takes_a_san_from_a_variable() {
     let error = must_fail(&mut site.imgbuild("show db"), 3);
     assert_says(&error, &["`vars.api_address` is not set"]);
 }
+
+#[test]
+fn copy_in_a_new_network_gets_a_name_server_and_others_a_warning() {
+    let backups = "[vars.pgbackrest]\nrepo1-s3-endpoint = 's3.example.org:9000'\n[image]";
+    let warning = "cannot resolve s3.example.org, the host in `vars.pgbackrest.repo1-s3-endpoint`";
+    for (options, dns) in [
+        ("--subnet 10.7.0.0/24", Some("10.7.0.1")),
+        ("--gateway 10.40.0.254", Some("10.40.0.254")),
+        ("--subnet 10.7.0.0/24 --dns none", None),
+        ("", None),
+    ] {
+        let site = Site::copy_from(&format!("postgres-3node {options}"));
+        if let Some(dns) = dns {
+            assert_says(&site.read_file("db.toml"), &[&format!("dns = [\"{dns}\"]")]);
+        }
+        replace_in(&site.locate_file("db.toml"), "[image]", backups);
+        let warnings = site.list_warnings();
+        assert_eq!(warnings.contains(warning), dns.is_none(), "{warnings}");
+    }
+}

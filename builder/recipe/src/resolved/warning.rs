@@ -251,6 +251,15 @@ pub enum Warning {
         what: &'static str,
         name: String,
     },
+    #[error(
+        "{node}: it cannot resolve {name}, the host in `{variable}`: it has no name server; add `dns` \
+         to [network]"
+    )]
+    UnknownHostInVariable {
+        node: NodeName,
+        variable: String,
+        name: String,
+    },
     /// The board has no real-time clock and cannot reach a time server.
     #[error(
         "{node}: it has no name server, so it cannot resolve Debian's time servers, and a Raspberry Pi \

@@ -14,6 +14,7 @@ use toml_edit::{Array, ArrayOfTables, DocumentMut, Item, Table, Value, table, va
 pub struct Adaptation {
     pub subnet: Option<IpNet>,
     pub gateway: AdaptedGateway,
+    /// If the network changes and the recipe has no name server, the default is the gateway.
     pub dns: Option<Vec<IpAddr>>,
     pub nodes: AdaptedNodes,
     pub ssh_keys: Vec<SshKey>,
@@ -144,7 +145,10 @@ impl Adaptation {
                 address.to_string().into(),
             );
         }
-        if let Some(servers) = &self.dns {
+        let is_moved = self.subnet.is_some() || matches!(self.gateway, AdaptedGateway::At(_));
+        let has_dns = recipe.get("network").and_then(|it| it.get("dns")).is_some();
+        let default = gateway.filter(|_| is_moved && !has_dns).map(|it| vec![it]);
+        if let Some(servers) = self.dns.as_ref().or(default.as_ref()) {
             set_key(&mut recipe, "network", "dns", make_array(servers));
         }
         if !self.ssh_keys.is_empty() {

@@ -4,7 +4,7 @@ use super::one_node::NodeContext;
 use crate::checker::error_at;
 use crate::keys::network;
 use crate::resolved::{Addressing, Board, Node, Recipe, Warning};
-use crate::values::San;
+use crate::values::{San, Var, Vars};
 
 pub(super) fn check(at: &NodeContext<'_>, warnings: &mut Vec<Warning>) {
     let recipe = at.recipe();
@@ -36,6 +36,7 @@ pub(super) fn check(at: &NodeContext<'_>, warnings: &mut Vec<Warning>) {
             });
         }
     }
+    check_variables(at, "vars", &at.node.system.vars, warnings);
     // A virtual machine gets the time from its host. A Pi needs DNS to reach the default time
     // servers.
     if at.node.machine().board == Board::RaspberryPi
@@ -46,6 +47,37 @@ pub(super) fn check(at: &NodeContext<'_>, warnings: &mut Vec<Warning>) {
             node: at.node.name.clone(),
         });
     }
+}
+
+/// Warns about variables whose names suggest a server, and whose host the node cannot resolve.
+fn check_variables(at: &NodeContext<'_>, table: &str, vars: &Vars, warnings: &mut Vec<Warning>) {
+    for (key, value) in vars.iter() {
+        let variable = format!("{table}.{key}");
+        let last_word = key.rsplit(['-', '_']).next().unwrap_or(key);
+        match value {
+            Var::Table(inner) => check_variables(at, &variable, inner, warnings),
+            Var::Text(text) if ["endpoint", "host", "server", "url"].contains(&last_word) => {
+                if let Some(San::Dns(name)) = parse_host(text)
+                    && name.contains('.')
+                    && !is_resolvable(at.recipe(), at.node, &name)
+                {
+                    warnings.push(Warning::UnknownHostInVariable {
+                        node: at.node.name.clone(),
+                        variable,
+                        name,
+                    });
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Returns the host in a URL or in `HOST[:PORT]`.
+fn parse_host(text: &str) -> Option<San> {
+    let rest = text.split_once("://").map_or(text, |(_, rest)| rest);
+    let host_and_port = rest.split('/').next()?.rsplit('@').next()?;
+    host_and_port.split(':').next()?.parse().ok()
 }
 
 /// Whether the node has a name server, either configured or from DHCP.
