@@ -39,7 +39,10 @@ fn extending_recipe_builds_the_same_images_as_a_flat_one() {
     must(imgbuild().args(["release", &recipe, "--out"]).arg(&release));
     fs_err::remove_file(&base).unwrap();
     let output = must(imgbuild().arg("verify").arg(&release).arg("--rebuild"));
-    assert_says(&output, &["bit-for-bit identical"]);
+    assert_says(
+        &output,
+        &["from the store: bit-for-bit identical", "--store DIR"],
+    );
 }
 
 /// Creates a directory with two sites that extend a base derived from `home.toml`.

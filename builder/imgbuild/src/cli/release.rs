@@ -132,6 +132,7 @@ fn verify_message(verified: &VerifiedRelease) -> messages::release::VerifiedRele
         images: verified.images,
         signed_by: verified.signed_by.clone(),
         rebuilt: verified.rebuilt,
+        reused: verified.reused,
     }
 }
 
@@ -140,10 +141,14 @@ fn format_verification(verified: &VerifiedRelease) -> String {
         Some(id) => format!("signed by the key {id}"),
         None => "the signature was not checked: no key was given".to_owned(),
     };
-    let rebuilt = if verified.rebuilt {
-        "\nrebuilt from its recipe and lock: bit-for-bit identical"
-    } else {
-        ""
+    let rebuilt = match verified.reused {
+        _ if !verified.rebuilt => String::new(),
+        0 => "\nrebuilt from its recipe and lock: bit-for-bit identical".to_owned(),
+        reused => format!(
+            "\nrebuilt from its recipe and lock, except for {} from the store: bit-for-bit identical\n\
+             to rebuild everything, pass an empty directory with --store DIR",
+            counted(reused, "result")
+        ),
     };
     format!(
         "{}: verified {} and {}\n{signature}{rebuilt}",

@@ -41,6 +41,8 @@ pub(crate) struct VerifiedReleaseReport {
     pub(crate) signed_by: Option<String>,
     /// Whether a rebuild produced the same files.
     pub(crate) rebuilt: bool,
+    /// Number of results that the rebuild took from the store, and so did not check.
+    pub(crate) reused: usize,
 }
 
 /// A comparison of upstream's etcd release with a rebuild that follows upstream's build process.

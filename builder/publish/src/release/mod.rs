@@ -49,6 +49,8 @@ pub struct ReleaseOutput {
     pub files: Vec<FileRecord>,
     /// The key ID and encoded public key, if the release is signed.
     pub key: Option<(String, String)>,
+    /// Number of steps whose results were already in the store.
+    pub reused: usize,
 }
 
 pub fn release(request: &ReleaseRequest) -> Result<ReleaseOutput, ReleaseError> {
@@ -89,6 +91,7 @@ pub fn release(request: &ReleaseRequest) -> Result<ReleaseOutput, ReleaseError> 
         manifest,
         files,
         key: key.map(|key| (key.id().to_string(), key.public().to_line())),
+        reused: assembly.steps().cached,
     })
 }
 

@@ -46,6 +46,8 @@ pub struct VerifiedRelease {
     pub signed_by: Option<String>,
     /// Whether a rebuild reproduced the files.
     pub rebuilt: bool,
+    /// Number of results that the rebuild took from the store.
+    pub reused: usize,
 }
 
 pub fn verify(request: &VerifyRequest<'_>) -> Result<VerifiedRelease, VerifyError> {
@@ -74,9 +76,10 @@ pub fn verify(request: &VerifyRequest<'_>) -> Result<VerifiedRelease, VerifyErro
     let Some(manifest) = manifest else {
         return Err(VerifyError::NoManifest);
     };
+    let mut reused = 0;
     if request.rebuild {
         let mut differences = ProblemList::default();
-        rebuild::check(request, &files, &manifest, &mut differences)?;
+        reused = rebuild::check(request, &files, &manifest, &mut differences)?;
         differences.into_rebuild_result(request.place, &manifest.builder.version)?;
     }
     Ok(VerifiedRelease {
@@ -85,6 +88,7 @@ pub fn verify(request: &VerifyRequest<'_>) -> Result<VerifiedRelease, VerifyErro
         name: manifest.name,
         signed_by: request.key.as_ref().map(|key| key.id().to_string()),
         rebuilt: request.rebuild,
+        reused,
     })
 }
 

@@ -20,13 +20,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 /// Rebuilds the release without secrets or a signature, and compares everything that does not
-/// depend on them.
+/// depend on them. Returns the number of results that came from the store.
 pub(super) fn check(
     request: &VerifyRequest<'_>,
     files: &ReleaseFiles,
     manifest: &Manifest,
     problems: &mut ProblemList,
-) -> Result<(), VerifyError> {
+) -> Result<usize, VerifyError> {
     let scratch = private_temp_dir("imgbuild-rebuild-")?;
     let recipe = copy_release_file(files, &manifest.recipe.path, scratch.path())?;
     copy_release_file(files, &manifest.lock.path, scratch.path())?;
@@ -42,7 +42,7 @@ pub(super) fn check(
     build.times = BuildTimes::at(manifest.epoch, &build.lock);
     let Some(packing) = manifest.images.first().map(|image| image.packing) else {
         problems.add("the release has no image that can be rebuilt");
-        return Ok(());
+        return Ok(0);
     };
     warn_about_local_layers(&build)?;
     let is_signed = build.project.recipe.image.secure_boot.is_own();
@@ -112,7 +112,7 @@ pub(super) fn check(
             }
         }
     }
-    Ok(())
+    Ok(again.reused)
 }
 
 /// Returns each node's content layers. Missing or modified ones have already been reported.
