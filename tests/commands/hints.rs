@@ -1,12 +1,19 @@
 //! Commands suggested in messages must work when pasted into the calling shell, even in a different
 //! directory, with spaces in every path, and with options that override default locations.
 
-use crate::support::fixtures::inputs::{assert_says, cloned_store, recipe_copy, reference, sums};
+use crate::support::fixtures::inputs::{
+    assert_says, cloned_store, link, recipe_copy, reference, sums,
+};
 use crate::support::{imgbuild, must, must_fail, run, scratch};
+use imgbuild_base::{AnyError, EtcdVersion};
+use imgbuild_engine::project::Project;
+use std::os::unix::fs::chown;
+use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::Command;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_imgbuild");
+const NOBODY: u32 = 65_534;
 
 /// Fixture with a recipe, lock, secret and store at paths that contain spaces. The shell runs in a
 /// separate directory.
@@ -207,4 +214,32 @@ fn hints_for_new_users_can_be_pasted() {
     assert!(shown.status.success(), "{example}: {shown:?}");
     let error = must_fail(&mut case.imgbuild(&["init"]), 2);
     assert_says(&error, &["--name"]);
+}
+
+#[test]
+fn upgrade_of_debians_etcd_asks_for_a_different_source() {
+    let project = Project::find("debian-3node").unwrap();
+    let error = project.with_etcd(EtcdVersion::new(3, 6, 16)).unwrap_err();
+    let hint = AnyError::from(error).class().hint.unwrap();
+    assert_says(&hint, &["change `source` first"]);
+}
+
+#[test]
+fn hint_with_sudo_passes_on_the_identity_from_the_environment() {
+    let dir = scratch();
+    // The user may not be able to reach the build directory.
+    let program = dir.path().join("imgbuild");
+    link(PROGRAM.as_ref(), &program);
+    let mut install = Command::new(program);
+    if must(Command::new("id").arg("-u")).trim() == "0" {
+        chown(&dir, Some(NOBODY), None).unwrap();
+        install.uid(NOBODY);
+    }
+    install.current_dir(&dir).env_clear();
+    install.envs([("IMGBUILD_STORE", "store"), ("IMGBUILD_IDENTITY", "my key")]);
+    install.args(["install", "pi-3node", "pi-0", "root@127.0.0.1"]);
+    assert_says(
+        &must_fail(&mut install, 3),
+        &["flash pi-3node pi-0 --store store --identity 'my key'"],
+    );
 }

@@ -32,3 +32,12 @@ fn flash_suggests_the_option_for_an_image() {
     let error = must_fail(&mut home.imgbuild(&["flash", "home.img", "card"]), 3);
     assert_says(&error, &["--image home.img"]);
 }
+
+#[test]
+fn node_without_its_recipe_is_recognised() {
+    let home = Small::new();
+    let error = must_fail(&mut home.imgbuild(&["member", "replace", "etcd-0"]), 2);
+    assert_says(&error, &["<NAME>", "name the recipe: home"]);
+    let error = must_fail(&mut home.imgbuild(&["flash", "etcd-0", "card"]), 3);
+    assert_says(&error, &["etcd-0 is a node", "name the recipe first: home"]);
+}

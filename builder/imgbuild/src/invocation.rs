@@ -49,8 +49,8 @@ pub(crate) struct CliInvocation {
     node: Option<String>,
     /// The options from [`PLACES`] that were passed, each with its command-line text.
     places: Vec<(&'static str, String)>,
-    /// The store set in the environment, which sudo does not pass on to root.
-    store: Option<PathBuf>,
+    /// Like `places`, for those set in the environment, which sudo does not pass on to root.
+    inherited: Vec<(&'static str, String)>,
 }
 
 impl CliInvocation {
@@ -63,7 +63,7 @@ impl CliInvocation {
             recipe: None,
             node: None,
             places: Vec::new(),
-            store: None,
+            inherited: Vec::new(),
         }
     }
 
@@ -79,7 +79,7 @@ impl CliInvocation {
         let mut run = Self {
             program: words.first().cloned().unwrap_or_default(),
             arguments: words.get(1..).unwrap_or_default().join(" "),
-            store,
+            inherited: Vec::from_iter(store.map(|it| ("store", format!("--store {}", quoted(it))))),
             ..Self::unknown(grammar)
         };
         let mut command = Some((run.grammar.clone(), matches));
@@ -123,17 +123,19 @@ impl CliInvocation {
             let (Some(place), Some(long)) = (place, argument.get_long()) else {
                 continue;
             };
-            if matches.value_source(id) != Some(ValueSource::CommandLine) {
-                continue;
-            }
+            let places = match matches.value_source(id) {
+                Some(ValueSource::CommandLine) => &mut self.places,
+                Some(ValueSource::EnvVariable) if id == "identity" => &mut self.inherited,
+                _ => continue,
+            };
             let values = matches
                 .get_raw(id)
                 .into_iter()
                 .flatten()
                 .map(|value| format!("--{long} {}", quoted(value)));
-            self.places.retain(|(known, _)| *known != place);
+            places.retain(|(known, _)| *known != place);
             let words = values.collect::<Vec<_>>().join(" ");
-            self.places.push((place, words));
+            places.push((place, words));
         }
     }
 
@@ -167,11 +169,8 @@ impl CliInvocation {
             return self.follow_up_command(words);
         }
         let mut places = self.places.clone();
-        if let Some(store) = &self.store
-            && !places.iter().any(|(id, _)| *id == "store")
-        {
-            places.push(("store", format!("--store {}", quoted(store))));
-        }
+        let is_passed = |id: &str| self.places.iter().any(|(known, _)| *known == id);
+        places.extend(self.inherited.iter().filter(|it| !is_passed(it.0)).cloned());
         let program = match std::env::current_exe() {
             Ok(path) => program_for_root(&path),
             Err(_) => self.program.clone(),

@@ -50,6 +50,8 @@ pub enum ProjectError {
     Edit(#[from] EditError),
     #[error("{node} sets its own version of etcd")]
     OwnVersion { node: NodeName },
+    #[error("the recipe uses Debian's etcd, whose version cannot be chosen")]
+    DebianVersion,
     /// The lock file cannot be read. The error includes its path.
     #[error(transparent)]
     ReadLock(io::Error),
@@ -89,6 +91,10 @@ impl Classified for ProjectError {
             Self::Edit(error) => error.class(),
             Self::OwnVersion { .. } => Failure::Recipe
                 .hint("edit the recipe, then run `imgbuild lock NAME` and `imgbuild deploy NAME`"),
+            Self::DebianVersion => Failure::Recipe.hint(
+                "change `source` first: set `source = \"build\"` and a `version` of the running \
+                 series in [etcd], then run `imgbuild lock NAME` and `imgbuild deploy NAME`",
+            ),
             Self::NoDirectory { name, .. } => Failure::Recipe.hint(format!(
                 "save the recipe as recipes/{name}.toml and the file next to it"
             )),
@@ -199,6 +205,9 @@ impl Project {
     /// The version is set in the recipe's own text, even if it currently comes from a base recipe
     /// that other clusters share.
     pub fn with_etcd(&self, version: EtcdVersion) -> Result<Self, ProjectError> {
+        if self.recipe.etcd_sources() == [resolved::EtcdSource::Debian] {
+            return Err(ProjectError::DebianVersion);
+        }
         let mut source = self.source.clone();
         source.text = imgbuild_recipe::with_etcd_version(&source.text, version)?;
         let settled = source.load();

@@ -2,6 +2,7 @@
 
 use super::args::{BuildArgs, FlashArgs, GlobalArgs};
 use super::request::build_request;
+use super::shorthand::reject_node_as_recipe;
 use crate::failure::{PrintError, Result};
 use crate::messages::{self, Message};
 use crate::terminal::{Terminal, render_table};
@@ -142,6 +143,9 @@ fn parse_selection(args: &FlashArgs) -> Result<Option<(FlashSource<'_>, Option<&
     {
         let error = Failure::Recipe.error(format!("{file} is not a recipe"));
         return Err(error.hint(format!("to write an image, pass --image {}", quoted(file))));
+    }
+    if let (None, [first, _]) = (&args.image, &words[..]) {
+        reject_node_as_recipe(first)?;
     }
     Ok(Some(match (&args.image, args.all, &words[..]) {
         (Some(file), false, []) => (FlashSource::Image(file), None),

@@ -7,6 +7,7 @@ use super::args::spellings::{
     EXTRA_WORDS, NODE_OPTION, erases_data, find_extra_option, find_node_argument, takes_recipe,
 };
 use clap::{Arg, Command};
+use imgbuild_base::{AnyError, Failure};
 use imgbuild_recipe::{FindRecipeError, RecipeOrigin, RecipeSource};
 use std::ffi::OsString;
 use std::ops::Range;
@@ -61,6 +62,28 @@ pub(super) fn explain_missing_recipe(
             names.join(", ")
         )),
     }
+}
+
+/// Fails if `word` is not a recipe, but a node of one in the working directory.
+pub(super) fn reject_node_as_recipe(word: &str) -> Result<(), AnyError> {
+    let dir = Path::new("");
+    if imgbuild_recipe::find(word, dir).is_ok() {
+        return Ok(());
+    }
+    let has_node = |source: &RecipeSource| {
+        let nodes = source.load().map(|loaded| loaded.recipe.nodes);
+        nodes.is_ok_and(|nodes| nodes.iter().any(|node| node.name.as_str() == word))
+    };
+    let owners = list_own_recipes(dir).into_iter().filter(has_node);
+    let names: Vec<String> = owners.map(|source| source.name).collect();
+    if names.is_empty() {
+        return Ok(());
+    }
+    let error = Failure::Recipe.error(format!("{word} is a node, not a recipe"));
+    let names = names.join(" or ");
+    Err(error.hint(format!(
+        "this erases data, so name the recipe first: {names}"
+    )))
 }
 
 fn list_own_recipes(dir: &Path) -> Vec<RecipeSource> {

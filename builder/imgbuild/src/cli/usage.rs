@@ -143,6 +143,14 @@ fn improve_error(
         let meant = ContextValue::Strings(vec![(*meant).to_owned()]);
         error.insert(ContextKind::SuggestedSubcommand, meant);
     }
+    // In `member replace NODE`, clap takes the verb for the recipe, and the node for the verb.
+    if error.get(ContextKind::InvalidArg) == Some(&ContextValue::String("<CHANGE>".to_owned()))
+        && explain_missing_recipe(grammar, args, Path::new("")).is_some()
+    {
+        error = clap::Error::new(ErrorKind::MissingRequiredArgument).with_cmd(grammar);
+        let missing = ContextValue::Strings(vec!["<NAME>".to_owned()]);
+        error.insert(ContextKind::InvalidArg, missing);
+    }
     if error.kind() == ErrorKind::MissingRequiredArgument
         && let Some(tip) = explain_missing_recipe(grammar, args, Path::new(""))
     {
