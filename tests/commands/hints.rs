@@ -243,3 +243,19 @@ fn hint_with_sudo_passes_on_the_identity_from_the_environment() {
         &["flash pi-3node pi-0 --store store --identity 'my key'"],
     );
 }
+
+#[test]
+fn missing_user_is_reported_with_its_section() {
+    reference();
+    let dir = scratch();
+    let recipe = recipe_copy(dir.path(), "vm-1node");
+    let text = fs_err::read_to_string(&recipe).unwrap();
+    let client = "[[pki.client]]\nname = 'app'\ndir = '/etc/app'\nowner = 'ghost'\n";
+    fs_err::write(&recipe, text + client).unwrap();
+    let mut build = imgbuild();
+    build.current_dir(&dir).arg("build").arg(&recipe);
+    assert_says(
+        &must_fail(&mut build, 3),
+        &["no such user ghost for the [[pki.client]] app"],
+    );
+}

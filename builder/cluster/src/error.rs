@@ -76,6 +76,12 @@ pub enum ComposeNodeError {
     /// A user missing from the base layer, and the list of existing users.
     #[error("no such user {0}: the base system and its packages have {1}")]
     User(String, String),
+    #[error("no such user {user} for the {section}: the base system and its packages have {known}")]
+    UserOfSection {
+        user: String,
+        section: String,
+        known: String,
+    },
     #[error("no such group {names}: the base system and its packages have {1}", names = .0.join(", "))]
     Groups(Vec<String>, String),
     #[error(
@@ -192,6 +198,20 @@ pub enum ComposeNodeError {
     },
     #[error("overlays/{0}: {1}")]
     Template(&'static str, minijinja::Error),
+}
+
+impl ComposeNodeError {
+    /// If a user is missing, adds the section that needs it, as in `[[file]] /etc/motd`.
+    pub(crate) fn in_section(self, section: String) -> Self {
+        match self {
+            Self::User(user, known) => Self::UserOfSection {
+                user,
+                section,
+                known,
+            },
+            other => other,
+        }
+    }
 }
 
 impl Classified for ComposeNodeError {

@@ -320,27 +320,37 @@ fn add_for_services(
         let trusted = issuing.for_authority(Some(&authority.name))?.trusted;
         layer.add_certificates(&authority.bundle_path(), trusted)?;
     }
-    let mut add =
-        |name: &HostName, place: &CertificatePlacement, pem: String, key: &PrivateText| {
-            let owner = owners.resolve(place.owner.as_str())?;
-            let at = format!("{}/{name}", place.dir);
-            layer.add_text(&format!("{at}.crt"), pem)?;
-            let (path, mode) = (format!("{at}.key"), place.mode.bits());
-            layer.add_file(&path, mode, owner, key.expose().to_owned())
-        };
+    let mut add = |kind: &str,
+                   name: &HostName,
+                   place: &CertificatePlacement,
+                   pem: String,
+                   key: &PrivateText| {
+        let owner = owners.resolve(place.owner.as_str());
+        let owner = owner.map_err(|error| error.in_section(format!("[[pki.{kind}]] {name}")))?;
+        let at = format!("{}/{name}", place.dir);
+        layer.add_text(&format!("{at}.crt"), pem)?;
+        let (path, mode) = (format!("{at}.key"), place.mode.bits());
+        layer.add_file(&path, mode, owner, key.expose().to_owned())
+    };
     for (client, place) in recipe.pki.clients_of(&node.name) {
         let issued = issuing.issue_client(client)?;
-        add(&client.name, place, issued.pem(), &issued.key)?;
+        add("client", &client.name, place, issued.pem(), &issued.key)?;
     }
     for server in recipe.pki.servers_of(&node.name) {
         let issued = issuing.issue_server(server, node)?;
-        add(&server.name, &server.place, issued.pem(), &issued.key)?;
+        add(
+            "server",
+            &server.name,
+            &server.place,
+            issued.pem(),
+            &issued.key,
+        )?;
     }
     for declared in recipe.pki.authorities_of(&node.name) {
         let authority = issuing.for_authority(Some(&declared.name))?.authority;
         let pem = authority.certificate().pem().to_owned();
         let key = authority.expose_key().map_err(IssueError::from)?;
-        add(&declared.name, &declared.place, pem, &key)?;
+        add("authority", &declared.name, &declared.place, pem, &key)?;
     }
     Ok(())
 }

@@ -21,8 +21,10 @@ impl Permissions {
         entry: &FileEntry,
         below: &LowerLayers,
     ) -> Result<Self, ComposeNodeError> {
+        let owner = below.resolve_owner(file.user_or_root(), file.group_or_root());
+        let section = || format!("[[file]] {}", file.path.absolute());
         Ok(Self {
-            owner: below.resolve_owner(file.user_or_root(), file.group_or_root())?,
+            owner: owner.map_err(|error| error.in_section(section()))?,
             mode: entry.mode.bits(),
         })
     }

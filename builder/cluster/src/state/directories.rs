@@ -73,7 +73,9 @@ pub(super) fn set_permissions(
         } = directory;
         let existing = layer.meta_of(path);
         let mut owner = match user {
-            Some(user) => below.resolve_login(user.as_str())?,
+            Some(user) => below
+                .resolve_login(user.as_str())
+                .map_err(|error| error.in_section(format!("[[directory]] {}", path.absolute())))?,
             None => existing.map_or(Owner::ROOT, |meta| Owner {
                 uid: meta.uid,
                 gid: meta.gid,
