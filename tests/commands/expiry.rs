@@ -6,6 +6,8 @@ use crate::support::fixtures::small_cluster::Small;
 use crate::support::program::json_output::message;
 use crate::support::servers::debian_archive::now;
 use crate::support::{build, imgbuild, must, must_fail, run, scratch};
+use imgbuild_engine::project::Project;
+use imgbuild_engine::project::upkeep::MaintenanceHints;
 use std::path::Path;
 use std::process::Command;
 
@@ -105,7 +107,7 @@ fn default_validity_ends_with_a_custom_ca() {
     };
     let (printed, until) = (must(&mut build()), end(&home.join("ca.crt")));
     assert_eq!(end(&home.join("images/home/admin/client.crt")), until);
-    assert_says(&printed, &[&until, "renew your own CA"]);
+    assert_says(&printed, &[&until]);
 
     let recipe = home.join("home.toml");
     fs_err::write(&recipe, read(&recipe) + "[pki]\nleaf_days = 600").unwrap();
@@ -121,7 +123,7 @@ fn build_of_an_expired_lock_ends_with_the_remedy() {
     let last = printed.lines().last().unwrap();
     let expired = format!("the certificates expired on {}", day(epoch + 365 * DAY));
     assert!(last.starts_with(&expired), "{printed}");
-    for misleading in ["before then", "next:"] {
+    for misleading in ["certificates expire on", "next:"] {
         assert!(!printed.contains(misleading), "{printed}");
     }
     let age = format!("the packages were locked on {}, 400 days ago", day(epoch));
@@ -211,9 +213,11 @@ fn copy_of_a_built_in_recipe_renews_the_same_cluster() {
     let build = "build vm-3node --format overlay --node etcd-0";
     let hints = [
         "init --from vm-3node`, then run",
-        "renew vm-3node` if the cluster",
+        "renew NAME` if the cluster",
     ];
-    assert_says(&must(&mut command(build)), &hints);
+    let upkeep = MaintenanceHints::of(&Project::find("vm-3node").unwrap());
+    assert_says(&upkeep.renew_hint(), &hints);
+    must(&mut command(build));
     let (admin, old_ca) = (
         dir.path().join("images/vm-3node/admin"),
         dir.path().join("old.crt"),
@@ -276,4 +280,16 @@ fn days_of_a_client_certificate_count_from_now() {
     verify.current_dir(home.join("images/home/clients"));
     verify.args(["verify", "-CAfile", "ca.crt", "-attime"]);
     must(verify.arg((before - 100 * DAY).to_string()).arg("anna.crt"));
+}
+
+#[test]
+fn build_mentions_renewing_only_when_that_is_near() {
+    let home = Small::new();
+    for (days_left, is_near) in [(100, false), (20, true)] {
+        set_epoch(&home.join("home.lock"), now() - (3650 - days_left) * DAY);
+        let output = run(&mut home.build());
+        let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert_says(&printed, &["certificates expire on"]);
+        assert_eq!(printed.contains("--renew"), is_near, "{printed}");
+    }
 }

@@ -111,10 +111,7 @@ fn build_hints_work_outside_the_recipe_directory() {
     // The images, and the .gitignore for them.
     assert_eq!(fs_err::read_dir(case.path("here")).unwrap().count(), 2);
 
-    let line = one(&output, " --renew");
-    must(&mut case.paste(&format!("{line} --offline")));
-    let lock = fs_err::read_to_string(case.recipe.with_extension("lock")).unwrap();
-    assert!(lock.contains("\ncertificates = "), "{line}");
+    assert!(!output.contains("renew"), "{output}");
 
     // The last hint must work without etcdctl on the host. Use a subcommand that doesn't need a
     // running cluster.

@@ -149,11 +149,8 @@ fn list_reminders(built: &BuildOutput) -> String {
     let mut text = String::new();
     let (expiry, now) = (&built.expiry, epoch::system_time());
     if expiry.first > now {
-        text.push_str(&format!(
-            "certificates expire on {}; before then, {}\n",
-            date(expiry.first),
-            expiry.remedy()
-        ));
+        // Once that is near, the request warns with the remedy.
+        text.push_str(&format!("certificates expire on {}\n", date(expiry.first)));
     }
     if let Some(when) = describe_old_lock(built.packages_locked, now) {
         let update = expiry.upkeep.change_lock_hint("`imgbuild lock NAME --all`");
