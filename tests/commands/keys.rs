@@ -174,3 +174,23 @@ fn warns_about_two_recipes_with_the_same_cluster_name() {
         &["copy.toml", "also describes a cluster named home"],
     );
 }
+
+#[test]
+fn huge_key_or_lock_is_refused() {
+    let home = Small::new();
+    must(&mut home.build());
+    let grow = |name: &str| {
+        let file = fs_err::File::create(home.join(name)).unwrap();
+        file.set_len(1 << 40).unwrap();
+    };
+    let refuse = |line: &str, code| {
+        let words: Vec<&str> = line.split(' ').collect();
+        let error = must_fail(&mut home.imgbuild(&words), code);
+        assert_says(&error, &["is too large"]);
+    };
+    grow("huge");
+    refuse("init --name new --ssh-key huge", 1);
+    refuse("secret encrypt home --recipient huge", 7);
+    grow("home.lock");
+    refuse("build home", 4);
+}

@@ -308,7 +308,8 @@ impl Project {
                 Ok(Some(((*text).to_owned(), name)))
             }
             (_, Some(path)) if path.exists() => {
-                let text = fs_err::read_to_string(&path).map_err(ProjectError::ReadLock)?;
+                let text =
+                    imgbuild_recipe::find::read_text(&path).map_err(ProjectError::ReadLock)?;
                 Ok(Some((text, path.display().to_string())))
             }
             _ => Ok(None),

@@ -326,7 +326,7 @@ pub(super) fn public_keys(to: &[String]) -> Result<(Recipients, Vec<PathBuf>)> {
     for given in to {
         let file = Path::new(given);
         let text = if file.is_file() {
-            fs_err::read_to_string(file)?
+            imgbuild_recipe::find::read_text(file)?
         } else {
             given.clone()
         };

@@ -13,7 +13,7 @@ pub(super) fn read(file: &Path) -> Result<Vec<SshKey>> {
         (Ok(rest), Some(home)) => home.join(rest),
         _ => file.to_owned(),
     };
-    let text = fs_err::read_to_string(&file)
+    let text = imgbuild_recipe::find::read_text(&file)
         .map_err(|error| AnyError::from(error).as_failure(Failure::Other))?;
     let lines = text
         .lines()
