@@ -30,6 +30,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         answers: &BTreeMap::new(),
         skip: &BTreeSet::new(),
         third_party: &BTreeSet::new(),
+        extended: &BTreeSet::new(),
         accounts: "",
     })?;
     let seconds = started.elapsed().as_secs_f64();

@@ -28,6 +28,7 @@ mod error;
 mod files;
 pub mod install;
 mod limits;
+mod omissions;
 mod pam;
 mod pattern;
 mod process;

@@ -11,7 +11,7 @@ use std::rc::Rc;
 /// A file descriptor number: 0 is stdin, 1 is stdout and 2 is stderr.
 pub type FileDescriptor = u32;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 enum OpenStream {
     Null,
     Reader {
@@ -19,6 +19,8 @@ enum OpenStream {
         position: usize,
     },
     Sink(Vec<u8>),
+    /// A sink that no script reads.
+    Log(Vec<u8>),
     File {
         path: TreePath,
         position: usize,
@@ -53,6 +55,30 @@ impl Stream {
         Self::wrap(OpenStream::Sink(Vec::new()))
     }
 
+    /// Creates a sink for the messages of a script.
+    pub(crate) fn log() -> Self {
+        Self::wrap(OpenStream::Log(Vec::new()))
+    }
+
+    /// Whether writes to this stream go to a pipe or a command substitution.
+    pub(crate) fn is_captured(&self) -> bool {
+        matches!(&*self.0.borrow(), OpenStream::Sink(_))
+    }
+
+    /// Whether writes to this stream cannot affect a script or the tree.
+    pub(crate) fn is_unread(&self) -> bool {
+        matches!(&*self.0.borrow(), OpenStream::Null | OpenStream::Log(_))
+    }
+
+    /// Reads to the end, without changing the position.
+    pub(crate) fn peek(&self, files: &mut FileSystem) -> Result<Bytes, FileError> {
+        let copy = match &*self.0.borrow() {
+            OpenStream::Sink(_) | OpenStream::Log(_) => return Err(FileError::BadDescriptor),
+            open => open.clone(),
+        };
+        Self::wrap(copy).read_all(files)
+    }
+
     /// Creates a stream that writes to a file in the tree.
     pub fn file(path: TreePath, append: bool, readable: bool) -> Self {
         Self::wrap(OpenStream::File {
@@ -72,7 +98,7 @@ impl Stream {
     /// Drains and returns the contents of a sink.
     pub fn take(&self) -> Vec<u8> {
         match &mut *self.0.borrow_mut() {
-            OpenStream::Sink(data) => std::mem::take(data),
+            OpenStream::Sink(data) | OpenStream::Log(data) => std::mem::take(data),
             _ => Vec::new(),
         }
     }
@@ -110,9 +136,7 @@ impl Stream {
                 *position = data.len();
                 Ok(rest)
             }
-            OpenStream::Sink(_) | OpenStream::File { .. } | OpenStream::Endless(_) => {
-                Err(FileError::BadDescriptor)
-            }
+            _ => Err(FileError::BadDescriptor),
         }
     }
 
@@ -127,7 +151,7 @@ impl Stream {
                 readable: true,
                 ..
             } => (files.content(path)?, *position),
-            OpenStream::Sink(_) | OpenStream::File { .. } | OpenStream::Endless(_) => {
+            _ => {
                 return Err(FileError::BadDescriptor);
             }
         };
@@ -150,7 +174,7 @@ impl Stream {
     pub fn write(&self, bytes: &[u8], files: &mut FileSystem) -> Result<usize, FileError> {
         match &mut *self.0.borrow_mut() {
             OpenStream::Null => Ok(0),
-            OpenStream::Sink(data) => {
+            OpenStream::Sink(data) | OpenStream::Log(data) => {
                 data.extend_from_slice(bytes);
                 Ok(0)
             }

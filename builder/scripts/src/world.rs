@@ -1,7 +1,18 @@
 //! The state that a script can read or modify.
 
+use crate::omissions::Omissions;
 use crate::{Budget, DpkgState, FileSystem, ScriptLimits};
 use imgbuild_base::{Arch, Epoch, Tree};
+
+/// The features of the interpreter that a script may use. A lock must keep building the same bytes,
+/// so whatever stops a script under [`Self::Basic`] has to stop it in later versions too.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ScriptRules {
+    /// Those of version 0.3.0.
+    Basic,
+    /// More options of the utilities, and commands may be left out.
+    Extended,
+}
 
 /// The environment that a script runs against.
 #[derive(Clone, Debug)]
@@ -14,6 +25,9 @@ pub struct World {
     pub arch: Arch,
     /// The running script's remaining resource budget.
     pub budget: Budget,
+    pub(crate) rules: ScriptRules,
+    /// `None` while no command may be left out.
+    pub(crate) omissions: Option<Omissions>,
 }
 
 impl World {
@@ -25,6 +39,8 @@ impl World {
             now,
             arch,
             budget: Budget::new(ScriptLimits::default()),
+            rules: ScriptRules::Extended,
+            omissions: None,
         }
     }
 }

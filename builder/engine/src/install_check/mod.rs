@@ -62,6 +62,7 @@ pub fn check_installation(
     for machine in recipe.machines() {
         let debian = lock.debian_mut(machine);
         debian.services.clear();
+        debian.extended_scripts.clear();
         debian.problems.clear();
     }
     let mut accounts = BTreeMap::new();
@@ -78,6 +79,9 @@ pub fn check_installation(
         }
         let debian = lock.debian_mut(system.machine);
         debian.services.extend(base.services.iter().cloned());
+        debian
+            .extended_scripts
+            .extend(base.extended.iter().cloned());
         debian
             .problems
             .extend(base.problems.iter().map(ScriptProblem::of));

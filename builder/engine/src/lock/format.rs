@@ -125,6 +125,14 @@ pub struct Debian {
     /// Units enabled by packages listed in the recipe.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub services: BTreeSet<String>,
+    /// Packages whose scripts need the interpreter's extensions. Those of all others stop wherever
+    /// they did in version 0.3.0.
+    #[serde(
+        rename = "extended-scripts",
+        default,
+        skip_serializing_if = "BTreeSet::is_empty"
+    )]
+    pub extended_scripts: BTreeSet<String>,
     /// Failures in the packages' maintainer scripts.
     #[serde(
         rename = "problem",

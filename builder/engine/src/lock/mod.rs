@@ -10,6 +10,7 @@ pub mod diff;
 mod error;
 mod format;
 mod ids;
+mod left_out;
 pub(crate) mod older_packages;
 mod script_problem;
 pub(crate) mod selection;

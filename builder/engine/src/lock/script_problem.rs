@@ -1,5 +1,6 @@
-//! Maintainer scripts that did not run to their end, as the lock records them.
+//! Maintainer scripts that did not run completely, as the lock records them.
 
+use super::left_out::LeftOutCommands;
 use imgbuild_system::Problem;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -17,6 +18,9 @@ pub struct ScriptProblem {
     /// Units that the script would have enabled.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub disabled: BTreeSet<String>,
+    /// Set if the script went on without some commands. `reason` is then that of the first one.
+    #[serde(rename = "left-out", default, skip_serializing_if = "Option::is_none")]
+    left_out: Option<LeftOutCommands>,
 }
 
 /// Directory in which dpkg keeps maintainer scripts.
@@ -30,6 +34,7 @@ impl ScriptProblem {
             part,
             cause,
             disabled,
+            left_out,
         } = problem;
         let reason = cause.to_string();
         let own = reason
@@ -45,11 +50,24 @@ impl ScriptProblem {
             part: (*part).to_owned(),
             reason: own.to_owned(),
             disabled: disabled.clone(),
+            left_out: left_out.as_ref().map(|it| LeftOutCommands {
+                commands: it.commands.clone(),
+                services: it.services.clone(),
+                directories: it.directories.clone(),
+            }),
         }
     }
 
     pub(crate) fn has_same_script(&self, other: &Self) -> bool {
-        self.package == other.package && self.part == other.part && !self.is_obsolete()
+        self.package == other.package
+            && self.part == other.part
+            && self.left_out == other.left_out
+            && !self.is_obsolete()
+    }
+
+    /// Whether `unit` is the one that the warning suggests.
+    pub(crate) fn is_solved_by(&self, unit: &str) -> bool {
+        self.left_out.is_some() && unit == LeftOutCommands::unit_name(&self.package)
     }
 
     /// Whether an earlier version recorded this problem for a command that now works.
@@ -69,11 +87,15 @@ impl fmt::Display for ScriptProblem {
             part,
             reason,
             disabled,
+            left_out,
         } = self;
         writeln!(f, "{part} of package {package}: {}", reason.trim_end())?;
-        match part.as_str() {
-            "files" => return f.write_str("  Remove one of the two packages from the recipe."),
-            "config" => writeln!(
+        match (part.as_str(), left_out) {
+            (_, Some(left_out)) => left_out.write_advice(package, f)?,
+            ("files", _) => {
+                return f.write_str("  Remove one of the two packages from the recipe.");
+            }
+            ("config", _) => writeln!(
                 f,
                 "  The package is set up with its default answers: override them in `image.debconf`."
             )?,
@@ -93,8 +115,8 @@ impl fmt::Display for ScriptProblem {
         }
         write!(
             f,
-            "  To skip all of the package's scripts and this warning, add a [[package]] with \
-             `name = {package:?}` and `script = \"skip\"`."
+            "  To accept the package as it is, add a [[package]] with `name = {package:?}` and \
+             `script = \"partial\"`. To skip all of its scripts, set `script = \"skip\"`."
         )
     }
 }

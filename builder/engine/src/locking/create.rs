@@ -239,6 +239,8 @@ impl Locker<'_> {
             old.machines().eq(lock.machines())
                 && old.inputs == lock.inputs
                 && old.content == lock.content
+                // A newer imgbuild, or a change to the recipe, may have solved a script's problem.
+                && old.machines().all(|(_, debian)| debian.problems.is_empty())
         });
         if !options.diff_only {
             lock.ids.pin_users(&project.recipe);
@@ -246,6 +248,12 @@ impl Locker<'_> {
         let new = if options.diff_only || is_same {
             lock
         } else {
+            // The trial installation keeps those that need it.
+            for machine in project.recipe.machines() {
+                let debian = lock.debian_mut(machine);
+                let names = debian.packages.iter().map(|it| it.name.to_string());
+                debian.extended_scripts = names.collect();
+            }
             let pinner = IdPinner {
                 project,
                 resources: &resources,

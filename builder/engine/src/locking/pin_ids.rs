@@ -33,7 +33,8 @@ impl IdPinner<'_> {
             let before = old.debian(old.first_machine());
             let is_same =
                 |(_, new): (_, &Debian)| new.sets.is_empty() && new.packages == before.packages;
-            if before.sets.is_empty() && lock.machines().all(is_same) {
+            if before.sets.is_empty() && before.problems.is_empty() && lock.machines().all(is_same)
+            {
                 return Ok(());
             }
             self.pin_older(lock, old, options)?;
@@ -119,6 +120,8 @@ impl IdPinner<'_> {
         let mut lock = lock.clone();
         let debian = lock.debian_mut(node.machine());
         debian.sets.clear();
+        // Locks without pins are older than the extensions.
+        debian.extended_scripts.clear();
         debian.packages = packages.iter().copied().cloned().collect();
         let (graph, systems) = plan_systems(self.project, &lock, &[node])?;
         let Some(system) = systems.first() else {

@@ -79,6 +79,7 @@ impl MachineResolver<'_> {
             whole: combined.whole,
             sets: combined.sets,
             services: BTreeSet::new(),
+            extended_scripts: BTreeSet::new(),
             problems: BTreeSet::new(),
         })
     }
@@ -240,6 +241,7 @@ impl MachineResolver<'_> {
             .backports
             .iter()
             .chain(&base.skipped_scripts)
+            .chain(&base.partial_scripts)
             .chain(base.sources.keys())
             .chain(base.repositories.keys());
         let is_there = |name: &PackageName| packages.iter().any(|one| one.name == *name);

@@ -248,6 +248,15 @@ impl<'a> Planner<'a> {
                 .filter(|package| !matches!(package.origin(), PackageOrigin::Debian { .. }))
                 .map(|package| package.name.to_string())
                 .collect(),
+            extended: packages
+                .iter()
+                .filter_map(|package| {
+                    self.debian
+                        .extended_scripts
+                        .get(package.name.as_str())
+                        .cloned()
+                })
+                .collect(),
             docs: base.docs,
             ids: self.input.lock.ids.packages.for_node(&node.name),
             answers: answers

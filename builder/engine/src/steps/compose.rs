@@ -80,6 +80,7 @@ fn describe_choices(choices: &PackageChoices, facts: &mut StepFacts) {
         answers,
         skip,
         third_party,
+        extended,
         ids,
     } = choices;
     let answers = answers.iter();
@@ -92,6 +93,9 @@ fn describe_choices(choices: &PackageChoices, facts: &mut StepFacts) {
         )
         .list("skip", skip)
         .list("third-party", third_party);
+    if !extended.is_empty() {
+        facts.list("extended", extended);
+    }
     for (what, table) in [("users", &ids.users), ("groups", &ids.groups)] {
         if !table.is_empty() {
             facts.list(what, table.iter().map(|(name, id)| format!("{name} {id}")));

@@ -124,6 +124,7 @@ words_only! {
     /// The handling of a package's maintainer scripts.
     Script {
         Skip = "skip": "skip all of them",
+        Partial = "partial": "run them as far as possible, and accept that the rest is missing",
     }
 }
 

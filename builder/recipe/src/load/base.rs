@@ -6,6 +6,7 @@ use super::repositories::check_known;
 use crate::checker::{KeyDeclaration, Located, LocatedPair, Reported, Table, error_at};
 use crate::keys::image as image_keys;
 use crate::keys::package as keys;
+use crate::keys::words::Script;
 use crate::resolved::{BaseSpec, Board, Repository, TIME_ZONES};
 use crate::values::{
     DebconfAnswer, DebconfQuestion, KernelPackage, PackageName, RepositoryName, SourcePath,
@@ -39,6 +40,7 @@ pub(super) fn read(
         sources: BTreeMap::new(),
         repositories: BTreeMap::new(),
         skipped_scripts: BTreeSet::new(),
+        partial_scripts: BTreeSet::new(),
         debconf: BTreeMap::new(),
         timezone: None,
     };
@@ -107,6 +109,7 @@ fn apply_overrides(
         base.sources.remove(&name);
         base.repositories.remove(&name);
         base.skipped_scripts.remove(&name);
+        base.partial_scripts.remove(&name);
         if about.backports {
             base.backports.insert(name.clone());
         }
@@ -116,8 +119,10 @@ fn apply_overrides(
         if let Some(repository) = about.repository {
             base.repositories.insert(name.clone(), repository);
         }
-        if about.skips {
-            base.skipped_scripts.insert(name);
+        match about.script {
+            Some(Script::Skip) => base.skipped_scripts.extend([name]),
+            Some(Script::Partial) => base.partial_scripts.extend([name]),
+            None => {}
         }
     }
     Ok(base)
@@ -202,7 +207,7 @@ struct PackageSettings {
     name: Located<PackageName>,
     source: Option<SourcePath>,
     repository: Option<RepositoryName>,
-    skips: bool,
+    script: Option<Script>,
     backports: bool,
 }
 
@@ -261,7 +266,7 @@ fn read_package_section(
         name: name?,
         source: source.map(|found| found.value.0),
         repository: repository.map(|found| found.value),
-        skips: script?.is_some(),
+        script: script?.map(|found| found.value),
         backports: suite.is_some(),
     };
     let name = &about.name;
@@ -279,7 +284,7 @@ fn read_package_section(
         ));
     }
     let from_elsewhere = about.source.is_some() || about.repository.is_some();
-    if !about.skips && !about.backports && !from_elsewhere {
+    if about.script.is_none() && !about.backports && !from_elsewhere {
         let message = format!("the section for the package {} has no settings", name.value);
         return Err(table
             .checker()

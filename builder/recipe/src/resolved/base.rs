@@ -34,6 +34,9 @@ pub struct BaseSpec {
     /// Packages whose maintainer scripts are not interpreted.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub skipped_scripts: BTreeSet<PackageName>,
+    /// Packages whose maintainer scripts may stop before their end.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub partial_scripts: BTreeSet<PackageName>,
     /// Preseeded debconf answers. Other questions get the package's default.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub debconf: BTreeMap<DebconfQuestion, DebconfAnswer>,

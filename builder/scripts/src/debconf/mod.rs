@@ -20,7 +20,7 @@ pub(crate) struct Reply {
 }
 
 /// The debconf database of templates and the questions created from them.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Debconf {
     templates: BTreeMap<String, QuestionTemplate>,
     questions: BTreeMap<String, Question>,
@@ -32,7 +32,7 @@ pub(crate) struct Debconf {
     put: Vec<String>,
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Question {
     template: String,
     value: Option<String>,

@@ -3,16 +3,21 @@
 //! runs the postinst. Triggers are processed afterwards.
 
 mod certificates;
+mod leave_out;
+mod maintainer_script;
 mod order;
 mod stand_ins;
 mod unpack;
 
 pub use certificates::update_certificates;
+pub use leave_out::LeftOutCommands;
 
 use crate::debconf::{Debconf, QuestionTemplateError};
 use crate::debian::{booted, setup_units, sysusers};
 use crate::dpkg::packages::{DpkgPackage, InstallStatus};
 use crate::dpkg::triggers::{DeclaredTriggers, TriggersError};
+use crate::omissions::Omission;
+use crate::world::ScriptRules;
 use crate::{
     Call, CommandStatus, InterpretError, Interpreter, Registry, Script, ScriptOutcome, World,
 };
@@ -22,6 +27,9 @@ use imgbuild_base::tree::Collision;
 use imgbuild_base::{AccountIds, Arch, Epoch, Tree};
 use imgbuild_debian::control::Stanza;
 use imgbuild_debian::deb::{ControlFile, UnpackedDeb};
+use maintainer_script::{
+    other_language, script_environment, script_path, stand_in, units_to_enable,
+};
 use order::{InstallAction, OrderError, plan_installation};
 use std::collections::{BTreeMap, BTreeSet};
 use unpack::Unpacker;
@@ -49,6 +57,9 @@ pub struct InstallRequest<'a> {
     pub skip: &'a BTreeSet<String>,
     /// Packages that are not from Debian. Their scripts see a booted system.
     pub third_party: &'a BTreeSet<String>,
+    /// Packages whose scripts get the interpreter's extensions if they stop without them: more
+    /// options of the utilities, and leaving out commands.
+    pub extended: &'a BTreeSet<String>,
     /// sysusers.d(5) lines for accounts that are created before any package adds its own, so that
     /// their IDs do not depend on the package set.
     pub accounts: &'a str,
@@ -113,6 +124,8 @@ pub struct Problem {
     pub cause: Cause,
     /// Units that the package's postinst would have enabled.
     pub disabled: BTreeSet<String>,
+    /// Set if the script went on without some commands. `cause` is then that of the first one.
+    pub left_out: Option<LeftOutCommands>,
 }
 
 /// The outcome of an installation.
@@ -124,6 +137,8 @@ pub struct Installed {
     pub problems: Vec<Problem>,
     /// Answers that match no question, each with the questions that its package does have.
     pub unasked: BTreeMap<String, Vec<String>>,
+    /// The packages of [`InstallRequest::extended`] that needed the extensions.
+    pub extended: BTreeSet<String>,
 }
 
 /// Installs packages into an empty tree.
@@ -132,6 +147,25 @@ pub struct Installed {
 /// Returns [`InstallError`] if the packages are inconsistent. Script failures are reported in
 /// [`Installed::problems`] instead.
 pub fn install(request: &InstallRequest<'_>) -> Result<Installed, InstallError> {
+    // Leaving out commands takes copies of the tree, which would be too slow for every script.
+    let mut extended = BTreeSet::new();
+    loop {
+        let installed = install_once(&InstallRequest {
+            extended: &extended,
+            ..*request
+        })?;
+        let problems = installed.problems.iter();
+        let stopped = problems
+            .filter(|it| matches!(it.cause, Cause::Stopped(InterpretError::Uninterpretable(_))));
+        extended.extend(stopped.filter_map(|it| request.extended.get(&it.package).cloned()));
+        if extended == installed.extended {
+            return Ok(installed);
+        }
+    }
+}
+
+/// Installs the packages, with the extensions for all of [`InstallRequest::extended`].
+fn install_once(request: &InstallRequest<'_>) -> Result<Installed, InstallError> {
     let stanzas: Vec<&Stanza> = request.packages.iter().map(UnpackedDeb::control).collect();
     let actions = plan_installation(&stanzas)?;
     let mut installation = Installation::new(request);
@@ -160,6 +194,7 @@ pub fn install(request: &InstallRequest<'_>) -> Result<Installed, InstallError> 
         tree: installation.world.files.into_tree(),
         problems: installation.problems,
         unasked,
+        extended: request.extended.clone(),
     })
 }
 
@@ -178,9 +213,7 @@ pub fn add_accounts(tree: Tree, now: Epoch, lines: &str, ids: AccountIds) -> Res
 struct Installation<'a> {
     world: World,
     interpreter: Interpreter,
-    skip: &'a BTreeSet<String>,
-    third_party: &'a BTreeSet<String>,
-    accounts: &'a str,
+    request: InstallRequest<'a>,
     unpacker: Unpacker,
     problems: Vec<Problem>,
 }
@@ -197,9 +230,7 @@ impl<'a> Installation<'a> {
         Self {
             world,
             interpreter: Interpreter::new(registry),
-            skip: request.skip,
-            third_party: request.third_party,
-            accounts: request.accounts,
+            request: *request,
             unpacker: Unpacker::default(),
             problems: Vec::new(),
         }
@@ -240,7 +271,7 @@ impl<'a> Installation<'a> {
         self.run_script(deb, ControlFile::Config, &["configure", ""]);
         self.run_script(deb, ControlFile::Postinst, &["configure", ""]);
         if name == ACCOUNTS {
-            let made = sysusers::create_accounts(&mut self.world, self.accounts);
+            let made = sysusers::create_accounts(&mut self.world, self.request.accounts);
             made.map_err(InstallError::Accounts)?;
         }
         self.world.state.packages.mark_installed(&name);
@@ -257,6 +288,7 @@ impl<'a> Installation<'a> {
             part: "files",
             cause: Cause::Overwrites { other, collision },
             disabled: BTreeSet::new(),
+            left_out: None,
         });
         self.problems.extend(problems);
     }
@@ -290,26 +322,64 @@ impl<'a> Installation<'a> {
         let Some(text) = deb.control_file(file) else {
             return;
         };
-        if self.skip.contains(name) {
+        if self.request.skip.contains(name) {
             return;
         }
-        let is_third_party = self.third_party.contains(name);
+        let is_third_party = self.request.third_party.contains(name);
         if is_third_party {
             booted::simulate_boot(&mut self.world);
         }
-        let result = self.interpret_script(deb, file, text, arguments);
+        let mut omissions = Vec::new();
+        let result = self.interpret_script(deb, file, text, arguments, &mut omissions);
         if is_third_party {
             booted::undo_boot(&mut self.world);
         }
-        if let Err(cause) = result {
+        let mut problem = |cause| {
             let mut disabled = units_to_enable(&decode(text));
             disabled.retain(|unit| booted::can_enable(&mut self.world.files, unit));
-            self.problems.push(Problem {
+            Problem {
                 package: name.to_owned(),
                 part: file.name(),
                 cause,
                 disabled,
+                left_out: None,
+            }
+        };
+        let incomplete = omissions.first().map(|it| problem(it.error.clone().into()));
+        let stopped = result.err().map(problem);
+        if let Some(problem) = incomplete {
+            self.note_omissions(deb, problem, omissions);
+        }
+        self.problems.extend(stopped);
+    }
+
+    /// Records the commands that a script left out. All of a package's are in one problem.
+    fn note_omissions(
+        &mut self,
+        deb: &UnpackedDeb,
+        mut problem: Problem,
+        omissions: Vec<Omission>,
+    ) {
+        let mut commands: Vec<String> = omissions.into_iter().map(|it| it.command).collect();
+        if !commands.iter().any(|command| command.contains(" enable ")) {
+            problem.disabled.clear();
+        }
+        let mut known = self
+            .problems
+            .iter_mut()
+            .filter(|it| it.package == deb.name());
+        if let Some(known) = known.find(|it| it.left_out.is_some()) {
+            known.disabled.append(&mut problem.disabled);
+            let known = &mut known.left_out.get_or_insert_default().commands;
+            commands.retain(|command| !known.contains(command));
+            known.append(&mut commands);
+        } else {
+            let context = LeftOutCommands::of(deb, self.request.packages);
+            problem.left_out = Some(LeftOutCommands {
+                commands,
+                ..context
             });
+            self.problems.push(problem);
         }
     }
 
@@ -319,6 +389,7 @@ impl<'a> Installation<'a> {
         file: ControlFile,
         text: &[u8],
         arguments: &[&str],
+        omissions: &mut Vec<Omission>,
     ) -> Result<(), Cause> {
         let text = match other_language(text) {
             None => text,
@@ -328,19 +399,25 @@ impl<'a> Installation<'a> {
             },
         };
         let arguments: Vec<String> = arguments.iter().map(|&text| text.to_owned()).collect();
-        let ScriptOutcome { status, errors, .. } = self.interpreter.run(
-            &mut self.world,
-            &Call {
-                script: Script {
-                    package: Some(deb.name().to_owned()),
-                    name: script_path(deb, file),
-                },
-                source: text,
-                arguments: &arguments,
-                environment: &script_environment(deb, file),
-                input: Bytes::new(),
+        let call = Call {
+            script: Script {
+                package: Some(deb.name().to_owned()),
+                name: script_path(deb, file),
             },
-        )?;
+            source: text,
+            arguments: &arguments,
+            environment: &script_environment(deb, file),
+            input: Bytes::new(),
+        };
+        let result;
+        if self.request.extended.contains(deb.name()) {
+            self.world.rules = ScriptRules::Extended;
+            (result, *omissions) = leave_out::run_script(&self.interpreter, &mut self.world, &call);
+        } else {
+            self.world.rules = ScriptRules::Basic;
+            result = self.interpreter.run(&mut self.world, &call);
+        }
+        let ScriptOutcome { status, errors, .. } = result?;
         match status {
             CommandStatus::SUCCESS => Ok(()),
             CommandStatus(status) => Err(Cause::Failed {
@@ -349,39 +426,6 @@ impl<'a> Installation<'a> {
             }),
         }
     }
-}
-
-/// Returns the units that a script's text enables by their literal names.
-fn units_to_enable(script: &str) -> BTreeSet<String> {
-    let lines = script.lines().filter(|line| {
-        // dh_installsystemd's `--no-enable` form only updates the links of an enabled unit.
-        !line.starts_with("\t\t\tdeb-systemd-helper enable")
-            && (line.contains("deb-systemd-helper ") || line.contains("systemctl "))
-    });
-    lines
-        .filter_map(|line| {
-            let mut words = line.split_whitespace().skip_while(|word| *word != "enable");
-            words.next()?;
-            let unit = words.find(|word| !word.starts_with('-'))?;
-            Some(debian::unit_name(unit.trim_matches(['\'', '"', ';'])))
-        })
-        .collect()
-}
-
-/// Returns the shell replacement for a script written in an unsupported language.
-fn stand_in(package: &str, file: ControlFile) -> Option<&'static str> {
-    match (package, file) {
-        ("postfix", ControlFile::Config) => Some(include_str!("postfix.config.sh")),
-        _ => None,
-    }
-}
-
-/// Returns the interpreter from a script's shebang line, unless it is a shell.
-fn other_language(text: &[u8]) -> Option<String> {
-    let first = decode(text.split(|&byte| byte == b'\n').next()?).into_owned();
-    let program = first.strip_prefix("#!")?.trim();
-    let name = program.split_whitespace().next()?.rsplit('/').next()?;
-    (!matches!(name, "sh" | "dash" | "bash")).then(|| program.to_owned())
 }
 
 fn read_declared_triggers(deb: &UnpackedDeb) -> Result<DeclaredTriggers, InstallError> {
@@ -393,39 +437,6 @@ fn read_declared_triggers(deb: &UnpackedDeb) -> Result<DeclaredTriggers, Install
         package: deb.name().to_owned(),
         source,
     })
-}
-
-/// Returns the path that dpkg runs a script from (`$0`).
-fn script_path(deb: &UnpackedDeb, file: ControlFile) -> String {
-    let name = deb.name();
-    match (file, deb.control().get("Multi-Arch")) {
-        (ControlFile::Preinst, _) => "/var/lib/dpkg/tmp.ci/preinst".to_owned(),
-        (_, Some("same")) => {
-            let arch = deb.control().get("Architecture").unwrap_or("");
-            format!("/var/lib/dpkg/info/{name}:{arch}.{}", file.name())
-        }
-        _ => format!("/var/lib/dpkg/info/{name}.{}", file.name()),
-    }
-}
-
-/// Returns the environment that dpkg passes to scripts (dpkg(1), "INTERNAL ENVIRONMENT").
-fn script_environment(deb: &UnpackedDeb, file: ControlFile) -> Vec<(String, String)> {
-    let field = |name| deb.control().get(name).unwrap_or("");
-    let variables = [
-        ("DPKG_MAINTSCRIPT_PACKAGE", field("Package")),
-        ("DPKG_MAINTSCRIPT_ARCH", field("Architecture")),
-        ("DPKG_MAINTSCRIPT_NAME", file.name()),
-        ("DPKG_MAINTSCRIPT_PACKAGE_REFCOUNT", "1"),
-        ("DPKG_MAINTSCRIPT_DEBUG", "0"),
-        ("DPKG_ROOT", ""),
-        ("DPKG_ADMINDIR", "/var/lib/dpkg"),
-        ("DPKG_RUNNING_VERSION", "1.22.0"),
-        ("DPKG_COLORS", "never"),
-        ("DEBIAN_FRONTEND", "noninteractive"),
-        ("DEBCONF_NONINTERACTIVE_SEEN", "true"),
-    ];
-    let owned = variables.map(|(name, value)| (name.to_owned(), value.to_owned()));
-    owned.into()
 }
 
 fn stderr_tail(bytes: &[u8]) -> String {

@@ -8,6 +8,7 @@ mod expand;
 mod fields;
 mod glob;
 mod interpreter;
+mod omit;
 mod parameters;
 mod programs;
 mod redirect;

@@ -139,7 +139,7 @@ impl Interpreter {
         exists.then_some(CommandLocation::File(path))
     }
 
-    pub(super) fn launch_program(
+    pub(super) fn start_program(
         &self,
         world: &mut World,
         process: &mut Process,
@@ -235,7 +235,7 @@ impl Interpreter {
                 Some(CommandLocation::Command(..))
             )
         {
-            return self.launch_program(world, process, rest);
+            return self.start_program(world, process, rest);
         }
         let mut child = process.child();
         let Some((first, arguments)) = rest.split_first().filter(|_| !from_input) else {

@@ -68,7 +68,7 @@ impl Interpreter {
         world: &mut World,
         call: &Call<'_>,
     ) -> Result<ScriptOutcome, InterpretError> {
-        let (output, errors) = (Stream::sink(), Stream::sink());
+        let (output, errors) = (Stream::log(), Stream::log());
         let input = Stream::reader(call.input.clone());
         let at = ScriptLine {
             script: call.script.clone(),

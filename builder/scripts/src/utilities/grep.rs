@@ -46,7 +46,7 @@ const GRAMMAR: OptionGrammar = OptionGrammar {
 /// Prints matching lines.
 pub(super) fn grep(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let mut options = ParsedOptions::read(call, &GRAMMAR)?;
-    if options.has("PzU") {
+    if options.has(if call.is_extended() { "z" } else { "PzU" }) {
         return Err(call.unknown_argument("-P, -z or -U"));
     }
     let mut patterns: Vec<String> = Vec::new();
@@ -76,6 +76,7 @@ pub(super) fn grep(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     }
     let regexes = match compile_all(&patterns, &options, call.name) {
         Ok(regexes) => regexes,
+        Err(error) if options.has("P") => return Err(call.unknown_argument(&error)),
         Err(error) => {
             call.complain(error)?;
             return Ok(CommandStatus::USAGE);
@@ -100,6 +101,15 @@ fn compile_all(
         RegexSyntax::Basic
     };
     let compile_one = |pattern: &String| {
+        if options.has("P") {
+            let case = if options.has("iy") { "(?i)" } else { "" };
+            let text = match options.last_of("x").or(options.last_of("w")) {
+                Some('x') => format!("{case}^(?:{pattern})$"),
+                Some(_) => format!(r"{case}(?<!\w)(?:{pattern})(?!\w)"),
+                None => format!("{case}{pattern}"),
+            };
+            return Regex::new(&text).map_err(|_| pattern.clone());
+        }
         let mut text = pattern.clone();
         if kind == 'F' {
             text = text.chars().fold(String::new(), |mut text, char| {

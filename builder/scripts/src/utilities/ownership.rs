@@ -73,7 +73,7 @@ pub(super) fn chmod(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
 /// its capabilities.
 pub(super) fn chown(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let mut options = ParsedOptions::read(call, &GRAMMAR)?;
-    if options.has("F") {
+    if options.has("F") && !call.is_extended() {
         return Err(call.unknown_argument("--from"));
     }
     let (user, group) = match options.value('r').map(str::to_owned) {
@@ -175,8 +175,17 @@ fn set_owner(
     } else {
         Follow::Yes
     };
+    // Without the extensions, chgrp ignores `--from`.
+    let from = options.value('F').filter(|_| call.is_extended());
+    let Some((old_user, old_group)) = from.map_or(Some((None, None)), |it| owner_of(call, it))
+    else {
+        call.complain("invalid user in --from")?;
+        return Ok(CommandStatus::FAILURE);
+    };
     change_all(call, options, follow, |meta, is_directory| {
-        change_owner(meta, is_directory, user, group);
+        if old_user.is_none_or(|id| id == meta.uid) && old_group.is_none_or(|id| id == meta.gid) {
+            change_owner(meta, is_directory, user, group);
+        }
     })
 }
 

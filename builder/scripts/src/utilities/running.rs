@@ -128,10 +128,13 @@ pub(super) fn xargs(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
         anywhere: false,
     };
     let options = ParsedOptions::read(call, &GRAMMAR)?;
-    if options.has("aEp") {
+    if options.has(if call.is_extended() { "Ep" } else { "aEp" }) {
         return Err(call.unknown_argument("-a, -E or -p"));
     }
-    let input = call.input()?;
+    let Ok(input) = call.read(options.value('a').unwrap_or("-"))? else {
+        call.complain("cannot open the input file")?;
+        return Ok(CommandStatus::FAILURE);
+    };
     let text = decode(&input).into_owned();
     let marker = options
         .has("Ii")

@@ -194,6 +194,7 @@ files!(
     errexit,
     expansion,
     redirection,
+    utilities_extended,
     utilities_files,
     utilities_text,
     words,

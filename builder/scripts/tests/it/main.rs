@@ -7,3 +7,4 @@
 
 mod dash;
 mod endless;
+mod leave_out;

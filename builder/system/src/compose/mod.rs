@@ -45,6 +45,8 @@ pub struct BaseSystem {
     pub tree: Tree,
     /// Problems encountered while interpreting package scripts.
     pub problems: Vec<Problem>,
+    /// Packages whose scripts needed the interpreter's extensions.
+    pub extended: BTreeSet<String>,
     /// Questions that the recipe answers but no package asks, each with the questions that the same
     /// package does have.
     pub unasked: BTreeMap<String, Vec<String>>,
@@ -77,6 +79,7 @@ fn install_packages(
         answers: &choices.answers,
         skip: &packages_to_skip(&choices.skip),
         third_party: &choices.third_party,
+        extended: &choices.extended,
         accounts: users::FIRST,
         ids: &choices.ids,
     })
@@ -106,6 +109,7 @@ pub fn compose(request: &BaseRequest<'_>) -> Result<BaseSystem, ComposeError> {
         mut tree,
         problems,
         unasked,
+        extended,
     } = install_packages(packages, request.arch, epoch, choices)?;
     let named = RequestedPackages::of(packages, &choices.named);
     let kernel = kernel::take_kernel(&mut tree, request)?;
@@ -156,6 +160,7 @@ pub fn compose(request: &BaseRequest<'_>) -> Result<BaseSystem, ComposeError> {
         tree,
         problems,
         unasked,
+        extended,
         cut,
         services,
         features: request.features.clone(),

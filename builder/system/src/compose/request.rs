@@ -42,6 +42,8 @@ pub struct PackageChoices {
     pub skip: BTreeSet<String>,
     /// Packages that are not from Debian.
     pub third_party: BTreeSet<String>,
+    /// Packages whose scripts may use the interpreter's extensions.
+    pub extended: BTreeSet<String>,
     /// The numbers that the lock pins for the packages' accounts.
     pub ids: AccountIds,
 }

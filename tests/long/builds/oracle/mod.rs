@@ -43,6 +43,7 @@ fn installed(packages: &[UnpackedDeb], arch: Arch) -> Installed {
         answers: &BTreeMap::new(),
         skip: &BTreeSet::new(),
         third_party: &BTreeSet::new(),
+        extended: &packages.iter().map(|deb| deb.name().to_owned()).collect(),
         accounts: "",
     };
     let mut installed = install(&request).unwrap();

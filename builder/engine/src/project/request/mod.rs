@@ -291,13 +291,23 @@ impl BuildRequest {
         (!self.new_secret).then(known).flatten()
     }
 
-    /// Returns the maintainer script problems recorded in the lock, except for scripts that the
-    /// recipe skips.
+    /// Returns the maintainer script problems recorded in the lock, except for those that the
+    /// recipe skips, accepts or solves.
     pub fn script_problems(&self) -> impl Iterator<Item = &ScriptProblem> {
         let bases = self.project.recipe.bases();
         let is_open = move |problem: &&ScriptProblem| {
-            let mut skipped = bases.iter().flat_map(|base| &base.skipped_scripts);
-            !problem.is_obsolete() && !skipped.any(|name| name.as_str() == problem.package)
+            let mut skipped = bases
+                .iter()
+                .flat_map(|base| base.skipped_scripts.union(&base.partial_scripts));
+            let mut units = self
+                .project
+                .recipe
+                .nodes
+                .iter()
+                .flat_map(|node| &node.system.units);
+            !problem.is_obsolete()
+                && !skipped.any(|name| name.as_str() == problem.package)
+                && !units.any(|unit| problem.is_solved_by(unit.name.as_str()))
         };
         let problems = self
             .lock

@@ -41,5 +41,7 @@ pub(super) enum FindExpression {
         words: Vec<String>,
         at_once: bool,
         slot: usize,
+        /// Whether the command runs in the file's directory.
+        is_local: bool,
     },
 }

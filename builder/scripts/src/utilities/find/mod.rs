@@ -29,10 +29,11 @@ pub(super) fn find(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     for start in &starts {
         walk.visit(call, start, start, 0)?;
     }
-    for (words, files) in std::mem::take(&mut walk.collected) {
-        if !files.is_empty() {
-            let words: Vec<String> = words.into_iter().chain(files).collect();
-            walk.good &= call.launch(&words)?.success();
+    for (words, batches) in std::mem::take(&mut walk.collected) {
+        // Subdirectories come first, in case the command renames or removes their parents.
+        for (directory, files) in batches.into_iter().rev() {
+            let words: Vec<String> = words.iter().cloned().chain(files).collect();
+            walk.good &= walk::launch_in(call, directory, &words)?;
         }
     }
     Ok(CommandStatus::of(walk.good))

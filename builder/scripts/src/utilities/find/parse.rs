@@ -7,6 +7,7 @@ use crate::utilities::accounts;
 use crate::utilities::mode::ModeChange;
 use crate::utilities::regexes::{self, RegexSyntax};
 use crate::{Follow, InterpretError, Invocation};
+use std::collections::BTreeMap;
 
 pub(super) fn parse_walk(
     call: &mut Invocation<'_>,
@@ -216,8 +217,8 @@ impl FindParser {
             }
             "-prune" => FindExpression::Prune,
             "-quit" => self.mark_as_action(FindExpression::Quit),
-            "-exec" => {
-                let test = self.parse_exec(call)?;
+            "-exec" | "-execdir" if word == "-exec" || call.is_extended() => {
+                let test = self.parse_exec(call, word == "-execdir")?;
                 self.mark_as_action(test)
             }
             _ => return Err(call.unknown_argument(&word)),
@@ -251,7 +252,11 @@ impl FindParser {
         }
     }
 
-    fn parse_exec(&mut self, call: &Invocation<'_>) -> Result<FindExpression, InterpretError> {
+    fn parse_exec(
+        &mut self,
+        call: &Invocation<'_>,
+        is_local: bool,
+    ) -> Result<FindExpression, InterpretError> {
         let mut words = Vec::new();
         loop {
             let word = self.next(call)?;
@@ -260,12 +265,13 @@ impl FindParser {
                 let slot = self.walk.collected.len();
                 if at_once {
                     words.pop();
-                    self.walk.collected.push((words.clone(), Vec::new()));
+                    self.walk.collected.push((words.clone(), BTreeMap::new()));
                 }
                 return Ok(FindExpression::Execute {
                     words,
                     at_once,
                     slot,
+                    is_local,
                 });
             }
             words.push(word);

@@ -4,6 +4,7 @@ use super::expression::FindExpression;
 use crate::utilities::{accounts, escapes};
 use crate::{Follow, InterpretError, Invocation};
 use imgbuild_base::{Entry, Kind};
+use std::collections::BTreeMap;
 
 pub(super) struct FindWalk {
     pub(super) test: FindExpression,
@@ -11,8 +12,8 @@ pub(super) struct FindWalk {
     pub(super) deepest: usize,
     pub(super) shallowest: usize,
     pub(super) follow: Follow,
-    /// Files collected for each `-exec ... +`.
-    pub(super) collected: Vec<(Vec<String>, Vec<String>)>,
+    /// Files collected for each `-exec ... +`, by the directory in which the command runs.
+    pub(super) collected: Vec<(Vec<String>, BTreeMap<String, Vec<String>>)>,
     pub(super) good: bool,
     pub(super) ended: bool,
 }
@@ -195,22 +196,42 @@ impl FindWalk {
                 true
             }
             FindExpression::Execute {
-                at_once: true,
+                words,
+                at_once,
                 slot,
-                ..
+                is_local,
             } => {
-                if let Some((_, files)) = self.collected.get_mut(*slot) {
-                    files.push(path.to_owned());
+                let (directory, file) = if *is_local {
+                    let start = path.trim_end_matches('/').rfind('/').map_or(0, |at| at + 1);
+                    let (parent, name) = path.split_at(start);
+                    (call.process.absolute(parent), format!("./{name}"))
+                } else {
+                    (call.process.directory.clone(), path.to_owned())
+                };
+                if let Some((_, files)) = self.collected.get_mut(*slot).filter(|_| *at_once) {
+                    files.entry(directory).or_default().push(file);
+                    return Ok(true);
                 }
-                true
-            }
-            FindExpression::Execute { words, .. } => {
-                let words: Vec<String> =
-                    words.iter().map(|word| word.replace("{}", path)).collect();
-                call.launch(&words)?.success()
+                let words = Vec::from_iter(words.iter().map(|word| word.replace("{}", &file)));
+                launch_in(call, directory, &words)?
             }
         })
     }
+}
+
+/// Runs a command in `directory`, and returns whether it succeeds.
+pub(super) fn launch_in(
+    call: &mut Invocation<'_>,
+    mut directory: String,
+    words: &[String],
+) -> Result<bool, InterpretError> {
+    if directory != call.process.directory {
+        directory = call.world.files.canonical(&directory).unwrap_or(directory);
+    }
+    let outer = std::mem::replace(&mut call.process.directory, directory);
+    let status = call.launch(words);
+    call.process.directory = outer;
+    Ok(status?.success())
 }
 
 fn entry_size(entry: &Entry) -> u64 {

@@ -1,0 +1,108 @@
+//! Runs a script without the commands that cannot be interpreted, if it does not use their results.
+//!
+//! A command's output is unused if it goes nowhere. Its exit status is unused if a failure would
+//! change nothing, or would make the script fail. Running the script both ways shows that, however
+//! it tests the status.
+
+use crate::omissions::{Omission, Omissions};
+use crate::{Call, InterpretError, Interpreter, ScriptOutcome, World};
+use imgbuild_debian::deb::UnpackedDeb;
+use std::collections::BTreeSet;
+
+/// Each command that is left out costs two more runs of its script.
+const MAX_OMISSIONS: usize = 32;
+
+/// The commands that were left out of a package's scripts, and what a node needs to run them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct LeftOutCommands {
+    /// Lines of shell, in order.
+    pub commands: Vec<String>,
+    /// The package's services, except for templates and those of early boot.
+    pub services: BTreeSet<String>,
+    /// The package's own directories in /etc, where such commands usually write.
+    pub directories: BTreeSet<String>,
+}
+
+impl LeftOutCommands {
+    /// Returns an empty list for `deb`, which is one of `packages`.
+    pub(super) fn of(deb: &UnpackedDeb, packages: &[UnpackedDeb]) -> Self {
+        let mut found = Self::default();
+        let tree = deb.tree();
+        for path in deb.paths() {
+            let (directory, name) = path.as_str().rsplit_once('/').unwrap_or_default();
+            let file = tree.file(path.as_str());
+            let is_late = |text: &[u8]| !crate::decode(text).contains("DefaultDependencies=no");
+            if directory.ends_with("lib/systemd/system") && name.ends_with(".service") {
+                let is_plain = !name.contains('@') && file.is_some_and(|text| is_late(text));
+                found.services.extend(is_plain.then(|| name.to_owned()));
+            } else if directory == "etc" && file.is_none() && deb.name().starts_with(name) {
+                let mut owners = packages.iter().filter(|it| it.paths().any(|it| it == path));
+                if owners.all(|owner| owner.name().starts_with(name)) && name != "systemd" {
+                    found.directories.insert(format!("/etc/{name}"));
+                }
+            }
+        }
+        found
+    }
+}
+
+/// The state after one run of a script.
+struct Attempt {
+    world: World,
+    result: Result<ScriptOutcome, InterpretError>,
+}
+
+impl Attempt {
+    fn has_failed(&self) -> bool {
+        self.result.as_ref().is_ok_and(|it| !it.status.success())
+    }
+
+    fn has_same_effect(&mut self, other: &mut Self) -> bool {
+        let (one, two) = (&self.world.state, &other.world.state);
+        self.result.as_ref().map(|it| it.status) == other.result.as_ref().map(|it| it.status)
+            && (&one.debconf, &one.manager.started) == (&two.debconf, &two.manager.started)
+            && self.world.files.tree() == other.world.files.tree()
+    }
+}
+
+/// Like [`Interpreter::run`]. Also returns the commands that were left out.
+pub(super) fn run_script(
+    interpreter: &Interpreter,
+    world: &mut World,
+    call: &Call<'_>,
+) -> (Result<ScriptOutcome, InterpretError>, Vec<Omission>) {
+    let attempt = |planned: &[Omission], failing| {
+        let mut world = world.clone();
+        world.omissions = Some(Omissions {
+            planned: planned.to_vec(),
+            failing,
+            candidate: None,
+        });
+        let result = interpreter.run(&mut world, call);
+        Attempt { world, result }
+    };
+    let mut planned = Vec::new();
+    let mut best = attempt(&planned, None);
+    while let Some(next) = best.world.omissions.take().and_then(|it| it.candidate)
+        && planned.len() < MAX_OMISSIONS
+    {
+        planned.push(next);
+        best = attempt(&planned, None);
+    }
+    let mut may_fail = Vec::new();
+    for at in 0..planned.len() {
+        let mut other = attempt(&planned, Some(at));
+        if !other.has_failed() && !other.has_same_effect(&mut best) {
+            planned.truncate(at);
+            best = attempt(&planned, None);
+            break;
+        }
+        may_fail.extend((!other.has_failed()).then_some(at));
+    }
+    for at in may_fail {
+        planned[at].command.push_str(" || true");
+    }
+    *world = best.world;
+    world.omissions = None;
+    (best.result, planned)
+}
