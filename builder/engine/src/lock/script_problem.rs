@@ -65,6 +65,11 @@ impl ScriptProblem {
             && !self.is_obsolete()
     }
 
+    /// Whether the rest of the script did not run.
+    pub(crate) fn is_stop(&self) -> bool {
+        self.left_out.is_none() && self.part != "files"
+    }
+
     /// Whether `unit` is the one that the warning suggests.
     pub(crate) fn is_solved_by(&self, unit: &str) -> bool {
         self.left_out.is_some() && unit == LeftOutCommands::unit_name(&self.package)

@@ -5,6 +5,7 @@ use super::pin_etcd::EtcdPinner;
 use super::pin_ids::IdPinner;
 use super::repositories;
 use super::resolve::{ResolvedLock, Resolver, snapshot_time};
+use super::stopped_scripts;
 use super::update_policy::UpdatePolicy;
 use crate::install_check;
 use crate::kept_downloads::KeptDownloads;
@@ -262,6 +263,9 @@ impl Locker<'_> {
             pinner.pin(&mut lock, old, self.resources)?;
             install_check::check_installation(project, lock, &archive, &resources, events)?
         };
+        if let Some(old) = old.filter(|_| !options.diff_only) {
+            stopped_scripts::check(&project.recipe, old, &new)?;
+        }
         repositories::warn_about_deletion(&project.recipe, old, &new, events);
         if let Some(old) = old {
             note_new_limits(&project.recipe, old, events);

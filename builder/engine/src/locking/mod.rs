@@ -16,6 +16,7 @@ mod pin_image;
 mod repositories;
 pub mod resolve;
 mod resolve_machine;
+mod stopped_scripts;
 pub mod update_policy;
 
 pub use error::{InReleaseError, LockingError};
