@@ -15,5 +15,6 @@ mod oracle;
 mod overrides;
 mod repositories;
 mod reproduce;
+mod scripts;
 mod sizes;
 mod store;
