@@ -16,6 +16,8 @@ pub(crate) struct Omissions {
     pub(crate) planned: Vec<Omission>,
     /// The index of a planned command that counts as failed instead.
     pub(crate) failing: Option<usize>,
+    /// Whether the run has reached a planned command.
+    pub(crate) has_skipped: bool,
     /// The command that stopped the run, if it could be left out.
     pub(crate) candidate: Option<Omission>,
 }

@@ -26,19 +26,28 @@ pub struct LeftOutCommands {
 impl LeftOutCommands {
     /// Returns an empty list for `deb`, which is one of `packages`.
     pub(super) fn of(deb: &UnpackedDeb, packages: &[UnpackedDeb]) -> Self {
+        // The service of `name-common` or `name-config` is in the package `name`.
+        let stem = deb
+            .name()
+            .trim_end_matches("-common")
+            .trim_end_matches("-config");
+        let own = packages
+            .iter()
+            .filter(|it| [stem, deb.name()].contains(&it.name()));
         let mut found = Self::default();
-        let tree = deb.tree();
-        for path in deb.paths() {
-            let (directory, name) = path.as_str().rsplit_once('/').unwrap_or_default();
-            let file = tree.file(path.as_str());
-            let is_late = |text: &[u8]| !crate::decode(text).contains("DefaultDependencies=no");
-            if directory.ends_with("lib/systemd/system") && name.ends_with(".service") {
-                let is_plain = !name.contains('@') && file.is_some_and(|text| is_late(text));
-                found.services.extend(is_plain.then(|| name.to_owned()));
-            } else if directory == "etc" && file.is_none() && deb.name().starts_with(name) {
-                let mut owners = packages.iter().filter(|it| it.paths().any(|it| it == path));
-                if owners.all(|owner| owner.name().starts_with(name)) && name != "systemd" {
-                    found.directories.insert(format!("/etc/{name}"));
+        for tree in own.map(UnpackedDeb::tree) {
+            for (path, _) in tree.iter() {
+                let (directory, name) = path.as_str().rsplit_once('/').unwrap_or_default();
+                let file = tree.file(path.as_str());
+                let is_late = |text: &[u8]| !crate::decode(text).contains("DefaultDependencies=no");
+                if directory.ends_with("lib/systemd/system") && name.ends_with(".service") {
+                    let is_plain = !name.contains('@') && file.is_some_and(|text| is_late(text));
+                    found.services.extend(is_plain.then(|| name.to_owned()));
+                } else if directory == "etc" && file.is_none() && name != "systemd" {
+                    let mut owners = packages.iter().filter(|it| it.paths().any(|it| it == path));
+                    if owners.all(|owner| owner.name().starts_with(name)) {
+                        found.directories.insert(format!("/etc/{name}"));
+                    }
                 }
             }
         }
@@ -76,7 +85,7 @@ pub(super) fn run_script(
         world.omissions = Some(Omissions {
             planned: planned.to_vec(),
             failing,
-            candidate: None,
+            ..Omissions::default()
         });
         let result = interpreter.run(&mut world, call);
         Attempt { world, result }

@@ -1,8 +1,11 @@
 //! Skips the commands that a run leaves out, and notes the one that stops it.
 
 use super::interpreter::Interpreter;
+use super::run::uninterpretable_error;
 use crate::omissions::Omission;
-use crate::{CommandStatus, InterpretError, Launcher, Process, Stream, Streams, World, decode};
+use crate::{
+    CommandStatus, InterpretError, Launcher, Process, RefusalReason, Stream, Streams, World, decode,
+};
 use imgbuild_base::quoted;
 
 /// The longest command that a warning shows and a lock records, in bytes.
@@ -18,6 +21,8 @@ const INSTALLER_COMMANDS: [&str; 4] = [
     "deb-systemd-helper",
     "systemctl enable",
 ];
+
+const MISSING_FILE: &str = "it needs the files of a command that was left out";
 
 impl Interpreter {
     /// Runs a program. It is left out together with the programs that it starts, because half of a
@@ -35,8 +40,17 @@ impl Interpreter {
         let command = describe_command(world, process, words);
         let mut planned = omissions.planned.iter();
         let result = match planned.position(|one| Some(&one.command) == command.as_ref()) {
-            Some(at) => Ok(CommandStatus::of(omissions.failing != Some(at))),
-            None => self.start_program(world, process, words),
+            Some(at) => {
+                omissions.has_skipped = true;
+                Ok(CommandStatus::of(omissions.failing != Some(at)))
+            }
+            None => match self.start_program(world, process, words) {
+                Ok(status) if !status.success() && omissions.has_skipped && sets_rights(words) => {
+                    let reason = RefusalReason::Impossible(MISSING_FILE.to_owned());
+                    Err(uninterpretable_error(&process.at, words.join(" "), reason))
+                }
+                result => result,
+            },
         };
         if let (Err(error @ InterpretError::Uninterpretable(_)), Some(command)) = (&result, command)
         {
@@ -60,6 +74,11 @@ impl Interpreter {
         let first = script.lines().next().unwrap_or_default();
         first.contains("sh") && INSTALLER_COMMANDS.iter().any(|it| script.contains(it))
     }
+}
+
+fn sets_rights(words: &[String]) -> bool {
+    let name = words.first().and_then(|path| path.rsplit('/').next());
+    matches!(name, Some("chown" | "chgrp" | "chmod"))
 }
 
 /// Returns a line of shell that does the same on a node, or `None` if the output is used.

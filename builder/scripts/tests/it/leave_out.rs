@@ -78,6 +78,10 @@ fn script_goes_on_without_a_command_with_an_unused_result() {
             "perl -e 1; sort --unknown",
             &["perl -e 1", "sort --unknown"],
         ),
+        (
+            "chmod 600 /old || true; tool /new; chmod 600 /etc/app/config; chown 1 /new",
+            &["tool /new", "chown 1 /new"],
+        ),
         ("sh -c 'tool; tool'", &["sh -c 'tool; tool'"]),
         (
             "cd /etc; umask 077; printf 'a b' | KEY=1 tool",
