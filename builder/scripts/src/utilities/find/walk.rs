@@ -6,14 +6,17 @@ use crate::{Follow, InterpretError, Invocation};
 use imgbuild_base::{Entry, Kind};
 use std::collections::BTreeMap;
 
+/// Files by the directory in which their command runs.
+type Batches = BTreeMap<String, Vec<String>>;
+
 pub(super) struct FindWalk {
     pub(super) test: FindExpression,
     pub(super) depth_first: bool,
     pub(super) deepest: usize,
     pub(super) shallowest: usize,
     pub(super) follow: Follow,
-    /// Files collected for each `-exec ... +`, by the directory in which the command runs.
-    pub(super) collected: Vec<(Vec<String>, BTreeMap<String, Vec<String>>)>,
+    /// Files collected for each `-exec ... +`.
+    pub(super) collected: Vec<(Vec<String>, Batches)>,
     pub(super) good: bool,
     pub(super) ended: bool,
 }
