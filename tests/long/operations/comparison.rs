@@ -1,8 +1,12 @@
 //! The comparison of the members' data in a sound cluster.
 
+use crate::support::must;
 use crate::support::nodes::containers::eventually;
 use crate::support::nodes::loopback::Cluster;
 use imgbuild_operate::diagnosis::{Checks, DataVerdict, diagnose};
+use imgbuild_operate::survey::Survey;
+use std::io::{BufRead as _, BufReader};
+use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -64,5 +68,43 @@ fn restarted_member_agrees_with_the_others_at_the_revision_of_a_compaction() {
     assert_eq!(
         diagnose(&client, &addresses, Checks::Data).data,
         DataVerdict::Same
+    );
+}
+
+#[test]
+fn watch_compares_the_data_only_at_its_start() {
+    let mut cluster = Cluster::start();
+    let (client, addresses) = cluster.connect();
+    eventually("three members", || {
+        let survey = Survey::take(&client, &addresses);
+        (survey.failure_tolerance() == Some(1))
+            .then_some(())
+            .ok_or(String::new())
+    });
+    let mut watch = cluster.imgbuild(&["status", "--watch", "--json"], 3);
+    let mut watch = watch.stdout(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(watch.stdout.take().unwrap()).lines();
+    lines.next().unwrap().unwrap();
+    let count_hashes = |cluster: &Cluster| {
+        let mut curl = Command::new("curl");
+        curl.current_dir(cluster.dir.path().join("admin"));
+        curl.args(
+            "--silent --noproxy * --cacert ca.crt --cert client.crt --key client.key".split(' '),
+        );
+        let metrics = must(curl.arg(format!("{}/metrics", addresses[0].endpoint)));
+        let (_, rest) = metrics
+            .split_once("hash_rev_duration_seconds_count ")
+            .unwrap();
+        rest.lines().next().unwrap().parse::<u32>().unwrap()
+    };
+    let at_start = count_hashes(&cluster);
+    cluster.members[2].kill();
+    assert!(lines.any(|line| line.unwrap().contains("does not respond")));
+    let later = count_hashes(&cluster);
+    watch.kill().unwrap();
+    watch.wait().unwrap();
+    assert!(
+        at_start > 0 && later == at_start,
+        "{at_start}, then {later}"
     );
 }

@@ -1,4 +1,5 @@
-//! Deploys that change etcd's directories, and a root file system that fills up.
+//! Members with the disk of the default image: deploys that change etcd's directories, a root file
+//! system that fills up, and the node's own write.
 
 use crate::support::fixtures::inputs::{assert_says, replace_in};
 use crate::support::nodes::small_members::SmallMembers;
@@ -65,4 +66,19 @@ fn full_root_is_reported_although_its_files_are_disposable() {
     assert_says(&error, &["/ on etcd-0, which is in RAM, is full"]);
     member.sh(NODE, "rm /root/.cache/large");
     member.nodes.wait_healthy();
+}
+
+#[test]
+fn node_tests_its_health_with_a_write_that_leaves_nothing() {
+    let member = SmallMembers::start(1);
+    let read_field = |name: &str| -> u64 {
+        let status = member.sh(NODE, "etcdctl endpoint status --write-out json");
+        let (_, rest) = status.split_once(&format!("\"{name}\":")).unwrap();
+        rest.split([',', '}']).next().unwrap().parse().unwrap()
+    };
+    let (index, revision) = (read_field("raftIndex"), read_field("revision"));
+    member.sh(NODE, "SSH_ORIGINAL_COMMAND=well /usr/lib/imgbuild/agent");
+    assert!(read_field("raftIndex") > index);
+    assert_eq!(read_field("revision"), revision);
+    assert_eq!(member.sh(NODE, "etcdctl lease list"), "found 0 leases\n");
 }

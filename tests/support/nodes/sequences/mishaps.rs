@@ -100,6 +100,9 @@ impl Owner<'_> {
             let verdict = Judge(self.nodes).examine();
             return verdict.map_err(|why| format!("a command has broken the cluster: {why}"));
         }
+        if !String::from_utf8_lossy(&replaced.stderr).contains("cannot hold the database") {
+            return Err("a small disk is refused without its reason".to_owned());
+        }
         // The owner returns it.
         self.switch_off(node)
     }
