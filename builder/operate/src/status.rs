@@ -19,7 +19,7 @@ const DAY: u64 = 86_400;
 /// Warn this many days before copies of certificates expire.
 const EXPIRY_WARNING_DAYS: u64 = 30;
 
-/// What this machine knows about a cluster.
+/// The local files and settings that describe a cluster.
 #[derive(Clone, Copy, Debug)]
 pub struct ClusterRecords<'a> {
     pub recipe: &'a Recipe,

@@ -36,7 +36,7 @@ impl LeftOutCommands {
         ];
         lines.extend(self.services.iter().map(|unit| format!("Before={unit}")));
         lines.extend(["[Service]", "Type=oneshot", "RemainAfterExit=yes"].map(String::from));
-        let commands = self.commands.iter().map(|command| escape(command));
+        let commands = self.commands.iter().map(|line| escape_command(line));
         lines.extend(commands.map(|command| format!("ExecStart=/bin/sh -c \"{command}\"")));
         lines.push(format!(
             "ExecStartPost=/bin/sh -c \"sync && touch {done} && sync\""
@@ -63,7 +63,7 @@ impl LeftOutCommands {
 const QUOTES: &str = "'''";
 
 /// Escapes text for double quotes in a command line (systemd.service(5)), between [`QUOTES`].
-fn escape(text: &str) -> String {
+fn escape_command(text: &str) -> String {
     let escape_char = |char: char| match char {
         '\\' | '"' => format!("\\{char}"),
         '%' | '$' => format!("{char}{char}"),

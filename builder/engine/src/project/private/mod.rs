@@ -3,7 +3,7 @@
 //! `PrivateInputs` is the list of a cluster's private inputs. Whatever is built into a shared
 //! layer is compared with it here, and so never reaches the store, a cache or a release. Files of
 //! node layers only get a warning if every user of the node could read a secret in them.
-//! The same list keeps them out of git.
+//! The list is also written to `.gitignore`.
 
 mod inputs;
 mod node_files;
