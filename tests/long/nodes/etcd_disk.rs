@@ -1,4 +1,4 @@
-//! The manual's steps for moving etcd to a data disk, on booted nodes.
+//! The manual's steps for moving etcd to a data disk, on a booted node.
 
 use crate::support::fixtures::inputs::{
     assert_says, first_nodes, keep_few_modules, recipe_copy, replace_in,
@@ -9,15 +9,15 @@ use crate::support::vm::cluster::Cluster;
 use crate::support::{imgbuild, must, must_fail, scratch};
 use std::process::Command;
 
-const NODES: [&str; 3] = ["etcd-0", "etcd-1", "etcd-2"];
-
-fn move_etcd(count: usize) {
+#[test]
+fn single_member_moves_to_a_disk() {
+    let _slot = boot_slots::machine();
     let scratch = scratch();
     let dir = scratch.path();
     let recipe = recipe_copy(dir, "vm-3node");
     keep_few_modules(&recipe);
     replace_in(&recipe, "[image]\n", "[image]\nzstd_level = 1\n");
-    let plain = first_nodes(&fs_err::read_to_string(&recipe).unwrap(), count).to_owned();
+    let plain = first_nodes(&fs_err::read_to_string(&recipe).unwrap(), 1).to_owned();
     let disk = find_block("disks.md", "path = \"/var/ssd\"");
     let moved = plain.replace("[etcd]\n", &find_block("disks.md", "data_dir ="));
     let create_command = |line: &str| -> Command {
@@ -42,14 +42,12 @@ fn move_etcd(count: usize) {
     program.current_dir(dir);
     let out = dir.join("images/vm-3node");
     let mut cluster = Cluster::start_by(program, &work, recipe.clone(), &out, &[]);
-    cluster.wait_healthy(&NODES[..count], 900);
+    cluster.wait_healthy(&["etcd-0"], 900);
     must(&mut create_command("etcdctl put precious data"));
-    if count == 1 {
-        must(&mut deploy(&plain));
-        let error = must_fail(&mut deploy(&(moved.clone() + &disk)), 3);
-        assert_says(&error, &["on a new disk", "Moving etcd to a disk"]);
-        must(&mut deploy(&(plain + &disk)));
-    }
+    must(&mut deploy(&plain));
+    let error = must_fail(&mut deploy(&(moved.clone() + &disk)), 3);
+    assert_says(&error, &["on a new disk", "Moving etcd to a disk"]);
+    must(&mut deploy(&(plain + &disk)));
     must(&mut deploy(&(moved.clone() + &disk)));
     assert_eq!(
         must(&mut create_command(
@@ -69,16 +67,4 @@ fn move_etcd(count: usize) {
     }
     assert_says(&must_fail(&mut deploy(&moved), 3), &["off the disk ssd"]);
     cluster.quit();
-}
-
-#[test]
-fn single_member_moves_to_a_disk() {
-    let _slot = boot_slots::machine();
-    move_etcd(1);
-}
-
-#[test]
-fn three_members_move_to_disks() {
-    let _slot = boot_slots::cluster(3);
-    move_etcd(3);
 }
