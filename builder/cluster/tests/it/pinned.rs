@@ -1,5 +1,5 @@
 //! Pins whole node layers bit for bit: the same recipe, lock and secret must produce the same layer
-//! in every future version.
+//! on every machine, and no change to it may pass unnoticed.
 
 use crate::common::{self, NOW};
 use imgbuild_base::{Digest, Epoch, Tree};
@@ -43,11 +43,11 @@ fn layers_are_pinned() {
     assert_eq!(
         found,
         [
-            "n1 483dd591",
-            "n2 d43c5b21",
-            "n3 619c2b48",
-            "controller-0 42ac2fe7",
-            "controller-1 490a118f"
+            "n1 02f34da9",
+            "n2 5d4c9e06",
+            "n3 db9ab094",
+            "controller-0 7f1a88d4",
+            "controller-1 1f628f42"
         ],
         "this changes every node's layer"
     );

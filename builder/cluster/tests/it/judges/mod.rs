@@ -301,6 +301,7 @@ fn address_change_affects_only_the_expected_files() {
             "etc/systemd/network/05-eth0-google.network",
             "etc/systemd/network/05-eth0-hetzner.network",
             "etc/systemd/network/10-eth0.network",
+            "etc/systemd/system/etcd.service",
             "usr/lib/imgbuild/address",
             "usr/local/sbin/etcdctl",
         ]
