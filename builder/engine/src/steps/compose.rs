@@ -43,7 +43,8 @@ impl Step for ComposeBase {
         // 2: scripts can set file capabilities, and debconf answers apply to `choices-c`.
         // 3: scripts know their user, and the units that they create stay enabled.
         // 4: early units wait for /var.
-        version: 4,
+        // 5: awk has its environment, and hexadecimal escapes.
+        version: 5,
         doing: (
             "composing the base system",
             "composing the base system for {}",

@@ -156,13 +156,15 @@ fn read_string(chars: &[char], mut at: usize) -> Result<(String, usize), String>
                     '\\' => text.push('\\'),
                     '"' => text.push('"'),
                     '/' => text.push('/'),
-                    '0'..='7' => {
+                    '0'..='7' | 'x' => {
+                        let radix = if next == 'x' { 16 } else { 8 };
                         let mut value = next.to_digit(8).unwrap_or(0);
                         for _ in 0..2 {
-                            let Some(digit) = chars.get(at).and_then(|it| it.to_digit(8)) else {
+                            let Some(digit) = chars.get(at).and_then(|it| it.to_digit(radix))
+                            else {
                                 break;
                             };
-                            value = value * 8 + digit;
+                            value = value * radix + digit;
                             at += 1;
                         }
                         text.push(char::from_u32(value).unwrap_or(' '));

@@ -68,7 +68,7 @@ pub(super) fn awk(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretE
         Ok(program) => program,
         Err(message) => return Err(call.unknown_argument(&message)),
     };
-    let mut machine = AwkInterpreter::new(&program, &operands);
+    let mut machine = AwkInterpreter::new(&program, &operands, &call.process.variables);
     for assignment in &assignments {
         machine.assign_argument(assignment);
     }

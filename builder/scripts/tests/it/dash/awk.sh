@@ -30,3 +30,6 @@ echo 'a1b22c' | awk -F'[0-9]+' '{print $1 $2 $3}'; echo 'a, b,c' | awk -F', *' '
 printf 'root:x:0:0::/root:/bin/sh\nu:x:1000:1000::/home/u:/bin/sh\n' >p; awk -F: '$3 >= 1000 {print $1}' p; awk -F: '($3 == 0) { print $6 }' p; awk -F: -v u=u '$1==u {print $3; found=1} END {exit !found}' p; echo $?; printf '# c\nk = v\n\n' | awk '!/^#/ && NF {print $3}'; printf 'a\nb\na\n' | awk '!seen[$0]++'; echo '3 4' | awk '{s=0; for(i=1;i<=NF;i++) s+=$i; print s}'; awk 'BEGIN { printf "%d\n", "0x" == 0 }'
 #### program in a file
 printf '# comment\nBEGIN {\n  x = 1 ;\n  if (x)\n    print "one"\n  else\n    print "two"\n}\n' >a; awk -f a
+#### exported variables, and hexadecimal escapes
+export name='a\nb' count=10; own=1
+awk 'BEGIN { print "\x27" ENVIRON["name"] "\x27", (ENVIRON["count"] > 9), ("own" in ENVIRON) }'

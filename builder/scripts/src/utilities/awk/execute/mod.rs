@@ -8,6 +8,7 @@ mod values;
 use super::format::truncate_to_integer;
 use super::program::{AwkProgram, AwkStatement, PrintTarget, RulePattern};
 use super::value::AwkValue;
+use crate::process::Variables;
 use crate::utilities::escapes::{self, EscapeSyntax};
 use crate::{CommandStatus, InterpretError, Invocation, decode, encode};
 use std::collections::{BTreeMap, VecDeque};
@@ -56,7 +57,11 @@ impl From<InterpretError> for StatementExit {
 }
 
 impl<'p> AwkInterpreter<'p> {
-    pub(super) fn new(program: &'p AwkProgram, operands: &[String]) -> Self {
+    pub(super) fn new(program: &'p AwkProgram, operands: &[String], shell: &Variables) -> Self {
+        let exported = shell.iter().filter(|(_, variable)| variable.exported);
+        let environment = exported.filter_map(|(name, variable)| {
+            Some((name.to_owned(), AwkValue::Input(variable.value.clone()?)))
+        });
         let mut variables = BTreeMap::new();
         for (name, text) in [
             ("FS", " "),
@@ -70,7 +75,7 @@ impl<'p> AwkInterpreter<'p> {
         Self {
             program,
             variables,
-            arrays: BTreeMap::new(),
+            arrays: [("ENVIRON".to_owned(), environment.collect())].into(),
             frames: Vec::new(),
             record: String::new(),
             fields: Vec::new(),
