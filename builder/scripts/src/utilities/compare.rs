@@ -88,6 +88,10 @@ pub(super) fn diff(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
         (Ok(one), Ok(two)) => (one, two),
         (one, two) => return report_missing_files(call, &options, [(first, one), (second, two)]),
     };
+    let [one, two] = [one, two].map(|bytes| {
+        let lowered = options.has("i").then(|| bytes.to_ascii_lowercase().into());
+        lowered.unwrap_or(bytes)
+    });
     let blanks_count = !options.has("bBwZ");
     let plain = |bytes: &Bytes| -> Vec<String> {
         decode(bytes)

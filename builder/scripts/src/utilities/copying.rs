@@ -1,5 +1,6 @@
 //! cp(1), mv(1), install(1).
 
+use super::backup::make_backup;
 use super::create::make_parents;
 use super::mode::ModeChange;
 use super::options::{OptionGrammar, ParsedOptions, Takes};
@@ -44,7 +45,7 @@ pub(super) fn cp(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
         anywhere: true,
     };
     let options = ParsedOptions::read(call, &GRAMMAR)?;
-    for letter in "bNSA".chars() {
+    for letter in if call.is_extended() { "N" } else { "bNSA" }.chars() {
         if options.has(&letter.to_string()) {
             return Err(call.unknown_argument(&format!("-{letter}")));
         }
@@ -91,7 +92,9 @@ fn each_pair(
     let mut good = true;
     for source in sources {
         call.step(1)?;
-        let to = if into {
+        let to = if into && options.has("A") {
+            copy_parents(call, &source, &target)
+        } else if into {
             let name = source
                 .trim_end_matches('/')
                 .rsplit('/')
@@ -108,6 +111,21 @@ fn each_pair(
         good &= act(call, &source, &to)?;
     }
     Ok(CommandStatus::of(good))
+}
+
+/// Creates the directories of `source` below `target`, for `--parents`. Returns the path of its copy.
+fn copy_parents(call: &mut Invocation<'_>, source: &str, target: &str) -> String {
+    for (end, _) in source.match_indices('/') {
+        let [old, new] = [
+            source[..end].to_owned(),
+            format!("{target}/{}", &source[..end]),
+        ]
+        .map(|it| call.process.absolute(&it));
+        if let Ok(entry) = call.world.files.stat(&old, Follow::Yes) {
+            call.world.files.make_directory(&new, entry.meta.mode).ok();
+        }
+    }
+    format!("{target}/{source}")
 }
 
 impl CopyJob<'_> {
@@ -147,6 +165,8 @@ impl CopyJob<'_> {
         {
             return Ok(true);
         }
+        make_backup(call, self.options, &target)?;
+        let existing = call.world.files.stat(&target, Follow::No).ok();
         let result = match &entry.kind {
             Kind::Directory if !self.recursive => {
                 call.complain(format!("-r not specified; omitting directory '{from}'"))?;
@@ -279,7 +299,7 @@ pub(super) fn mv(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
         anywhere: true,
     };
     let options = ParsedOptions::read(call, &GRAMMAR)?;
-    if options.has("bS") {
+    if options.has("bS") && !call.is_extended() {
         return Err(call.unknown_argument("--backup"));
     }
     each_pair(call, &options, |call, from, to| {
@@ -293,6 +313,9 @@ pub(super) fn mv(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
             && old.meta.mtime >= new.meta.mtime
         {
             return Ok(true);
+        }
+        if call.world.files.stat(&source, Follow::No).is_ok() {
+            make_backup(call, &options, &target)?;
         }
         match call.world.files.rename(&source, &target) {
             Ok(()) => Ok(true),
@@ -372,6 +395,9 @@ pub(super) fn install(call: &mut Invocation<'_>) -> Result<CommandStatus, Interp
     }
     each_pair(call, &options, |call, from, to| {
         let (source, target) = (call.process.absolute(from), call.process.absolute(to));
+        if call.world.files.exists(&source) {
+            make_backup(call, &options, &target)?;
+        }
         let result = install_one(call, &source, &target, options.has("p"), finish);
         match result {
             Ok(()) => Ok(true),

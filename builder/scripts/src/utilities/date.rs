@@ -67,6 +67,9 @@ pub(super) fn date(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
             return Err(call.impossible("the clock cannot be set while an image is built"));
         }
         None if options.has("R") => "%a, %d %b %Y %H:%M:%S %z",
+        None if options.value('3') == Some("date") => "%F",
+        None if options.value('3') == Some("seconds") => "%F %H:%M:%S+00:00",
+        None if options.has("3") => return Err(call.unknown_argument("--rfc-3339")),
         None if options.has("I") => match options.value('I') {
             Some("s" | "seconds") => "%Y-%m-%dT%H:%M:%S+00:00",
             _ => "%F",

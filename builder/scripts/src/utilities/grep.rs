@@ -3,6 +3,7 @@
 use super::lines::{split_lines, strip_newline};
 use super::options::{OptionGrammar, ParsedOptions, Takes};
 use super::regexes::{RegexSyntax, compile_regex};
+use crate::pattern::Pattern;
 use crate::{CommandStatus, Follow, InterpretError, Invocation, decode};
 use fancy_regex::Regex;
 use imgbuild_base::Kind;
@@ -46,7 +47,10 @@ const GRAMMAR: OptionGrammar = OptionGrammar {
 /// Prints matching lines.
 pub(super) fn grep(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let mut options = ParsedOptions::read(call, &GRAMMAR)?;
-    if options.has(if call.is_extended() { "z" } else { "PzU" }) {
+    // Only the search is implemented for -z, and only lists of files for -Z.
+    let is_partial =
+        options.has("z") && !options.has("qlLc") || options.has("Z") && !options.has("lL");
+    if is_partial || options.has("PzU") && !call.is_extended() {
         return Err(call.unknown_argument("-P, -z or -U"));
     }
     let mut patterns: Vec<String> = Vec::new();
@@ -157,7 +161,7 @@ fn search_operands(
         let path = call.process.absolute(&operand);
         if operand != "-" && call.world.files.is_directory(&path) {
             if recursive {
-                add_below(call, &operand, &mut files)?;
+                add_below(call, options, &operand, &mut files)?;
             } else if !options.has("s") {
                 call.complain(format!("{operand}: Is a directory"))?;
             }
@@ -167,7 +171,10 @@ fn search_operands(
     }
     let named = !options.has("h") && (options.has("H") || recursive || files.len() > 1);
     let mut any = false;
-    for file in files {
+    let is_wanted = |file: &String| {
+        (!options.has("+") || matches_glob(options, '+', file)) && !matches_glob(options, '-', file)
+    };
+    for file in files.into_iter().filter(is_wanted) {
         call.step(1)?;
         match call.read(&file)? {
             Ok(content) => any |= search_file(call, options, regexes, &file, &content, named)?,
@@ -189,8 +196,17 @@ fn search_operands(
     })
 }
 
+/// Whether the file's name matches a value of `--include`, `--exclude` or `--exclude-dir`.
+fn matches_glob(options: &ParsedOptions, letter: char, path: &str) -> bool {
+    let name = path.rsplit('/').next().unwrap_or(path);
+    options
+        .values(letter)
+        .any(|it| Pattern::new(it).matches(name))
+}
+
 fn add_below(
     call: &mut Invocation<'_>,
+    options: &ParsedOptions,
     directory: &str,
     to: &mut Vec<String>,
 ) -> Result<(), InterpretError> {
@@ -203,7 +219,8 @@ fn add_below(
             .files
             .stat(&call.process.absolute(&below), Follow::No);
         match entry.map(|entry| entry.kind) {
-            Ok(Kind::Directory) => add_below(call, &below, to)?,
+            Ok(Kind::Directory) if matches_glob(options, '/', &name) => {}
+            Ok(Kind::Directory) => add_below(call, options, &below, to)?,
             Ok(Kind::File(_)) => to.push(below),
             _ => {}
         }
@@ -236,7 +253,9 @@ fn search_file(
     };
     let is_binary = content.contains(&0) && !options.has("a");
     let silent = options.has("qlLc") || is_binary;
-    let all: Vec<&[u8]> = split_lines(content).map(strip_newline).collect();
+    let end = if options.has("z") { &b"\0"[..] } else { b"\n" };
+    let lines = content.split_inclusive(|byte| [*byte] == end);
+    let all: Vec<&[u8]> = lines.map(|it| it.strip_suffix(end).unwrap_or(it)).collect();
     call.step(all.len() / 8)?;
     let mut count = 0;
     let mut text = String::new();
@@ -310,13 +329,10 @@ fn search_file(
         }
     }
     call.print(&text)?;
-    if options.has("l") {
-        if count > 0 {
-            call.print(&format!("{shown_name}\n"))?;
-        }
-    } else if options.has("L") {
-        if count == 0 {
-            call.print(&format!("{shown_name}\n"))?;
+    if options.has("lL") {
+        if (count > 0) == options.has("l") {
+            let end = if options.has("Z") { '\0' } else { '\n' };
+            call.print(&format!("{shown_name}{end}"))?;
         }
     } else if options.has("c") {
         let prefix = if named {

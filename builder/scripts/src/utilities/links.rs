@@ -1,5 +1,6 @@
 //! ln(1), link(1), readlink(1), realpath(1), dirname(1), basename(1).
 
+use super::backup::make_backup;
 use super::options::{OptionGrammar, ParsedOptions, Takes};
 use crate::{CommandStatus, FileError, Follow, InterpretError, Invocation};
 use imgbuild_base::Kind;
@@ -22,7 +23,7 @@ pub(super) fn ln(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
         anywhere: true,
     };
     let options = ParsedOptions::read(call, &GRAMMAR)?;
-    if options.has("bS") {
+    if options.has("bS") && !call.is_extended() {
         return Err(call.unknown_argument("--backup"));
     }
     let mut sources = options.operands.clone();
@@ -63,6 +64,8 @@ pub(super) fn ln(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
         } else {
             target.clone()
         };
+        let path = call.process.absolute(&to);
+        make_backup(call, &options, &path)?;
         if let Err(error) = link_one(call, &source, &to, &options) {
             call.complain(format!("failed to create link '{to}': {error}"))?;
             status = CommandStatus::FAILURE;

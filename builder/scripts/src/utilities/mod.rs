@@ -6,12 +6,14 @@
 
 mod accounts;
 mod awk;
+mod backup;
 mod compare;
 mod copying;
 mod create;
 mod date;
 mod dd;
 mod escapes;
+mod extended;
 mod find;
 mod getopt;
 mod grep;

@@ -1,5 +1,6 @@
 //! Command-line option parsing, following GNU getopt_long(3).
 
+use super::extended::find_option;
 use crate::{InterpretError, Invocation};
 
 /// Whether a long option takes a value.
@@ -10,6 +11,16 @@ pub(super) enum Takes {
     Value,
     /// An optional value, accepted only as `--name=value`.
     Maybe,
+}
+
+impl Takes {
+    pub(super) const fn from_colons(count: usize) -> Self {
+        match count {
+            0 => Self::Nothing,
+            1 => Self::Value,
+            _ => Self::Maybe,
+        }
+    }
 }
 
 /// The options that a command accepts.
@@ -61,7 +72,8 @@ impl ParsedOptions {
                     Some((name, value)) => (name, Some(value.to_owned())),
                     None => (long, None),
                 };
-                let Some((letter, takes)) = grammar.find_long(name) else {
+                let extended = find_option(call, &format!("--{name}"));
+                let Some((letter, takes)) = extended.or_else(|| grammar.find_long(name)) else {
                     return Err(call.unknown_argument(word));
                 };
                 let value = match (takes, value) {
@@ -75,17 +87,18 @@ impl ParsedOptions {
             } else if word.len() > 1 && word.starts_with('-') {
                 let mut letters = word[1..].chars();
                 while let Some(letter) = letters.next() {
-                    let Some(values) = grammar.find_short(letter) else {
+                    let extended = || find_option(call, &format!("-{letter}"));
+                    let Some((letter, takes)) = grammar.find_short(letter).or_else(extended) else {
                         return Err(call.unknown_argument(word));
                     };
-                    if values == 0 {
+                    if takes == Takes::Nothing {
                         options.given.push((letter, None));
                         continue;
                     }
                     let rest = letters.as_str();
-                    let value = match (rest.is_empty(), values) {
+                    let value = match (rest.is_empty(), takes) {
                         (false, _) => Some(rest.to_owned()),
-                        (true, 1) => match words.next() {
+                        (true, Takes::Value) => match words.next() {
                             Some(value) => Some(value.clone()),
                             None => return Err(call.unknown_argument(word)),
                         },
@@ -136,14 +149,14 @@ impl ParsedOptions {
 }
 
 impl OptionGrammar {
-    /// Returns the number of colons after `letter`, or `None` if it is not an option.
-    fn find_short(&self, letter: char) -> Option<usize> {
+    fn find_short(&self, letter: char) -> Option<(char, Takes)> {
         if letter == ':' {
             return None;
         }
         let at = self.short.find(letter)?;
         let rest = &self.short[at + letter.len_utf8()..];
-        Some(rest.chars().take_while(|char| *char == ':').count())
+        let colons = rest.chars().take_while(|char| *char == ':').count();
+        Some((letter, Takes::from_colons(colons)))
     }
 
     /// Looks up a long option by its name or an unambiguous prefix.

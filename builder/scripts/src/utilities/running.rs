@@ -2,6 +2,7 @@
 //! run-parts(8) and which(1).
 
 use super::options::{OptionGrammar, ParsedOptions, Takes};
+use super::regexes::{RegexSyntax, compile_regex};
 use crate::{CommandStatus, Follow, InterpretError, Invocation, Stream, decode};
 use imgbuild_base::Kind;
 
@@ -277,7 +278,7 @@ pub(super) fn run_parts(call: &mut Invocation<'_>) -> Result<CommandStatus, Inte
         return Ok(CommandStatus::FAILURE);
     };
     let path = call.process.absolute(&directory);
-    let names = match call.world.files.list(&path) {
+    let mut names = match call.world.files.list(&path) {
         Ok(names) => names,
         Err(error) => {
             call.complain(format!("failed to open directory {directory}: {error}"))?;
@@ -286,7 +287,20 @@ pub(super) fn run_parts(call: &mut Invocation<'_>) -> Result<CommandStatus, Inte
     };
     let plain = |char: char| char.is_ascii_alphanumeric() || matches!(char, '_' | '-');
     let mut status = CommandStatus::SUCCESS;
-    for name in names.into_iter().filter(|name| name.chars().all(plain)) {
+    let regex = options
+        .value('R')
+        .map(|it| compile_regex(it, RegexSyntax::Extended, false));
+    let regex = regex
+        .transpose()
+        .map_err(|why| call.unknown_argument(&why))?;
+    names.retain(|name| match &regex {
+        Some(regex) => regex.is_match(name).unwrap_or(false),
+        None => name.chars().all(plain),
+    });
+    if options.has("r") {
+        names.reverse();
+    }
+    for name in names {
         call.step(1)?;
         let program = format!("{directory}/{name}");
         let entry = call

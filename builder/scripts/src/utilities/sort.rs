@@ -9,6 +9,7 @@ use std::cmp::Ordering;
 #[derive(Clone, Copy, Default)]
 struct SortOrder {
     numeric: bool,
+    human: bool,
     version: bool,
     fold: bool,
     blanks: bool,
@@ -45,6 +46,7 @@ pub(super) fn sort(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     let options = ParsedOptions::read(call, &GRAMMAR)?;
     let global = SortOrder {
         numeric: options.has("n"),
+        human: options.has("h"),
         version: options.has("V"),
         fold: options.has("f"),
         blanks: options.has("b"),
@@ -228,8 +230,16 @@ fn compare_keys(one: &str, two: &str, order: SortOrder) -> Ordering {
     } else {
         (one, two)
     };
-    let result = if order.numeric {
-        parse_leading_number(one).total_cmp(&parse_leading_number(two))
+    let result = if order.numeric || order.human {
+        let unit = |text: &str| {
+            let rest = text
+                .trim_start()
+                .trim_start_matches(|it: char| it.is_ascii_digit() || it == '.');
+            let letter = rest.chars().next().filter(|_| order.human)?;
+            "KMGTPE".find(letter.to_ascii_uppercase())
+        };
+        let by_number = parse_leading_number(one).total_cmp(&parse_leading_number(two));
+        unit(one).cmp(&unit(two)).then(by_number)
     } else if order.version {
         compare_versions(one, two)
     } else if order.fold {

@@ -184,6 +184,10 @@ pub(super) fn hostname(call: &mut Invocation<'_>) -> Result<CommandStatus, Inter
             .split_once('.')
             .map_or("", |(_, domain)| domain)
             .to_owned(),
+        Some("-y" | "--yp" | "--nis") if call.is_extended() => {
+            call.print("hostname: Local domain name not set\n")?;
+            return Ok(CommandStatus::FAILURE);
+        }
         Some(argument) => return Err(call.unknown_argument(argument)),
     };
     call.print(&format!("{text}\n"))?;

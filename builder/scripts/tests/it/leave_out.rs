@@ -158,6 +158,11 @@ fn extensions_apply_only_where_they_are_allowed_and_needed() {
         "echo 1 | grep -P 1",
         "chown --from=1 2 /etc",
         "xargs -a /etc/app/config",
+        "cp -b /etc/app/config /copy",
+        "install --backup /etc/app/config /copy",
+        "find /etc -xtype l",
+        "sed --follow-symlinks -i s/a/b/ /etc/app/config",
+        "hostname --nis || true",
     ] {
         let basic = install_app(lines, &[]);
         assert!(

@@ -10,10 +10,12 @@ pub(super) enum FindExpression {
     Not(Box<FindExpression>),
     Always(bool),
     Name(Pattern, bool),
-    Path(Pattern),
+    Path(Pattern, bool),
     Expression(Regex),
     Link(Pattern),
     Kind(String),
+    /// Like `Kind`, for the target of a link that has one.
+    TargetKind(String),
     Empty,
     Executable,
     Mode(u16, char),

@@ -9,6 +9,11 @@ use crate::utilities::regexes::{self, RegexSyntax};
 use crate::{Follow, InterpretError, Invocation};
 use std::collections::BTreeMap;
 
+/// The words that [`ScriptRules::Basic`](crate::world::ScriptRules) lacks.
+const EXTENDED: [&str; 7] = [
+    "-anewer", "-cnewer", "-execdir", "-ipath", "-iregex", "-nowarn", "-xtype",
+];
+
 pub(super) fn parse_walk(
     call: &mut Invocation<'_>,
     words: Vec<String>,
@@ -98,6 +103,9 @@ impl FindParser {
     ) -> Result<FindExpression, InterpretError> {
         call.step(1)?;
         let word = self.next(call)?;
+        if EXTENDED.contains(&word.as_str()) && !call.is_extended() {
+            return Err(call.unknown_argument(&word));
+        }
         Ok(match word.as_str() {
             "(" => {
                 let test = self.parse_or(call)?;
@@ -111,25 +119,29 @@ impl FindParser {
             "-false" => FindExpression::Always(false),
             "-name" => FindExpression::Name(Pattern::new(&self.next(call)?), false),
             "-iname" => FindExpression::Name(Pattern::new(&self.next(call)?.to_lowercase()), true),
-            "-path" | "-wholename" => FindExpression::Path(Pattern::new(&self.next(call)?)),
+            "-path" | "-wholename" => FindExpression::Path(Pattern::new(&self.next(call)?), false),
+            "-ipath" => FindExpression::Path(Pattern::new(&self.next(call)?.to_lowercase()), true),
             "-regextype" => {
                 let name = self.next(call)?;
                 let extended = ["posix-extended", "posix-egrep", "egrep", "posix-awk", "awk"];
                 self.extended = extended.contains(&name.as_str());
                 FindExpression::Always(true)
             }
-            "-regex" => {
+            "-regex" | "-iregex" => {
                 let text = self.next(call)?;
                 let (text, syntax) = if self.extended {
                     (format!("^({text})$"), RegexSyntax::Extended)
                 } else {
                     (format!("^\\({text}\\)$"), RegexSyntax::Basic)
                 };
-                let regex = regexes::compile_regex(&text, syntax, false);
+                let regex = regexes::compile_regex(&text, syntax, word == "-iregex");
                 FindExpression::Expression(regex.map_err(|why| call.unknown_argument(&why))?)
             }
             "-lname" => FindExpression::Link(Pattern::new(&self.next(call)?)),
             "-type" => FindExpression::Kind(self.next(call)?),
+            "-xtype" if self.walk.follow == Follow::No => {
+                FindExpression::TargetKind(self.next(call)?)
+            }
             "-empty" => FindExpression::Empty,
             "-executable" => FindExpression::Executable,
             "-readable" | "-writable" => FindExpression::Always(true),
@@ -161,7 +173,7 @@ impl FindParser {
             }
             "-nouser" => FindExpression::NoUser,
             "-nogroup" => FindExpression::NoGroup,
-            "-newer" => {
+            "-newer" | "-anewer" | "-cnewer" => {
                 let file = self.next(call)?;
                 let path = call.process.absolute(&file);
                 match call.world.files.stat(&path, Follow::Yes) {
@@ -204,7 +216,9 @@ impl FindParser {
                 self.walk.follow = Follow::Yes;
                 FindExpression::Always(true)
             }
-            "-xdev" | "-mount" | "-noleaf" | "-ignore_readdir_race" => FindExpression::Always(true),
+            "-xdev" | "-mount" | "-nowarn" | "-noleaf" | "-ignore_readdir_race" => {
+                FindExpression::Always(true)
+            }
             "-print" => self.mark_as_action(FindExpression::Print('\n')),
             "-print0" => self.mark_as_action(FindExpression::Print('\0')),
             "-printf" => {
@@ -217,7 +231,7 @@ impl FindParser {
             }
             "-prune" => FindExpression::Prune,
             "-quit" => self.mark_as_action(FindExpression::Quit),
-            "-exec" | "-execdir" if word == "-exec" || call.is_extended() => {
+            "-exec" | "-execdir" => {
                 let test = self.parse_exec(call, word == "-execdir")?;
                 self.mark_as_action(test)
             }

@@ -120,17 +120,21 @@ impl FindWalk {
             FindExpression::Always(value) => *value,
             FindExpression::Name(pattern, true) => pattern.matches(&name().to_lowercase()),
             FindExpression::Name(pattern, false) => pattern.matches(name()),
-            FindExpression::Path(pattern) => pattern.matches(path),
+            FindExpression::Path(pattern, true) => pattern.matches(&path.to_lowercase()),
+            FindExpression::Path(pattern, false) => pattern.matches(path),
             FindExpression::Expression(regex) => regex.is_match(path).unwrap_or(false),
             FindExpression::Link(pattern) => {
                 matches!(&entry.kind, Kind::Symlink(target) if pattern.matches(target))
             }
-            FindExpression::Kind(letters) => letters.split(',').any(|letter| match &entry.kind {
-                Kind::Directory => letter == "d",
-                Kind::File(_) => letter == "f",
-                Kind::Symlink(_) => letter == "l",
-                Kind::CharDevice { .. } => letter == "c",
-            }),
+            FindExpression::Kind(letters) => letters.split(',').any(|it| it == kind_letter(entry)),
+            FindExpression::TargetKind(letters) => {
+                let target = call
+                    .world
+                    .files
+                    .stat(&call.process.absolute(path), Follow::Yes);
+                let letter = kind_letter(target.as_ref().unwrap_or(entry));
+                letters.split(',').any(|it| it == letter)
+            }
             FindExpression::Empty => match &entry.kind {
                 Kind::File(body) => body.bytes().is_empty(),
                 Kind::Directory => {
@@ -237,6 +241,15 @@ pub(super) fn launch_in(
     Ok(status?.success())
 }
 
+const fn kind_letter(entry: &Entry) -> &'static str {
+    match entry.kind {
+        Kind::Directory => "d",
+        Kind::File(_) => "f",
+        Kind::Symlink(_) => "l",
+        Kind::CharDevice { .. } => "c",
+    }
+}
+
 fn entry_size(entry: &Entry) -> u64 {
     match &entry.kind {
         Kind::File(body) => body.bytes().len() as u64,
@@ -287,13 +300,7 @@ fn expand_format(
                 .unwrap_or_else(|| entry.meta.uid.to_string()),
             'g' => accounts::group_name(call.world, entry.meta.gid)
                 .unwrap_or_else(|| entry.meta.gid.to_string()),
-            'y' => match entry.kind {
-                Kind::Directory => "d",
-                Kind::File(_) => "f",
-                Kind::Symlink(_) => "l",
-                Kind::CharDevice { .. } => "c",
-            }
-            .to_owned(),
+            'y' => kind_letter(entry).to_owned(),
             other => return Err(call.unknown_argument(&format!("-printf %{other}"))),
         };
         text.push_str(&piece);

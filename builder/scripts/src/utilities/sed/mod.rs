@@ -112,7 +112,10 @@ fn edit_in_place(
     let mut status = CommandStatus::SUCCESS;
     for operand in &options.operands {
         call.step(1)?;
-        let path = call.process.absolute(operand);
+        let mut path = call.process.absolute(operand);
+        if options.has("F") {
+            path = call.world.files.canonical(&path).unwrap_or(path);
+        }
         let entry = call.world.files.stat(&path, Follow::No);
         let (entry, content) = match (entry, call.read(operand)?) {
             (Ok(entry), Ok(content)) => (entry, content),
@@ -130,6 +133,8 @@ fn edit_in_place(
         if let Some(suffix) = options.value('i') {
             let kept = if suffix.contains('*') {
                 suffix.replace('*', operand)
+            } else if options.has("F") {
+                format!("{path}{suffix}")
             } else {
                 format!("{operand}{suffix}")
             };
