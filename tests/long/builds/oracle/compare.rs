@@ -28,8 +28,8 @@ const MAX_DIFF_LINES: usize = 12;
 
 /// Returns a description of each path that differs unexpectedly.
 pub(super) fn differences(judge: &Records, own: &Records, allowed: &Allowed) -> Vec<String> {
-    let judge = Side::new("mmdebstrap", judge);
-    let own = Side::new("imgbuild", own);
+    let judge = Side::new("mmdebstrap", judge, allowed);
+    let own = Side::new("imgbuild", own, allowed);
     let paths: BTreeSet<&String> = judge.records.keys().chain(own.records.keys()).collect();
     let mut found = Vec::new();
     for path in paths {
@@ -53,7 +53,7 @@ pub(super) fn differences(judge: &Records, own: &Records, allowed: &Allowed) -> 
 }
 
 fn is_state(path: &str) -> bool {
-    let is_uninterpreted = super::UNINTERPRETED.iter().any(|name| path.contains(name));
+    let is_uninterpreted = (super::SERVICES.uninterpreted.iter()).any(|name| path.contains(name));
     // apt itself changes the owner of its directories when mmdebstrap runs it.
     path.starts_with("var/") && !path.contains("/apt/") && !is_uninterpreted
 }
@@ -62,15 +62,17 @@ struct Side<'a> {
     name: &'static str,
     records: &'a Records,
     accounts: Accounts,
+    allowed: &'a Allowed,
 }
 
 impl<'a> Side<'a> {
-    fn new(name: &'static str, records: &'a Records) -> Self {
+    fn new(name: &'static str, records: &'a Records, allowed: &'a Allowed) -> Self {
         let accounts = Accounts::of(records);
         Self {
             name,
             records,
             accounts,
+            allowed,
         }
     }
 
@@ -83,6 +85,7 @@ impl<'a> Side<'a> {
         let text = String::from_utf8_lossy(text);
         let mut lines: Vec<String> = text
             .lines()
+            .filter(|line| !self.allowed.holds_for_line(line))
             .map(|line| self.accounts.line(path, line))
             .collect();
         if UNORDERED.contains(&path) || path.ends_with(".dsh-also") {

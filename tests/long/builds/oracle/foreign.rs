@@ -46,7 +46,7 @@ pub(super) fn differences(judged: &Judged, debs: &[UnpackedDeb], arch: Arch) -> 
     compare::differences(
         &comparable(expected),
         &comparable(own),
-        &Allowed::committed(),
+        &Allowed::committed_with(""),
     )
 }
 

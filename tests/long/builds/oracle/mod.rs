@@ -22,8 +22,49 @@ use std::sync::OnceLock;
 /// The time of both installations, in seconds since 1970.
 const NOW: u32 = 1_765_000_000;
 
-/// Packages that are expected to report an uninterpretable script.
-const UNINTERPRETED: [&str; 1] = ["privoxy"];
+/// A list of packages that are installed together.
+struct PackageSet {
+    name: &'static str,
+    list: &'static str,
+    /// The packages that are expected to report a script that cannot be interpreted.
+    uninterpreted: &'static [&'static str],
+    /// In addition to `allowed.txt`.
+    allowed: &'static str,
+}
+
+const TOOLS: PackageSet = PackageSet {
+    name: "tools",
+    list: include_str!("packages/tools.txt"),
+    uninterpreted: &[],
+    allowed: "",
+};
+
+const SERVICES: PackageSet = PackageSet {
+    name: "services",
+    list: include_str!("packages/services.txt"),
+    uninterpreted: &["privoxy"],
+    allowed: "",
+};
+
+const SERVERS: PackageSet = PackageSet {
+    name: "servers",
+    list: include_str!("packages/servers.txt"),
+    uninterpreted: &[
+        "apt-cacher-ng",
+        "coturn",
+        "exim4-config",
+        "freeradius-config",
+        "krb5-config",
+        "nsd",
+        "nslcd",
+        "opendmarc",
+        "pgpool2",
+        "proftpd-core",
+        "slapd",
+        "sse3-support",
+    ],
+    allowed: include_str!("allowed-servers.txt"),
+};
 
 /// Parses a package list.
 fn names(list: &str) -> Vec<&str> {
@@ -51,34 +92,24 @@ fn installed(packages: &[UnpackedDeb], arch: Arch) -> Installed {
     installed
 }
 
-const TOOLS: &str = include_str!("packages/tools.txt");
-
 /// Returns the reference installation of the tools set, which three tests share.
 fn judged_tools() -> &'static Judged {
     static JUDGED: OnceLock<Judged> = OnceLock::new();
-    JUDGED.get_or_init(|| judge::install("tools", &names(TOOLS)))
+    JUDGED.get_or_init(|| judge::install("tools", &names(TOOLS.list)))
 }
 
-fn compare(set: &str, list: &str, judged: &Judged) {
+fn compare(set: &PackageSet, judged: &Judged) {
     let installed = installed(&judged.debs, Arch::Amd64);
-    let (expected, wrong): (Vec<_>, Vec<_>) = installed
-        .problems
-        .iter()
-        .partition(|problem| UNINTERPRETED.contains(&problem.package.as_str()));
-    let named = UNINTERPRETED
-        .iter()
-        .filter(|name| names(list).contains(name));
-    assert_eq!(expected.len(), named.count(), "{expected:?}");
-    let mut wrong: Vec<String> = wrong.into_iter().map(ToString::to_string).collect();
+    let problems = &installed.problems;
+    let packages: BTreeSet<&str> = problems.iter().map(|it| it.package.as_str()).collect();
+    assert_eq!(Vec::from_iter(packages), set.uninterpreted, "{problems:#?}");
     let own = record::of_tree(&installed.tree);
-    wrong.extend(compare::differences(
-        &judged.records,
-        &own,
-        &Allowed::committed(),
-    ));
+    let allowed = Allowed::committed_with(set.allowed);
+    let wrong = compare::differences(&judged.records, &own, &allowed);
     assert!(
         wrong.is_empty(),
-        "{set}, {} differences:\n{}",
+        "{}, {} differences:\n{}",
+        set.name,
         wrong.len(),
         wrong.join("\n")
     );
@@ -86,13 +117,20 @@ fn compare(set: &str, list: &str, judged: &Judged) {
 
 #[test]
 fn tools_match_mmdebstrap() {
-    compare("tools", TOOLS, judged_tools());
+    compare(&TOOLS, judged_tools());
 }
 
 #[test]
 fn services_match_mmdebstrap() {
-    let list = include_str!("packages/services.txt");
-    compare("services", list, &judge::install("services", &names(list)));
+    compare(
+        &SERVICES,
+        &judge::install("services", &names(SERVICES.list)),
+    );
+}
+
+#[test]
+fn servers_match_mmdebstrap() {
+    compare(&SERVERS, &judge::install("servers", &names(SERVERS.list)));
 }
 
 /// Asserts that the validators for recipe files accept everything that Debian ships, since those
@@ -132,12 +170,15 @@ fn check_shipped(debs: &[UnpackedDeb]) {
 #[test]
 fn validators_accept_files_shipped_by_debian() {
     check_shipped(&judged_tools().debs);
-    let list = include_str!("packages/services.txt");
-    check_shipped(&judge::fetch("services", &names(list), Arch::Amd64));
+    check_shipped(&judge::fetch(
+        "services",
+        &names(SERVICES.list),
+        Arch::Amd64,
+    ));
 }
 
 fn compare_foreign(arch: Arch) {
-    let debs = judge::fetch("tools", &names(TOOLS), arch);
+    let debs = judge::fetch("tools", &names(TOOLS.list), arch);
     let wrong = foreign::differences(judged_tools(), &debs, arch);
     assert!(
         wrong.is_empty(),
