@@ -7,7 +7,6 @@ use crate::pattern::Pattern;
 use crate::{CommandStatus, Follow, InterpretError, Invocation, decode};
 use fancy_regex::Regex;
 use imgbuild_base::Kind;
-use std::fmt::Write;
 
 const GRAMMAR: OptionGrammar = OptionGrammar {
     short: "A:B:C:aEe:Ff:GhHiIlLm:noPqrRsUvwxyzc",
@@ -257,6 +256,12 @@ fn search_file(
     let lines = content.split_inclusive(|byte| [*byte] == end);
     let all: Vec<&[u8]> = lines.map(|it| it.strip_suffix(end).unwrap_or(it)).collect();
     call.step(all.len() / 8)?;
+    let format_line = |index: usize, line: &str, separator: char| {
+        let name = named.then(|| format!("{shown_name}{separator}"));
+        let number = (options.has("n")).then(|| format!("{}{separator}", index + 1));
+        let prefix: String = name.into_iter().chain(number).collect();
+        format!("{prefix}{line}\n")
+    };
     let mut count = 0;
     let mut text = String::new();
     let mut shown_to = 0;
@@ -281,49 +286,21 @@ fn search_file(
             }
             for (earlier, line) in all.iter().enumerate().take(number).skip(from) {
                 let content = decode(line);
-                push_output_line(
-                    &mut text,
-                    options,
-                    named.then_some(shown_name),
-                    earlier,
-                    &content,
-                    '-',
-                );
+                text.push_str(&format_line(earlier, &content, '-'));
             }
             if options.has("o") {
                 if !options.has("v") {
                     for piece in find_matches(regexes, &line) {
-                        push_output_line(
-                            &mut text,
-                            options,
-                            named.then_some(shown_name),
-                            number,
-                            piece,
-                            ':',
-                        );
+                        text.push_str(&format_line(number, piece, ':'));
                     }
                 }
             } else {
-                push_output_line(
-                    &mut text,
-                    options,
-                    named.then_some(shown_name),
-                    number,
-                    &line,
-                    ':',
-                );
+                text.push_str(&format_line(number, &line, ':'));
             }
             shown_to = number + 1;
             trailing = after;
         } else if trailing > 0 && !silent {
-            push_output_line(
-                &mut text,
-                options,
-                named.then_some(shown_name),
-                number,
-                &line,
-                '-',
-            );
+            text.push_str(&format_line(number, &line, '-'));
             shown_to = number + 1;
             trailing -= 1;
         }
@@ -370,22 +347,4 @@ fn find_matches<'l>(regexes: &[Regex], line: &'l str) -> Vec<&'l str> {
             .map_or(line.len() + 1, |it| found.end() + it.len_utf8());
     }
     pieces
-}
-
-fn push_output_line(
-    to: &mut String,
-    options: &ParsedOptions,
-    name: Option<&str>,
-    number: usize,
-    line: &str,
-    separator: char,
-) {
-    if let Some(name) = name {
-        let _ = write!(to, "{name}{separator}");
-    }
-    if options.has("n") {
-        let _ = write!(to, "{}{separator}", number + 1);
-    }
-    to.push_str(line);
-    to.push('\n');
 }
