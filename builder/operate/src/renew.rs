@@ -5,7 +5,7 @@ use crate::deploy::{DeployGoal, DeployOptions};
 use crate::host_keys;
 use crate::rollout::RolloutOptions;
 use crate::stage::{OperationStage, StageCallback};
-use imgbuild_base::{AnyError, Failure};
+use imgbuild_base::{AnyError, ErrorClass, Failure};
 use imgbuild_cluster::{BootKeyGeneration, KeyGenerations, RotationStage};
 use imgbuild_engine::lock::Lock;
 use imgbuild_engine::output::put_text;
@@ -33,11 +33,29 @@ pub enum ReplaceCa {
     Finish,
 }
 
+/// A CA can be replaced only on all of the recipe's nodes.
+pub(crate) const LOST_NODE_STEPS: &str = "If a node is lost, first run `imgbuild member NAME remove NODE` \
+    for a member, delete it from the recipe, and run `imgbuild lock NAME`";
+
 /// Renews the certificates of a running cluster.
-///
+pub fn run(
+    source: &RequestSource<'_>,
+    options: RenewOptions,
+    report: StageCallback<'_>,
+) -> Result<(), AnyError> {
+    let replaces_ca = options.ca.is_some();
+    deploy_stages(source, options, report).map_err(|error| match error.class() {
+        ErrorClass {
+            failure: Failure::Cluster,
+            hint: Some(hint),
+        } if replaces_ca => error.hint(format!("{hint}. {LOST_NODE_STEPS}")),
+        _ => error,
+    })
+}
+
 /// The lock records the progress of a CA rotation. Each step is written to it before being
 /// deployed, so an interrupted run resumes with the step that was in progress.
-pub fn run(
+fn deploy_stages(
     source: &RequestSource<'_>,
     options: RenewOptions,
     report: StageCallback<'_>,

@@ -6,10 +6,12 @@ use crate::advice::{Advice, ExpectedCluster, Urgency, advice, packages};
 use crate::diagnosis::Diagnosis;
 use crate::interrupted_restore::InterruptedRestore;
 use crate::moved_nodes::{MemberLookup, find_unmoved};
-use crate::renew::describe_next_ca_step;
+use crate::renew::{LOST_NODE_STEPS, describe_next_ca_step};
 use crate::{flaws, protection};
 use imgbuild_base::{Epoch, date};
+use imgbuild_cluster::RotationStage;
 use imgbuild_engine::lock::Lock;
+use imgbuild_pki::Certificate;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::Node;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
@@ -28,6 +30,8 @@ pub struct ClusterRecords<'a> {
     pub out: &'a Path,
     pub store: Option<&'a Path>,
     pub addresses: &'a [MemberAddress],
+    /// The certificates of the CAs that the nodes should trust, in PEM.
+    pub cas: &'a [u8],
 }
 
 #[derive(Clone, Debug, Default)]
@@ -74,6 +78,7 @@ pub fn assess_cluster(
     ));
     let mut more = Vec::from_iter(find_unchecked_nodes(recipe, expected));
     more.extend(check_protection(records, expected));
+    more.extend(check_trusted_cas(records.cas, expected));
     more.extend(packages::check_age(expected, locked));
     if let Some(lock) = lock {
         more.extend(copies_until.and_then(|until| check_copies(lock, until, expected.now)));
@@ -152,6 +157,24 @@ fn check_protection(records: ClusterRecords<'_>, expected: ExpectedCluster<'_>) 
     all
 }
 
+fn check_trusted_cas(pem: &[u8], expected: ExpectedCluster<'_>) -> Option<Advice> {
+    let cas = Certificate::parse_all(std::str::from_utf8(pem).ok()?).ok()?;
+    let is_known = |key: &String| cas.iter().any(|ca| ca.key().short() == *key);
+    let names = Vec::from_iter(expected.nodes.iter().filter_map(|(name, state)| {
+        let trusted = &state.as_ref().ok()?.protection.trusted_cas;
+        (!trusted.iter().all(is_known)).then_some(name.as_str())
+    }));
+    (!names.is_empty()).then(|| {
+        advise_soon(
+            format!(
+                "a CA that is not in the lock is trusted by {}: revoked keys may work",
+                names.join(", ")
+            ),
+            "run `imgbuild deploy NAME`, unless a different checkout has a newer lock".to_owned(),
+        )
+    })
+}
+
 fn find_copies_expiry(recipe: &Recipe, lock: &Lock, now: Epoch) -> Option<u64> {
     let clients = recipe.pki.clients.iter().map(|client| client.leaf.days);
     let days = clients.fold(recipe.pki.leaf.days, u32::min);
@@ -180,8 +203,16 @@ fn check_rotations(lock: &Lock) -> impl Iterator<Item = Advice> {
             "the Secure Boot signing key is being replaced",
             "finish the replacement with `imgbuild renew NAME --boot-key`",
         ));
-    let next_step = describe_next_ca_step(lock.keys().rotation_stage());
-    let ca = next_step.map(|step| ("the CA is being replaced", step));
-    let both = boot_key.into_iter().chain(ca);
-    both.map(|(finding, remedy)| advise_soon(finding.to_owned(), remedy.to_owned()))
+    let stage = lock.keys().rotation_stage();
+    let resume = format!("run `imgbuild renew NAME --ca` again. {LOST_NODE_STEPS}");
+    let ca = (stage != RotationStage::Settled).then(|| {
+        let finding = "the CA is being replaced: the old keys still work";
+        advise_soon(
+            finding.to_owned(),
+            describe_next_ca_step(stage).map_or(resume, str::to_owned),
+        )
+    });
+    let boot_key =
+        boot_key.map(|(finding, remedy)| advise_soon(finding.to_owned(), remedy.to_owned()));
+    boot_key.into_iter().chain(ca)
 }

@@ -10,5 +10,6 @@ mod growth;
 mod moving;
 mod others;
 mod recovery;
+mod robbery;
 mod single_node;
 mod troubles;

@@ -49,6 +49,7 @@ pub(crate) fn status(terminal: &Terminal, global: &GlobalArgs, args: &StatusArgs
         out: &out,
         store: global.store.as_deref(),
         addresses: &cluster.addresses,
+        cas: &cluster.credentials.ca,
     };
     let upkeep = MaintenanceHints::of(&project);
     let describe = |diagnosis: &Diagnosis, nodes: &NodeReplies| {

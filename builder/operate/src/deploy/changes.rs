@@ -2,10 +2,9 @@
 
 use super::new_generation::NewGeneration;
 use super::node_files::{Activation, LayerComparison, is_metadata};
-use crate::node::{FileRole, Generation};
+use crate::node::{FileRole, Generation, LayerEntries};
 use crate::stage::{DeployEffect, RebootCause, RebootReason, UnitAction};
 use imgbuild_base::Digest;
-use imgbuild_cluster::trust;
 use imgbuild_engine::images::layout::LayerFile;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -178,8 +177,7 @@ impl NodeChanges {
 
     /// etcd reads its trusted CAs only at startup.
     fn add_trust(&mut self, layers: &LayerComparison<'_>) -> Result<(), UntrustedCa> {
-        let [old, new] = [layers.old, &layers.new]
-            .map(|layer| trust::trusted_keys(layer.paths.keys().map(String::as_str)));
+        let [old, new] = [layers.old, &layers.new].map(LayerEntries::trusted_cas);
         if !layers.is_member() || old == new {
             return Ok(());
         }
@@ -256,10 +254,9 @@ pub(super) struct UntrustedCa;
 mod tests {
     use super::*;
     use crate::deploy::generation_file::GenerationFile;
-    use crate::node::LayerEntries;
     use imgbuild_base::{Body, Epoch, Meta, Tree, TreePath};
-    use imgbuild_cluster::ETCD_USERS;
     use imgbuild_cluster::live::LIVE_RULES;
+    use imgbuild_cluster::{ETCD_USERS, trust};
 
     const UNIT: &str = "etc/systemd/system/etcd.service";
 

@@ -74,7 +74,31 @@ pub(super) fn check_rollback(plans: &[NodePlan<'_>]) -> Vec<String> {
             )
         })
     });
-    further.chain(compare_targets(plans)).collect()
+    let revoked = plans.iter().filter_map(check_revoked_ca);
+    further
+        .chain(compare_targets(plans))
+        .chain(revoked)
+        .collect()
+}
+
+fn check_revoked_ca(plan: &NodePlan<'_>) -> Option<String> {
+    let (state, name) = (&plan.state, plan.name());
+    let number = match plan.source {
+        DeploySource::Before(number) if number != state.running => number,
+        _ => return None,
+    };
+    let [running, target] = [state.running, number].map(|it| state.generations.get(&it));
+    let risk = match [running?, target?].map(|it| plan.node.node_layer_entries(it)) {
+        [Ok(running), Ok(target)] if target.trusted_cas().is_subset(&running.trusted_cas()) => {
+            return None;
+        }
+        [Ok(_), Ok(_)] => "trusts",
+        _ => "cannot be read, and may trust",
+    };
+    Some(format!(
+        "generation {number} of {name} {risk} a CA that was replaced: revoked keys would work again, \
+         until the next deploy"
+    ))
 }
 
 fn compare_targets(plans: &[NodePlan<'_>]) -> Option<String> {

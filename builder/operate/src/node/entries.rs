@@ -3,7 +3,7 @@
 use imgbuild_base::{Kind, Tree};
 use imgbuild_cluster::live::LiveRules;
 use imgbuild_cluster::trust;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The file type bits of `st_mode`, and their value for a directory (inode(7)).
 const S_IFMT: u16 = 0o170_000;
@@ -130,6 +130,10 @@ impl LayerEntries {
         self.paths.extend(upper.paths);
         self.rules = upper.rules.or(self.rules.take());
         self.free = upper.free;
+    }
+
+    pub(crate) fn trusted_cas(&self) -> BTreeSet<&str> {
+        trust::trusted_keys(self.paths.keys().map(String::as_str))
     }
 
     pub(crate) fn contains(&self, path: &str) -> bool {

@@ -32,6 +32,8 @@ pub struct Protection {
     /// The number of security fixes in the node layer. It is 0 for layers built by commit 2e30602
     /// or older.
     pub layer_revision: u32,
+    /// The key IDs of the cluster's CAs that the node trusts. Older agents do not report them.
+    pub(crate) trusted_cas: Vec<String>,
     /// The digests of the boot loader and of the db that it enrols, by path.
     pub(crate) chain: BTreeMap<String, Digest>,
     /// The digests of shim and systemd-boot, by name, if Secure Boot has verified Debian's signatures
@@ -67,6 +69,7 @@ impl Protection {
             ["encrypted", _] => self.encryption = Encryption::Key,
             ["boot-mode", mode] => self.boot_mode = u32::from_str_radix(mode, 8).ok(),
             ["layer-revision", number] => self.layer_revision = number.parse().ok()?,
+            ["trusts", key] => self.trusted_cas.push(key.to_owned()),
             ["resealing"] => self.is_resealing = true,
             ["factory", kept, found] => {
                 self.factory = Some(FactoryCommandLine {
