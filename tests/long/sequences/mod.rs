@@ -1,4 +1,5 @@
 //! Sequences of events: random ones on nodes in namespaces, and the worst ones on booted nodes.
 
 mod booted;
+mod pending;
 mod random;
