@@ -1,5 +1,6 @@
 //! The script that fits etcd to its machine before every start, `overlays/etcd/limits`, and its
-//! settings. It chooses each limit that the recipe does not set.
+//! settings. It chooses each limit that the recipe does not set. `overlays/etcd/reclaim` then keeps
+//! the history of keys within these limits.
 
 use crate::budget::{self, DiskBudget};
 use crate::layer::{LayerTree, Owner};
@@ -10,9 +11,12 @@ use imgbuild_base::{Arch, ByteSize, Embedded, embedded};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::etcd_options::EtcdSeries;
 use imgbuild_recipe::resolved::MemberNode;
+use imgbuild_recipe::values::AutoCompaction;
 use minijinja::context;
 
 const SCRIPT: Embedded = embedded!("overlays/etcd/limits");
+const RECLAIM: Embedded = embedded!("overlays/etcd/reclaim");
+const RECLAIM_UNIT: Embedded = embedded!("overlays/etcd/reclaim.service");
 const TEMPLATE: Template = overlay!("etcd/limits.conf");
 
 /// Root-relative path of the script.
@@ -37,7 +41,7 @@ pub(crate) enum LimitsTarget<'a> {
     Pod(&'a str),
 }
 
-/// Adds the script and its settings to a member's layer.
+/// Adds the scripts and their settings to a member's layer.
 pub(crate) fn add(
     layer: &mut LayerTree,
     recipe: &Recipe,
@@ -78,10 +82,21 @@ pub(crate) fn add(
         max_quota => tuning.quota.unwrap_or_else(|| largest_quota(recipe)).get(),
         max_wals => budget::max_wals(node).unwrap_or(0),
         copies => DiskBudget::of(recipe, node).copies,
+        may_compact => if tuning.auto_compaction == AutoCompaction::Off { "" } else { "yes" },
         budget => budget::FIGURES.text(),
     })?;
     layer.add_file(PROGRAM, 0o755, Owner::ROOT, SCRIPT.text())?;
-    layer.add_text(SETTINGS, settings)
+    layer.add_text(SETTINGS, settings)?;
+    add_reclaim_service(layer)
+}
+
+fn add_reclaim_service(layer: &mut LayerTree) -> Result<(), ComposeNodeError> {
+    let program = "usr/local/lib/imgbuild/etcd-reclaim";
+    let unit = "/etc/systemd/system/etcd-reclaim.service";
+    layer.add_file(program, 0o755, Owner::ROOT, RECLAIM.text())?;
+    layer.add_text(&unit[1..], RECLAIM_UNIT.text().to_owned())?;
+    let link = "etc/systemd/system/etcd.service.wants/etcd-reclaim.service";
+    layer.add_link(link, unit)
 }
 
 /// Returns etcd's default, or what leaves space in a 32-bit address space. Every member holds all

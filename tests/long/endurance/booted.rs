@@ -42,6 +42,7 @@ fn default_image_endures_steady_writes_and_a_full_disk() {
     let mut load = Load::new(cluster.admin(), &cluster.node(NODE).endpoint);
     let started = etcd_started(&cluster, NODE);
     load.write_steadily(600 * MB, MB, &[20 * KB]);
+    assert_eq!(load.refusals, 0);
     assert_eq!(etcd_started(&cluster, NODE), started);
 
     // The node has no shell. Its reserves go too, as if a service had taken them.
@@ -78,6 +79,7 @@ fn small_node_of_fcdc6802_gets_limits_from_one_deploy() {
     let mut cluster = Cluster::start_by(older.imgbuild(), work.path(), &recipe, out.path(), &SMALL);
     cluster.wait_healthy(&[NODE], 900);
     let mut load = Load::new(cluster.admin(), &cluster.node(NODE).endpoint);
+    load.start_compacting();
     load.write_steadily(20 * MB, MB, &[20 * KB]);
     let year = Year::new(&recipe, out.path());
     assert_says(&status(&year), &["etcd on etcd-0 has no limits"]);
@@ -128,6 +130,7 @@ fn dead_node_of_fcdc6802_comes_back_with_its_data() {
     };
     let mut cluster = start("1024");
     let mut load = Load::new(cluster.admin(), &cluster.node(NODE).endpoint);
+    load.start_compacting();
     load.write_until_failure(260 * MB, 200 * KB);
     await_state(&mut cluster, "etcd does not start");
     let year = Year::new(&recipe, out.path());

@@ -3,6 +3,8 @@
 mod booted;
 mod cluster;
 mod formats;
+mod history;
 mod kubernetes;
+mod memory;
 mod postgres;
 mod usage;

@@ -52,9 +52,12 @@ drwxr-xr-x etc/kubernetes/pki/etcd/
 -rw-r--r-- etc/kubernetes/pki/etcd/server.crt
 -rw------- etc/kubernetes/pki/etcd/server.key
 -rw-r--r-- etc/systemd/system/etcd-prepare.service
+-rw-r--r-- etc/systemd/system/etcd-reclaim.service
 -rw-r--r-- etc/systemd/system/etcd.service
 drwxr-xr-x etc/systemd/system/etcd.service.d/
 -rw-r--r-- etc/systemd/system/etcd.service.d/prepare.conf
+drwxr-xr-x etc/systemd/system/etcd.service.wants/
+lrwxrwxrwx etc/systemd/system/etcd.service.wants/etcd-reclaim.service -> /etc/systemd/system/etcd-reclaim.service
 lrwxrwxrwx etc/systemd/system/multi-user.target.wants/etcd.service -> /etc/systemd/system/etcd.service
 -rw-r--r-- etc/sysusers.d/etcd.conf
 drwxr-xr-x usr/local/lib/imgbuild/
@@ -63,6 +66,7 @@ drwxr-xr-x usr/local/lib/imgbuild/
 -rw-r--r-- usr/local/lib/imgbuild/etcd-limits.conf
 -rwxr-xr-x usr/local/lib/imgbuild/etcd-location
 -rw-r--r-- usr/local/lib/imgbuild/etcd-owners.conf
+-rwxr-xr-x usr/local/lib/imgbuild/etcd-reclaim
 -rwxr-xr-x usr/local/lib/imgbuild/etcd-unborn
 -rwxr-xr-x usr/local/sbin/etcdctl
 drwx------ var/lib/etcd/

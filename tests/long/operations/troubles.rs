@@ -37,7 +37,7 @@ fn recovers_from_interruptions_and_a_full_database() {
         assert_eq!(output.status.code(), Some(9));
         String::from_utf8(output.stdout).unwrap()
     };
-    assert_says(&advice(), &["has reached its quota", "raise etcd.quota"]);
+    assert_says(&advice(), &["has reached its quota", "--compact"]);
     let text = quota("64M");
     fs_err::write(&recipe, &text).unwrap();
     must(&mut nodes.imgbuild("deploy"));

@@ -27,7 +27,8 @@ fn cut_power_and_await(nodes: &Containers, expected: &Value) {
     nodes.power_on(NODE);
     eventually(&expected.to_string(), || {
         let printed = String::from_utf8(run(&mut nodes.imgbuild("status --json")).stdout).unwrap();
-        let node = message(printed.lines().next().unwrap())["data"]["nodes"][0].take();
+        let all = message(printed.lines().next().unwrap())["data"]["nodes"].take();
+        let node = &all[0];
         let mut fields = expected.as_object().unwrap().iter();
         let matches = fields.all(|(field, value)| node[field] == *value);
         let has_failed = node["failed"] == json!(["share.service"]);

@@ -1,4 +1,4 @@
-# For `promtool test rules`: each instance but `healthy` has one problem, with a default image's quota of 214 MiB.
+# For `promtool test rules`: each instance but `healthy` and `history` has one problem, with a default image's quota of 214 MiB.
 rule_files: [alerts.yml]
 tests:
   - interval: 1m
@@ -9,7 +9,9 @@ tests:
       - { series: 'process_start_time_seconds{job="etcd-tls", instance="healthy"}', values: 1x20 2x10 }
       - { series: 'node_filesystem_avail_bytes{job="etcd-tls-nodes", instance="healthy", mountpoint="/var"}', values: 300000000x30 }
       - { series: 'etcd_server_quota_backend_bytes{job="etcd-tls", instance="growing"}', values: 224395264x30 }
-      - { series: 'etcd_mvcc_db_total_size_in_bytes{job="etcd-tls", instance="growing"}', values: 0+1000000x30 }
+      - { series: 'etcd_mvcc_db_total_size_in_bytes{job="etcd-tls", instance="growing"}', values: 140000000+1000000x30 }
+      - { series: 'etcd_server_quota_backend_bytes{job="etcd-tls", instance="history"}', values: 224395264x30 }
+      - { series: 'etcd_mvcc_db_total_size_in_bytes{job="etcd-tls", instance="history"}', values: 0+4000000x30 }
       - { series: 'etcd_server_quota_backend_bytes{job="etcd-tls", instance="small"}', values: 16777216x30 }
       - { series: 'etcd_server_quota_backend_bytes{job="etcd-tls", instance="busy"}', values: 224395264x30 }
       - { series: 'etcd_mvcc_db_total_size_in_bytes{job="etcd-tls", instance="busy"}', values: 170000000x30 }

@@ -8,7 +8,7 @@ use crate::support::nodes::load::{KB, Load, MB};
 use crate::support::nodes::small_members::SmallMembers;
 
 const NODE: &str = "etcd-0";
-/// Five times the promised rate, to save time. Only the log's backlog grows with it.
+/// Five times the promised rate, to save time. Writes may be refused for a while at this rate.
 const RATE: usize = 5 * MB;
 
 /// Waits until the text that `read` returns has all `words`.
@@ -43,6 +43,8 @@ fn write_until_restart(member: &SmallMembers, load: &mut Load, size: usize) {
 fn default_member_endures_steady_writes_and_stops_at_its_quota() {
     let member = SmallMembers::start(1);
     member.with_load(NODE, |load| {
+        // A restart saves waiting for its next poll.
+        member.sh(NODE, "systemctl restart etcd-reclaim");
         load.write_steadily(220 * MB, RATE, &[20 * KB]);
         member.assert_endured(NODE);
         eventually("a log of two files", || {
@@ -50,13 +52,13 @@ fn default_member_endures_steady_writes_and_stops_at_its_quota() {
             (files.lines().count() <= 2).then_some(()).ok_or(files)
         });
         let status = member.status();
+        assert_says(&status, &["etcd-0 has shortened the history"]);
         assert!(!status.contains("disk of"), "{status}");
 
-        load.exceed_quota(RATE, 100 * KB);
+        let status = member.fill_with_live_data(load);
         load.assert_kept();
         assert_eq!(member.restarts(NODE), 0);
-        let advice = ["has reached its quota", "enlarge the disk of etcd-0"];
-        assert_says(&member.status(), &advice);
+        assert_says(&status, &["enlarge the disk of etcd-0"]);
         await_screen(&member, &["near its quota", "more disk"]);
 
         let quota = || member.sh(NODE, "cat /var/lib/etcd/imgbuild-quota");
@@ -75,6 +77,7 @@ fn member_recovers_from_a_burst_and_from_a_runaway_service() {
     let reserves = || member.sh(NODE, "stat -c %s /var/.reserve /var/lib/etcd/.reserve");
     let whole = reserves();
     member.with_load(NODE, |load| {
+        load.start_compacting();
         // The disk is full before etcd's first snapshot, so no log file can be deleted.
         write_until_restart(&member, load, 1400 * KB);
         load.assert_kept();

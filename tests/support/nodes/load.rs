@@ -1,5 +1,4 @@
-//! A client that overwrites a few keys at a given rate, and compacts their history, so that only
-//! etcd's log grows.
+//! A client that overwrites a few keys at a given rate. Like most clients, it does not compact.
 
 use crate::support::nodes::containers::eventually;
 use imgbuild_operate::api::{ApiError, Credentials, Endpoint, EtcdClient};
@@ -21,8 +20,12 @@ pub struct Load {
     batches: usize,
     /// The number of each key's last acknowledged write.
     acknowledged: [Option<usize>; KEYS],
-    /// Bytes since the last compaction.
-    history: usize,
+    /// Bytes since the last compaction, if this client compacts.
+    history: Option<usize>,
+    /// The number of keys that `exceed_quota` has added.
+    added: usize,
+    /// How often `write_steadily` was refused because of the quota.
+    pub refusals: usize,
 }
 
 impl Load {
@@ -32,8 +35,15 @@ impl Load {
             member: endpoint.parse().unwrap(),
             batches: 0,
             acknowledged: [None; KEYS],
-            history: 0,
+            history: None,
+            added: 0,
+            refusals: 0,
         }
+    }
+
+    /// Keeps the database small from now on, for tests in which etcd's log must fill the disk.
+    pub fn start_compacting(&mut self) {
+        self.history = Some(0);
     }
 
     pub fn connect_to(&mut self, endpoint: &str) {
@@ -59,11 +69,13 @@ impl Load {
             }
         }
         answers.into_iter().collect::<Result<(), _>>()?;
-        self.history += batch_bytes(size);
-        if self.history >= COMPACTION_INTERVAL {
+        self.history = self.history.map(|bytes| bytes + batch_bytes(size));
+        if self.history >= Some(COMPACTION_INTERVAL) {
             let revision = self.client.catch_up(&self.member)?;
-            self.client.compact(&self.member, revision)?;
-            self.history = 0;
+            match self.client.compact(&self.member, revision) {
+                Err(error) if !error.reason().contains("compacted") => return Err(error),
+                _ => self.history = Some(0),
+            }
         }
         Ok(())
     }
@@ -84,9 +96,13 @@ impl Load {
                 Err(error) => {
                     eprintln!("after {} MB: {}", written / MB, error.reason());
                     assert!(
-                        last_success.elapsed().as_secs() < 120,
+                        last_success.elapsed().as_secs() < 300,
                         "writes have stopped"
                     );
+                    if error.is_no_space() {
+                        self.refusals += 1;
+                        std::thread::sleep(Duration::from_secs(2));
+                    }
                     self.assert_kept();
                 }
             }
@@ -105,9 +121,11 @@ impl Load {
 
     /// Adds keys with values of `size` until etcd refuses one because of its quota.
     #[track_caller]
-    pub fn exceed_quota(&self, rate: usize, size: usize) {
+    pub fn exceed_quota(&mut self, rate: usize, size: usize) {
         let (mut pace, value) = (Pace::new(rate), "x".repeat(size));
-        for number in 0.. {
+        loop {
+            self.added += 1;
+            let number = self.added;
             pace.wait(value.len());
             let put = || {
                 self.client

@@ -1,14 +1,14 @@
 //! Members of `vm-3node` in containers, with the disk of the default image and 256 MB of memory.
 
 use crate::support::fixtures::inputs::{first_nodes, keep_few_modules, recipe_copy};
-use crate::support::nodes::containers::Containers;
-use crate::support::nodes::load::{Load, MB};
+use crate::support::nodes::containers::{Containers, eventually};
+use crate::support::nodes::load::{KB, Load, MB};
 use crate::support::{build, must, run, scratch};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 const NODES: [&str; 3] = ["etcd-0", "etcd-1", "etcd-2"];
-/// The memory that a machine with 256 MB has left for etcd.
-const MAX_MEMORY: usize = 150 * MB;
+/// The memory that a machine with 256 MB has left for etcd's heap.
+const MAX_MEMORY: usize = 130 * MB;
 
 pub struct SmallMembers {
     pub nodes: Containers,
@@ -19,11 +19,18 @@ pub struct SmallMembers {
 impl SmallMembers {
     #[track_caller]
     pub fn start(count: usize) -> Self {
+        Self::start_with(count, |_| {})
+    }
+
+    /// Lets `edit` change the recipe first.
+    #[track_caller]
+    pub fn start_with(count: usize, edit: impl FnOnce(&Path)) -> Self {
         let dir = scratch();
         let recipe = recipe_copy(dir.path(), "vm-3node");
         let text = fs_err::read_to_string(&recipe).unwrap();
         fs_err::write(&recipe, first_nodes(&text, count)).unwrap();
         keep_few_modules(&recipe);
+        edit(&recipe);
         let out = build(recipe.to_str().unwrap(), &dir.path().join("out"));
         let nodes = Containers::start_small(&recipe, &out, "10.40.0.1/24", &NODES[..count]);
         nodes.wait_healthy();
@@ -68,9 +75,21 @@ impl SmallMembers {
         let script = "cat /proc/$(systemctl show --value --property=MainPID etcd)/status";
         let status = self.sh(node, script);
         let mut words = status.split_whitespace();
-        words.find(|word| *word == "VmHWM:").unwrap();
-        let peak = words.next().unwrap().parse::<usize>().unwrap() * 1024;
-        eprintln!("etcd on {node} took at most {} MB of memory", peak / MB);
-        assert!(peak < MAX_MEMORY);
+        // The peak would include the mapped database, which the kernel can evict.
+        words.find(|word| *word == "RssAnon:").unwrap();
+        let used = words.next().unwrap().parse::<usize>().unwrap() * 1024;
+        eprintln!("etcd on {node} takes {} MB of memory", used / MB);
+        assert!(used < MAX_MEMORY);
+    }
+
+    /// Adds keys until `status` reports that live data fills the quota, and returns that report.
+    #[track_caller]
+    pub fn fill_with_live_data(&self, load: &mut Load) -> String {
+        eventually("a quota full of live data", || {
+            load.exceed_quota(5 * MB, 100 * KB);
+            let status = self.status();
+            let is_full = status.contains("with live data");
+            if is_full { Ok(status) } else { Err(status) }
+        })
     }
 }

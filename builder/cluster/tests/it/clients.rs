@@ -51,11 +51,13 @@ fn client_node_has_no_server_files_and_uses_all_members() {
             "etc/kubernetes/pki/etcd/peer.key",
             "etc/kubernetes/pki/etcd/server.crt",
             "etc/kubernetes/pki/etcd/server.key",
+            "etc/systemd/system/etcd-reclaim.service",
             "etc/systemd/system/etcd.service",
             "usr/local/lib/imgbuild/etcd-founding",
             "usr/local/lib/imgbuild/etcd-limits",
             "usr/local/lib/imgbuild/etcd-limits.conf",
             "usr/local/lib/imgbuild/etcd-location",
+            "usr/local/lib/imgbuild/etcd-reclaim",
             "usr/local/lib/imgbuild/etcd-unborn",
         ]
     );

@@ -43,11 +43,11 @@ fn layers_are_pinned() {
     assert_eq!(
         found,
         [
-            "n1 02f34da9",
-            "n2 5d4c9e06",
-            "n3 db9ab094",
-            "controller-0 7f1a88d4",
-            "controller-1 1f628f42"
+            "n1 bdc55dfa",
+            "n2 7d71fa79",
+            "n3 355ed888",
+            "controller-0 600d5df1",
+            "controller-1 da383b80"
         ],
         "this changes every node's layer"
     );

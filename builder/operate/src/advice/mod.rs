@@ -39,7 +39,7 @@ pub fn advice(diagnosis: &Diagnosis, expected: ExpectedCluster<'_>) -> Vec<Advic
     if !survey.members.iter().any(is_locked_out) && !refuses_credentials(survey, expected) {
         all.extend(faults::check_quorum(survey, expected));
     }
-    check_alarms(survey, expected, &mut all);
+    check_alarms(diagnosis, expected, &mut all);
     for member in &survey.members {
         match &member.answer {
             Ok(answer) => check_member(member, answer, expected, consent_flag(survey), &mut all),
@@ -102,18 +102,22 @@ fn consent_flag(survey: &Survey) -> &'static str {
     }
 }
 
-fn check_alarms(survey: &Survey, expected: ExpectedCluster<'_>, all: &mut Vec<Advice>) {
+fn check_alarms(diagnosis: &Diagnosis, expected: ExpectedCluster<'_>, all: &mut Vec<Advice>) {
+    let survey = &diagnosis.survey;
     let yes = consent_flag(survey);
     for alarm in &survey.alarms {
         let name = survey.name_of(alarm.member);
         let recipe = expected.recipe;
         let (finding, remedy) = match alarm.kind {
+            AlarmKind::NoSpace if diagnosis.is_full_of_live_data => (
+                format!("the database of {name} has reached its quota with live data: writes fail"),
+                space::describe_quota_remedy(&name, expected, yes),
+            ),
             AlarmKind::NoSpace => (
                 format!("the database of {name} has reached its quota: writes fail"),
                 format!(
-                    "{}. A deploy or defrag clears the alarm, and so does `imgbuild etcdctl {recipe} \
-                     alarm disarm`",
-                    space::describe_quota_remedy(&name, expected, yes)
+                    "wait five minutes: the members discard the history of keys, unless \
+                     etcd.auto_compaction is off. Or run `imgbuild defrag {recipe} --compact{yes}`"
                 ),
             ),
             AlarmKind::Corrupt if alarm.member == MemberId::UNKNOWN => (
@@ -175,8 +179,9 @@ fn check_member(
         0 => space::find_quota(name, expected).map_or(0, |quota| quota.bytes),
         quota => quota,
     };
-    if quota > 0 && status.size > quota / 5 * 4 {
-        let [size, quota] = [status.size, quota].map(ByteSize::bytes);
+    // Members leave this little only if live data needs the rest. An alarm has its own advice.
+    if quota > 0 && status.in_use > quota / 5 * 4 && status.alarms().next().is_none() {
+        let [size, quota] = [status.in_use, quota].map(ByteSize::bytes);
         add(
             Urgency::Soon,
             format!("the database of {name} uses {size} of its {quota} quota"),
@@ -184,7 +189,9 @@ fn check_member(
         );
     }
     let waste = status.size.saturating_sub(status.in_use);
-    if waste > DEFRAG_THRESHOLD && waste > status.in_use {
+    // New history soon takes the space of the old.
+    let is_reused = space::find_shortened_history(expected).is_some();
+    if waste > DEFRAG_THRESHOLD && waste > status.in_use && !is_reused {
         let waste = ByteSize::bytes(waste);
         add(
             Urgency::Soon,

@@ -11,6 +11,8 @@ use std::path::Path;
 const MIB: u64 = 1 << 20;
 /// Below this, etcd's default of 5,000 log entries in memory is a risk.
 const SMALL_MEMORY: u64 = 1024 * MIB;
+/// Seconds for which a shortened history is reported.
+const SHORTENED_NOTICE: u64 = 24 * 3600;
 
 /// Returns the most urgent problem of each node's disks.
 pub(super) fn check_disks(survey: &Survey, expected: ExpectedCluster<'_>) -> Vec<Advice> {
@@ -21,8 +23,36 @@ pub(super) fn check_disks(survey: &Survey, expected: ExpectedCluster<'_>) -> Vec
         let is_down = member.is_some_and(|member| member.answer.is_err());
         all.extend(check_file_systems(name, state, is_down));
         all.extend(member.and_then(|member| check_limits(member, state, expected.recipe)));
+        all.extend(member.and_then(|_| check_memory(name, state)));
     }
+    all.extend(find_shortened_history(expected).map(|name| Advice {
+        urgency: Urgency::Soon,
+        finding: format!("{name} has shortened the history of keys, because etcd needed the space"),
+        remedy: "nothing, unless clients read old revisions: see docs/space.md".to_owned(),
+    }));
     all
+}
+
+/// Returns a member that has recently discarded history, which affects all members.
+pub(super) fn find_shortened_history(expected: ExpectedCluster<'_>) -> Option<&str> {
+    expected.nodes.iter().find_map(|(name, state)| {
+        let state = state.as_ref().ok()?;
+        let age = state.uptime.saturating_sub(state.space.history_shortened?);
+        (age < SHORTENED_NOTICE).then_some(name.as_str())
+    })
+}
+
+/// etcd keeps an index of all keys in memory, which small keys fill sooner than the quota.
+fn check_memory(name: &str, state: &NodeState) -> Option<Advice> {
+    let (total, available) = state.memory;
+    (available < (total / 5).min(128 * MIB)).then(|| Advice {
+        urgency: Urgency::Soon,
+        finding: format!(
+            "{name} has only {} of memory left",
+            ByteSize::bytes(available)
+        ),
+        remedy: "give it more memory, or delete unneeded keys: etcd needs some for each".to_owned(),
+    })
 }
 
 /// Returns the most urgent problem of each of a node's file systems. `is_down` refers to its etcd.

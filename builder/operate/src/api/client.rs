@@ -185,10 +185,16 @@ impl EtcdClient {
     /// Performs a linearizable read, which waits until the member has applied all acknowledged
     /// writes. Returns its revision.
     pub fn catch_up(&self, at: &Endpoint) -> Result<u64, ApiError> {
+        self.read_at(at, 0)
+    }
+
+    /// Reads as of `revision`, or of the latest for 0. Returns the latest revision.
+    pub(crate) fn read_at(&self, at: &Endpoint, revision: u64) -> Result<u64, ApiError> {
         // etcd rejects an empty key, so use `\0`, which in this API means "from the first key".
         let question = proto::RangeRequest {
             key: vec![0],
             range_end: Vec::new(),
+            revision,
             count_only: true,
         };
         let answer: proto::HeaderResponse = self.call_method(at, "KV/Range", question)?;

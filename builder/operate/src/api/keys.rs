@@ -21,6 +21,7 @@ fn prefix_range(prefix: &str) -> proto::RangeRequest {
     proto::RangeRequest {
         key: prefix.into(),
         range_end: end,
+        revision: 0,
         count_only: false,
     }
 }

@@ -181,6 +181,9 @@ pub(super) struct RangeRequest {
     pub(super) key: Vec<u8>,
     #[prost(bytes, tag = "2")]
     pub(super) range_end: Vec<u8>,
+    /// 0 for the latest.
+    #[prost(uint64, tag = "4")]
+    pub(super) revision: u64,
     #[prost(bool, tag = "9")]
     pub(super) count_only: bool,
 }

@@ -34,6 +34,8 @@ pub struct Diagnosis {
     pub data: DataVerdict,
     /// The members through which no write commits although there is a quorum, with the reason.
     pub failed_writes: BTreeMap<String, String>,
+    /// Whether a database is at its quota without any history or unused space.
+    pub is_full_of_live_data: bool,
 }
 
 /// A reason why a cluster is not healthy although its members respond.
@@ -56,6 +58,7 @@ pub enum ClusterFault<'a> {
 /// Examines the members at `addresses`.
 pub fn diagnose(client: &EtcdClient, addresses: &[MemberAddress], checks: Checks) -> Diagnosis {
     let mut diagnosis = Diagnosis::from(Survey::take(client, addresses));
+    diagnosis.is_full_of_live_data = is_full_of_live_data(client, &diagnosis.survey);
     if checks != Checks::Data {
         diagnosis.failed_writes = find_failed_writes(client, &diagnosis.survey);
     }
@@ -144,6 +147,18 @@ impl fmt::Display for ClusterFault<'_> {
 fn is_available(survey: &Survey) -> bool {
     let is_corrupt = survey.alarms.iter().any(|it| it.kind == AlarmKind::Corrupt);
     survey.failure_tolerance().is_some() && !is_corrupt
+}
+
+fn is_full_of_live_data(client: &EtcdClient, survey: &Survey) -> bool {
+    let is_alarmed =
+        |id| (survey.alarms.iter()).any(|it| (it.member, it.kind) == (id, AlarmKind::NoSpace));
+    survey.responding().any(|(member, status)| {
+        let read_previous = |at| client.read_at(at, status.revision.saturating_sub(1)).err();
+        is_alarmed(status.id())
+            && status.in_use > status.size / 10 * 9
+            && (member.endpoint.as_ref().and_then(read_previous))
+                .is_some_and(|it| it.is_compacted())
+    })
 }
 
 fn find_failed_writes(client: &EtcdClient, survey: &Survey) -> BTreeMap<String, String> {

@@ -8,6 +8,8 @@ pub struct NodeSpace {
     pub quota: Option<Quota>,
     /// The quota that etcd would get if it started without data.
     pub empty_quota: Option<u64>,
+    /// The node's uptime in seconds when it last discarded history early.
+    pub history_shortened: Option<u64>,
     /// The file systems that etcd uses, that of its data directory first.
     pub disks: Vec<EtcdDisk>,
     pub ram_disks: Vec<RamDisk>,
@@ -74,6 +76,7 @@ impl NodeSpace {
                 needed_free: needed_free.parse().ok()?,
             }),
             ["etcd-empty-quota", bytes] => self.empty_quota = Some(bytes.parse().ok()?),
+            ["etcd-shortened", uptime] => self.history_shortened = Some(uptime.parse().ok()?),
             ["ram-disk", path, ref figures @ ..] => {
                 let figures: Vec<u64> = figures.iter().map_while(|it| it.parse().ok()).collect();
                 let [blocks, free, block_size, inodes, free_inodes, ..] = figures[..] else {

@@ -37,14 +37,16 @@ groups:
             At the quota, writes fail. Delete keys and run imgbuild defrag --compact; or give the node more disk
             space and memory, which the quota follows unless the recipe sets etcd.quota.
       - alert: EtcdDatabaseFillingUp
+        # Below that share, it may be history, which the members discard in time.
         expr: >-
           predict_linear(etcd_mvcc_db_total_size_in_bytes{job="{{ job }}"}[1h], 4 * 3600)
           > etcd_server_quota_backend_bytes{job="{{ job }}"}
+          and etcd_mvcc_db_total_size_in_bytes > 0.7 * etcd_server_quota_backend_bytes
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: "The database at {% raw %}{{ $labels.instance }}{% endraw %} will reach its quota within four hours"
-          description: "Shorten etcd.auto_compaction, delete keys, or enlarge the disk and reboot."
+          description: "Delete keys, or enlarge the disk and reboot."
       - alert: EtcdDiskTooSmall
         # A node chooses this quota if its disk is too small for any.
         expr: etcd_server_quota_backend_bytes{job="{{ job }}"} == {{ min_quota }}

@@ -16,6 +16,10 @@ const EXEMPT: &[(&str, &str)] = &[
     ("base/usr/lib/imgbuild/report", "only writes to consoles"),
     ("base/usr/lib/imgbuild/screen", "only writes to consoles"),
     ("etcd/etcdctl", "only starts the real etcdctl"),
+    (
+        "etcd/reclaim",
+        "writes no disk, and repeats what has failed",
+    ),
     ("install/init", "writes through `disk`"),
     ("install/machine", "only reads"),
     (

@@ -187,7 +187,7 @@ pub(crate) static AUTO_COMPACTION: Key<AutoCompaction, Required> = Key::default(
     &COMPACTION,
     "\"8h\"",
     "When old revisions are compacted: `off`, by age as in `8h` or `30m`, or by number as in \
-     `1000 revisions`.",
+     `1000 revisions`. Unless it is `off`, members compact sooner if they need the space.",
 )
 .aliases(&["auto_compaction_retention", "compaction"]);
 
