@@ -1,6 +1,5 @@
 //! The options that only [`ScriptRules::Extended`](crate::world::ScriptRules) has.
 
-use super::options::Takes;
 use crate::Invocation;
 
 /// Each line has commands, and then options with the letter that stands for each. As in getopt(3),
@@ -26,13 +25,13 @@ tee = --ignore-interrupts=_ --output-error=_::
 uname = --processor=p
 xargs = --arg-file=a: --exit=x --max-chars=s:";
 
-/// Looks up an option, with its dashes. Long ones cannot be abbreviated.
-pub(super) fn find_option(call: &Invocation<'_>, option: &str) -> Option<(char, Takes)> {
+/// Returns the letter and the number of colons for an option with its dashes, which cannot be abbreviated.
+pub(super) fn find_option(call: &Invocation<'_>, option: &str) -> Option<(char, usize)> {
     let lines = OPTIONS.lines().filter_map(|line| line.split_once(" = "));
     let mut meaning = lines
         .filter(|(commands, _)| call.is_extended() && commands.split(' ').any(|it| it == call.name))
         .flat_map(|(_, options)| options.split(' '))
         .find_map(|entry| entry.strip_prefix(option)?.strip_prefix('='))?
         .chars();
-    Some((meaning.next()?, Takes::from_colons(meaning.count())))
+    Some((meaning.next()?, meaning.count()))
 }

@@ -14,7 +14,7 @@ pub(super) enum Takes {
 }
 
 impl Takes {
-    pub(super) const fn from_colons(count: usize) -> Self {
+    const fn from_colons(count: usize) -> Self {
         match count {
             0 => Self::Nothing,
             1 => Self::Value,
@@ -72,7 +72,7 @@ impl ParsedOptions {
                     Some((name, value)) => (name, Some(value.to_owned())),
                     None => (long, None),
                 };
-                let extended = find_option(call, &format!("--{name}"));
+                let extended = find_extended(call, &format!("--{name}"));
                 let Some((letter, takes)) = extended.or_else(|| grammar.find_long(name)) else {
                     return Err(call.unknown_argument(word));
                 };
@@ -87,7 +87,7 @@ impl ParsedOptions {
             } else if word.len() > 1 && word.starts_with('-') {
                 let mut letters = word[1..].chars();
                 while let Some(letter) = letters.next() {
-                    let extended = || find_option(call, &format!("-{letter}"));
+                    let extended = || find_extended(call, &format!("-{letter}"));
                     let Some((letter, takes)) = grammar.find_short(letter).or_else(extended) else {
                         return Err(call.unknown_argument(word));
                     };
@@ -146,6 +146,10 @@ impl ParsedOptions {
             .map(|(letter, _)| *letter)
             .find(|letter| letters.contains(*letter))
     }
+}
+
+fn find_extended(call: &Invocation<'_>, option: &str) -> Option<(char, Takes)> {
+    find_option(call, option).map(|(letter, colons)| (letter, Takes::from_colons(colons)))
 }
 
 impl OptionGrammar {
