@@ -147,6 +147,41 @@ fn foreign_disk_is_never_formatted() {
 }
 
 #[test]
+fn new_disk_that_is_not_blank_is_named_with_the_command_that_erases_it() {
+    for content in [
+        "head -c 40M /dev/urandom >$disk",
+        "echo , | sfdisk -q -X gpt $disk",
+    ] {
+        let machine = DiskNode::with_mounts();
+        machine.attach(
+            "vda",
+            40,
+            "echo , | sfdisk -q $disk; mount --mkdir -t tmpfs /dev/vda1 /run/system",
+        );
+        machine.attach("vdb", 40, content);
+        let message = machine.boot().unwrap_err();
+        assert!(
+            message.contains("/dev/vdb contains") && !message.contains("vda"),
+            "{message}"
+        );
+        let erase = message
+            .split_once("erase it: ")
+            .unwrap()
+            .1
+            .lines()
+            .next()
+            .unwrap();
+        // blkdiscard needs a block device.
+        let erase = erase.replace("/dev/vdb", "$loop");
+        let script = format!(
+            "set -e; loop=$(losetup -f --show /dev/vdb); trap 'losetup -d $loop' EXIT; {erase}"
+        );
+        machine.try_script(&script).unwrap();
+        assert_says(&machine.boot().unwrap(), &[FORMATTING]);
+    }
+}
+
+#[test]
 fn reflashed_system_keeps_the_disk() {
     for is_encrypted in [false, true] {
         let machine = start_used_node(is_encrypted);
