@@ -198,6 +198,8 @@ fn prompts_again_after_an_invalid_answer() {
         "toaster",
         "",
         "arm64",
+        "xen",
+        "Hyper-V",
         "none",
         "10.3.0.1 here",
         "10.3.0.1",
@@ -217,6 +219,7 @@ fn prompts_again_after_an_invalid_answer() {
             "[vm]: ",
             "expected vm, physical or raspberry-pi",
             "amd64 or arm64",
+            "other gives raw images",
             "Name servers [none]: ",
             "Number of nodes [3]: ",
             "expected a number from 1 to 99",
@@ -231,12 +234,29 @@ fn prompts_again_after_an_invalid_answer() {
         &recipe,
         &[
             "arch = \"arm64\"",
+            "\nformats = [\"vhdx\"]",
             "dns = [\"10.3.0.1\"]",
             "name = \"right\"",
             "address = \"10.3.0.11\"",
         ],
     );
     assert!(!recipe.contains("10.3.0.12"), "{recipe}");
+}
+
+#[test]
+fn only_a_format_changes_the_disks_that_scripts_get() {
+    for (flag, is_thin) in [("--format qcow2", true), ("--yes", false)] {
+        let dir = scratch();
+        must(&mut init(
+            dir.path(),
+            &format!("--name home --nodes 1 --subnet 10.3.0.0/24 {flag}"),
+        ));
+        assert_usable(dir.path(), "home");
+        let recipe = fs_err::read_to_string(dir.path().join("recipes/home.toml")).unwrap();
+        for line in ["\nsize = \"8G\"", "\nformats = [\"qcow2\"]"] {
+            assert_eq!(recipe.contains(line), is_thin, "{recipe}");
+        }
+    }
 }
 
 #[test]
@@ -294,7 +314,7 @@ fn creates_a_recipe_for_servers_in_different_networks() {
 fn keeps_the_nodes_from_flags_when_it_asks_for_the_subnet() {
     let dir = scratch();
     let flags = "--name home --board vm --arch amd64 --node x=10.3.0.7 --node y=10.3.0.8";
-    let printed = interview(dir.path(), flags, &["10.3.0.0/24", "10.3.0.1", "", ""]);
+    let printed = interview(dir.path(), flags, &["", "10.3.0.0/24", "10.3.0.1", "", ""]);
     assert_says(&printed, &["wrote recipes/home.toml: 2 nodes."]);
 }
 

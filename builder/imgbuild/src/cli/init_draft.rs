@@ -4,7 +4,7 @@ use super::args::{AddressOrNone, InitArgs};
 use crate::failure::Result;
 use imgbuild_base::{Arch, Failure, NameError, with_causes};
 use imgbuild_recipe::draft::{DraftKernel, DraftWifi, RecipeDraft, Source, number_nodes};
-use imgbuild_recipe::resolved::{Board, Hardware};
+use imgbuild_recipe::resolved::{Board, Hardware, ImageFormat};
 use imgbuild_recipe::values::{HostPath, ValueError};
 use ipnet::IpNet;
 use std::net::{IpAddr, Ipv4Addr};
@@ -21,6 +21,7 @@ pub(super) fn draft_from_flags(args: &InitArgs) -> Result<RecipeDraft> {
     };
     let board = args
         .board
+        .or(args.format.map(|_| Board::Vm))
         .or(Board::ALL.into_iter().find(goes))
         .unwrap_or(Board::Vm);
     let arch = args.arch.unwrap_or_else(|| default_arch(board));
@@ -45,6 +46,7 @@ pub(super) fn draft_from_flags(args: &InitArgs) -> Result<RecipeDraft> {
         arch,
         kernel: DraftKernel::Stable,
         hardware: args.hardware.unwrap_or(Hardware::Virtual),
+        format: args.format,
         source: etcd_source(args, arch),
         subnet,
         gateway,
@@ -70,6 +72,16 @@ pub(super) fn parse_machine_kind(answer: &str) -> Result<(Board, Hardware), Stri
             .unwrap_or_else(|| "expected vm, physical or raspberry-pi".to_owned())
     })?;
     Ok((board, Hardware::Virtual))
+}
+
+pub(super) fn parse_hypervisor(answer: &str) -> Result<Option<ImageFormat>, String> {
+    match answer.to_ascii_lowercase().as_str() {
+        "proxmox" | "libvirt" | "qemu" | "kvm" | "utm" => Ok(Some(ImageFormat::Qcow2)),
+        "vmware" | "virtualbox" => Ok(Some(ImageFormat::Ova)),
+        "hyper-v" | "hyperv" => Ok(Some(ImageFormat::Vhdx)),
+        "other" => Ok(None),
+        _ => Err("expected one of these names; other gives raw images".to_owned()),
+    }
 }
 
 /// Returns the architecture and kernel that a Raspberry Pi needs. An architecture is accepted too.

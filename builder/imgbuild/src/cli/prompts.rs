@@ -3,8 +3,8 @@
 
 use super::args::InitArgs;
 use super::init_draft::{
-    default_arch, draft_from_flags, etcd_source, parse_machine_kind, parse_pi_model,
-    passphrase_file, renumber_nodes, wifi_from_flags,
+    default_arch, draft_from_flags, etcd_source, parse_hypervisor, parse_machine_kind,
+    parse_pi_model, passphrase_file, renumber_nodes, wifi_from_flags,
 };
 use super::ssh_keys;
 use crate::failure::{PrintError, Result};
@@ -82,6 +82,7 @@ impl<'a> Interview<'a> {
         }
         self.ask_name()?;
         self.ask_machine()?;
+        self.ask_hypervisor()?;
         self.ask_network()?;
         self.ask_name_servers()?;
         self.ask_nodes()?;
@@ -127,7 +128,7 @@ impl<'a> Interview<'a> {
 
     fn ask_machine(&mut self) -> Result<()> {
         let args = self.args;
-        if args.board.is_none() && args.hardware.is_none() {
+        if args.board.is_none() && args.hardware.is_none() && args.format.is_none() {
             let take: ApplyAnswer<'_> = &|draft, answer| {
                 (draft.board, draft.hardware) = parse_machine_kind(answer)?;
                 draft.arch = args.arch.unwrap_or_else(|| default_arch(draft.board));
@@ -160,6 +161,17 @@ impl<'a> Interview<'a> {
             self.resolve_required("--arch", &question, default, take)?;
         }
         Ok(())
+    }
+
+    fn ask_hypervisor(&mut self) -> Result<()> {
+        let is_virtual = self.draft.board == Board::Vm && !self.draft.hardware.is_physical();
+        if !is_virtual || self.args.format.is_some() || self.prompting != Prompting::Ask {
+            return Ok(());
+        }
+        let question = "Hypervisor: proxmox, libvirt, utm, vmware, virtualbox, hyper-v or other";
+        self.ask_until_valid(question, Some("proxmox"), &|draft, answer| {
+            parse_hypervisor(answer).map(|format| draft.format = format)
+        })
     }
 
     fn ask_network(&mut self) -> Result<()> {

@@ -7,7 +7,7 @@ use crate::keys::texts::{IpText, NodeAddress, Subnet};
 use crate::keys::{access, cluster, etcd, firewall, image, network, node, package, pki};
 use crate::language::{DefaultSpec, Section, ValueShape};
 pub use crate::resolved::EtcdSourceKind as Source;
-use crate::resolved::{Board, Hardware};
+use crate::resolved::{Board, Hardware, ImageFormat};
 use crate::values::{Country, HostPath, SshKey, Ssid, ValueError};
 use imgbuild_base::{Arch, ClusterName, NodeName};
 use ipnet::IpNet;
@@ -24,6 +24,8 @@ pub struct RecipeDraft {
     pub arch: Arch,
     pub kernel: DraftKernel,
     pub hardware: Hardware,
+    /// The hypervisor's format, or `None` for raw images of the default size.
+    pub format: Option<ImageFormat>,
     /// The source of etcd, or `None` for a recipe without etcd.
     pub source: Option<Source>,
     /// `None` if each node has its own network.
@@ -206,9 +208,16 @@ impl RecipeDraft {
                 );
             }
         }
-        page.write_commented_key(&image::SIZE);
+        match self.format {
+            // Enough for etcd's full quota.
+            Some(_) => page.write_key(&image::SIZE, "8G"),
+            None => page.write_commented_key(&image::SIZE),
+        }
         page.write_commented_key(&image::PACKAGES);
-        page.write_commented_key(&image::FORMATS);
+        match self.format {
+            Some(format) => page.write_key(&image::FORMATS, vec![format.as_str()]),
+            None => page.write_commented_key(&image::FORMATS),
+        }
         if self.kernel == DraftKernel::Backports {
             let kernel = format!("linux-image-{}", self.arch.debian());
             page.write_key(&image::KERNEL, kernel.as_str());

@@ -6,7 +6,7 @@ use clap::builder::{PossibleValuesParser, TypedValueParser as _};
 use imgbuild_base::{Arch, ClusterName};
 use imgbuild_recipe::builtin::{self, BuiltinRecipe};
 use imgbuild_recipe::draft::{DraftNode, Source, parse_address, parse_subnet};
-use imgbuild_recipe::resolved::{Board, Hardware};
+use imgbuild_recipe::resolved::{Board, Hardware, ImageFormat};
 use imgbuild_recipe::values::{Country, HostPath, Ssid, ValueError};
 use ipnet::IpNet;
 use std::net::IpAddr;
@@ -71,7 +71,7 @@ pub(crate) struct InitArgs {
         value_parser = PossibleValuesParser::new(builtin::ALL.iter().map(|recipe| recipe.name))
             .try_map(|name| builtin::find(&name).ok_or("not a built-in recipe")),
         hide_possible_values = true,
-        conflicts_with_all = ["board", "arch", "source", "no_etcd", "wifi", "hardware"]
+        conflicts_with_all = ["board", "arch", "source", "no_etcd", "wifi", "hardware", "format"]
     )]
     pub(crate) from: Option<&'static BuiltinRecipe>,
 
@@ -83,7 +83,7 @@ pub(crate) struct InitArgs {
         value_name = "RECIPE",
         conflicts_with_all = [
             "name", "from", "board", "arch", "source", "no_etcd", "nodes", "node", "subnet",
-            "gateway", "dns", "ssh_key", "wifi", "hardware", "out", "force",
+            "gateway", "dns", "ssh_key", "wifi", "hardware", "format", "out", "force",
         ]
     )]
     pub(crate) update: Option<String>,
@@ -99,6 +99,14 @@ pub(crate) struct InitArgs {
     /// Use `physical` for PCs and servers; implies --board vm [default: virtual].
     #[arg(long, value_name = "KIND", value_parser = HARDWARE)]
     pub(crate) hardware: Option<Hardware>,
+
+    /// The hypervisor's format, for thin disks of 8 GiB; implies --board vm [default: raw images].
+    #[arg(
+        long,
+        value_parser = PossibleValuesParser::new(["qcow2", "libvirt", "ova", "vmdk", "vhdx"])
+            .try_map(|word| word.parse::<ImageFormat>()),
+    )]
+    pub(crate) format: Option<ImageFormat>,
 
     /// The machine's architecture [default: amd64 for vm, arm64 for raspberry-pi].
     #[arg(long, value_name = "ARCH", value_parser = ARCHS)]

@@ -14,9 +14,18 @@ pub(super) fn render(cluster: &LibvirtCluster<'_>) -> String {
 set -eu
 pool=${{1:-default}}
 cd "$(dirname "$0")"
+# A user's own session cannot create networks. Members of the group libvirt may use the system's.
+export LIBVIRT_DEFAULT_URI="${{LIBVIRT_DEFAULT_URI:-qemu:///system}}"
+
+if [ "$pool" = default ] && ! virsh pool-info default >/dev/null 2>&1; then
+    virsh pool-define-as default dir --target /var/lib/libvirt/images
+    virsh pool-start default --build
+    virsh pool-autostart default
+fi
 
 virsh net-info {name} >/dev/null 2>&1 || virsh net-define network.xml
 virsh net-list --name | grep -qxF {name} || virsh net-start {name}
+virsh net-autostart {name}
 
 # A copy of ../$1 in the pool, as $2.
 volume() {{
@@ -56,7 +65,7 @@ volume() {{
         let _ = write!(
             text,
             r#"
-virt-install --name {guest} --import --noautoconsole \
+virt-install --name {guest} --import --noautoconsole --autostart \
     --arch {arch} --machine {machine} --memory {MEMORY} --vcpus 1 --osinfo generic \
     --boot firmware=efi{features} \
     --disk "vol=$pool/{volume},bus=virtio,driver.type={driver}" \
