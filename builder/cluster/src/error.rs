@@ -125,6 +125,8 @@ pub enum ComposeNodeError {
     /// A file does not contain valid object storage credentials. Its contents are never shown.
     #[error("the file {0} next to the recipe must contain KEY:SECRET on one line")]
     Credentials(SourcePath),
+    #[error("in the file of `snapshots.recipients`, {0}")]
+    Recipients(imgbuild_pki::RecipientError),
     /// An error in one of the recipe's templates.
     #[error("{0}")]
     Render(#[source] RecipeErrors),

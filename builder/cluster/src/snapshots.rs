@@ -8,6 +8,7 @@ use crate::sources::RecipeFiles;
 use crate::template::{Template, overlay};
 use imgbuild_base::credentials::without_login;
 use imgbuild_base::{Embedded, embedded};
+use imgbuild_pki::Recipients;
 use imgbuild_recipe::resolved::{Node, SnapshotUpload, Snapshots};
 use minijinja::context;
 
@@ -29,6 +30,15 @@ pub(crate) fn add(
     sources: &RecipeFiles,
 ) -> Result<(), ComposeNodeError> {
     layer.add_file(PROGRAM, 0o755, Owner::ROOT, SCRIPT.text())?;
+    if let Some(path) = &snapshots.recipients {
+        let missing = || ComposeNodeError::Source(path.clone());
+        let text = String::from_utf8_lossy(sources.get(path).ok_or_else(missing)?);
+        // age accepts neither indentation nor a byte order mark.
+        let lines = text.trim_start_matches('\u{feff}').lines();
+        let text: String = lines.flat_map(|line| [line.trim(), "\n"]).collect();
+        Recipients::parse(&text).map_err(ComposeNodeError::Recipients)?;
+        layer.add_text(&format!("{PROGRAM}.recipients"), text)?;
+    }
     let mut url = String::new();
     if let Some(upload) = &snapshots.upload {
         layer.add_file(

@@ -24,6 +24,8 @@ pub enum Feature {
     Updates,
     /// Uploads to object storage.
     Upload,
+    /// Encrypts snapshots.
+    Age,
     /// Secure Boot with the cluster's own key, and verified layers.
     Verified,
     /// An encrypted state partition.
@@ -37,7 +39,7 @@ pub enum Feature {
 }
 
 impl Feature {
-    pub const ALL: [Self; 14] = [
+    pub const ALL: [Self; 15] = [
         Self::Ssh,
         Self::StaticPod,
         Self::Wifi,
@@ -46,6 +48,7 @@ impl Feature {
         Self::Bios,
         Self::Updates,
         Self::Upload,
+        Self::Age,
         Self::Verified,
         Self::Encrypted,
         Self::Tpm,
@@ -65,6 +68,7 @@ impl Feature {
             Self::Bios => "bios",
             Self::Updates => "updates",
             Self::Upload => "upload",
+            Self::Age => "age",
             Self::Verified => "verified",
             Self::Encrypted => "encrypted",
             Self::Tpm => "tpm",

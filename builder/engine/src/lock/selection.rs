@@ -18,6 +18,7 @@ pub(crate) fn required_features(recipe: &Recipe, machine: Machine) -> BTreeSet<F
         (Feature::Bios, group.any_bios()),
         (Feature::Updates, recipe.updates.is_some()),
         (Feature::Upload, recipe.has_upload()),
+        (Feature::Age, recipe.encrypts_snapshots()),
         (Feature::Verified, recipe.image.secure_boot.is_own()),
         (Feature::Encrypted, group.max_encryption().is_on()),
         (Feature::Tpm, group.max_encryption() == Encryption::Tpm2),

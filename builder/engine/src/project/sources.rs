@@ -51,6 +51,7 @@ impl Project {
             .filter(|path| dir.is_some_and(|dir| path.resolve_in(dir).exists()))
             .collect();
         let others = uploads.map(|upload| &upload.credentials).chain(of_admin);
+        let others = others.chain(recipe.snapshots.iter().flat_map(|it| &it.recipients));
         let read = self.read_sources(&recipe.nodes, others.chain(&overlays).collect());
         ReadSources {
             files: read.files.with_render_cache(),

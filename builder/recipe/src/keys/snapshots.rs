@@ -21,6 +21,7 @@ pub(crate) static SNAPSHOTS: Section = Section {
         &URL.spec,
         &REGION.spec,
         &CREDENTIALS.spec,
+        &RECIPIENTS.spec,
         &RESTORE_WITHOUT.spec,
     ],
 };
@@ -78,6 +79,15 @@ pub(crate) static CREDENTIALS: Key<SourcePath> = Key::optional(
      `KEY:SECRET`. Keep it out of version control.",
 )
 .aliases(&["keys", "key_file"])
+.cluster_only(SAME_DATA);
+
+pub(crate) static RECIPIENTS: Key<SourcePath> = Key::optional(
+    "recipients",
+    &SOURCE,
+    "not encrypted",
+    "A file, relative to the recipe's directory, with one public age or ssh key on each line. Snapshots \
+     are encrypted for these keys, on the nodes and in object storage.",
+)
 .cluster_only(SAME_DATA);
 
 pub(crate) static RESTORE_WITHOUT: Key<Vec<Located<KeyGlob>>> = Key::optional(

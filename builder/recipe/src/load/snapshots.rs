@@ -14,6 +14,7 @@ pub(super) fn read(table: &Table<'_>) -> Result<Option<Snapshots>, Reported> {
     let dir = table.get(&keys::DIR);
     let dir = dir.and_then(|dir| check_below_var(table, &keys::DIR, &dir));
     let upload = read_upload(table);
+    let recipients = table.get_optional(&keys::RECIPIENTS);
     let (every, keep, dir) = (every?.value, keep?.value, dir?.value);
     if every == Period::Never {
         return OFF.check(table).map(|()| None);
@@ -23,6 +24,7 @@ pub(super) fn read(table: &Table<'_>) -> Result<Option<Snapshots>, Reported> {
         keep,
         dir,
         upload: upload?,
+        recipients: recipients?.map(|file| file.value),
     }))
 }
 

@@ -175,6 +175,7 @@ impl LockInputs {
             ("firewall.enabled", all.has_firewall()),
             ("updates.url", recipe.updates.is_some()),
             ("snapshots.url", recipe.has_upload()),
+            ("snapshots.recipients", recipe.encrypts_snapshots()),
         ];
         for (key, _) in wishes.into_iter().filter(|(_, wished)| *wished) {
             inputs.insert(key.to_owned(), "yes".to_owned());

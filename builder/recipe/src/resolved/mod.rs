@@ -213,6 +213,10 @@ impl Recipe {
         snapshots.any(|snapshots| snapshots.upload.is_some())
     }
 
+    pub fn encrypts_snapshots(&self) -> bool {
+        self.snapshots.iter().any(|it| it.recipients.is_some())
+    }
+
     /// Whether any node has an ssh server.
     pub fn any_ssh(&self) -> bool {
         self.all_nodes().any_ssh()

@@ -44,6 +44,9 @@ pub struct Snapshots {
     /// The upload destination, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub upload: Option<SnapshotUpload>,
+    /// The file with the public keys to encrypt for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub recipients: Option<SourcePath>,
 }
 
 /// S3-compatible object storage.

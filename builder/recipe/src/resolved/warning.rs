@@ -267,6 +267,10 @@ pub enum Warning {
     )]
     NoTime { node: NodeName },
     #[error(
+        "{node}: its disk is encrypted, but it uploads plain snapshots: add `recipients` to [snapshots]"
+    )]
+    PlainUpload { node: NodeName },
+    #[error(
         "{node}: it has no gateway, so it cannot reach Debian's time servers, and a Raspberry Pi has \
          no real-time clock: add `gateway` to [network], or `ntp` with a server in its subnet"
     )]

@@ -247,6 +247,10 @@ fn add_placeholders(document: &mut Table, recipe: &Recipe) {
             toml! { updates.url = "https://placeholder.invalid" },
         );
     }
+    if recipe.encrypts_snapshots() {
+        let placeholder = toml! { snapshots = { every = "daily", recipients = "placeholder" } };
+        merge_tables(document, placeholder);
+    }
     if recipe.has_upload() {
         let placeholder = toml! {
             [snapshots]

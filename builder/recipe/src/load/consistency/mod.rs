@@ -29,6 +29,7 @@ mod readers;
 mod rights;
 mod routes;
 mod servers;
+mod snapshots;
 mod subnets;
 mod sysctl;
 mod time;
@@ -66,6 +67,7 @@ pub(super) fn check(root: &Table<'_>, recipe: &Recipe) -> Result<Vec<Warning>, R
             options::check(member, &mut warnings);
             tokens::check(member, &mut warnings);
             logging::check(member, &mut warnings);
+            warnings.extend(snapshots::check(recipe, node));
         }
         places::check(&one);
         if let Some(member) = &member {
