@@ -1,6 +1,6 @@
 //! `imgbuild check` reports what a build would, and builds nothing.
 
-use crate::support::fixtures::inputs::assert_says;
+use crate::support::fixtures::inputs::{assert_says, recipe_copy};
 use crate::support::fixtures::small_cluster::Small;
 use crate::support::{imgbuild, must, must_fail, run, scratch, tool};
 
@@ -132,8 +132,12 @@ fn warns_about_users_on_an_etcd_with_role_bypasses() {
     let dir = scratch();
     let check = |name| must_fail(imgbuild().current_dir(&dir).args(["check", name]), 0);
     assert!(!check("debian-3node").contains("bypasses"));
+    assert!(!check("postgres-3node").contains("bypasses"));
+    let recipe = recipe_copy(dir.path(), "debian-3node");
+    let text = fs_err::read_to_string(&recipe).unwrap();
+    fs_err::write(&recipe, text + "[[etcd.user]]\nname = 'app'\n").unwrap();
     assert_says(
-        &check("postgres-3node"),
+        &check("debian-3node.toml"),
         &["etcd 3.5.16 has published bypasses", "source = \"build\""],
     );
 

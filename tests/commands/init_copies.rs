@@ -145,7 +145,9 @@ fn update_reads_the_origin_of_a_released_copy() {
     assert_says(&site.list_warnings(), &["a copy of postgres-3node"]);
     must(&mut site.imgbuild("init --update db"));
     let new = Site::copy_from("postgres-3node");
-    for name in ["db.toml", "db.origin", "db/postgres-node.j2"] {
+    assert_says(&site.read_file("db.toml"), &["\nsource = \"debian\""]);
+    assert_eq!(site.read_file("db.toml.new"), new.read_file("db.toml"));
+    for name in ["db.origin", "db/postgres-node.j2"] {
         assert_eq!(site.read_file(name), new.read_file(name), "{name}");
     }
 }

@@ -80,6 +80,13 @@ impl CopyUpdate {
             let action = match digest_file(&path)? {
                 found if found == new => continue,
                 found if found != old => FileAction::Keep,
+                // A running cluster may be unable to follow in one step.
+                Some(_)
+                    if find_etcd_source(&fs_err::read_to_string(&path)?)
+                        != find_etcd_source(&text) =>
+                {
+                    FileAction::Keep
+                }
                 Some(_) => FileAction::Replace,
                 None => FileAction::Add,
             };
@@ -138,6 +145,11 @@ impl CopyUpdate {
         }
         self.new_origin.write_record(&self.recipe)
     }
+}
+
+fn find_etcd_source(text: &str) -> Option<toml::Value> {
+    let recipe: toml::Table = text.parse().ok()?;
+    recipe.get("etcd")?.get("source").cloned()
 }
 
 /// Returns warnings if the recipe at `recipe` is a copy that is out of date, or has unmerged files.
