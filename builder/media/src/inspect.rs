@@ -1,5 +1,6 @@
 //! Identifies an image or card from its contents alone, without a recipe, lock or secret.
 
+use crate::last_boot::LastBoot;
 use crate::medium::Medium;
 use crate::opened::{ENCRYPTED_NODE, FoundLayer, OpenedDisk};
 use crate::signatures::DiskSignatures;
@@ -101,6 +102,7 @@ pub struct Inspection {
     /// Node layers left on the boot partition even though the node's layer has moved to the
     /// encrypted state partition.
     pub exposed_layers: Vec<String>,
+    pub last_boot: LastBoot,
 }
 
 /// The node that a layer belongs to.
@@ -143,6 +145,10 @@ impl Inspection {
     pub fn of<S: Source>(disk: &OpenedDisk<S>, size: ByteSize) -> Result<Self, AnyError> {
         let mut found = Self::without_layers(disk, size);
         found.signatures = DiskSignatures::of(disk)?;
+        // These files are padded, and a power cut may have damaged them.
+        let read_note = |name| Some(disk.read_text(name).ok()??.trim_end().to_owned());
+        found.last_boot.error = read_note("boot-error.txt");
+        found.last_boot.report = read_note("last-boot.txt");
         let encrypted_node = disk.read_text(ENCRYPTED_NODE)?;
         found.is_encrypted = encrypted_node.is_some();
         for layer in disk.layers() {
@@ -182,6 +188,7 @@ impl Inspection {
             signatures: None,
             is_encrypted: false,
             exposed_layers: Vec::new(),
+            last_boot: LastBoot::default(),
         }
     }
 

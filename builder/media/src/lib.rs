@@ -13,6 +13,7 @@ pub mod description;
 pub mod flash;
 pub mod inspect;
 pub mod install;
+pub mod last_boot;
 mod luks;
 pub mod medium;
 pub mod opened;

@@ -4,7 +4,7 @@ use crate::support::fixtures::inputs::assert_says;
 use crate::support::fixtures::pi_card::recipe_without_etcd;
 use crate::support::vm::boot_slots;
 use crate::support::vm::screen::boot_error;
-use crate::support::{any_image, build, extract_boot, run, scratch, tool};
+use crate::support::{any_image, build, extract_boot, imgbuild, must, run, scratch, tool};
 use std::process::Command;
 
 /// Makes QEMU's Pi 2 look like a Pi 4 by changing `compatible` in its device tree.
@@ -52,4 +52,6 @@ fn card_in_the_wrong_board_reports_an_error_and_reboots() {
         "{console}"
     );
     assert_says(&boot_error(&disk).unwrap(), &[reason, "arch = \"arm64\""]);
+    let report = must(imgbuild().args(["inspect", "--report"]).arg(&disk));
+    assert_says(&report, &[reason, "the system cannot start"]);
 }

@@ -93,6 +93,11 @@ impl ChangedQemu {
         Self::written(program, COUNTED_TIME, crate::support::scratch(), Vec::new())
     }
 
+    /// Wraps `program` in a script, which changes its arguments or starts a different program.
+    pub fn with_script(program: &str, script: &str) -> Self {
+        Self::written(program, script, crate::support::scratch(), Vec::new())
+    }
+
     /// Writes the wrapper. `script` changes the positional parameters that `program` gets.
     fn written(program: &str, script: &str, dir: tempfile::TempDir, disks: Vec<DiskFile>) -> Self {
         let real = tool("sh", &["-c", &format!("command -v {program}")]);

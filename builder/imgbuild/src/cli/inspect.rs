@@ -8,6 +8,7 @@ use crate::terminal::{Terminal, render_table};
 use imgbuild_base::{AnyError, ByteSize, Failure, Untrusted, date};
 use imgbuild_engine::project::{Project, boot_keys};
 use imgbuild_media::inspect::Inspection;
+use imgbuild_media::last_boot::LastBoot;
 use imgbuild_media::signatures::{BootCertificates, DiskSignatures};
 use imgbuild_pki::Certificate;
 use std::path::Path;
@@ -135,6 +136,9 @@ fn to_message(found: &Inspection) -> card::Inspection {
         }),
         encrypted: found.is_encrypted,
         exposed_layers: found.exposed_layers.clone(),
+        boot_error: found.last_boot.error.clone(),
+        last_boot: found.last_boot.report.clone(),
+        likely_cause: found.last_boot.likely_cause(),
     }
 }
 
@@ -243,7 +247,19 @@ fn format_inspection(found: &Inspection) -> String {
         .collect();
     let head = ["layer", "size", "sha256", ""];
     text.push_str(&format!("\n{}", render_table(&head, &rows)));
-    text
+    text + "\n" + &format_last_boot(&found.last_boot, |_| true)
+}
+
+fn format_last_boot(boot: &LastBoot, is_shown: fn(&&str) -> bool) -> String {
+    let mut text = String::new();
+    for (title, file) in [("last boot", &boot.report), ("boot error", &boot.error)] {
+        let Some(file) = file else { continue };
+        text += &format!("\n{title}:\n\n");
+        for line in file.lines().filter(is_shown) {
+            text += &format!("    {}\n", Untrusted(line));
+        }
+    }
+    text + "\nIf the node cannot be reached, the likely cause is that " + boot.likely_cause()
 }
 
 /// Formats a board report in Markdown, omitting names, addresses and certificates.
@@ -260,11 +276,10 @@ fn format_board_report(found: &Inspection) -> String {
         "- imgbuild: {version}\n\
          - image: {board}, {arch}, Debian {debian}, etcd {etcd}\n\
          - layers:\n{layers}\
-         - model, from /proc/device-tree/model:\n\
-         - revision, from /proc/cpuinfo:\n\
-         - medium (card, USB disk, NVMe):\n\
-         - boots: yes / no; last lines on the screen or serial console:\n\
-         - network, after a restart, after a power cut:\n",
+         {boot}",
+        // The indented lines are the status page.
+        boot = format_last_boot(&found.last_boot, |line| !line.is_empty()
+            && !line.starts_with(' ')),
         version = env!("CARGO_PKG_VERSION"),
         board = found.board.unwrap_or("unknown board"),
         arch = known(&found.arch),
@@ -317,6 +332,10 @@ mod tests {
             signatures: None,
             is_encrypted: false,
             exposed_layers: vec![evil.to_owned()],
+            last_boot: LastBoot {
+                error: Some(evil.to_owned()),
+                report: Some(evil.to_owned()),
+            },
         };
         for text in [format_inspection(&found), format_board_report(&found)] {
             let allowed = |c: char| c == '\n' || c.is_ascii_graphic() || c == ' ';

@@ -134,6 +134,12 @@ pub(crate) struct Inspection {
     /// Node layers that anyone can read on the boot partition of an encrypted node. The node erases
     /// them the next time it unlocks its state.
     pub(crate) exposed_layers: Vec<String>,
+    /// The text of `boot-error.txt`; null unless the node cannot start.
+    pub(crate) boot_error: Option<String>,
+    /// The text of `last-boot.txt`; null if the node has not run for three minutes from this disk.
+    pub(crate) last_boot: Option<String>,
+    /// The likeliest reason, if the node cannot be reached.
+    pub(crate) likely_cause: &'static str,
 }
 
 /// The signatures of the boot loader, the kernel and the layers.

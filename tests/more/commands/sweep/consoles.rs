@@ -61,6 +61,23 @@ fn report_warns_in_the_journal_of_certificates_that_expire() {
 }
 
 #[test]
+fn boot_report_is_written_once_in_each_boot() {
+    let node = node();
+    node.stub("systemctl", "echo running");
+    node.stub("sleep", "kill $PPID");
+    node.sh("sed -i 's/-ge 125/-ge 0/' /usr/lib/imgbuild/last-boot; /usr/lib/imgbuild/report");
+    let first = node.boot_file("last-boot.txt");
+    assert_says(&first, &["\nKernel: ", "etcd is not healthy", "cluster c"]);
+
+    node.stub("uname", "echo second");
+    node.sh("/usr/lib/imgbuild/report");
+    assert_eq!(node.boot_file("last-boot.txt"), first);
+    node.sh("rm /run/imgbuild/last-boot; /usr/lib/imgbuild/report");
+    let second = node.boot_file("last-boot.txt");
+    assert!(second.contains("Kernel: second") && second.len() == first.len());
+}
+
+#[test]
 fn emergency_outlives_failing_queries() {
     let node = node();
     node.stub("systemctl", "exit 1");

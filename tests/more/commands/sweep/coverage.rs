@@ -13,7 +13,7 @@ const EXEMPT: &[(&str, &str)] = &[
     ("base/usr/lib/imgbuild/agent", "each action counts instead"),
     ("base/usr/lib/imgbuild/emergency", "writes through `note`"),
     ("base/usr/lib/imgbuild/power-button", "only reads"),
-    ("base/usr/lib/imgbuild/report", "only writes to consoles"),
+    ("base/usr/lib/imgbuild/report", "writes through `note`"),
     ("base/usr/lib/imgbuild/screen", "only writes to consoles"),
     ("etcd/etcdctl", "only starts the real etcdctl"),
     (

@@ -2,6 +2,7 @@
 
 use super::harness::{Fault, Scenario};
 use crate::support::nodes::data_disks::{DISKS, DiskNode, UUID};
+use crate::support::nodes::sandbox::Sandbox;
 
 const VERDICT: &str = r"cd /srv/dev; ls /var/lib/imgbuild/disks
     for disk in vdb vdc; do
@@ -71,4 +72,34 @@ fn replacing_an_encrypted_data_disk() {
         .again(&format!("({replace}); {boot}"))
         .stride(2);
     sweep_format(scenario);
+}
+
+#[test]
+fn replacing_the_key_of_encrypted_disks() {
+    const OPENED: &str = "for key in old-key new-key; do for disk in state data; do
+        printf $key | cryptsetup open --test-passphrase --key-file - /srv/$disk && echo $key $disk; done; done; :";
+    let node = Sandbox::empty();
+    let real = node.import_program("/usr/sbin/cryptsetup");
+    node.stub(
+        "cryptsetup",
+        &format!(r#"exec {real} --disable-locks "$@""#),
+    );
+    node.stub(DISKS, "echo data-disk d mounted 1 1 /srv/data encrypted /d");
+    node.write("/run/imgbuild/encrypted", "key /srv/state\n");
+    node.sh("for disk in /srv/state /srv/data; do truncate -s 3M $disk; printf old-key |
+        cryptsetup luksFormat -q --offset 4096 --pbkdf pbkdf2 --pbkdf-force-iterations 1000 $disk -; done");
+    let sweep = |scenario: Scenario<'_>, own: &str, other: &str| {
+        node.write("/usr/lib/imgbuild/state-key", own);
+        let opens = format!("[ $({{ {OPENED}; }} | grep -c {own}) = 2 ]");
+        let scenario = scenario.input(other).without(Fault::FullDisk);
+        scenario
+            .always("the node's key opens both", &opens)
+            .result(OPENED)
+            .sweep();
+    };
+    sweep(Scenario::agent(&node, "add-key"), "old-key", "new-key");
+    assert_eq!(node.sh(OPENED).lines().count(), 4);
+    sweep(Scenario::agent(&node, "remove-key"), "new-key", "old-key");
+    node.sh("! printf new-key | SSH_ORIGINAL_COMMAND=remove-key /usr/lib/imgbuild/agent");
+    assert_eq!(node.sh(OPENED), "new-key state\nnew-key data\n");
 }
