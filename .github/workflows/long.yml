@@ -50,7 +50,7 @@ jobs:
           persist-credentials: false
           # Some tests compile released versions.
           fetch-depth: 0
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none

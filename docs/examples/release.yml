@@ -7,6 +7,8 @@
 #   variable IMGBUILD_ARCHIVE   the URL of the archive that `make dist` writes
 #   variable IMGBUILD_SHA256    its SHA-256
 #   variable RECIPE             the recipe's name, recipes/NAME.toml with recipes/NAME.lock
+#   variable DEBIAN_MIRROR      the URL of a mirror from www.debian.org/mirror/list. Without one, packages
+#                               come from Debian's snapshot archive, which blocks some clouds
 #   secret   SIGN_KEY           the content of the minisign secret key
 #   secret   SIGN_PASSPHRASE    its passphrase
 #   file     minisign.pub       the public key
@@ -33,6 +35,7 @@ jobs:
     runs-on: ubuntu-24.04
     env:
       RECIPE: ${{ vars.RECIPE }}
+      IMGBUILD_MIRROR: ${{ vars.DEBIAN_MIRROR }}
       IMGBUILD_STORE: ${{ github.workspace }}/.store
     steps:
       - uses: actions/checkout@v5

@@ -19,5 +19,4 @@ mod keys;
 mod private_files;
 mod secret_file;
 mod shorthand;
-mod sudo;
 mod version;

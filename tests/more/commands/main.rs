@@ -61,6 +61,7 @@ mod sequences;
 mod service_secrets;
 mod space;
 mod sshd;
+mod sudo;
 mod sweep;
 mod sync_state;
 mod team;

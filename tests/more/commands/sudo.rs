@@ -12,18 +12,9 @@ use std::process::Command;
 /// Debian's `nobody`.
 const NOBODY: u32 = 65_534;
 
-/// Returns an imgbuild command as sudo would start it for `nobody`, whose home is in `dir`. If the
-/// tests don't run as root, it runs as root in a user namespace, with the IDs from /etc/subuid.
+/// Returns an imgbuild command as sudo would start it for `nobody`, whose home is in `dir`.
 fn under_sudo(dir: &Path, words: &[&str]) -> Command {
-    let is_root = must(Command::new("id").arg("-u")).trim() == "0";
-    let program = env!("CARGO_BIN_EXE_imgbuild");
-    let mut command = if is_root {
-        Command::new(program)
-    } else {
-        let mut command = Command::new("unshare");
-        command.args(["--map-root-user", "--map-auto", program]);
-        command
-    };
+    let mut command = Command::new(env!("CARGO_BIN_EXE_imgbuild"));
     command.args(words).current_dir(dir).env_clear();
     command.envs([
         ("PATH", "/usr/sbin:/usr/bin:/sbin:/bin"),
