@@ -18,5 +18,6 @@ mod init_copies;
 mod keys;
 mod private_files;
 mod secret_file;
+mod secret_replace;
 mod shorthand;
 mod version;

@@ -6,7 +6,7 @@ use crate::lower_layers::LowerLayers;
 use crate::sshd::{AGENT, ROOT_KEYS};
 use crate::{ComposeNodeError, HostKeyGenerations};
 use imgbuild_base::{Arch, TreePath};
-use imgbuild_pki::{ClusterSecret, HostKey, KeyLabel};
+use imgbuild_pki::{ClusterSecret, HostKey, KeptKey, KeyLabel};
 use imgbuild_recipe::resolved::{Board, ConsoleAccess, Machine, Node, Ssh};
 use imgbuild_recipe::values::PasswordHash;
 use std::collections::{BTreeMap, BTreeSet};
@@ -174,6 +174,7 @@ fn host_key(
     if generation > 0 {
         label = label.with(generation.to_string());
     }
+    let secret = secret.source_of(&KeptKey::HostKey(generation));
     HostKey::derive(secret, &label, &format!("root@{}", node.hostname))
         .map_err(|error| ComposeNodeError::HostKey(node.name.to_string(), error))
 }

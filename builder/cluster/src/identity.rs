@@ -5,7 +5,7 @@ use crate::ComposeNodeError;
 use crate::layer::{LayerTree, Owner};
 use crate::template::{Template, overlay};
 use imgbuild_base::NodeName;
-use imgbuild_pki::{ClusterSecret, KeyLabel, state_key};
+use imgbuild_pki::{ClusterSecret, KeptKey, KeyLabel, state_key};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::Node;
 use imgbuild_recipe::values::DomainName;
@@ -33,6 +33,7 @@ pub(crate) fn add(
     recipe: &Recipe,
     node: &Node,
     secret: &ClusterSecret,
+    authority: u32,
 ) -> Result<(), ComposeNodeError> {
     layer.add_text("etc/hostname", format!("{}\n", node.hostname))?;
     layer.add_text("etc/hosts", render_hosts(recipe, node)?)?;
@@ -41,7 +42,7 @@ pub(crate) fn add(
         render_json(recipe.cluster.name.as_str(), node.name.as_str()),
     )?;
     if node.image.encrypt.is_on() {
-        let key = state_key(secret, &node.name);
+        let key = state_key(secret, authority, &node.name);
         layer.add_file(STATE_KEY, 0o400, Owner::ROOT, key.expose().to_owned())?;
     }
     layer.add_file(
@@ -90,6 +91,7 @@ fn render_hosts(recipe: &Recipe, own: &Node) -> Result<String, ComposeNodeError>
 /// Derives the node's machine-id (machine-id(5)) from the cluster's secret: 32 hex digits that form
 /// a version 4 UUID (RFC 9562 5.4).
 pub fn machine_id(secret: &ClusterSecret, node: &NodeName) -> String {
+    let secret = secret.source_of(&KeptKey::MachineId);
     let mut bytes: [u8; 16] = secret.derive_bytes(&KeyLabel::new(["machine-id", node.as_str()]));
     bytes[6] = bytes[6] & 0x0f | 0x40;
     bytes[8] = bytes[8] & 0x3f | 0x80;

@@ -3,7 +3,7 @@
 use crate::ComposeNodeError;
 use crate::layer::LayerTree;
 use imgbuild_base::{NodeName, Tree};
-use imgbuild_pki::{ClusterSecret, IssueError, KeyLabel, SecretValue};
+use imgbuild_pki::{ClusterSecret, IssueError, KeptKey, KeyLabel, SecretValue};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{Secret, SecretKind, SecretSource};
 use std::collections::BTreeMap;
@@ -56,13 +56,15 @@ impl SecretValues {
         if let Some(value) = derived.get(&label) {
             return Ok(value.clone());
         }
+        let key = KeptKey::Value(secret.name.to_string(), generation);
+        let source = self.cluster.source_of(&key);
         let value = match kind {
-            SecretKind::Password { length } => SecretValue::password(&self.cluster, &label, length),
-            SecretKind::Bytes { length } => SecretValue::bytes(&self.cluster, &label, length),
+            SecretKind::Password { length } => SecretValue::password(source, &label, length),
+            SecretKind::Bytes { length } => SecretValue::bytes(source, &label, length),
             SecretKind::Key(kind) => {
-                SecretValue::key(&self.cluster, &label, kind).map_err(IssueError::from)?
+                SecretValue::key(source, &label, kind).map_err(IssueError::from)?
             }
-            SecretKind::Wireguard => SecretValue::wireguard(&self.cluster, &label),
+            SecretKind::Wireguard => SecretValue::wireguard(source, &label),
         };
         derived.insert(label, value.clone());
         Ok(value)

@@ -109,7 +109,7 @@ impl InputCheck<'_> {
 
     fn check_secrets(&mut self, lock: Option<&Lock>) -> Option<ClusterSecret> {
         let (project, events) = (self.project, self.events);
-        let file = SecretFile::new(&self.options.secret, project.secret_path());
+        let file = SecretFile::for_project(&self.options.secret, project);
         for secret in &project.recipe.secrets {
             self.record_result(secret_files::read(project, [secret], &file, events));
         }

@@ -65,7 +65,7 @@ impl<'a> ClusterKeys<'a> {
         let times = BuildTimes::checked_for_recipe(&project.recipe, &lock, events)?;
         let record =
             SecretRecord::from_output(out).or_else(|| SecretRecord::from_lock(project, &lock));
-        let secret = SecretFile::new(secret, project.secret_path())
+        let secret = SecretFile::for_project(secret, project)
             .read(record, events)
             .map_err(|error| AnyError::from(error).hint(hint))?;
         // Certificates do not depend on the recipe's local files, but the ssh port may.

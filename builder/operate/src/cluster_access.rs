@@ -10,6 +10,7 @@ use imgbuild_engine::output::node_history::NodeHistory;
 use imgbuild_engine::output::ssh_addresses;
 use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_pki::ClusterSecret;
+use imgbuild_recipe::resolved::Node;
 
 pub struct ClusterAccess {
     pub(crate) secret: ClusterSecret,
@@ -23,15 +24,7 @@ impl ClusterAccess {
     /// otherwise to the recipe's addresses. Fails if a requested node was built without
     /// `deploy = true`.
     pub(crate) fn find(request: &BuildRequest) -> Result<Self, AnyError> {
-        if let Some(closed) = request.nodes().iter().find(|node| !node.access.deploy) {
-            let error = Failure::Recipe.error(format!(
-                "{} was not built with `deploy = true`, so it cannot be changed while it runs",
-                closed.name
-            ));
-            return Err(error.hint(
-                "set `deploy = true` in [access], lock and build again, and flash the nodes' disks",
-            ));
-        }
+        request.nodes().into_iter().try_for_each(require_deploy)?;
         Self::open(request)
     }
 
@@ -113,4 +106,16 @@ impl ClusterAccess {
             events: &request.events,
         }
     }
+}
+
+pub(crate) fn require_deploy(node: &Node) -> Result<(), AnyError> {
+    if node.access.deploy {
+        return Ok(());
+    }
+    let error = Failure::Recipe.error(format!(
+        "{} was not built with `deploy = true`, so it cannot be changed while it runs",
+        node.name
+    ));
+    Err(error
+        .hint("set `deploy = true` in [access], lock and build again, and flash the nodes' disks"))
 }

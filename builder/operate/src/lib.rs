@@ -50,6 +50,7 @@ pub mod member;
 mod membership;
 pub mod moved_nodes;
 pub mod moving;
+pub mod new_secret;
 pub mod node;
 pub mod node_access;
 pub mod patience;

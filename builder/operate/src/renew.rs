@@ -2,15 +2,16 @@
 
 use crate::deploy::run::{DeployCallbacks, DeployOutcome, change_nodes};
 use crate::deploy::{DeployGoal, DeployOptions};
-use crate::host_keys;
 use crate::rollout::RolloutOptions;
 use crate::stage::{OperationStage, StageCallback};
+use crate::{host_keys, new_secret};
 use imgbuild_base::{AnyError, ErrorClass, Failure};
 use imgbuild_cluster::{BootKeyGeneration, KeyGenerations, RotationStage};
 use imgbuild_engine::lock::Lock;
 use imgbuild_engine::output::put_text;
 use imgbuild_engine::project::request::{BuildRequest, RequestSource};
 use imgbuild_engine::project::{boot_keys, epoch};
+use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::PkiAuthority;
 
 /// Options for replacing more than the certificates.
@@ -61,13 +62,8 @@ fn deploy_stages(
     report: StageCallback<'_>,
 ) -> Result<(), AnyError> {
     let project = source.load_project()?;
-    let is_external = matches!(project.recipe.pki.authority, PkiAuthority::Own { .. });
-    if options.ca.is_some() && is_external {
-        let error =
-            Failure::Recipe.error("the recipe uses your own CA, which imgbuild cannot replace");
-        return Err(
-            error.hint("without --ca, `renew` replaces the certificates that it has signed")
-        );
+    if options.ca.is_some() {
+        require_derived_ca(&project.recipe)?;
     }
     let mut lock = project.matching_lock()?.renewed(epoch::now(source.events)?);
     let mut keys = lock.keys();
@@ -78,20 +74,34 @@ fn deploy_stages(
     if options.new_keys || begins_new_ca {
         keys = keys.with_new_leaves();
     }
-    let certificates = DeployOptions {
+    let mut goal = options.ca.map_or(begun, |ca| target_stage(ca, begun));
+    let mut deploy = DeployOptions {
         goal: DeployGoal::Certificates,
         rollout: options.rollout,
         ..DeployOptions::default()
     };
+    let replaces_secret = options.ca.is_some() && lock.retiring_authority().is_some();
+    if replaces_secret {
+        // The deploy key and the state key are not among the certificates.
+        deploy.goal = DeployGoal::Built;
+        // This ends the old key's connections, and lets nodes delete the generation that accepts it.
+        deploy.always_reboot = begun == RotationStage::Introduced;
+        // One step at a time, so that the last committed lock can always continue.
+        if (begun, goal) == (RotationStage::Offered, RotationStage::Settled) {
+            goal = RotationStage::Switched;
+        }
+    }
     let mut last = None;
     if options.ca.is_none() || options.new_keys || begun != RotationStage::Settled {
         lock = lock.with_keys(keys);
-        last = Some(deploy_lock(source, &certificates, &lock, report)?);
+        last = Some(deploy_lock(source, &deploy, &lock, report)?);
     }
-    let goal = options.ca.map_or(begun, |ca| target_stage(ca, begun));
     while keys.rotation_stage() != goal && last.as_ref().is_none_or(|(_, done)| done.is_complete())
     {
         keys = keys.next_authority();
+        if let Some((request, _)) = &last {
+            new_secret::prepare_disks(request, keys.rotation_stage())?;
+        }
         if let (RotationStage::Settled, Some((request, _))) = (keys.rotation_stage(), &last) {
             keys.ssh = host_keys::revoke_old(request)?;
         }
@@ -107,7 +117,7 @@ fn deploy_stages(
         if let Some((request, done)) = last.take() {
             done.finish(&request, report)?;
         }
-        last = Some(deploy_lock(source, &certificates, &lock, report)?);
+        last = Some(deploy_lock(source, &deploy, &lock, report)?);
     }
     let Some((mut request, mut done)) = last else {
         return Ok(());
@@ -121,7 +131,18 @@ fn deploy_stages(
     if is_complete {
         report(OperationStage::CaReplaced(keys.rotation_stage()));
     }
+    if replaces_secret {
+        new_secret::report_next_steps(&project.recipe, &lock, source.events);
+    }
     Ok(())
+}
+
+pub(crate) fn require_derived_ca(recipe: &Recipe) -> Result<(), AnyError> {
+    if !matches!(recipe.pki.authority, PkiAuthority::Own { .. }) {
+        return Ok(());
+    }
+    let error = Failure::Recipe.error("the recipe uses your own CA, which imgbuild cannot replace");
+    Err(error.hint("without --ca, `renew` replaces the certificates that it has signed"))
 }
 
 /// Replaces the Secure Boot signing key in two deploys; see `deploy::boot_chain`. The lock records

@@ -7,7 +7,7 @@ use crate::diagnosis::Diagnosis;
 use crate::interrupted_restore::InterruptedRestore;
 use crate::moved_nodes::{MemberLookup, find_unmoved};
 use crate::renew::{LOST_NODE_STEPS, describe_next_ca_step};
-use crate::{flaws, protection};
+use crate::{flaws, new_secret, protection};
 use imgbuild_base::{Epoch, date};
 use imgbuild_cluster::RotationStage;
 use imgbuild_engine::lock::Lock;
@@ -83,6 +83,7 @@ pub fn assess_cluster(
     if let Some(lock) = lock {
         more.extend(copies_until.and_then(|until| check_copies(lock, until, expected.now)));
         more.extend(check_rotations(lock));
+        more.extend(new_secret::list_exposed(recipe, lock));
     }
     all.extend(more.into_iter().map(name_recipe));
     all.sort_by_key(|advice| advice.urgency);
@@ -206,9 +207,9 @@ fn check_rotations(lock: &Lock) -> impl Iterator<Item = Advice> {
     let stage = lock.keys().rotation_stage();
     let resume = format!("run `imgbuild renew NAME --ca` again. {LOST_NODE_STEPS}");
     let ca = (stage != RotationStage::Settled).then(|| {
-        let finding = "the CA is being replaced: the old keys still work";
+        let subject = lock.retiring_authority().map_or("CA", |_| "secret");
         advise_soon(
-            finding.to_owned(),
+            format!("the {subject} is being replaced: the old keys still work"),
             describe_next_ca_step(stage).map_or(resume, str::to_owned),
         )
     });

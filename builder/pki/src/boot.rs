@@ -10,7 +10,7 @@ use crate::certificate::parse_der;
 use crate::key::{KeyPair, rsa_sha256};
 use crate::pkcs7::{self, Authenticode};
 use crate::validity::to_date_time;
-use crate::{Certificate, ClusterSecret, KeyKind, KeyLabel, PrivateText};
+use crate::{Certificate, ClusterSecret, KeptKey, KeyKind, KeyLabel, PrivateText};
 use imgbuild_base::{AnyError, ClusterName, Digest, Epoch, Failure};
 use rcgen::{CertificateParams, DistinguishedName, DnType, IsCa, KeyIdMethod, SigningKey as _};
 use rsa::RsaPublicKey;
@@ -119,7 +119,8 @@ impl BootKeys {
         replaced: u32,
     ) -> Result<Self, AnyError> {
         let name = signing_name(replaced);
-        Self::with_signing_key(secret, cluster, BootKey::derive(secret, cluster, &name)?)
+        let source = secret.source_of(&KeptKey::SigningKey(replaced));
+        Self::with_signing_key(secret, cluster, BootKey::derive(source, cluster, &name)?)
     }
 
     /// Like [`Self::derive`], but with a user-supplied signing key. Both arguments are PEM.
@@ -138,6 +139,7 @@ impl BootKeys {
         cluster: &ClusterName,
         signing: BootKey,
     ) -> Result<Self, AnyError> {
+        let secret = secret.source_of(&KeptKey::PlatformKey);
         Ok(Self {
             platform: BootKey::derive(secret, cluster, "imgbuild platform key")?,
             signing,

@@ -1,4 +1,4 @@
-use crate::{KeyLabel, PrivateText};
+use crate::{KeptKey, KeyLabel, PrivateText};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hkdf::Hkdf;
@@ -24,7 +24,11 @@ const CHECKSUM: usize = 4;
 /// encodes the 32 bytes and the first four bytes of a SHA-256 of the tag and the secret. The type
 /// does not implement `Debug` and is zeroized on drop.
 #[derive(Clone)]
-pub struct ClusterSecret(Zeroizing<[u8; 32]>);
+pub struct ClusterSecret {
+    bytes: Zeroizing<[u8; 32]>,
+    /// The secret that this one has replaced, and the keys that it still provides.
+    pub(crate) former: Option<(Box<Self>, Vec<KeptKey>)>,
+}
 
 /// An error parsing or generating a secret. Messages never include the input.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -59,7 +63,10 @@ impl ClusterSecret {
     /// Creates a secret from raw bytes, for tests and externally stored secrets. The bytes must
     /// come from a random source.
     pub fn from_bytes(bytes: [u8; 32]) -> Self {
-        Self(Zeroizing::new(bytes))
+        Self {
+            bytes: Zeroizing::new(bytes),
+            former: None,
+        }
     }
 
     /// Generates a secret from the operating system's random source. This is imgbuild's only source
@@ -71,7 +78,7 @@ impl ClusterSecret {
         let mut bytes = Zeroizing::new([0; 32]);
         getrandom::fill(bytes.as_mut_slice())
             .map_err(|error| SecretError::Random(error.to_string()))?;
-        Ok(Self(bytes))
+        Ok(Self::from_bytes(*bytes))
     }
 
     /// Parses a secret file, ignoring blank lines and lines that start with `#`.
@@ -109,7 +116,7 @@ impl ClusterSecret {
             .filter(|(_, rest)| rest.len() == CHECKSUM)
             .ok_or(SecretError::Encoding(number))?;
         let secret = Self::from_bytes(*secret);
-        if self::tagged_checksum(TAG, secret.0.as_slice()) != checksum {
+        if self::tagged_checksum(TAG, secret.bytes.as_slice()) != checksum {
             return Err(SecretError::Checksum(number));
         }
         Ok(secret)
@@ -117,8 +124,8 @@ impl ClusterSecret {
 
     /// Serialises the secret in the format that [`ClusterSecret::parse`] reads.
     pub fn to_text(&self) -> PrivateText {
-        let mut bytes = Zeroizing::new(self.0.to_vec());
-        bytes.extend(tagged_checksum(TAG, self.0.as_slice()));
+        let mut bytes = Zeroizing::new(self.bytes.to_vec());
+        bytes.extend(tagged_checksum(TAG, self.bytes.as_slice()));
         let encoded = Zeroizing::new(STANDARD.encode(&*bytes));
         PrivateText::new(Zeroizing::new(format!(
             "# Every key of one etcd cluster is derived from this secret. Anyone who has it can sign for the cluster:\n\
@@ -130,7 +137,7 @@ impl ClusterSecret {
 
     /// Returns the raw bytes.
     pub(crate) fn into_bytes(self) -> Zeroizing<[u8; 32]> {
-        self.0
+        self.bytes
     }
 
     /// Derives `N` bytes for `purpose` and `label` with HKDF-SHA256 (RFC 5869).
@@ -141,7 +148,7 @@ impl ClusterSecret {
     ) -> Zeroizing<[u8; N]> {
         const { assert!(N <= 255 * 32, "HKDF-SHA256 gives at most 255 blocks") };
         let mut out = Zeroizing::new([0; N]);
-        Hkdf::<Sha256>::new(Some(SALT), self.0.as_slice())
+        Hkdf::<Sha256>::new(Some(SALT), self.bytes.as_slice())
             .expand(&label.encode(purpose), out.as_mut_slice())
             .expect("the length was checked when this was compiled");
         out
@@ -208,7 +215,7 @@ mod tests {
     fn generated_secrets_differ() {
         let one = ClusterSecret::generate().unwrap();
         let two = ClusterSecret::generate().unwrap();
-        assert_ne!(*one.0, *two.0);
+        assert_ne!(*one.bytes, *two.bytes);
     }
 
     #[test]
@@ -245,7 +252,7 @@ mod tests {
         fn round_trips(bytes: [u8; 32]) {
             let secret = ClusterSecret::from_bytes(bytes);
             let read = ClusterSecret::parse(secret.to_text().expose()).unwrap();
-            prop_assert_eq!(*read.0, bytes);
+            prop_assert_eq!(*read.bytes, bytes);
         }
 
         #[test]

@@ -1,4 +1,4 @@
-//! A minimal single-key SSH agent, which lets ssh log in without the key being written to a file
+//! A minimal SSH agent, which lets ssh log in without the key being written to a file
 //! (<https://datatracker.ietf.org/doc/draft-ietf-sshm-ssh-agent/>).
 
 use crate::{HostKey, PrivateKeyError};
@@ -13,19 +13,20 @@ const IDENTITIES_ANSWER: u8 = 12;
 const SIGN_REQUEST: u8 = 13;
 const SIGN_RESPONSE: u8 = 14;
 
-/// An SSH agent with one Ed25519 key. It cannot be printed by accident.
+/// An SSH agent with Ed25519 keys. It cannot be printed by accident.
 pub struct SshAgent {
-    key: SigningKey,
+    keys: Vec<SigningKey>,
 }
 
 impl SshAgent {
-    /// Creates an agent that signs with `key`.
+    /// Creates an agent that signs with `keys`.
     ///
     /// # Errors
-    /// Returns [`PrivateKeyError::Encoding`] if the key is malformed, which cannot happen for keys
+    /// Returns [`PrivateKeyError::Encoding`] if a key is malformed, which cannot happen for keys
     /// from this crate.
-    pub fn new(key: &HostKey) -> Result<Self, PrivateKeyError> {
-        Ok(Self { key: key.signer()? })
+    pub fn new(keys: &[HostKey]) -> Result<Self, PrivateKeyError> {
+        let keys = keys.iter().map(HostKey::signer).collect::<Result<_, _>>()?;
+        Ok(Self { keys })
     }
 
     /// Returns the response to `message`. Neither includes the length prefix.
@@ -39,31 +40,29 @@ impl SshAgent {
         answer.unwrap_or_else(|| vec![FAILURE])
     }
 
-    fn encode_public_key(&self) -> Vec<u8> {
-        let key = self.key.verifying_key();
-        [encode_string(ED25519), encode_string(key.as_bytes())].concat()
-    }
-
     fn list_identities(&self) -> Vec<u8> {
-        let count = 1_u32.to_be_bytes();
-        let comment = encode_string(b"imgbuild");
-        [
-            &[IDENTITIES_ANSWER],
-            &count[..],
-            &encode_string(&self.encode_public_key()),
-            &comment,
-        ]
-        .concat()
+        let count = u32::try_from(self.keys.len()).unwrap_or(u32::MAX);
+        let mut answer = [&[IDENTITIES_ANSWER], &count.to_be_bytes()[..]].concat();
+        for key in &self.keys {
+            answer.extend(encode_string(&encode_public_key(key)));
+            answer.extend(encode_string(b"imgbuild"));
+        }
+        answer
     }
 
     fn sign(&self, request: &[u8]) -> Option<Vec<u8>> {
         let (key, rest) = read_string(request)?;
         let (data, _flags) = read_string(rest)?;
-        let signature = self.key.sign(data).to_bytes();
+        let key = self.keys.iter().find(|it| encode_public_key(it) == key)?;
+        let signature = key.sign(data).to_bytes();
         let signature = [encode_string(ED25519), encode_string(&signature)].concat();
-        (key == self.encode_public_key())
-            .then(|| [&[SIGN_RESPONSE], &encode_string(&signature)[..]].concat())
+        Some([&[SIGN_RESPONSE], &encode_string(&signature)[..]].concat())
     }
+}
+
+fn encode_public_key(key: &SigningKey) -> Vec<u8> {
+    let key = key.verifying_key();
+    [encode_string(ED25519), encode_string(key.as_bytes())].concat()
 }
 
 /// Encodes a length-prefixed SSH string (RFC 4251, section 5).
@@ -87,7 +86,7 @@ mod tests {
     fn agent(byte: u8) -> SshAgent {
         let secret = ClusterSecret::from_bytes([byte; 32]);
         let key = HostKey::derive(&secret, &KeyLabel::new(["deploy"]), "x").unwrap();
-        SshAgent::new(&key).unwrap()
+        SshAgent::new(&[key]).unwrap()
     }
 
     #[test]
@@ -103,10 +102,13 @@ mod tests {
             .concat()
         };
         assert_eq!(
-            ours.answer(&ask(&ours.encode_public_key()))[0],
+            ours.answer(&ask(&encode_public_key(&ours.keys[0])))[0],
             SIGN_RESPONSE
         );
-        assert_eq!(ours.answer(&ask(&other.encode_public_key())), [FAILURE]);
+        assert_eq!(
+            ours.answer(&ask(&encode_public_key(&other.keys[0]))),
+            [FAILURE]
+        );
     }
 
     #[test]

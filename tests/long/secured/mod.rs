@@ -2,6 +2,7 @@
 
 mod life;
 mod modes;
+mod new_secret;
 mod recovery;
 mod released;
 mod tampering;

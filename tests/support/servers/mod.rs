@@ -7,6 +7,7 @@ pub mod go_downloads;
 pub mod go_proxy;
 pub mod http;
 pub mod internet;
+pub mod minio;
 pub mod object_storage;
 pub mod snapshot;
 pub mod wire;

@@ -230,7 +230,8 @@ impl<'a> Composer<'a> {
         files::check_named(self.recipe, node, below)?;
         clock::check_zone(node, below)?;
         let mut layer = LayerTree::new(self.issuance.from);
-        identity::add(&mut layer, self.recipe, node, self.secret)?;
+        let authority = self.issuance.keys.authority;
+        identity::add(&mut layer, self.recipe, node, self.secret, authority)?;
         network::add(&mut layer, self.recipe, node, &self.passphrases, below)?;
         let sshd = self.sshd_config(node)?;
         let ssh_ports = sshd.as_ref().map(SshdConfig::ports).unwrap_or_default();

@@ -10,6 +10,7 @@ use imgbuild_cluster::KeyGenerations;
 use imgbuild_debian::lock::{LockedPackage, SuiteName};
 use imgbuild_debian::relation::PackageName;
 use imgbuild_etcd::{BuildLock, ReleaseLock};
+use imgbuild_pki::{FormerSecret, KeptKey};
 use imgbuild_recipe::resolved::{BaseSpec, Board, EtcdSource, Machine};
 use imgbuild_recipe::values::ValueError;
 use imgbuild_recipe::{LockInputs, Recipe};
@@ -48,6 +49,9 @@ pub struct Lock {
     /// Key generations in use, unless they are the initial ones.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     keys: Option<KeyGenerations>,
+    /// Oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub former_secrets: Vec<FormerSecret>,
     /// The recipe settings that this lock was created for.
     pub inputs: LockInputs,
     #[serde(default, skip_serializing_if = "LockedIds::is_empty")]
@@ -217,6 +221,7 @@ impl Lock {
             certificates: None,
             certificates_before: None,
             keys: None,
+            former_secrets: Vec::new(),
             inputs: LockInputs::of(recipe),
             ids: LockedIds::default(),
             debian,
@@ -326,9 +331,23 @@ impl Lock {
             certificates_before: old
                 .and_then(|old| old.replaced_certificates_start(self.certificates_start())),
             keys: old.and_then(|old| old.keys),
+            former_secrets: old.map_or_else(Vec::new, |old| old.former_secrets.clone()),
             ids: old.map(|old| old.ids.clone()).unwrap_or_default(),
             ..self
         }
+    }
+
+    /// Whether `key` is still derived from a former secret.
+    pub fn keeps(&self, key: &KeptKey) -> bool {
+        let last = self.former_secrets.last();
+        last.is_some_and(|former| former.keeps.contains(key))
+    }
+
+    /// Returns the generation of the old CA, if it is being replaced together with the secret.
+    pub fn retiring_authority(&self) -> Option<u32> {
+        let keys = self.keys();
+        let old = keys.other?.max(keys.authority).checked_sub(1)?;
+        self.keeps(&KeptKey::Authority(old)).then_some(old)
     }
 
     /// Returns the key generations in use.

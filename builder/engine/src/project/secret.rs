@@ -7,11 +7,12 @@
 use crate::output::gitignore::{PrivateFile, keep_out_of_git, warn_if_tracked};
 use crate::output::permissions::{shell_quote, warn_if_shared};
 use crate::output::put_new_file;
+use crate::project::Project;
 use crate::project::secret_record::SecretRecord;
 use imgbuild_base::{AnyError, Bounded, ByteSize, Classified, ErrorClass, Events, Failure};
 use imgbuild_pki::{
-    AskPassphrase, Certificate, ClusterSecret, IdentityFile, OpenSecretError, PrivateText,
-    SecretError, SecretFingerprint, SecretValue, is_sealed,
+    AskPassphrase, Certificate, ClusterSecret, FormerSecret, IdentityFile, OpenSecretError,
+    PrivateText, SecretError, SecretFingerprint, SecretValue, is_sealed,
 };
 use std::fmt;
 use std::io::{self, Read as _};
@@ -36,6 +37,8 @@ pub struct SecretFile {
     path: PathBuf,
     identities: Vec<PathBuf>,
     ask: AskPassphrase,
+    /// The lock's fingerprint of the current secret, and its former secrets.
+    locked: (Option<String>, Vec<FormerSecret>),
     /// Cached after the first read, so that the passphrase is requested only once.
     read: Arc<OnceLock<ClusterSecret>>,
 }
@@ -78,6 +81,10 @@ pub enum SecretFileError {
         found: SecretFingerprint,
         record: SecretRecord,
     },
+    #[error("the secret in {} was replaced by a new one", .0.display())]
+    Replaced(PathBuf),
+    #[error("the lock's `former_secrets` are damaged")]
+    DamagedLock,
     /// The file cannot be read. The error includes its path.
     #[error(transparent)]
     Read(io::Error),
@@ -134,6 +141,8 @@ impl Classified for SecretFileError {
             Self::Foreign { .. } => Failure::Storage.hint(format!(
                 "pass the right one with --secret FILE, or use another directory with --out DIR. {NEW_SECRET_HINT}"
             )),
+            Self::Replaced(_) => Failure::Storage.hint("copy the new file from the checkout in which `imgbuild secret replace` was run"),
+            Self::DamagedLock => Failure::Verify.hint("restore the lock from git or a backup"),
             Self::Read(_) => Failure::Storage
                 .hint("make sure that it is a file you can read, or use another with --secret FILE"),
             Self::Parse { .. }
@@ -170,8 +179,18 @@ impl SecretFile {
             path: options.file.clone().unwrap_or(default),
             identities: options.identities.clone(),
             ask: options.ask.unwrap_or(|_| None),
+            locked: Default::default(),
             read: Arc::default(),
         }
+    }
+
+    /// Like [`Self::new`] for a recipe's secret, which is read with the former secrets in its lock.
+    pub fn for_project(options: &SecretOptions, project: &Project) -> Self {
+        let mut file = Self::new(options, project.secret_path());
+        if let Ok(Some(lock)) = project.lock() {
+            file.locked = (lock.secret, lock.former_secrets);
+        }
+        file
     }
 
     pub fn path(&self) -> &Path {
@@ -322,7 +341,8 @@ impl SecretFile {
         record: SecretRecord,
     ) -> Option<SecretFileError> {
         let found = secret.fingerprint();
-        let differs = record.fingerprint().is_some_and(|known| known != found);
+        let is_foreign = |known| secret.history().all(|it| it.fingerprint() != known);
+        let differs = record.fingerprint().is_some_and(is_foreign);
         differs.then(|| self.describe_mismatch(found, record))
     }
 
@@ -376,7 +396,19 @@ impl SecretFile {
             path: self.path.clone(),
             source,
         })?;
+        let secret = self.add_former(secret)?;
         Ok(self.read.get_or_init(|| secret).clone())
+    }
+
+    /// An unrelated secret, as with `--new-secret`, has no former ones.
+    fn add_former(&self, secret: ClusterSecret) -> Result<ClusterSecret, SecretFileError> {
+        let ((current, former), found) = (&self.locked, secret.fingerprint().to_string());
+        if former.iter().any(|it| it.fingerprint == found) {
+            return Err(SecretFileError::Replaced(self.path.clone()));
+        }
+        let unrelated = (*current != Some(found)).then(|| secret.clone());
+        let secret = secret.with_former(former).or(unrelated);
+        secret.ok_or(SecretFileError::DamagedLock)
     }
 
     /// Reads the file of a `[[secret]]`, and decrypts it with this file's identities if necessary.

@@ -34,7 +34,7 @@ pub(crate) fn pki(terminal: &Terminal, args: &PkiArgs) -> Result<()> {
         identity: args.identity.clone(),
     };
     let secret = opening.options(args.secret.as_ref());
-    let secret = SecretFile::new(&secret, project.secret_path());
+    let secret = SecretFile::for_project(&secret, &project);
     let record = SecretRecord::from_output_or_lock(&project.out_path(), &project, &lock);
     let secret = secret.read(record, &terminal.events())?;
     // Certificates do not depend on the recipe's source files.

@@ -1,7 +1,7 @@
-//! `imgbuild secret`: fingerprints, encrypts, splits and recombines a cluster's secret, and shows
+//! `imgbuild secret`: fingerprints, encrypts, replaces, splits and recombines a cluster's secret, and shows
 //! the keys and passwords derived from it.
 
-use super::args::{IdentityArgs, SecretArgs, SecretCommand, ShowSecretArgs};
+use super::args::{IdentityArgs, ReplaceSecretArgs, SecretArgs, SecretCommand, ShowSecretArgs};
 use crate::failure::Result;
 use crate::messages::{self, Message};
 use crate::terminal::{PASSPHRASE, Terminal, ask_passphrase};
@@ -15,6 +15,7 @@ use imgbuild_engine::output::{
 use imgbuild_engine::project::secret::SecretFile;
 use imgbuild_engine::project::secret_record::SecretRecord;
 use imgbuild_engine::project::{Project, boot_keys, secret_files};
+use imgbuild_operate::new_secret;
 use imgbuild_pki::{ClusterSecret, PartError, RecipientError, Recipients, SecretPart, state_key};
 use imgbuild_recipe::resolved::Secret;
 use std::io;
@@ -35,9 +36,11 @@ pub(crate) fn secret(terminal: &Terminal, command: &SecretCommand) -> Result<()>
             let mut lock = project.matching_lock()?;
             let path = project.lock_path()?;
             let options = secret.opening.options(secret.secret.as_ref());
-            let file = SecretFile::new(&options, project.secret_path());
+            let file = SecretFile::for_project(&options, &project);
             let secret = file.read(None, &terminal.events())?;
             lock.secret = Some(secret.fingerprint().to_string());
+            // An unrelated secret starts a new cluster.
+            lock.former_secrets.truncate(secret.history().count() - 1);
             put_text(&path, &lock.to_text()?)?;
             let shown = path.display();
             terminal.print_result(&format!(
@@ -55,17 +58,13 @@ pub(crate) fn secret(terminal: &Terminal, command: &SecretCommand) -> Result<()>
         } => {
             let (file, secret) = read_secret(terminal, name, opening)?;
             let (recipients, found) = read_recipients(recipient, *passphrase)?;
-            let sealed = secret.to_text().seal(&recipients).map_err(|error| {
-                Failure::Other.error(format!("encrypting the secret: {}", with_causes(&error)))
-            })?;
+            let sealed = seal_secret(&secret, &recipients)?;
             match out {
                 Some(out) => write_new(out, sealed.as_bytes())?,
                 None => {
                     // A passphrase needs no test decryption, because it was entered twice.
                     if !passphrase {
-                        let mut opening = opening.clone();
-                        opening.identity.extend(found);
-                        check_decryptable(file.path(), &sealed, &opening)?;
+                        check_decryptable(file.path(), &sealed, opening, found)?;
                     }
                     replace_file(file.path(), sealed.as_bytes(), FileVisibility::Owner)?;
                 }
@@ -90,6 +89,7 @@ pub(crate) fn secret(terminal: &Terminal, command: &SecretCommand) -> Result<()>
             report_secret(terminal, path, &secret, false);
             Ok(())
         }
+        SecretCommand::Replace(args) => replace_secret(terminal, args),
         SecretCommand::Show(args) => show_secret(terminal, args),
         SecretCommand::StateKey {
             name,
@@ -99,7 +99,9 @@ pub(crate) fn secret(terminal: &Terminal, command: &SecretCommand) -> Result<()>
         } => {
             let project = Project::find(name)?;
             let node = encrypted_node(&project, node)?;
-            let key = state_key(&read_project_secret(terminal, &project, secret)?, node);
+            let keys = project.lock()?.map(|lock| lock.keys()).unwrap_or_default();
+            let secret = read_project_secret(terminal, &project, secret)?;
+            let key = state_key(&secret, keys.authority, node);
             output_key(
                 terminal,
                 key.expose(),
@@ -156,6 +158,41 @@ pub(crate) fn secret(terminal: &Terminal, command: &SecretCommand) -> Result<()>
     }
 }
 
+fn replace_secret(terminal: &Terminal, args: &ReplaceSecretArgs) -> Result<()> {
+    let (project, opening) = (Project::find(&args.name)?, &args.secret.opening);
+    let options = opening.options(args.secret.secret.as_ref());
+    let file = SecretFile::for_project(&options, &project);
+    let encode = |secret: &ClusterSecret| {
+        if args.passphrase || !args.recipient.is_empty() {
+            let (recipients, found) = read_recipients(&args.recipient, args.passphrase)?;
+            let sealed = seal_secret(secret, &recipients)?;
+            if !args.passphrase {
+                check_decryptable(file.path(), &sealed, opening, found)?;
+            }
+            Ok(sealed.into())
+        } else if file.is_encrypted()? {
+            let error = Failure::Usage.error("the secret is encrypted, so the new one must be too");
+            Err(error.hint("pass --recipient for the people who keep access, or --passphrase"))
+        } else {
+            Ok(secret.to_text().expose().to_owned().into())
+        }
+    };
+    let secret = new_secret::begin(&project, &options, &encode, &terminal.events())?;
+    let (path, name) = (file.path().display(), &args.name);
+    terminal.print_result(&format!(
+        "{path} is the new secret. The nodes still use the old one.\nBack up the new one and commit the \
+         lock, then run `imgbuild renew {name} --ca`"
+    ));
+    report_secret(terminal, file.path(), &secret, file.is_encrypted()?);
+    Ok(())
+}
+
+fn seal_secret(secret: &ClusterSecret, recipients: &Recipients) -> Result<String> {
+    secret.to_text().seal(recipients).map_err(|error| {
+        Failure::Other.error(format!("encrypting the secret: {}", with_causes(&error)))
+    })
+}
+
 /// Runs `imgbuild secret show`.
 fn show_secret(terminal: &Terminal, args: &ShowSecretArgs) -> Result<()> {
     let project = Project::find(&args.name)?;
@@ -167,7 +204,7 @@ fn show_secret(terminal: &Terminal, args: &ShowSecretArgs) -> Result<()> {
     }
     let (events, opening) = (terminal.events(), &args.secret.opening);
     let options = opening.options(args.secret.secret.as_ref());
-    let file = SecretFile::new(&options, project.secret_path());
+    let file = SecretFile::for_project(&options, &project);
     let files = secret_files::read(&project, [secret], &file, &events)?;
     let brought = secret.file(node).and_then(|path| files.get(&path).cloned());
     let value = match brought {
@@ -247,10 +284,7 @@ pub(super) fn read_project_secret(
     project: &Project,
     args: &SecretArgs,
 ) -> Result<ClusterSecret> {
-    let file = SecretFile::new(
-        &args.opening.options(args.secret.as_ref()),
-        project.secret_path(),
-    );
+    let file = SecretFile::for_project(&args.opening.options(args.secret.as_ref()), project);
     Ok(file.read(None, &terminal.events())?)
 }
 
@@ -368,8 +402,15 @@ fn already_exists_error(path: &Path) -> AnyError {
 }
 
 /// Checks that the file that will replace the plain secret can be decrypted.
-fn check_decryptable(path: &Path, sealed: &str, opening: &IdentityArgs) -> Result<()> {
-    let file = SecretFile::new(&opening.options(None), path.to_owned());
+fn check_decryptable(
+    path: &Path,
+    sealed: &str,
+    opening: &IdentityArgs,
+    found: Vec<PathBuf>,
+) -> Result<()> {
+    let mut options = opening.options(None);
+    options.identities.extend(found);
+    let file = SecretFile::new(&options, path.to_owned());
     let opened = file.decrypt(sealed.as_bytes(), &Events::none());
     match opened {
         Ok(_) => Ok(()),
@@ -381,7 +422,7 @@ fn check_decryptable(path: &Path, sealed: &str, opening: &IdentityArgs) -> Resul
             ));
             Err(error.hint(
                 "pass one of their private keys with --identity FILE, or keep the plain file and write a new one \
-                 with --out FILE",
+                 with `imgbuild secret encrypt NAME --out FILE`",
             ))
         }
     }

@@ -85,8 +85,8 @@ impl NodeError {
                 "its disk was written without `deploy = true` in [access], or with another cluster's secret"
             }
             Self::Unreachable { message, .. } if message.contains(HOST_KEY_MISMATCH) => {
-                "another machine has this address, this is the secret of another cluster, or the node's \
-                 keys do not match this lock: use the lock that `renew` wrote last, and images that \
+                "another machine has this address, this secret was replaced or is another cluster's, or \
+                 the node's keys do not match this lock: use the lock that `renew` wrote last, and images that \
                  were built from it. If the node was renamed, see docs/moving-nodes.md"
             }
             Self::Unreachable { .. } => {

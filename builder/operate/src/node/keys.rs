@@ -49,14 +49,16 @@ impl SshKeys {
         logins: Arc<Logins>,
     ) -> Result<Self, AnyError> {
         remove_abandoned(&std::env::temp_dir(), PREFIX);
-        let key = deploy_key(secret)?;
+        // While the secret is being replaced, some nodes accept only the former one's key.
+        let keys = secret.history().take(2).map(deploy_key);
+        let keys = keys.collect::<Result<Vec<_>, _>>()?;
         let mut known = String::new();
         for node in &recipe.nodes {
             known.push_str(&known_hosts(secret, node, hosts, &[node.name.to_string()])?);
         }
         let agent =
-            SshAgent::new(&key).map_err(|error| Failure::Other.error(with_causes(&error)))?;
-        Self::create_in_temp_dir(key.public(), &known, agent, logins)
+            SshAgent::new(&keys).map_err(|error| Failure::Other.error(with_causes(&error)))?;
+        Self::create_in_temp_dir(keys[0].public(), &known, agent, logins)
             .map_err(|error| AnyError::from(error).while_doing("writing the ssh keys"))
     }
 
@@ -127,12 +129,11 @@ impl SshKeys {
     /// Returns the ssh options (ssh_config(5)) that accept only this node's host key.
     pub(super) fn ssh_options(&self, node: &str) -> Vec<OsString> {
         let mut options = ["-F", "none", "-T", "-i"].map(OsString::from).to_vec();
-        // The public key selects the agent's identity.
+        // Without an identity file, ssh would also try the user's own keys.
         options.push(self.dir.path().join("key.pub").into());
         let known = self.dir.path().join("known_hosts");
         for option in [
             "BatchMode=yes",
-            "IdentitiesOnly=yes",
             "StrictHostKeyChecking=yes",
             self.connect_timeout,
             "ServerAliveInterval=15",

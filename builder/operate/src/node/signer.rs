@@ -110,7 +110,11 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let secret = ClusterSecret::from_bytes([3; 32]);
         let key = HostKey::derive(&secret, &KeyLabel::new(["deploy"]), "x").unwrap();
-        let signer = SigningSocket::start(SshAgent::new(&key).unwrap(), dir.path()).unwrap();
+        let signer = SigningSocket::start(
+            SshAgent::new(std::slice::from_ref(&key)).unwrap(),
+            dir.path(),
+        )
+        .unwrap();
         let file = |name: &str, text: &str| {
             let path = dir.path().join(name);
             fs::write(&path, text).unwrap();

@@ -58,7 +58,7 @@ impl RemoteNode<'_> {
         }
     }
 
-    pub(super) fn send_input(
+    pub(crate) fn send_input(
         &self,
         words: &str,
         input: &mut dyn Read,

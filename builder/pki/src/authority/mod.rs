@@ -8,7 +8,9 @@ use crate::key::KeyPair;
 use crate::serial::{CertificateContent, Subject, derive_serial};
 use crate::spec::{AltName, AuthoritySpec, CertificateUsage, LeafSpec};
 use crate::validity::to_date_time;
-use crate::{Certificate, CertificateError, ClusterSecret, KeyLabel, PrivateKeyError, PrivateText};
+use crate::{
+    Certificate, CertificateError, ClusterSecret, KeptKey, KeyLabel, PrivateKeyError, PrivateText,
+};
 use imgbuild_base::{Classified, Epoch, ErrorClass, Failure, date};
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
@@ -118,6 +120,7 @@ impl Authority {
     /// # Errors
     /// Returns [`IssueError`] if the certificate cannot be encoded.
     pub fn derive(secret: &ClusterSecret, spec: &AuthoritySpec) -> Result<Self, IssueError> {
+        let secret = secret.source_of(&KeptKey::Authority(spec.generation));
         let name = check_common_name(&spec.common_name)?;
         let label = label_for_generation(&spec.label, spec.generation);
         let key = KeyPair::derive(secret, &label, spec.kind)?;

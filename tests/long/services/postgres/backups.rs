@@ -6,25 +6,17 @@ use crate::support::fixtures::inputs::{assert_says, files_below, replace_in};
 use crate::support::must;
 use crate::support::nodes::containers::{eventually, output};
 use crate::support::servers::cache_storage::{KEY, Service};
+use crate::support::servers::minio::{create_certificate, download, serve_s3};
 use crate::support::tools::conda;
 use std::path::Path;
-use std::process::{Command, Stdio};
 
-const MINIO: &str = "minio-server=2025.01.20.14.49.07";
 const MINIO_CLIENT: &str = "minio-client=2025.08.13.08.35.41";
 pub(super) const ROWS: &str = "SELECT string_agg(name, ' ' ORDER BY name) FROM orders";
 
 /// Adds the manual's settings, for a server at the gateway's address with a private CA.
 pub(super) fn enable_backups(recipe: &Path) {
     let dir = recipe.parent().unwrap();
-    fs_err::create_dir(dir.join("tls")).unwrap();
-    let request = "req -x509 -newkey rsa:2048 -nodes -subj /CN=10.40.0.1 -addext subjectAltName=IP:10.40.0.1 \
-                   -keyout tls/private.key -out tls/public.crt";
-    must(
-        Command::new("openssl")
-            .args(request.split(' '))
-            .current_dir(dir),
-    );
+    create_certificate(dir);
     fs_err::write(dir.join("s3.secret"), format!("{}\n", KEY[1])).unwrap();
     let settings = manual::block("[vars.pgbackrest]")
         .replace("s3.example.org", "10.40.0.1")
@@ -36,24 +28,7 @@ pub(super) fn enable_backups(recipe: &Path) {
 }
 
 pub(super) fn start_s3(db: &Database) -> Service {
-    serve_s3(db, &db.path("s3"))
-}
-
-/// Serves the buckets in `dir` on the network of `db`.
-pub(super) fn serve_s3(db: &Database, dir: &Path) -> Service {
-    fs_err::create_dir_all(dir.join("backups")).unwrap();
-    let mut minio = db.nodes.project_command(conda::program(MINIO, "minio"));
-    minio.args("server --quiet --address 10.40.0.1:443 --certs-dir tls".split(' '));
-    minio.arg(dir);
-    minio.envs([
-        ("MINIO_ROOT_USER", KEY[0]),
-        ("MINIO_ROOT_PASSWORD", KEY[1]),
-        ("MINIO_BROWSER", "off"),
-        ("MINIO_UPDATE", "off"),
-    ]);
-    let service = Service::new(minio.stdout(Stdio::null()).spawn().unwrap());
-    eventually("MinIO", || output(&mut download(db, "")));
-    service
+    serve_s3(&db.nodes, &db.path("s3"))
 }
 
 /// Creates an access key with production's secret, or changes the actions that it may perform.
@@ -74,19 +49,6 @@ pub(super) fn grant_s3_key(db: &Database, key: &str, actions: &[&str]) {
         KEY[1],
     );
     db.run(&script);
-}
-
-fn download(db: &Database, key: &str) -> Command {
-    let mut curl = db.nodes.project_command("curl");
-    curl.args(
-        "-fsS --noproxy * --cacert tls/public.crt --aws-sigv4 aws:amz:eu-central-1:s3".split(' '),
-    );
-    curl.args([
-        "--user",
-        &KEY.join(":"),
-        &format!("https://10.40.0.1/backups/{key}"),
-    ]);
-    curl
 }
 
 /// Inserts a row, and returns a time after its commit.
@@ -245,8 +207,41 @@ fn assert_encrypted(db: &Database) {
         let key = key.to_str().unwrap();
         // The header of `openssl enc`.
         assert!(
-            must(&mut download(db, key)).starts_with("Salted__"),
+            must(&mut download(&db.nodes, key)).starts_with("Salted__"),
             "{key}"
         );
     }
+}
+
+#[test]
+fn backup_from_before_a_new_secret_is_recovered() {
+    let db = Database::boot(enable_backups);
+    let _s3 = start_s3(&db);
+    let primary = db.settle();
+    db.query("CREATE TABLE orders (name text)");
+    db.on(primary, "systemctl start postgres-backup");
+    let before = order(&db, "a");
+
+    db.run("imgbuild secret pin db; imgbuild secret replace db");
+    let printed = db.run("for step in '' --switch --finish; do imgbuild renew db --ca $step; done");
+    assert_says(&printed, &["backup is exposed", "does not revoke"]);
+    db.settle();
+    order(&db, "b");
+    assert_eq!(db.query(ROWS), "a b");
+    db.run(&format!("TIME={before}\n{}", manual::block("$TIME")));
+    let primary = db.settle();
+    assert_eq!(db.query(ROWS), "a");
+
+    assert_says(&db.run("imgbuild status db"), &["database is exposed"]);
+    db.run(
+        r#"sed -i '/^\[\[secret/a generation = 2' db/*.toml
+        sed -i '/^\[vars.pgbackrest/a repo1-path = "/second"' db.toml"#,
+    );
+    db.run(&format!(
+        "PRIMARY={primary}\n{}",
+        manual::block("ALTER ROLE %s")
+    ));
+    db.on(db.settle(), "systemctl start postgres-backup");
+    assert_eq!(db.query(ROWS), "a");
+    assert!(!db.run("imgbuild status db").contains("exposed"));
 }

@@ -1,12 +1,13 @@
 //! A second cluster that recovers from production's backups. Each has its own network, and S3 is on one at a time.
 
 use super::backups::{
-    ROWS, await_refusal, await_success, enable_backups, grant_s3_key, order, serve_s3, start_s3,
+    ROWS, await_refusal, await_success, enable_backups, grant_s3_key, order, start_s3,
 };
 use super::database::{Database, NODES};
 use super::manual;
 use crate::support::fixtures::inputs::{assert_says, files_below, replace_in};
 use crate::support::servers::cache_storage::KEY;
+use crate::support::servers::minio::serve_s3;
 use std::path::PathBuf;
 
 const PRACTISE: &str = "never in production's";
@@ -39,7 +40,7 @@ fn practice_does_not_change_what_production_recovers() {
     let s3 = start_s3(&production);
     archive_order(&production, "b");
     drop(s3);
-    let s3 = serve_s3(&practice, &production.path("s3"));
+    let s3 = serve_s3(&practice.nodes, &production.path("s3"));
     let refusal = practice.fail(&manual::block(TAKE_OVER));
     assert_says(&refusal, &["may still be running"]);
     drop(s3);
@@ -62,7 +63,7 @@ fn practice_does_not_change_what_production_recovers() {
 }
 
 fn practice_needs_no_key_that_writes(practice: &Database, production: &Database) {
-    let _s3 = serve_s3(practice, &production.path("s3"));
+    let _s3 = serve_s3(&practice.nodes, &production.path("s3"));
     grant_s3_key(practice, PRACTICE_KEY, &["s3:ListBucket", "s3:GetObject"]);
     await_refusal(practice, "because backups exist");
     assert_says(&practice.run(&manual::block(PRACTISE)), &["practice copy"]);
@@ -71,7 +72,7 @@ fn practice_needs_no_key_that_writes(practice: &Database, production: &Database)
 }
 
 fn practice_writes_nothing(practice: &Database, production: &Database) {
-    let _s3 = serve_s3(practice, &production.path("s3"));
+    let _s3 = serve_s3(&practice.nodes, &production.path("s3"));
     grant_s3_key(practice, PRACTICE_KEY, &["s3:*"]);
     let before = read_bucket(production);
     assert_says(&practice.run(&manual::block(PRACTISE)), &["practice copy"]);
@@ -85,7 +86,7 @@ fn practice_writes_nothing(practice: &Database, production: &Database) {
 }
 
 fn recovery_asks_after_a_wrong_take_over(practice: &Database, production: &Database) {
-    let s3 = serve_s3(practice, &production.path("s3"));
+    let s3 = serve_s3(&practice.nodes, &production.path("s3"));
     assert_says(&practice.run(&manual::block(PRACTISE)), &["practice copy"]);
     let primary = practice.settle();
     practice.run(&manual::block(TAKE_OVER));

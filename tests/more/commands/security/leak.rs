@@ -1,8 +1,9 @@
 //! Tests the recovery procedure in docs/security.md, "After a leak".
 
-use super::cluster::{Cluster, MEMBERS, NODES, SERVICE_SECRET};
+use super::cluster::{Cluster, Keys, MEMBERS, NODES, SERVICE_SECRET};
 use crate::support::fixtures::inputs::assert_says;
-use crate::support::{must, must_fail};
+use crate::support::{imgbuild, must, must_fail, run};
+use std::process::Command;
 
 const HOST_KEY: &str = "etc/ssh/ssh_host_ed25519_key";
 
@@ -20,11 +21,38 @@ fn leaked_keys_are_rejected_after_ca_renewal() {
     must(&mut nodes.imgbuild("deploy --rollback --node backup"));
     must(&mut nodes.imgbuild("renew --ca --finish --yes"));
 
+    assert_revoked(&cluster, &old);
+}
+
+#[test]
+fn keys_of_a_replaced_secret_are_rejected() {
+    let cluster = Cluster::start();
+    let (nodes, old) = (&cluster.nodes, cluster.copy_keys("old"));
+    for command in ["pin", "replace"] {
+        must(imgbuild().args(["secret", command]).arg(&cluster.recipe));
+    }
+    for step in ["", "--switch", "--finish"] {
+        must(&mut nodes.imgbuild(&format!("renew --ca --yes {step}")));
+    }
+    assert_revoked(&cluster, &old);
+}
+
+fn assert_revoked(cluster: &Cluster, old: &Keys) {
+    let nodes = &cluster.nodes;
+    let health = format!("https://{}:2379/health", MEMBERS[0]);
     let new = cluster.copy_keys("new");
+    for (keys, is_trusted) in [(old, false), (&new, true)] {
+        let mut openssl = Command::new("openssl");
+        openssl
+            .args(["verify", "-CAfile"])
+            .arg(new.dir.join("backup/etc/pki/mesh-ca.crt"));
+        let verdict = run(openssl.arg(keys.dir.join("backup/etc/pki/agent.crt")));
+        assert_eq!(verdict.status.success(), is_trusted, "{verdict:?}");
+    }
     assert_eq!(old.paths(), new.paths());
     for path in old.paths() {
         // If the key were unchanged, its holder could use the new certificate, which is public.
-        let [before, after] = [&old, &new].map(|keys| fs_err::read(keys.dir.join(&path)).unwrap());
+        let [before, after] = [old, &new].map(|keys| fs_err::read(keys.dir.join(&path)).unwrap());
         assert_eq!(before == after, path == SERVICE_SECRET, "{path}");
         let holder = old.holder(&path);
         assert!(!holder.gets(nodes, &health), "{path}");

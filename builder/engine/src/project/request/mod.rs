@@ -165,7 +165,7 @@ impl BuildRequest {
             local: local_content::read(&project)?,
             out,
             names: OutputNames::new(template.unwrap_or_default(), &project.recipe, &lock)?,
-            secret: SecretFile::new(&options.secret, project.secret_path()),
+            secret: SecretFile::for_project(&options.secret, &project),
             new_secret: options.new_secret,
             authority: options.authority.clone(),
             wanted,
@@ -236,7 +236,7 @@ impl BuildRequest {
             local,
             out: project.out_path(),
             names: OutputNames::new(NameTemplate::default(), &project.recipe, &lock)?,
-            secret: SecretFile::new(&SecretOptions::default(), project.secret_path()),
+            secret: SecretFile::for_project(&SecretOptions::default(), &project),
             new_secret: false,
             authority: AuthorityFiles::default(),
             wanted: (0..project.recipe.nodes.len()).collect(),
@@ -251,7 +251,7 @@ impl BuildRequest {
 
     /// Sets the options for locating and decrypting the secret, in case it is needed.
     pub fn with_secret(mut self, options: &SecretOptions) -> Self {
-        self.secret = SecretFile::new(options, self.project.secret_path());
+        self.secret = SecretFile::for_project(options, &self.project);
         self
     }
 

@@ -37,7 +37,7 @@ pub(crate) use pki::{PkiArgs, PkiCommand};
 pub(crate) use power::{PowerArgs, ShutdownArgs};
 pub(crate) use release::{ReleaseArgs, VerifyArgs};
 pub(crate) use run::{AcceleratorArg, FirmwareArg, NetworkOptions, RunArgs, Until};
-pub(crate) use secret::{SecretArgs, SecretCommand, ShowSecretArgs};
+pub(crate) use secret::{ReplaceSecretArgs, SecretArgs, SecretCommand, ShowSecretArgs};
 pub(crate) use store::StoreCommand;
 
 use clap::{Arg, CommandFactory, Parser, Subcommand};

@@ -61,6 +61,11 @@ pub(crate) enum SecretCommand {
         #[command(flatten)]
         opening: IdentityArgs,
     },
+    /// Create a new secret for a running cluster, after a leak or when someone leaves.
+    ///
+    /// This changes only the secret file and the lock. The steps of `imgbuild renew NAME --ca` then move
+    /// the nodes to the new secret. Services keep the values of their [[secret]] sections.
+    Replace(ReplaceSecretArgs),
     /// Print the value of a [[secret]] in the recipe.
     ///
     /// Bytes are printed in base64, and written unchanged with --out.
@@ -121,6 +126,25 @@ pub(crate) enum SecretCommand {
         #[arg(long, short, value_name = "FILE")]
         out: PathBuf,
     },
+}
+
+/// Options of `secret replace`.
+#[derive(Args, Debug)]
+pub(crate) struct ReplaceSecretArgs {
+    /// The recipe.
+    #[arg(add = complete::recipes())]
+    pub(crate) name: String,
+
+    /// A public key to encrypt the new secret for, or a file of public keys; can be repeated.
+    #[arg(long, value_name = "KEY|FILE")]
+    pub(crate) recipient: Vec<String>,
+
+    /// Encrypt the new secret with a passphrase, from a prompt or IMGBUILD_SECRET_PASSPHRASE.
+    #[arg(long, conflicts_with = "recipient")]
+    pub(crate) passphrase: bool,
+
+    #[command(flatten)]
+    pub(crate) secret: SecretArgs,
 }
 
 /// Options of `secret show`.

@@ -281,7 +281,8 @@ fn unlock_method(request: &BuildRequest, node: &Node) -> Result<Option<UnlockMet
         Encryption::Tpm2 => Some(UnlockMethod::Tpm),
         Encryption::Key => {
             let secret = request.secret().read(None, &request.events)?;
-            Some(UnlockMethod::Key(state_key(&secret, &node.name).into()))
+            let key = state_key(&secret, request.lock.keys().authority, &node.name);
+            Some(UnlockMethod::Key(key.into()))
         }
     })
 }

@@ -1,0 +1,113 @@
+//! Replaces the secret of three members under writes. Steps are interrupted, and resumed from the lock
+//! that was committed before them.
+
+use crate::support::fixtures::inputs::{assert_says, recipe_copy};
+use crate::support::nodes::containers::eventually;
+use crate::support::nodes::key_holders::Holder;
+use crate::support::nodes::namespaces::{Machines, NODES};
+use crate::support::nodes::writing_client::Writer;
+use crate::support::vm::secured_node::shell_in;
+use crate::support::{build, must, must_fail, run, scratch};
+use imgbuild_pki::ClusterSecret;
+use std::path::Path;
+use std::process::Command;
+
+/// Returns the deploy key of the secret in `dir`, as its holder could derive it.
+fn derive_deploy_key(dir: &Path) -> Holder {
+    let text = fs_err::read_to_string(dir.join("vm-3node.secret")).unwrap();
+    let key = imgbuild_cluster::access::deploy_key(&ClusterSecret::parse(&text).unwrap()).unwrap();
+    fs_err::write(dir.join("deploy"), key.private().expose()).unwrap();
+    shell_in(dir, "chmod 600 deploy");
+    Holder::of("etcd-0", dir.join("deploy"))
+}
+
+/// Kills the command once it has changed a node's CAs, and cuts that node's power.
+fn interrupt_step(nodes: &Machines, line: &str, old_ca: &Path) {
+    let read = |node: &str| {
+        let pki = nodes.root(node).join("etc/kubernetes/pki/etcd");
+        let mut openssl = Command::new("openssl");
+        openssl
+            .args(["verify", "-CAfile"])
+            .arg(old_ca)
+            .arg(pki.join("peer.crt"));
+        let trusted = fs_err::read_to_string(pki.join("ca.crt")).unwrap();
+        (
+            run(&mut openssl).status.success(),
+            trusted.matches("BEGIN").count(),
+        )
+    };
+    let before = NODES.map(|(node, _)| (node, read(node)));
+    let mut child = nodes.imgbuild(line).spawn().unwrap();
+    let changed = eventually("a changed node", || {
+        let found = before.iter().find(|(node, old)| read(node) != *old);
+        found.map(|(node, _)| *node).ok_or_else(String::new)
+    });
+    assert_eq!(child.try_wait().unwrap(), None, "{line} has ended");
+    child.kill().unwrap();
+    child.wait().unwrap();
+    nodes.cycle_power(changed, "");
+    nodes.wait();
+}
+
+#[test]
+fn old_secret_opens_nothing_and_no_write_is_lost() {
+    let dir = scratch();
+    let sh = |script: &str| shell_in(dir.path(), script);
+    let recipe = recipe_copy(&dir.path().join("recipes"), "vm-3node");
+    let out = build(recipe.to_str().unwrap(), &dir.path().join("out"));
+    let nodes = Machines::start(&recipe, &out, 3);
+    sh("imgbuild secret pin vm-3node; cp -a recipes old; cp -a out/admin old");
+    let old_deploy = derive_deploy_key(&dir.path().join("old"));
+    let old_admin = Holder::of("etcd-0", dir.path().join("old/admin/client.key"));
+    let machine_id = || fs_err::read(nodes.root("etcd-0").join("etc/machine-id")).unwrap();
+    let id = machine_id();
+    let assert_access = |is_expected: bool| {
+        for (_, address) in NODES {
+            assert_eq!(
+                old_deploy.logs_in(&nodes, "root", address).is_some(),
+                is_expected
+            );
+            assert_eq!(
+                old_admin.gets(&nodes, &format!("https://{address}:2379/health")),
+                is_expected
+            );
+        }
+    };
+    assert_access(true);
+
+    let writer = Writer::start(&nodes, &[0, 1, 2], "during-");
+    sh("imgbuild secret replace vm-3node; rm recipes/*.*.secret");
+    // A first step that has reached only one node.
+    must(&mut nodes.imgbuild("deploy --reboot --node etcd-1"));
+    must(&mut nodes.imgbuild("renew --ca"));
+    assert_says(
+        &must(&mut nodes.imgbuild("status")),
+        &["the secret is being replaced"],
+    );
+    for step in ["--switch", "--finish"] {
+        let line = format!("renew --ca {step}");
+        sh("cp recipes/vm-3node.lock committed");
+        interrupt_step(&nodes, &line, &dir.path().join("old/admin/ca.crt"));
+        sh("cp committed recipes/vm-3node.lock");
+        must(&mut nodes.imgbuild(&line));
+        // The laptop is lost before the lock was committed.
+        sh("cp committed recipes/vm-3node.lock");
+        must(&mut nodes.imgbuild(&line));
+    }
+    writer.end().assert_kept(&nodes);
+    assert_access(false);
+    assert_eq!(machine_id(), id);
+    assert!(!must(&mut nodes.imgbuild("status")).contains("secret"));
+    must(&mut nodes.imgbuild("build"));
+
+    sh("cp old/vm-3node.secret recipes");
+    assert_says(
+        &must_fail(&mut nodes.imgbuild("deploy"), 7),
+        &["was replaced"],
+    );
+    sh("cp old/vm-3node.lock recipes");
+    assert_says(
+        &must_fail(&mut nodes.imgbuild("deploy"), 9),
+        &["was replaced"],
+    );
+}
