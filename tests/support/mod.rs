@@ -19,7 +19,6 @@ pub mod servers;
 pub mod tools;
 pub mod vm;
 
-use imgbuild_checkout as _;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};

@@ -7,8 +7,6 @@
 use imgbuild_architecture::circles::{UseGraph, find_cycles};
 use imgbuild_architecture::modules::SourceError;
 use imgbuild_architecture::{layers, modules};
-use imgbuild_base::embedded;
-use imgbuild_checkout as _;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -153,62 +151,6 @@ fn node_scripts_have_at_most_300_lines() {
     }
     problems.sort();
     assert!(problems.is_empty(), "\n{}", problems.join("\n"));
-}
-
-#[test]
-fn all_overlays_and_the_files_of_built_in_recipes_are_embedded() {
-    let listed: Vec<&str> = embedded::files().iter().map(|(path, _)| *path).collect();
-    assert!(listed.is_sorted_by(|a, b| a < b), "sort {LIST}");
-    let locks = listed.iter().filter_map(|path| path.strip_suffix(".lock"));
-    let missing: Vec<PathBuf> = (locks.chain(["overlays"]).map(|dir| workspace().join(dir)))
-        .filter(|dir| dir.is_dir())
-        .flat_map(|dir| files(&dir))
-        .filter(|file| !listed.iter().any(|path| *file == workspace().join(path)))
-        .collect();
-    assert!(missing.is_empty(), "add to {LIST}: {missing:#?}");
-}
-
-const LIST: &str = "builder/imgbuild/embedded.in";
-
-/// Returns the first string literal in each call of the macro `name`.
-fn find_macro_arguments<'a>(code: &'a str, name: &str) -> Vec<&'a str> {
-    let call = format!("{name}!(");
-    let calls = code.split(&call).skip(1);
-    calls.filter_map(|rest| rest.split('"').nth(1)).collect()
-}
-
-#[test]
-fn crates_name_only_embedded_files_and_include_none_themselves() {
-    let is_embedded_text = |name: &str| {
-        let mut files = embedded::files().iter();
-        files.any(|(path, bytes)| *path == name && str::from_utf8(bytes).is_ok())
-    };
-    let (mut problems, mut count) = (Vec::new(), 0);
-    for entry in fs_err::read_dir(workspace().join("builder")).unwrap() {
-        for file in sources(&entry.unwrap().path().join("src")) {
-            let text = fs_err::read_to_string(&file).unwrap();
-            let file = file.display();
-            for (name, dir) in [("embedded", ""), ("overlay", "overlays/")] {
-                for path in find_macro_arguments(&text, name) {
-                    count += 1;
-                    if !is_embedded_text(&format!("{dir}{path}")) {
-                        problems.push(format!("{file}: {dir}{path} is not a text in {LIST}"));
-                    }
-                }
-            }
-            let code = text.split("\n#[cfg(test)]\nmod tests").next().unwrap();
-            for name in ["include_str", "include_bytes"] {
-                for path in find_macro_arguments(code, name) {
-                    let dirs = ["../overlays/", "../recipes/", "../docs/"];
-                    if dirs.iter().any(|dir| path.contains(dir)) {
-                        problems.push(format!("{file}: use `embedded!` for {path}"));
-                    }
-                }
-            }
-        }
-    }
-    assert!(problems.is_empty(), "\n{}", problems.join("\n"));
-    assert!(count > 50, "found only {count} uses");
 }
 
 /// Returns a line for each crate that cargo would compile, with its features.

@@ -16,7 +16,7 @@
 //! - [`date()`], [`counted()`], [`quoted()`]: formatting of dates, counts (`1 node`, `3 nodes`) and
 //!   shell arguments.
 //! - [`find_closest`]: the suggestion for a misspelt word.
-//! - [`mod@embedded`]: the overlays and recipes that the program contains.
+//! - [`embedded`]: directories that are compiled into the program.
 //! - [`event`]: progress reporting for long-running work. Only the CLI prints.
 //!
 //! This crate does no I/O and never reads the clock or the environment.
@@ -57,7 +57,6 @@ pub use date::date;
 pub use digest::{
     Digest, DigestError, Hasher, SavedHasher, SparseHasher, disable_sha_instructions,
 };
-pub use embedded::Embedded;
 pub use epoch::{Epoch, EpochError};
 pub use etcd::{EtcdNote, EtcdVersion, EtcdVersionError};
 pub use event::{Event, Events};

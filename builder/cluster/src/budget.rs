@@ -1,18 +1,18 @@
 //! The disk space that a member needs, from the figures that nodes use too.
 
-use imgbuild_base::{ByteSize, Embedded, embedded};
+use imgbuild_base::ByteSize;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::etcd_options::OptionValue;
 use imgbuild_recipe::resolved::MemberNode;
 
 /// Shell assignments of whole numbers.
-pub(crate) const FIGURES: Embedded = embedded!("overlays/base/usr/lib/imgbuild/budget.conf");
+pub(crate) const FIGURES: &str =
+    include_str!("../../../overlays/base/usr/lib/imgbuild/budget.conf");
 
 pub(crate) const MAX_WALS: &str = "max-wals";
 
 fn read_figure(name: &str) -> u64 {
     FIGURES
-        .text()
         .lines()
         .find_map(|line| line.strip_prefix(name)?.strip_prefix('=')?.parse().ok())
         .unwrap_or_else(|| panic!("budget.conf does not set {name}"))

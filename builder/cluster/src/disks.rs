@@ -66,10 +66,10 @@ pub(crate) fn add(
         let selector = disk.selector.as_ref().map_or("", DiskId::as_str);
         let _ = writeln!(table, "{} {uuid} /{} {selector}", disk.name, disk.path);
     }
-    layer.add_file(PROGRAM, 0o755, Owner::ROOT, SCRIPT.file.text())?;
+    layer.add_file(PROGRAM, 0o755, Owner::ROOT, SCRIPT.text)?;
     for part in PARTS {
         let name = part.name.rsplit('/').next().unwrap_or(part.name);
-        layer.add_text(&format!("{PROGRAM}.d/{name}"), part.file.text().to_owned())?;
+        layer.add_text(&format!("{PROGRAM}.d/{name}"), part.text.to_owned())?;
     }
     layer.add_text(&format!("{PROGRAM}.d/table"), table)
 }

@@ -10,7 +10,6 @@
 use crate::config::{EtcdSetting, client_urls};
 use crate::layer::{LayerTree, Owner};
 use crate::{ComposeNodeError, data_dir, limits, quote};
-use imgbuild_base::{Embedded, embedded};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{Etcd, MemberNode};
 use sha1::{Digest as _, Sha1};
@@ -26,16 +25,16 @@ pub const FOUNDING: &str = "usr/local/lib/imgbuild/etcd-founding";
 /// The files that etcd's unit needs before it starts etcd.
 pub const UNIT_NEEDS: [&str; 5] = [GUARD, LOCATION, FOUNDING, limits::PROGRAM, limits::SETTINGS];
 
-const SCRIPTS: [(&str, Embedded); 3] = [
-    (GUARD, embedded!("overlays/etcd/unborn")),
-    (LOCATION, embedded!("overlays/etcd/location")),
-    (FOUNDING, embedded!("overlays/etcd/founding")),
+const SCRIPTS: [(&str, &str); 3] = [
+    (GUARD, include_str!("../../../overlays/etcd/unborn")),
+    (LOCATION, include_str!("../../../overlays/etcd/location")),
+    (FOUNDING, include_str!("../../../overlays/etcd/founding")),
 ];
 
 /// Adds the scripts to a node's layer.
 pub(crate) fn add(layer: &mut LayerTree) -> Result<(), ComposeNodeError> {
     for (path, script) in SCRIPTS {
-        layer.add_file(path, 0o755, Owner::ROOT, script.text())?;
+        layer.add_file(path, 0o755, Owner::ROOT, script)?;
     }
     Ok(())
 }

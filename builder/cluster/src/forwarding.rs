@@ -9,14 +9,13 @@ use crate::ComposeNodeError;
 use crate::config::{FormerAddresses, PEER_PORT};
 use crate::layer::{LayerTree, Owner};
 use crate::template::{Template, overlay};
-use imgbuild_base::{Embedded, embedded};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::Node;
 use imgbuild_recipe::values::San;
 use minijinja::context;
 use std::net::SocketAddr;
 
-const SCRIPT_TEXT: Embedded = embedded!("overlays/node/forward-peers");
+const SCRIPT_TEXT: &str = include_str!("../../../overlays/node/forward-peers");
 const UNIT_TEXT: Template = overlay!("node/forward-peers.service");
 
 pub(crate) const UNIT: &str = "imgbuild-forward-peers.service";
@@ -58,7 +57,7 @@ pub(crate) fn add(
         return Ok(());
     }
     let script = format!("/{SCRIPT}");
-    layer.add_file(SCRIPT, 0o755, Owner::ROOT, SCRIPT_TEXT.text())?;
+    layer.add_file(SCRIPT, 0o755, Owner::ROOT, SCRIPT_TEXT)?;
     layer.add_text(UNIT_FILE, UNIT_TEXT.render(context! { script, pairs })?)?;
     layer.add_link(UNIT_LINK, &format!("/{UNIT_FILE}"))
 }

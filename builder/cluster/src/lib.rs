@@ -103,6 +103,3 @@ pub use sources::{RecipeFiles, SourceEntry};
 pub use summary::ClusterSummary;
 pub use unread_vars::find_unread_vars;
 pub use updates::{LOCK_TIME, PROGRAM as UPDATE_PROGRAM};
-
-#[cfg(test)]
-use imgbuild_checkout as _;

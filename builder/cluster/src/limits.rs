@@ -7,16 +7,16 @@ use crate::layer::{LayerTree, Owner};
 use crate::option_names::{variable_name, yaml_key};
 use crate::template::{Template, overlay};
 use crate::{ComposeNodeError, data_dir};
-use imgbuild_base::{Arch, ByteSize, Embedded, embedded};
+use imgbuild_base::{Arch, ByteSize};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::etcd_options::EtcdSeries;
 use imgbuild_recipe::resolved::MemberNode;
 use imgbuild_recipe::values::AutoCompaction;
 use minijinja::context;
 
-const SCRIPT: Embedded = embedded!("overlays/etcd/limits");
-const RECLAIM: Embedded = embedded!("overlays/etcd/reclaim");
-const RECLAIM_UNIT: Embedded = embedded!("overlays/etcd/reclaim.service");
+const SCRIPT: &str = include_str!("../../../overlays/etcd/limits");
+const RECLAIM: &str = include_str!("../../../overlays/etcd/reclaim");
+const RECLAIM_UNIT: &str = include_str!("../../../overlays/etcd/reclaim.service");
 const TEMPLATE: Template = overlay!("etcd/limits.conf");
 
 /// Root-relative path of the script.
@@ -83,9 +83,9 @@ pub(crate) fn add(
         max_wals => budget::max_wals(node).unwrap_or(0),
         copies => DiskBudget::of(recipe, node).copies,
         may_compact => if tuning.auto_compaction == AutoCompaction::Off { "" } else { "yes" },
-        budget => budget::FIGURES.text(),
+        budget => budget::FIGURES,
     })?;
-    layer.add_file(PROGRAM, 0o755, Owner::ROOT, SCRIPT.text())?;
+    layer.add_file(PROGRAM, 0o755, Owner::ROOT, SCRIPT)?;
     layer.add_text(SETTINGS, settings)?;
     add_reclaim_service(layer)
 }
@@ -93,8 +93,8 @@ pub(crate) fn add(
 fn add_reclaim_service(layer: &mut LayerTree) -> Result<(), ComposeNodeError> {
     let program = "usr/local/lib/imgbuild/etcd-reclaim";
     let unit = "/etc/systemd/system/etcd-reclaim.service";
-    layer.add_file(program, 0o755, Owner::ROOT, RECLAIM.text())?;
-    layer.add_text(&unit[1..], RECLAIM_UNIT.text().to_owned())?;
+    layer.add_file(program, 0o755, Owner::ROOT, RECLAIM)?;
+    layer.add_text(&unit[1..], RECLAIM_UNIT.to_owned())?;
     let link = "etc/systemd/system/etcd.service.wants/etcd-reclaim.service";
     layer.add_link(link, unit)
 }

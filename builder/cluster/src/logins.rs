@@ -5,7 +5,7 @@
 use crate::layer::{LayerTree, Owner};
 use crate::lower_layers::LowerLayers;
 use crate::{ComposeNodeError, state};
-use imgbuild_base::{Embedded, TreePath, embedded};
+use imgbuild_base::TreePath;
 use imgbuild_recipe::resolved::{Account, Node};
 use std::fmt::Write as _;
 
@@ -16,10 +16,10 @@ const FIRST_UID: u32 = 1000;
 
 const LOCALE: &str = "etc/locale.conf";
 
-const SSHD: Embedded = embedded!("overlays/node/sshd-pam.conf");
-const SSHD_DEPLOY: Embedded = embedded!("overlays/node/sshd-pam-deploy.conf");
-const PAM_DEPLOY: Embedded = embedded!("overlays/node/pam-deploy");
-const PAM_PASSWD: Embedded = embedded!("overlays/node/pam-passwd");
+const SSHD: &str = include_str!("../../../overlays/node/sshd-pam.conf");
+const SSHD_DEPLOY: &str = include_str!("../../../overlays/node/sshd-pam-deploy.conf");
+const PAM_DEPLOY: &str = include_str!("../../../overlays/node/pam-deploy");
+const PAM_PASSWD: &str = include_str!("../../../overlays/node/pam-passwd");
 
 /// Must run after the recipe's files have been added.
 pub(crate) fn add(
@@ -46,13 +46,13 @@ pub(crate) fn add(
         files.push(("etc/sudoers.d/00-imgbuild", 0o440, rules));
     }
     if accounts.iter().any(Account::can_log_in) && exists("etc/pam.d/passwd") {
-        files.push(("etc/pam.d/passwd", 0o644, PAM_PASSWD.text().to_owned()));
+        files.push(("etc/pam.d/passwd", 0o644, PAM_PASSWD.to_owned()));
     }
     if uses_pam(node, below) && exists("etc/pam.d/sshd") && exists("etc/pam.d/common-session") {
-        let mut config = SSHD.text().to_owned();
+        let mut config = SSHD.to_owned();
         if node.access.deploy {
-            config.push_str(SSHD_DEPLOY.text());
-            files.push(("etc/pam.d/sshd-root", 0o644, PAM_DEPLOY.text().to_owned()));
+            config.push_str(SSHD_DEPLOY);
+            files.push(("etc/pam.d/sshd-root", 0o644, PAM_DEPLOY.to_owned()));
         }
         // Sorts last, because the first value for a keyword wins.
         files.push(("etc/ssh/sshd_config.d/zz-imgbuild-pam.conf", 0o644, config));

@@ -8,13 +8,13 @@
 use crate::layer::{LayerTree, Owner, SystemIds, plain_path};
 use crate::template::{Template, overlay};
 use crate::{ComposeNodeError, data_dir};
-use imgbuild_base::{Embedded, Epoch, Kind, Tree, TreePath, embedded};
+use imgbuild_base::{Epoch, Kind, Tree, TreePath};
 use imgbuild_recipe::resolved::Etcd;
 use minijinja::context;
 
 const PREPARE: Template = overlay!("etcd/prepare.service");
 const USER: Template = overlay!("etcd/sysusers.conf");
-const BEFORE: Embedded = embedded!("overlays/etcd/before.conf");
+const BEFORE: &str = include_str!("../../../overlays/etcd/before.conf");
 
 /// File that records the owners, in tmpfiles.d(5) format. It cannot be in /etc/tmpfiles.d, which
 /// the system reads before the etcd user exists.
@@ -99,7 +99,7 @@ pub(crate) fn from_layer(
     )?;
     own.add_text(
         "etc/systemd/system/etcd.service.d/prepare.conf",
-        BEFORE.text().to_owned(),
+        BEFORE.to_owned(),
     )?;
     tree.merge(own.into_tree())?;
     omit_common_files(&mut tree);

@@ -12,15 +12,15 @@ use crate::layer::{LayerTree, SystemIds};
 use crate::layout::CertificatePaths;
 use crate::template::{Template, overlay};
 use crate::{ComposeNodeError, first_start, limits, quote};
-use imgbuild_base::{Arch, Embedded, TreePath, embedded};
+use imgbuild_base::{Arch, TreePath};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::MemberNode;
 use minijinja::{Value, context};
 
 const MANIFEST: Template = overlay!("etcd/etcd.yaml");
 const KUBE: Template = overlay!("etcd/etcd.kube");
-const STORAGE: Embedded = embedded!("overlays/etcd/storage.conf");
-const CONTAINERS: Embedded = embedded!("overlays/etcd/containers.conf");
+const STORAGE: &str = include_str!("../../../overlays/etcd/storage.conf");
+const CONTAINERS: &str = include_str!("../../../overlays/etcd/containers.conf");
 
 /// Root-relative path of the manifest, in kubelet's static pod directory.
 pub const MANIFEST_PATH: &str = "etc/kubernetes/manifests/etcd.yaml";
@@ -52,11 +52,8 @@ impl Pod<'_> {
             manifest => format!("{}/{MANIFEST_PATH}", limits::OUTPUT),
         })?;
         layer.add_text(KUBE_PATH, kube)?;
-        layer.add_text("etc/containers/storage.conf", STORAGE.text().to_owned())?;
-        layer.add_text(
-            "etc/containers/containers.conf",
-            CONTAINERS.text().to_owned(),
-        )
+        layer.add_text("etc/containers/storage.conf", STORAGE.to_owned())?;
+        layer.add_text("etc/containers/containers.conf", CONTAINERS.to_owned())
     }
 
     fn render_manifest(&self) -> Result<String, ComposeNodeError> {

@@ -9,7 +9,6 @@ use crate::data_dir::persistent_path;
 use crate::layer::{LayerTree, Owner};
 use crate::secrets::{self, SecretValues};
 use crate::template::{Template, overlay};
-use imgbuild_base::{Embedded, embedded};
 use imgbuild_pki::PrivateText;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{
@@ -19,7 +18,7 @@ use imgbuild_recipe::values::KeyPattern;
 use minijinja::context;
 use std::fmt::Write as _;
 
-const SCRIPT: Embedded = embedded!("overlays/etcd/users");
+const SCRIPT: &str = include_str!("../../../overlays/etcd/users");
 const SERVICE: Template = overlay!("etcd/users.service");
 const PATH: Template = overlay!("etcd/users.path");
 
@@ -41,7 +40,7 @@ pub(crate) fn add(
     etcd: &Etcd,
     secrets: &SecretValues,
 ) -> Result<(), ComposeNodeError> {
-    layer.add_file(PROGRAM, 0o755, Owner::ROOT, SCRIPT.text())?;
+    layer.add_file(PROGRAM, 0o755, Owner::ROOT, SCRIPT)?;
     let state = desired_state(rights, |user| user_password(recipe, user, secrets))?;
     if rights.has_passwords() {
         layer.add_file(ETCD_USERS, 0o600, Owner::ROOT, state)?;

@@ -7,12 +7,11 @@ use crate::quote;
 use crate::sources::RecipeFiles;
 use crate::template::{Template, overlay};
 use imgbuild_base::credentials::without_login;
-use imgbuild_base::{Embedded, embedded};
 use imgbuild_pki::Recipients;
 use imgbuild_recipe::resolved::{Node, SnapshotUpload, Snapshots};
 use minijinja::context;
 
-const SCRIPT: Embedded = embedded!("overlays/etcd/snapshot");
+const SCRIPT: &str = include_str!("../../../overlays/etcd/snapshot");
 const SERVICE: Template = overlay!("etcd/snapshot.service");
 const TIMER: Template = overlay!("etcd/snapshot.timer");
 
@@ -29,7 +28,7 @@ pub(crate) fn add(
     snapshots: &Snapshots,
     sources: &RecipeFiles,
 ) -> Result<(), ComposeNodeError> {
-    layer.add_file(PROGRAM, 0o755, Owner::ROOT, SCRIPT.text())?;
+    layer.add_file(PROGRAM, 0o755, Owner::ROOT, SCRIPT)?;
     if let Some(path) = &snapshots.recipients {
         let missing = || ComposeNodeError::Source(path.clone());
         let text = String::from_utf8_lossy(sources.get(path).ok_or_else(missing)?);

@@ -1,5 +1,4 @@
 use crate::ComposeNodeError;
-use imgbuild_base::Embedded;
 use minijinja::{Environment, UndefinedBehavior, Value};
 
 /// A compiled-in template from `overlays/` with `{{ … }}` placeholders. Undefined variables are
@@ -7,15 +6,19 @@ use minijinja::{Environment, UndefinedBehavior, Value};
 pub(crate) struct Template {
     /// Path relative to `overlays/`, for error messages.
     pub(crate) name: &'static str,
-    pub(crate) file: Embedded,
+    pub(crate) text: &'static str,
 }
 
-/// Names the template `overlays/$name`. A test in `architecture` checks that each one is embedded.
+/// Embeds the template `overlays/$name`.
 macro_rules! overlay {
     ($name:literal) => {
         $crate::template::Template {
             name: $name,
-            file: imgbuild_base::Embedded(concat!("overlays/", $name)),
+            text: include_str!(concat!(
+                env!("CARGO_MANIFEST_DIR"),
+                "/../../overlays/",
+                $name
+            )),
         }
     };
 }
@@ -28,7 +31,7 @@ impl Template {
         environment.set_undefined_behavior(UndefinedBehavior::Strict);
         environment.set_keep_trailing_newline(true);
         environment
-            .render_str(self.file.text(), values)
+            .render_str(self.text, values)
             .map_err(|error| ComposeNodeError::Template(self.name, error))
     }
 }

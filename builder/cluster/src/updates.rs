@@ -5,16 +5,25 @@
 use crate::ComposeNodeError;
 use crate::layer::{LayerTree, Owner};
 use crate::template::{Template, overlay};
-use imgbuild_base::{Embedded, Epoch, embedded};
+use imgbuild_base::Epoch;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{Node, UpdateSettings};
 use minijinja::context;
 
-const SCRIPT: Embedded = embedded!("overlays/updates/update");
-const PARTS: [(&str, Embedded); 3] = [
-    ("cluster", embedded!("overlays/updates/update.d/cluster")),
-    ("health", embedded!("overlays/updates/update.d/health")),
-    ("release", embedded!("overlays/updates/update.d/release")),
+const SCRIPT: &str = include_str!("../../../overlays/updates/update");
+const PARTS: [(&str, &str); 3] = [
+    (
+        "cluster",
+        include_str!("../../../overlays/updates/update.d/cluster"),
+    ),
+    (
+        "health",
+        include_str!("../../../overlays/updates/update.d/health"),
+    ),
+    (
+        "release",
+        include_str!("../../../overlays/updates/update.d/release"),
+    ),
 ];
 const SERVICE: Template = overlay!("updates/update.service");
 const TIMER: Template = overlay!("updates/update.timer");
@@ -42,9 +51,9 @@ pub(crate) fn add(
     updates: &UpdateSettings,
     lock_time: Epoch,
 ) -> Result<(), ComposeNodeError> {
-    layer.add_file(PROGRAM, 0o755, Owner::ROOT, SCRIPT.text())?;
+    layer.add_file(PROGRAM, 0o755, Owner::ROOT, SCRIPT)?;
     for (name, part) in PARTS {
-        layer.add_text(&format!("{PROGRAM}.d/{name}"), part.text().to_owned())?;
+        layer.add_text(&format!("{PROGRAM}.d/{name}"), part.to_owned())?;
     }
     let mut settings = format!(
         "node {}\ncluster {}\nurl {}\nkey {}\n",

@@ -28,7 +28,6 @@
 //! use imgbuild_engine::project::request::{BuildOptions, BuildRequest};
 //! use imgbuild_recipe::resolved::ImageFormat;
 //!
-//! # use imgbuild_checkout as _;
 //! # mod inputs { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/inputs/mod.rs")); }
 //! # fn main() -> Result<(), imgbuild_base::AnyError> {
 //! # let scratch = tempfile::tempdir()?;
@@ -82,6 +81,3 @@ pub mod project;
 pub mod realise;
 pub mod resources;
 pub mod steps;
-
-#[cfg(test)]
-use imgbuild_checkout as _;

@@ -12,7 +12,6 @@ mod capabilities;
 mod cli;
 mod drawing;
 mod duration;
-mod embedded;
 mod failure;
 mod interrupt;
 mod invocation;

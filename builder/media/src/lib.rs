@@ -19,6 +19,3 @@ pub mod medium;
 pub mod opened;
 pub mod signatures;
 pub mod unsupported;
-
-#[cfg(test)]
-use imgbuild_checkout as _;

@@ -68,6 +68,3 @@ pub mod survey;
 pub mod unfinished;
 pub mod updates;
 pub mod upgrade;
-
-#[cfg(test)]
-use imgbuild_checkout as _;

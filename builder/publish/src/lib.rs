@@ -5,6 +5,3 @@
 
 pub mod release;
 pub mod verify;
-
-#[cfg(test)]
-use imgbuild_checkout as _;

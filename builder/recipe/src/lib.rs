@@ -16,7 +16,6 @@
 //! the values that the lock pins for omitted keys.
 //!
 //! ```
-//! # use imgbuild_checkout as _;
 //! let recipe = imgbuild_recipe::load(
 //!     r#"
 //!     [cluster]
@@ -78,6 +77,3 @@ pub use write::complete::complete;
 pub use write::edit::{EditError, with_etcd_version};
 pub use write::public::{is_public_recipe, public_recipe};
 pub use write::{adapt, draft};
-
-#[cfg(test)]
-use imgbuild_checkout as _;

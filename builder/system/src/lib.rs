@@ -53,6 +53,3 @@ pub use keyboards::read_keyboard_drivers;
 pub use overlays::{OverlayError, Overlays};
 pub use resolve::resolve;
 pub use triggers::{TriggerError, run_triggers};
-
-#[cfg(test)]
-use imgbuild_checkout as _;

@@ -1,5 +1,7 @@
 use bytes::Bytes;
-use imgbuild_base::{Digest, Epoch, Hasher, Meta, Tree, TreePath, embedded};
+use imgbuild_base::embedded::list_files;
+use imgbuild_base::{Digest, Epoch, Hasher, Meta, Tree, TreePath};
+use include_dir::{Dir, include_dir};
 use std::collections::BTreeMap;
 
 /// The files from `overlays/` that this crate uses, keyed by relative path.
@@ -27,16 +29,26 @@ pub enum OverlayError {
 }
 
 /// The other folders of `overlays/` must stay out of [`Overlays::digest`], or their edits would rebuild base layers.
-const FOLDERS: [&str; 4] = ["base/", "initramfs/", "pi/", "vm/"];
+static FOLDERS: [(&str, Dir<'_>); 4] = [
+    (
+        "base",
+        include_dir!("$CARGO_MANIFEST_DIR/../../overlays/base"),
+    ),
+    (
+        "initramfs",
+        include_dir!("$CARGO_MANIFEST_DIR/../../overlays/initramfs"),
+    ),
+    ("pi", include_dir!("$CARGO_MANIFEST_DIR/../../overlays/pi")),
+    ("vm", include_dir!("$CARGO_MANIFEST_DIR/../../overlays/vm")),
+];
 
 impl Overlays {
     /// Returns the compiled-in files.
     pub fn builtin() -> Self {
-        let files = embedded::files()
+        let files = FOLDERS
             .iter()
-            .filter_map(|&(path, bytes)| Some((path.strip_prefix("overlays/")?, bytes)))
-            .filter(|(path, _)| FOLDERS.iter().any(|folder| path.starts_with(folder)))
-            .map(|(path, bytes)| (path.to_owned(), Bytes::from_static(bytes)))
+            .flat_map(|(name, dir)| list_files(name, dir))
+            .map(|(path, bytes)| (path, Bytes::from_static(bytes)))
             .collect();
         Self { files }
     }

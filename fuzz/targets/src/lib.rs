@@ -21,8 +21,6 @@ pub mod scripts;
 pub mod sparse;
 pub mod texts;
 
-use imgbuild_checkout as _;
-
 /// A fuzz target.
 #[derive(Clone, Copy, Debug)]
 pub struct Target {

@@ -2,11 +2,10 @@
 
 use crate::ComposeNodeError;
 use crate::layer::{LayerTree, Owner};
-use imgbuild_base::{Embedded, embedded};
 use imgbuild_recipe::resolved::{Addressing, Node};
 use std::net::IpAddr;
 
-const HAS_ADDRESS: Embedded = embedded!("overlays/node/has-address");
+const HAS_ADDRESS: &str = include_str!("../../../../overlays/node/has-address");
 
 pub(super) fn add(layer: &mut LayerTree, node: &Node) -> Result<(), ComposeNodeError> {
     let is_leased = node.network.addressing == Addressing::Dhcp;
@@ -21,5 +20,5 @@ pub(super) fn add(layer: &mut LayerTree, node: &Node) -> Result<(), ComposeNodeE
     let line = format!("{} {pattern}\n", node.address);
     layer.add_text("usr/lib/imgbuild/address", line)?;
     let path = "usr/lib/imgbuild/has-address";
-    layer.add_file(path, 0o755, Owner::ROOT, HAS_ADDRESS.text())
+    layer.add_file(path, 0o755, Owner::ROOT, HAS_ADDRESS)
 }

@@ -4,7 +4,6 @@
 use crate::ComposeNodeError;
 use crate::layer::{LayerTree, Owner};
 use crate::template::{Template, overlay};
-use imgbuild_base::{Embedded, embedded};
 use imgbuild_recipe::resolved::{
     Addressing, BundleKind, ExtraAddressing, InterfaceBundle, Network,
 };
@@ -14,7 +13,7 @@ use minijinja::context;
 const BUNDLE: Template = overlay!("node/bundle.netdev");
 const PORT: Template = overlay!("node/port.network");
 const LINK: Template = overlay!("node/bundle.link");
-const CARD_ADDRESS: Embedded = embedded!("overlays/node/card-address");
+const CARD_ADDRESS: &str = include_str!("../../../../overlays/node/card-address");
 const CARD_ADDRESS_UNIT: Template = overlay!("node/card-address.service");
 
 /// Returns the names and contents of the files. Interfaces with an address get theirs from `links`.
@@ -68,7 +67,7 @@ pub(super) fn add_card_addresses(
         return Ok(());
     }
     let program = "usr/lib/imgbuild/card-address";
-    layer.add_file(program, 0o755, Owner::ROOT, CARD_ADDRESS.text())?;
+    layer.add_file(program, 0o755, Owner::ROOT, CARD_ADDRESS)?;
     let path = format!("etc/systemd/system/{UNIT}");
     layer.add_text(&path, CARD_ADDRESS_UNIT.render(context! { devices })?)?;
     let link = format!("etc/systemd/system/systemd-networkd.service.wants/{UNIT}");

@@ -3,13 +3,12 @@
 use crate::ComposeNodeError;
 use crate::layer::{LayerTree, Owner};
 use crate::template::{Template, overlay};
-use imgbuild_base::{Embedded, embedded};
 use imgbuild_recipe::resolved::Network;
 use minijinja::{Value, context};
 
 const RULES: Template = overlay!("node/card-names.rules");
 const UNIT: Template = overlay!("node/card-names.service");
-const SCRIPT: Embedded = embedded!("overlays/node/card-names");
+const SCRIPT: &str = include_str!("../../../../overlays/node/card-names");
 
 pub(super) fn add(layer: &mut LayerTree, network: &Network) -> Result<(), ComposeNodeError> {
     let cards: Vec<Value> = (network.named_cards().iter())
@@ -22,12 +21,7 @@ pub(super) fn add(layer: &mut LayerTree, network: &Network) -> Result<(), Compos
     // After 80-net-setup-link.rules, which applies .link files.
     let rules = "etc/udev/rules.d/81-imgbuild-card-names.rules";
     layer.add_text(rules, RULES.render(values.clone())?)?;
-    layer.add_file(
-        "usr/lib/imgbuild/card-names",
-        0o755,
-        Owner::ROOT,
-        SCRIPT.text(),
-    )?;
+    layer.add_file("usr/lib/imgbuild/card-names", 0o755, Owner::ROOT, SCRIPT)?;
     let unit = "etc/systemd/system/imgbuild-card-names@.service";
     layer.add_text(unit, UNIT.render(values)?)?;
     let link = "etc/systemd/system/systemd-networkd.service.wants/imgbuild-card-names@boot.service";

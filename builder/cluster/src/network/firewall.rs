@@ -3,7 +3,6 @@
 use crate::ComposeNodeError;
 use crate::layer::LayerTree;
 use crate::template::{Template, overlay};
-use imgbuild_base::{Embedded, embedded};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{BundleKind, Firewall, FirewallRule, Network, Node, TrafficMatch};
 use imgbuild_recipe::values::{ListenAddress, OpenPort, link_name};
@@ -13,7 +12,7 @@ use serde::Serialize;
 use std::collections::BTreeSet;
 
 const RULESET: Template = overlay!("node/nftables.conf");
-const UNIT_OVERRIDE: Embedded = embedded!("overlays/node/nftables.override.conf");
+const UNIT_OVERRIDE: &str = include_str!("../../../../overlays/node/nftables.override.conf");
 
 /// Ports for etcd clients and etcd peers.
 const CLIENTS: u16 = 2379;
@@ -249,7 +248,7 @@ pub(crate) fn add(
         layer.add_text("etc/sysctl.d/20-firewall.conf", settings)?;
     }
     let path = "etc/systemd/system/nftables.service.d/imgbuild.conf";
-    layer.add_text(path, UNIT_OVERRIDE.text().to_owned())?;
+    layer.add_text(path, UNIT_OVERRIDE.to_owned())?;
     // nftables.service is ordered before the network, so the rules load first.
     layer.add_link(
         "etc/systemd/system/sysinit.target.wants/nftables.service",

@@ -16,7 +16,7 @@ use crate::ComposeNodeError;
 use crate::layer::{LayerTree, Owner};
 use crate::lower_layers::LowerLayers;
 use crate::template::{Template, overlay};
-use imgbuild_base::{Embedded, TreePath, embedded};
+use imgbuild_base::TreePath;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{Addressing, Network, Node};
 use minijinja::context;
@@ -25,9 +25,9 @@ use std::net::IpAddr;
 const TIMESYNCD: Template = overlay!("node/timesyncd.conf");
 /// chrony's directory of time sources, used when it replaces systemd-timesyncd.
 const CHRONY_SOURCES: &str = "etc/chrony/sources.d";
-const RESOLV: Embedded = embedded!("overlays/node/resolv");
-const RESOLV_SERVICE: Embedded = embedded!("overlays/node/resolv.service");
-const RESOLV_PATH: Embedded = embedded!("overlays/node/resolv.path");
+const RESOLV: &str = include_str!("../../../../overlays/node/resolv");
+const RESOLV_SERVICE: &str = include_str!("../../../../overlays/node/resolv.service");
+const RESOLV_PATH: &str = include_str!("../../../../overlays/node/resolv.path");
 
 /// Adds the network configuration to a node's layer.
 pub(crate) fn add(
@@ -64,15 +64,15 @@ pub(crate) fn add(
 /// Adds `/etc/resolv.conf`, using the recipe's name servers if it sets any and DHCP otherwise.
 fn add_resolver(layer: &mut LayerTree, network: &Network) -> Result<(), ComposeNodeError> {
     if network.addressing == Addressing::Dhcp && network.dns.is_empty() {
-        layer.add_file("usr/lib/imgbuild/resolv", 0o755, Owner::ROOT, RESOLV.text())?;
+        layer.add_file("usr/lib/imgbuild/resolv", 0o755, Owner::ROOT, RESOLV)?;
         let units = "etc/systemd/system";
         layer.add_text(
             &format!("{units}/imgbuild-resolv.service"),
-            RESOLV_SERVICE.text().to_owned(),
+            RESOLV_SERVICE.to_owned(),
         )?;
         layer.add_text(
             &format!("{units}/imgbuild-resolv.path"),
-            RESOLV_PATH.text().to_owned(),
+            RESOLV_PATH.to_owned(),
         )?;
         layer.enable_unit("imgbuild-resolv.service", "/etc/systemd/system")?;
         layer.enable_unit("imgbuild-resolv.path", "/etc/systemd/system")?;

@@ -4,7 +4,6 @@ use crate::ComposeNodeError;
 use crate::layer::{LayerTree, Owner};
 use crate::template::{Template, overlay};
 use hmac::{Hmac, KeyInit, Mac};
-use imgbuild_base::{Embedded, embedded};
 use imgbuild_recipe::resolved::{Node, PassphraseSource, Wifi, WifiSecurity};
 use imgbuild_recipe::values::Ssid;
 use minijinja::context;
@@ -13,7 +12,7 @@ use std::collections::BTreeMap;
 use zeroize::Zeroizing;
 
 const CONFIGURATION: Template = overlay!("node/wpa_supplicant.conf");
-const OVERRIDE: Embedded = embedded!("overlays/node/wpa_supplicant.override.conf");
+const OVERRIDE: &str = include_str!("../../../../overlays/node/wpa_supplicant.override.conf");
 
 /// The passphrase of a wireless network: 8 to 63 printable ASCII characters (IEEE 802.11 J.4). It
 /// is zeroed on drop and redacted in `Debug` output.
@@ -110,7 +109,7 @@ pub(super) fn add(
     let unit = format!("wpa_supplicant@{interface}.service");
     layer.add_text(
         &format!("etc/systemd/system/{unit}.d/imgbuild.conf"),
-        OVERRIDE.text().to_owned(),
+        OVERRIDE.to_owned(),
     )?;
     layer.add_link(
         &format!("etc/systemd/system/multi-user.target.wants/{unit}"),

@@ -16,7 +16,7 @@ use crate::lower_layers::LowerLayers;
 use crate::render::context::Scope;
 use crate::template::{Template, overlay};
 use crate::{ComposeNodeError, RecipeFiles};
-use imgbuild_base::{Embedded, Kind, embedded};
+use imgbuild_base::Kind;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::Node;
 use minijinja::context;
@@ -24,8 +24,8 @@ use parse::{ConfigFiles, SshdSetting};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-const DEFAULTS: Embedded = embedded!("overlays/node/sshd.conf");
-const UNIT_OVERRIDE: Embedded = embedded!("overlays/node/ssh.override.conf");
+const DEFAULTS: &str = include_str!("../../../../overlays/node/sshd.conf");
+const UNIT_OVERRIDE: &str = include_str!("../../../../overlays/node/ssh.override.conf");
 const DEPLOY_BLOCK: Template = overlay!("node/sshd-deploy.conf");
 
 const CONFIG: &str = "etc/ssh/sshd_config";
@@ -145,7 +145,7 @@ impl<'a> SshdConfig<'a> {
         }
         let own = recipe_files(node, contents)?;
         let read = |path: &str| match text_of(&own, path) {
-            None if path == CONFIG => DEFAULTS.text().to_owned(),
+            None if path == CONFIG => DEFAULTS.to_owned(),
             text => text.unwrap_or_default(),
         };
         let paths = own.keys().map(String::as_str).collect();
@@ -271,7 +271,7 @@ impl<'a> SshdConfig<'a> {
             head = format!("# Added by imgbuild.\n{head}\n");
         }
         let text = layer.text_of(CONFIG).or_else(|| self.replacement.clone());
-        layer.set_text(CONFIG, head + text.as_deref().unwrap_or(DEFAULTS.text()))?;
+        layer.set_text(CONFIG, head + text.as_deref().unwrap_or(DEFAULTS))?;
 
         if let Some(port) = self.unusual_port() {
             layer.add_text(PORT_FILE, format!("{port}\n"))?;
@@ -279,7 +279,7 @@ impl<'a> SshdConfig<'a> {
         let mut addresses = self.sockets.iter().map(SocketAddr::ip);
         if addresses.any(|address| !address.is_unspecified()) {
             let path = "etc/systemd/system/ssh.service.d/imgbuild.conf";
-            layer.add_text(path, UNIT_OVERRIDE.text().to_owned())?;
+            layer.add_text(path, UNIT_OVERRIDE.to_owned())?;
         }
         Ok(())
     }

@@ -3,14 +3,14 @@
 use crate::ComposeNodeError;
 use crate::layer::LayerTree;
 use crate::template::{Template, overlay};
-use imgbuild_base::{Embedded, Kind, TreePath, embedded};
+use imgbuild_base::{Kind, TreePath};
 use imgbuild_recipe::resolved::{Directory, Lifetime};
 use imgbuild_systemd::{ADMIN_DIR, escaped};
 use minijinja::context;
 use std::collections::BTreeSet;
 
 const MOUNT: Template = overlay!("node/persist.mount");
-const SERVICE: Embedded = embedded!("overlays/node/persist.service");
+const SERVICE: &str = include_str!("../../../../overlays/node/persist.service");
 
 /// The directory of the lists that `sync-state` reads.
 const LISTS: &str = "usr/lib/imgbuild/persist";
@@ -46,7 +46,7 @@ pub(super) fn add(
     let directories = format_path_list(mounts.iter().copied());
     layer.add_text(&format!("{LISTS}/directories"), directories)?;
     let service = format!("{ADMIN_DIR}/imgbuild-persist.service");
-    layer.add_text(&service, SERVICE.text().to_owned())?;
+    layer.add_text(&service, SERVICE.to_owned())?;
     for path in mounts {
         let unit = format!("{}.mount", escaped(path.as_str()));
         let file = format!("{ADMIN_DIR}/{unit}");

@@ -21,5 +21,3 @@ mod sshd;
 mod state;
 mod system;
 mod walkthroughs;
-
-use imgbuild_checkout as _;

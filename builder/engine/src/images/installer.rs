@@ -5,9 +5,7 @@
 
 use super::node_disk::NodeDisk;
 use bytes::Bytes;
-use imgbuild_base::{
-    AnyError, Digest, Embedded, Epoch, Failure, Kind, Meta, Tree, TreePath, embedded,
-};
+use imgbuild_base::{AnyError, Digest, Epoch, Failure, Kind, Meta, Tree, TreePath};
 use imgbuild_formats::boot_partition::{INITRAMFS, KERNEL, VM_COMMAND_LINE, grub::start_file};
 use imgbuild_formats::disk::SECTOR;
 use imgbuild_formats::grub::{self, GrubFiles, LoaderFeatures};
@@ -16,10 +14,19 @@ use imgbuild_recipe::resolved::Firmware;
 use imgbuild_recipe::values::DiskId;
 use std::error::Error;
 
-pub(super) const SCRIPTS: [(&str, Embedded); 3] = [
-    ("install/disk", embedded!("overlays/install/disk")),
-    ("install/examine", embedded!("overlays/install/examine")),
-    ("install/init", embedded!("overlays/install/init")),
+pub(super) const SCRIPTS: [(&str, &str); 3] = [
+    (
+        "install/disk",
+        include_str!("../../../../overlays/install/disk"),
+    ),
+    (
+        "install/examine",
+        include_str!("../../../../overlays/install/examine"),
+    ),
+    (
+        "install/init",
+        include_str!("../../../../overlays/install/init"),
+    ),
 ];
 
 /// The busybox commands that only the installer uses.
@@ -99,7 +106,7 @@ fn installer_files(disk: &NodeDisk<'_>, epoch: Epoch) -> Result<Tree, AnyError> 
         // This name sorts last: if memory runs out, the scripts are there to report it.
         ("payload", plan.input().collect::<Vec<_>>().concat().into()),
     ];
-    let scripts = SCRIPTS.map(|(name, script)| (name, Bytes::from(script.text())));
+    let scripts = SCRIPTS.map(|(name, script)| (name, Bytes::from(script)));
     let (mut tree, mut checksums) = (Tree::new(), Vec::new());
     let meta = Meta::root(0o700, epoch);
     for (name, bytes) in scripts.into_iter().chain(data) {

@@ -1,7 +1,7 @@
 //! The disks of a rescue system, as `overlays/install/disk` reports them.
 
 use super::ssh::RescueSystem;
-use imgbuild_base::{AnyError, ByteSize, Failure, Untrusted, embedded, quoted};
+use imgbuild_base::{AnyError, ByteSize, Failure, Untrusted, quoted};
 use imgbuild_formats::install_plan::InstallPlan;
 use std::collections::BTreeSet;
 
@@ -10,10 +10,8 @@ pub(super) const REFUSED: i32 = 3;
 
 /// Returns the script as a single text, so that the rescue system needs to store nothing.
 pub(super) fn selection_script() -> String {
-    let examine = embedded!("overlays/install/examine").text();
-    embedded!("overlays/install/disk")
-        .text()
-        .replace(". /install/examine\n", examine)
+    let examine = include_str!("../../../../overlays/install/examine");
+    include_str!("../../../../overlays/install/disk").replace(". /install/examine\n", examine)
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

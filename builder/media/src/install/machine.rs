@@ -2,13 +2,13 @@
 
 use super::cards::{NetworkCard, NetworkCards};
 use super::ssh::RescueSystem;
-use imgbuild_base::{AnyError, Arch, Embedded, Failure, Untrusted, embedded};
+use imgbuild_base::{AnyError, Arch, Failure, Untrusted};
 use imgbuild_recipe::resolved::{Addressing, CpuVendor, Firmware, ImageSpec, Node};
 use imgbuild_system::Drivers;
 use imgbuild_system::kmod::canonical_name;
 use std::net::IpAddr;
 
-const SCRIPT: Embedded = embedded!("overlays/install/machine");
+const SCRIPT: &str = include_str!("../../../../overlays/install/machine");
 
 /// The hardware and network settings that a rescue system reports.
 #[derive(Debug, Default)]
@@ -42,7 +42,7 @@ fn device_error(text: String, hint: impl Into<String>) -> Result<(), AnyError> {
 
 impl RemoteMachine {
     pub fn query(system: &RescueSystem) -> Result<Self, AnyError> {
-        let output = system.run_script(SCRIPT.text(), &[])?;
+        let output = system.run_script(SCRIPT, &[])?;
         if !output.status.success() {
             return Err(system.script_error(&output));
         }

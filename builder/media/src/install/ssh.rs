@@ -1,6 +1,6 @@
 //! The connection to a rescue system. It uses the user's ssh and its settings, except for host keys.
 
-use imgbuild_base::{AnyError, Embedded, Failure, Untrusted, embedded, quoted};
+use imgbuild_base::{AnyError, Failure, Untrusted, quoted};
 use imgbuild_engine::output::private_temp_dir;
 use std::io::{self, Write as _};
 use std::path::PathBuf;
@@ -42,7 +42,7 @@ const AS_ROOT: &str = r#"[ "$(id -u)" = 0 ] || set -- sudo -n "$@"; exec "$@""#;
 /// commands of up to 9000 bytes.
 const RUN_INPUT: &str =
     r#"script=$(dd bs="$1" count=1 iflag=fullblock status=none) && eval "$script""#;
-const REBOOT: Embedded = embedded!("overlays/install/reboot");
+const REBOOT: &str = include_str!("../../../../overlays/install/reboot");
 
 /// A machine with an unconfirmed identity.
 #[derive(Debug)]
@@ -257,7 +257,7 @@ impl RescueSystem {
     }
 
     pub fn reboot(self) -> Result<(), AnyError> {
-        let output = self.run_script(REBOOT.text(), &[])?;
+        let output = self.run_script(REBOOT, &[])?;
         let has_begun = String::from_utf8_lossy(&output.stdout).contains("rebooting");
         match output.status.code() {
             Some(0 | SSH_FAILURE) if has_begun => Ok(()),

@@ -4,12 +4,12 @@
 //! those of the release. Each section covers one platform. A code block is used only if its input
 //! file can be created from a raw disk.
 
-use imgbuild_base::{Arch, Embedded, embedded};
+use imgbuild_base::Arch;
 use imgbuild_recipe::resolved::Node;
 
-const PAGES: [Embedded; 2] = [
-    embedded!("docs/hypervisors.md"),
-    embedded!("docs/clouds.md"),
+const PAGES: [&str; 2] = [
+    include_str!("../../../../docs/hypervisors.md"),
+    include_str!("../../../../docs/clouds.md"),
 ];
 
 /// Example recipes used by the commands in the docs.
@@ -39,7 +39,6 @@ pub(super) fn platforms(arch: Arch) -> impl Iterator<Item = Platform> {
     };
     PAGES
         .into_iter()
-        .map(Embedded::text)
         .flat_map(parse_platforms)
         .filter(|platform| !others.contains(&platform.name))
 }
@@ -169,11 +168,7 @@ mod tests {
 
     #[test]
     fn finds_each_documented_platform_once() {
-        let all: Vec<Platform> = PAGES
-            .into_iter()
-            .map(Embedded::text)
-            .flat_map(parse_platforms)
-            .collect();
+        let all: Vec<Platform> = PAGES.into_iter().flat_map(parse_platforms).collect();
         let names: Vec<&str> = all.iter().map(|platform| platform.name).collect();
         assert_eq!(names, DOCUMENTED_PLATFORMS);
         let limited: BTreeSet<&str> = AMD64_ONLY.into_iter().chain(ARM64_ONLY).collect();

@@ -2,8 +2,9 @@
 
 use crate::find::source::{RecipeOrigin, RecipeSource};
 use crate::write::edit::{EditError, with_value};
-use imgbuild_base::{ClusterName, Embedded, embedded};
-use std::collections::BTreeMap;
+use imgbuild_base::ClusterName;
+use imgbuild_base::embedded::list_files;
+use include_dir::{Dir, include_dir};
 use std::sync::LazyLock;
 
 /// A recipe embedded in the binary.
@@ -48,28 +49,47 @@ pub fn find(name: &str) -> Option<&'static BuiltinRecipe> {
     ALL.iter().find(|one| one.name == name)
 }
 
-/// All built-in recipes, sorted by name.
-pub static ALL: LazyLock<Vec<BuiltinRecipe>> = LazyLock::new(|| {
-    let files: BTreeMap<&str, &str> = embedded::files()
-        .iter()
-        .filter_map(|&(path, _)| Some((path.strip_prefix("recipes/")?, Embedded(path).text())))
-        .collect();
-    let locks = files
-        .iter()
-        .filter_map(|(path, lock)| Some((path.strip_suffix(".lock")?, *lock)));
-    let locks: BTreeMap<&str, &str> = locks.filter(|(name, _)| !name.contains('/')).collect();
-    let assemble = |(name, lock): (&'static str, &'static str)| {
-        let dir = format!("{name}/");
-        let own = files.iter().filter(|(path, _)| path.starts_with(&dir));
-        BuiltinRecipe {
-            name,
-            text: files[format!("{name}.toml").as_str()],
-            lock,
-            files: own.map(|(path, text)| (*path, *text)).collect(),
-        }
+macro_rules! embed_recipes {
+    ($($name:literal $(with $files:ident)?,)*) => {
+        vec![$(BuiltinRecipe {
+            name: $name,
+            text: include_str!(concat!("../../../../recipes/", $name, ".toml")),
+            lock: include_str!(concat!("../../../../recipes/", $name, ".lock")),
+            files: list_texts($name, &[$(&$files)?]),
+        }),*]
     };
-    locks.into_iter().map(assemble).collect()
+}
+
+static KUBERNETES: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/../../recipes/kubernetes-3node");
+static POSTGRES: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/../../recipes/postgres-3node");
+
+/// All built-in recipes, sorted by name. They are named, because `recipes/` may also have the user's own.
+pub static ALL: LazyLock<Vec<BuiltinRecipe>> = LazyLock::new(|| {
+    embed_recipes![
+        "backup-4node",
+        "debian-3node",
+        "dns-2node",
+        "envfile-3node",
+        "kubeadm-3node",
+        "kubernetes-3node" with KUBERNETES,
+        "pi-2node",
+        "pi-3node",
+        "pi5-3node",
+        "postgres-3node" with POSTGRES,
+        "secure-3node",
+        "static-pod",
+        "vm-1node",
+        "vm-1node-arm64",
+        "vm-3node",
+    ]
 });
+
+fn list_texts(name: &str, dirs: &[&Dir<'static>]) -> Vec<(&'static str, &'static str)> {
+    let files = dirs.iter().flat_map(|dir| list_files(name, dir));
+    files
+        .filter_map(|(path, bytes)| Some((&*path.leak(), str::from_utf8(bytes).ok()?)))
+        .collect()
+}
 
 #[cfg(test)]
 mod tests {

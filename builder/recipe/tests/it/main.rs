@@ -29,5 +29,3 @@ mod suggestions;
 mod system;
 mod templates;
 mod without_etcd;
-
-use imgbuild_checkout as _;

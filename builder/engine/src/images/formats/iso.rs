@@ -87,7 +87,7 @@ fn warn_about_limits(node: &Node, image: &BuiltImage, events: &Events) {
 
 fn output_file<'a>(assembly: &Assembly<'_>, disk: &NodeDisk<'a>, out: &OutDir) -> OutputFile<'a> {
     let wanted = disk.node.install_disk.as_ref().map_or("", DiskId::as_str);
-    let scripts = SCRIPTS.map(|(_, script)| script.text()).concat();
+    let scripts = SCRIPTS.map(|(_, script)| script).concat();
     let key = disk.key_of(ImageFormat::Iso, &format!("{VERSION}\n{wanted}\n{scripts}"));
     OutputFile::of(assembly.request(), out, ImageFormat::Iso, disk.node, key)
 }
