@@ -138,16 +138,27 @@ fn update_refuses_a_copy_from_a_newer_imgbuild() {
     assert_says(&error, &["install the newest imgbuild"]);
 }
 
+/// Returns a new copy as an update should leave it: a running database keeps Debian's etcd.
+fn create_updated_copy(recipe: &str) -> Site {
+    let site = Site::copy_from(recipe);
+    if recipe == "postgres-3node" {
+        replace_in(
+            &site.locate_file("db.toml"),
+            "\"build\"\nversion = \"3.6.16\"",
+            "\"debian\"",
+        );
+    }
+    site
+}
+
 #[test]
 fn update_reads_the_origin_of_a_released_copy() {
     let site = Site::unpack_released("v0.3.0", "postgres");
     site.backdate_file("db/postgres-node.j2");
     assert_says(&site.list_warnings(), &["a copy of postgres-3node"]);
     must(&mut site.imgbuild("init --update db"));
-    let new = Site::copy_from("postgres-3node");
-    assert_says(&site.read_file("db.toml"), &["\nsource = \"debian\""]);
-    assert_eq!(site.read_file("db.toml.new"), new.read_file("db.toml"));
-    for name in ["db.origin", "db/postgres-node.j2"] {
+    let new = create_updated_copy("postgres-3node");
+    for name in ["db.toml", "db.origin", "db/postgres-node.j2"] {
         assert_eq!(site.read_file(name), new.read_file(name), "{name}");
     }
 }
@@ -167,7 +178,7 @@ fn update_recognises_released_copies_by_their_content() {
         let printed = must(&mut site.imgbuild("init --update db"));
         assert!(!printed.contains("edited"), "{printed}");
         assert_eq!(site.list_warnings(), "");
-        let new = Site::copy_from(&recipe);
+        let new = create_updated_copy(&recipe);
         for name in ["db.toml", "db.origin"].into_iter().chain(repaired) {
             assert_eq!(site.read_file(name), new.read_file(name), "{version}");
         }

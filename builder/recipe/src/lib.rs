@@ -74,6 +74,6 @@ pub use resolved::{CONSOLE_KEY, Recipe};
 pub use schema::{reference, schema};
 pub use source_files::SourceLocation;
 pub use write::complete::complete;
-pub use write::edit::{EditError, with_etcd_version};
+pub use write::edit::{EditError, keep_debian_etcd, with_etcd_version};
 pub use write::public::{is_public_recipe, public_recipe};
 pub use write::{adapt, draft};

@@ -23,6 +23,21 @@ pub fn with_etcd_version(text: &str, version: EtcdVersion) -> Result<String, Edi
     with_value(text, "etcd", "version", &version.to_string())
 }
 
+/// Returns the recipe `new`, with Debian's etcd if `old` has that. A running cluster cannot go from there
+/// to a current version in one step.
+///
+/// # Errors
+/// Fails if `new` is not valid TOML.
+pub fn keep_debian_etcd(old: &str, new: String) -> Result<String, EditError> {
+    let old: DocumentMut = old.parse().unwrap_or_default();
+    if old.get("etcd").and_then(|it| it.get("source")?.as_str()) != Some("debian") {
+        return Ok(new);
+    }
+    let mut recipe: DocumentMut = with_value(&new, "etcd", "source", "debian")?.parse()?;
+    recipe["etcd"]["version"] = Item::None;
+    Ok(recipe.to_string())
+}
+
 pub(crate) fn with_value(
     text: &str,
     section: &str,

@@ -4,6 +4,7 @@ use super::record::{Origin, list_files};
 use crate::output::put_text;
 use imgbuild_base::{AnyError, Digest, Failure};
 use imgbuild_recipe::builtin::{self, BuiltinRecipe};
+use imgbuild_recipe::keep_debian_etcd;
 use imgbuild_recipe::resolved::Warning;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -72,21 +73,17 @@ impl CopyUpdate {
             builtin.renamed_text(&origin.directory)?,
         );
         let mut steps = Vec::new();
-        for (path, old, text) in files.chain([main]) {
-            let new = Some(Digest::of(text.as_bytes()));
-            if old == new {
+        for (path, old, mut text) in files.chain([main]) {
+            if old == Some(Digest::of(text.as_bytes())) {
                 continue;
             }
+            if path == recipe {
+                text = keep_debian_etcd(&fs_err::read_to_string(recipe)?, text)?;
+            }
+            let new = Some(Digest::of(text.as_bytes()));
             let action = match digest_file(&path)? {
                 found if found == new => continue,
                 found if found != old => FileAction::Keep,
-                // A running cluster may be unable to follow in one step.
-                Some(_)
-                    if find_etcd_source(&fs_err::read_to_string(&path)?)
-                        != find_etcd_source(&text) =>
-                {
-                    FileAction::Keep
-                }
                 Some(_) => FileAction::Replace,
                 None => FileAction::Add,
             };
@@ -145,11 +142,6 @@ impl CopyUpdate {
         }
         self.new_origin.write_record(&self.recipe)
     }
-}
-
-fn find_etcd_source(text: &str) -> Option<toml::Value> {
-    let recipe: toml::Table = text.parse().ok()?;
-    recipe.get("etcd")?.get("source").cloned()
 }
 
 /// Returns warnings if the recipe at `recipe` is a copy that is out of date, or has unmerged files.
