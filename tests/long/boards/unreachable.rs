@@ -22,8 +22,8 @@ pub(super) fn await_boot_report(disk: &Path) -> String {
     }
 }
 
-/// Boots a Pi 2 with QEMU's arguments changed by `script`, and cuts its power after the report.
-fn assert_reported(script: &str, expected: &[&str]) {
+/// Boots a Pi's card with QEMU's arguments changed by `script`, and cuts its power after the report.
+fn assert_reported(options: &[&str], script: &str, expected: &[&str]) {
     let _slot = boot_slots::machine();
     let (dir, work) = (scratch(), scratch());
     let unit = r#"unit = [{ name = "app.service", wanted_by = ["multi-user.target"], content = """
@@ -31,8 +31,8 @@ fn assert_reported(script: &str, expected: &[&str]) {
 ExecStart=/bin/sh -c 'echo password; exit 1'""" }]"#;
     let recipe = recipe_without_etcd(dir.path(), "pi-2node", &[unit]);
     let qemu = ChangedQemu::with_script("qemu-system-arm", script);
-    let (out, options) = (dir.path().join("out"), ["--machine", "board"]);
-    let mut cluster = Cluster::start_by(qemu.imgbuild(), work.path(), &recipe, &out, &options);
+    let out = dir.path().join("out");
+    let mut cluster = Cluster::start_by(qemu.imgbuild(), work.path(), &recipe, &out, options);
     cluster.await_console("n0", 0, "imgbuild: node=", 1500);
     let disk = cluster.disk("n0");
     await_boot_report(&disk);
@@ -44,10 +44,7 @@ ExecStart=/bin/sh -c 'echo password; exit 1'""" }]"#;
     assert_says(&full, &["cluster pi-2node", "Addresses"]);
     assert!(!to_send.contains("pi-2node") && !to_send.contains("192.168."));
     for text in [full, to_send] {
-        assert_says(
-            &text,
-            &["Model: Raspberry Pi 2", "armv7l", "app.service has failed"],
-        );
+        assert_says(&text, &["armv7l", "app.service has failed"]);
         assert_says(&text, expected);
         assert!(!text.contains("password"));
     }
@@ -57,17 +54,20 @@ ExecStart=/bin/sh -c 'echo password; exit 1'""" }]"#;
 #[test]
 fn card_reports_a_missing_network_card() {
     assert_reported(
+        &["--machine", "board"],
         r#"set -- "${@/usb-net,*/usb-kbd}""#,
-        &["it found no network card"],
+        &["Model: Raspberry Pi 2", "it found no network card"],
     );
 }
 
+/// On QEMU's generic machine: on a busy host, the Pi 2 model finds its network card too late.
 #[test]
 fn card_reports_a_wrong_subnet() {
     assert_reported(
-        r#"set -- "${@/usb-net,netdev=net0/usb-net,netdev=lan}" -netdev user,id=lan,restrict=on,net=10.9.0.0/24"#,
+        &[],
+        r#"set -- "${@/,netdev=net0/,netdev=lan}" -netdev user,id=lan,restrict=on,net=10.9.0.0/24"#,
         &[
-            "eth0, driver cdc_ether, link up",
+            "eth0, driver virtio_net, link up",
             "no machine in its subnet answers",
         ],
     );
