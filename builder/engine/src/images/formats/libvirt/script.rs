@@ -79,7 +79,8 @@ virt-install --name {guest} --import --noautoconsole --autostart \
             tpm = if guest.has_tpm() {
                 " --tpm emulator,backend.version=2.0"
             } else {
-                ""
+                // Otherwise virt-install adds one to every machine with UEFI.
+                " --tpm none"
             },
         );
     }
