@@ -4,7 +4,6 @@
 use crate::advice::{Advice, Urgency};
 use crate::cluster_access::{ClusterAccess, require_deploy};
 use crate::node::FIRST_BOOT_TIMEOUT;
-use crate::renew::require_derived_ca;
 use imgbuild_base::{AnyError, Events, Failure, quoted};
 use imgbuild_cluster::RotationStage;
 use imgbuild_engine::lock::Lock;
@@ -15,7 +14,7 @@ use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_engine::project::secret::{SecretFile, SecretOptions};
 use imgbuild_pki::{ClusterSecret, KeptKey, state_key};
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{SecretSource, SecureBoot};
+use imgbuild_recipe::resolved::{PkiAuthority, SecretSource, SecureBoot};
 use zeroize::Zeroizing;
 
 /// Writes a new secret, in the form that `encode` returns, and records the old one in the lock.
@@ -68,6 +67,14 @@ fn check_replaceable(recipe: &Recipe, lock: &Lock) -> Result<(), AnyError> {
         return Err(error.hint("continue with `imgbuild renew NAME --ca`"));
     }
     recipe.nodes.iter().try_for_each(require_deploy)
+}
+
+pub(crate) fn require_derived_ca(recipe: &Recipe) -> Result<(), AnyError> {
+    if !matches!(recipe.pki.authority, PkiAuthority::Own { .. }) {
+        return Ok(());
+    }
+    let error = Failure::Recipe.error("the recipe uses your own CA, which imgbuild cannot replace");
+    Err(error.hint("without --ca, `renew` replaces the certificates that it has signed"))
 }
 
 /// Returns the keys in use that cannot change at once.

@@ -11,8 +11,6 @@ use imgbuild_engine::lock::Lock;
 use imgbuild_engine::output::put_text;
 use imgbuild_engine::project::request::{BuildRequest, RequestSource};
 use imgbuild_engine::project::{boot_keys, epoch};
-use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::PkiAuthority;
 
 /// Options for replacing more than the certificates.
 #[derive(Clone, Debug, Default)]
@@ -63,7 +61,7 @@ fn deploy_stages(
 ) -> Result<(), AnyError> {
     let project = source.load_project()?;
     if options.ca.is_some() {
-        require_derived_ca(&project.recipe)?;
+        new_secret::require_derived_ca(&project.recipe)?;
     }
     let mut lock = project.matching_lock()?.renewed(epoch::now(source.events)?);
     let mut keys = lock.keys();
@@ -135,14 +133,6 @@ fn deploy_stages(
         new_secret::report_next_steps(&project.recipe, &lock, source.events);
     }
     Ok(())
-}
-
-pub(crate) fn require_derived_ca(recipe: &Recipe) -> Result<(), AnyError> {
-    if !matches!(recipe.pki.authority, PkiAuthority::Own { .. }) {
-        return Ok(());
-    }
-    let error = Failure::Recipe.error("the recipe uses your own CA, which imgbuild cannot replace");
-    Err(error.hint("without --ca, `renew` replaces the certificates that it has signed"))
 }
 
 /// Replaces the Secure Boot signing key in two deploys; see `deploy::boot_chain`. The lock records

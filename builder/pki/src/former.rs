@@ -3,24 +3,9 @@
 //! Some keys cannot change at the moment when the secret does, such as a password that a database has
 //! stored. They are still derived from the former secret, until their generation is increased.
 
-use crate::{ClusterSecret, KeyLabel};
+use crate::{ClusterSecret, KeptKey, KeyLabel};
 use imgbuild_base::Digest;
 use serde::{Deserialize, Serialize};
-
-/// A key that outlasts the replacement of its secret. The numbers are generations.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum KeptKey {
-    /// All CAs of this generation, and the keys of encrypted disks while members use these CAs.
-    Authority(u32),
-    HostKey(u32),
-    SigningKey(u32),
-    PlatformKey,
-    /// Not a key, but DHCP leases and the journal depend on it.
-    MachineId,
-    /// The `[[secret]]` of this name.
-    Value(String, u32),
-}
 
 /// A replaced secret, as the lock records it. Only its successor can decrypt it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,3 +1,4 @@
+use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// Identifies a key derived from the cluster secret by a list of parts, such as
@@ -36,6 +37,21 @@ impl fmt::Display for KeyLabel {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(&self.0.join("/"))
     }
+}
+
+/// A key that outlasts the replacement of its secret. The numbers are generations.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum KeptKey {
+    /// All CAs of this generation, and the keys of encrypted disks while members use these CAs.
+    Authority(u32),
+    HostKey(u32),
+    SigningKey(u32),
+    PlatformKey,
+    /// Not a key, but DHCP leases and the journal depend on it.
+    MachineId,
+    /// The `[[secret]]` of this name.
+    Value(String, u32),
 }
 
 #[cfg(test)]

@@ -75,10 +75,10 @@ pub use authority::{Authority, ExternalCaError, IssueError, Issued, LimitError};
 pub use boot::{BootKeys, is_signed_by, program_signer};
 pub use certificate::{Certificate, CertificateError};
 pub use fingerprint::{FingerprintError, SecretFingerprint};
-pub use former::{FormerSecret, KeptKey};
+pub use former::FormerSecret;
 pub use imgbuild_base::KeyKind;
 pub use key::PrivateKeyError;
-pub use label::KeyLabel;
+pub use label::{KeptKey, KeyLabel};
 pub use parts::{PartError, SecretPart};
 pub use private::PrivateText;
 pub use sealed::{
