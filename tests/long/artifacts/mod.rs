@@ -2,5 +2,6 @@
 
 mod dist;
 mod formats;
+mod licences;
 mod names;
 mod publishing;

@@ -6,7 +6,8 @@ use super::unpack::{UnpackPackage, newest_timestamp};
 use crate::graph::{ResultStorage, Step, StepFacts, StepHandle, StepKind};
 use crate::realise::StepError;
 use crate::realise::realisation::{Realisation, StepProducts, StoredStep};
-use imgbuild_base::{Epoch, TreePath};
+use bytes::Bytes;
+use imgbuild_base::{Epoch, Meta, TreePath};
 use imgbuild_debian::deb::UnpackedDeb;
 use imgbuild_etcd::{EtcdBinaries, container};
 use imgbuild_formats::oci::ImageReference;
@@ -35,8 +36,8 @@ impl Step for WriteEtcdLayer {
     const KIND: StepKind = StepKind {
         name: "etcd-layer",
         // 2: blocks have checksums. 3: unsquashfs can also read layers with few files. 4: checksums
-        // moved to where Linux reads them.
-        version: 4,
+        // moved to where Linux reads them. 5: licence files.
+        version: 5,
         doing: ("writing the etcd layer", "writing the etcd layer for {}"),
         kept: ResultStorage::Store,
         is_shared: true,
@@ -62,6 +63,8 @@ impl Step for WriteEtcdLayer {
 /// The inputs of an etcd layer.
 pub(crate) struct LayerInputs {
     binaries: Arc<EtcdBinaries>,
+    /// Empty unless the binaries are Debian's.
+    packages: Vec<Arc<UnpackedDeb>>,
     container: Option<(ImageReference, Arc<UnpackedDeb>)>,
     epoch: Epoch,
 }
@@ -75,15 +78,18 @@ impl StoredStep for WriteEtcdLayer {
             None => None,
         };
         let binaries = run.read_etcd_binaries(&self.programs)?;
-        let epoch = match (self.squash.epoch, self.programs.work()) {
-            (Some(epoch), _) => epoch,
-            (None, ProvideEtcd::Debian { packages, .. }) => {
-                newest_timestamp(run.read_packages(packages)?.iter().map(Arc::as_ref))
-            }
-            (None, _) => binaries.newest_commit_time(),
+        let packages = match self.programs.work() {
+            ProvideEtcd::Debian { packages, .. } => run.read_packages(packages)?,
+            _ => Vec::new(),
+        };
+        let epoch = match self.squash.epoch {
+            Some(epoch) => epoch,
+            None if packages.is_empty() => binaries.newest_commit_time(),
+            None => newest_timestamp(packages.iter().map(Arc::as_ref)),
         };
         Ok(LayerInputs {
             binaries,
+            packages,
             container,
             epoch,
         })
@@ -92,10 +98,14 @@ impl StoredStep for WriteEtcdLayer {
     fn make(&self, inputs: LayerInputs, run: &Realisation) -> Result<StepProducts, StepError> {
         let LayerInputs {
             binaries,
+            packages,
             container,
             epoch,
         } = inputs;
         let mut tree = binaries.layer_tree(&self.bin_dir, epoch)?;
+        for (path, text) in list_licences(&packages) {
+            tree.put_file(path, Meta::root(0o644, epoch), text);
+        }
         if let Some((image, pause)) = container {
             let pause = pause
                 .tree()
@@ -107,4 +117,19 @@ impl StoredStep for WriteEtcdLayer {
         let layer = run.write_squashfs(&tree, self.squash)?;
         Ok(StepProducts::default().with_object(LAYER, &layer))
     }
+}
+
+/// Returns etcd's licence, which is the unchanged Apache License 2.0, and the packages' copyright files.
+fn list_licences(packages: &[Arc<UnpackedDeb>]) -> Vec<(TreePath, Bytes)> {
+    let path = TreePath::new("usr/share/doc/imgbuild/etcd-LICENSE").expect("the path is valid");
+    let mut files = vec![(path, include_str!("../../../../LICENSE-APACHE").into())];
+    for tree in packages.iter().map(|package| package.tree()) {
+        for (path, _) in tree.iter().filter(|(path, _)| path.name() == "copyright") {
+            files.extend(
+                tree.file(path.as_str())
+                    .map(|text| (path.clone(), text.clone())),
+            );
+        }
+    }
+    files
 }

@@ -47,7 +47,7 @@ mod tests {
             (boot_files::MakeBootFiles::KIND, "boot", 6),
             (program::CompileProgram::KIND, "go-program", 1),
             (etcd::ProvideEtcd::KIND, "etcd", 1),
-            (etcd_layer::WriteEtcdLayer::KIND, "etcd-layer", 4),
+            (etcd_layer::WriteEtcdLayer::KIND, "etcd-layer", 5),
             (download::FetchDownload::KIND, "fetch", 1),
             (content_layer::WriteContentLayer::KIND, "content-layer", 1),
             (node::NODE_LAYER, "node-layer", 3),

@@ -59,6 +59,12 @@ pub(super) fn render(about: &ReleaseDraft<'_>) -> String {
          own recipe and secret: `imgbuild node-layer NAME NODE`.\n",
     );
     write_instructions(&mut text, &about.install_instructions());
+    text.push_str(
+        "\n## Licences and sources\n\nThe licences are in the images, below `/usr/share/doc`. Many packages are \
+         under the GPL or LGPL. Debian's snapshot archive keeps the source of each Debian package, under the \
+         name and version in `sbom-*.cdx.json`: `debsnap NAME VERSION` downloads it, given the source package's \
+         name. For other packages, ask the publisher of this release.\n",
+    );
     text
 }
 
