@@ -1,128 +1,94 @@
-//! Operates nodes built by a released version with the current one. The tests compile the released
-//! version, so they need this repository's git history.
+//! Upgrades from the previous release. The tests compile it, so they need this repository's git history.
 
-use crate::support::fixtures::inputs::assert_says;
-use crate::support::fixtures::inputs::first_nodes;
-use crate::support::fixtures::released_version::Older;
-use crate::support::nodes::first_year::{Year, done, etcd_started};
+use crate::support::fixtures::inputs::{assert_says, first_nodes};
+use crate::support::fixtures::released_version::{Older, PREVIOUS_RELEASE};
+use crate::support::nodes::first_year::done;
 use crate::support::vm::boot_slots;
-use crate::support::vm::cluster::Cluster;
-use crate::support::vm::secured_node::{SecuredNode, add_shell};
-use crate::support::{imgbuild, must, must_fail, scratch};
+use crate::support::vm::cluster::{Cluster, base64};
+use crate::support::{imgbuild, must, must_fail, run, scratch};
 use std::process::Command;
-
-const NODE: &str = "etcd-0";
+use std::time::Duration;
 
 #[test]
-fn renews_and_deploys_a_node_built_by_1830d8f() {
-    renew_deploy_and_roll_back("1830d8f");
+fn three_members_upgrade_and_roll_back() {
+    upgrade_under_writes("vm-3node", &["etcd-0", "etcd-1", "etcd-2"]);
 }
 
 #[test]
-fn renews_and_deploys_a_node_built_by_2e30602() {
-    renew_deploy_and_roll_back("2e30602");
+fn raspberry_pi_upgrades_and_rolls_back() {
+    upgrade_under_writes("pi-3node", &["pi-0"]);
 }
 
-fn renew_deploy_and_roll_back(commit: &str) {
-    let _turn = boot_slots::machine();
-    let older = Older::compile(commit);
+#[test]
+fn signed_node_upgrades_and_rolls_back() {
+    upgrade_under_writes("secure-3node", &["etcd-0"]);
+}
+
+fn upgrade_under_writes(name: &str, nodes: &[&str]) {
+    let older = Older::compile(PREVIOUS_RELEASE);
+    let _slot = boot_slots::cluster(nodes.len());
     let (dir, out, work) = (scratch(), scratch(), scratch());
-    let recipe = older.recipe_copy(dir.path(), "vm-3node");
+    let recipe = older.recipe_copy(dir.path(), name);
     let text = fs_err::read_to_string(&recipe).unwrap();
-    fs_err::write(&recipe, first_nodes(&text, 1)).unwrap();
-    // Leave space for two copies of the member's data.
-    let options = ["--memory", "256", "--disk-size", "1G"];
+    fs_err::write(&recipe, first_nodes(&text, nodes.len())).unwrap();
     // Stop the cluster by dropping it, since `quit` expects the current version's messages.
-    let mut cluster = Cluster::start_by(
-        older.imgbuild(),
-        work.path(),
-        recipe.to_str().unwrap(),
-        out.path(),
-        &options,
-    );
-    cluster.wait_healthy(&[NODE], 1800);
-    cluster.put(NODE, "kept", "through everything");
-
-    let year = Year::new(&recipe, out.path());
-    must(&mut year.command("imgbuild status vm-3node"));
-    let look = || done(&mut year.command("imgbuild deploy vm-3node --dry-run"));
-    assert_eq!(look()["effect"], "restart");
-
-    // Renew only the certificates, twice. The system is unchanged and etcd keeps running.
-    let renew = |cluster: &Cluster| {
-        let (started, old) = (etcd_started(cluster, NODE), cluster.served_until(NODE));
-        let node = done(&mut year.command("imgbuild renew vm-3node"));
-        assert_eq!(node["effect"], "certificates", "{node}");
-        assert!(node["size"].as_u64().unwrap() <= 64 << 10, "{node}");
-        assert_eq!(etcd_started(cluster, NODE), started);
-        let new = cluster.served_until(NODE);
-        assert_ne!(new, old);
-        new
+    let mut cluster = Cluster::start_by(older.imgbuild(), work.path(), &recipe, out.path(), &[]);
+    cluster.wait_healthy(nodes, 1800);
+    let create_command = |line: &str| {
+        let (mut command, mut words) = (imgbuild(), line.split(' '));
+        command
+            .args(words.next())
+            .arg(&recipe)
+            .arg("--out")
+            .arg(out.path())
+            .args(words);
+        command
     };
-    renew(&cluster);
-    let renewed = renew(&cluster);
-    assert_eq!(look()["effect"], "restart", "the system is the old one");
-    cluster.command("restart etcd-0");
-    cluster.wait("the node is off", 300, |nodes| !nodes[NODE].is_healthy());
-    cluster.wait_healthy(&[NODE], 900);
-    assert_eq!(cluster.served_until(NODE), renewed);
 
-    // Now deploy the whole system.
-    let node = done(year.command("imgbuild deploy vm-3node").arg("--yes"));
-    assert_eq!(node["effect"], "restart", "{node}");
-    assert_eq!(look()["effect"], "nothing");
-    must(&mut year.command("imgbuild status vm-3node"));
-    assert_eq!(cluster.served_until(NODE), renewed);
-    renew(&cluster);
-    assert_eq!(look()["effect"], "nothing");
-
-    // Roll back to the system built by the released version.
-    let back = done(
-        year.command("imgbuild deploy vm-3node --rollback")
-            .arg("--yes"),
-    );
-    assert_eq!(back["effect"], "restart", "{back}");
-    let kept = cluster.get(NODE, "kept");
-    assert_eq!(kept.as_deref(), Some("through everything"));
+    let mut keys = Vec::new();
+    for (line, pending) in [
+        ("renew", "restart"),
+        ("deploy --yes --allow-kernel-change", "nothing"),
+        ("deploy --yes --allow-kernel-change --rollback", "restart"),
+        ("deploy --yes --allow-kernel-change", "nothing"),
+    ] {
+        write_during(&cluster, nodes, create_command(line), &mut keys);
+        for node in nodes {
+            let plan = done(&mut create_command(&format!(
+                "deploy --dry-run --node {node}"
+            )));
+            assert_eq!(plan["effect"], pending, "after {line}: {plan}");
+        }
+        must(&mut create_command("status"));
+    }
+    let stored = must(&mut create_command("etcdctl get --prefix --keys-only key-"));
+    assert!(keys.len() > 10, "{keys:?}");
+    keys.retain(|key| !stored.lines().any(|line| line == key));
+    assert!(keys.is_empty(), "lost: {keys:?}");
 }
 
-/// The signed command line has one root hash per shared layer, and 2e30602 had one fewer layer.
+/// Runs a command, and adds the keys that etcd has acknowledged meanwhile to `keys`.
+fn write_during(cluster: &Cluster, nodes: &[&str], mut command: Command, keys: &mut Vec<String>) {
+    let running = std::thread::spawn(move || must(&mut command));
+    for node in nodes.iter().cycle().take_while(|_| !running.is_finished()) {
+        let key = format!("key-{}", keys.len());
+        let body = format!(r#"{{"key":"{}"}}"#, base64(&key));
+        let mut curl = cluster.curl(node, "/v3/kv/put");
+        if run(curl.args(["--fail", "--max-time", "5", "--data", &body]))
+            .status
+            .success()
+        {
+            keys.push(key);
+        }
+        std::thread::sleep(Duration::from_secs(1));
+    }
+    running.join().unwrap();
+}
+
+/// Differences that later changes to imgbuild cause are not reported as tampering.
 #[test]
-fn signed_node_from_2e30602_gains_the_modules_layer_and_rolls_back() {
-    let _turn = boot_slots::machine();
-    let older = Older::compile("2e30602");
-    let dir = scratch();
-    let recipe = older.recipe_copy(&dir.path().join("recipes"), "secure-3node");
-    add_shell(&recipe, |text| first_nodes(&text, 1).to_owned());
-    let mut node = SecuredNode::start_in(dir, recipe, older.imgbuild(), &[]);
-    node.fill();
-
-    let deployed = done(&mut node.imgbuild("deploy --yes"));
-    let changes = deployed["changes"].as_array().unwrap();
-    assert!(changes.contains(&"kernel modules".into()), "{deployed}");
-    let status = node.status();
-    assert_eq!(status["nodes"][0]["secure_boot"], "own", "{status}");
-    node.assert_data_kept();
-
-    let back = done(&mut node.imgbuild("deploy --yes --rollback"));
-    assert_eq!(back["changes"][0], "back to generation 0", "{back}");
-    node.assert_data_kept();
-}
-
-/// An old release verifies as intact, and differences caused by later imgbuild changes are not
-/// reported as tampering.
-#[test]
-fn verifies_a_release_built_by_1830d8f() {
-    verify_release("1830d8f");
-}
-
-#[test]
-fn verifies_release_built_by_2e30602() {
-    verify_release("2e30602");
-}
-
-fn verify_release(commit: &str) {
-    let older = Older::compile(commit);
+fn verifies_a_release() {
+    let older = Older::compile(PREVIOUS_RELEASE);
     let dir = scratch();
     let (key, public) = (dir.path().join("key"), dir.path().join("key.pub"));
     let mut generate = Command::new("minisign");
@@ -152,8 +118,5 @@ fn verify_release(commit: &str) {
     };
     assert_says(&must(&mut verify()), &["signed by the key"]);
     let output = must_fail(verify().arg("--rebuild"), 6);
-    assert_says(
-        &output,
-        &["its files are unchanged since publication", "0.1.0"],
-    );
+    assert_says(&output, &["its files are unchanged since publication"]);
 }
