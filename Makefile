@@ -3,6 +3,7 @@
 # make test                     install what the tests need (as root); unit tests, commands, two clusters that boot
 # make test-more                all other tests that a change has to pass
 # make test-long GROUP=boards   tests that are too slow for the gate: the named groups, or all; resumes
+# make test-cheap               the long tests that CI also runs on every push
 # make test-long-pending SINCE=COMMIT     list the long tests that have not passed since that commit
 # make test-fast                only the unit tests
 # make fuzz FUZZ=squashfs       fuzz the readers whose names contain this, or all, for a minute each
@@ -35,7 +36,7 @@ MORE_PACKAGES = ansible-core chromium chromium-driver containerd device-tree-com
 LONG_PACKAGES = buildah containernetworking-plugins iptables libvirt-daemon postgresql-client runc slurm-client slurmctld slurmd
 LONG_PACKAGES += $(if $(shell command -v npm),,npm)
 
-.PHONY: all build quick install images test test-more test-long test-long-pending test-fast test-packages test-conda fuzz check check-style check-docs clippy audit bench locks dist dist-test docs book recording clean
+.PHONY: all build quick install images test test-more test-cheap test-long test-long-pending test-fast test-packages test-conda fuzz check check-style check-docs clippy audit bench locks dist dist-test docs book recording clean
 
 all: build
 
@@ -89,6 +90,9 @@ test-more: test-conda test-packages
 test-long: TEST_PACKAGES += $(MORE_PACKAGES) $(LONG_PACKAGES)
 test-long: test-conda test-packages
 	CARGO=$(CARGO) tests/long/run $(if $(SINCE),--since $(SINCE)) $(GROUP)
+
+test-cheap: GROUP = artifacts operations builds::repositories builds::etcd_releases
+test-cheap: test-long
 
 test-long-pending:
 	@CARGO=$(CARGO) tests/long/run --pending $(if $(SINCE),--since $(SINCE)) $(GROUP)

@@ -15,6 +15,10 @@ concurrency:
 
 jobs:
   gate:
+    strategy:
+      fail-fast: false
+      matrix:
+        command: [.ci/run, make test-cheap]
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     container:
@@ -35,4 +39,4 @@ jobs:
           init-shell: none
       - run: rustup component add clippy rustfmt
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/run
+      - run: ${{ matrix.command }}

@@ -1,6 +1,7 @@
 //! The gate plays the seeds below 3, and the sequences that have found faults.
 
 use crate::support::nodes::sequences::{assert_holds, assert_seeds_hold};
+use crate::support::tool;
 use std::ops::Range;
 
 /// With `SEQUENCE=JSON`, or `SEEDS` such as `7,100..200`, it plays those instead.
@@ -9,8 +10,16 @@ fn random_sequences_break_no_rule() {
     if let Ok(sequence) = std::env::var("SEQUENCE") {
         return assert_holds(&sequence);
     }
-    let seeds = std::env::var("SEEDS").unwrap_or_else(|_| "3..203".to_owned());
+    let seeds = std::env::var("SEEDS").unwrap_or_else(|_| derive_seeds());
+    eprintln!("SEEDS={seeds}");
     assert_seeds_hold(seeds.split(',').flat_map(parse_seeds), 3);
+}
+
+/// Returns 30 seeds for this commit. New seeds find more than the same ones again.
+fn derive_seeds() -> String {
+    let commit = tool("git", &["rev-parse", "HEAD"]);
+    let first = u64::from_str_radix(&commit[..8], 16).unwrap();
+    format!("{first}..{}", first + 30)
 }
 
 fn parse_seeds(text: &str) -> Range<u64> {

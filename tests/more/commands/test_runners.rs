@@ -126,6 +126,26 @@ fn long_tests_resume_and_list_what_has_not_passed() {
 }
 
 #[test]
+fn expensive_test_runs_again_only_if_its_inputs_change() {
+    let workspace = Workspace::new();
+    let test = r#"mod services { mod kubernetes { mod build { #[test] fn twice() {
+        std::fs::write(std::env::var("TEST_WAITS").unwrap(), "services::kubernetes::build::twice 1000").unwrap();
+    } } } }"#;
+    fs_err::write(workspace.dir().join("long.rs"), test).unwrap();
+    workspace.commit();
+    let record = must(&mut workspace.sh("tests/long/run >&2 && cat .cache/long-tests"));
+    assert!(
+        record.contains(" passed -"),
+        "the wait was not subtracted: {record}"
+    );
+    workspace.commit();
+    assert_eq!(workspace.pending("").len(), 0);
+    must(&mut workspace.sh("mkdir recipes && touch recipes/kubernetes-3node.lock"));
+    workspace.commit();
+    assert_eq!(workspace.pending("").len(), 1);
+}
+
+#[test]
 fn timed_tests_keep_their_status_and_are_reported() {
     let workspace = Workspace::new();
     let timed = repository().join("tests/timed");
@@ -152,7 +172,10 @@ fn ci_workflow_passes_lint_and_runs_the_gate() {
     let workflow = repository().join(".github/workflows/ci.yml");
     lint(&workflow);
     let text = fs_err::read_to_string(workflow).unwrap();
-    assert!(text.contains("- run: .ci/run\n"), "{text}");
+    assert!(
+        text.contains("command: [.ci/run, make test-cheap]\n"),
+        "{text}"
+    );
 }
 
 #[test]

@@ -2,11 +2,11 @@
 //! it shares a processor. A test starts as soon as its machines fit, so none is queued behind a
 //! cluster while a processor is idle.
 
-use std::sync::{Condvar, Mutex, PoisonError};
+use std::io::Write as _;
+use std::sync::{Condvar, LazyLock, Mutex, PoisonError};
+use std::time::Instant;
 
-const MAX_CONCURRENT_BOOTS: usize = 2;
-
-static FREE: Mutex<usize> = Mutex::new(MAX_CONCURRENT_BOOTS);
+static FREE: LazyLock<Mutex<usize>> = LazyLock::new(|| Mutex::new(count_slots()));
 static CHANGED: Condvar = Condvar::new();
 
 /// A permit to boot, released on drop.
@@ -19,15 +19,40 @@ pub fn machine() -> BootSlot {
 
 /// Waits until a cluster of the given size may boot.
 pub fn cluster(machines: usize) -> BootSlot {
-    take(machines.min(MAX_CONCURRENT_BOOTS))
+    take(machines.min(count_slots()))
+}
+
+/// One for each processor, with 2 GiB of memory for each.
+fn count_slots() -> usize {
+    let memory = fs_err::read_to_string("/proc/meminfo").unwrap();
+    let kib: usize = memory.split_whitespace().nth(1).unwrap().parse().unwrap();
+    let processors = std::thread::available_parallelism().unwrap().get();
+    processors.min(kib >> 21).max(2)
+}
+
+/// Lets `tests/long/run` subtract the wait from the test's time.
+fn record_wait(started: Instant) {
+    let Some(path) = std::env::var_os("TEST_WAITS") else {
+        return;
+    };
+    let thread = std::thread::current();
+    let line = format!(
+        "{} {}\n",
+        thread.name().unwrap_or("-"),
+        started.elapsed().as_secs()
+    );
+    let mut file = fs_err::OpenOptions::new().append(true).open(path).unwrap();
+    file.write_all(line.as_bytes()).unwrap();
 }
 
 fn take(places: usize) -> BootSlot {
+    let started = Instant::now();
     let free = FREE.lock().unwrap_or_else(PoisonError::into_inner);
     let mut free = CHANGED
         .wait_while(free, |free| *free < places)
         .unwrap_or_else(PoisonError::into_inner);
     *free -= places;
+    record_wait(started);
     BootSlot(places)
 }
 

@@ -133,5 +133,5 @@ fn passes_upstream_conformance_tests() {
     let status = ginkgo(&cluster, &work).status().unwrap();
     let counts = count_results(&work.join("report.json"));
     eprintln!("{counts:#?}");
-    assert!(status.success() && counts["passed"] >= 300, "{counts:?}");
+    assert!(status.success() && counts["passed"] == 457, "{counts:?}");
 }
