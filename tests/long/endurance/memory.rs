@@ -78,9 +78,11 @@ fn status_warns_before_small_keys_exhaust_the_memory() {
         let status = run(&mut year.command("imgbuild status vm-3node")).stdout;
         let status = String::from_utf8(status).unwrap();
         eprintln!("with {keys} keys:\n{status}");
-        status.contains("of memory left").then_some((step, keys))
+        status
+            .contains("is short of memory")
+            .then_some((step, keys))
     };
-    let (warned, keys) = (1..40).find_map(take_step).unwrap();
+    let (warned, keys) = (1..14).find_map(take_step).unwrap();
     assert!(keys > 100_000, "the warning is too early");
 
     // The owner has time to react, also after a power cut.

@@ -31,7 +31,7 @@ pub fn advice(diagnosis: &Diagnosis, expected: ExpectedCluster<'_>) -> Vec<Advic
     let survey = &diagnosis.survey;
     let mut all = certificates::check_expiry(survey, expected);
     all.extend(faults::advise_on_faults(diagnosis, expected.recipe));
-    all.extend(space::check_disks(survey, expected));
+    all.extend(space::check_disks(diagnosis, expected));
     // Members that cannot be queried for this reason may be running, and a restart would also end the
     // connections that still work.
     let is_locked_out = |member| certificates::is_locked_out(member, expected);

@@ -2,8 +2,9 @@
 //! screen.
 
 use super::finding::{Advice, ExpectedCluster, Urgency};
+use crate::diagnosis::Diagnosis;
 use crate::node::{EtcdDisk, NodeState, Quota, QuotaLimit, RamDisk};
-use crate::survey::{Survey, SurveyedMember};
+use crate::survey::SurveyedMember;
 use imgbuild_base::ByteSize;
 use imgbuild_cluster::budget::{self, DiskBudget};
 use std::path::Path;
@@ -11,19 +12,22 @@ use std::path::Path;
 const MIB: u64 = 1 << 20;
 /// Below this, etcd's default of 5,000 log entries in memory is a risk.
 const SMALL_MEMORY: u64 = 1024 * MIB;
+/// With about half as much, the index fills the heap that etcd allows itself. It then only collects
+/// garbage and stops answering, although the node still has free memory.
+const MEMORY_PER_KEY: u64 = 1024;
 /// Seconds for which a shortened history is reported.
 const SHORTENED_NOTICE: u64 = 24 * 3600;
 
 /// Returns the most urgent problem of each node's disks.
-pub(super) fn check_disks(survey: &Survey, expected: ExpectedCluster<'_>) -> Vec<Advice> {
+pub(super) fn check_disks(diagnosis: &Diagnosis, expected: ExpectedCluster<'_>) -> Vec<Advice> {
     let mut all = Vec::new();
     for (name, state) in expected.nodes {
         let Ok(state) = state else { continue };
-        let member = survey.find_by_name(name);
+        let member = diagnosis.survey.find_by_name(name);
         let is_down = member.is_some_and(|member| member.answer.is_err());
         all.extend(check_file_systems(name, state, is_down));
         all.extend(member.and_then(|member| check_limits(member, state, expected.recipe)));
-        all.extend(member.and_then(|_| check_memory(name, state)));
+        all.extend(member.and_then(|_| check_memory(name, state, diagnosis.key_count)));
     }
     all.extend(find_shortened_history(expected).map(|name| Advice {
         urgency: Urgency::Soon,
@@ -43,14 +47,21 @@ pub(super) fn find_shortened_history(expected: ExpectedCluster<'_>) -> Option<&s
 }
 
 /// etcd keeps an index of all keys in memory, which small keys fill sooner than the quota.
-fn check_memory(name: &str, state: &NodeState) -> Option<Advice> {
+fn check_memory(name: &str, state: &NodeState, keys: Option<u64>) -> Option<Advice> {
     let (total, available) = state.memory;
-    (available < (total / 5).min(128 * MIB)).then(|| Advice {
-        urgency: Urgency::Soon,
-        finding: format!(
+    let finding = match keys {
+        Some(keys) if keys > total / MEMORY_PER_KEY => {
+            format!("{name} is short of memory for {keys} keys")
+        }
+        _ if available >= (total / 5).min(128 * MIB) => return None,
+        _ => format!(
             "{name} has only {} of memory left",
             ByteSize::bytes(available)
         ),
+    };
+    Some(Advice {
+        urgency: Urgency::Soon,
+        finding,
         remedy: "give it more memory, or delete unneeded keys: etcd needs some for each".to_owned(),
     })
 }

@@ -42,7 +42,7 @@ impl EtcdClient {
         at: &Endpoint,
         prefix: &str,
     ) -> Result<BTreeMap<String, String>, ApiError> {
-        let proto::RangeResponse { kvs } =
+        let proto::RangeResponse { kvs, .. } =
             self.call_method(at, "KV/Range", prefix_range(prefix))?;
         Ok(kvs
             .into_iter()
@@ -51,6 +51,17 @@ impl EtcdClient {
                 (key, value)
             })
             .collect())
+    }
+
+    pub(crate) fn count_keys(&self, at: &Endpoint) -> Result<u64, ApiError> {
+        let request = proto::RangeRequest {
+            key: vec![0],
+            range_end: vec![0],
+            revision: 0,
+            count_only: true,
+        };
+        let answer: proto::RangeResponse = self.call_method(at, "KV/Range", request)?;
+        Ok(answer.count)
     }
 
     /// Lists the keys that begin with `prefix`.

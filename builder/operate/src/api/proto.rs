@@ -200,6 +200,8 @@ pub(super) struct KeyValue {
 pub(super) struct RangeResponse {
     #[prost(message, repeated, tag = "2")]
     pub(super) kvs: Vec<KeyValue>,
+    #[prost(uint64, tag = "4")]
+    pub(super) count: u64,
 }
 
 /// A `RangeRequest` for a page of keys.

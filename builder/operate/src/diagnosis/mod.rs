@@ -36,6 +36,8 @@ pub struct Diagnosis {
     pub failed_writes: BTreeMap<String, String>,
     /// Whether a database is at its quota without any history or unused space.
     pub is_full_of_live_data: bool,
+    /// `None` if the database is too small for it to matter, or the request failed.
+    pub key_count: Option<u64>,
 }
 
 /// A reason why a cluster is not healthy although its members respond.
@@ -61,6 +63,7 @@ pub fn diagnose(client: &EtcdClient, addresses: &[MemberAddress], checks: Checks
     diagnosis.is_full_of_live_data = is_full_of_live_data(client, &diagnosis.survey);
     if checks != Checks::Data {
         diagnosis.failed_writes = find_failed_writes(client, &diagnosis.survey);
+        diagnosis.key_count = count_keys(client, &diagnosis.survey);
     }
     if checks != Checks::Writes {
         diagnosis.data = data::compare(client, &diagnosis.survey, is_available(&diagnosis.survey));
@@ -159,6 +162,13 @@ fn is_full_of_live_data(client: &EtcdClient, survey: &Survey) -> bool {
             && (member.endpoint.as_ref().and_then(read_previous))
                 .is_some_and(|it| it.is_compacted())
     })
+}
+
+fn count_keys(client: &EtcdClient, survey: &Survey) -> Option<u64> {
+    const MIN_SIZE: u64 = 4 << 20;
+    let (member, _) = survey.responding().find(|(_, it)| it.in_use > MIN_SIZE)?;
+    let at = member.endpoint.as_ref().filter(|_| is_available(survey))?;
+    client.count_keys(at).ok()
 }
 
 fn find_failed_writes(client: &EtcdClient, survey: &Survey) -> BTreeMap<String, String> {
