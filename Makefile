@@ -83,9 +83,11 @@ test: test-packages
 # By name, because without a target cargo would run the unit tests again.
 CRATE_TESTS = $(sort $(notdir $(basename $(patsubst %/main.rs,%,$(wildcard \
 	$(foreach crate,builder/* fuzz/targets,$(crate)/tests/*.rs $(crate)/tests/*/main.rs))))))
+# One unit test runs again, because only root can compare files' owners and capabilities.
 test-more: TEST_PACKAGES += $(MORE_PACKAGES)
 test-more: test-conda test-packages
-	$(TEST) $(addprefix --test ,$(CRATE_TESTS) more_commands more_boots); programs=$$?; $(TEST) --doc && exit $$programs
+	$(TEST) $(addprefix --test ,$(CRATE_TESTS) more_commands more_boots); programs=$$?; \
+	  $(TEST) --lib squashfs::damage::unsquashfs && $(TEST) --doc && exit $$programs
 
 test-long: TEST_PACKAGES += $(MORE_PACKAGES) $(LONG_PACKAGES)
 test-long: test-conda test-packages

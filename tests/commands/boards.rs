@@ -16,7 +16,9 @@ fn build_prints_the_flash_command() {
     };
     let output = must(&mut build());
     let line = one(&output, " flash ");
-    assert!(line.ends_with("controller-0"), "{line}");
+    // Without root, the command is for sudo, and also names the store.
+    let words = line.split(" --store ").next().unwrap();
+    assert!(words.ends_with("controller-0"), "{line}");
     // Without a device, the command lists the available ones and asks for one.
     let mut paste = Command::new("sh");
     paste.current_dir(dir.path()).args(["-c", &line]);

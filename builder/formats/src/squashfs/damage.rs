@@ -202,6 +202,7 @@ fn unsquashfs(image: &[u8]) -> Result<BTreeMap<String, Unpacked>, String> {
     fs_err::write(&file, image).unwrap();
     let root = dir.path().join("root");
     let output = Command::new("unsquashfs")
+        .args((!is_root()).then_some("-no-xattrs"))
         .args([
             "-strict-errors",
             "-no-progress",
@@ -228,6 +229,26 @@ struct Unpacked {
     mtime: i64,
     capabilities: Option<FileCapabilities>,
     content: Vec<u8>,
+}
+
+impl Unpacked {
+    /// Leaves out what unsquashfs cannot restore for this user. `make test-more` runs the test as root.
+    fn restorable(self) -> Self {
+        if is_root() {
+            return self;
+        }
+        Self {
+            mode: self.mode & 0o777,
+            uid: 0,
+            gid: 0,
+            capabilities: None,
+            ..self
+        }
+    }
+}
+
+fn is_root() -> bool {
+    fs_err::metadata("/proc/self").unwrap().uid() == 0
 }
 
 /// Reads a path's capabilities from the kernel.
@@ -263,7 +284,7 @@ fn collect(root: &Path, dir: &Path, found: &mut BTreeMap<String, Unpacked>) {
             .to_str()
             .unwrap()
             .to_owned();
-        found.insert(name, one);
+        found.insert(name, one.restorable());
         if meta.is_dir() {
             collect(root, &path, found);
         }
@@ -285,7 +306,7 @@ fn expected(tree: &Tree) -> BTreeMap<String, Unpacked> {
             capabilities: entry.meta.capabilities,
             content,
         };
-        (path.to_string(), one)
+        (path.to_string(), one.restorable())
     };
     tree.iter().map(one).collect()
 }
