@@ -20,7 +20,7 @@ fn script_gives_a_reachable_cluster_that_starts_with_its_host() {
         &printed,
         &[
             "8.00 GiB",
-            "quota: 2147483648",
+            "bytes 2.147483648e+09",
             "after the restart: precious",
         ],
     );

@@ -29,7 +29,8 @@ setpriv --reuid nobody --regid nogroup --clear-groups env -i HOME=/run/owner PAT
   sh /run/owner/libvirt/virt-install.sh
 await_health
 virsh vol-info --pool default home-etcd-0.qcow2
-sed -E 's/.*"quota":([0-9]+).*/quota: \1/' status.json
+(cd images/home/admin && curl -fsS --noproxy '*' --cacert ca.crt --cert client.crt --key client.key \
+  https://10.41.0.10:2379/metrics) | grep ^etcd_server_quota
 imgbuild etcdctl home put key precious
 
 virsh destroy home-etcd-0
