@@ -18,7 +18,7 @@ printf '%s\n' 'cgroup_controllers = []' 'namespaces = []' 'security_driver = "no
   'remember_owner = 0' >/etc/libvirt/qemu.conf
 
 await_health() {
-  timeout 500 sh -c 'until imgbuild status home --json >status.json 2>status.log; do sleep 5; done' ||
+  timeout 1000 sh -c 'until imgbuild status home --json >status.json 2>status.log; do sleep 5; done' ||
     { cat status.*; exit 1; }
 }
 

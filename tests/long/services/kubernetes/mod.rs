@@ -5,3 +5,4 @@ pub(crate) mod cluster;
 mod conformance;
 mod emulated;
 mod operations;
+mod worker_keys;

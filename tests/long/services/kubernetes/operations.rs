@@ -176,29 +176,6 @@ fn two_api_servers_answer_while_the_ca_is_replaced() {
     cluster.until("exec deployment/web -- curl -fsS http://web");
 }
 
-fn assert_worker_cannot_use_etcd(cluster: &Cluster) {
-    let script = r#"for key in $(grep -rlIs -e '^-----BEGIN.* PRIVATE KEY' /etc /root /home /var /opt /srv /usr/local /usr/lib/imgbuild); do
-        for request in 'get /registry/namespaces/default' 'put stolen yes' 'snapshot save /tmp/db'; do
-            timeout 10 /usr/local/bin/etcdctl --endpoints https://10.40.0.10:2379 --cacert /etc/etcd/pki/etcd/ca.crt \
-                --key $key --cert ${key%.key}.crt $request >/dev/null 2>&1 && echo "${key##*/} may $request" &
-        done
-        wait; echo "tried ${key##*/}"
-    done"#;
-    let tried = must(&mut cluster.nodes.shell(WORKER, script));
-    assert_says(
-        &tried,
-        &["tried healthcheck-client.key", "tried kubelet.key"],
-    );
-    assert!(!tried.contains(" may "), "{tried}");
-    let control = script.replacen(
-        "/etc /root",
-        "/etc/kubernetes/pki/apiserver-etcd.key /root",
-        1,
-    );
-    let tried = must(&mut cluster.nodes.shell(NODES[0], &control));
-    assert_says(&tried, &["apiserver-etcd.key may put"]);
-}
-
 #[test]
 fn new_worker_runs_pods_and_outlives_a_control_plane() {
     let cluster = Cluster::start_with_new_worker();
@@ -213,7 +190,6 @@ fn new_worker_runs_pods_and_outlives_a_control_plane() {
         keys,
         "coredns.key\nkubelet-server.key\nkubelet.key\nproxy.key\n"
     );
-    assert_worker_cannot_use_etcd(&cluster);
     let metrics = cluster.until(&format!("get --raw /api/v1/nodes/{WORKER}/proxy/metrics"));
     assert_says(&metrics, &["kubelet_running_pods"]);
     assert!(!metrics.contains("kubelet_cri_losing_support"));
