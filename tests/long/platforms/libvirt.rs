@@ -16,12 +16,10 @@ fn script_gives_a_reachable_cluster_that_starts_with_its_host() {
         imgbuild lock home; imgbuild build home
         unshare --mount --net --pid --fork --kill-child --mount-proc bash host.sh",
     );
-    assert_says(
-        &printed,
-        &[
-            "8.00 GiB",
-            "bytes 2.147483648e+09",
-            "after the restart: precious",
-        ],
-    );
+    assert_says(&printed, &["8.00 GiB", "after the restart: precious"]);
+    // Twice the machine's memory. The default disk would allow 210 MiB.
+    let quota = printed
+        .lines()
+        .find_map(|line| line.strip_prefix("etcd_server_quota_backend_bytes "));
+    assert!(quota.unwrap().parse::<f64>().unwrap() > 8e8, "{printed}");
 }
