@@ -129,17 +129,20 @@ fn member_with_a_stalled_disk_is_not_healthy() {
         &etcd,
         "--trace=fdatasync",
     ]);
+    // Only the log stalls. With a stalled database, etcd does not respond at all.
+    let log = "etcd-0/member/wal/0000000000000000-0000000000000000.wal";
     let mut strace = strace
+        .arg("-P")
+        .arg(cluster.dir.path().join(log))
         .arg("--inject=fdatasync:delay_enter=300s")
         .spawn()
         .unwrap();
-    let (status, is_healthy) = cluster.wait(1, |status| status["well"] == false);
+    let (status, is_healthy) = cluster.wait(1, |status| {
+        let advice = status["to_do"].to_string();
+        advice.contains("writes through etcd-0 fail")
+    });
     strace.kill().unwrap();
     strace.wait().unwrap();
-    assert_says(
-        &status["to_do"].to_string(),
-        &["writes through etcd-0 fail"],
-    );
     assert!(!is_healthy && status["may_fail"] == 0, "{status:#}");
 }
 
