@@ -68,3 +68,13 @@ fn encrypted_secret_gets_new_recipients() {
     assert_says(&sh("age -d -i stays c.secret"), &["imgbuild-secret-1"]);
     sh("! age -d -i leaves c.secret && ! grep imgbuild-secret-1 c.*");
 }
+
+#[test]
+fn plain_secret_in_git_is_not_replaced_by_another() {
+    let dir = create_checkout();
+    let sh = |script: &str| shell_in(dir.path(), script);
+    sh("git init --quiet; git add --force c.secret; sha256sum c.* >sums");
+    let error = sh("! imgbuild secret replace c.toml 2>&1");
+    assert_says(&error, &["would get the new one", "git rm --cached"]);
+    sh("sha256sum c.* | cmp - sums; git rm --cached c.secret; imgbuild secret replace c.toml");
+}

@@ -72,7 +72,7 @@ fn deploy_stages(
     if options.new_keys || begins_new_ca {
         keys = keys.with_new_leaves();
     }
-    let mut goal = options.ca.map_or(begun, |ca| target_stage(ca, begun));
+    let goal = options.ca.map_or(begun, |ca| target_stage(ca, begun));
     let mut deploy = DeployOptions {
         goal: DeployGoal::Certificates,
         rollout: options.rollout,
@@ -85,8 +85,12 @@ fn deploy_stages(
         // This ends the old key's connections, and lets nodes delete the generation that accepts it.
         deploy.always_reboot = begun == RotationStage::Introduced;
         // One step at a time, so that the last committed lock can always continue.
-        if (begun, goal) == (RotationStage::Offered, RotationStage::Settled) {
-            goal = RotationStage::Switched;
+        let is_early = matches!(begun, RotationStage::Introduced | RotationStage::Offered);
+        if is_early && options.ca == Some(ReplaceCa::Finish) {
+            let error = Failure::Usage.error("the nodes have not switched to the new secret yet");
+            return Err(
+                error.hint("first run `imgbuild renew NAME --ca`, and then with `--switch`")
+            );
         }
     }
     let mut last = None;

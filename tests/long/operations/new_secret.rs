@@ -84,6 +84,8 @@ fn old_secret_opens_nothing_and_no_write_is_lost() {
         &must(&mut nodes.imgbuild("status")),
         &["the secret is being replaced"],
     );
+    let early = must_fail(&mut nodes.imgbuild("renew --ca --finish"), 2);
+    assert_says(&early, &["have not switched", "--switch"]);
     for step in ["--switch", "--finish"] {
         let line = format!("renew --ca {step}");
         sh("cp recipes/vm-3node.lock committed");

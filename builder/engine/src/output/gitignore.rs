@@ -84,6 +84,12 @@ pub(crate) fn warn_if_tracked(path: &Path, content: &[u8], events: &Events) -> b
     true
 }
 
+/// Whether git tracks a secret as it is, without age or a filter such as git-crypt.
+pub fn is_tracked_unencrypted(path: &Path) -> bool {
+    let staged = CheckoutPath::find(PrivateFile::File(path)).and_then(|place| place.read_staged());
+    staged.is_some_and(|staged| memmem::find(&staged, ClusterSecret::TAG.as_ref()).is_some())
+}
+
 /// A path in a git checkout, or in a directory that may become one.
 struct CheckoutPath {
     top: PathBuf,

@@ -7,7 +7,7 @@ use crate::messages::{self, Message};
 use crate::terminal::{PASSPHRASE, Terminal, ask_passphrase};
 use imgbuild_base::{AnyError, Events, Failure, NodeName, with_causes};
 use imgbuild_cluster::secrets::SecretValues;
-use imgbuild_engine::output::gitignore::{PrivateFile, keep_out_of_git};
+use imgbuild_engine::output::gitignore::{PrivateFile, is_tracked_unencrypted, keep_out_of_git};
 use imgbuild_engine::output::permissions::warn_if_shared;
 use imgbuild_engine::output::{
     FileVisibility, make_private_dir, put_new_file, put_text, replace_file,
@@ -173,6 +173,9 @@ fn replace_secret(terminal: &Terminal, args: &ReplaceSecretArgs) -> Result<()> {
         } else if file.is_encrypted()? {
             let error = Failure::Usage.error("the secret is encrypted, so the new one must be too");
             Err(error.hint("pass --recipient for the people who keep access, or --passphrase"))
+        } else if is_tracked_unencrypted(file.path()) {
+            let error = Failure::Usage.error("git tracks the secret, and would get the new one");
+            Err(error.hint("run `git rm --cached` on its file, or pass --recipient"))
         } else {
             Ok(secret.to_text().expose().to_owned().into())
         }
