@@ -29,7 +29,8 @@ pub fn warn_about_role_bypasses(recipe: &Recipe, lock: &Lock, events: &Events) {
             let source = source.version().map_or("`source = \"build\"` and ", |_| "");
             events.warn_once(format!(
                 "etcd {version} has published bypasses of roles, so an [[etcd.user]] can reach keys \
-                 outside its own: set {source}`version = \"{fixed}\"` or later in [etcd]"
+                 outside its own: set {source}`version = \"{fixed}\"` or later in [etcd]. \
+                 In a copy of postgres-3node, first run `imgbuild init --update NAME`, and deploy"
             ));
         }
     }
