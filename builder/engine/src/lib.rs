@@ -81,3 +81,4 @@ pub mod project;
 pub mod realise;
 pub mod resources;
 pub mod steps;
+mod threads;

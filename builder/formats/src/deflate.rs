@@ -5,6 +5,19 @@ use flate2::{Compress, Compression, FlushCompress, Status};
 /// zlib's default level, which balances speed and size.
 const LEVEL: Compression = Compression::new(6);
 
+/// Whether a sample of the bytes has more than seven bits of entropy each. Only repetitions could then save an
+/// eighth, and compressed data has none.
+pub(crate) fn looks_compressed(bytes: &[u8]) -> bool {
+    // A prime, so that the sample has every column of a table.
+    const STEP: usize = 13;
+    let mut counts = [0_u64; 256];
+    for byte in bytes.iter().step_by(STEP) {
+        counts[usize::from(*byte)] += 1;
+    }
+    let equal_pairs: u64 = counts.iter().map(|count| count * count).sum();
+    equal_pairs << 7 < counts.iter().sum::<u64>().pow(2)
+}
+
 /// A reusable compressor. The output depends only on the input, not on earlier calls or the CPU,
 /// because zlib-rs always selects matches by the same rule.
 pub(crate) struct Deflater {
@@ -69,6 +82,19 @@ mod tests {
             .collect();
         bytes.extend_from_within(..10_000);
         bytes
+    }
+
+    #[test]
+    fn only_compressed_data_looks_compressed() {
+        let lines: Vec<_> = (0..40_000_u64).map(|it| it.pow(3).to_string()).collect();
+        let text = lines.join("\n").into_bytes();
+        let mut compressed = zstd::bulk::compress(&text, 9).unwrap();
+        compressed.truncate(1 << 16);
+        assert!(looks_compressed(&compressed));
+        compressed[..1 << 13].fill(0);
+        for bytes in [&compressed[..], &text, &[]] {
+            assert!(!looks_compressed(bytes));
+        }
     }
 
     #[test]

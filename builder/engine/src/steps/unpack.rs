@@ -4,13 +4,13 @@ use super::fetch::FetchPackage;
 use crate::graph::{ResultStorage, Step, StepFacts, StepHandle, StepKind};
 use crate::realise::StepError;
 use crate::realise::realisation::{Realisation, StepProducts, StoredStep};
+use crate::threads;
 use imgbuild_base::Epoch;
 use imgbuild_debian::deb::{self, UnpackedDeb};
 use imgbuild_store::VerifiedObject;
 use imgbuild_system::ComposeError;
 use imgbuild_system::prune::KeepRules;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// Output name of the unpacked package.
 const PACKAGE: &str = "package";
@@ -80,25 +80,8 @@ impl Realisation {
         &self,
         steps: &[StepHandle<UnpackPackage>],
     ) -> Result<Vec<Arc<UnpackedDeb>>, StepError> {
-        let next = AtomicUsize::new(0);
-        let read = || -> Result<(), StepError> {
-            while let Some(step) = steps.get(next.fetch_add(1, Ordering::Relaxed)) {
-                self.read_package(step)?;
-            }
-            Ok(())
-        };
-        std::thread::scope(|scope| {
-            let threads: Vec<_> = (0..self.resources.jobs.get().min(steps.len()))
-                .map(|_| scope.spawn(read))
-                .collect();
-            threads
-                .into_iter()
-                .try_for_each(|thread| match thread.join() {
-                    Ok(read) => read,
-                    Err(panic) => std::panic::resume_unwind(panic),
-                })
-        })?;
-        steps.iter().map(|step| self.read_package(step)).collect()
+        let jobs = self.resources.jobs.get();
+        threads::try_map(steps, jobs, |step| self.read_package(step))
     }
 }
 

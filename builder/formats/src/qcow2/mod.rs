@@ -14,7 +14,8 @@
 //! | at the end | refcount blocks and the refcount table: what is in use, and how often |
 //!
 //! Unmapped and all-zero clusters take no space. A cluster is compressed only if that saves at
-//! least an eighth of its size. Incompressible runs therefore stay contiguous and can be read
+//! least an eighth of its size, and it does not look compressed already.
+//! Incompressible runs therefore stay contiguous and can be read
 //! without inflating, and the file is never larger than the disk plus its tables. The header is
 //! written last, so an interrupted write does not look like a valid image.
 //!

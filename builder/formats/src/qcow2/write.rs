@@ -4,7 +4,7 @@ use super::layout::{
     REFCOUNT_ENTRIES, SECTOR, ZERO, compressed_entry,
 };
 use crate::FileName;
-use crate::deflate::Deflater;
+use crate::deflate::{Deflater, looks_compressed};
 use crate::disk::{DiskImage, is_zero, merge_ranges};
 use crate::in_order::in_order;
 use std::borrow::Cow;
@@ -106,6 +106,9 @@ fn encode_cluster<'a>(
         Some(below) if std::ptr::eq(&*below, &*bytes) || below == bytes => return None,
         Some(_) if zero => return Some(Qcow2Cluster::Zero),
         Some(_) => {}
+    }
+    if looks_compressed(&bytes) {
+        return Some(Qcow2Cluster::Plain(bytes));
     }
     Some(match deflater.deflate_within(&bytes, MAX_COMPRESSED_SIZE) {
         Some(deflated) => Qcow2Cluster::Deflated(deflated),

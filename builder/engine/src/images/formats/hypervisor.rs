@@ -1,7 +1,6 @@
 //! Writes node disks in hypervisor formats, directly from the layers.
 //!
-//! Files are written one at a time. Each writer uses all CPUs and keeps only its current data in
-//! memory.
+//! Each writer uses all CPUs and keeps only its current data in memory.
 
 use super::target::{self, OutputFile};
 use crate::built::BuiltImage;
@@ -9,6 +8,7 @@ use crate::images::assembly::Assembly;
 use crate::images::node_disk::{NodeDisk, disks_for_format, hash_disks, read_disks};
 use crate::output::OutDir;
 use crate::project::request::BuildRequest;
+use crate::threads;
 use imgbuild_base::event::Unit;
 use imgbuild_base::{AnyError, Digest, Failure, Hasher};
 use imgbuild_formats::disk::DiskImage;
@@ -21,6 +21,9 @@ use std::error::Error;
 use std::io::{self, BufReader, Seek as _, SeekFrom};
 use std::num::{NonZeroU16, NonZeroU32};
 
+/// Several files are written at once, because hashing and syncing one use a single thread.
+const CONCURRENT_FILES: usize = 4;
+
 /// An error from one of the hypervisor format writers.
 type HypervisorFormatError = Box<dyn Error + Send + Sync>;
 
@@ -32,7 +35,7 @@ pub(super) fn write_qcow2(
 ) -> Result<Vec<BuiltImage>, AnyError> {
     let write =
         |_: &NodeDisk<'_>, disk: &DiskImage, mut file: &fs_err::File| qcow2::write(disk, &mut file);
-    write_each(request, ImageFormat::Qcow2, "deflate, 1", disks, out, write)
+    write_each(request, ImageFormat::Qcow2, "deflate, 2", disks, out, write)
 }
 
 /// Writes VMDK images, unless they are up to date.
@@ -134,7 +137,7 @@ pub(super) fn write_each<E>(
     version: &str,
     disks: &[NodeDisk<'_>],
     out: &mut OutDir,
-    write: impl Fn(&NodeDisk<'_>, &DiskImage, &fs_err::File) -> Result<(), E>,
+    write: impl Fn(&NodeDisk<'_>, &DiskImage, &fs_err::File) -> Result<(), E> + Sync,
 ) -> Result<Vec<BuiltImage>, AnyError>
 where
     HypervisorFormatError: From<E>,
@@ -154,7 +157,6 @@ where
         Some(missing.len() as u64),
         Unit::Items,
     );
-    let mut digests = Vec::with_capacity(missing.len());
     let read: Vec<&NodeDisk<'_>> = missing.iter().map(|(_, one)| *one).collect();
     // These formats derive their identifiers from the raw disk's digest.
     if matches!(
@@ -164,11 +166,12 @@ where
         let head = hash_disks(&read, out.prefix_digest())?;
         out.record_prefix_digest(head);
     }
-    for ((target, one), disk) in missing.iter().zip(read_disks(&read)?) {
+    let files: Vec<_> = missing.iter().zip(read_disks(&read)?).collect();
+    let digests = threads::try_map(&files, CONCURRENT_FILES, |((target, one), disk)| {
         let write = |file: &fs_err::File| write(one, &disk.image, file);
-        digests.push(target.write_timed(&request.events, || write_file(out, &target.name, write))?);
-        task.advance(1);
-    }
+        let digest = target.write_timed(&request.events, || write_file(out, &target.name, write));
+        digest.inspect(|_| task.advance(1))
+    })?;
     task.done();
     target::finish_all(targets, digests, out)
 }

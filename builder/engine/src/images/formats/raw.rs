@@ -10,11 +10,11 @@ use crate::output::disk_space;
 use crate::project::request::BuildRequest;
 use crate::realise::timing::report_finished;
 use crate::steps::node;
+use crate::threads;
 use imgbuild_base::event::{Task, Unit};
 use imgbuild_base::{AnyError, ByteSize};
 use imgbuild_formats::disk::PrefixDigest;
 use imgbuild_recipe::resolved::ImageFormat;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
 /// An output file and the disk to write to it.
@@ -79,36 +79,22 @@ fn write_and_digest(
     out: &OutDir,
     task: &Task,
 ) -> Result<Option<PrefixDigest>, AnyError> {
-    let next = AtomicUsize::new(0);
-    let write = || {
-        while let Some((target, disk)) = images.get(next.fetch_add(1, Ordering::Relaxed)) {
-            let written = target.write_timed(&request.events, || {
-                out.write(&target.name, |file| disk.image.write_sparse(file))
-            });
-            if written.is_err() {
-                // Stop the other threads from starting more images.
-                next.store(images.len(), Ordering::Relaxed);
-                return written;
-            }
-            task.advance(1);
-        }
-        Ok(())
+    let write = |(target, disk): &PendingImage<'_>| {
+        let write = || out.write(&target.name, |file| disk.image.write_sparse(file));
+        let written = target.write_timed(&request.events, write);
+        written.inspect(|()| task.advance(1))
     };
+    let jobs = request.resources.jobs.get();
     std::thread::scope(|scope| {
-        let writers: Vec<_> = (0..images.len().min(2 * request.resources.jobs.get()))
-            .map(|_| scope.spawn(write))
-            .collect();
+        let writer = scope.spawn(|| threads::try_map(images, 2 * jobs, write));
         let began = Instant::now();
         let hashed = hash_disks(disks, out.prefix_digest());
         if !disks.is_empty() {
             report_finished(&request.events, &StepName::new(node::DISK, "sums"), began);
         }
-        for writer in writers {
-            match writer.join() {
-                Ok(written) => written?,
-                Err(panic) => std::panic::resume_unwind(panic),
-            }
-        }
+        writer
+            .join()
+            .unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
         hashed
     })
 }

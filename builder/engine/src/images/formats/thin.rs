@@ -21,7 +21,7 @@ use imgbuild_recipe::resolved::ImageFormat;
 /// underscores.
 pub(super) const BASE: &str = "shared_";
 /// Output format version. Changing it causes existing files to be regenerated.
-const VERSION: &str = "deflate, 1";
+const VERSION: &str = "deflate, 2";
 
 /// A shared disk and the name of its backing file.
 struct BackingDisk<'a> {

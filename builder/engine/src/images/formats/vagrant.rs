@@ -18,7 +18,7 @@ use imgbuild_recipe::resolved::{Addressing, Firmware, ImageFormat, Node};
 use std::net::IpAddr;
 
 /// Output format version. Changing it causes existing boxes to be regenerated.
-const VERSION: &str = "1";
+const VERSION: &str = "2";
 
 /// Writes the boxes, unless they are up to date.
 pub(super) fn write(
