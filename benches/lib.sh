@@ -110,6 +110,19 @@ with_and_without_sha() { # COMMAND...
   fi
 }
 
+# The extension of the images that the measured recipe writes.
+suffix=img
+
+measure_qcow2() {
+  rm -rf "$dir/init"
+  mkdir "$dir/init"
+  (cd "$dir/init" && "$imgbuild" init qcow2 --yes --format qcow2 --source build --nodes 3 \
+    --subnet 10.40.0.0/24 --gateway 10.40.0.1 >/dev/null)
+  cp "$dir/init/recipes/qcow2.toml" recipes/
+  "$imgbuild" --store "$store" lock --quiet --no-secret qcow2 >/dev/null
+  suffix=qcow2 measure_first_builds qcow2
+}
+
 measure_first_builds() { # RECIPE
   prepare "$1"
   # The floor takes its trees from a store with this recipe alone.
@@ -129,8 +142,17 @@ measure_cold() { # RECIPE
   ratio "first build / floor" "$wall" "$floor_sum"
   local kept images
   kept=$(($(on_disk "$dir/store/objects") - before))
-  images=$(on_disk "$dir"/out/*.img)
+  images=$(on_disk "$dir"/out/*."$suffix")
   ratio "written / (store content + images)" "$written" "$((kept + images))"
+  [ $suffix = img ] || return 0
+  local built=$wall
+  measure_hashing "$dir"/out/*.img
+  ratio "first build / (floor + hashing)" "$built" "$(awk "BEGIN { print $floor_sum + $wall }")"
+}
+
+measure_hashing() { # IMAGE...
+  best nothing "${floor%/*}/hash_floor" $# "$(on_disk "$1")" "$(allocated "$1")"
+  report "floor: hashing $# images"
 }
 
 # The first build of vm-3node with one more line in [image].
@@ -193,7 +215,7 @@ measure_floor() { # RECIPE
 
 sizes() { # RECIPE
   local image
-  image=$(find "$dir/out" -name '*.img' | sort | head -n1)
+  image=$(find "$dir/out" -name "*.$suffix" | sort | head -n1)
   printf '  %-46s %7.1f MB of content, %.1f MB long\n' "an image" \
     "$(awk "BEGIN { print $(on_disk "$image") / 1e6 }")" \
     "$(awk "BEGIN { print $(allocated "$image") / 1e6 }")"
@@ -275,6 +297,9 @@ measure_thirty() {
   best fresh_copies sh -c "$copy; sync '$dir'/copies/*.img"
   report "the same, and on the disk (sync)"
   ratio "a further node / cp and sync of its image" "$further" "$(awk "BEGIN { print $wall / 30 }")"
+  local synced=$wall
+  measure_hashing "$dir"/many/*.img
+  ratio "a further node / (cp, sync and hashing)" "$further" "$(awk "BEGIN { print ($synced + $wall) / 30 }")"
   rm -rf "$dir/copies" "$dir/many"
 }
 
