@@ -6,6 +6,7 @@ mod disks;
 mod engines;
 mod etcd_disk;
 mod firmware;
+mod how_to;
 mod many_layers;
 mod network;
 mod overlays;
