@@ -25,6 +25,7 @@ fn dns_servers_answer_over_tls_and_roll_back_a_broken_config() {
     let mut cluster = Cluster::start(recipe.to_str().unwrap(), out.path(), &["--memory", "256"]);
     cluster.wait_healthy(&["ns1", "ns2"], 900);
     cluster.wait_clean(&["ns1", "ns2"], 300);
+    cluster.assert_no_data_in_ram("ns1");
 
     let admin = out.path().join("admin");
     let ports = ["ns1", "ns2"].map(|node| (node, cluster.node(node).ssh_port.unwrap()));

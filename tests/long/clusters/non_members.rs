@@ -40,6 +40,7 @@ fn client_node_backs_up_the_cluster() {
         assert!(Instant::now() < deadline, "{log}");
         std::thread::sleep(Duration::from_secs(2));
     }
+    cluster.assert_no_data_in_ram("backup");
 
     let text = fs_err::read_to_string(&recipe).unwrap();
     let broken = "\n[[node.unit]]\nname = \"broken.service\"\nwanted_by = [\"multi-user.target\"]\n\

@@ -43,6 +43,7 @@ fn three_vms_form_a_cluster_and_survive_failures() {
     let mut cluster = Cluster::start_by(appliance.imgbuild(), &work, &recipe, &out, &options);
     cluster.wait_healthy(&NODES, 900);
     cluster.wait_clean(&FLASHED, 300);
+    cluster.assert_no_data_in_ram(FLASHED[0]);
     appliance.assert_used();
 
     // A key written through one member can be read through the others, and each lists all three

@@ -2,30 +2,30 @@
 
 use crate::support::fixtures::inputs::{first_nodes, recipe_copy};
 use crate::support::vm::boot_slots;
-use crate::support::vm::walkthrough::{KUBEADM, Kubeadm};
 use crate::support::{imgbuild, repository, run, scratch};
 
-/// These need all their nodes, so `services` checks them in containers.
-const SERVICES: [&str; 2] = ["kubernetes-3node", "postgres-3node"];
+/// The groups `clusters`, `services` and `walkthroughs` start these anyway, and call `assert_no_data_in_ram`.
+const CHECKED_ELSEWHERE: [&str; 9] = [
+    "backup-4node",
+    "debian-3node",
+    "dns-2node",
+    "envfile-3node",
+    "kubeadm-3node",
+    "kubernetes-3node",
+    "postgres-3node",
+    "static-pod",
+    "vm-3node",
+];
 
 /// Boots the recipe's first node with `run --until healthy`.
 fn assert_reports_nothing(name: &str) {
     let (_slot, scratch) = (boot_slots::machine(), scratch());
     let dir = scratch.path();
     let mut command = imgbuild();
-    // It serves etcd's archive for as long as it exists.
-    let kubeadm = (name == KUBEADM.recipe).then(|| Kubeadm::new(&KUBEADM.alone(), dir));
-    if let Some(Kubeadm { recipe, server }) = &kubeadm {
-        command
-            .arg("run")
-            .arg(recipe)
-            .args(["--etcd-mirror", &server.url("")]);
-    } else {
-        let recipe = recipe_copy(dir, name);
-        let text = fs_err::read_to_string(&recipe).unwrap();
-        fs_err::write(&recipe, first_nodes(&text, 1)).unwrap();
-        command.arg("run").arg(recipe);
-    }
+    let recipe = recipe_copy(dir, name);
+    let text = fs_err::read_to_string(&recipe).unwrap();
+    fs_err::write(&recipe, first_nodes(&text, 1)).unwrap();
+    command.arg("run").arg(recipe);
     command.args(["--until", "healthy", "--memory", "512", "--out"]);
     let output = run(command.arg(dir.join("out")));
     let printed = String::from_utf8(output.stderr).unwrap();
@@ -45,19 +45,12 @@ macro_rules! test_recipes {
 }
 
 test_recipes! {
-    backup_4node: "backup-4node",
-    debian_3node: "debian-3node",
-    dns_2node: "dns-2node",
-    envfile_3node: "envfile-3node",
-    kubeadm_3node: "kubeadm-3node",
     pi_2node: "pi-2node",
     pi_3node: "pi-3node",
     pi5_3node: "pi5-3node",
     secure_3node: "secure-3node",
-    static_pod: "static-pod",
     vm_1node: "vm-1node",
     vm_1node_arm64: "vm-1node-arm64",
-    vm_3node: "vm-3node",
 }
 
 #[test]
@@ -65,7 +58,10 @@ fn every_built_in_recipe_has_a_test() {
     for entry in fs_err::read_dir(repository().join("recipes")).unwrap() {
         let file = entry.unwrap().file_name().into_string().unwrap();
         if let Some(name) = file.strip_suffix(".toml") {
-            assert!(BOOTED.contains(&name) || SERVICES.contains(&name), "{name}");
+            assert!(
+                BOOTED.contains(&name) || CHECKED_ELSEWHERE.contains(&name),
+                "{name}"
+            );
         }
     }
 }

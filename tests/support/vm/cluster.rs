@@ -248,6 +248,17 @@ impl Cluster {
         }
     }
 
+    /// Asserts that a node has written nothing that a reboot would lose. It asks the agent as `imgbuild run` does, on
+    /// a port that emulated boards lack.
+    #[track_caller]
+    pub fn assert_no_data_in_ram(&self, name: &str) {
+        let script = r"echo 0 @agent data-in-ram >journal.in; sed '/^\x040$/Q' journal.out";
+        let mut shell = Command::new("timeout");
+        shell.current_dir(self.work.join(name));
+        let found = must(shell.args(["600", "sh", "-c", script]));
+        assert_eq!(found, "exit 0\n", "{name} has data in RAM");
+    }
+
     /// Returns a node's full console log.
     pub fn console(&self, name: &str) -> String {
         let path = self.work.join(name).join("console.log");

@@ -74,14 +74,6 @@ pub const DEBIAN: Walkthrough = Walkthrough {
 };
 
 impl Walkthrough {
-    /// Returns the walkthrough reduced to its first node, as a single-member cluster.
-    pub fn alone(&self) -> Self {
-        Self {
-            nodes: &self.nodes[..1],
-            ..*self
-        }
-    }
-
     /// Writes the recipe with a root shell on its consoles, along with its lock.
     pub fn open(&self, dir: &Path, change: impl Fn(String) -> String) -> PathBuf {
         variant(dir, self.recipe, self.recipe, |text| {
@@ -112,6 +104,7 @@ impl Walkthrough {
         cluster.wait_healthy(&names, 900);
         cluster.wait_clean(&names, 300);
         let (first, last) = (names[0], names[names.len() - 1]);
+        cluster.assert_no_data_in_ram(first);
         let mut console = Console::connect(&cluster.console_socket(first), 120);
 
         let output = console.run(&self.etcdctl("endpoint health --cluster"));

@@ -2,7 +2,7 @@
 
 use super::build::{BUILD_TIMEOUT, NODES, WORKER, build};
 use super::cluster::Cluster;
-use crate::support::fixtures::inputs::{assert_says, replace_in};
+use crate::support::fixtures::inputs::assert_says;
 use crate::support::nodes::containers::{eventually, output};
 use crate::support::{imgbuild, must, must_within};
 use std::path::Path;
@@ -71,8 +71,25 @@ fn count_reboots(cluster: &Cluster, before: &[String; 3]) -> usize {
 }
 
 #[test]
-fn bad_scheduler_flag_rolls_one_node_back() {
+fn deploys_and_reboots_spare_the_workloads() {
     let cluster = Cluster::start();
+    assert_bad_flag_rolls_one_node_back(&cluster);
+    assert_deploy_keeps_service_and_data(&cluster);
+    assert_dead_kubelet_is_repaired(&cluster);
+    cluster.until("delete deployment/web --cascade=foreground");
+    assert_blocked_drain_changes_nothing(&cluster);
+}
+
+#[test]
+fn keys_are_replaced_while_the_api_answers() {
+    let cluster = Cluster::start();
+    assert_secrets_survive_a_new_key(&cluster);
+    assert_api_answers_during_renewal(&cluster);
+    assert_api_answers_during_new_ca(&cluster);
+    assert_no_data_in_ram(&cluster);
+}
+
+fn assert_bad_flag_rolls_one_node_back(cluster: &Cluster) {
     let script = "systemctl show --property=InvocationID kube-scheduler";
     let schedulers = || NODES.map(|node| must(&mut cluster.nodes.shell(node, script)));
     let (boots, before) = (cluster.boot_ids(), schedulers());
@@ -82,35 +99,34 @@ fn bad_scheduler_flag_rolls_one_node_back() {
     assert_says(&error.unwrap_err(), &["rolled back", "kube-scheduler"]);
 
     cluster.nodes.wait_healthy();
-    assert_eq!(count_reboots(&cluster, &boots), 1);
+    assert_eq!(count_reboots(cluster, &boots), 1);
     let spared = schedulers().into_iter().filter(|id| before.contains(id));
     assert_eq!(spared.count(), 2);
     assert_eq!(cluster.cordoned(), "");
+    cluster.edit("[\"--leader-elct\"]", "[]");
 }
 
-#[test]
-fn deploy_keeps_a_service_available_and_its_data() {
-    let cluster = Cluster::start();
-    start_web_on(&cluster, NODES[1]);
+fn assert_deploy_keeps_service_and_data(cluster: &Cluster) {
+    start_web_on(cluster, NODES[1]);
     let pods = cluster.until("get pods --output=name");
     let boots = cluster.boot_ids();
 
     cluster.edit("scheduler = []", "scheduler = [\"--v=1\"]");
-    assert!(fewest_answering(&cluster, WEB, "deploy --yes --reboot") >= 2);
+    assert!(fewest_answering(cluster, WEB, "deploy --yes --reboot") >= 2);
 
-    assert_eq!(count_reboots(&cluster, &boots), 3);
+    assert_eq!(count_reboots(cluster, &boots), 3);
     assert_eq!(cluster.cordoned(), "");
     cluster.until("delete deployment/web --cascade=foreground");
-    start_web_on(&cluster, NODES[1]);
+    start_web_on(cluster, NODES[1]);
     let data = cluster.until("exec deployment/web -- cat /data/pods");
     assert_eq!(data.lines().filter(|pod| pods.contains(pod)).count(), 2);
 }
 
-#[test]
-fn blocked_drain_leaves_the_node_as_it_was() {
+fn assert_blocked_drain_changes_nothing(cluster: &Cluster) {
     let timeout = "[updates]\nbefore_restart_timeout = 30\n\n[access]";
-    let cluster = Cluster::start_with(|recipe| replace_in(recipe, "[access]", timeout));
-    start_web_on(&cluster, NODES[1]);
+    cluster.edit("[access]", timeout);
+    cluster.imgbuild("deploy --yes");
+    start_web_on(cluster, NODES[1]);
     cluster.until(r#"patch pdb/web --patch={"spec":{"minAvailable":2}}"#);
     let boots = cluster.boot_ids();
 
@@ -123,9 +139,7 @@ fn blocked_drain_leaves_the_node_as_it_was() {
     assert_eq!(cluster.boot_ids(), boots);
 }
 
-#[test]
-fn node_with_a_dead_kubelet_is_rebooted_and_repaired() {
-    let cluster = Cluster::start();
+fn assert_dead_kubelet_is_repaired(cluster: &Cluster) {
     cluster.apply(include_str!("web.yaml"));
     // Once the node counts as lost, the budget would protect its pods for five minutes.
     cluster.until("delete pdb/web");
@@ -147,7 +161,7 @@ fn node_with_a_dead_kubelet_is_rebooted_and_repaired() {
     let boots = cluster.boot_ids();
     break_kubelet("systemctl stop kubelet");
     cluster.imgbuild("reboot kube-1 --yes");
-    assert_eq!(count_reboots(&cluster, &boots), 1);
+    assert_eq!(count_reboots(cluster, &boots), 1);
     assert_recovered();
 
     break_kubelet(
@@ -158,21 +172,17 @@ fn node_with_a_dead_kubelet_is_rebooted_and_repaired() {
     assert_recovered();
 }
 
-#[test]
-fn two_api_servers_answer_throughout_renew() {
-    let cluster = Cluster::start();
-    assert_eq!(fewest_answering(&cluster, API, "renew"), 2);
+fn assert_api_answers_during_renewal(cluster: &Cluster) {
+    assert_eq!(fewest_answering(cluster, API, "renew"), 2);
     cluster.until("get nodes");
 }
 
-#[test]
-fn two_api_servers_answer_while_the_ca_is_replaced() {
-    let cluster = Cluster::start();
+fn assert_api_answers_during_new_ca(cluster: &Cluster) {
     for step in ["", "--switch", "--finish"] {
         let line = format!("renew --yes --ca {step}");
-        assert_eq!(fewest_answering(&cluster, API, &line), 2, "{line}");
+        assert_eq!(fewest_answering(cluster, API, &line), 2, "{line}");
     }
-    start_web_on(&cluster, NODES[1]);
+    start_web_on(cluster, NODES[1]);
     cluster.until("exec deployment/web -- curl -fsS http://web");
 }
 
@@ -220,8 +230,7 @@ fn new_worker_runs_pods_and_outlives_a_control_plane() {
     assert_eq!(cluster.until(&pods), "");
 }
 
-#[test]
-fn secrets_stay_readable_while_the_encryption_key_is_replaced() {
+fn assert_secrets_survive_a_new_key(cluster: &Cluster) {
     const OLD: &str = r#"{ name = "first", secret = "encryption" }"#;
     const NEW: &str = r#"{ name = "second", secret = "encryption-2" }"#;
     const REWRITE: &str =
@@ -229,7 +238,6 @@ fn secrets_stay_readable_while_the_encryption_key_is_replaced() {
     let manual = include_str!("../../../../docs/kubernetes-recipe.md");
     assert_says(manual, &[NEW, REWRITE]);
 
-    let cluster = Cluster::start();
     cluster.until("create secret generic word --from-literal=word=swordfish");
     let deploy = |old: &str, new: &str, stored_with: &str| {
         cluster.edit(old, new);
@@ -291,11 +299,8 @@ fn upgrade_from_the_previous_minor_version_keeps_a_service_available() {
     }
 }
 
-#[test]
-fn nodes_keep_no_data_in_ram() {
-    let cluster = Cluster::start();
-    start_web_on(&cluster, NODES[0]);
+fn assert_no_data_in_ram(cluster: &Cluster) {
     let commands = "kubectl get nodes; kubernetes-node drain; kubernetes-node uncordon";
-    must(&mut cluster.nodes.shell(NODES[0], commands));
+    must(&mut cluster.nodes.shell(NODES[1], commands));
     cluster.nodes.assert_no_data_in_ram();
 }
