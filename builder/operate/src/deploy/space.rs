@@ -71,8 +71,8 @@ pub(super) fn check<'a>(all: impl IntoIterator<Item = &'a SpacePlan>) -> Result<
     let lines: String = full.iter().map(line).collect();
     let error = Failure::Other.error(format!("not enough space on the boot partition:{lines}"));
     Err(error.hint(format!(
-        "make the system smaller, or move each of these nodes to a larger disk with its data: \
-         imgbuild flash NAME {} NEW --state-from OLD",
+        "make the system smaller, for example with `kernel_modules = \"needed\"` in [image], or move each of \
+         these nodes to a larger disk with its data: imgbuild flash NAME {} NEW --state-from OLD",
         first.node
     )))
 }
