@@ -72,8 +72,8 @@ fn status(year: &Year) -> String {
 
 #[test]
 fn small_node_of_fcdc6802_gets_limits_from_one_deploy() {
-    let _turn = boot_slots::machine();
     let older = Older::compile("fcdc6802");
+    let _turn = boot_slots::machine();
     let (dir, out, work) = (scratch(), scratch(), scratch());
     let recipe = released_recipe(&older, dir.path());
     let mut cluster = Cluster::start_by(older.imgbuild(), work.path(), &recipe, out.path(), &SMALL);
@@ -117,8 +117,8 @@ fn small_node_of_fcdc6802_gets_limits_from_one_deploy() {
 /// Follows "A member that has already failed" in docs/space.md.
 #[test]
 fn dead_node_of_fcdc6802_comes_back_with_its_data() {
-    let _turn = boot_slots::machine();
     let older = Older::compile("fcdc6802");
+    let _turn = boot_slots::machine();
     let (dir, out, work) = (scratch(), scratch(), scratch());
     let recipe = released_recipe(&older, dir.path());
     let start = |memory| {

@@ -11,8 +11,8 @@ use crate::support::{must_fail, scratch};
 
 #[test]
 fn deploy_repairs_tampered_node_built_by_2e30602() {
-    let _turn = boot_slots::machine();
     let older = Older::compile("2e30602");
+    let _turn = boot_slots::machine();
     let dir = scratch();
     let recipe = older.recipe_copy(&dir.path().join("recipes"), "secure-3node");
     let mut node = SecuredNode::start_with_swapped_files(dir, recipe, || older.imgbuild());

@@ -171,8 +171,8 @@ fn raspberry_pi_ends_on_the_right_system() {
 #[test]
 fn generations_of_fcdc6802_get_their_states() {
     const NODE: &str = "etcd-0";
-    let _turn = boot_slots::machine();
     let older = Older::compile("fcdc6802");
+    let _turn = boot_slots::machine();
     let (dir, work) = (scratch(), scratch());
     let project = Project::new(older.recipe_copy(dir.path(), "vm-3node"), 1);
     let options = ["--firmware", "bios"];
