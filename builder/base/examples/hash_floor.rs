@@ -23,7 +23,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let threads = std::thread::available_parallelism()?.get();
     let empty = u64::try_from(size - content)?;
     std::thread::scope(|scope| {
-        for group in images.chunks_mut(count.div_ceil(threads)) {
+        for group in images.chunks_mut(count.div_ceil(threads).max(SparseHasher::lanes())) {
             scope.spawn(move || SparseHasher::zeros_each(&mut Vec::from_iter(group), empty));
         }
     });
