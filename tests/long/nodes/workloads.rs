@@ -106,7 +106,7 @@ fn write_recipe(dir: &Path, key: &str) {
     );
     write(
         "disk.toml",
-        &(find_block("disks.md", "[[disk]]") + "nodes = ['store']\n"),
+        &(find_block("disks.md", "path = \"/srv/data\"") + "nodes = ['store']\n"),
     );
     write("share.toml", &find_block("disks.md", "nfs-common"));
     write(
