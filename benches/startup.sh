@@ -43,14 +43,17 @@ ask_qemu() { echo "$2" | socat - "unix:$STARTUP/$1.monitor" | tr -d '\r'; } # SY
 # Sets `wall` to the seconds until etcd is healthy.
 power_on() { # SYSTEM
   local at=$STARTUP/$1 admin=$STARTUP/out/admin began=$EPOCHREALTIME deadline=$((SECONDS + 600)) root=() port
+  local patience=0.3
   [ "$1" = node ] || root=(-drive "if=virtio,format=raw,file=$STARTUP/root.img")
   "${prefix[@]}" qemu-system-x86_64 -nodefaults -display none -machine q35 -accel tcg -cpu max,-erms,-la57 -m 512 \
     -bios /usr/share/ovmf/OVMF.fd -drive "if=virtio,format=raw,file=$at.img" "${root[@]}" -device virtio-rng-pci \
     -nic user,model=virtio-net-pci,restrict=on,net=10.40.0.0/24,hostfwd=tcp:127.0.0.1:0-10.40.0.10:2379 \
     -serial "file:$at.console" -monitor "unix:$at.monitor,server=on,wait=off" -pidfile "$at.pid" -daemonize
   port=$(ask_qemu "$1" 'info usernet' | awk '/HOST_FORWARD/ { print $4 }')
-  until curl --silent --fail --max-time 0.5 --noproxy '*' --cacert "$admin/ca.crt" --cert "$admin/client.crt" \
+  until curl --silent --fail --max-time $patience --noproxy '*' --cacert "$admin/ca.crt" --cert "$admin/client.crt" \
     --key "$admin/client.key" "https://127.0.0.1:$port/health" >/dev/null; do
+    # Requests time out until the network is up. Later, a busy machine needs more time to answer.
+    [ $? = 28 ] || patience=60
     if [ $SECONDS -gt $deadline ] || grep -qE 'Kernel panic|FAILED' "$at.console"; then
       cat "$at.console" >&2
       return 1
