@@ -1,7 +1,7 @@
-//! Operates a service on a node that the previous release has built.
+//! Operates a service on a node that was built before operations understood services.
 
 use crate::support::fixtures::inputs::{assert_says, first_nodes, keep_few_modules, replace_in};
-use crate::support::fixtures::released_version::{Older, PREVIOUS_RELEASE};
+use crate::support::fixtures::released_version::Older;
 use crate::support::nodes::first_year::done;
 use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
@@ -10,15 +10,16 @@ use crate::support::{imgbuild, must, must_fail, scratch};
 
 const NODE: &str = "etcd-0";
 
+/// The commented keys are unknown to the older version.
 const SERVICE: &str = r#"
 [updates]
 before_restart = ["echo before >>/var/events"]
-after_restart = ["echo after >>/var/events"]
+#new after_restart = ["echo after >>/var/events"]
 
 [[file]]
 path = "/etc/app.conf"
 content = "echo line-1"
-restart = ["app.service"]
+#new restart = ["app.service"]
 
 [[unit]]
 name = "app.service"
@@ -32,8 +33,8 @@ RestartSec=5
 "#;
 
 #[test]
-fn node_of_the_previous_release_takes_every_operation() {
-    let older = Older::compile(PREVIOUS_RELEASE);
+fn node_built_by_5ac7da5f_takes_every_operation() {
+    let older = Older::compile("5ac7da5f");
     let _turn = boot_slots::machine();
     let (dir, out, work) = (scratch(), scratch(), scratch());
     let recipe = older.recipe_copy(dir.path(), "vm-3node");
@@ -60,8 +61,13 @@ fn node_of_the_previous_release_takes_every_operation() {
     };
 
     assert_says(&must(&mut command("status")), &["older imgbuild"]);
+    for line in ["logs etcd-0", "shutdown etcd-0 --yes"] {
+        assert_says(&must_fail(&mut command(line), 9), &["imgbuild deploy"]);
+    }
     assert_eq!(done(&mut command("renew"))["effect"], "certificates");
 
+    // The old agent keeps no record, and the new one still runs the hook.
+    fs_err::write(&recipe, text.replace("#new ", "")).unwrap();
     assert_eq!(done(&mut command("deploy --yes"))["reboots"], true);
     assert_events("line-1 before line-1 after");
     assert!(!must(&mut command("status")).contains("older imgbuild"));
