@@ -109,8 +109,8 @@ measure_startup() (
       power_off $system
     done
   done
-  plain=$(sort -n "$STARTUP/plain.times" | head -n 1) node=$(sort -n "$STARTUP/node.times" | head -n 1)
-  printf '  %-46s %7.1f s\n' "plain, until etcd is healthy" "$plain" "node, until etcd is healthy" "$node"
-  ratio "node / plain" "$node" "$plain"
+  least=$(sort -n "$STARTUP/plain.times" | head -n 1) node=$(sort -n "$STARTUP/node.times" | head -n 1)
+  printf '  %-46s %7.1f s\n' "plain, until etcd is healthy" "$least" "node, until etcd is healthy" "$node"
+  ratio "node / plain" "$node" "$least"
   [ "$IDLE_SECONDS" = 0 ] || measure_idle
 )

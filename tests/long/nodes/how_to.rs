@@ -44,7 +44,7 @@ const DEPLOYED: [Task; 11] = [
     ("certificates.md", "app.crt and app.key", "etcdctl endpoint health"),
 ];
 
-/// What the examples leave to the owner: a program that reads a password, and a server.
+/// The examples expect a program that reads a password, and a server.
 const OWN_SERVICES: &str = r##"
 [[file]]
 path = "/usr/local/bin/app"
