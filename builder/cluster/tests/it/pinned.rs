@@ -43,11 +43,11 @@ fn layers_are_pinned() {
     assert_eq!(
         found,
         [
-            "n1 bdc55dfa",
-            "n2 7d71fa79",
-            "n3 355ed888",
-            "controller-0 600d5df1",
-            "controller-1 da383b80"
+            "n1 1310730c",
+            "n2 0197e9b3",
+            "n3 46253124",
+            "controller-0 dff1cb96",
+            "controller-1 610ef2b8"
         ],
         "this changes every node's layer"
     );
