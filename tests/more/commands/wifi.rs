@@ -29,6 +29,8 @@ fn enabling_wifi_adds_the_expected_packages_and_files() {
         packages(lock)
             .into_iter()
             .map(|package| package.name)
+            // The mirror may have a newer kernel, whose version is part of its name.
+            .filter(|name| !name.starts_with("linux-image-"))
             .collect()
     };
     let wired = names(&repository().join("recipes/pi-3node.lock"));
