@@ -1,7 +1,6 @@
 //! `deploy` sends only the shared layers that have changed, and copes with nodes that have a different
 //! list of layers.
 
-use crate::released::{kept, whole_agent};
 use crate::support::fixtures::inputs::{
     cloned_store, first_nodes, recipe_copy, scratch_beside_store, sha256,
 };
@@ -9,12 +8,9 @@ use crate::support::nodes::first_year::done;
 use crate::support::nodes::namespaces::Machines;
 use crate::support::nodes::systems::Node;
 use crate::support::servers::debian_archive::{Archive, now};
-use crate::support::{build, extract_layer, imgbuild, must, on_boot_partition, scratch};
-use imgbuild_base::{Epoch, Meta, TreePath};
-use imgbuild_formats::squashfs::{self, SquashOptions};
+use crate::support::{build, extract_layer, imgbuild, must};
 use imgbuild_operate::node::NodeState;
 use serde_json::{Value, json};
-use std::io::Cursor;
 use std::path::{Path, PathBuf};
 
 fn one_node(dir: &Path) -> PathBuf {
@@ -82,48 +78,6 @@ fn adding_a_package_sends_only_the_new_blocks_of_the_base_layer() {
     // The package is almost empty. The network also carries the health checks.
     let size = node["size"].as_u64().unwrap();
     assert!((size..1_500_000).contains(&received), "{received}");
-}
-
-/// Makes the image resemble one from a released version, with that version's agent and no modules
-/// layer. Nodes in namespaces don't load modules. `tests/long/upgrades` boots images that released
-/// versions actually built.
-fn make_released(out: &Path, agent: &Path, work: &Path) {
-    let layer = extract_layer(out, "20-", work);
-    let mut tree = squashfs::read(&fs_err::read(&layer).unwrap()).unwrap();
-    tree.put_file(
-        TreePath::new("usr/lib/imgbuild/agent").unwrap(),
-        Meta::root(0o755, Epoch::ZERO),
-        whole_agent(agent),
-    );
-    let mut bytes = Cursor::new(Vec::new());
-    squashfs::write(&tree, &SquashOptions::new(Epoch::ZERO), &mut bytes).unwrap();
-    fs_err::write(&layer, bytes.into_inner()).unwrap();
-
-    let image = out.join("etcd-0.img");
-    on_boot_partition("mdel", &image, &["::layers/05-*", "::layers/20-*"]);
-    on_boot_partition("mcopy", &image, &[layer.to_str().unwrap(), "::layers/"]);
-}
-
-#[test]
-fn released_agents_accept_an_additional_layer_and_roll_back() {
-    for agent in kept("node/agent") {
-        eprintln!("{}", agent.display());
-        let dir = scratch();
-        let recipe = one_node(dir.path());
-        let out = build(recipe.to_str().unwrap(), &dir.path().join("out"));
-        make_released(&out, &agent, dir.path());
-        let nodes = Machines::start(&recipe, &out, 1);
-
-        let node = deploy(&nodes, "--yes");
-        assert_eq!(node["effect"], "restart", "{node}");
-        let changes = node["changes"].as_array().unwrap();
-        assert!(changes.contains(&json!("kernel modules")), "{node}");
-        assert!(!changes.contains(&json!("etcd")), "{node}");
-
-        let node = deploy(&nodes, "--yes --rollback");
-        assert_eq!(node["changes"], json!(["back to generation 0"]));
-        assert_eq!(node["generation"], 2);
-    }
 }
 
 /// A release needs a trial boot even if the node already has all of its layers. `node` must be

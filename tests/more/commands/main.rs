@@ -59,7 +59,6 @@ mod secured_disks;
 mod security;
 mod sequences;
 mod service_secrets;
-mod space;
 mod sshd;
 mod sudo;
 mod sweep;

@@ -1,39 +1,13 @@
 //! Backward compatibility with the files, scripts and nodes that users have from released versions.
 //! `tests/released/make` records the fixtures for each version.
 
+use crate::support::fixtures::released_files::kept;
 use crate::support::program::json_output::message;
 use crate::support::{imgbuild, must, repository, scratch, tool};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
-
-/// Returns the path of the fixture `what` for each released version that has it.
-pub(crate) fn kept(what: &str) -> Vec<PathBuf> {
-    let versions = fs_err::read_dir(repository().join("tests/released")).unwrap();
-    let files: Vec<PathBuf> = versions
-        .map(|version| version.unwrap().path().join(what))
-        .filter(|file| file.exists())
-        .collect();
-    assert!(!files.is_empty(), "no {what} in tests/released");
-    files
-}
-
-/// Returns a released agent as one script. Later versions source their parts from `agent.d`.
-pub(crate) fn whole_agent(path: &Path) -> String {
-    let inline = |line: &str| match line.strip_prefix(". \"$PARTS/") {
-        Some(part) => {
-            let part = path.with_extension("d").join(part.trim_end_matches('"'));
-            fs_err::read_to_string(part).unwrap()
-        }
-        None => format!("{line}\n"),
-    };
-    fs_err::read_to_string(path)
-        .unwrap()
-        .lines()
-        .map(inline)
-        .collect()
-}
 
 /// A field's constraints in a schema.
 #[derive(Debug, Default)]

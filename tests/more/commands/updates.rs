@@ -4,9 +4,9 @@ use crate::agent::{assert_rejects_invalid_requests, assert_released_agents_work}
 use crate::downloads::Workshop;
 use crate::layers::stages_a_release_that_removes_or_reorders_layers;
 use crate::page::assert_page_lists_missing_members;
-use crate::released::kept;
 use crate::support::fixtures::inputs::{files_below, own_recipe, scratch_beside_store};
 use crate::support::fixtures::release_key::trust_new_key;
+use crate::support::fixtures::released_files::kept;
 use crate::support::nodes::systems::{Node, Site};
 use crate::support::program::json_output::message;
 use crate::support::servers::cache_storage::RCLONE;

@@ -2,6 +2,7 @@
 
 pub mod containers;
 pub mod data_disks;
+pub mod every_key;
 pub mod file_disks;
 pub mod first_year;
 pub mod key_holders;

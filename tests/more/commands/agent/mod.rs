@@ -12,7 +12,7 @@ pub(crate) mod states;
 pub(crate) mod switch;
 pub(crate) mod update;
 
-use crate::released::{kept, whole_agent};
+use crate::support::fixtures::released_files::{kept, whole_agent};
 use crate::support::nodes::systems::Node;
 use imgbuild_base::Digest;
 use imgbuild_operate::node::NodeState;

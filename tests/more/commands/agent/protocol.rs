@@ -1,7 +1,7 @@
 //! Checks that the client is compatible with the current agent and all released agents.
 
 use super::machine::{Machine, TRIAL, upload};
-use crate::released::kept;
+use crate::support::fixtures::released_files::kept;
 use crate::support::nodes::sandbox::{AGENT, Sandbox};
 use imgbuild_operate::node::{AgentErrorKind, PROTOCOL_VERSION};
 

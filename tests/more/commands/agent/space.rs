@@ -3,9 +3,9 @@
 use super::machine::{Machine, Release, refusal};
 use super::rollback::deploy;
 use crate::downloads::{printed, unwrapped};
-use crate::released::whole_agent;
 use crate::support::fixtures::inputs::{assert_says, first_nodes, recipe_copy};
 use crate::support::fixtures::noise::noise;
+use crate::support::fixtures::released_files::whole_agent;
 use crate::support::nodes::first_year::done;
 use crate::support::nodes::namespaces::Machines;
 use crate::support::nodes::sandbox::BOOT;

@@ -1,7 +1,5 @@
 //! Tests the guarantees in docs/security.md against real etcd members and SSH servers.
 
 mod claims;
-mod cluster;
-mod leak;
 mod model;
 mod peer_port;

@@ -1,9 +1,9 @@
 //! Parses the tables in docs/security.md and tests every row.
 
-use super::cluster::{Cluster, Keys, MEMBERS, NODES, SERVICE_SECRET, node_of};
 use crate::etcd_tls::{lay_out, recipe, today};
 use crate::support::fixtures::inputs::{assert_says, secret};
 use crate::support::fixtures::old_lock::remove_age;
+use crate::support::nodes::every_key::{Cluster, Keys, MEMBERS, NODES, SERVICE_SECRET, node_of};
 use crate::support::nodes::key_holders::Holder;
 use crate::support::nodes::namespaces::Machines;
 use crate::support::{must, repository, run};

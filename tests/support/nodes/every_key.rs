@@ -7,12 +7,12 @@ use crate::support::{build, imgbuild, must, scratch, tool};
 use std::path::{Path, PathBuf};
 
 /// One member for each PKI layout.
-pub(super) const MEMBERS: [&str; 2] = ["10.40.0.10", "10.40.0.11"];
+pub const MEMBERS: [&str; 2] = ["10.40.0.10", "10.40.0.11"];
 
 /// The file with a `[[secret]]`, as a path in [`Keys`].
-pub(super) const SERVICE_SECRET: &str = "backup/etc/app/signing";
+pub const SERVICE_SECRET: &str = "backup/etc/app/signing";
 
-pub(super) const NODES: [(&str, &str); 5] = [
+pub const NODES: [(&str, &str); 5] = [
     ("etcd-0", MEMBERS[0]),
     ("etcd-1", MEMBERS[1]),
     ("backup", "10.40.0.20"),
@@ -138,15 +138,15 @@ member = false
 pki.apiserver_client = true
 "#;
 
-pub(super) struct Cluster {
-    pub(super) nodes: Machines,
-    pub(super) recipe: PathBuf,
-    pub(super) dir: tempfile::TempDir,
+pub struct Cluster {
+    pub nodes: Machines,
+    pub recipe: PathBuf,
+    pub dir: tempfile::TempDir,
 }
 
 impl Cluster {
     /// Starts the nodes without creating any etcd users.
-    pub(super) fn start() -> Self {
+    pub fn start() -> Self {
         let dir = scratch();
         let recipe = recipe_copy(&dir.path().join("recipe"), "backup-4node");
         let text = fs_err::read_to_string(&recipe).unwrap();
@@ -166,7 +166,7 @@ impl Cluster {
     }
 
     /// Runs `etcd-users.service` the way systemd would.
-    pub(super) fn enable_users(&self) {
+    pub fn enable_users(&self) {
         let program = "/usr/local/lib/imgbuild/etcd-users";
         let script = format!("{program} {program}.txt /var/users-applied");
         must(&mut self.nodes.shell("etcd-0", "root", &script));
@@ -174,7 +174,7 @@ impl Cluster {
 
     /// Copies each node's /etc and `admin/` into a new directory, and adds a certificate from
     /// `imgbuild pki client`.
-    pub(super) fn copy_keys(&self, name: &str) -> Keys {
+    pub fn copy_keys(&self, name: &str) -> Keys {
         let dir = self.dir.path().join(name);
         let copy = |from: &Path, to: &Path| {
             fs_err::create_dir_all(to).unwrap();
@@ -192,13 +192,13 @@ impl Cluster {
 }
 
 /// A point-in-time copy of a cluster's files.
-pub(super) struct Keys {
-    pub(super) dir: PathBuf,
+pub struct Keys {
+    pub dir: PathBuf,
 }
 
 impl Keys {
     /// Returns the paths of all private keys, relative to `dir`.
-    pub(super) fn paths(&self) -> Vec<String> {
+    pub fn paths(&self) -> Vec<String> {
         let is_key = |file: &PathBuf| {
             !file.is_symlink()
                 && fs_err::read_to_string(file).is_ok_and(|text| text.contains("PRIVATE KEY-----"))
@@ -214,14 +214,14 @@ impl Keys {
 
     /// Returns a client that uses the key at `path`. It connects from the key's node or, failing
     /// that, from a member, where etcd is most permissive.
-    pub(super) fn holder(&self, path: &str) -> Holder {
+    pub fn holder(&self, path: &str) -> Holder {
         let node = node_of(path).unwrap_or(NODES[0].0);
         Holder::of(node, self.dir.join(path))
     }
 }
 
 /// Returns the node that a path in [`Keys`] was copied from.
-pub(super) fn node_of(path: &str) -> Option<&'static str> {
+pub fn node_of(path: &str) -> Option<&'static str> {
     let (first, _) = path.split_once('/')?;
     NODES
         .iter()

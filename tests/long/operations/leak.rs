@@ -1,7 +1,7 @@
 //! Tests the recovery procedure in docs/security.md, "After a leak".
 
-use super::cluster::{Cluster, Keys, MEMBERS, NODES, SERVICE_SECRET};
 use crate::support::fixtures::inputs::assert_says;
+use crate::support::nodes::every_key::{Cluster, Keys, MEMBERS, NODES, SERVICE_SECRET};
 use crate::support::{imgbuild, must, must_fail, run};
 use std::process::Command;
 
