@@ -247,5 +247,27 @@ ExecStart=test ! -e /var/nas-is-late
         "systemctl list-timers --no-legend 'imgbuild-trial*' | wc -l",
     );
     assert_eq!(timers, "0");
+    assert_late_network_counts_only_while_down(&cluster, NODE);
     cluster.quit();
+}
+
+fn assert_late_network_counts_only_while_down(cluster: &Cluster, node: &str) {
+    const WAITER: &str = "systemd-networkd-wait-online";
+    let sh = |script: &str| run_on_console(cluster, node, script);
+    let read_problems = || sh("SSH_ORIGINAL_COMMAND=problems /usr/lib/imgbuild/agent </dev/null");
+    let failure = format!("failed {WAITER}.service");
+    sh(&format!(
+        "d=/run/systemd/system/{WAITER}.service.d; mkdir -p $d; \
+         printf '[Service]\\nTimeoutStartSec=5\\n' >$d/short.conf; systemctl daemon-reload"
+    ));
+    sh(&format!(
+        "networkctl down 2 && while systemctl restart {WAITER}; do sleep 3; done"
+    ));
+    assert_says(&read_problems(), &[&failure]);
+
+    sh(&format!("networkctl up 2 && /usr/lib/systemd/{WAITER}"));
+    let problems = read_problems();
+    assert_eq!(sh(&format!("systemctl is-failed {WAITER}")), "failed");
+    assert_says(&problems, &["failed share.service"]);
+    assert!(!problems.contains(&failure), "{problems}");
 }

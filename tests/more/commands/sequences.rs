@@ -59,3 +59,11 @@ fn suspended_deploy_leaves_the_generation_of_a_colleague_alone() {
                 {"run": {"verb": {"deploy": {"fault": "hangs-at-boot"}}, "node": 2, "colleague": true}}}}}]"#,
     );
 }
+
+#[test]
+fn interrupted_deploy_resumes_after_a_late_network() {
+    assert_holds(
+        r#"[{"run": {"verb": {"deploy": {"live": 1}}, "node": 0, "stop": {"action": "take", "count": 1}}},
+            "late-network"]"#,
+    );
+}

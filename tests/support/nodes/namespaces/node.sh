@@ -79,6 +79,8 @@ power_on() {
     for stand_in in systemctl systemd-run; do
         mount --bind "changes/$stand_in" "root/usr/bin/$stand_in"
     done
+    # The link is up, but there is no networkd to say so.
+    mount --bind root/usr/bin/true root/usr/lib/systemd/systemd-networkd-wait-online
 }
 
 power_off() {
