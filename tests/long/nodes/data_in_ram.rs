@@ -4,16 +4,18 @@ use crate::support::fixtures::inputs::{first_nodes, recipe_copy};
 use crate::support::vm::boot_slots;
 use crate::support::{imgbuild, repository, run, scratch};
 
-/// The groups `clusters`, `services` and `walkthroughs` start these anyway, and call `assert_no_data_in_ram`.
-const CHECKED_ELSEWHERE: [&str; 9] = [
+/// Other groups start these anyway, and call `assert_no_data_in_ram`.
+const CHECKED_ELSEWHERE: [&str; 11] = [
     "backup-4node",
     "debian-3node",
     "dns-2node",
     "envfile-3node",
     "kubeadm-3node",
     "kubernetes-3node",
+    "pi-2node",
     "postgres-3node",
     "static-pod",
+    "vm-1node-arm64",
     "vm-3node",
 ];
 
@@ -45,12 +47,10 @@ macro_rules! test_recipes {
 }
 
 test_recipes! {
-    pi_2node: "pi-2node",
     pi_3node: "pi-3node",
     pi5_3node: "pi5-3node",
     secure_3node: "secure-3node",
     vm_1node: "vm-1node",
-    vm_1node_arm64: "vm-1node-arm64",
 }
 
 #[test]

@@ -58,6 +58,7 @@ fn arm64_boots_with_secure_boot() {
     let mut cluster = Cluster::start(recipe.to_str().unwrap(), out.path(), &options);
     cluster.wait_healthy(&[NODE], 900);
     let mut console = Console::connect(&cluster.console_socket(NODE), 120);
+    console.assert_no_data_in_ram();
     // The variable has four bytes of attributes before its value.
     let asked =
         "od -An -tu1 /sys/firmware/efi/efivars/SecureBoot-*; cat /sys/kernel/security/lockdown";

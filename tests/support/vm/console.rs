@@ -42,6 +42,13 @@ impl Console {
         console
     }
 
+    /// Asserts that a reboot would lose no data.
+    #[track_caller]
+    pub fn assert_no_data_in_ram(&mut self) {
+        let found = self.run("SSH_ORIGINAL_COMMAND=data-in-ram /usr/lib/imgbuild/agent </dev/null");
+        assert_eq!(found, "", "the node has data in RAM");
+    }
+
     /// Answers login prompts until entering the user's password produces `wanted`. A node under
     /// load may read a line at the wrong prompt or abort the login, so each answer depends only on
     /// the current prompt.

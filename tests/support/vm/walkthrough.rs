@@ -104,8 +104,8 @@ impl Walkthrough {
         cluster.wait_healthy(&names, 900);
         cluster.wait_clean(&names, 300);
         let (first, last) = (names[0], names[names.len() - 1]);
-        cluster.assert_no_data_in_ram(first);
         let mut console = Console::connect(&cluster.console_socket(first), 120);
+        console.assert_no_data_in_ram();
 
         let output = console.run(&self.etcdctl("endpoint health --cluster"));
         for (_, address) in self.nodes {
