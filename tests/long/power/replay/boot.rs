@@ -1,12 +1,13 @@
 //! Determines which generation a boot partition would boot, by mimicking the boot loaders and the
 //! initramfs.
 
-use imgbuild_base::{Digest, TreePath};
+use imgbuild_base::{ByteSize, Digest, TreePath};
 use imgbuild_formats::boot_partition::FileRole;
-use imgbuild_formats::fat::{self, Listed, ListedKind};
+use imgbuild_formats::fat::{self, Listed, ListedKind, Stretches};
 use std::cell::RefCell;
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::Read as _;
+use std::io::Read;
 use std::sync::RwLock;
 
 /// The boot loader that selects the generation.
@@ -25,23 +26,17 @@ pub(super) type First = BTreeMap<String, Digest>;
 pub(super) struct Boot<'a> {
     volume: &'a [u8],
     files: BTreeMap<TreePath, Listed>,
+    /// By path, because generations share most files.
+    digests: RefCell<BTreeMap<String, Digest>>,
 }
 
-/// Returns the digest of `bytes`, memoized. Every state contains the same few large files, and
-/// comparing is much faster than hashing.
-fn remembered_digest(bytes: &[u8]) -> Digest {
-    static KNOWN: RwLock<Vec<(Vec<u8>, Digest)>> = RwLock::new(Vec::new());
-    if let Some((_, digest)) = KNOWN
-        .read()
-        .unwrap()
-        .iter()
-        .find(|(known, _)| known == bytes)
-    {
-        return *digest;
-    }
-    let digest = Digest::of(bytes);
-    KNOWN.write().unwrap().push((bytes.to_owned(), digest));
-    digest
+/// Compares in pieces that fit into the processor's cache.
+fn starts_with(mut reader: impl Read, bytes: &[u8]) -> bool {
+    let mut buffer = vec![0; 64 << 10];
+    bytes.chunks(buffer.len()).all(|expected| {
+        let found = &mut buffer[..expected.len()];
+        reader.read_exact(found).is_ok() && found == expected
+    })
 }
 
 /// Returns the value of the `KEY=VALUE` line for `key`.
@@ -54,25 +49,47 @@ fn value<'t>(text: &'t str, key: &str) -> Result<&'t str, String> {
 impl<'a> Boot<'a> {
     pub(super) fn read(volume: &'a [u8]) -> Result<Self, String> {
         let files = fat::list(volume).map_err(|error| error.to_string())?;
-        Ok(Self { volume, files })
+        Ok(Self {
+            volume,
+            files,
+            digests: RefCell::default(),
+        })
     }
 
     pub(super) fn file(&self, path: &str) -> Result<Vec<u8>, String> {
         let mut bytes = Vec::new();
-        self.read_into(path, &mut bytes)?;
+        self.find(path)?
+            .reader(self.volume)
+            .read_to_end(&mut bytes)
+            .map_err(|error| error.to_string())?;
         Ok(bytes)
     }
 
-    /// Reuses a buffer, because the page faults of a new one cost more than reading a layer.
     fn digest(&self, path: &str) -> Result<Digest, String> {
-        thread_local!(static BUFFER: RefCell<Vec<u8>> = RefCell::default());
-        BUFFER.with_borrow_mut(|bytes| {
-            self.read_into(path, bytes)?;
-            Ok(remembered_digest(bytes))
+        Ok(match self.digests.borrow_mut().entry(path.to_owned()) {
+            Entry::Occupied(entry) => *entry.get(),
+            Entry::Vacant(entry) => *entry.insert(self.recall_or_hash(path)?),
         })
     }
 
-    fn read_into(&self, path: &str, bytes: &mut Vec<u8>) -> Result<(), String> {
+    /// Every state contains the same few large files, and comparing is much faster than hashing.
+    fn recall_or_hash(&self, path: &str) -> Result<Digest, String> {
+        static KNOWN: RwLock<Vec<(Vec<u8>, Digest)>> = RwLock::new(Vec::new());
+        let content = self.find(path)?;
+        for (known, digest) in KNOWN.read().unwrap().iter() {
+            if content.size() == ByteSize::bytes(known.len() as u64)
+                && starts_with(content.reader(self.volume), known)
+            {
+                return Ok(*digest);
+            }
+        }
+        let bytes = self.file(path)?;
+        let digest = Digest::of(&bytes);
+        KNOWN.write().unwrap().push((bytes, digest));
+        Ok(digest)
+    }
+
+    fn find(&self, path: &str) -> Result<&Stretches, String> {
         let found = TreePath::new(path)
             .ok()
             .and_then(|path| self.files.get(&path));
@@ -83,12 +100,7 @@ impl<'a> Boot<'a> {
         else {
             return Err(format!("there is no {path}"));
         };
-        bytes.clear();
-        content
-            .reader(self.volume)
-            .read_to_end(bytes)
-            .map_err(|error| error.to_string())?;
-        Ok(())
+        Ok(content)
     }
 
     fn text(&self, path: &str) -> Result<String, String> {
