@@ -120,8 +120,10 @@ pub fn generate(seed: u64) -> Vec<Event> {
     for _ in 0..dice.random.gen_range(1..4) {
         events.push(dice.choose_event(false));
     }
-    for index in 0..dice.choose(&[0, 0, 0, 1, 2]) {
-        events.push(Event::Mishap(dice.choose_mishap(index == 0)));
+    let mut last = None;
+    for _ in 0..dice.choose(&[0, 0, 0, 1, 2]) {
+        last = Some(dice.choose_mishap(last));
+        events.extend(last.map(Event::Mishap));
     }
     events
 }
@@ -171,9 +173,16 @@ impl Dice {
     }
 
     /// Some mishaps need a working cluster, and so come first.
-    fn choose_mishap(&mut self, is_first: bool) -> Mishap {
-        let node = self.choose(&[0, 1, 2]);
-        match self.random.gen_range(if is_first { 0..8 } else { 0..4 }) {
+    fn choose_mishap(&mut self, last: Option<Mishap>) -> Mishap {
+        let node = match last {
+            // The first node then has the only copy of the data, and no comparison could reveal its loss.
+            Some(Mishap::EarlyStart { .. }) => self.choose(&[1, 2]),
+            _ => self.choose(&[0, 1, 2]),
+        };
+        match self
+            .random
+            .gen_range(if last.is_none() { 0..8 } else { 0..4 })
+        {
             0 | 1 => Mishap::DamagedValue(node),
             2 => Mishap::BlankDisk(node),
             3 => Mishap::LostNode(node),
