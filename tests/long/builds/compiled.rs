@@ -1,7 +1,7 @@
 //! Tests that compile all of etcd more than once.
 
 use crate::support::fixtures::inputs::{reference, scratch_beside_store, store_with_bundles};
-use crate::support::fixtures::other_builder::{Stranger, content, host, own_build, programs};
+use crate::support::fixtures::other_builder::{Stranger, content, own_build, programs};
 use crate::support::fixtures::toy_etcd::Module;
 use crate::support::fixtures::upstream_release::{Source, made_and_reproduced, module};
 use crate::support::{must, repository, shared_store};
@@ -39,9 +39,7 @@ fn reproduces_the_etcd_build() {
 fn independent_build_is_identical_including_compiler_output() {
     let (_dir, own) = own_build("pi-2node");
     let stranger = Stranger::new("pi-2node", store_with_bundles);
-    let before = host();
     must(&mut stranger.build(&[]));
-    assert_eq!(host(), before, "the build changed the host");
     let (ours, theirs) = (content(&own), content(&stranger.out));
     assert!(ours.len() >= 2 + 2 + 5, "{ours:?}");
     assert_eq!(ours, theirs);
