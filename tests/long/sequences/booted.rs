@@ -270,4 +270,16 @@ fn assert_late_network_counts_only_while_down(cluster: &Cluster, node: &str) {
     assert_eq!(sh(&format!("systemctl is-failed {WAITER}")), "failed");
     assert_says(&problems, &["failed share.service"]);
     assert!(!problems.contains(&failure), "{problems}");
+
+    let counts_with = |command: &str| {
+        sh(&format!(
+            "printf '[Service]\\nExecStart=\\nExecStart={command}\\n' \
+             >/run/systemd/system/{WAITER}.service.d/own.conf; systemctl daemon-reload"
+        ));
+        read_problems().contains(&failure)
+    };
+    let program = format!("/usr/lib/systemd/{WAITER}");
+    assert!(counts_with(&format!("{program} -i absent --timeout=1800")));
+    assert!(!counts_with(&format!("{program} --any")));
+    assert!(counts_with("/usr/bin/true"));
 }
