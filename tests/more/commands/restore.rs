@@ -100,7 +100,8 @@ fn interrupted_restore_keeps_the_survivors_data() {
         "[etcd]\n",
         "[snapshots]\nrestore_without = ['*ale']\n[etcd]\n",
     );
-    assert_says(&must(&mut restore()), &["0 leases and 1 key", "stale"]);
+    // The number of leases varies, because a node may have been killed during its health check.
+    assert_says(&must(&mut restore()), &[" and 1 key\n  stale\n"]);
     let values = "etcdctl get --print-value-only kept; etcdctl get stale";
     assert_eq!(on(&nodes, 2, values), "everywhere\n");
     assert!(!out.path().join(".restoring").exists());
@@ -211,8 +212,11 @@ fn restore_leaves_out_stale_keys(nodes: &Machines, out: &Path) {
         keys(nodes),
         ["/service/db/config", "/service/db/sync/x", "/subnet"]
     );
-    let rest = on(nodes, 0, "etcdctl auth status; etcdctl lease list");
-    assert_says(&rest, &["Status: true", "found 2 leases"]);
+    assert_says(&on(nodes, 0, "etcdctl auth status"), &["Status: true"]);
+    // The node's health check holds a lease of 30 s for a moment.
+    let lifetimes = "etcdctl lease list | tail -n +2 | xargs -n 1 etcdctl lease timetolive |
+        grep -o 'TTL([0-9]*s)' | grep -vF '(30s)'";
+    assert_eq!(on(nodes, 0, lifetimes), "TTL(3000s)\nTTL(3000s)\n");
     assert!(!out.join(".imgbuild-restore").exists());
 
     must(restore(nodes, "--keep-all").envs(epoch));
