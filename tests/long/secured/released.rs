@@ -27,6 +27,10 @@ fn deploy_repairs_tampered_node_built_by_2e30602() {
     console.run(read);
     console.run("chmod 700 /run/initramfs");
     assert_ne!(console.ask(read).1, 0);
+    // The partition has room for two whole systems, but not for the test's third kernel.
+    console.run(
+        "b=/run/initramfs/boot; mount -o remount,rw $b && rm $b/real/linux.efi && mount -o remount,ro $b",
+    );
     drop(console);
 
     assert_eq!(
