@@ -75,8 +75,11 @@ fn kubernetes_builds_a_fleet_despite_a_failed_pod() {
     });
     let running = ["get", "pods", "--field-selector=status.phase=Running"];
     let running = [&running[..], &["--output=name"]].concat();
-    let running = must(&mut kubernetes.kubectl(&running));
-    kubernetes.kill_container_of(running.lines().next().unwrap());
+    // A pod's phase lags behind its container.
+    kubernetes.wait_until("a pod is killed", |_| {
+        let pods = must(&mut kubernetes.kubectl(&running));
+        pods.lines().any(|pod| kubernetes.kill_container_of(pod))
+    });
     let status = |field: &str| {
         let output = format!("--output=jsonpath={{.status.{field}}}");
         must(&mut kubernetes.kubectl(&["get", "job", "images", &output]))

@@ -65,13 +65,15 @@ impl Kubernetes {
         must(&mut self.kubectl(&["apply", "--filename", file.to_str().unwrap()]));
     }
 
-    /// Kills a pod's container from the outside, like the OOM killer would.
-    pub fn kill_container_of(&self, pod: &str) {
+    /// Kills a pod's container from the outside, like the OOM killer would. Returns false if it
+    /// has ended already.
+    pub fn kill_container_of(&self, pod: &str) -> bool {
         let containers = "{.status.containerStatuses[0].containerID}";
         let output = format!("--output=jsonpath={containers}");
         let id = must(&mut self.kubectl(&["get", pod, &output]));
         let id = id.trim_start_matches("containerd://");
-        must(self.ctr(&["tasks", "kill", "--signal", "KILL"]).arg(id));
+        let mut kill = self.ctr(&["tasks", "kill", "--signal", "KILL", id]);
+        kill.output().unwrap().status.success()
     }
 
     /// Waits until a condition holds.
