@@ -18,6 +18,10 @@ const EXCLUDED: [(&str, &str); 3] = [
     ("Pod InPlace Resize Container", "needs cgroup controllers"),
 ];
 
+/// How many tests may need a second attempt. With several API servers, deleting a
+/// CustomResourceDefinition sometimes outlasts the suite's 30 seconds: kubernetes/kubernetes#138085.
+const MAX_RETRIED: usize = 3;
+
 fn script(name: &str, work: &Path) -> Command {
     let mut script = Command::new("sh");
     script.arg(
@@ -91,6 +95,7 @@ fn ginkgo(cluster: &Cluster, work: &Path) -> Command {
     ginkgo.args([
         "--procs=8",
         "--seed=1",
+        "--flake-attempts=2",
         "--timeout=6h",
         "--no-color",
         "--silence-skips",
@@ -120,6 +125,10 @@ fn count_results(report: &Path) -> BTreeMap<String, usize> {
                 None => test["State"].as_str().unwrap().to_owned(),
             };
             *counts.entry(result).or_default() += 1;
+            if test["NumAttempts"].as_u64().unwrap() > 1 {
+                eprintln!("retried {name}: {}", test["AdditionalFailures"]);
+                *counts.entry("retried".into()).or_default() += 1;
+            }
         }
     }
     counts
@@ -134,4 +143,6 @@ fn passes_upstream_conformance_tests() {
     let counts = count_results(&work.join("report.json"));
     eprintln!("{counts:#?}");
     assert!(status.success() && counts["passed"] == 457, "{counts:?}");
+    let retried = counts.get("retried").copied().unwrap_or_default();
+    assert!(retried <= MAX_RETRIED, "{counts:?}");
 }
