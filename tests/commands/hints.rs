@@ -2,12 +2,12 @@
 //! directory, with spaces in every path, and with options that override default locations.
 
 use crate::support::fixtures::inputs::{
-    assert_says, cloned_store, link, recipe_copy, reference, sums,
+    assert_says, cloned_store, link, recipe_copy, reference, scratch_beside_store, sums,
 };
 use crate::support::{imgbuild, must, must_fail, run, scratch};
 use imgbuild_base::{AnyError, EtcdVersion};
 use imgbuild_engine::project::Project;
-use std::os::unix::fs::chown;
+use std::os::unix::fs::{chown, symlink};
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::Command;
@@ -20,6 +20,7 @@ const NOBODY: u32 = 65_534;
 struct Case {
     dir: tempfile::TempDir,
     recipe: PathBuf,
+    _store: tempfile::TempDir,
 }
 
 impl Case {
@@ -34,8 +35,15 @@ impl Case {
         }
         fs_err::rename(copy.with_extension("secret"), dir.path().join("a secret")).unwrap();
         fs_err::create_dir(dir.path().join("here")).unwrap();
-        cloned_store(&dir.path().join("the store"), |_| false);
-        Self { dir, recipe }
+        let store = scratch_beside_store();
+        let clone = store.path().join("the store");
+        cloned_store(&clone, |_| false);
+        symlink(clone, dir.path().join("the store")).unwrap();
+        Self {
+            dir,
+            recipe,
+            _store: store,
+        }
     }
 
     fn path(&self, name: &str) -> PathBuf {
