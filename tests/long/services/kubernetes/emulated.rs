@@ -179,16 +179,17 @@ fn nodes_become_ready_and_run_pods() {
     assert!(stored.contains("k8s:enc:secretbox:v1:") && !stored.contains("swordfish"));
 
     // The same request succeeds with the API server's certificate, and fails with the kubelet's.
-    let range = |name: &str| {
+    // It reads no key, because the JSON gateway refuses the certificates of etcd's users.
+    let request = |name: &str| {
         format!(
             "cd /etc/kubernetes/pki && curl -fsS --cacert /etc/etcd/pki/etcd/ca.crt --cert {name}.crt \
-             --key {name}.key --data '{{\"key\":\"AA==\"}}' https://127.0.0.1:2379/v3/kv/range 2>&1"
+             --key {name}.key https://127.0.0.1:2379/version 2>&1"
         )
     };
-    access.until(access.shell(&range("apiserver-etcd")), |text| {
-        text.contains("revision")
+    access.until(access.shell(&request("apiserver-etcd")), |text| {
+        text.contains("etcdserver")
     });
-    let refused = run(&mut access.shell(&range("kubelet")));
+    let refused = run(&mut access.shell(&request("kubelet")));
     // TLS ended during or right after the handshake (curl(1), "Exit codes").
     assert!(
         matches!(refused.status.code(), Some(35 | 52 | 55 | 56)),
