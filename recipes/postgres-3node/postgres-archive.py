@@ -89,7 +89,8 @@ def require_one_history(archive):
     if rivals:
         choices = "\n".join(archive.describe_choice(timeline) for timeline in sorted(rivals | {latest}))
         sys.exit(
-            "two clusters have written to these backups, and each history lacks the other's commits.\n"
+            "these backups have several histories, and each may lack the others' commits. A second cluster has written\n"
+            "to them, or a former primary has archived its last WAL after a failover: then choose the newest timeline.\n"
             f"Run this again with the options of the one that you want:\n{choices}"
         )
 

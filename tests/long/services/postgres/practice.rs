@@ -98,7 +98,7 @@ fn recovery_asks_after_a_wrong_take_over(practice: &Database, production: &Datab
     let timeline = production.query("SELECT timeline_id FROM pg_control_checkpoint()");
     let commands = manual::block("recover latest --take-over");
     let refusal = production.fail(&commands);
-    assert_says(&refusal, &["two clusters have written"]);
+    assert_says(&refusal, &["several histories"]);
     let choice = refusal.find(&format!("--target-timeline={timeline} "));
     let options = refusal[choice.unwrap()..].lines().next().unwrap();
     production.run(&commands.replace("--take-over", options));
