@@ -179,7 +179,8 @@ pub(crate) static ESSENTIAL: Key<bool, Required> = Key::default(
     "true",
     "Whether to include all of Debian's Essential packages (bash, grep, sed, tar, perl-base, dpkg and \
      so on), the usual tools such as `ip` and `ps`, and the public CAs. Packages and scripts rely on \
-     them without declaring it. Omit them for a smaller image that runs only etcd.",
+     them without declaring it. Omit them for a smaller image that runs only etcd. A node with \
+     additional packages always has them.",
 )
 .aliases(&["minimal", "essentials"]);
 

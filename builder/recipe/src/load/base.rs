@@ -7,7 +7,8 @@ use crate::checker::{KeyDeclaration, Located, LocatedPair, Reported, Table, erro
 use crate::keys::image as image_keys;
 use crate::keys::package as keys;
 use crate::keys::words::Script;
-use crate::resolved::{BaseSpec, Board, Repository, TIME_ZONES};
+use crate::lock::defaults::LockedDefaults;
+use crate::resolved::{BaseSpec, Board, Node, Repository, TIME_ZONES};
 use crate::values::{
     DebconfAnswer, DebconfQuestion, KernelPackage, PackageName, RepositoryName, SourcePath,
     TimeZone, ValueError,
@@ -64,6 +65,17 @@ pub(super) fn read_node(
     base.versions.extend(packages.versions);
     base.packages = all.into_iter().collect();
     Ok(base)
+}
+
+/// Gives Debian's Essential packages to each node with additional packages, which rely on them
+/// without declaring it.
+pub(super) fn add_essential(nodes: &mut [Node], locked: &LockedDefaults) {
+    for node in nodes {
+        let has_packages = node.system.base.named_packages().next().is_some();
+        if has_packages && !locked.omits_essential(node) {
+            node.system.base.essential = true;
+        }
+    }
 }
 
 fn apply_overrides(

@@ -1,8 +1,10 @@
 //! Defaults that a recipe's lock pins.
 
-use crate::lock::former_defaults::{FORMER, FormerDefault, SETTINGS, SRV_KEY, SRV_PERSISTS};
+use crate::lock::former_defaults::{
+    DEFAULTS_KEY, FORMER, FormerDefault, SETTINGS, SRV_KEY, SRV_PERSISTS,
+};
 use crate::lock::inputs::LockInputs;
-use crate::resolved::{Board, Edition, Hardware, Suite};
+use crate::resolved::{Board, CONSOLE_KEY, Edition, Hardware, Node, Suite};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use toml::Value;
@@ -16,6 +18,7 @@ pub struct LockedDefaults {
     omitted: BTreeMap<&'static str, String>,
     /// Those of [`SETTINGS`] in lock notation, even for keys that the recipe sets.
     settings: BTreeMap<&'static str, String>,
+    inputs: LockInputs,
 }
 
 /// The part of the lock file needed here. The engine defines the full format.
@@ -42,29 +45,40 @@ impl LockedDefaults {
         let settings: BTreeMap<_, _> = SETTINGS
             .iter()
             .filter_map(|setting| {
-                let value = lock.get(setting.key).or(board.map(setting.former))?;
+                // Locks omit these two if no node is affected.
+                let is_unused =
+                    [SRV_KEY, CONSOLE_KEY].contains(&setting.key) && lock.has_recent_defaults();
+                let implied = if is_unused {
+                    setting.current
+                } else {
+                    setting.former
+                };
+                let value = lock.get(setting.key).or(board.map(implied))?;
                 Some((setting.key, value.to_owned()))
             })
             .collect();
         let mut omitted: BTreeMap<_, _> = settings
             .iter()
-            .filter(|(key, _)| find_value(recipe, key).is_none())
+            .filter(|(key, _)| **key != DEFAULTS_KEY && find_value(recipe, key).is_none())
             .map(|(key, value)| (*key, to_toml(value)))
             .chain(suite)
             .collect();
-        let Some(board) = board else {
-            return Self { omitted, settings };
-        };
-        // A lock's cloud kernel must not keep a recipe that has become physical from loading.
-        let is_physical = find_value(recipe, "image.hardware").and_then(DeValue::as_str)
-            == Some(Hardware::Physical.as_str());
-        let decided = FORMER
-            .iter()
-            .filter(|former| find_value(recipe, former.key).is_none())
-            .filter(|former| !(is_physical && former.key == "image.kernel"))
-            .map(|former| (former.key, locked_default(former, board, recipe, lock)));
-        omitted.extend(decided);
-        Self { omitted, settings }
+        if let Some(board) = board.filter(|_| may_have_former_defaults(recipe, lock)) {
+            omitted.extend(infer_former_defaults(board, recipe, lock));
+        }
+        Self {
+            omitted,
+            settings,
+            inputs: lock.clone(),
+        }
+    }
+
+    /// Whether all of the node's packages were locked without Debian's Essential ones, as versions
+    /// up to 0.4.0 allowed.
+    pub(crate) fn omits_essential(&self, node: &Node) -> bool {
+        let locked = self.inputs.packages_without_essential(node.name.as_str());
+        let mut named = node.system.base.named_packages();
+        locked.is_some_and(|locked| named.all(|name| locked.contains(&name.as_str())))
     }
 
     /// Returns the default of each of [`SETTINGS`]: the lock's, or else the current one.
@@ -104,6 +118,31 @@ impl LockedDefaults {
             .iter()
             .map(|(key, value)| (*key, value.as_str()))
     }
+}
+
+/// Whether the lock may be older than the current defaults of [`FORMER`]. The second edition came
+/// after those, but a recipe can also ask for it.
+fn may_have_former_defaults(recipe: &DeTable<'_>, lock: &LockInputs) -> bool {
+    let has_default_edition =
+        lock.get(Edition::KEY).is_some() && find_value(recipe, Edition::KEY).is_none();
+    !lock.has_recent_defaults() && !has_default_edition
+}
+
+/// Takes the values in an older lock for its defaults, since it does not tell them apart.
+fn infer_former_defaults(
+    board: Board,
+    recipe: &DeTable<'_>,
+    lock: &LockInputs,
+) -> Vec<(&'static str, String)> {
+    // A lock's cloud kernel must not keep a recipe that has become physical from loading.
+    let is_physical = find_value(recipe, "image.hardware").and_then(DeValue::as_str)
+        == Some(Hardware::Physical.as_str());
+    FORMER
+        .iter()
+        .filter(|former| find_value(recipe, former.key).is_none())
+        .filter(|former| !(is_physical && former.key == "image.kernel"))
+        .map(|former| (former.key, locked_default(former, board, recipe, lock)))
+        .collect()
 }
 
 /// Converts a setting's value from lock notation.

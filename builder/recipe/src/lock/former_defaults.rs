@@ -1,13 +1,16 @@
-//! The defaults of released versions, which apply when a lock does not record a key.
+//! The defaults of released versions.
 //!
-//! **A key that the recipe omits takes its value from the lock.** Defaults can improve over time,
-//! but an already locked recipe keeps building the same images until `imgbuild lock` adopts the
-//! current defaults. To change the default of a key that affects image contents:
+//! **A key that the recipe omits has the default that applied when its lock was created.** Defaults
+//! can improve over time, but an already locked recipe keeps building the same images until
+//! `imgbuild lock` adopts the current ones. A value that the recipe once set is not a default.
+//!
+//! To change the default of a key that affects what a lock pins:
 //! 1. Add a row to [`FORMER`] with the key's previous default or, for a new key, the value that
 //!    matches the previous behavior.
 //! 2. Make sure that [`crate::LockInputs`] records the key through [`lock_entry`], which omits the
 //!    value in that row.
-//! 3. Change the default in `keys/`. Recipes with older locks then get the row's value.
+//! 3. Change the default in `keys/`, and raise the current value of [`DEFAULTS_KEY`]. Locks with a
+//!    lower one must then get the new row's value.
 //!
 //! A key that affects nothing that a lock pins needs only a row in [`SETTINGS`]. Locks record its
 //! default rather than its value, so a recipe can set, change or omit it without a new lock.
@@ -65,7 +68,19 @@ pub(crate) enum RelockEffect {
 pub const SRV_KEY: &str = "directory.srv";
 pub(crate) const SRV_PERSISTS: &str = "persistent";
 
-pub(crate) static SETTINGS: [LockedSetting; 6] = [
+/// Marks a lock whose defaults are newer than those in [`FORMER`]. Recipes have no such key.
+pub(crate) const DEFAULTS_KEY: &str = "defaults";
+/// Only locks that were first created by 0.3.0 or later have this key, so it implies the first
+/// value of [`DEFAULTS_KEY`].
+pub(crate) const LEAF_DAYS_KEY: &str = "pki.leaf_days";
+
+pub(crate) static SETTINGS: [LockedSetting; 7] = [
+    LockedSetting {
+        key: DEFAULTS_KEY,
+        former: |_| "0",
+        current: |_| "1",
+        on_relock: RelockEffect::Update,
+    },
     LockedSetting {
         key: CONSOLE_KEY,
         former: |_| "serial",
@@ -92,7 +107,7 @@ pub(crate) static SETTINGS: [LockedSetting; 6] = [
     },
     // A routine update of packages must not lengthen the life of a cluster's certificates.
     LockedSetting {
-        key: "pki.leaf_days",
+        key: LEAF_DAYS_KEY,
         former: |_| "365",
         current: |_| DEFAULT_LEAF_DAYS,
         on_relock: RelockEffect::Keep,

@@ -1,7 +1,7 @@
 //! The part of a recipe that its lock depends on.
 
 use crate::lock::former_defaults::{
-    FORMER, LockedSetting, RelockEffect, SETTINGS, SRV_KEY, lock_entry,
+    DEFAULTS_KEY, FORMER, LEAF_DAYS_KEY, LockedSetting, RelockEffect, SETTINGS, SRV_KEY, lock_entry,
 };
 use crate::lock::machines;
 use crate::resolved::{
@@ -54,6 +54,20 @@ impl LockInputs {
         Self(all.map(|(key, value)| (key.into(), value.into())).collect())
     }
 
+    /// Whether the lock was created with the defaults of 0.3.0 or later.
+    pub(crate) fn has_recent_defaults(&self) -> bool {
+        self.get(DEFAULTS_KEY).or(self.get(LEAF_DAYS_KEY)).is_some()
+    }
+
+    /// Returns the packages that a node was locked with, if it has no Essential packages.
+    pub(crate) fn packages_without_essential(&self, node: &str) -> Option<Vec<&str>> {
+        let own = |key: &str| self.get(&format!("node.{node}.{key}"));
+        let essential = own("image.essential").or(self.get("image.essential"));
+        let lists = [self.get("image.packages"), own("packages")];
+        let names = lists.into_iter().flatten().flat_map(str::split_whitespace);
+        (essential != Some("yes")).then(|| names.collect())
+    }
+
     pub(crate) fn board(&self) -> Option<Board> {
         let board = self.get("image.board")?;
         Board::ALL.into_iter().find(|known| known.as_str() == board)
@@ -103,6 +117,9 @@ impl LockInputs {
             if let Some(default) = default.filter(|it| *it != (setting.former)(board)) {
                 inputs.insert(setting.key.to_owned(), default.clone());
             }
+        }
+        if inputs.contains_key(LEAF_DAYS_KEY) {
+            inputs.remove(DEFAULTS_KEY);
         }
         if recipe.nodes.iter().all(|node| node.system.is_minimal()) {
             inputs.remove(SRV_KEY);

@@ -2,7 +2,7 @@
 //! versions keep their meaning.
 
 use imgbuild_recipe::resolved::Firmware;
-use imgbuild_recipe::{LockInputs, Recipe, RecipeSource, complete, find};
+use imgbuild_recipe::{LockInputs, Recipe, RecipeSource, complete, find, load};
 use serde::Deserialize;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -139,6 +139,88 @@ fn key_recorded_in_lock_gets_the_locked_value() {
     ] {
         assert!(shown.contains(line), "no {line} in\n{shown}");
     }
+}
+
+/// Returns a recipe with `now` in `[image]`, whose lock was created with `before` there.
+fn edited(before: &str, now: &str, keep: impl Fn(&str) -> bool) -> Locked {
+    let text = fs_err::read_to_string(Locked::new(before, &NODES, &[]).path()).unwrap();
+    let inputs = LockInputs::of(&load(&text, "home.toml").unwrap());
+    let inputs = inputs
+        .iter()
+        .filter(|(key, _)| *key != "image.board" && keep(key));
+    Locked::new(now, &NODES, &Vec::from_iter(inputs))
+}
+
+#[test]
+fn deleting_a_line_is_like_never_having_written_it() {
+    for line in [
+        "essential = false",
+        "kernel = 'cloud'",
+        "kernel = 'linux-image-rt-amd64'",
+        "kernel_modules = 'needed'",
+        "kernel_modules = 'all'",
+        "firmware = 'uefi'",
+        "size = '384M'",
+        "[pki]\nleaf_days = 365",
+    ] {
+        for rest in ["", "hardware = 'physical'"] {
+            let locked = edited(line, rest, |_| true);
+            let text = fs_err::read_to_string(locked.path()).unwrap();
+            let never = load(&text, "home.toml").unwrap();
+            assert_eq!(locked.recipe(), never, "{line} {rest}");
+        }
+    }
+}
+
+#[test]
+fn deleting_a_line_works_with_a_relocked_lock_of_the_first_releases() {
+    // Such a lock keeps its certificates of one year, which it shows by omitting their keys.
+    let of_0_4_0 = edited("essential = false", "", |key| !key.starts_with("pki."));
+    assert_eq!(essential(&of_0_4_0.recipe()), [true, true]);
+
+    let first = "[cluster]\nedition = 1";
+    let older = Locked::new("essential = false", &NODES, &[]);
+    let text = fs_err::read_to_string(older.path()).unwrap();
+    let text = text.replace("[cluster]", first);
+    fs_err::write(older.path(), &text).unwrap();
+    let next = older.source().load_with_current_defaults().unwrap();
+    let inputs = toml::to_string(&LockInputs::of(&next.recipe)).unwrap();
+    let lock = older.path().with_extension("lock");
+    fs_err::write(lock, format!("[inputs]\n{inputs}")).unwrap();
+    fs_err::write(older.path(), text.replace("essential = false", "")).unwrap();
+    assert_eq!(essential(&older.recipe()), [true, true]);
+}
+
+#[test]
+fn added_package_brings_the_essential_ones_and_a_persistent_srv() {
+    let minimal = "essential = false";
+    let added = edited(minimal, &format!("{minimal}\npackages = ['git']"), |_| true).recipe();
+    assert_eq!(essential(&added), [true, true]);
+    let path = "srv/a".parse().unwrap();
+    assert!(added.nodes[0].system.is_persistent(&path));
+
+    let one = Locked::new(minimal, &[("a", ""), ("b", "packages = ['git']")], &[]);
+    assert_eq!(essential(&one.recipe()), [false, true]);
+    let zone = edited(
+        minimal,
+        &format!("{minimal}\ntimezone = 'Europe/Oslo'"),
+        |_| true,
+    );
+    assert_eq!(essential(&zone.recipe()), [false, false]);
+}
+
+#[test]
+fn packages_that_were_locked_without_the_essential_ones_stay_so_until_the_next_lock() {
+    let with = |packages: &str| {
+        let image = format!("essential = false\npackages = [{packages}]");
+        Locked::new(&image, &NODES, &[("image.packages", "curl less")])
+    };
+    for packages in ["'curl', 'less'", "'curl'"] {
+        assert_eq!(essential(&with(packages).recipe()), [false, false]);
+        let next = with(packages).source().load_with_current_defaults();
+        assert_eq!(essential(&next.unwrap().recipe), [true, true]);
+    }
+    assert_eq!(essential(&with("'curl', 'git'").recipe()), [true, true]);
 }
 
 #[test]
