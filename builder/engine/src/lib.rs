@@ -65,6 +65,7 @@ pub mod boot_loader;
 pub mod build;
 pub mod built;
 pub mod checks;
+mod composed;
 pub mod fleet;
 pub mod graph;
 pub mod host_etcd;

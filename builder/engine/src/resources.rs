@@ -1,5 +1,6 @@
 //! The resources of a run: store, network, threads.
 
+use crate::composed::ComposedSystems;
 use crate::kept_downloads::KeptDownloads;
 use crate::lock::Lock;
 use imgbuild_base::{AnyError, Digest, Events, Failure};
@@ -40,6 +41,8 @@ pub struct ResourceOptions {
     pub only_own: bool,
     /// The caller's keys and secrets, each with its role. Nothing public may contain one.
     pub private_files: BTreeMap<PathBuf, String>,
+    /// Filled by a lock with these options, for a build with the same ones.
+    pub composed: ComposedSystems,
 }
 
 /// The resources of a run.
@@ -65,6 +68,7 @@ pub struct Resources {
     pub only_own: bool,
     /// Set while a recipe is being locked.
     pub(crate) downloads: Option<Arc<KeptDownloads>>,
+    pub(crate) composed: ComposedSystems,
     snapshot_note: Arc<Once>,
 }
 
@@ -115,6 +119,7 @@ impl Resources {
             cache: options.cache.clone().filter(|_| !options.offline),
             only_own: options.only_own,
             downloads: None,
+            composed: options.composed.clone(),
             snapshot_note: Arc::new(Once::new()),
         })
     }
@@ -160,6 +165,7 @@ impl Resources {
             inputs: Some(self.store.clone()),
             cache: None,
             only_own: false,
+            composed: ComposedSystems::default(),
             ..self.clone()
         })
     }

@@ -33,6 +33,7 @@ mod layers;
 mod limits;
 mod live;
 mod mirrors;
+mod missing_pins;
 mod node_access;
 mod node_snapshots;
 mod older_checkouts;

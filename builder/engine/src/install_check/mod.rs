@@ -88,7 +88,26 @@ pub fn check_installation(
     }
 
     lock.ids.recipe.pin_accounts(recipe, &accounts);
+    keep_for_build(project, &lock, systems.iter().zip(&bases), resources)?;
     Ok(lock)
+}
+
+/// Keeps the `tried` systems under the keys that the finished lock gives them. Those differ only
+/// because the trial offered the interpreter's extensions to packages that did not use them.
+fn keep_for_build<'a>(
+    project: &Project,
+    lock: &Lock,
+    tried: impl Iterator<Item = (&'a SharedSystem<'a>, &'a Arc<BaseSystem>)>,
+    resources: &Resources,
+) -> Result<(), AnyError> {
+    for (system, base) in tried {
+        let (_, planned) = plan_systems(project, lock, &system.nodes)?;
+        for planned in planned {
+            let key = planned.base.key().clone();
+            resources.composed.insert(key, Arc::clone(base));
+        }
+    }
+    Ok(())
 }
 
 /// Plans the base systems of `nodes`.

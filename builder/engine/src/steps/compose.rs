@@ -111,6 +111,9 @@ impl Realisation {
         step: &StepHandle<ComposeBase>,
     ) -> Result<Arc<BaseSystem>, StepError> {
         self.bases.get_or_make(step.key(), || {
+            if let Some(base) = self.resources.composed.take(step.key()) {
+                return Ok(base);
+            }
             let work = step.work();
             let packages = self.read_packages(&work.packages)?;
             let packages: Vec<UnpackedDeb> = packages

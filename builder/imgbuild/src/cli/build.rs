@@ -1,7 +1,7 @@
 //! `imgbuild build`: builds a recipe's images and prints a summary.
 
 use super::args::{BuildArgs, GlobalArgs, TimingsArgs};
-use super::request::build_request;
+use super::missing_pins::{Pinning, pin_and_request};
 use super::stage::new_secret_note;
 use crate::drawing;
 use crate::failure::{PrintError, Result};
@@ -28,11 +28,12 @@ pub(super) fn build(
     args: &BuildArgs,
     timings: &TimingsArgs,
 ) -> Result<()> {
-    let request = build_request(
+    let request = pin_and_request(
         terminal,
         global,
         name,
         &args.with_expiry(ExpiryPolicy::Warn),
+        Pinning::CreateOrAdd,
     )?;
     confirm_changed_images(terminal, &request)?;
     let began = Instant::now();
@@ -96,13 +97,16 @@ fn write_timings(
     file: Option<&PathBuf>,
 ) -> Result<PathBuf> {
     let unchanged = built.images.iter().filter(|image| image.unchanged);
+    // Earlier steps belong to the lock.
+    let mut spans = terminal.finished_steps();
+    spans.retain(|span| span.began >= began);
     let page = drawing::timings::html(&drawing::timings::FinishedBuild {
         recipe: &built.name,
         began,
         took: built.took,
         jobs: request.resources.jobs,
         graph: &request.plan()?.graph,
-        spans: &terminal.finished_steps(),
+        spans: &spans,
         unchanged: unchanged.map(|image| image.name.as_str()).collect(),
     });
     let path = file.map_or_else(|| built.out.join("timings.html"), PathBuf::clone);

@@ -3,6 +3,7 @@
 use super::args::{
     DeployArgs, GlobalArgs, MemberArgs, NodesArgs, RenewArgs, RestoreArgs, UpgradeArgs,
 };
+use super::missing_pins::{Pinning, pin_and_request};
 use super::request::build_request;
 use super::{cache, stage};
 use crate::failure::{PrintError, Result};
@@ -33,7 +34,12 @@ pub(crate) fn deploy(terminal: &Terminal, global: &GlobalArgs, args: &DeployArgs
         };
         return deploy::run_keeping_ids(&source, args.options(), &consent, report);
     }
-    let request = build_request(terminal, global, &args.nodes.name, &build)?;
+    let pinning = if args.dry_run {
+        Pinning::Preview
+    } else {
+        Pinning::Add
+    };
+    let request = pin_and_request(terminal, global, &args.nodes.name, &build, pinning)?;
     if args.moves {
         return moving::run(&request, args.options(), &args.moved_from, &consent, report);
     }

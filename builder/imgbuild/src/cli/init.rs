@@ -169,17 +169,25 @@ fn report_new_recipe(terminal: &Terminal, recipe: &Recipe, path: PathBuf, start:
         path.display().to_string()
     };
     let invocation = terminal.invocation().with_recipe(&argument);
+    // On a terminal, a build also locks.
+    let commands = if terminal.can_ask() {
+        &["build NAME"][..]
+    } else {
+        &["lock NAME", "build NAME"]
+    };
     let next: Vec<String> = match start {
-        InitialState::New(first) => first
-            .into_iter()
-            .chain([
-                format!("next: {}", invocation.follow_up_command("lock NAME")),
-                format!("then: {}", invocation.follow_up_command("build NAME")),
-            ])
-            .collect(),
+        InitialState::New(first) => {
+            let steps = ["next", "then"]
+                .iter()
+                .zip(commands)
+                .map(|(when, command)| {
+                    format!("{when}: {}", invocation.follow_up_command(command))
+                });
+            first.into_iter().chain(steps).collect()
+        }
         InitialState::Continued => vec![format!(
             "it continues the cluster that was built here, with the same lock. After an edit: {}",
-            invocation.follow_up_command("lock NAME")
+            invocation.follow_up_command(commands[0])
         )],
     };
     terminal.print_summary(&format!(

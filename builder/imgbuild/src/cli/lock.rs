@@ -5,8 +5,10 @@ use super::request::load_project;
 use super::stage;
 use crate::failure::Result;
 use crate::terminal::Terminal;
+use imgbuild_base::Events;
 use imgbuild_engine::locking::create::{LockOptions, NewLock};
 use imgbuild_engine::locking::update_policy::UpdatePolicy;
+use imgbuild_engine::project::Project;
 use imgbuild_engine::project::private::keep_inputs_out_of_git;
 use imgbuild_engine::project::role_bypasses::warn_about_role_bypasses;
 use imgbuild_engine::project::secret::SecretOptions;
@@ -38,7 +40,43 @@ pub(crate) fn lock(
     } else {
         project.with_new_defaults()?
     };
-    for (key, former) in project.former_defaults(&new) {
+    note_new_defaults(&project, &new, &events);
+    let lock = NewLock::create(&new, &global.resource_options()?, options, &events)?;
+    if options.diff_only {
+        warn_about_role_bypasses(&new.recipe, &lock.lock, &events);
+        stage::print(terminal, OperationStage::Locked(&lock.report));
+        return Ok(());
+    }
+    save(terminal, &new, lock, secret)
+}
+
+/// Writes a new lock and reports its changes. A first lock records the `secret`.
+pub(super) fn save(
+    terminal: &Terminal,
+    project: &Project,
+    mut lock: NewLock,
+    secret: Option<&SecretOptions>,
+) -> Result<()> {
+    let events = terminal.events();
+    let secret = secret
+        .filter(|_| lock.report.is_first)
+        .and_then(|secret| FirstSecret::find_or_create(project, secret, &events));
+    if let Some(secret) = &secret {
+        lock.pin_secret(secret.fingerprint)?;
+    }
+    lock.write()?;
+    warn_about_role_bypasses(&project.recipe, &lock.lock, &events);
+    keep_inputs_out_of_git(project, &events);
+    stage::print(terminal, OperationStage::Locked(&lock.report));
+    if let Some(path) = secret.and_then(|secret| secret.created) {
+        terminal.print_summary(&stage::new_secret_note(&path));
+    }
+    Ok(())
+}
+
+/// Reports the differences between a recipe with its lock's defaults and with the `new` ones.
+fn note_new_defaults(project: &Project, new: &Project, events: &Events) {
+    for (key, former) in project.former_defaults(new) {
         if key == imgbuild_recipe::SRV_KEY {
             events.note(
                 "/srv now persists across reboots; to reset it at every boot as before, add a \
@@ -68,21 +106,14 @@ pub(crate) fn lock(
             "this lock keeps its certificates of one year; for ten years, set `leaf_days = 3650` in [pki]",
         );
     }
-    let mut lock = NewLock::create(&new, &global.resource_options()?, options, &events)?;
-    let secret = secret
-        .filter(|_| lock.report.is_first && !options.diff_only)
-        .and_then(|secret| FirstSecret::find_or_create(&new, secret, &events));
-    if let Some(secret) = &secret {
-        lock.pin_secret(secret.fingerprint)?;
+    let mut nodes = project.recipe.nodes.iter().zip(&new.recipe.nodes);
+    if nodes.any(|(old, new)| {
+        let (old, new) = (&old.system.base, &new.system.base);
+        !old.essential && new.essential && new.named_packages().next().is_some()
+    }) {
+        events.note(
+            "nodes with additional packages now always get Debian's Essential packages, which those \
+             rely on",
+        );
     }
-    lock.write()?;
-    warn_about_role_bypasses(&new.recipe, &lock.lock, &events);
-    if !options.diff_only {
-        keep_inputs_out_of_git(&new, &events);
-    }
-    stage::print(terminal, OperationStage::Locked(&lock.report));
-    if let Some(path) = secret.and_then(|secret| secret.created) {
-        terminal.print_summary(&stage::new_secret_note(&path));
-    }
-    Ok(())
 }

@@ -19,6 +19,7 @@ mod inspect;
 mod install;
 mod lock;
 mod manual;
+mod missing_pins;
 mod node;
 mod node_layer;
 mod operate;
@@ -51,6 +52,7 @@ use imgbuild_engine::locking::create::LockOptions;
 use imgbuild_engine::project::expiry::ExpiryPolicy;
 use imgbuild_engine::resources;
 use imgbuild_recipe::resolved::ImageFormat;
+use missing_pins::{Pinning, pin_and_request};
 use request::build_request;
 use std::path::Path;
 use std::process::ExitCode;
@@ -165,7 +167,8 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
         CliCommand::Run(args) if !args.attach.is_empty() => run::attach(terminal, &args),
         CliCommand::Run(args) => {
             let build = args.build.with_expiry(args.expiry.policy());
-            let mut request = build_request(terminal, &global, &args.name, &build)?;
+            let mut request =
+                pin_and_request(terminal, &global, &args.name, &build, Pinning::CreateOrAdd)?;
             // `run` boots raw images, whatever other formats are requested.
             request.formats.insert(ImageFormat::Img);
             run::check(&args, &request)?;

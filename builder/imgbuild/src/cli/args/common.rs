@@ -50,6 +50,11 @@ pub(crate) struct GlobalArgs {
     #[arg(long, global = true)]
     pub(crate) offline: bool,
 
+    /// Fail if the lock does not match the recipe, instead of adding the missing pins. This is the
+    /// default if the command does not run on a terminal.
+    #[arg(long, global = true)]
+    pub(crate) locked: bool,
+
     /// Print results, warnings and errors only.
     #[arg(long, short, global = true)]
     pub(crate) quiet: bool,
@@ -108,8 +113,9 @@ pub(super) fn global_options_used_by(command: &str) -> Vec<&'static str> {
         "offline",
     ];
     let own: &[&str] = match command {
-        "build" | "run" | "flash" | "install" | "node-layer" | "release" | "deploy" | "renew"
-        | "member" | "restore" | "etcdctl" | "fleet" => &building,
+        "build" | "run" | "deploy" => &[&building[..], &["keyring", "locked"]].concat(),
+        "flash" | "install" | "node-layer" | "release" | "renew" | "member" | "restore"
+        | "etcdctl" | "fleet" => &building,
         "verify" | "reproduce" => &work,
         "lock" | "upgrade" => &[
             "store",
@@ -167,6 +173,7 @@ impl GlobalArgs {
             cache: None,
             only_own: self.cache.cache_only,
             private_files: self.private_files.clone(),
+            ..ResourceOptions::default()
         })
     }
 }
