@@ -11,19 +11,21 @@ use crate::output::gitignore::{PrivateFile, keep_out_of_git};
 use crate::output::node_history::NodeHistory;
 use crate::output::{OutDir, find_changed, make_private_dir, private_temp_dir};
 use crate::plan::BuildPlan;
+use crate::project::epoch::BuildTimes;
 use crate::project::private::keep_inputs_out_of_git;
 use crate::project::request::BuildRequest;
 use crate::project::role_bypasses::warn_about_role_bypasses;
 use crate::project::secret_choice::compare_with_lock;
 use crate::project::{boot_keys, passphrase};
 use imgbuild_base::event::Unit;
-use imgbuild_base::{AnyError, Failure, Kind};
+use imgbuild_base::{AnyError, Epoch, Failure, Kind, Tree};
 use imgbuild_cluster::config::JoinMode;
 use imgbuild_cluster::{Composer, Passphrases};
-use imgbuild_pki::ClusterSecret;
+use imgbuild_pki::{BACKDATED_SECONDS, Certificate, ClusterSecret};
 use imgbuild_recipe::resolved::ImageFormat;
 use imgbuild_system::boot::signed;
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::path::PathBuf;
 use std::time::Instant;
 
@@ -216,20 +218,55 @@ pub fn renew_admin(
         keep_out_of_git(PrivateFile::Directory(&request.out), &request.events);
     }
     let out = OutDir::open(&request.out, &request.events)?;
-    let dir = out.path().join(ADMIN);
-    let is_new = |path: &str, body: &[u8]| {
-        let last = fs_err::read(dir.join(path));
-        !last.is_ok_and(|last| last == body)
-    };
-    let new = admin
-        .iter()
-        .filter_map(|(path, entry)| match &entry.kind {
-            Kind::File(body) if is_new(path.as_str(), body.bytes()) => Some(path.to_string()),
-            _ => None,
-        })
-        .collect();
+    let (_, new) = compare_files(&admin, &out.path().join(ADMIN));
     out.put_tree(ADMIN, &admin)?;
     Ok(new)
+}
+
+/// Returns the paths in the output directory's admin bundle that [`renew_admin`] would change only
+/// by giving certificates new dates, if at all.
+pub fn find_reissued_files(
+    request: &BuildRequest,
+    secret: &ClusterSecret,
+) -> Result<Vec<String>, AnyError> {
+    let dir = request.out.join(ADMIN);
+    let Some(certificates) = read_issue_time(&dir.join("client.crt")) else {
+        return Ok(Vec::new());
+    };
+    let times = BuildTimes {
+        certificates,
+        ..request.times
+    };
+    // A new external CA cannot sign for that time.
+    let Ok(composer) = request.composer_at(secret, times) else {
+        return Ok(Vec::new());
+    };
+    let admin = composer
+        .with_secret_files(request.secret_files()?)
+        .admin_bundle();
+    Ok(admin.map_or_else(|_| Vec::new(), |admin| compare_files(&admin, &dir).0))
+}
+
+fn read_issue_time(certificate: &Path) -> Option<Epoch> {
+    let chain = Certificate::parse_all(&fs_err::read_to_string(certificate).ok()?).ok()?;
+    let start = chain.first()?.validity().not_before();
+    Epoch::try_from(start.seconds() + BACKDATED_SECONDS).ok()
+}
+
+/// Returns the paths of the tree's files that `dir` has with the same content, and of the others.
+fn compare_files(tree: &Tree, dir: &Path) -> (Vec<String>, Vec<String>) {
+    let (mut same, mut different) = (Vec::new(), Vec::new());
+    for (path, entry) in tree.iter() {
+        let Kind::File(body) = &entry.kind else {
+            continue;
+        };
+        if fs_err::read(dir.join(path.as_str())).is_ok_and(|it| it == body.bytes().as_ref()) {
+            same.push(path.to_string());
+        } else {
+            different.push(path.to_string());
+        }
+    }
+    (same, different)
 }
 
 /// Returns the disks of the selected nodes. Requires an existing cluster secret and writes only to

@@ -29,6 +29,7 @@
 
 pub mod access;
 pub mod addresses;
+mod admin_copies;
 pub mod advice;
 pub mod api;
 mod backup;

@@ -7,7 +7,7 @@ use crate::diagnosis::Diagnosis;
 use crate::interrupted_restore::InterruptedRestore;
 use crate::moved_nodes::{MemberLookup, find_unmoved};
 use crate::renew::{LOST_NODE_STEPS, describe_next_ca_step};
-use crate::{flaws, new_secret, protection};
+use crate::{admin_copies, flaws, new_secret, protection};
 use imgbuild_base::{Epoch, date};
 use imgbuild_cluster::RotationStage;
 use imgbuild_engine::lock::Lock;
@@ -42,6 +42,8 @@ pub struct StatusReport {
     pub packages_locked: Option<Epoch>,
     /// When the copies from before the last renewal expire, in seconds since 1970.
     pub copies_until: Option<u64>,
+    /// Whether those copies need no attention for more than a year.
+    pub copies_last_long: bool,
 }
 
 /// Assesses a cluster from its diagnosis, the nodes' states in `expected`, and the records.
@@ -61,7 +63,7 @@ pub fn assess_cluster(
         .as_ref()
         .is_some_and(|it| it.urgency == Urgency::Now);
     let locked = lock.map(|lock| lock.epoch);
-    let copies_until = lock.and_then(|lock| find_copies_expiry(recipe, lock, expected.now));
+    let copies_until = lock.and_then(|lock| admin_copies::find_expiry(recipe, lock, expected.now));
 
     let name_recipe = |advice: Advice| Advice {
         remedy: advice.remedy.replace("NAME", expected.recipe),
@@ -91,6 +93,7 @@ pub fn assess_cluster(
         advice: all,
         packages_locked: packages::find_oldest(expected).or(locked),
         copies_until,
+        copies_last_long: lock.is_some_and(|it| admin_copies::last_long(recipe, it, expected.now)),
     }
 }
 
@@ -174,13 +177,6 @@ fn check_trusted_cas(pem: &[u8], expected: ExpectedCluster<'_>) -> Option<Advice
             "run `imgbuild deploy NAME`, unless a different checkout has a newer lock".to_owned(),
         )
     })
-}
-
-fn find_copies_expiry(recipe: &Recipe, lock: &Lock, now: Epoch) -> Option<u64> {
-    let clients = recipe.pki.clients.iter().map(|client| client.leaf.days);
-    let days = clients.fold(recipe.pki.leaf.days, u32::min);
-    let until = lock.previous_certificates_start()?.seconds() + u64::from(days) * DAY;
-    (until > now.seconds()).then_some(until)
 }
 
 fn check_copies(lock: &Lock, until: u64, now: Epoch) -> Option<Advice> {

@@ -67,6 +67,7 @@ pub(crate) fn status(terminal: &Terminal, global: &GlobalArgs, args: &StatusArgs
         messages::Status {
             copies: copies.iter().map(Into::into).collect(),
             copies_until: report.copies_until,
+            copies_last_long: report.copies_last_long,
             packages_locked: report.packages_locked.map(Epoch::seconds),
             ..status_message(&diagnosis.survey, &others, nodes, report.advice)
         }
@@ -184,6 +185,7 @@ pub(super) fn status_message(
         to_do,
         copies: Vec::new(),
         copies_until: None,
+        copies_last_long: false,
         packages_locked: None,
     }
 }

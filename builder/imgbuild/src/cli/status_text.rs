@@ -81,7 +81,9 @@ pub(super) fn format_status(status: &messages::Status) -> String {
             advice.finding, advice.remedy
         ));
     }
-    if let Some(until) = status.copies_until {
+    if let Some(until) = status.copies_until
+        && !status.copies_last_long
+    {
         let until = u32::try_from(until).map_or(Epoch::ZERO, Epoch::from_u32);
         text.push_str(&format!(
             "\n\ncertificates were renewed. Older copies of admin/ expire on {}:\n{}",

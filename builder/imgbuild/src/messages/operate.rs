@@ -32,6 +32,9 @@ pub(crate) struct Status {
     /// Expiry time of copies made before the last certificate renewal, in seconds since 1970; null
     /// if there are none.
     pub(crate) copies_until: Option<u64>,
+    /// Whether those copies need no attention for more than a year.
+    #[serde(skip)]
+    pub(crate) copies_last_long: bool,
     /// When the oldest running packages were locked, in seconds since 1970. If no node reports it, the
     /// time of the recipe's lock; null without one.
     pub(crate) packages_locked: Option<u64>,

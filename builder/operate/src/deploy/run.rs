@@ -12,13 +12,15 @@ use crate::node::{FIRST_BOOT_TIMEOUT, NodeError, query_each};
 use crate::rollout::{RolloutOutcome, RolloutProgress};
 use crate::stage::{DeployEffect, DeployReport, NodeReport, OperationStage, StageCallback};
 use crate::survey::Survey;
-use crate::{data_loss, defrag, moved_nodes};
+use crate::{admin_copies, data_loss, defrag, moved_nodes};
 use imgbuild_base::{AnyError, Digest, Events, Failure};
 use imgbuild_cluster::admin;
 use imgbuild_cluster::config::JoinMode;
 use imgbuild_engine::build::{self, ADMIN};
 use imgbuild_engine::images::node_disk::NodeSystem;
+use imgbuild_engine::project::epoch::system_time;
 use imgbuild_engine::project::request::BuildRequest;
+use imgbuild_pki::ClusterSecret;
 use imgbuild_recipe::resolved::Node;
 use std::cell::Cell;
 use std::time::Duration;
@@ -70,9 +72,23 @@ pub(crate) fn run_with_callbacks(
     let mut outcome = change_nodes(request, &options, callbacks)?;
     // Every new lock reissues the certificates.
     if options.goal == DeployGoal::Built && !options.dry_run && request.out.join(ADMIN).is_dir() {
-        outcome.renew_admin(request)?;
+        let secret = read_secret(request)?;
+        let reissued =
+            if admin_copies::last_long(&request.project.recipe, &request.lock, system_time()) {
+                build::find_reissued_files(request, &secret)?
+            } else {
+                Vec::new()
+            };
+        let mut new = build::renew_admin(request, &secret)?;
+        new.retain(|file| !reissued.contains(file));
+        outcome.note_copies(request, &new);
     }
     outcome.finish(request, callbacks.report)
+}
+
+fn read_secret(request: &BuildRequest) -> Result<ClusterSecret, AnyError> {
+    let record = request.secret_record();
+    Ok(request.secret().read(record, &request.events)?)
 }
 
 /// The result of a deploy, before it is reported.
@@ -85,17 +101,19 @@ pub(crate) struct DeployOutcome {
 impl DeployOutcome {
     /// Rewrites the admin bundle to match the deployed nodes.
     pub(crate) fn renew_admin(&mut self, request: &BuildRequest) -> Result<(), AnyError> {
-        let secret = request
-            .secret()
-            .read(request.secret_record(), &request.events)?;
-        let new = build::renew_admin(request, &secret)?;
+        let new = build::renew_admin(request, &read_secret(request)?)?;
+        self.note_copies(request, &new);
+        Ok(())
+    }
+
+    /// Adds the machines that need any of the `new` files to the report.
+    fn note_copies(&mut self, request: &BuildRequest, new: &[String]) {
         let mut copies = admin::list_copies(&request.project.recipe);
         for copies in &mut copies {
             copies.files.retain(|file| new.contains(file));
         }
         copies.retain(|copies| !copies.files.is_empty());
         self.result.copies = copies;
-        Ok(())
     }
 
     /// Reports the result. Fails if any node was unreachable.

@@ -340,14 +340,23 @@ impl BuildRequest {
 
     /// Returns the composer that builds the node layers and signs their certificates.
     pub fn composer<'a>(&'a self, secret: &'a ClusterSecret) -> Result<Composer<'a>, AnyError> {
+        self.composer_at(secret, self.times)
+    }
+
+    /// Like [`Self::composer`], but with different timestamps.
+    pub(crate) fn composer_at<'a>(
+        &'a self,
+        secret: &'a ClusterSecret,
+        times: BuildTimes,
+    ) -> Result<Composer<'a>, AnyError> {
         authority::create_composer(
             &self.project,
             &self.authority,
             secret,
-            self.times.issuance(&self.lock),
+            times.issuance(&self.lock),
             &self.sources,
         )
-        .map(|composer| composer.with_lock_time(self.times.now))
+        .map(|composer| composer.with_lock_time(times.now))
         .map(|composer| composer.with_packages_locked(self.lock.epoch))
     }
 
