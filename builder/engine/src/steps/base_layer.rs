@@ -48,10 +48,8 @@ impl StoredStep for WriteBaseLayer {
     }
 
     fn make(&self, base: Arc<BaseSystem>, run: &Realisation) -> Result<StepProducts, StepError> {
-        for warning in check::check(&base.tree, self.base.work().arch)? {
-            run.events
-                .warn(format!("{warning}, which is missing from the image"));
-        }
+        // Locking has reported those of the warnings that have a remedy.
+        check::check(&base.tree, self.base.work().arch)?;
         let layer = run.write_squashfs(&base.base_layer(), self.squash)?;
         let outline = run.store_parts(&[&packed_tree::encode(&outline(&base.tree))?])?;
         Ok(StepProducts::default()
