@@ -78,13 +78,19 @@ pub fn find_unmoved(
         // The directory may be read-only, and a stale record only costs a needless hint.
         let _ = history.write(out);
     }
+    // Only an answer proves that a build has reached the nodes.
+    let condition = if members.survey.responding().count() == 0 {
+        "if the nodes were in use before that, "
+    } else {
+        ""
+    };
     (!findings.is_empty()).then(|| Advice {
         urgency,
         finding: format!(
             "the recipe's names or addresses have changed: {}",
             findings.join(", ")
         ),
-        remedy: format!("run `imgbuild deploy NAME --move`, and see {MOVING_PAGE}"),
+        remedy: format!("{condition}run `imgbuild deploy NAME --move`, and see {MOVING_PAGE}"),
     })
 }
 

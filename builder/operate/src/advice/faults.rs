@@ -56,7 +56,8 @@ pub(super) fn is_unreachable(survey: &Survey, expected: ExpectedCluster<'_>) -> 
 }
 
 pub(super) fn check_quorum(survey: &Survey, expected: ExpectedCluster<'_>) -> Option<Advice> {
-    let (finding, remedy) = if !is_unreachable(survey, expected) {
+    let is_unreachable = is_unreachable(survey, expected);
+    let (finding, remedy) = if !is_unreachable {
         if survey.failure_tolerance().is_some() || survey.members.is_empty() {
             return None;
         }
@@ -75,10 +76,13 @@ pub(super) fn check_quorum(survey: &Survey, expected: ExpectedCluster<'_>) -> Op
             "check that the nodes are switched on and connected",
         )
     };
-    let remedy = if expected.is_moving {
-        "finish the move; the members' data is still on their disks".to_owned()
-    } else {
-        format!("{remedy}. If the nodes' addresses have changed, see docs/moving-nodes.md")
+    let remedy = match (expected.is_moving, is_unreachable) {
+        (true, false) => "finish the move; the members' data is still on their disks".to_owned(),
+        // The former addresses may be those of images that never ran.
+        (true, true) => remedy.to_owned(),
+        (false, _) => {
+            format!("{remedy}. If the nodes' addresses have changed, see docs/moving-nodes.md")
+        }
     };
     Some(Advice {
         urgency: Urgency::Now,
