@@ -72,6 +72,27 @@ impl Machines {
         machines
     }
 
+    /// Starts one node with `firmware` and the files in `programs`, as `node.sh` describes them, and
+    /// waits until it is healthy. The pauses of its scripts are short.
+    #[track_caller]
+    pub fn start_with_programs(
+        recipe: &Path,
+        out: &Path,
+        node: (&str, &str),
+        firmware: &str,
+        programs: &Path,
+    ) -> Self {
+        let dir = scratch();
+        let own = dir.path().join(node.0);
+        fs_err::create_dir(&own).unwrap();
+        fs_err::write(dir.path().join("hurry"), "").unwrap();
+        fs_err::write(own.join("firmware"), format!("{firmware}\n")).unwrap();
+        fs_err::os::unix::fs::symlink(programs, own.join("programs")).unwrap();
+        let machines = Self::set_up(dir, recipe, out, &[node]);
+        machines.wait();
+        machines
+    }
+
     /// Sets up all three nodes without starting any.
     #[track_caller]
     pub fn switched_off(recipe: &Path, out: &Path) -> Self {

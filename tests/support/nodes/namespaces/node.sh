@@ -8,7 +8,8 @@
 #   node.sh start DIR                boots it, without starting any service
 #   node.sh stop DIR                 cuts its power
 #
-# Its root directory is DIR/root. DIR/firmware may say `bios`.
+# Its root directory is DIR/root. DIR/firmware may say `bios` or `pi`. The files in DIR/programs, if it exists, hide
+# those of the layers, so that a system for a different processor runs too.
 set -eu
 here=$(dirname "$0")
 dir=$2
@@ -64,6 +65,7 @@ power_on() {
         mount --mkdir -t squashfs -o ro,loop "$layer" "$to"
         lower=$to${lower:+:$lower}
     done <changes/run/booted/layers
+    [ ! -e programs ] || lower=programs:$lower
     mount -t overlay -o "lowerdir=$lower,upperdir=changes/upper,workdir=changes/work" root root
     mount --rbind /dev root/dev
     mount -t proc proc root/proc
