@@ -231,6 +231,10 @@ impl Classified for ComposeNodeError {
                     .collect();
                 Failure::Recipe.hint(format!("add {}", sections.join(", ")))
             }
+            Self::BuildersFile(path) if path.is_within("etc/wpa_supplicant") => Failure::Recipe.hint(
+                "[network.wifi] names one network. For your own configuration, give the [[file]] a different \
+                 path, and pass that to `-c` in a [[unit]] with `drop_in` for wpa_supplicant@CARD.service",
+            ),
             _ => Failure::Recipe.into(),
         }
     }

@@ -12,6 +12,7 @@ use imgbuild_recipe::resolved::{Node, SnapshotUpload, Snapshots};
 use minijinja::context;
 
 const SCRIPT: &str = include_str!("../../../overlays/etcd/snapshot");
+const COMPARE: &str = include_str!("../../../overlays/etcd/snapshot.d/compare");
 const SERVICE: Template = overlay!("etcd/snapshot.service");
 const TIMER: Template = overlay!("etcd/snapshot.timer");
 
@@ -29,6 +30,7 @@ pub(crate) fn add(
     sources: &RecipeFiles,
 ) -> Result<(), ComposeNodeError> {
     layer.add_file(PROGRAM, 0o755, Owner::ROOT, SCRIPT)?;
+    layer.add_text(&format!("{PROGRAM}.d/compare"), COMPARE.to_owned())?;
     if let Some(path) = &snapshots.recipients {
         let missing = || ComposeNodeError::Source(path.clone());
         let text = String::from_utf8_lossy(sources.get(path).ok_or_else(missing)?);

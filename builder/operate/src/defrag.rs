@@ -108,7 +108,7 @@ fn compact_history(client: &EtcdClient, at: &Endpoint) -> Result<(), ApiError> {
     let revision = client.catch_up(at)?;
     match client.compact(at, revision) {
         // Nothing was written since the last compaction.
-        Err(ApiError::Refused { why, .. }) if why.contains("was compacted") => Ok(()),
+        Err(error) if error.is_compacted() => Ok(()),
         other => other,
     }
 }

@@ -1,9 +1,10 @@
 //! Faults of clusters whose members all respond, with real members on loopback.
 
-use crate::support::fixtures::inputs::{assert_says, recipe_copy};
+use crate::support::fixtures::inputs::{assert_says, files_below, recipe_copy};
 use crate::support::nodes::containers::{eventually, output};
 use crate::support::nodes::loopback::{Cluster, damage_database};
-use crate::support::{etcd_binaries, imgbuild, must, must_fail, repository, run, scratch};
+use crate::support::{imgbuild, must, must_fail, run, scratch};
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 #[track_caller]
@@ -28,22 +29,11 @@ fn save_snapshot(cluster: &Cluster, count: usize) -> String {
     String::from_utf8_lossy(&fs_err::read(file).unwrap()).into_owned()
 }
 
-/// Runs the nodes' script for scheduled snapshots against a member.
-fn run_snapshot_script(cluster: &Cluster, member: usize) -> Result<String, String> {
-    let (dir, admin) = (scratch(), cluster.dir.path().join("admin"));
-    let mut script = Command::new("sh");
-    script.arg(repository().join("overlays/etcd/snapshot"));
-    script.env("PATH", format!("{}:/usr/bin", etcd_binaries().display()));
-    let endpoint = format!("https://127.0.0.1:{}", cluster.members[member].client);
-    script.env("ETCDCTL_ENDPOINTS", endpoint);
-    for (name, file) in [
-        ("CACERT", "ca.crt"),
-        ("CERT", "client.crt"),
-        ("KEY", "client.key"),
-    ] {
-        script.env(format!("ETCDCTL_{name}"), admin.join(file));
-    }
-    output(script.arg(dir.path()).arg("1"))
+fn list_snapshots(dir: &Path) -> Vec<PathBuf> {
+    let mut files = files_below(dir);
+    files.retain(|file| file.extension().is_some_and(|it| it == "db"));
+    files.sort();
+    files
 }
 
 #[test]
@@ -68,11 +58,12 @@ fn damaged_member_is_named_and_gives_no_snapshot() {
         &["the data of etcd-0 differs", "replace etcd-0 --yes"],
     );
     assert!(!save_snapshot(&cluster, 3).contains("balance=9000"));
-    assert_says(
-        &run_snapshot_script(&cluster, 0).unwrap_err(),
-        &["data differs"],
-    );
-    run_snapshot_script(&cluster, 1).unwrap();
+    let saved = scratch();
+    let refusal = cluster.run_snapshot_script(0, saved.path()).unwrap_err();
+    assert_says(&refusal, &["data differs"]);
+    assert!(list_snapshots(saved.path()).is_empty());
+    cluster.run_snapshot_script(1, saved.path()).unwrap();
+    let before_doubt = list_snapshots(saved.path());
 
     cluster.members[2].kill();
     let undecided = "(etcd-0, etcd-1); cannot tell which is right";
@@ -85,6 +76,25 @@ fn damaged_member_is_named_and_gives_no_snapshot() {
     assert_says(&error, &[undecided, "--endpoints"]);
     assert!(!file.exists());
     assert!(save_snapshot(&cluster, 1).contains("balance=9000"));
+
+    // Without a majority, each member goes on, and keeps what it had before.
+    for member in [0, 1, 1] {
+        let earlier = list_snapshots(saved.path());
+        let report = cluster
+            .run_snapshot_script(member, saved.path())
+            .unwrap_err();
+        assert_says(&report, &["saved ", "earlier snapshots are kept"]);
+        let [old, new] = &list_snapshots(saved.path())[..] else {
+            panic!("expected two snapshots");
+        };
+        assert!(*old == before_doubt[0] && !earlier.contains(new));
+    }
+    cluster.boot(2, "new", 3);
+    cluster.wait(3, |status| status["may_fail"] == 1);
+    eventually("a majority", || {
+        cluster.run_snapshot_script(1, saved.path())
+    });
+    assert_eq!(list_snapshots(saved.path()).len(), 1);
 }
 
 /// Starts the first member again as a cluster of one, and erases the others.

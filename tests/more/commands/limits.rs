@@ -125,7 +125,7 @@ fn old_snapshots_give_way_to_etcds_log() {
     let etcdctl = r#"case $1 in endpoint) echo '"dbSize":9,' ;; *) echo keys >"$3" ;; esac"#;
     node.stub("etcdctl", etcdctl);
     node.sh(
-        "cp /overlays/etcd/snapshot /usr/local/lib/imgbuild/; mkdir /var/saved; cd /var/saved
+        "cp -r /overlays/etcd/snapshot /overlays/etcd/snapshot.d /usr/local/lib/imgbuild/; mkdir /var/saved; cd /var/saved
         for year in 2001 2002 2003; do fallocate -l 2M $year-01-01T000000Z.db; done",
     );
     // Three log files and one more leave 2.9 MiB.

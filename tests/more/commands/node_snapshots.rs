@@ -51,7 +51,7 @@ impl Member {
         let node = Sandbox::empty();
         node.stub("etcdctl", ETCDCTL);
         node.sh(&format!(
-            "mkdir {DIR}; cp /usr/bin/date /opt/date; cp /overlays/etcd/snapshot /opt/"
+            "mkdir {DIR}; cp /usr/bin/date /opt/date; cp -r /overlays/etcd/snapshot /overlays/etcd/snapshot.d /opt/"
         ));
         node.stub("date", r#"exec /opt/date -d "$YEAR-01-01Z" "$@""#);
         node.write("/opt/s3", "unix-socket = /run/s3\nheader = Expect:\n");
@@ -138,4 +138,24 @@ fn old_snapshots_make_space_but_the_last_one_stays() {
     assert!(error.contains("not enough space"), "{error}");
     assert_eq!(member.local_years(), [2033, 2034]);
     assert_eq!(member.remote_years(), [2032, 2033, 2034]);
+}
+
+/// `diagnosis.rs` has members that really disagree.
+#[test]
+fn doubt_deletes_no_earlier_snapshot_or_copy() {
+    let member = Member::new();
+    member.node.write(
+        "/opt/snapshot.d/compare",
+        "compare_data() { verdict=doubt; }\n",
+    );
+    for year in 2034..=2037 {
+        let report = member.snapshot(year).unwrap_err();
+        assert!(report.contains("earlier snapshots are kept"), "{report}");
+    }
+    let all = [2031, 2032, 2033, 2035, 2036, 2037];
+    assert_eq!([member.local_years(), member.remote_years()], [all, all]);
+
+    member.node.sh("mount -o remount,size=6656k /var");
+    member.snapshot(2038).unwrap_err();
+    assert_eq!(member.local_years(), [2031, 2032, 2033, 2037, 2038]);
 }

@@ -2,6 +2,7 @@
 //! them. The node runs Debian's sshd in namespaces.
 
 use crate::support::fixtures::inputs::{new_ssh_key, without_etcd};
+use crate::support::nodes::containers::eventually;
 use crate::support::nodes::namespaces::Machines;
 use crate::support::{build, must, run, scratch};
 
@@ -92,6 +93,16 @@ fn settings_apply_to_people_and_deploy_follows_them() {
         "[[file]]\npath = \"/etc/ssh/sshd_config\"\nreplace = true\ncontent = {REPLACED:?}\n"
     ));
     assert_eq!([login("root", "2200"), login("anna", "2200")], ["", "anna"]);
+    // While its link is down, a node lacks the address. sshd must start anyway, or the first boot falls back.
+    let unplugged = "/usr/lib/systemd/systemd-sysctl /etc/sysctl.d/20-sshd.conf
+        timeout 2 /usr/sbin/sshd -D -e -o PidFile=none -o ListenAddress=10.40.0.99:22 2>&1 || :";
+    eventually("sshd", || {
+        let log = must(&mut machines.shell("ns1", "root", unplugged));
+        assert!(!log.contains("Bind to port 22 "), "{log}");
+        log.contains("listening on 10.40.0.99")
+            .then_some(())
+            .ok_or(log)
+    });
 
     deploy("");
     assert_eq!(login("root", "22"), "root");

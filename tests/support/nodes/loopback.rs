@@ -1,9 +1,10 @@
 //! Runs etcd members on loopback with the certificates that their images would contain.
 
 use crate::support::fixtures::inputs::{recipe_copy, secret};
+use crate::support::nodes::containers::output;
 use crate::support::program::json_output::message;
 use crate::support::servers::debian_archive::now;
-use crate::support::{etcd_binaries, imgbuild, run, scratch};
+use crate::support::{etcd_binaries, imgbuild, repository, run, scratch};
 use imgbuild_base::{Epoch, Kind};
 use imgbuild_cluster::{Composer, RecipeFiles};
 use imgbuild_operate::addresses::MemberAddress;
@@ -164,17 +165,42 @@ impl Cluster {
         self.members[at].child = Some(child.unwrap());
     }
 
+    pub fn admin(&self) -> PathBuf {
+        self.dir.path().join("admin")
+    }
+
+    /// Returns the comma-separated client URLs of the first `count` members.
+    pub fn endpoints(&self, count: usize) -> String {
+        let members = self.members[..count].iter();
+        let urls = members.map(|member| format!("https://127.0.0.1:{}", member.client));
+        urls.collect::<Vec<_>>().join(",")
+    }
+
+    /// Runs the nodes' script for scheduled snapshots against a member. It keeps one in `dir`.
+    pub fn run_snapshot_script(&self, member: usize, dir: &Path) -> Result<String, String> {
+        let mut script = Command::new("sh");
+        script.arg(repository().join("overlays/etcd/snapshot"));
+        script.env("PATH", format!("{}:/usr/bin", etcd_binaries().display()));
+        let endpoint = format!("https://127.0.0.1:{}", self.members[member].client);
+        script.env("ETCDCTL_ENDPOINTS", endpoint);
+        for (name, file) in [
+            ("CACERT", "ca.crt"),
+            ("CERT", "client.crt"),
+            ("KEY", "client.key"),
+        ] {
+            script.env(format!("ETCDCTL_{name}"), self.admin().join(file));
+        }
+        output(script.arg(dir).arg("1"))
+    }
+
     /// Returns an imgbuild command that targets the first `count` members.
     pub fn imgbuild(&self, words: &[&str], count: usize) -> Command {
-        let urls = self.members[..count]
-            .iter()
-            .map(|member| format!("https://127.0.0.1:{}", member.client));
         let mut command = imgbuild();
         command
             .args(&words[..1])
             .arg(&self.recipe)
             .args(&words[1..])
-            .args(["--endpoints", &urls.collect::<Vec<_>>().join(",")])
+            .args(["--endpoints", &self.endpoints(count)])
             .env("SOURCE_DATE_EPOCH", self.epoch.to_string());
         command
     }

@@ -25,7 +25,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 const DEFAULTS: &str = include_str!("../../../../overlays/node/sshd.conf");
-const UNIT_OVERRIDE: &str = include_str!("../../../../overlays/node/ssh.override.conf");
+const EARLY_BINDING: &str = include_str!("../../../../overlays/node/sshd-sysctl.conf");
 const DEPLOY_BLOCK: Template = overlay!("node/sshd-deploy.conf");
 
 const CONFIG: &str = "etc/ssh/sshd_config";
@@ -278,8 +278,7 @@ impl<'a> SshdConfig<'a> {
         }
         let mut addresses = self.sockets.iter().map(SocketAddr::ip);
         if addresses.any(|address| !address.is_unspecified()) {
-            let path = "etc/systemd/system/ssh.service.d/imgbuild.conf";
-            layer.add_text(path, UNIT_OVERRIDE.to_owned())?;
+            layer.add_text("etc/sysctl.d/20-sshd.conf", EARLY_BINDING.to_owned())?;
         }
         Ok(())
     }

@@ -46,6 +46,27 @@ fn report_outlives_failing_queries() {
 }
 
 #[test]
+fn screen_excuses_a_late_network_as_the_agent_does() {
+    let node = node();
+    let waiter = "/usr/lib/systemd/systemd-networkd-wait-online";
+    node.stub("sleep", "cat /run/imgbuild/page; kill $PPID");
+    let systemctl = format!(
+        r#"case $* in
+            is-*) echo degraded; exit 1 ;;
+            *--failed*) echo systemd-networkd-wait-online.service loaded failed ;;
+            *ExecStart*) echo "{{ path={waiter} ; argv[]={waiter} ; ignore_errors=no }}" ;;
+        esac"#
+    );
+    node.stub("systemctl", &systemctl);
+    for (network, is_failed) in [("exit 1", true), ("exit 0", false)] {
+        node.stub(waiter, network);
+        let page = node.sh("/usr/lib/imgbuild/report");
+        assert_eq!(page.contains("units have failed"), is_failed, "{page}");
+        assert_eq!(node.call("running", "").contains("wait-online"), is_failed);
+    }
+}
+
+#[test]
 fn report_warns_in_the_journal_of_certificates_that_expire() {
     let node = node();
     node.stub("sleep", "kill $PPID");

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 /// The scripts and actions that have no scenario, each with the reason.
 const EXEMPT: &[(&str, &str)] = &[
     ("agent data-in-ram", "only reads"),
+    ("agent etcd-setup", "only reads"),
     ("agent forbid-fallback", "starts no program"),
     ("agent logs", "only reads"),
     ("base/usr/bin/kill", "starts no program"),

@@ -32,7 +32,7 @@ fn taking_a_snapshot() {
     Scenario::new(&node, "etcd/snapshot", &snapshot(2033))
         .remote("/bucket")
         .may_fail(
-            "etcdctl endpoint hashkv",
+            "etcdctl endpoint status --cluster",
             "a snapshot matters most when members are down",
         )
         .backups("cat /var/saved/*.db | wc -l; cat /bucket/* | wc -l")
