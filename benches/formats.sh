@@ -50,7 +50,7 @@ measure_cards() {
   no_output
   IMGBUILD_STORE=$store "$imgbuild" build pi-3node --offline --quiet \
     --secret "$dir/pi-3node.secret" --out "$dir/formats" --format img,img.zst >/dev/null
-  truncate -s 512M "$dir/card"
+  truncate -s 2G "$dir/card"
   echo "  a file:"
   measure_card "$dir/card"
   local loop

@@ -54,7 +54,7 @@ fn lost_secret_does_not_silently_create_a_new_ca() {
 
     // Commands that only read the secret don't suggest creating a new one.
     let card = fs_err::File::create(home.join("card")).unwrap();
-    card.set_len(1 << 30).unwrap();
+    card.set_len(2 << 30).unwrap();
     for args in [
         &["pki", "home.toml"][..],
         &["pki", "home.toml", "client", "me"],

@@ -13,14 +13,16 @@ use crate::status::{BootPhase, ConsoleLog, NodeStatus, member_phase, non_member_
 use crate::switch::{MAX_SOCKET_PATH, PortId, Switch, socket_path};
 use crate::unlock::{TPM_SOCKET, UnlockMethod, start_tpm};
 use crate::watch::HealthWatch;
-use imgbuild_base::{AnyError, ByteSize, Failure, NodeName, Tree};
-use imgbuild_formats::disk::SECTOR;
-use imgbuild_formats::{fat, mbr};
+use imgbuild_base::{AnyError, Failure, NodeName, Tree};
+use imgbuild_formats::fat;
+use imgbuild_formats::partitions::Partitions;
+use imgbuild_formats::source::SourceRange;
+use imgbuild_media::medium::Medium;
 use imgbuild_operate::process::ChildProcess;
 use nix::errno::Errno;
 use nix::fcntl::{Flock, FlockArg};
 use std::io;
-use std::os::unix::fs::{FileExt as _, FileTypeExt as _};
+use std::os::unix::fs::FileTypeExt as _;
 use std::path::{Path, PathBuf};
 
 struct NodeInstance {
@@ -151,7 +153,10 @@ impl Lab {
                 } else {
                     image
                 };
-                let size = spec.disk_size.unwrap_or(usual);
+                // Cards have outgrown sizes that scripts pass, and QEMU needs a power of two.
+                let is_vm = matches!(node.machine, MachineKind::Virtual(_));
+                let size = spec.disk_size.filter(|size| is_vm || *size > image);
+                let size = size.unwrap_or(usual);
                 working_copy(&node.image, &machine.disk, size)?;
             }
             nodes.push(NodeInstance {
@@ -392,28 +397,19 @@ fn boot_partition(machine: &Machine, image: &Path) -> Result<Option<Tree>, AnyEr
     Ok(Some(files))
 }
 
-/// Reads the files on the first partition of an MBR disk.
+/// Reads the files on the first partition of a disk.
 fn boot_files(disk: &Path) -> Result<Tree, AnyError> {
     let bad = |reason: &dyn std::fmt::Display| {
         let disk = disk.display();
         Failure::Cluster.error(format!("reading the boot partition of {disk}: {reason}"))
     };
-    let file = fs_err::File::open(disk)?;
-    let size = ByteSize::bytes(file.metadata()?.len());
-    let mut sector = vec![0; usize::try_from(SECTOR).unwrap_or_default()];
-    file.file().read_exact_at(&mut sector, 0)?;
-    let table = mbr::MbrTable::decode(&sector, size).map_err(|error| bad(&error))?;
-    let volume = table.partitions.first().and_then(|first| {
-        let start = u64::from(first.first) * SECTOR;
-        let length = u64::from(first.sectors) * SECTOR;
-        let is_within = start.checked_add(length)? <= size.get();
-        is_within.then_some((start, usize::try_from(length).ok()?))
-    });
-    let (start, length) =
+    let disk = Medium::open_raw(disk)?;
+    let table = Partitions::primary(&disk).map_err(|error| bad(&error))?;
+    let volume = table.ranges().into_iter().next();
+    let volume = volume.and_then(|range| SourceRange::new(&disk, range).ok());
+    let volume =
         volume.ok_or_else(|| bad(&"its partition table has no partition inside the image"))?;
-    let mut volume = vec![0; length];
-    file.file().read_exact_at(&mut volume, start)?;
-    fat::read(&volume.into()).map_err(|error| bad(&error))
+    fat::read_source(&volume).map_err(|error| bad(&error))
 }
 
 #[cfg(test)]

@@ -10,6 +10,7 @@
 
 pub mod boards;
 pub mod description;
+mod ext4;
 pub mod flash;
 pub mod inspect;
 pub mod install;

@@ -236,7 +236,7 @@ fn gcp_archive_contains_one_disk_rounded_to_whole_gib() {
     unpack(&packed, dir.path());
     assert_eq!(names(dir.path()), ["disk.raw"]);
     let disk = dir.path().join("disk.raw");
-    assert_eq!(fs_err::metadata(&disk).unwrap().len(), 1 << 30);
+    assert_eq!(fs_err::metadata(&disk).unwrap().len(), 2 << 30);
     // The partition table and its backup at the end of the disk are intact.
     let checked = must(Command::new("sfdisk").arg("--verify").arg(&disk));
     assert!(checked.contains("No errors detected"), "{checked}");

@@ -59,7 +59,7 @@ fn build_follows_the_name_template() {
     let card = dir.path().join("card");
     fs_err::File::create(&card)
         .unwrap()
-        .set_len(1 << 30)
+        .set_len(2 << 30)
         .unwrap();
     let mut flash = imgbuild();
     flash.arg("flash").arg(&recipe).arg("etcd-0").arg(&card);

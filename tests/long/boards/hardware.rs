@@ -26,7 +26,7 @@ impl Board {
         let ssd = boot.join("ssd");
         tool(
             "truncate",
-            &["-s", "1G", card.to_str().unwrap(), ssd.to_str().unwrap()],
+            &["-s", "2G", card.to_str().unwrap(), ssd.to_str().unwrap()],
         );
         let machine = format!(
             "900 qemu-system-arm -machine virt,highmem=off -m 512 -nodefaults -display none -serial stdio \

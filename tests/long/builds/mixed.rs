@@ -127,7 +127,7 @@ fn adding_a_pi_keeps_the_packages_and_layers_of_the_pcs() {
     assert_eq!(shared_layers(), before, "{layers:?}");
     assert_eq!(
         fs_err::metadata(out.join("pc-0-amd64.img")).unwrap().len(),
-        1 << 30
+        1536 << 20
     );
 }
 

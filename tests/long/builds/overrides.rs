@@ -65,7 +65,7 @@ fn node_can_override_its_disk_and_etcd_layer() {
     };
     assert_eq!(
         [size(&before, "etcd-1"), size(&after, "etcd-0")],
-        [1024, 1024]
+        [1536, 1536]
     );
     assert_eq!(size(&after, "etcd-1"), 512);
 

@@ -130,7 +130,7 @@ fn flash_published(recipe: &Path, scratch: &Path, work: &Path) {
         let disk = work.join(node).join("disk.img");
         fs_err::create_dir_all(disk.parent().unwrap()).unwrap();
         let file = fs_err::File::create(&disk).unwrap();
-        file.set_len(1 << 30).unwrap();
+        file.set_len(2 << 30).unwrap();
         let mut flash = imgbuild();
         flash.args(["flash", "--yes", "--image"]).arg(&published);
         must(flash.arg(&disk));

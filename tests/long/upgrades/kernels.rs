@@ -1,7 +1,7 @@
 //! Kernel upgrades on nodes that don't use systemd-boot, where GRUB or the Raspberry Pi firmware
 //! selects the kernel.
 
-use crate::support::fixtures::inputs::{assert_says, first_nodes, recipe_copy};
+use crate::support::fixtures::inputs::{assert_says, first_nodes, recipe_copy, replace_in};
 use crate::support::program::json_output::message;
 use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
@@ -206,8 +206,6 @@ fn raspberry_pi_upgrades_to_a_backports_kernel_and_rolls_back() {
         let text = fs_err::read_to_string(from.with_extension("toml")).unwrap();
         let named =
             first_nodes(&text, 1).replacen(&format!("name = \"{name}\""), "name = \"pi\"", 1);
-        // Reserve space for the later, larger generations.
-        let named = named.replacen("[image]\n", "[image]\nboot_reserve = \"512M\"\n", 1);
         fs_err::write(&recipe, format!("{named}{more}")).unwrap();
         fs_err::copy(from.with_extension("lock"), recipe.with_extension("lock")).unwrap();
     };
@@ -244,5 +242,51 @@ fn raspberry_pi_upgrades_to_a_backports_kernel_and_rolls_back() {
         cluster.get(NODE, "kept").as_deref(),
         Some("through everything")
     );
+    cluster.quit();
+}
+
+/// Debian's other kernels stand in for two security updates, which replace the same files.
+#[test]
+fn new_card_takes_a_package_and_then_two_kernels() {
+    const NODE: &str = "pi-0";
+    let _turn = boot_slots::machine();
+    let (dir, out) = (scratch(), scratch());
+    let recipe = recipe_copy(dir.path(), "pi-3node");
+    let text = fs_err::read_to_string(&recipe).unwrap();
+    fs_err::write(&recipe, first_nodes(&text, 1)).unwrap();
+    let edit = |old: &str, new: &str| {
+        replace_in(&recipe, old, new);
+        must(imgbuild().arg("lock").arg(&recipe));
+    };
+    edit("\"build\"\nversion = \"3.6.16\"", "\"debian\"");
+    let node = Deployed {
+        recipe: &recipe,
+        out: out.path(),
+    };
+    let options = ["--disk-size", "8G"];
+    let mut cluster = Cluster::start(recipe.to_str().unwrap(), out.path(), &options);
+    cluster.wait_healthy(&[NODE], 900);
+    cluster.put(NODE, "kept", "through everything");
+
+    edit("[image]\n", "[image]\npackages = ['htop']\n");
+    must(&mut node.deploy());
+    let mut kernels = vec![node.kernel()];
+    let backport =
+        "[[package]]\nname = 'linux-image-rt-arm64'\nsuite = 'trixie-backports'\n[etcd]\n";
+    for (old, new) in [
+        ("[image]\n", "[image]\nkernel = 'linux-image-rt-arm64'\n"),
+        ("[etcd]\n", backport),
+    ] {
+        edit(old, new);
+        must(node.deploy().arg("--allow-kernel-change"));
+        let kernel = node.kernel();
+        assert!(!kernels.contains(&kernel), "{kernel}");
+        kernels.push(kernel);
+    }
+    let kept = cluster.get(NODE, "kept");
+    assert_eq!(kept.as_deref(), Some("through everything"));
+    let status = must(&mut node.command("status"));
+    assert!(!status.contains("next kernel"), "{status}");
+    must(node.deploy().args(["--rollback", "--dry-run"]));
     cluster.quit();
 }

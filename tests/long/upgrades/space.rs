@@ -11,10 +11,15 @@ use crate::support::{boot_range, imgbuild, must, must_fail, scratch};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
+/// Leaves out the headroom, which is more than an eighth of these tests' disks.
+fn with_small_boot_partition(text: &str) -> String {
+    first_nodes(text, 1).replacen("[image]\n", "[image]\nboot_reserve = 'minimal'\n", 1)
+}
+
 fn one_node(dir: &Path) -> PathBuf {
     let recipe = recipe_copy(&dir.join("recipe"), "vm-3node");
     let text = fs_err::read_to_string(&recipe).unwrap();
-    fs_err::write(&recipe, first_nodes(&text, 1)).unwrap();
+    fs_err::write(&recipe, with_small_boot_partition(&text)).unwrap();
     replace_in(&recipe, "[access]\n", "[access]\nconsole = 'shell'\n");
     recipe
 }
@@ -116,7 +121,7 @@ fn bios_node_survives_a_torn_partition_table_and_moves_with_its_data() {
 fn signed_and_encrypted_node_grows_and_moves_with_its_data() {
     let _turn = boot_slots::machine();
     let mut node = SecuredNode::start_with(imgbuild(), &["--disk-size", "2G"], |text| {
-        first_nodes(&text, 1).to_owned()
+        with_small_boot_partition(&text)
     });
     node.fill();
     assert_says(&node.cluster.console(NODE), &[BOOT_PARTITION]);

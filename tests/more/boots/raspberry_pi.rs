@@ -21,7 +21,7 @@ fn card_in_the_wrong_board_reports_an_error_and_reboots() {
     let root = ["-t", "s", tree.to_str().unwrap(), "/", "compatible"];
     tool("fdtput", &[&root[..], &board].concat());
     // QEMU requires the SD card size to be a power of two.
-    tool("truncate", &["-s", "1G", disk.to_str().unwrap()]);
+    tool("truncate", &["-s", "2G", disk.to_str().unwrap()]);
 
     // During a trial boot, the initramfs waits 30 seconds instead of 120.
     let words = fs_err::read_to_string(boot.join("cmdline.txt")).unwrap();

@@ -5,7 +5,8 @@ use crate::support::fixtures::inputs::{files_below, recipe_copy, sums};
 use crate::support::fixtures::pi_card::recipe_without_etcd;
 use crate::support::tools::loop_device::Loop;
 use crate::support::{
-    any_image, boot_offset, extract_boot, imgbuild, must, must_fail, scratch, shared_scratch, tool,
+    any_image, boot_offset, boot_range, extract_boot, imgbuild, must, must_fail, scratch,
+    shared_scratch, tool,
 };
 use imgbuild_base::{Digest, Epoch, Kind, Meta, Tree, TreePath};
 use imgbuild_formats::squashfs;
@@ -131,7 +132,7 @@ fn partition_tables_are_valid() {
         assert_eq!(whole.unwrap() % (1 << 20), 0, "whole mebibytes");
     }
     // The image has the size set in the recipe, but is mostly sparse.
-    assert_eq!(fs_err::metadata(&vm[0]).unwrap().len(), 1 << 30);
+    assert_eq!(fs_err::metadata(&vm[0]).unwrap().len(), 1536 << 20);
     // Limits on the allocated size, in MB.
     for (images, most) in [(&vm, 75), (&pi, 120), (&pi64, 130)] {
         for image in images {
@@ -156,11 +157,11 @@ fn boot_volumes_are_valid() {
             assert_eq!(boot_offset(&image) % (1 << 20), 0, "aligned");
             must(
                 Command::new("dd")
-                    .args(["bs=512", "status=none", "conv=sparse"])
+                    .args(["bs=1M", "status=none", "conv=sparse"])
                     .arg(format!("if={}", image.display()))
                     .arg(format!("of={}", volume.display()))
-                    .arg(format!("skip={}", boot_offset(&image) / 512))
-                    .arg(format!("count={sectors}")),
+                    .arg(format!("skip={}", boot_offset(&image) >> 20))
+                    .arg(format!("count={}", sectors / 2048)),
             );
             let verdict = tool("fsck.fat", &["-n", "-v", text(&volume)]);
             assert_has(&verdict, &["2 FATs, 32 bit entries", "data clusters"]);
@@ -182,6 +183,29 @@ fn boot_volumes_are_valid() {
             }
         }
     }
+}
+
+/// No real firmware has been tried with anything else.
+#[test]
+fn card_has_the_geometry_that_mkfs_chooses() {
+    let (dir, image) = (scratch(), &Built::pi().images()[0]);
+    let boot = boot_range(image);
+    assert!(boot.end - boot.start > 1 << 30, "{boot:?}");
+    let volume = dir.path().join("volume");
+    let kib = ((boot.end - boot.start) >> 10).to_string();
+    tool("mkfs.fat", &["-C", text(&volume), &kib]);
+    let read_geometry = |drive: &str| {
+        let info = tool("minfo", &["-i", drive, "::"]);
+        ["cluster size: ", "Big fatlen="].map(|name| -> u32 {
+            let (_, rest) = info.split_once(name).unwrap();
+            rest.split_whitespace().next().unwrap().parse().unwrap()
+        })
+    };
+    let [cluster, table] = read_geometry(&format!("{}@@{}", image.display(), boot.start));
+    let [usual_cluster, usual_table] = read_geometry(text(&volume));
+    assert_eq!(cluster, usual_cluster);
+    // mkfs.fat rounds each table up to whole clusters.
+    assert!(table.abs_diff(usual_table) < cluster, "{table} sectors");
 }
 
 #[test]

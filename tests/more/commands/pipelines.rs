@@ -93,7 +93,7 @@ fn json_output_of_every_command_matches_the_schema() {
     let card = dir.path().join("card");
     fs_err::File::create(&card)
         .unwrap()
-        .set_len(1 << 30)
+        .set_len(2 << 30)
         .unwrap();
     let card = card.to_str().unwrap();
     let fleet = dir.path().join("fleet");

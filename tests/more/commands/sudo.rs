@@ -4,7 +4,7 @@
 use crate::support::fixtures::inputs::{
     assert_says, cloned_store, files_below, recipe_copy, reference,
 };
-use crate::support::{must, run, scratch};
+use crate::support::{must, run, scratch, tool};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -51,13 +51,13 @@ fn flash_uses_the_invoking_users_build() {
     let mut written = Vec::new();
     for says in ["", "the store no longer has its parts"] {
         let file = fs_err::File::create(&card).unwrap();
-        file.set_len(1 << 30).unwrap();
+        file.set_len(2 << 30).unwrap();
         let words = ["flash", "vm-1node", "etcd-0", "card", "--yes", "--offline"];
         let output = run(&mut under_sudo(dir.path(), &words));
         let printed = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{printed}");
         assert_says(&printed, &[says]);
-        written.push(fs_err::read(&card).unwrap());
+        written.push(tool("cksum", &[card.to_str().unwrap()]));
         // Leave only the image for the second iteration.
         fs_err::remove_dir_all(&store).unwrap();
     }

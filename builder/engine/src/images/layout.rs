@@ -2,8 +2,8 @@
 //!
 //! A disk consists of a partition table and one FAT partition, `BOOT`, which holds the boot files
 //! and the layers. VMs use a GPT with the partition at 1 MiB, and Raspberry Pis an MBR with it at 4
-//! MiB. The node itself creates the `state` partition after it, and on a large disk grows `BOOT`
-//! first.
+//! MiB. The node itself creates the `state` partition after it, and a VM with a large disk grows
+//! `BOOT` first.
 //!
 //! A cluster's images are identical except at the end of the boot partition, which holds the node
 //! layer and its directory entry, so the common prefix is hashed only once. This is why volume IDs,
@@ -20,7 +20,7 @@ use imgbuild_formats::disk::{DiskImage, Extent, SECTOR};
 use imgbuild_formats::gpt::Guid;
 use imgbuild_formats::grub::GrubLoader;
 use imgbuild_formats::{fat, gpt, mbr};
-use imgbuild_recipe::resolved::{Board, NodeImage};
+use imgbuild_recipe::resolved::{Board, BootReserve, DiskSize, NodeImage};
 use imgbuild_system::boot::CORE_SECTOR;
 use std::error::Error;
 use std::ops::Range;
@@ -94,6 +94,8 @@ pub struct LayoutOptions {
     pub image: NodeImage,
     /// Minimum space to reserve for the state partition.
     pub least_state: ByteSize,
+    /// See [`NodeImage::boot_headroom`]. It stays the same if a format needs a different image size.
+    pub headroom: ByteSize,
     pub epoch: Epoch,
 }
 
@@ -119,7 +121,11 @@ pub fn lay_out_disk(
     let start = boot_start(options.board);
     let least =
         ByteSize::bytes(start.get() + volume_size.get() + backup_gpt_size(options.board).get());
-    let size = super::size::choose(options.image.size, least, options.least_state)?;
+    let size = super::size::choose(
+        options.image.size_with_headroom(),
+        least,
+        options.least_state,
+    )?;
     let table = partition_table(options, shared, size, volume_size).map_err(fault)?;
     let own = start.get() + volume.last;
     let files = volume
@@ -146,7 +152,7 @@ fn lay_out_volume(
         None => NODE_LAYER_ALIGNMENT as u64,
     };
     let room = ByteSize::bytes(update_reserve(options, shared).get() + room);
-    let size = fat::min_size(&files, room)?;
+    let size = add_headroom(options, fat::min_size(&files, room)?);
     let layout = fat::layout_growable(
         &files,
         &fat::VolumeOptions {
@@ -162,11 +168,25 @@ fn lay_out_volume(
     Ok((size, layout))
 }
 
+/// Returns the size of a boot partition that needs at least `least`.
+fn add_headroom(options: &LayoutOptions, least: ByteSize) -> ByteSize {
+    let wanted = ByteSize::bytes(least.get() + options.headroom.get());
+    match (options.board, options.image.size) {
+        // The card may be no larger than the image, so half of that is left for /var.
+        (Board::RaspberryPi, DiskSize::Exactly(size)) => {
+            let half = ByteSize::bytes((size.get() / 2) >> 20 << 20);
+            half.clamp(least, wanted)
+        }
+        _ => wanted,
+    }
+}
+
 /// Returns the size to which a node may grow its boot partition of `size` on a large disk. The
 /// longer tables take up to half of [`SPARE`].
 fn max_size(options: &LayoutOptions, size: ByteSize) -> ByteSize {
     // Such tables have not been tried with a real Raspberry Pi's firmware.
-    if options.board == Board::RaspberryPi || options.image.boot_reserve.is_some() {
+    let is_chosen = matches!(options.image.boot_reserve, BootReserve::Exactly(_));
+    if options.board == Board::RaspberryPi || is_chosen {
         return size;
     }
     ByteSize::bytes((4 * size.get()).clamp(1 << 30, 4 << 30))
@@ -181,8 +201,10 @@ fn update_reserve(options: &LayoutOptions, shared: &SharedContent) -> ByteSize {
     });
     let layers = shared.layers.iter().map(|layer| layer.body.bytes().len());
     let all: usize = boot.chain(layers).sum();
-    let again = ByteSize::bytes(all as u64 + SPARE.get());
-    options.image.boot_reserve.unwrap_or(again)
+    match options.image.boot_reserve {
+        BootReserve::Auto | BootReserve::Minimal => ByteSize::bytes(all as u64 + SPARE.get()),
+        BootReserve::Exactly(reserve) => reserve,
+    }
 }
 
 /// Returns the boot partition's files, and its node-specific paths: the layer directory and the

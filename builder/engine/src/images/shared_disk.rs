@@ -15,7 +15,7 @@ use imgbuild_base::{AccountIds, AnyError, ByteSize, Digest, Hasher, NodeName, Tr
 use imgbuild_cluster::budget::DiskBudget;
 use imgbuild_formats::Library;
 use imgbuild_pki::BootKeys;
-use imgbuild_recipe::resolved::{DiskSize, Firmware, Machine};
+use imgbuild_recipe::resolved::{BootReserve, DiskSize, Firmware, Machine};
 use imgbuild_system::BaseSystem;
 use imgbuild_system::boot::signed;
 use std::collections::BTreeMap;
@@ -82,6 +82,7 @@ impl SharedDisk {
                 &steps.boot.work().args,
                 steps.space_for_images,
             ),
+            headroom: steps.image.boot_headroom(),
             epoch: plan.epoch,
         };
         let nodes = plan
@@ -231,10 +232,11 @@ fn disk_key(
         DiskSize::Exactly(size) => size.get().to_string(),
         DiskSize::AtLeast(size) => format!("{} or {} free", size.get(), options.least_state.get()),
     };
-    let reserve = image.boot_reserve.map_or_else(
-        || "as much again, growable".to_owned(),
-        |reserve| reserve.get().to_string(),
-    );
+    let reserve = match (image.boot_reserve, options.headroom.get()) {
+        (BootReserve::Exactly(reserve), _) => reserve.get().to_string(),
+        (_, 0) => "as much again, growable".to_owned(),
+        (_, headroom) => format!("as much again and {headroom}, growable"),
+    };
     let mut hasher = Hasher::new();
     hasher
         .field("imgbuild images 4")

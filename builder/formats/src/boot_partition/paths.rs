@@ -12,6 +12,8 @@ pub const INITRAMFS: &str = "initrd.img";
 pub const PI_COMMAND_LINE: &str = "cmdline.txt";
 /// The kernel command line of generation 0 on a VM. Boot loaders do not read it: they have their own copies.
 pub const VM_COMMAND_LINE: &str = "loader/cmdline.txt";
+/// The owner's options for the initramfs, one on each line. Images do not have this file.
+pub const BOOT_OPTIONS: &str = "imgbuild.txt";
 /// The start file of generation 0, for GRUB or a Raspberry Pi's firmware.
 pub const FIRST_START: &str = "loader/factory.cfg";
 

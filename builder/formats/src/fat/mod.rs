@@ -26,7 +26,7 @@ mod write;
 pub use areas::{Info, info};
 pub use content::Stretches;
 pub use error::{FatError, FatReadError};
-pub use read::{Listed, ListedKind, list, read};
+pub use read::{Listed, ListedKind, list, list_free_ranges, read, read_source};
 pub use volume::{FatVolume, Label, LabelError, SMALLEST, VolumeOptions};
 
 use geometry::Geometry;

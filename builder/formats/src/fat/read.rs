@@ -43,15 +43,7 @@ pub enum ListedKind {
 /// # Errors
 /// Returns [`FatReadError`] for any corruption that affects the files.
 pub fn list(volume: &(impl Source + ?Sized)) -> Result<BTreeMap<TreePath, Listed>, FatReadError> {
-    let areas = AreaOffsets::new(volume)?;
-    let mut reader = FatReader {
-        volume,
-        seen: vec![false; areas.info.clusters as usize + 2],
-        areas,
-        window: (0, Vec::new()),
-        listing: BTreeMap::new(),
-        names: 0,
-    };
+    let mut reader = FatReader::new(volume)?;
     let mut todo: Vec<(Option<TreePath>, u32)> = vec![(None, reader.areas.root)];
     while let Some((path, cluster)) = todo.pop() {
         reader.read_directory(path.as_ref(), cluster, &mut todo)?;
@@ -63,15 +55,27 @@ pub fn list(volume: &(impl Source + ?Sized)) -> Result<BTreeMap<TreePath, Listed
 /// zero-copy slices of `volume`. Entries are owned by root with mode 0755 or 0644, and times are
 /// interpreted as UTC.
 pub fn read(volume: &Bytes) -> Result<Tree, FatReadError> {
+    read_tree(&volume[..], |part| Ok(slice_volume(volume, part)))
+}
+
+/// Like [`read`], for a volume that is not in memory. Its free space is not read.
+pub fn read_source(volume: &(impl Source + ?Sized)) -> Result<Tree, FatReadError> {
+    read_tree(volume, |part| {
+        let length = usize::try_from(part.end - part.start).unwrap_or(usize::MAX);
+        read_bytes(volume, part.start, length).map(Bytes::from)
+    })
+}
+
+fn read_tree(
+    volume: &(impl Source + ?Sized),
+    read_part: impl Fn(&Range<u64>) -> Result<Bytes, FatReadError>,
+) -> Result<Tree, FatReadError> {
     let mut tree = Tree::new();
-    for (path, entry) in list(&volume[..])? {
+    for (path, entry) in list(volume)? {
         match entry.kind {
             ListedKind::Directory => tree.put_dir(path, Meta::root(0o755, entry.mtime)),
             ListedKind::File(Stretches(parts)) => {
-                let parts: Vec<Bytes> = parts
-                    .iter()
-                    .map(|part| slice_volume(volume, part))
-                    .collect();
+                let parts: Vec<Bytes> = parts.iter().map(&read_part).collect::<Result<_, _>>()?;
                 let bytes = match &parts[..] {
                     [one] => one.clone(),
                     several => several.concat().into(),
@@ -81,6 +85,18 @@ pub fn read(volume: &Bytes) -> Result<Tree, FatReadError> {
         }
     }
     Ok(tree)
+}
+
+/// Returns the byte ranges of the free clusters, in ascending order.
+pub fn list_free_ranges(volume: &(impl Source + ?Sized)) -> Result<Vec<Range<u64>>, FatReadError> {
+    let mut reader = FatReader::new(volume)?;
+    let mut free = Vec::new();
+    for cluster in 2..reader.areas.info.clusters + 2 {
+        if reader.next_cluster(cluster)? == 0 {
+            reader.append_cluster(&mut free, cluster);
+        }
+    }
+    Ok(free)
 }
 
 /// Slices `volume` by a range that was listed from it.
@@ -101,7 +117,29 @@ struct FatReader<'a, S: ?Sized> {
     names: usize,
 }
 
-impl<S: Source + ?Sized> FatReader<'_, S> {
+impl<'a, S: Source + ?Sized> FatReader<'a, S> {
+    fn new(volume: &'a S) -> Result<Self, FatReadError> {
+        let areas = AreaOffsets::new(volume)?;
+        Ok(Self {
+            volume,
+            seen: vec![false; areas.info.clusters as usize + 2],
+            areas,
+            window: (0, Vec::new()),
+            listing: BTreeMap::new(),
+            names: 0,
+        })
+    }
+
+    /// Adds the bytes of `cluster` to `runs`, extending the last run if they follow it.
+    fn append_cluster(&self, runs: &mut Vec<Range<u64>>, cluster: u32) {
+        let start = self.areas.data + u64::from(cluster - 2) * self.areas.cluster;
+        let end = start + self.areas.cluster;
+        match runs.last_mut() {
+            Some(run) if run.end == start => run.end = end,
+            _ => runs.push(start..end),
+        }
+    }
+
     /// Returns the allocation table entry for `cluster`.
     fn next_cluster(&mut self, cluster: u32) -> Result<u32, FatReadError> {
         let at = self.areas.fat + u64::from(cluster) * 4;
@@ -144,12 +182,7 @@ impl<S: Source + ?Sized> FatReader<'_, S> {
                 }
                 _ => return Err(fault(cluster, "its chain leaves the volume")),
             }
-            let start = self.areas.data + u64::from(cluster - 2) * self.areas.cluster;
-            let end = start + self.areas.cluster;
-            match runs.last_mut() {
-                Some(run) if run.end == start => run.end = end,
-                _ => runs.push(start..end),
-            }
+            self.append_cluster(&mut runs, cluster);
             cluster = self.next_cluster(cluster)?;
             if cluster >= 0x0FFF_FFF8 {
                 break;

@@ -1,9 +1,11 @@
 //! Sources to flash from: an in-memory disk or an image file.
 
-use crate::medium;
+use crate::medium::{self, Medium};
 use imgbuild_base::{AnyError, ByteSize, with_causes};
 use imgbuild_formats::disk::DiskImage;
-use imgbuild_formats::source::Source;
+use imgbuild_formats::fat;
+use imgbuild_formats::partitions::Partitions;
+use imgbuild_formats::source::{Source, SourceRange};
 use std::io::{self, BufReader, Read};
 use std::num::NonZeroU32;
 use std::ops::Range;
@@ -59,11 +61,15 @@ impl DiskContent for DiskImage {
     }
 }
 
-/// A raw or compressed image file. It is decompressed again on every walk.
+/// A raw or compressed image file.
 #[derive(Debug)]
 pub struct ImageFile {
     path: PathBuf,
     size: ByteSize,
+    /// `None` if it cannot be unpacked to a temporary file. Every walk then decompresses it again.
+    unpacked: Option<Medium>,
+    /// The whole pieces of the boot partition's free space, which need not be written.
+    unused: Vec<Range<u64>>,
 }
 
 impl ImageFile {
@@ -71,9 +77,12 @@ impl ImageFile {
     /// an image that decompresses to more than `most`, the largest size that can be written.
     pub fn open(path: &Path, most: ByteSize) -> Result<Self, AnyError> {
         let (_, codec) = medium::open_image(path)?;
+        let unpacked = Medium::open(path, most).ok();
         let mut file = Self {
             path: path.to_owned(),
-            size: ByteSize::default(),
+            size: unpacked.as_ref().map(Medium::size).unwrap_or_default(),
+            unused: unpacked.as_ref().and_then(find_unused).unwrap_or_default(),
+            unpacked,
         };
         let mut end = 0;
         let walked = file.walk(&mut |at, bytes| {
@@ -88,9 +97,44 @@ impl ImageFile {
             return Err(medium::too_large_error(path, "a disk", most));
         }
         walked.map_err(|source| medium::read_error(path, source))?;
-        file.size = ByteSize::bytes(end);
+        file.size = file.size.max(ByteSize::bytes(end));
         Ok(file)
     }
+
+    pub(super) const fn unpacked(&self) -> Option<&Medium> {
+        self.unpacked.as_ref()
+    }
+
+    fn walk_unpacked(
+        &self,
+        disk: &Medium,
+        each: &mut dyn FnMut(u64, &[u8]) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let size = self.size.get();
+        for at in (0..size.div_ceil(PIECE)).map(|number| number * PIECE) {
+            if !self.unused.iter().any(|range| range.contains(&at)) {
+                let length = usize::try_from(PIECE.min(size - at)).map_err(io::Error::other)?;
+                each(at, &disk.bytes(at, length)?)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns the free pieces of the boot partition, or `None` if the image is not one of imgbuild's.
+fn find_unused(disk: &Medium) -> Option<Vec<Range<u64>>> {
+    let boot = Partitions::primary(disk)
+        .ok()?
+        .ranges()
+        .into_iter()
+        .next()?;
+    let volume = SourceRange::new(disk, boot.clone()).ok()?;
+    fat::info(&volume).ok().filter(|it| it.label == "BOOT")?;
+    let free = fat::list_free_ranges(&volume).ok()?.into_iter();
+    let pieces = free.map(|free| {
+        (boot.start + free.start).next_multiple_of(PIECE)..(boot.start + free.end) / PIECE * PIECE
+    });
+    Some(pieces.filter(|range| !range.is_empty()).collect())
 }
 
 impl DiskContent for ImageFile {
@@ -99,10 +143,14 @@ impl DiskContent for ImageFile {
     }
 
     fn total(&self) -> u64 {
-        self.size.get()
+        let unused = self.unused.iter().map(|range| range.end - range.start);
+        self.size.get() - unused.sum::<u64>()
     }
 
     fn walk(&self, each: &mut dyn FnMut(u64, &[u8]) -> io::Result<()>) -> io::Result<()> {
+        if let Some(disk) = &self.unpacked {
+            return self.walk_unpacked(disk, each);
+        }
         let (file, codec) = medium::open_image(&self.path)
             .map_err(|error| io::Error::other(with_causes(&*error)))?;
         let mut disk: Box<dyn Read> = match codec {

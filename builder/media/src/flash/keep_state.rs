@@ -1,81 +1,43 @@
-//! Rewrites the system on a node's existing disk while keeping its partition table and state
-//! partition.
+//! Rewrites the system on a node's existing disk while keeping its state partition and its boot
+//! options.
 
+use super::boot_volume::{RebuiltImage, UnpackedImage};
 use super::content::{DiskContent, DiskHead, PIECE, read_piece};
 use super::preparation::{LastPiece, WritePreparation};
-use super::shrink::{ShrunkDisk, shrink};
-use crate::inspect::{LIMITS, NodeIdentity};
-use crate::luks;
-use crate::medium::Medium;
-use crate::opened::ENCRYPTED_NODE;
-use imgbuild_base::{AnyError, ByteSize, Failure, TreePath, with_causes};
-use imgbuild_cluster::identity::NODE_IDENTITY;
-use imgbuild_formats::fat::{self, ListedKind};
-use imgbuild_formats::partitions::{Partitions, PartitionsError};
-use imgbuild_formats::source::{Source, SourceRange};
-use imgbuild_formats::squashfs;
+use super::used_disk::{
+    Placeholder, UsedDisk, cannot_keep_error, comparison_error, find_boot_partition,
+};
+use crate::inspect::NodeIdentity;
+use imgbuild_base::{AnyError, ByteSize};
+use imgbuild_formats::boot_partition::BOOT_OPTIONS;
+use imgbuild_formats::fat;
+use imgbuild_formats::partitions::Partitions;
+use imgbuild_formats::source::Source;
 use std::io;
 use std::ops::Range;
-use std::path::Path;
 
-/// Marker at the start of a boot partition that is being written, followed by the node and cluster
-/// names.
-const UNFINISHED: &str = "imgbuild: this is becoming the disk of ";
 /// Size of the boot code in the first sector, before the partition table or protective MBR.
 const CODE: usize = 440;
 /// Combined size of the protective MBR and the GPT that follows it (UEFI 2.10, 5.3).
 const GPT: usize = 34 * 512;
-/// Size of the unit that a medium writes atomically, in bytes.
-const BLOCK: usize = 4096;
-
-/// The partitions of a disk that a node has booted from.
-pub(super) struct UsedDisk {
-    pub(super) table: Partitions,
-    boot: Range<u64>,
-    pub(super) state: Range<u64>,
-}
-
-impl UsedDisk {
-    /// Checks that `card` holds the data of `node`.
-    pub(super) fn read(
-        card: &(impl Source + ?Sized),
-        node: &NodeIdentity,
-    ) -> Result<Self, AnyError> {
-        let table = Partitions::read(card).map_err(not_a_node_error)?;
-        let mut partitions = table.ranges().into_iter();
-        let boot = partitions.next().ok_or_else(no_state_error)?;
-        // The state partition's number varies, because only some disks have a partition for GRUB.
-        let later = partitions.filter(|partition| partition.start >= boot.end);
-        let state = later.min_by_key(|it| it.start).ok_or_else(no_state_error)?;
-        let wanted = node.to_string();
-        let found = match luks::read_uuid(card, state.start) {
-            // The LUKS UUID identifies the node even if the boot partition is lost.
-            Some(uuid) if uuid == luks::state_uuid(&node.cluster, &node.node) => wanted.clone(),
-            _ => identify_owner(card, &boot, Some(&wanted))?,
-        };
-        if found != wanted {
-            let text = format!("it is the disk of {found}, not of {wanted}");
-            let hint = "use the correct disk, or pass the other node's name";
-            return Err(Failure::Device.error(text).hint(hint));
-        }
-        Ok(Self { table, boot, state })
-    }
-}
 
 /// The part of an image that precedes an existing state partition.
 pub(super) struct SystemImage<'a> {
     image: &'a dyn DiskContent,
-    /// Replaces the image's boot file system if that is larger than the medium's boot partition.
-    shrunk: Option<ShrunkDisk>,
+    /// Replaces `image` if its boot file system does not suit the medium.
+    rebuilt: Option<RebuiltImage>,
     /// The first piece of the image, patched with the medium's partition table.
     head: Vec<u8>,
     boot: Range<u64>,
-    state: u64,
-    node: String,
+    /// Whether `boot` is smaller than the image's boot partition.
+    is_shrunk: bool,
+    /// The offset from which the medium stays as it is.
+    end: u64,
+    placeholder: Placeholder,
 }
 
 impl<'a> SystemImage<'a> {
-    /// Checks that `card` holds the data of `node` and that the new image fits before the state
+    /// Checks that `card` is the disk of `node` and that the new image fits before the state
     /// partition.
     pub(super) fn find(
         card: &(impl Source + ?Sized),
@@ -83,64 +45,70 @@ impl<'a> SystemImage<'a> {
         node: &NodeIdentity,
     ) -> Result<Self, AnyError> {
         let mut head = DiskHead::of(image).map_err(comparison_error)?;
-        let new = Partitions::primary(&head)
-            .map_err(not_a_node_error)?
-            .ranges();
-        let boot = new.first().ok_or_else(no_state_error)?;
-        let old = UsedDisk::read(card, node)?;
-        let place = &old.boot;
-        if boot.start != place.start || boot.start % PIECE != 0 {
+        let new = find_boot_partition(&head)?;
+        let old = UsedDisk::read(card, image, node)?;
+        if new.start != old.boot.start || new.start % PIECE != 0 {
             return Err(cannot_keep_error(format!(
                 "its boot partition starts at {}, but the image's starts at {}",
-                ByteSize::bytes(place.start),
-                ByteSize::bytes(boot.start)
+                ByteSize::bytes(old.boot.start),
+                ByteSize::bytes(new.start)
             )));
         }
-        let shrunk = (boot.end > place.end).then(|| shrink(image, boot, place));
-        let end = match old.table {
-            Partitions::Mbr(_) => 512,
-            Partitions::Gpt(_) => GPT,
+        let can_grow = old.state.is_none() && (old.boot.end..=card.size().get()).contains(&new.end);
+        // A node with a GPT grows its partition when it boots, and an MBR is replaced atomically.
+        let (boot, table_end) = match old.table {
+            Partitions::Mbr(_) if can_grow => (new.clone(), CODE),
+            Partitions::Mbr(_) => (old.boot, 512),
+            Partitions::Gpt(_) => (old.boot, GPT),
         };
-        head.bytes[CODE..end].copy_from_slice(
-            &card
-                .bytes(CODE as u64, end - CODE)
-                .map_err(comparison_error)?,
-        );
+        let table = card.bytes(CODE as u64, table_end - CODE);
+        head.bytes[CODE..table_end].copy_from_slice(&table.map_err(comparison_error)?);
+        let rebuilt = if old.options.is_some() || !can_fill(image, &new, boot.end)? {
+            Some(UnpackedImage::read(image, &new)?.rebuild(boot.end, old.options.as_ref())?)
+        } else {
+            None
+        };
         Ok(Self {
             image,
-            shrunk: shrunk.transpose()?,
+            rebuilt,
             head: head.bytes,
-            boot: place.clone(),
-            state: old.state.start,
-            node: node.to_string(),
+            is_shrunk: boot.end < new.end,
+            end: old.state.map_or(boot.end, |state| state.start),
+            boot,
+            placeholder: Placeholder {
+                owner: node.to_string(),
+                options: old.options,
+            },
         })
     }
 
-    /// Returns a message for the user if the node gets less free space than the image has.
-    pub(super) fn shrink_note(&self) -> Option<String> {
+    /// Describes how the result differs from the image.
+    pub(super) fn list_notes(&self) -> Vec<String> {
         let size = ByteSize::bytes(self.boot.end - self.boot.start);
-        self.shrunk.as_ref().map(|ShrunkDisk { free, .. }| {
+        let shrunk = self.rebuilt.as_ref().filter(|_| self.is_shrunk);
+        let shrunk = shrunk.map(|RebuiltImage { free, .. }| {
             format!("the boot partition keeps its size of {size}, which leaves {free} for updates")
-        })
+        });
+        let options =
+            (self.placeholder.options.as_ref()).map(|_| format!("keeping {BOOT_OPTIONS}"));
+        shrunk.into_iter().chain(options).collect()
     }
 
     fn content(&self) -> &dyn DiskContent {
-        match &self.shrunk {
-            Some(shrunk) => &shrunk.disk,
+        match &self.rebuilt {
+            Some(rebuilt) => &rebuilt.disk,
             None => self.image,
         }
     }
 
-    /// Plans the write. Until the last step, the boot partition holds a marker naming the node
-    /// instead of a file system, so an interrupted flash can be retried.
+    /// Plans the write. Until the last step, the boot partition holds a [`Placeholder`] instead of a
+    /// file system, so an interrupted flash can be retried.
     pub(super) fn preparation(&self) -> io::Result<WritePreparation> {
-        let mut meanwhile = format!("{UNFINISHED}{}\n", self.node).into_bytes();
-        meanwhile.resize(BLOCK, 0);
         Ok(WritePreparation {
             last: LastPiece {
                 at: self.boot.start,
                 bytes: read_piece(self.content(), self.boot.start)?,
-                meanwhile,
+                meanwhile: self.placeholder.encode(),
             },
             stale: Vec::new(),
             erased: 0..0,
@@ -149,9 +117,18 @@ impl<'a> SystemImage<'a> {
     }
 }
 
+/// Whether the file system in the image's partition `boot` ends at `end`, or can grow up to there.
+fn can_fill(image: &dyn DiskContent, boot: &Range<u64>, end: u64) -> Result<bool, AnyError> {
+    if end <= boot.end {
+        return Ok(end == boot.end);
+    }
+    let volume = DiskHead::read_partition(image, boot).map_err(comparison_error)?;
+    Ok(fat::info(&volume).is_ok_and(|info| end - boot.start <= info.max_size.get()))
+}
+
 impl DiskContent for SystemImage<'_> {
     fn size(&self) -> ByteSize {
-        ByteSize::bytes(self.state)
+        ByteSize::bytes(self.end)
     }
 
     fn total(&self) -> u64 {
@@ -162,7 +139,7 @@ impl DiskContent for SystemImage<'_> {
         each(0, &self.head)?;
         self.content().walk(&mut |at, bytes| {
             // After the boot partition, an image contains only the backup partition table.
-            let length = self.state.saturating_sub(at).min(bytes.len() as u64);
+            let length = self.end.saturating_sub(at).min(bytes.len() as u64);
             let length = usize::try_from(length).map_err(io::Error::other)?;
             if at < PIECE || length == 0 {
                 Ok(())
@@ -173,127 +150,54 @@ impl DiskContent for SystemImage<'_> {
     }
 }
 
-/// Returns the error for a disk that can only be flashed by erasing its data.
-fn cannot_keep_error(why: String) -> AnyError {
-    let hint = "without --keep-state, all data on it is overwritten";
-    Failure::Device.error(why).hint(hint)
-}
-
-fn no_state_error() -> AnyError {
-    cannot_keep_error("it has no state partition to keep".to_owned())
-}
-
-fn not_a_node_error(error: PartitionsError) -> AnyError {
-    cannot_keep_error(format!(
-        "it is not the disk of a node: {}",
-        with_causes(&error)
-    ))
-}
-
-fn unknown_owner_error() -> AnyError {
-    cannot_keep_error("cannot determine which node it belongs to".to_owned())
-}
-
-fn comparison_error(error: io::Error) -> AnyError {
-    let error = AnyError::from(error).as_failure(Failure::Device);
-    error.while_doing("it cannot be compared with the image")
-}
-
-/// Returns the node whose disk is on a device or in a raw image, as [`NodeIdentity`] displays it.
-pub fn identify_card(path: &Path) -> Option<String> {
-    let card = Medium::open(path, ByteSize::default()).ok()?;
-    let boot = Partitions::read(&card).ok()?.ranges().into_iter().next()?;
-    identify_owner(&card, &boot, None).ok()
-}
-
-/// Identifies the node that a boot partition belongs to. Every generation has a layer that names
-/// the node. While a deploy renames it, they differ, and a deployed one with the `wanted` name counts.
-fn identify_owner(
-    card: &(impl Source + ?Sized),
-    boot: &Range<u64>,
-    wanted: Option<&str>,
-) -> Result<String, AnyError> {
-    let boot = SourceRange::new(card, boot.clone()).map_err(comparison_error)?;
-    let start = boot.bytes(0, 512).map_err(comparison_error)?;
-    if let Some(rest) = start.strip_prefix(UNFINISHED.as_bytes()) {
-        let line = rest.split(|&byte| byte == b'\n').next().unwrap_or_default();
-        return Ok(String::from_utf8_lossy(line).into_owned());
-    }
-    let files = fat::list(&boot).map_err(|_| unknown_owner_error())?;
-    let encrypted = files.iter().find_map(|(path, entry)| match &entry.kind {
-        ListedKind::File(content) if path.as_str() == ENCRYPTED_NODE => {
-            serde_json::from_reader::<_, NodeIdentity>(content.reader(&boot)).ok()
-        }
-        _ => None,
-    });
-    if let Some(node) = encrypted {
-        return Ok(node.to_string());
-    }
-    let layers = files.iter().filter_map(|(path, entry)| match &entry.kind {
-        ListedKind::File(content) if path.as_str().ends_with(".squashfs") => Some((path, content)),
-        _ => None,
-    });
-    let mut found: Vec<(bool, String)> = layers
-        .filter_map(|(path, layer)| {
-            let is_plate = |path: &TreePath, _| path.as_str() == NODE_IDENTITY;
-            let tree = squashfs::read_where(&layer.source(&boot), &LIMITS, is_plate).ok()?;
-            let node: NodeIdentity = serde_json::from_slice(tree.file(NODE_IDENTITY)?).ok()?;
-            Some((path.is_within("store"), node.to_string()))
-        })
-        .collect();
-    let is_wanted = |(is_deployed, node): &(bool, String)| *is_deployed && Some(&**node) == wanted;
-    if found.iter().any(is_wanted) {
-        found.retain(is_wanted);
-    }
-    found.dedup_by(|one, other| one.1 == other.1);
-    match <[_; 1]>::try_from(found) {
-        Ok([(_, one)]) => Ok(one),
-        Err(_) => Err(unknown_owner_error()),
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use super::super::boot_options::BootOptions;
     use super::super::target::testing::{Fault, Memory};
     use super::super::write::write;
     use super::*;
-    use imgbuild_base::Events;
-    use imgbuild_formats::disk::{DiskImage, Extent};
+    use imgbuild_base::{Epoch, Events, Meta, Tree, TreePath};
+    use imgbuild_formats::disk::{DiskImage, SECTOR};
     use imgbuild_formats::mbr;
+    use imgbuild_formats::source::SourceRange;
     use std::io::Read as _;
 
     const MIB: usize = 1 << 20;
-    /// Offset of the state partition.
-    const STATE: usize = 8 * MIB;
+    /// The first sector of the boot partition.
+    const BOOT: u32 = 4 * 2048;
+    const OPTIONS: &[u8] = b"imgbuild.wait=120\r\nimgbuild.state=other-disk\r\n";
 
+    /// Returns a table for partitions with a first sector and a size in MiB.
     fn table(partitions: &[(u32, u32)]) -> mbr::MbrTable {
-        let partitions = partitions
-            .iter()
-            .map(|&(first, sectors)| mbr::MbrPartition {
-                active: false,
-                kind: mbr::FAT32,
-                first,
-                sectors,
-            });
+        let partitions = partitions.iter().map(|&(first, mib)| mbr::MbrPartition {
+            active: false,
+            kind: mbr::FAT32,
+            first,
+            sectors: mib * 2048,
+        });
         mbr::MbrTable {
             signature: 1,
             partitions: partitions.collect(),
         }
     }
 
-    /// Returns an image with a 2 MiB boot partition at offset 4 MiB.
+    /// Returns an image with a boot partition of 40 MiB.
     fn image() -> DiskImage {
-        let size = ByteSize::mib(6);
-        let mut extents = table(&[(8192, 4096)]).extents(size).unwrap();
-        extents.push(Extent::new(4 << 20, vec![0xF1; MIB + MIB / 2]));
-        DiskImage::new(size, extents).unwrap()
-    }
-
-    fn put_table(disk: &mut [u8], partitions: &[(u32, u32)]) {
-        let size = ByteSize::bytes(disk.len() as u64);
-        let extents = table(partitions).extents(size).unwrap();
-        let image = DiskImage::new(size, extents).unwrap();
-        image.reader().read_exact(&mut disk[..512]).unwrap();
+        let mut files = Tree::new();
+        let kernel = TreePath::new("vmlinuz").unwrap();
+        files.put_file(kernel, Meta::root(0o644, Epoch::ZERO), vec![0xF1; 2 * MIB]);
+        let options = fat::VolumeOptions {
+            volume_id: 1,
+            label: "BOOT".parse().unwrap(),
+            size: ByteSize::mib(40),
+            epoch: Epoch::ZERO,
+            hidden_sectors: BOOT,
+            last: Vec::new(),
+        };
+        let volume = fat::layout(&files, &options).unwrap().extents.into_iter();
+        let mut extents = table(&[(BOOT, 40)]).extents(ByteSize::mib(44)).unwrap();
+        extents.extend(volume.map(|extent| extent.shifted(u64::from(BOOT) * SECTOR)));
+        DiskImage::new(ByteSize::mib(44), extents).unwrap()
     }
 
     fn node(name: &str) -> NodeIdentity {
@@ -303,57 +207,81 @@ mod tests {
         }
     }
 
-    /// Returns a disk left by an interrupted flash, with a 3 MiB boot partition and a state
-    /// partition.
-    fn card(fault: Fault) -> Memory {
-        let mut card = Memory::used(16 * MIB, fault);
-        put_table(&mut card.bytes, &[(8192, 6144), (16_384, 8192)]);
-        let mark = format!("{UNFINISHED}{}\n", node("a"));
-        card.bytes[4 * MIB..][..mark.len()].copy_from_slice(mark.as_bytes());
+    /// Returns a disk left by an interrupted flash.
+    fn card(partitions: &[(u32, u32)], options: &[u8], fault: Fault) -> Memory {
+        let mut card = Memory::used(56 * MIB, fault);
+        let size = ByteSize::mib(56);
+        let table = DiskImage::new(size, table(partitions).extents(size).unwrap()).unwrap();
+        table.reader().read_exact(&mut card.bytes[..512]).unwrap();
+        let placeholder = Placeholder {
+            owner: node("a").to_string(),
+            options: BootOptions::new(options).unwrap(),
+        };
+        let block = placeholder.encode();
+        card.bytes[partitions[0].0 as usize * 512..][..block.len()].copy_from_slice(&block);
         card
     }
 
-    #[test]
-    fn interrupted_flash_can_be_retried() {
+    /// Flashes a card, interrupted after each possible number of writes. Returns the size in MiB of
+    /// the boot partition, which its file system must fill.
+    fn flash_with_interruptions(partitions: &[(u32, u32)], options: &[u8]) -> u64 {
         let image = image();
+        let state = partitions.get(1).map_or(44 * MIB, |it| it.0 as usize * 512);
         for writes in 0.. {
-            let mut card = card(Fault::Vanishes(writes));
+            let mut card = card(partitions, options, Fault::Vanishes(writes));
             let before = card.bytes.clone();
             let kept = SystemImage::find(&before[..], &image, &node("a")).unwrap();
-            let preparation = kept.preparation().unwrap();
-            let done = write(&mut card, &kept, &preparation, &Events::none());
-            assert!(
-                card.bytes[STATE..] == before[STATE..],
-                "the state was touched"
+            let done = write(
+                &mut card,
+                &kept,
+                &kept.preparation().unwrap(),
+                &Events::none(),
             );
-            assert!(card.bytes[446..512] == before[446..512], "so was the table");
+            assert!(card.bytes[state..] == before[state..], "/var was touched");
+            let table = Partitions::read(&card.bytes[..]).unwrap().ranges();
+            assert_eq!(table.len(), partitions.len());
             if done.is_ok() {
-                assert!(
-                    card.bytes[4 * MIB..][..MIB + MIB / 2]
-                        .iter()
-                        .all(|byte| *byte == 0xF1)
-                );
                 assert!(writes > 3, "{writes}");
-                return;
+                let volume = SourceRange::new(&card.bytes[..], table[0].clone()).unwrap();
+                let files = fat::read_source(&volume).unwrap();
+                assert_eq!(files.file("vmlinuz").unwrap().len(), 2 * MIB);
+                assert_eq!(files.file(BOOT_OPTIONS).map_or(&[][..], |it| it), options);
+                assert_eq!(fat::info(&volume).unwrap().size, volume.size());
+                return volume.size().get() >> 20;
             }
-            let again = SystemImage::find(&card.bytes[..], &image, &node("a"));
-            assert!(again.is_ok(), "after {writes} writes: {:?}", again.err());
+            let again = UsedDisk::read(&card.bytes[..], &image, &node("a"));
+            let again = again.unwrap_or_else(|error| panic!("after {writes} writes: {error}"));
+            assert_eq!(again.options, BootOptions::new(options).unwrap());
+        }
+        unreachable!("the writes are finite")
+    }
+
+    #[test]
+    fn interrupted_flash_keeps_the_partitions_and_the_options() {
+        for (mib, options) in [(36, &b""[..]), (40, b""), (40, OPTIONS), (48, b"")] {
+            let partitions = [(BOOT, mib), (BOOT + mib * 2048, 4)];
+            assert_eq!(flash_with_interruptions(&partitions, options), mib.into());
         }
     }
 
     #[test]
+    fn boot_partition_grows_if_var_is_on_a_different_disk() {
+        assert_eq!(flash_with_interruptions(&[(BOOT, 36)], OPTIONS), 40);
+    }
+
+    #[test]
     fn rejects_wrong_node_and_incompatible_layout() {
-        let (card, image) = (card(Fault::None), image());
-        let refused = |card: &[u8], name| match SystemImage::find(card, &image, &node(name)) {
-            Ok(_) => String::new(),
-            Err(error) => error.to_string(),
+        let refusal = |partitions: &[(u32, u32)], options: &[u8], name| {
+            let (card, image) = (card(partitions, options, Fault::None), image());
+            let found = SystemImage::find(&card.bytes[..], &image, &node(name));
+            found.err().unwrap().to_string()
         };
-        assert!(refused(&card.bytes, "b").contains("not of b"));
-        let mut shifted = card.bytes.clone();
-        shifted.copy_within(4 * MIB..5 * MIB, MIB);
-        put_table(&mut shifted, &[(2048, 8192), (16_384, 8192)]);
-        assert!(
-            refused(&shifted, "a").contains("starts at 1 MiB, but the image's starts at 4 MiB")
-        );
+        let state = (48 * 2048, 4);
+        assert!(refusal(&[(BOOT, 40), state], b"", "b").contains("not of b"));
+        assert!(refusal(&[(BOOT, 40)], OPTIONS, "b").contains("not of b"));
+        let shifted = refusal(&[(2048, 40), state], b"", "a");
+        assert!(shifted.contains("starts at 1 MiB, but the image's starts at 4 MiB"));
+        let undone = [OPTIONS, b"imgbuild.state=same-disk"].concat();
+        assert!(refusal(&[(BOOT, 40)], &undone, "a").contains("no state partition"));
     }
 }

@@ -3,10 +3,12 @@
 //! [`host`] lists this machine's disks and detects those that are unsafe to write. [`content`]
 //! provides the data: a node's disk assembled in memory, or an image file. [`preparation`] plans
 //! the other changes to the medium, and [`write_device`] applies everything in order.
-//! [`keep_state`] preserves a node's data, for which [`shrink`] may have to reduce the boot
-//! partition's free space. [`state_from`] copies the data from an [`old_disk`] instead. [`device`]
-//! accesses the medium, and [`capacity`] detects a fake capacity.
+//! [`keep_state`] preserves the data and the [`boot_options`] of a [`used_disk`], for which
+//! [`boot_volume`] may have to lay out the boot partition again. [`state_from`] copies both from an
+//! [`old_disk`] instead. [`device`] accesses the medium, and [`capacity`] detects a fake capacity.
 
+mod boot_options;
+mod boot_volume;
 mod capacity;
 pub mod content;
 mod device;
@@ -14,9 +16,9 @@ pub mod host;
 mod keep_state;
 mod old_disk;
 mod preparation;
-mod shrink;
 mod state_from;
 mod target;
+mod used_disk;
 mod write;
 
 pub use imgbuild_formats::install_plan::OldData;
@@ -25,19 +27,19 @@ pub use old_disk::OldDisk;
 use crate::inspect::{NodeIdentity, read_expiry};
 use crate::medium::{LARGEST, Medium};
 use crate::opened::OpenedDisk;
-use content::DiskContent;
+use content::{DiskContent, ImageFile};
 use device::OpenDevice;
 use host::{DiskRefusal, PathKind, SysRoot};
 use imgbuild_base::{AnyError, ByteSize, Epoch, Events, Failure, quoted, with_causes};
-use imgbuild_formats::boot_partition::{PI_COMMAND_LINE, VM_COMMAND_LINE};
+use imgbuild_formats::boot_partition::{BOOT_OPTIONS, PI_COMMAND_LINE, VM_COMMAND_LINE};
 use keep_state::SystemImage;
-pub use keep_state::identify_card;
 use preparation::{WritePreparation, unreadable_image_error};
 use state_from::MovedDisk;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 use target::WriteTarget;
+pub use used_disk::identify_card;
 
 /// The result of a successful, verified flash.
 #[derive(Debug)]
@@ -108,15 +110,15 @@ pub struct ImageProperties {
 }
 
 /// Reads an image's properties. It need not be one of imgbuild's.
-pub fn examine_image(path: &Path) -> ImageProperties {
+pub fn examine_image(image: &ImageFile) -> ImageProperties {
     let unknown = |old_data| ImageProperties {
         old_data,
         certificates_until: None,
     };
-    let Ok(medium) = Medium::open(path, LARGEST) else {
+    let Some(medium) = image.unpacked() else {
         return unknown(OldData::Erase);
     };
-    let Ok(disk) = OpenedDisk::new(&medium) else {
+    let Ok(disk) = OpenedDisk::new(medium) else {
         return unknown(OldData::Leave);
     };
     let is_encrypted = [VM_COMMAND_LINE, PI_COMMAND_LINE]
@@ -218,7 +220,7 @@ pub fn flash_keeping_state(
     };
     let card = Medium::open(path, LARGEST).map_err(keep)?;
     let kept = SystemImage::find(&card, content, node).map_err(keep)?;
-    if let Some(note) = kept.shrink_note() {
+    for note in kept.list_notes() {
         events.note(note);
     }
     let preparation = kept
@@ -228,7 +230,7 @@ pub fn flash_keeping_state(
     write_device(&mut device, path, &kept, &preparation, started, events)
 }
 
-/// Writes a node's image to a new disk, followed by a copy of the old disk's state partition.
+/// Writes a node's image to a new disk, with the old disk's boot options and state partition.
 pub fn flash_with_state(
     path: &Path,
     content: &dyn DiskContent,
@@ -238,11 +240,21 @@ pub fn flash_with_state(
 ) -> Result<FlashReport, AnyError> {
     let started = Instant::now();
     let mut device = open_device(path)?;
-    let moved = MovedDisk::new(content, &old.medium, old.state.clone(), device.size())
-        .map_err(|error| error.while_doing(format!("{} was not changed", path.display())))?;
+    let unchanged =
+        |error: AnyError| error.while_doing(format!("{} was not changed", path.display()));
+    let with_options = old.add_options(content).map_err(unchanged)?;
+    if with_options.is_some() {
+        events.note(format!("keeping {BOOT_OPTIONS}"));
+    }
+    let content = with_options.as_ref().map_or(content, |disk| disk);
+    let moved = (old.state.clone())
+        .map(|state| MovedDisk::new(content, &old.medium, state, device.size()))
+        .transpose()
+        .map_err(unchanged)?;
+    let content = moved.as_ref().map_or(content, |disk| disk);
     let preparation =
-        WritePreparation::new(&moved, device.size())?.with_erase(old_data, device.size());
-    write_device(&mut device, path, &moved, &preparation, started, events)
+        WritePreparation::new(content, device.size())?.with_erase(old_data, device.size());
+    write_device(&mut device, path, content, &preparation, started, events)
 }
 
 fn open_device(path: &Path) -> Result<OpenDevice, AnyError> {

@@ -1,11 +1,16 @@
 //! Opens the disk that a node is moving away from. It is never written to.
 
+use super::boot_options::BootOptions;
+use super::boot_volume::UnpackedImage;
+use super::content::{DiskContent, DiskHead};
 use super::host::{DiskRefusal, PathKind, SysRoot};
-use super::keep_state::UsedDisk;
+use super::preparation::unreadable_image_error;
+use super::used_disk::{UsedDisk, find_boot_partition};
 use crate::inspect::NodeIdentity;
-use crate::luks;
 use crate::medium::{LARGEST, Medium};
+use crate::{ext4, luks};
 use imgbuild_base::{AnyError, Failure};
+use imgbuild_formats::disk::DiskImage;
 use imgbuild_recipe::resolved::Encryption;
 use rustix::process::{FlockType, fcntl_getlk};
 use std::ops::Range;
@@ -16,7 +21,10 @@ use std::path::Path;
 #[derive(Debug)]
 pub struct OldDisk {
     pub(super) medium: Medium,
-    pub(super) state: Range<u64>,
+    /// The part of the state partition that its file system uses. `None` if /var is on a different
+    /// disk.
+    pub(super) state: Option<Range<u64>>,
+    options: Option<BootOptions>,
     /// The number of partitions after the state partition, which are not copied.
     pub extra_partitions: usize,
 }
@@ -28,6 +36,7 @@ impl OldDisk {
         host: &SysRoot,
         path: &Path,
         target: &Path,
+        image: &dyn DiskContent,
         node: &NodeIdentity,
         encrypt: Encryption,
     ) -> Result<Self, AnyError> {
@@ -35,14 +44,19 @@ impl OldDisk {
             let medium = Medium::open(path, LARGEST)?;
             check_distinct(path, target)?;
             check_unused(host, path)?;
-            let disk = UsedDisk::read(&medium, node).map_err(|error| {
+            let disk = UsedDisk::read(&medium, image, node).map_err(|error| {
                 error.hint("pass the disk that this node has been running from")
             })?;
-            check_encryption(&medium, disk.state.start, encrypt)?;
-            let partitions = disk.table.ranges().into_iter();
+            let mut extra_partitions = 0;
+            if let Some(state) = &disk.state {
+                check_encryption(&medium, state.start, encrypt)?;
+                let partitions = disk.table.ranges().into_iter();
+                extra_partitions = partitions.filter(|it| it.start >= state.end).count();
+            }
             Ok(Self {
-                extra_partitions: partitions.filter(|it| it.start >= disk.state.end).count(),
-                state: disk.state,
+                extra_partitions,
+                state: disk.state.map(|state| trim_to_file_system(&medium, state)),
+                options: disk.options,
                 medium,
             })
         };
@@ -51,6 +65,31 @@ impl OldDisk {
             error.while_doing(format!("cannot copy /var from {}", path.display()))
         })
     }
+
+    /// Whether /var is on this disk.
+    pub const fn has_state(&self) -> bool {
+        self.state.is_some()
+    }
+
+    /// Returns `image` with this disk's boot options, or `None` if it has none.
+    pub(super) fn add_options(
+        &self,
+        image: &dyn DiskContent,
+    ) -> Result<Option<DiskImage>, AnyError> {
+        let Some(options) = &self.options else {
+            return Ok(None);
+        };
+        let boot = find_boot_partition(&DiskHead::of(image).map_err(unreadable_image_error)?)?;
+        let rebuilt = UnpackedImage::read(image, &boot)?.rebuild(boot.end, Some(options))?;
+        Ok(Some(rebuilt.disk))
+    }
+}
+
+/// Leaves out the end of a partition whose file system was shrunk to fit the new disk.
+fn trim_to_file_system(disk: &Medium, state: Range<u64>) -> Range<u64> {
+    let size = ext4::read_clean_size(disk, state.start);
+    let end = size.and_then(|size| state.start.checked_add(size));
+    state.start..end.map_or(state.end, |end| end.min(state.end))
 }
 
 fn check_distinct(path: &Path, target: &Path) -> Result<(), AnyError> {

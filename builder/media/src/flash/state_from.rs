@@ -83,7 +83,9 @@ fn state_offset(boot: &Range<u64>, limit: u64, rest: u64, capacity: u64) -> Resu
             capacity >> 20,
             needed.div_ceil(1 << 20)
         ));
-        return Err(error.hint("use a larger disk or file"));
+        return Err(error.hint(
+            "use a larger disk or file, or shrink /var first: see \"Enlarge the boot partition\" in docs/cards.md",
+        ));
     }
     let wanted = boot.start + limit.min(capacity / BOOT_DIVISOR);
     Ok((wanted.min(capacity - rest) / PIECE * PIECE).max(boot.end))

@@ -277,7 +277,13 @@ impl FlashRun<'_> {
     /// Step 5.
     fn write_last_piece(&mut self) -> Result<(), CardWriteError> {
         let last = &self.preparation.last;
-        self.write_bytes(last.at, &last.bytes)?;
+        // The placeholder must outlast a write that stops halfway.
+        let (first, rest) = last.bytes.split_at(last.meanwhile.len());
+        self.write_bytes(last.at + first.len() as u64, rest)?;
+        if !first.is_empty() {
+            self.flush(last.at + PIECE)?;
+            self.write_bytes(last.at, first)?;
+        }
         self.flush(last.at + PIECE)?;
         read_back_and_compare(self.target, &mut self.buffer, last.at, &last.bytes)
     }

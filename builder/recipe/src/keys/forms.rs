@@ -28,6 +28,12 @@ pub(super) static DISK: TextForm = TextForm {
     example: "4G",
     mend: suggest::size,
 };
+pub(super) static RESERVE: TextForm = TextForm {
+    what: "size, `auto` or `minimal`",
+    pattern: "^(auto|minimal|[0-9]+ *(B|K|KiB|M|MiB|G|GiB|T|TiB)?)$",
+    example: "512M",
+    mend: suggest::size,
+};
 pub(super) static PACKAGE: TextForm = TextForm {
     what: "package name",
     pattern: "^[a-z0-9][a-z0-9+.-]+$",

@@ -2,12 +2,12 @@
 
 use super::forms::{
     BESIDE, CONFIG_LINE, DEBCONF_ANSWER, DEBCONF_QUESTION, DISK, KERNEL_PACKAGE, MIRROR,
-    PACKAGE_REQUEST, PATH_PATTERN, SIZE as SIZE_FORM, TIME_ZONE,
+    PACKAGE_REQUEST, PATH_PATTERN, RESERVE, TIME_ZONE,
 };
 use crate::checker::{
     BooleanForm, IntegerRange, Key, ListOf, Located, LocatedPair, OneOf, Optional, Required,
 };
-use crate::keys::texts::{DiskSizeText, PathPattern};
+use crate::keys::texts::{BootReserveText, DiskSizeText, PathPattern};
 use crate::keys::words::SecureBootKind;
 use crate::language::{DefaultPerWord, MapSection, Section};
 use crate::resolved::{
@@ -18,7 +18,7 @@ use crate::values::{
     ConfigLine, DebconfAnswer, DebconfQuestion, KernelPackage, MirrorUrl, PackageRequest, TimeZone,
     UserFilePath,
 };
-use imgbuild_base::{Arch, ByteSize};
+use imgbuild_base::Arch;
 
 pub(crate) static IMAGE: Section = Section {
     name: "image",
@@ -285,12 +285,14 @@ pub(crate) static SIZE: Key<DiskSizeText, DefaultPerWord<Board>> = Key::dependen
 .node_default(SAME_BOARD)
 .aliases(&["disk_size", "disk"]);
 
-pub(crate) static BOOT_RESERVE: Key<ByteSize> = Key::optional(
+pub(crate) static BOOT_RESERVE: Key<BootReserveText, Required> = Key::default(
     "boot_reserve",
-    &SIZE_FORM,
-    "the size of its content, plus 16 MiB",
-    "Free space on the boot partition, in whole MiB. The default leaves space for a second system, \
-     for updates, and lets a `vm` node grow the partition to an eighth of a large disk on first boot.",
+    &RESERVE,
+    "\"auto\"",
+    "Free space on the boot partition, in whole MiB. `minimal`: the size of its content plus 16 MiB, \
+     for a second system. `auto`: 1 GiB more on a Raspberry Pi, within half of an explicit `size`; \
+     512 MiB more on a `vm` without `size`, whose image grows by as much. With either word, a `vm` node \
+     grows the partition to an eighth of a large disk on first boot.",
 )
 .node_default(SAME_BOARD);
 

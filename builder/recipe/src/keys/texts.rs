@@ -1,6 +1,6 @@
 //! String newtypes used only for parsing. Other code uses the plain inner types.
 
-use crate::resolved::DiskSize;
+use crate::resolved::{BootReserve, DiskSize};
 use crate::values::{San, SourcePath, SubjectName, ValueError, ip_address, is_mapped, value_error};
 use imgbuild_base::{SizeError, TreePath};
 use ipnet::IpNet;
@@ -145,6 +145,22 @@ impl FromStr for DiskSizeText {
         match text {
             "fit" => Ok(Self(DiskSize::Fit)),
             _ => text.parse().map(|size| Self(DiskSize::Exactly(size))),
+        }
+    }
+}
+
+/// `auto`, `minimal` or a size.
+#[derive(Clone, Copy)]
+pub(crate) struct BootReserveText(pub(crate) BootReserve);
+
+impl FromStr for BootReserveText {
+    type Err = SizeError;
+
+    fn from_str(text: &str) -> Result<Self, SizeError> {
+        match text {
+            "auto" => Ok(Self(BootReserve::Auto)),
+            "minimal" => Ok(Self(BootReserve::Minimal)),
+            _ => text.parse().map(|size| Self(BootReserve::Exactly(size))),
         }
     }
 }

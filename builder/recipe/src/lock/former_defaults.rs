@@ -74,7 +74,7 @@ pub(crate) const DEFAULTS_KEY: &str = "defaults";
 /// value of [`DEFAULTS_KEY`].
 pub(crate) const LEAF_DAYS_KEY: &str = "pki.leaf_days";
 
-pub(crate) static SETTINGS: [LockedSetting; 7] = [
+pub(crate) static SETTINGS: [LockedSetting; 8] = [
     LockedSetting {
         key: DEFAULTS_KEY,
         former: |_| "0",
@@ -91,6 +91,12 @@ pub(crate) static SETTINGS: [LockedSetting; 7] = [
         key: SRV_KEY,
         former: |_| "image",
         current: |_| SRV_PERSISTS,
+        on_relock: RelockEffect::Update,
+    },
+    LockedSetting {
+        key: "image.boot_reserve",
+        former: |_| "minimal",
+        current: |_| "auto",
         on_relock: RelockEffect::Update,
     },
     LockedSetting {

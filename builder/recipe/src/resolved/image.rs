@@ -99,9 +99,33 @@ pub struct NodeImage {
     pub encrypt: Encryption,
     /// The size of the image file.
     pub size: DiskSize,
-    /// Space kept free on the boot partition for later updates. Defaults to the size of the
-    /// partition's contents plus a margin.
-    pub boot_reserve: Option<ByteSize>,
+    pub boot_reserve: BootReserve,
+}
+
+/// Headroom on a card. With Docker, Python and nginx, the partition still holds three systems.
+const CARD_HEADROOM: ByteSize = ByteSize::mib(1024);
+/// Headroom on a VM's disk of the default size. On a larger disk, the node grows the partition.
+const VM_HEADROOM: ByteSize = ByteSize::mib(512);
+
+impl NodeImage {
+    /// Returns the space that the boot partition gets in addition to that for a second system.
+    pub const fn boot_headroom(&self) -> ByteSize {
+        match (self.boot_reserve, self.machine.board, self.size) {
+            (BootReserve::Auto, Board::RaspberryPi, _) => CARD_HEADROOM,
+            (BootReserve::Auto, Board::Vm, DiskSize::AtLeast(_)) => VM_HEADROOM,
+            _ => ByteSize::bytes(0),
+        }
+    }
+
+    /// Returns the image's size. The default grows by the headroom, so that /var loses nothing.
+    pub const fn size_with_headroom(&self) -> DiskSize {
+        match self.size {
+            DiskSize::AtLeast(size) => {
+                DiskSize::AtLeast(ByteSize::bytes(size.get() + self.boot_headroom().get()))
+            }
+            explicit => explicit,
+        }
+    }
 }
 
 /// An output format.
@@ -393,4 +417,25 @@ pub enum DiskSize {
     // For compatibility, `show --json` reports the default in the same way as an explicit size.
     #[serde(rename = "exactly")]
     AtLeast(ByteSize),
+}
+
+/// The space that an image keeps free on its boot partition for updates.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
+// For compatibility, `show --json` reports only an explicit size.
+#[serde(into = "Option<ByteSize>")]
+pub enum BootReserve {
+    /// Enough for a second system, and for the packages and kernels of later years.
+    Auto,
+    /// Enough for a second system of the same size. The default of older locks.
+    Minimal,
+    Exactly(ByteSize),
+}
+
+impl From<BootReserve> for Option<ByteSize> {
+    fn from(reserve: BootReserve) -> Self {
+        match reserve {
+            BootReserve::Auto | BootReserve::Minimal => None,
+            BootReserve::Exactly(size) => Some(size),
+        }
+    }
 }

@@ -55,7 +55,8 @@ pub use firewall::{Firewall, FirewallRule};
 pub use group::NodeGroup;
 pub use hardware::{CpuVendor, Hardware};
 pub use image::{
-    ArchiveComponent, DiskSize, Firmware, ImageFormat, ImageSpec, ModuleSet, NodeImage, Suite,
+    ArchiveComponent, BootReserve, DiskSize, Firmware, ImageFormat, ImageSpec, ModuleSet,
+    NodeImage, Suite,
 };
 pub use imgbuild_base::KeyKind;
 pub use machine::{Board, Machine};

@@ -1,7 +1,7 @@
 //! Recipes whose nodes differ in board or architecture.
 
 use imgbuild_recipe::resolved::{
-    ArchiveComponent, ArtifactSource, DiskSize, Firmware, Machine, Node, Warning,
+    ArchiveComponent, ArtifactSource, BootReserve, DiskSize, Firmware, Machine, Node, Warning,
 };
 use imgbuild_recipe::{LockInputs, Recipe, load, public_recipe};
 
@@ -62,7 +62,7 @@ fn cluster_settings_reach_only_the_nodes_that_they_fit() {
             node.system.base.kernel_package.to_string(),
             node.image.firmware,
             node.image.size == DiskSize::Fit,
-            node.image.boot_reserve.is_some(),
+            node.image.boot_reserve != BootReserve::Auto,
             node.system.config_txt.len(),
         )
     };

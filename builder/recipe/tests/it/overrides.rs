@@ -5,7 +5,8 @@ use crate::common::{changed, rendered};
 use imgbuild_base::ByteSize;
 use imgbuild_recipe::language::{NodeOverride, Section};
 use imgbuild_recipe::resolved::{
-    ConfigStyle, DiskSize, Etcd, EtcdSource, Firmware, KeyKind, Node, PkiLayout, RunMode, Warning,
+    BootReserve, ConfigStyle, DiskSize, Etcd, EtcdSource, Firmware, KeyKind, Node, PkiLayout,
+    RunMode, Warning,
 };
 use imgbuild_recipe::values::San;
 use imgbuild_recipe::{LockInputs, RECIPE, Recipe, load, reference};
@@ -116,10 +117,13 @@ fn node_overrides_image_settings() {
         "[node.image]\nsize = \"2G\"\nboot_reserve = \"128M\"\nfirmware = \"uefi\"",
     );
     assert_eq!(a.image.size, DiskSize::AtLeast(ByteSize::mib(1024)));
-    assert_eq!(a.image.boot_reserve, None);
+    assert_eq!(a.image.boot_reserve, BootReserve::Auto);
     assert_eq!(a.image.firmware, Firmware::Hybrid);
     assert_eq!(b.image.size, DiskSize::Exactly(ByteSize::mib(2048)));
-    assert_eq!(b.image.boot_reserve, Some(ByteSize::mib(128)));
+    assert_eq!(
+        b.image.boot_reserve,
+        BootReserve::Exactly(ByteSize::mib(128))
+    );
     assert_eq!(b.image.firmware, Firmware::Uefi);
 }
 

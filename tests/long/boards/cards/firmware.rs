@@ -158,7 +158,7 @@ fn pi_2_v1_2_device_tree_differs_only_in_cpu_numbers() {
 fn flash_lists_the_supported_boards() {
     let cards = Cards::build("pi-2node", &[""]);
     let card = fs_err::File::create(cards.dir.path().join("card")).unwrap();
-    card.set_len(1 << 30).unwrap();
+    card.set_len(2 << 30).unwrap();
     let printed = must(cards.imgbuild("flash").args(["n0", "card", "--yes"]));
     assert_says(
         &printed,

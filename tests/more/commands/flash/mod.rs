@@ -1,6 +1,7 @@
 //! Tests for inspecting images and flashing cards safely. They use regular files, which take the
 //! same code path as devices, and also loop devices where available.
 
+mod cards;
 mod deployed;
 mod interrupted;
 mod keep_state;
@@ -9,7 +10,9 @@ mod state_from;
 
 use crate::support::fixtures::inputs::{assert_says, recipe_copy, replace_in};
 use crate::support::tools::loop_device::Loop;
-use crate::support::{boot_offset, imgbuild, must, must_fail, run, scratch, shared_scratch, tool};
+use crate::support::{
+    boot_offset, boot_range, imgbuild, must, must_fail, run, scratch, shared_scratch, tool,
+};
 use std::io::Write as _;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
@@ -30,11 +33,12 @@ struct Built {
 /// Copies `vm-3node` with a default size of 384 MiB, because the tests fill whole cards.
 fn small_recipe(dir: &Path) -> PathBuf {
     let recipe = recipe_copy(dir, "vm-3node");
-    replace_in(
-        &recipe.with_extension("lock"),
+    for line in [
+        "\"image.boot_reserve\" = \"auto\"\n",
         "\"image.size\" = \"1G\"\n",
-        "",
-    );
+    ] {
+        replace_in(&recipe.with_extension("lock"), line, "");
+    }
     recipe
 }
 
@@ -88,6 +92,21 @@ fn assert_holds(device: &Path, image: &Path) {
     let size = fs_err::metadata(image).unwrap().len().to_string();
     let text = |path: &Path| path.to_str().unwrap().to_owned();
     tool("cmp", &["-n", &size, &text(device), &text(image)]);
+}
+
+/// Asserts that a used card has the image, apart from whole MiB that are empty in its boot partition.
+#[track_caller]
+fn assert_holds_except_free_space(device: &Path, image: &Path) {
+    let (boot, size) = (boot_range(image), fs_err::metadata(image).unwrap().len());
+    let pieces = (0..size / MIB).map(|number| number * MIB);
+    let skipped: Vec<u64> = pieces
+        .filter(|&at| bytes(device, at, MIB) != bytes(image, at, MIB))
+        .collect();
+    assert!(skipped.len() > 50, "{skipped:?}");
+    for at in skipped {
+        assert!(at > boot.start + 8 * MIB && at < boot.end, "{at}");
+        assert!(is_zero(image, at, MIB), "{at}");
+    }
 }
 
 fn json(command: &mut Command, kind: &str) -> serde_json::Value {
@@ -219,7 +238,7 @@ fn flash_overwrites_a_used_card_with_the_image() {
     assert!(is_zero(&card, state, MIB));
     assert!(is_zero(&card, state + 128 * MIB, MIB));
 
-    // Flashing from a compressed file writes the entire image.
+    // Flashing from a compressed file writes all but the boot partition's free space.
     let packed = dir.path().join("etcd-0.img.zst");
     let (from, to) = (image.to_str().unwrap(), packed.to_str().unwrap());
     tool("zstd", &["-q", "-1", from, "-o", to]);
@@ -231,7 +250,7 @@ fn flash_overwrites_a_used_card_with_the_image() {
             .arg(&used)
             .arg("--yes"),
     );
-    assert_holds(&used, &image);
+    assert_holds_except_free_space(&used, &image);
 }
 
 /// Runs a command on a pseudo-terminal and types `answers`. Returns whether it succeeded, and its
@@ -326,7 +345,7 @@ fn flashes_a_loop_device() {
             .arg(&image)
             .arg(path),
     );
-    assert_holds(path, &image);
+    assert_holds_except_free_space(path, &image);
 
     // A device with a mounted file system counts as in use.
     tool("mkfs.ext4", &["-q", "-F", &device.0]);

@@ -5,8 +5,10 @@ use crate::checker::{
     KeyDeclaration, Located, OptionalValue, Reported, Table, error_at, or_inherited,
 };
 use crate::keys::image as keys;
-use crate::keys::texts::DiskSizeText;
-use crate::resolved::{Board, DiskSize, Encryption, Firmware, Machine, NodeImage, SecureBoot};
+use crate::keys::texts::{BootReserveText, DiskSizeText};
+use crate::resolved::{
+    Board, BootReserve, DiskSize, Encryption, Firmware, Machine, NodeImage, SecureBoot,
+};
 use imgbuild_base::ByteSize;
 
 /// Minimum size of the boot partition and the initial state partition, excluding the reserve.
@@ -29,7 +31,7 @@ pub(super) struct ImageKeys {
     firmware: OptionalValue<Firmware>,
     encrypt: OptionalValue<Encryption>,
     size: OptionalValue<DiskSizeText>,
-    reserve: OptionalValue<ByteSize>,
+    reserve: OptionalValue<BootReserveText>,
 }
 
 impl ImageKeys {
@@ -97,6 +99,10 @@ impl ImageKeys {
             None => Ok(Encryption::No),
         });
         let (size, reserve) = (self.size.clone()?, self.reserve.clone()?);
+        let reserve = match reserve {
+            Some(reserve) => reserve,
+            None => table.get(&keys::BOOT_RESERVE)?,
+        };
         let default_size = if target.is_other_board {
             table.current_default_by(&keys::SIZE, machine.board)
         } else {
@@ -114,7 +120,7 @@ impl ImageKeys {
             firmware: firmware?,
             encrypt: encrypt?,
             size,
-            boot_reserve: reserve.map(|found| found.value),
+            boot_reserve: reserve.value.0,
         })
     }
 
@@ -142,7 +148,8 @@ impl ImageKeys {
         if check_whole_mib(table, &keys::SIZE, found).is_err() {
             return;
         }
-        let reserve = reserve.as_ref().map_or(RESERVE, |found| found.value);
+        let reserve = reserve.as_ref().and_then(|found| found.value.0.into());
+        let reserve = reserve.unwrap_or(RESERVE);
         let smallest = ByteSize::bytes(SMALLEST.get() + reserve.get());
         if bytes < smallest {
             let message = format!(
@@ -219,10 +226,17 @@ fn check_firmware(
     ))
 }
 
-fn check_reserve(table: &Table<'_>, reserve: Option<Located<ByteSize>>) -> OptionalValue<ByteSize> {
-    reserve
-        .map(|found| check_whole_mib(table, &keys::BOOT_RESERVE, found))
-        .transpose()
+fn check_reserve(
+    table: &Table<'_>,
+    reserve: Option<Located<BootReserveText>>,
+) -> OptionalValue<BootReserveText> {
+    if let Some(found) = &reserve
+        && let BootReserve::Exactly(size) = found.value.0
+    {
+        let size = Located::explicit(size, found.span.clone());
+        check_whole_mib(table, &keys::BOOT_RESERVE, size)?;
+    }
+    Ok(reserve)
 }
 
 fn check_whole_mib(

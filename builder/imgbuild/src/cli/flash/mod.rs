@@ -1,22 +1,26 @@
 //! `imgbuild flash`: writes a node's disk or an image file to a card.
 
+mod targets;
+
 use super::args::{BuildArgs, FlashArgs, GlobalArgs};
 use super::request::build_request;
 use super::shorthand::reject_node_as_recipe;
 use crate::failure::{PrintError, Result};
 use crate::messages::{self, Message};
-use crate::terminal::{Terminal, render_table};
+use crate::terminal::Terminal;
 use imgbuild_base::{AnyError, ByteSize, Epoch, Failure, Untrusted, counted, date, quoted};
 use imgbuild_engine::output::node_history::{NodeHistory, explain_fixed_name};
 use imgbuild_engine::project::epoch;
+use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_engine::{build, checks::previous_images};
 use imgbuild_media::flash::content::{DiskContent, ImageFile};
-use imgbuild_media::flash::host::{BlockDevice, PathKind, SysRoot};
+use imgbuild_media::flash::host::{PathKind, SysRoot};
 use imgbuild_media::flash::{self, FlashReport, OldData, OldDisk};
 use imgbuild_media::inspect::NodeIdentity;
 use imgbuild_media::medium::LARGEST;
-use imgbuild_recipe::resolved::{DiskSize, Encryption, Node};
+use imgbuild_recipe::resolved::{BootReserve, DiskSize, Encryption, Node};
 use std::path::{Path, PathBuf};
+use targets::{describe_contents, list_disks};
 
 /// The content to write, as selected on the command line.
 enum FlashSource<'a> {
@@ -52,9 +56,9 @@ impl SourceDisk {
 
 /// Runs `imgbuild flash`.
 pub(crate) fn flash(terminal: &Terminal, global: &GlobalArgs, args: &FlashArgs) -> Result<()> {
-    let (selection, device) = match parse_selection(args)? {
-        Some(selected) => selected,
-        None => return list_disks(terminal, args),
+    let Some((selection, device)) = parse_selection(args)? else {
+        list_disks(terminal, args, None);
+        return Ok(());
     };
     let session = FlashSession {
         terminal,
@@ -72,7 +76,7 @@ pub(crate) fn flash(terminal: &Terminal, global: &GlobalArgs, args: &FlashArgs) 
             let most = device.and_then(|path| flash::free_space(&session.host, Path::new(path)));
             let content = ImageFile::open(file, most.unwrap_or(LARGEST))?;
             flash::check_image(file, &content, device.map(Path::new))?;
-            let properties = flash::examine_image(file);
+            let properties = flash::examine_image(&content);
             task.done();
             if !args.expiry.allow_expired {
                 refuse_expired(file, properties.certificates_until)?;
@@ -161,29 +165,6 @@ fn parse_selection(args: &FlashArgs) -> Result<Option<(FlashSource<'_>, Option<&
     }))
 }
 
-/// Lists the candidate target disks.
-fn list_disks(terminal: &Terminal, args: &FlashArgs) -> Result<()> {
-    let disks = SysRoot::current().disks();
-    let listed = disks.iter().map(|disk| {
-        // There is no image yet, so no disk is too small.
-        let refusal = disk.refusal(ByteSize::default(), args.allow_fixed);
-        CandidateDisk {
-            disk: disk.clone(),
-            refusal: refusal.map(|refusal| refusal.to_string()),
-        }
-    });
-    print_candidates(terminal, &listed.collect::<Vec<_>>());
-    Ok(())
-}
-
-fn print_candidates(terminal: &Terminal, listed: &[CandidateDisk]) {
-    let devices = listed.iter().map(CandidateDisk::to_message).collect();
-    terminal.print_json(&Message::Devices(devices));
-    let rows: Vec<Vec<String>> = listed.iter().map(CandidateDisk::to_row).collect();
-    let head = ["device", "size", "model", "holds", ""];
-    terminal.print_result(&render_table(&head, &rows));
-}
-
 /// State shared across cards.
 struct FlashSession<'a> {
     terminal: &'a Terminal,
@@ -208,14 +189,16 @@ impl FlashSession<'_> {
             let largest = request
                 .nodes()
                 .into_iter()
-                .map(|node| match node.image.size {
+                .map(|node| match node.image.size_with_headroom() {
                     DiskSize::Exactly(size) | DiskSize::AtLeast(size) => Some(size),
                     DiskSize::Fit => None,
                 })
                 .max()
-                .flatten();
+                .flatten()
+                .and_then(|size| self.needed_size(size));
             flash::check(&self.host, device, largest, self.args.allow_fixed)?;
         }
+        self.warn_about_small_cards(&request);
         let history = NodeHistory::read(&request.project.recipe, &request.out);
         if let Some(warning) = history.describe_changes(request.project.name()) {
             self.terminal.events().warn(warning);
@@ -268,6 +251,28 @@ impl FlashSession<'_> {
             .collect()
     }
 
+    /// Returns the size that a device needs for an `image`. A kept boot partition has its own limit.
+    fn needed_size(&self, image: ByteSize) -> Option<ByteSize> {
+        (!self.args.keep_state).then_some(image)
+    }
+
+    /// A card's boot partition is for life, so an old lock should not decide its size unnoticed.
+    fn warn_about_small_cards(&self, request: &BuildRequest) {
+        let mut defaults = request.project.defaults().iter();
+        let is_small = |node: &&Node| {
+            node.machine().is_raspberry_pi() && node.image.boot_reserve == BootReserve::Minimal
+        };
+        if !self.args.keep_state
+            && defaults.any(|it| it == ("image.boot_reserve", "\"minimal\""))
+            && request.nodes().iter().any(is_small)
+        {
+            self.terminal.events().warn(
+                "with this recipe's older lock, a card has space for only a few updates; to give it a \
+                 larger boot partition, set `boot_reserve = \"auto\"` in [image]",
+            );
+        }
+    }
+
     /// Writes one card.
     fn flash_one(&self, disk: &SourceDisk) -> Result<()> {
         self.write_card(disk, &self.find_device(disk)?)
@@ -314,7 +319,7 @@ impl FlashSession<'_> {
         let found = flash::check(
             &self.host,
             device,
-            Some(content.size()),
+            self.needed_size(content.size()),
             self.args.allow_fixed,
         )?;
         let old = self.old_disk(disk, device)?;
@@ -330,7 +335,7 @@ impl FlashSession<'_> {
             }
             (None, _) => flash::flash(device, content, disk.old_data, &events)?,
         };
-        self.report_flash(what, &done);
+        self.report_flash(what, &done, old.as_ref());
         Ok(())
     }
 
@@ -340,7 +345,7 @@ impl FlashSession<'_> {
             return Ok(None);
         };
         let node = disk.identify_owner(node, path);
-        let old = OldDisk::open(&self.host, path, device, &node, *encrypt)?;
+        let old = OldDisk::open(&self.host, path, device, &*disk.content, &node, *encrypt)?;
         if old.extra_partitions > 0 {
             self.terminal.events().warn(format!(
                 "{} has {} after /var, which will not be copied",
@@ -359,12 +364,7 @@ impl FlashSession<'_> {
 
     /// Prompts for the target device.
     fn choose_device(&self, content: &dyn DiskContent) -> Result<PathBuf> {
-        let disks = self.host.disks();
-        let listed: Vec<_> = disks
-            .iter()
-            .map(|disk| self.to_candidate(disk, content))
-            .collect();
-        print_candidates(self.terminal, &listed);
+        list_disks(self.terminal, self.args, self.needed_size(content.size()));
         if !self.terminal.can_ask() {
             let hint = "pass one of the writable devices above as the last argument";
             return Err(Failure::Device.error("no device was given").hint(hint));
@@ -374,14 +374,6 @@ impl FlashSession<'_> {
             "" => Err(Failure::Device.error("no device was chosen")),
             name if name.starts_with('/') => Ok(PathBuf::from(name)),
             name => Ok(Path::new("/dev").join(name)),
-        }
-    }
-
-    fn to_candidate(&self, disk: &BlockDevice, content: &dyn DiskContent) -> CandidateDisk {
-        let refusal = disk.refusal(content.size(), self.args.allow_fixed);
-        CandidateDisk {
-            disk: disk.clone(),
-            refusal: refusal.map(|refusal| refusal.to_string()),
         }
     }
 
@@ -424,7 +416,7 @@ impl FlashSession<'_> {
         }
     }
 
-    fn report_flash(&self, what: &str, done: &FlashReport) {
+    fn report_flash(&self, what: &str, done: &FlashReport, old: Option<&OldDisk>) {
         self.terminal
             .print_json(&Message::Flash(messages::card::Flash {
                 what: what.to_owned(),
@@ -443,10 +435,15 @@ impl FlashSession<'_> {
             ByteSize::bytes(done.written),
             done.seconds
         ));
-        if let Some(old) = &self.args.state_from {
+        if let Some((path, old)) = self.args.state_from.as_ref().zip(old) {
+            let copied = if old.has_state() {
+                "copied /var from"
+            } else {
+                "found no /var to copy on"
+            };
             self.terminal.print_summary(&format!(
-                "copied /var from {}: disconnect that disk before you start the node",
-                old.display()
+                "{copied} {}: disconnect that disk before you start the node",
+                path.display()
             ));
         }
         if let Some(boards) = imgbuild_media::boards::supported_by_card(&done.device) {
@@ -457,42 +454,4 @@ impl FlashSession<'_> {
 
 fn report_unchanged(device: &Path) -> AnyError {
     Failure::Device.error(format!("{} was not changed", device.display()))
-}
-
-/// A candidate disk, with the reason if it cannot be written.
-#[derive(Debug)]
-struct CandidateDisk {
-    disk: BlockDevice,
-    refusal: Option<String>,
-}
-
-impl CandidateDisk {
-    fn to_message(&self) -> messages::card::Candidate {
-        let disk = self.disk.clone();
-        messages::card::Candidate {
-            path: disk.path,
-            model: disk.model,
-            size: disk.size,
-            removable: disk.removable,
-            read_only: disk.read_only,
-            partitions: disk.partitions,
-            uses: disk.uses,
-            refusal: self.refusal.clone(),
-        }
-    }
-
-    fn to_row(&self) -> Vec<String> {
-        vec![
-            self.disk.path.display().to_string(),
-            ByteSize::bytes(self.disk.size).to_string(),
-            self.disk.model.clone(),
-            describe_contents(&self.disk),
-            self.refusal.clone().unwrap_or_default(),
-        ]
-    }
-}
-
-/// Describes a disk's contents as the kernel reports them.
-fn describe_contents(disk: &BlockDevice) -> String {
-    counted(disk.partitions.len(), "partition")
 }
