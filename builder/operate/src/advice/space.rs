@@ -3,7 +3,7 @@
 
 use super::finding::{Advice, ExpectedCluster, Urgency};
 use crate::diagnosis::Diagnosis;
-use crate::node::{EtcdDisk, NodeState, Quota, QuotaLimit, RamDisk};
+use crate::node::{EtcdDisk, KernelShortage, NodeState, Quota, QuotaLimit, RamDisk};
 use crate::survey::SurveyedMember;
 use imgbuild_base::ByteSize;
 use imgbuild_cluster::budget::{self, DiskBudget};
@@ -26,6 +26,13 @@ pub(super) fn check_disks(diagnosis: &Diagnosis, expected: ExpectedCluster<'_>) 
         let member = diagnosis.survey.find_by_name(name);
         let is_down = member.is_some_and(|member| member.answer.is_err());
         all.extend(check_file_systems(name, state, is_down));
+        all.extend(state.space.kernel_shortage.map(|shortage| Advice {
+            urgency: Urgency::Soon,
+            finding: format!(
+                "the next kernel will not fit on the boot partition of {name}: {shortage}"
+            ),
+            remedy: KernelShortage::REMEDY.to_owned(),
+        }));
         all.extend(member.and_then(|member| check_limits(member, state, expected.recipe)));
         all.extend(member.and_then(|_| check_memory(name, state, diagnosis.key_count)));
     }

@@ -7,8 +7,7 @@ use super::new_generation::NewGeneration;
 use super::source::{DeploySource, Recipient};
 use crate::node::{NodeError, NodeState};
 use imgbuild_base::{AnyError, ByteSize, Failure};
-use imgbuild_formats::boot_partition::{LAYERS, PRIVATE, STORE, UNIFIED_KERNEL};
-use std::collections::BTreeSet;
+use imgbuild_formats::boot_partition::PRIVATE;
 
 /// Bytes to leave for lists and boot entries.
 const RESERVE: u64 = 64 << 10;
@@ -46,7 +45,7 @@ impl SpacePlan {
         let mut placement = Self::new(recipient, state)?;
         for kept in pruning_stages(recipient) {
             if !placement.fits() {
-                placement = Self::new(recipient, &after_pruning(state, &kept))?;
+                placement = Self::new(recipient, &state.after_pruning(&kept))?;
             }
         }
         Ok(placement)
@@ -71,8 +70,8 @@ pub(super) fn check<'a>(all: impl IntoIterator<Item = &'a SpacePlan>) -> Result<
     let lines: String = full.iter().map(line).collect();
     let error = Failure::Other.error(format!("not enough space on the boot partition:{lines}"));
     Err(error.hint(format!(
-        "make the system smaller, for example with `kernel_modules = \"needed\"` in [image], or move each of \
-         these nodes to a larger disk with its data: imgbuild flash NAME {} NEW --state-from OLD",
+        "make the system smaller, or see \"Enlarge the boot partition\" in docs/cards.md, which keeps the \
+         data: imgbuild flash NAME {} NEW --state-from OLD",
         first.node
     )))
 }
@@ -109,27 +108,4 @@ fn pruning_stages(recipient: Recipient<'_>) -> Vec<Vec<u32>> {
         Some(fallback) => vec![[&needed[..], &[fallback]].concat(), needed],
         None => vec![needed],
     }
-}
-
-/// Returns `state` with the files and the free space that the agent's `keep` would leave.
-fn after_pruning(state: &NodeState, kept: &[u32]) -> NodeState {
-    let mut kept: Vec<u32> = kept.iter().copied().chain(state.booted).collect();
-    let fallback = |number| state.generations.get(number)?.fallback;
-    let fallbacks: Vec<u32> = kept.iter().filter_map(fallback).collect();
-    kept.extend(fallbacks);
-    let used: BTreeSet<&String> = kept
-        .iter()
-        .filter_map(|number| state.generations.get(number))
-        .flat_map(|generation| generation.parts.iter().map(|(.., path)| path))
-        .collect();
-    let mut after = state.clone();
-    for (path, file) in &state.files {
-        let is_factory = path.starts_with(LAYERS) || path == UNIFIED_KERNEL;
-        let is_removable = path.starts_with(STORE) || is_factory && !kept.contains(&0);
-        if is_removable && !used.contains(path) {
-            after.files.remove(path);
-            after.free += file.size;
-        }
-    }
-    after
 }

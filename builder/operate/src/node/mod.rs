@@ -1,6 +1,7 @@
 //! The client for a node's agent (`overlays/base/usr/lib/imgbuild/agent`), which is the deploy
 //! key's forced ssh command.
 
+mod boot_space;
 mod data_in_ram;
 mod disks;
 mod entries;
@@ -24,6 +25,7 @@ mod state;
 mod switch;
 mod transport;
 
+pub(crate) use boot_space::SizedFile;
 pub use data_in_ram::DataInRam;
 pub use disks::{DiskState, DiskUsage, NodeDisk};
 pub(crate) use entries::EntryContent;
@@ -44,7 +46,7 @@ pub use protection::{DbUpdate, Protection};
 pub(crate) use protocol::LOCATION_PROTOCOL;
 pub use protocol::{AgentErrorKind, PROTOCOL_VERSION, STATES_PROTOCOL};
 pub use snapshots::{LastSnapshot, NodeSnapshots};
-pub use space::{EtcdDisk, NodeSpace, Quota, QuotaLimit, RamDisk};
+pub use space::{EtcdDisk, KernelShortage, NodeSpace, Quota, QuotaLimit, RamDisk};
 pub use state::{BootState, NodeState, StateError, StoredFile};
 
 use crate::addresses::ClusterAddresses;

@@ -5,6 +5,10 @@ use crate::addresses::ClusterAddresses;
 use std::collections::BTreeMap;
 use std::panic::resume_unwind;
 
+/// With this many bytes free on its boot partition, a node is not asked for its files. It hashes them
+/// for that, once in each boot.
+const AMPLE_BOOT_SPACE: u64 = 512 << 20;
+
 /// Returns the answers in the order of `nodes`.
 pub(crate) fn query_each<'a, N: Sync, T: Send>(
     nodes: &'a [N],
@@ -29,14 +33,21 @@ pub fn query_health(
         let node = RemoteNode::find(name, addresses, keys)?;
         let mut state = node.health()?;
         state.problems = node.problems_or_failure();
+        let mut failures = Vec::new();
         match node.find_data_in_ram(disposable) {
             Ok(found) => state.data_in_ram = found,
-            Err(error) => {
-                let why = format!("cannot look for data in RAM: {}", error.reason());
-                state
-                    .problems
-                    .push(NodeProblem::new(ProblemKind::System, why));
+            Err(error) => failures.push(("look for data in RAM", error)),
+        }
+        if state.free < AMPLE_BOOT_SPACE {
+            match node.state() {
+                Ok(listed) => state.space.kernel_shortage = listed.find_kernel_shortage(),
+                Err(error) => failures.push(("list the boot partition", error)),
             }
+        }
+        for (action, error) in failures {
+            let why = format!("cannot {action}: {}", error.reason());
+            let problem = NodeProblem::new(ProblemKind::System, why);
+            state.problems.push(problem);
         }
         Ok(state)
     };

@@ -1,6 +1,9 @@
 //! A node's disk space, and the limits that `overlays/etcd/limits` has chosen for etcd.
 
-/// Empty for an older node. Only `inodes` and `ram_disks` are set if the node is not a member.
+use imgbuild_base::ByteSize;
+use std::fmt;
+
+/// Empty for an older node. The fields about etcd are set only if the node is a member.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NodeSpace {
     /// Total and free inodes of /var.
@@ -13,6 +16,27 @@ pub struct NodeSpace {
     /// The file systems that etcd uses, that of its data directory first.
     pub disks: Vec<EtcdDisk>,
     pub ram_disks: Vec<RamDisk>,
+    /// Only [`super::query_health`] looks for it.
+    pub kernel_shortage: Option<KernelShortage>,
+}
+
+/// A boot partition that has no space for the next kernel.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct KernelShortage {
+    pub(super) needed: ByteSize,
+    /// Without the generations that a deploy may remove.
+    pub(super) free: ByteSize,
+}
+
+impl KernelShortage {
+    pub(crate) const REMEDY: &str = "enlarge it before the next security update: see \"Enlarge the boot partition\" in docs/cards.md";
+}
+
+impl fmt::Display for KernelShortage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { needed, free } = self;
+        write!(f, "it needs about {needed}, and {free} can be made free")
+    }
 }
 
 /// A file system in RAM. Sizes are in bytes.
