@@ -7,6 +7,9 @@
 //! the other's steps: each could use up all its slots, leaving none for the steps being waited on.
 //! A slot is therefore always taken after a step's lock, so a thread that holds one never waits for
 //! another process.
+//!
+//! Go's compiler runs for minutes, and uses all processors by itself. It never gets the last slot,
+//! or steps that take seconds would wait for it, and seem to be the slow ones.
 
 use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
@@ -22,6 +25,8 @@ pub(crate) struct CpuSlots {
 #[derive(Debug)]
 struct SlotState {
     free: usize,
+    /// How many more compilers may run.
+    compilers: usize,
     tickets: i64,
     waiting: BTreeSet<i64>,
 }
@@ -41,12 +46,24 @@ impl Drop for CpuSlot<'_> {
     }
 }
 
+/// A permit to run a compiler, released on drop.
+#[derive(Debug)]
+pub(crate) struct CompilerPermit<'a>(&'a CpuSlots);
+
+impl Drop for CompilerPermit<'_> {
+    fn drop(&mut self) {
+        self.0.lock().compilers += 1;
+        self.0.changed.notify_all();
+    }
+}
+
 impl CpuSlots {
     /// Creates `count` free slots.
     pub(crate) const fn new(count: NonZeroUsize) -> Self {
         Self {
             state: Mutex::new(SlotState {
                 free: count.get(),
+                compilers: if count.get() > 1 { count.get() - 1 } else { 1 },
                 tickets: 0,
                 waiting: BTreeSet::new(),
             }),
@@ -73,6 +90,18 @@ impl CpuSlots {
         let value = wait();
         self.wait_for_slot(-self.next_ticket().0);
         value
+    }
+
+    /// Waits until a further compiler may run, and releases the caller's slot meanwhile.
+    pub(crate) fn admit_compiler(&self) -> CompilerPermit<'_> {
+        self.release_while(|| {
+            let mut state = self
+                .changed
+                .wait_while(self.lock(), |state| state.compilers == 0)
+                .unwrap_or_else(PoisonError::into_inner);
+            state.compilers -= 1;
+        });
+        CompilerPermit(self)
     }
 
     fn wait_for_slot(&self, place: i64) {
@@ -147,6 +176,26 @@ mod tests {
             }
         });
         assert_eq!(*order.lock().unwrap(), [3, 2, 1, 0]);
+    }
+
+    #[test]
+    fn compilers_leave_a_slot_for_other_steps() {
+        let slots = &CpuSlots::new(NonZeroUsize::new(2).unwrap());
+        let _first = slots.acquire(slots.next_ticket());
+        let permit = slots.admit_compiler();
+        let second = slots.acquire(slots.next_ticket());
+        let has_compiled = &AtomicUsize::new(0);
+        std::thread::scope(|scope| {
+            scope.spawn(move || {
+                let _permit = slots.admit_compiler();
+                has_compiled.store(1, Ordering::SeqCst);
+                drop(second);
+            });
+            drop(slots.acquire(slots.next_ticket()));
+            assert_eq!(has_compiled.load(Ordering::SeqCst), 0);
+            drop(permit);
+        });
+        assert_eq!(has_compiled.load(Ordering::SeqCst), 1);
     }
 
     #[test]

@@ -180,6 +180,7 @@ fn compile_binaries(
     modules: &VerifiedObject,
     run: &Realisation,
 ) -> Result<EtcdBinaries, StepError> {
+    let _permit = run.slots.admit_compiler();
     let scratch = run.store().scratch()?;
     let compiled = compile(
         &CompileRequest {

@@ -94,6 +94,7 @@ impl StoredStep for CompileProgram {
         let identity = format!("{} {}", self.module, self.arch);
         let key = StepKey::new(WORKSPACE, Digest::of(identity.as_bytes()));
         let what = format!("compiling {}", self.module);
+        let permit = run.slots.admit_compiler();
         let workspace = run.store().workspace(&key, &what)?;
         let request = CompileRequest {
             lock: &self.lock,
@@ -112,7 +113,7 @@ impl StoredStep for CompileProgram {
                 .map_or_else(|| StepError::from_compiler(error), StepError::from)
         })?;
         // `put` gives up this step's slot, which a step that waits for the workspace could take.
-        drop(workspace);
+        drop((workspace, permit));
         let mut products = StepProducts::default();
         for program in compiled.programs {
             products = products.with_object(&program.name, &run.store_parts(&[&program.bytes])?);
