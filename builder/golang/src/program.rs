@@ -7,7 +7,7 @@ use crate::host::{FoundModule, HostGo, run_download};
 use crate::local::LocalModule;
 use crate::lock::{GoLock, GoVersion};
 use crate::packages::check_command;
-use crate::resolve::{BOOTSTRAP, Resolved, Resolver};
+use crate::resolve::{Resolved, Resolver};
 use imgbuild_base::{AnyError, Arch, Failure};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -32,14 +32,21 @@ pub enum ProgramSource<'a> {
     Local(&'a LocalModule),
 }
 
+/// The Go release that compiles a program.
+#[derive(Clone, Copy, Debug)]
+pub enum ToolchainChoice {
+    Exactly(GoVersion),
+    /// This release, or a newer one if `go.mod` names one.
+    AtLeast(GoVersion),
+}
+
 #[derive(Clone, Copy, Debug)]
 pub struct ProgramRequest<'a> {
     pub source: ProgramSource<'a>,
     /// Maps binary names to directories, relative to the source.
     pub commands: &'a BTreeMap<String, String>,
     pub tags: &'a [String],
-    /// Defaults to [`BOOTSTRAP`], or to a newer release if `go.mod` names one.
-    pub toolchain: Option<GoVersion>,
+    pub toolchain: ToolchainChoice,
     /// The architectures to check the program for. The pins cover all.
     pub archs: &'a [Arch],
 }
@@ -82,6 +89,18 @@ impl Resolver<'_> {
         }
     }
 
+    /// Returns the version that a query such as `latest` selects now.
+    pub fn find_version(&self, path: &str, query: &str) -> Result<String, AnyError> {
+        Ok(self.look_up_module(path, query)?.version)
+    }
+
+    fn look_up_module(&self, path: &str, query: &str) -> Result<FoundModule, AnyError> {
+        let (home, what) = (self.download_dir("all")?, format!("looking up {path}"));
+        with_download_progress(self.events, what, None, &home, || {
+            find_module(&self.go, &home, path, query)
+        })
+    }
+
     fn pin_published(
         &self,
         request: &ProgramRequest<'_>,
@@ -90,13 +109,7 @@ impl Resolver<'_> {
         replace: &BTreeMap<String, String>,
     ) -> Result<ResolvedProgram, AnyError> {
         let (home, source) = (self.download_dir("all")?, self.create_scratch_dir("main")?);
-        let module = with_download_progress(
-            self.events,
-            format!("looking up {path}"),
-            None,
-            &home,
-            || find_module(&self.go, &home, path, query),
-        )?;
+        let module = self.look_up_module(path, query)?;
         let go_mod = GoMod::parse(&fs_err::read_to_string(&module.go_mod)?);
         if go_mod.module != module.path {
             return Err(Setting::Source.error(
@@ -294,18 +307,20 @@ fn find_module(go: &HostGo, home: &Path, path: &str, query: &str) -> Result<Foun
     Err(error.as_failure(Failure::Fetch))
 }
 
-fn choose_toolchain(go_mod: &GoMod, wanted: Option<GoVersion>) -> Result<GoVersion, AnyError> {
-    match (wanted, go_mod.go) {
-        (Some(wanted), Some(required)) if wanted < required => Err(Setting::Toolchain.error(
-            format!("{} requires Go {required} or later", go_mod.module),
-            "set a later version, or remove the key",
-        )),
-        (Some(wanted), _) => Ok(wanted),
+fn choose_toolchain(go_mod: &GoMod, choice: ToolchainChoice) -> Result<GoVersion, AnyError> {
+    match (choice, go_mod.go) {
+        (ToolchainChoice::Exactly(wanted), Some(required)) if wanted < required => {
+            Err(Setting::Toolchain.error(
+                format!("{} requires Go {required} or later", go_mod.module),
+                "set a later version, or remove the key",
+            ))
+        }
+        (ToolchainChoice::Exactly(wanted), _) => Ok(wanted),
         // The `go` line is a minimum, and old releases lack security fixes.
-        (None, required) => Ok(required
+        (ToolchainChoice::AtLeast(least), required) => Ok(required
             .into_iter()
             .chain(go_mod.toolchain)
-            .fold(BOOTSTRAP, Ord::max)),
+            .fold(least, Ord::max)),
     }
 }
 
@@ -404,6 +419,7 @@ fn missing_replacement_error(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::resolve::BOOTSTRAP;
 
     const GO_MOD: &str = "module a.org/m\ngo 1.22\nrequire (\nb.org/x v0.0.0\nb.org/y v0.0.0\n)\n\
                           replace (\nb.org/x => ./x\nb.org/y => ./y\nb.org/unused => ./z\n\
@@ -445,9 +461,10 @@ mod tests {
 
     #[test]
     fn toolchain_is_never_older_than_the_default() {
-        let choose = |text: &str, wanted| choose_toolchain(&GoMod::parse(text), wanted).ok();
-        assert_eq!(choose("go 1.18", None), Some(BOOTSTRAP));
-        assert_eq!(choose("go 1.99", None), Some(GoVersion::new(1, 99, 0)));
-        assert_eq!(choose("go 1.99", Some(BOOTSTRAP)), None);
+        let choose = |text: &str, choice| choose_toolchain(&GoMod::parse(text), choice).ok();
+        let default = ToolchainChoice::AtLeast(BOOTSTRAP);
+        assert_eq!(choose("go 1.18", default), Some(BOOTSTRAP));
+        assert_eq!(choose("go 1.99", default), Some(GoVersion::new(1, 99, 0)));
+        assert_eq!(choose("go 1.99", ToolchainChoice::Exactly(BOOTSTRAP)), None);
     }
 }

@@ -36,7 +36,11 @@ struct GoWorkshop {
 
 impl GoWorkshop {
     fn new(dir: &Path) -> Self {
-        let site = modules().site();
+        Self::with_modules(dir, modules())
+    }
+
+    fn with_modules(dir: &Path, modules: GoProxy) -> Self {
+        let site = modules.site();
         let proxy = Server::routed(move |path| match site(path) {
             Response::Ok(body) => Route::Reply {
                 status: 200,
@@ -154,6 +158,52 @@ fn programs_are_pinned_compiled_and_released() {
     let go = GoWorkshop::new(dir.path());
     published_program(&go);
     local_program(&go, dir.path());
+}
+
+#[test]
+fn pins_of_a_program_are_worked_out_only_for_a_new_version() {
+    let dir = scratch();
+    let (path, mut modules) = ("example.org/tool", modules());
+    let go_mod = format!("module {path}\ngo 1.26\nrequire example.org/greeting v1.0.0\n");
+    let main = "package main\nimport _ \"example.org/greeting\"\nfunc main() {}\n";
+    for version in ["v1.0.0", "v1.1.0"] {
+        let files = [("go.mod", go_mod.as_str()), ("main.go", main)];
+        let files = files.map(|(name, text)| (name.to_owned(), text.into()));
+        modules.add(path, version, &files.into(), CompressionMethod::Deflated);
+    }
+    let go = GoWorkshop::with_modules(dir.path(), modules);
+    let publish = |version: &str| {
+        let list = Manner::Other(format!("{version}\n").into_bytes());
+        go.proxy.always(&format!("{path}/@v/list"), list);
+    };
+    // Returns the locked version, and whether its dependency was fetched.
+    let relock = |sections: &str, options: &[&str]| {
+        go.shop.write(sections);
+        let before = go.proxy.asked().len();
+        must(go.lock().args(options));
+        let lock = fs_err::read_to_string(go.shop.recipe.with_extension("lock")).unwrap();
+        let lock: toml::Table = lock.parse().unwrap();
+        let version = lock["content"]["program"][0]["version"].as_str().unwrap();
+        let asked = go.proxy.asked().split_off(before);
+        let is_fetched = asked.iter().any(|path| path.contains("greeting"));
+        (version.to_owned(), is_fetched)
+    };
+    let latest = format!("[[program]]\ngo = \"{path}@latest\"\n");
+    let tagged = format!("{latest}tags = [\"loud\"]\n");
+
+    publish("v1.0.0");
+    assert_eq!(relock(&latest, &[]), ("v1.0.0".to_owned(), true));
+    assert_eq!(relock(&latest, &["--all"]), ("v1.0.0".to_owned(), false));
+    publish("v1.1.0");
+    assert_eq!(relock(&tagged, &[]), ("v1.0.0".to_owned(), true));
+    assert_eq!(relock(&tagged, &["--all"]), ("v1.1.0".to_owned(), true));
+
+    // An exact version needs no request at all.
+    let exact = latest.replace("latest", "v1.0.0");
+    relock(&exact, &[]);
+    let before = go.proxy.asked().len();
+    relock(&exact, &["--all"]);
+    assert_eq!(go.proxy.asked().len(), before);
 }
 
 /// Lets the download of one module fail, and checks that a second run requests no other again.

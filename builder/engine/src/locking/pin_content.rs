@@ -61,21 +61,27 @@ impl ContentPinner<'_> {
         Ok(lock)
     }
 
+    /// Whether to fetch a pinned input again. With a `digest` in the recipe it cannot have a newer
+    /// version, so only its name causes that.
+    fn should_fetch(&self, name: &str, digest: Option<Digest>) -> bool {
+        self.update.is_named(name) || digest.is_none() && self.update.should_update(name)
+    }
+
     fn pin_program(
         &self,
         name: &ArtifactName,
         program: &GoProgram,
     ) -> Result<LockedProgram, AnyError> {
-        let old = self
-            .old
-            .and_then(|old| old.content.find_program(name, program));
-        let kept = old.filter(|_| !self.update.should_update(name.as_str()));
         let pinner = ProgramPinner {
             project: self.project,
+            old: self.old,
+            update: self.update,
             resources: self.resources,
             events: self.events,
+            name,
+            program,
         };
-        pinner.pin(name, program, old, kept)
+        pinner.pin()
     }
 
     fn pin_image(
@@ -92,7 +98,7 @@ impl ContentPinner<'_> {
             image: &image.name,
             arch,
         };
-        let is_updated = self.update.should_update(image.name.reference.short_name());
+        let is_updated = self.should_fetch(image.name.reference.short_name(), image.name.digest);
         let kept = self.old.and_then(|old| {
             let pin = old.content.find_image(image, arch);
             pin.filter(|pin| pin.arch.unwrap_or(old.first_machine().arch) == arch)
@@ -121,7 +127,7 @@ impl ContentPinner<'_> {
             let own = old.find_download(name, &download.url);
             own.or_else(|| old.downloads.iter().find(is_same_url))
         });
-        let kept = old.filter(|_| !self.update.should_update(name.as_str()));
+        let kept = old.filter(|_| !self.should_fetch(name.as_str(), download.sha256));
         let known = kept
             .or_else(|| new.downloads.iter().find(is_same_url))
             .filter(|known| download.sha256.is_none_or(|wanted| wanted == known.sha256));

@@ -45,11 +45,12 @@ impl EtcdPinner<'_> {
                 .contains(&source)
         });
         match (source, old) {
-            (_, Some(EtcdLock::Release(old))) if !self.update.should_update("etcd") => self
+            // The recipe sets the version, so there is nothing newer to find.
+            (_, Some(EtcdLock::Release(old))) if !self.update.is_named("etcd") => self
                 .extend_release(old, &archs)
                 .map(|lock| Some(EtcdLock::Release(lock))),
-            (_, Some(old)) if !self.update.should_update("etcd") => Ok(Some(old.clone())),
-            (EtcdSource::Build { .. }, _) => self.build_lock(version, old).map(Some),
+            (_, Some(old @ EtcdLock::Build(_))) => Ok(Some(old.clone())),
+            (EtcdSource::Build { .. }, _) => self.build_lock(version).map(Some),
             (EtcdSource::Release { .. }, _) => self
                 .release_lock(version, &archs)
                 .map(|lock| Some(EtcdLock::Release(lock))),
@@ -57,23 +58,21 @@ impl EtcdPinner<'_> {
         }
     }
 
-    fn build_lock(
-        &self,
-        version: EtcdVersion,
-        old: Option<&EtcdLock>,
-    ) -> Result<EtcdLock, LockingError> {
-        let old = match old {
-            Some(EtcdLock::Build(old)) => Some(&old.go),
-            Some(EtcdLock::Release(_)) | None => None,
-        };
+    fn build_lock(&self, version: EtcdVersion) -> Result<EtcdLock, LockingError> {
+        let builtin = pin_go::builtin_locks(&version.tag()).find_map(|lock| {
+            let etcd = lock.etcd(EtcdSource::Build { version });
+            etcd.ok().flatten().cloned()
+        });
+        if let Some(builtin) = builtin {
+            return Ok(builtin);
+        }
         let modules = build::modules(version);
         let subject = format!("the modules of etcd {version}");
         let (go, ()) = pin_go::pin(
             self.resources,
             self.events,
             &subject,
-            old,
-            &|_| None,
+            self.old,
             |resolver| Ok((resolver.modules(&build::resolve_request(&modules))?, ())),
         )
         .map_err(|source| LockingError::Modules { version, source })?;

@@ -7,7 +7,7 @@ pub enum UpdatePolicy {
     /// Keep every pin, even if the mirrors now have only newer versions, and read no index. A lock
     /// that lacks packages of the recipe is treated as with [`Self::Keep`].
     Freeze,
-    /// Update only versions that are no longer available.
+    /// Keep every pin, unless a new package needs a different version or its file is gone.
     Keep,
     /// Also update these packages (or `etcd`).
     Update(BTreeSet<String>),
@@ -16,10 +16,10 @@ pub enum UpdatePolicy {
 
 impl UpdatePolicy {
     pub(super) fn should_update(&self, name: &str) -> bool {
-        match self {
-            Self::Freeze | Self::Keep => false,
-            Self::Update(names) => names.contains(name),
-            Self::All => true,
-        }
+        *self == Self::All || self.is_named(name)
+    }
+
+    pub(super) fn is_named(&self, name: &str) -> bool {
+        matches!(self, Self::Update(names) if names.contains(name))
     }
 }

@@ -4,7 +4,9 @@
 mod upstream;
 
 use crate::support::fixtures::apt_sources::AptSources;
-use crate::support::fixtures::inputs::{assert_says, files_below, mirror, recipe_copy, sums};
+use crate::support::fixtures::inputs::{
+    assert_says, files_below, mirror, recipe_copy, replace_in, sums,
+};
 use crate::support::servers::debian_archive::Archive;
 use crate::support::servers::go_proxy::gosumdb;
 use crate::support::servers::internet::Internet;
@@ -183,6 +185,10 @@ impl<'a> Host<'a> {
     fn tour(&self, machine: &str) {
         let network = "--subnet 192.168.7.0/24 --gateway 192.168.7.1 --nodes 1";
         must(&mut self.imgbuild(&format!("init --yes --name home {machine} {network}")));
+        if machine == PI_2 {
+            let version = format!("[etcd]\nversion = \"{}\"\n", upstream::ETCD);
+            replace_in(&self.home.join("recipes/home.toml"), "[etcd]\n", &version);
+        }
         must(&mut self.locking("lock home"));
         must(&mut self.imgbuild("build home"));
 

@@ -15,8 +15,8 @@ use std::io::Read as _;
 use std::path::Path;
 use zip::CompressionMethod;
 
-/// The etcd version that `imgbuild init` selects.
-pub(super) const ETCD: EtcdVersion = EtcdVersion::new(3, 6, 16);
+/// An etcd version that no built-in recipe has, so that its pins must be worked out.
+pub(super) const ETCD: EtcdVersion = EtcdVersion::new(3, 6, 15);
 
 /// The Go version that the toy etcd requires. It is newer than both [`BOOTSTRAP`] and the Go on any
 /// host.
