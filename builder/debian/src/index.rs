@@ -1,11 +1,11 @@
 //! Package indexes: the `Packages` file of one component and architecture, usually compressed.
 
 use crate::compression::Compression;
-use crate::control::{self, ControlError, StanzaRef};
-use crate::lock::{Component, SuiteName};
+use crate::control::{self, ControlError, Stanza, StanzaRef};
+use crate::lock::{Component, LockedPackage, SuiteName};
 use crate::release::IndexRef;
 use crate::version::Version;
-use imgbuild_base::{ByteSize, Digest};
+use imgbuild_base::{ByteSize, Digest, PackageOrigin, Pocket};
 use std::io::{self, Read as _};
 
 #[derive(Debug, thiserror::Error)]
@@ -293,6 +293,38 @@ pub struct Index<'a> {
 }
 
 impl VerifiedIndex {
+    /// Creates an index with one locked package, which the archive's indexes may no longer list.
+    /// `control` is from its file, which the lock's digest has verified.
+    pub fn of_locked(package: &LockedPackage, control: &Stanza) -> Self {
+        // Of two fields with the same name, the last one counts.
+        let text = format!(
+            "{}\nPackage: {}\nVersion: {}\nArchitecture: {}\nFilename: {}\nSize: {}\nSHA256: {}\n",
+            control.as_str().trim_end(),
+            package.name,
+            package.version,
+            package.arch,
+            package.path.as_str(),
+            package.size.get(),
+            package.sha256,
+        );
+        let not_automatic = match package.origin() {
+            PackageOrigin::Debian { pocket, .. } => pocket == Pocket::Backports,
+            PackageOrigin::Repository(_) => true,
+            PackageOrigin::Local => false,
+        };
+        let source = IndexRef {
+            suite: package.suite.clone(),
+            component: package.component.clone(),
+            path: package.path.as_str().to_owned(),
+            compression: Compression::Plain,
+            by_hash: None,
+            sha256: Digest::of(text.as_bytes()),
+            size: ByteSize::bytes(text.len() as u64),
+            not_automatic,
+        };
+        Self { source, text }
+    }
+
     /// Returns the reference that this index was verified against.
     pub const fn source(&self) -> &IndexRef {
         &self.source

@@ -141,7 +141,7 @@ fn build_into(request: &BuildRequest, destination: OutputUse) -> Result<BuildOut
         secret: (file.path().to_owned(), new_secret),
         facts: composer.summary()?,
         expiry: request.expiry.clone(),
-        packages_locked: request.lock.epoch,
+        packages_locked: request.lock.packages_updated(),
         steps: assembly.steps(),
         took: started.elapsed(),
     })

@@ -60,7 +60,7 @@ pub struct BuildOutput {
     pub secret: (PathBuf, bool),
     pub facts: ClusterSummary,
     pub expiry: CertificateExpiry,
-    /// The time at which the packages were locked.
+    /// The time at which all packages were last updated.
     pub packages_locked: Epoch,
     /// Number of steps run and reused.
     pub steps: StepCount,

@@ -3,7 +3,7 @@
 use crate::composed::ComposedSystems;
 use crate::kept_downloads::KeptDownloads;
 use crate::lock::Lock;
-use imgbuild_base::{AnyError, Digest, Events, Failure};
+use imgbuild_base::{AnyError, Digest, Events, Failure, TreePath};
 use imgbuild_cache::Cache;
 use imgbuild_etcd::ReleaseMirrors;
 use imgbuild_fetch::mirrors::{
@@ -55,6 +55,9 @@ pub struct Resources {
     pub fetcher: Arc<Fetcher>,
     /// Debian's mirrors, in the order in which they are tried.
     pub mirrors: Vec<Mirror>,
+    /// Replacements for `mirrors` by the path of a locked package, with its time in the snapshot
+    /// archive.
+    package_mirrors: BTreeMap<TreePath, Arc<[Mirror]>>,
     /// URLs of the recipe's third-party repositories, by name.
     pub repositories: BTreeMap<String, Location>,
     /// Download locations of etcd releases.
@@ -113,6 +116,7 @@ impl Resources {
             fetcher: Arc::new(fetcher),
             mirrors: configure_mirrors(options, recipe, snapshot)
                 .map_err(|error| Failure::Fetch.error(error))?,
+            package_mirrors: BTreeMap::new(),
             etcd,
             offline: options.offline,
             jobs,
@@ -132,27 +136,31 @@ impl Resources {
         events: &Events,
     ) -> Result<Self, AnyError> {
         let snapshot = SnapshotTime::Locked(lock.debian(lock.first_machine()).snapshot.clone());
-        Self::new(options, recipe, Some(snapshot), events)?
-            .with_kernel_snapshot(options, recipe, lock)
+        Self::new(options, recipe, Some(snapshot), events)?.with_snapshots(options, recipe, lock)
     }
 
-    /// Adds the snapshot that contains the locked kernel, if the kernel is older than the other
-    /// packages.
-    pub(crate) fn with_kernel_snapshot(
+    /// Adds the time at which the snapshot archive has each package of `lock`.
+    pub(crate) fn with_snapshots(
         mut self,
         options: &ResourceOptions,
         recipe: &Recipe,
         lock: &Lock,
     ) -> Result<Self, AnyError> {
-        for time in lock
-            .machines()
-            .filter_map(|(_, debian)| debian.kernel_snapshot.as_ref())
-        {
-            let snapshot = SnapshotTime::Locked(time.clone());
-            let mut more = configure_mirrors(options, recipe, Some(snapshot))
-                .map_err(|error| Failure::Fetch.error(error))?;
-            more.retain(|mirror| !self.mirrors.contains(mirror));
-            self.mirrors.extend(more);
+        let mut by_time: BTreeMap<&str, Vec<&TreePath>> = BTreeMap::new();
+        for (_, debian) in lock.machines() {
+            for package in &debian.packages {
+                let paths = by_time.entry(debian.snapshot_of(package)).or_default();
+                paths.push(&package.path);
+            }
+        }
+        for (time, paths) in by_time {
+            let snapshot = SnapshotTime::Locked(time.to_owned());
+            let mirrors: Arc<[Mirror]> = configure_mirrors(options, recipe, Some(snapshot))
+                .map_err(|error| Failure::Fetch.error(error))?
+                .into();
+            for path in paths {
+                self.package_mirrors.insert(path.clone(), mirrors.clone());
+            }
         }
         Ok(self)
     }
@@ -226,9 +234,11 @@ impl Resources {
     pub fn debian_urls(
         &self,
         archive: Archive,
-        path: &str,
+        path: &TreePath,
     ) -> Result<Vec<Location>, LocationError> {
-        mirrors::candidates(&self.mirrors, archive, [path])
+        let own = self.package_mirrors.get(path);
+        let mirrors = own.map_or(self.mirrors.as_slice(), |own| own);
+        mirrors::candidates(mirrors, archive, [path.as_str()])
     }
 }
 

@@ -188,6 +188,10 @@ impl MirrorFault {
         )
     }
 
+    const fn lacks_file(&self) -> bool {
+        self.is_missing() || self.is_wrong_content()
+    }
+
     pub(crate) const fn is_throttled(&self) -> bool {
         matches!(self, Self::Throttled { .. })
     }
@@ -288,6 +292,31 @@ impl Classified for ItemError {
 }
 
 impl ItemError {
+    /// Returns the description of the item.
+    pub fn what(&self) -> &str {
+        match self {
+            Self::Failed { what, .. }
+            | Self::Offline { what, .. }
+            | Self::Sink { what, .. }
+            | Self::Broken { what, .. } => what,
+        }
+    }
+
+    /// Whether a location does not have the file, or has a different one under its name.
+    pub fn is_missing_somewhere(&self) -> bool {
+        matches!(self, Self::Failed { tries, .. } if tries.iter().any(|one| one.fault.lacks_file()))
+    }
+
+    /// Whether no location that this machine can use has the file, so that trying again is
+    /// pointless.
+    pub fn is_gone(&self) -> bool {
+        let is_final = |Attempt { fault, .. }: &Attempt| {
+            fault.lacks_file() || fault.is_blocked() || fault.is_unreachable()
+        };
+        self.is_missing_somewhere()
+            && matches!(self, Self::Failed { tries, .. } if tries.iter().all(is_final))
+    }
+
     /// Returns the item and its attempts if a server failed, and no other location has the file.
     fn as_unreachable(&self) -> Option<(&str, &[Attempt])> {
         match self {

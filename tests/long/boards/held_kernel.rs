@@ -84,14 +84,18 @@ fn lock_updates_the_kernel_of_self_updating_pis_only_on_request() {
     };
     let kernel_snapshot = || {
         let lock: toml::Table = fs_err::read_to_string(&lock).unwrap().parse().unwrap();
-        lock["debian"].get("kernel-snapshot").cloned()
+        let earlier = lock["debian"].get("earlier-snapshots")?.as_table()?;
+        let mut all = earlier.iter();
+        let (time, _) = all.find(|(_, paths)| paths.to_string().contains("linux-image-armmp"))?;
+        Some(time.clone())
     };
 
+    assert_says(
+        &relock(&["--all"]),
+        &["kept the locked kernel", "--update linux-image-armmp"],
+    );
     for options in [&["--all"][..], &[]] {
-        assert_says(
-            &relock(options),
-            &["kept the locked kernel", "--update linux-image-armmp"],
-        );
+        relock(options);
         assert_eq!(boot_packages(&lock), boot_packages(&released));
         assert_eq!(kernel_snapshot(), Some(RELEASED_SNAPSHOT.into()));
     }

@@ -47,6 +47,8 @@ fn lock_rejects_stale_or_tampered_release_files() {
     refused(&["valid until", "out of date"]);
     archive.sign_as_stranger();
     refused(&["no valid signature by a trusted key"]);
+    // The store must not have this index yet.
+    archive.put_new("unused");
     archive.sign(now() - 3600, now() + 3600);
     let index = archive
         .suite("trixie")
@@ -152,7 +154,7 @@ fn lock_options_control_what_is_updated() {
     archive.sign(now() - 3600, now() + 86_400);
 
     must(&mut lock(&recipe, &archive, &[]));
-    assert_eq!(text(), before, "what is still to be had stays");
+    assert_eq!(text(), before, "a pin moved");
     let changes = must(&mut lock(&recipe, &archive, &["--all", "--diff", "--json"]));
     for (old, newer) in old.iter().zip(&newer) {
         assert!(changes.contains(&format!("{old} (")), "{changes}");
@@ -211,6 +213,7 @@ fn lock_options_control_what_is_updated() {
         .suite("trixie")
         .join("main/binary-amd64/Packages.xz");
     let by_hash = index.with_file_name("by-hash/SHA256").join(sha256(&index));
+    archive.forget_indexes();
     fs_err::create_dir_all(by_hash.parent().unwrap()).unwrap();
     fs_err::rename(&index, by_hash).unwrap();
     let updates = archive.suite("trixie-updates").join("main/binary-amd64");
@@ -219,6 +222,7 @@ fn lock_options_control_what_is_updated() {
     assert_eq!(locked(), newer);
 
     // A suite without an index is an error unless it is explicitly skipped.
+    archive.forget_indexes();
     fs_err::remove_file(updates.join("Packages.gz")).unwrap();
     let error = must_fail(&mut lock(&recipe, &archive, &["--all"]), 5);
     assert_says(&error, &["trixie-updates", "--skip-suite trixie-updates"]);

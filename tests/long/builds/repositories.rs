@@ -190,6 +190,24 @@ fn locks_and_builds_third_party_packages() {
     case.write(|text| text + "[[package]]\nname = \"gcc-14-base\"\nrepository = \"acme\"\n");
     must(&mut lock(&case.recipe, &case.archive, &[]));
     assert_eq!(case.locked("gcc-14-base"), pair("acme", "9:9"));
+
+    // Without that section, the package comes from Debian again. The other pins stay, even those
+    // that the vendor no longer lists.
+    let newer = Made {
+        version: "2.2",
+        ..AGENT
+    };
+    case.repository.make(ALL[0], &newer);
+    case.repository.publish("stable", &ALL, now() + 86_400);
+    case.write(|text| text);
+    must(&mut lock(&case.recipe, &case.archive, &[]));
+    assert_eq!(case.locked("gcc-14-base").0, "trixie");
+    assert_eq!(case.locked("acme-agent"), pair("acme", "2.1"));
+
+    // The vendor has reused the path, so the locked file is gone with the store's copy.
+    fs_err::remove_file(object(&store, &agent.sha256)).unwrap();
+    must(&mut lock(&case.recipe, &case.archive, &[]));
+    assert_eq!(case.locked("acme-agent"), pair("acme", "2.2"));
 }
 
 #[test]

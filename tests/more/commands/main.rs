@@ -42,6 +42,7 @@ mod page;
 mod physical;
 mod pictures;
 mod pinned_layer;
+mod pins;
 mod pipelines;
 mod pki;
 mod platforms;

@@ -141,41 +141,74 @@ impl Archive {
 
     /// Adds a single-file package that is not in any lock. Call [`Self::sign`] to publish it.
     pub fn put_new(&self, name: &str) {
+        self.put_version(name, "1", "");
+    }
+
+    /// Like `put_new`, with a version and additional lines for the control file.
+    pub fn put_version(&self, name: &str, version: &str, fields: &str) {
         let dir = scratch();
         let root = dir.path().join("root");
         fs_err::create_dir_all(root.join("DEBIAN")).unwrap();
         fs_err::create_dir_all(root.join("usr/bin")).unwrap();
         fs_err::write(root.join("usr/bin").join(name), "#!/bin/sh\n").unwrap();
         let control = format!(
-            "Package: {name}\nVersion: 1\nArchitecture: {}\nMaintainer: Test <test@example.org>\n\
-             Description: new\n",
+            "Package: {name}\nVersion: {version}\nArchitecture: {}\nMaintainer: Test <test@example.org>\n\
+             Description: new\n{fields}",
             self.arch
         );
         fs_err::write(root.join("DEBIAN/control"), control).unwrap();
-        let path = format!("pool/new/{name}.deb");
+        let path = format!("pool/new/{name}_{version}.deb");
         let deb = self.dir.join("debian").join(&path);
         fs_err::create_dir_all(deb.parent().unwrap()).unwrap();
         let words = ["-Znone", "--root-owner-group", "--build"];
         let files = [root.to_str().unwrap(), deb.to_str().unwrap()];
         tool("dpkg-deb", &[&words[..], &files].concat());
-        self.list(&Package {
+        let package = Package {
             name: name.to_owned(),
-            version: "1".to_owned(),
+            version: version.to_owned(),
             arch: self.arch.clone(),
             suite: "trixie".to_owned(),
             component: "main".to_owned(),
             path,
             sha256: sha256(&deb),
             size: fs_err::metadata(&deb).unwrap().len(),
-        });
+        };
+        self.list(&package, fields);
     }
 
-    /// Adds a package to the index of its suite.
-    fn list(&self, package: &Package) {
-        let dir = self.suite(&package.suite).join("main");
+    /// Adds a package to the index of its suite, with additional lines for its stanza.
+    pub fn list(&self, package: &Package, fields: &str) {
+        let text = self.read_index(&package.suite) + fields + &stanza(package, &[]);
+        self.write_index(&package.suite, "main", &text);
+    }
+
+    /// Removes a package from the index and from the pool, as Debian does once it is superseded.
+    /// Call [`Self::sign`] to publish that.
+    pub fn withdraw(&self, package: &Package) {
+        let text = self.read_index(&package.suite);
+        let others = text
+            .split_inclusive("\n\n")
+            .filter(|stanza| !stanza.contains(&package.sha256));
+        self.write_index(&package.suite, "main", &String::from_iter(others));
+        let pool = self.suite(&package.suite).join("../..");
+        // The test may not have filled the pool.
+        let _ = fs_err::remove_file(pool.join(&package.path));
+    }
+
+    fn read_index(&self, suite: &str) -> String {
+        let dir = self.suite(suite).join("main");
         let index = dir.join(format!("binary-{}/Packages.xz", self.arch));
-        let text = tool("xz", &["-dc", index.to_str().unwrap()]);
-        self.write_index(&package.suite, "main", &(text + &stanza(package, &[])));
+        tool("xz", &["-dc", index.to_str().unwrap()])
+    }
+
+    /// Removes the indexes from the shared store, so that the next lock must fetch them.
+    pub fn forget_indexes(&self) {
+        for file in files_below(&self.dir) {
+            if file.file_stem().is_some_and(|stem| stem == "Packages") {
+                // No lock has read most of them.
+                let _ = fs_err::remove_file(object(&shared_store(), &sha256(&file)));
+            }
+        }
     }
 
     /// Like `put_newer`, but first applies `change` to the unpacked package, whose scripts are in
@@ -213,7 +246,7 @@ impl Archive {
             suite: suite.to_owned(),
             ..package.clone()
         };
-        self.list(&newer);
+        self.list(&newer, "");
         version
     }
 

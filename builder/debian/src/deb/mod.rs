@@ -17,7 +17,7 @@ mod unpack;
 
 pub use control_file::ControlFile;
 pub use manifest::PackManifestError;
-pub use unpack::unpack;
+pub use unpack::{read_stanza, unpack};
 
 use crate::control::{ControlError, Stanza};
 use bytes::Bytes;

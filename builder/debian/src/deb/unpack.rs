@@ -47,6 +47,14 @@ pub fn unpack(deb: &[u8], keep: &dyn Fn(&TreePath) -> bool) -> Result<UnpackedDe
     })
 }
 
+/// Returns a package's control stanza, without reading its files.
+///
+/// # Errors
+/// [`DebError`]: the archive or its control member is malformed.
+pub fn read_stanza(deb: &[u8]) -> Result<Stanza, DebError> {
+    Ok(read_control(&DebArchive::split(deb)?.control)?.control)
+}
+
 /// Size limit for control files. The largest in Debian is a few kilobytes.
 const CONTROL_LIMIT: u64 = 16 << 20;
 

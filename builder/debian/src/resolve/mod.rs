@@ -4,25 +4,29 @@
 //! preferences match apt's: the first viable alternative of a dependency; a real package over its
 //! providers, which are ordered by priority and then name; the newest version; and non-automatic
 //! suites (backports) only when pinned or as a last resort. `Recommends` are not followed, and
-//! essential packages are not added automatically.
+//! essential packages are not added automatically. Versions from an earlier resolution take precedence
+//! over all these preferences.
 
 mod error;
 mod explain;
+mod locked;
+mod moves;
 mod options;
 mod resolution;
 mod similar;
 mod universe;
 
 pub use error::ResolveError;
-pub use options::{Pin, ResolveOptions};
+pub use moves::MovedPin;
+pub use options::ResolveOptions;
 pub use resolution::Resolution;
 
 use crate::index::Index;
 use crate::lock::{LockedPackage, PackageArch};
 use crate::relation::{Dependency, PackageName};
 use imgbuild_base::TreePath;
-use resolvo::{ConditionalRequirement, DenseIndex, Problem, Solver, UnsolvableOrCancelled};
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use resolvo::{ConditionalRequirement, Problem, Solver, UnsolvableOrCancelled};
+use std::collections::{BTreeMap, BTreeSet};
 use universe::Universe;
 
 /// Selects packages that satisfy every request, along with their dependencies.
@@ -57,9 +61,8 @@ pub fn resolve(
         requirements.push(universe.to_requirement(wish));
     }
     let mut solver = Solver::new(universe);
-    let all = requirements.iter().flatten().cloned().collect();
-    let problem = Problem::new().requirements(all);
-    let chosen = match solver.solve(problem) {
+    let all: Vec<_> = requirements.iter().flatten().copied().collect();
+    let chosen = match locked::solve(&mut solver, &all, options) {
         Ok(chosen) => chosen,
         Err(UnsolvableOrCancelled::Unsolvable(conflict)) => {
             let proof = conflict.display_user_friendly(&solver).to_string();
@@ -77,7 +80,6 @@ pub fn resolve(
         }
     };
     let universe = solver.provider();
-    let chosen: HashSet<usize> = chosen.into_iter().map(DenseIndex::to_index).collect();
     let mut packages = Vec::new();
     let mut needs = BTreeMap::new();
     let name_of = |at: usize| universe.package(at).record.name.parse::<PackageName>().ok();
@@ -101,6 +103,7 @@ pub fn resolve(
             .map(|met| met.into_iter().filter_map(name_of).collect())
             .collect(),
         needs,
+        moved: moves::find_moved(universe, &chosen, options),
     })
 }
 

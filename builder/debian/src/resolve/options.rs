@@ -14,18 +14,14 @@ pub struct ResolveOptions {
     /// Packages that are never selected. A dependency counts as satisfied if one of its
     /// alternatives is excluded, or if only excluded packages could satisfy it.
     pub exclude: BTreeSet<PackageName>,
-    /// Packages pinned to a version or suite.
-    pub pins: BTreeMap<PackageName, Pin>,
-    /// Versions that the user chose. They apply in addition to `pins`, and are never forgotten.
+    /// Packages that must come from a particular suite.
+    pub suites: BTreeMap<PackageName, SuiteName>,
+    /// Versions that the user chose.
     pub versions: BTreeMap<PackageName, VersionPattern>,
-}
-
-/// The version or suite that a package is pinned to.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Pin {
-    Version(Version),
-    /// The newest version in this suite.
-    Suite(SuiteName),
+    /// Versions from an earlier resolution. Each is kept unless no solution has it.
+    pub locked: BTreeMap<PackageName, Version>,
+    /// Packages that get the version that they would get if nothing were `locked`.
+    pub updated: BTreeSet<PackageName>,
 }
 
 impl ResolveOptions {
@@ -34,18 +30,10 @@ impl ResolveOptions {
         Self {
             arch,
             exclude: BTreeSet::new(),
-            pins: BTreeMap::new(),
+            suites: BTreeMap::new(),
             versions: BTreeMap::new(),
+            locked: BTreeMap::new(),
+            updated: BTreeSet::new(),
         }
-    }
-
-    /// Whether any package is pinned to a version.
-    pub fn has_versions(&self) -> bool {
-        self.pins.values().any(|pin| matches!(pin, Pin::Version(_)))
-    }
-
-    /// Removes all version pins.
-    pub fn forget_versions(&mut self) {
-        self.pins.retain(|_, pin| !matches!(pin, Pin::Version(_)));
     }
 }

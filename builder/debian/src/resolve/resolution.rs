@@ -1,5 +1,6 @@
 //! The selected packages and the dependencies between them.
 
+use super::moves::MovedPin;
 use crate::index::Index;
 use crate::lock::LockedPackage;
 use crate::relation::{Dependency, PackageName, parse_list};
@@ -9,6 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Clone, Debug)]
 pub struct Resolution {
     pub packages: Vec<LockedPackage>,
+    /// The locked versions that could not be kept, sorted by name.
+    pub moved: Vec<MovedPin>,
     /// The packages that satisfy each request, in request order.
     pub(super) met: Vec<BTreeSet<PackageName>>,
     /// The resolved direct dependencies of each package.

@@ -5,7 +5,7 @@ use imgbuild_debian::index::{PackageIndexError, VerifiedIndex};
 use imgbuild_debian::lock::LockedPackage;
 use imgbuild_debian::relation::PackageName;
 use imgbuild_debian::release::{Compression, IndexRef};
-use imgbuild_debian::resolve::{Pin, ResolveError, ResolveOptions, resolve};
+use imgbuild_debian::resolve::{ResolveError, ResolveOptions, resolve};
 use std::io::Read;
 
 /// Builds an index from lines of the form `name version | Field: value | …`.
@@ -167,24 +167,81 @@ fn respects_suite_preference_and_pins() {
         names(solve(&indexes, &["only"], DEFAULT_OPTIONS)),
         ["only 1"]
     );
-    let pinned = |pin: Pin| {
-        names(solve(&indexes, &["kk"], |options| {
-            options.pins.insert("kk".parse().unwrap(), pin.clone());
-        }))
-    };
-    assert_eq!(
-        pinned(Pin::Suite("trixie-backports".parse().unwrap())),
-        ["bb 2", "kk 2"]
-    );
-    assert_eq!(pinned(Pin::Version("1".parse().unwrap())), ["kk 1"]);
-    let impossible = solve(&indexes, &["kk"], |options| {
-        let pin = Pin::Version("7".parse().unwrap());
-        options.pins.insert("kk".parse().unwrap(), pin);
+    let from_backports = solve(&indexes, &["kk"], |options| {
+        let suite = "trixie-backports".parse().unwrap();
+        options.suites.insert("kk".parse().unwrap(), suite);
+        // The choice of a suite overrides the locked version.
+        let locked = "1".parse().unwrap();
+        options.locked.insert("kk".parse().unwrap(), locked);
     });
-    let Err(ResolveError::Conflict(words)) = impossible else {
-        panic!("a conflict")
-    };
-    assert!(words.contains("pinned to version 7"), "{words}");
+    assert_eq!(names(from_backports), ["bb 2", "kk 2"]);
+}
+
+/// Resolves with `locked` versions, and returns the packages and the reasons for moved pins.
+fn relock(text: &str, wanted: &str, locked: &str, updated: &str) -> (String, Vec<String>) {
+    let main = index("trixie", text);
+    let wanted: Vec<_> = wanted.split(' ').map(|it| it.parse().unwrap()).collect();
+    let mut options = ResolveOptions::new(Arch::Amd64);
+    for (name, version) in locked.split(", ").filter_map(|it| it.split_once(' ')) {
+        let (name, version) = (name.parse().unwrap(), version.parse().unwrap());
+        options.locked.insert(name, version);
+    }
+    let updated = updated.split_whitespace().map(|it| it.parse().unwrap());
+    options.updated.extend(updated);
+    let found = resolve(&[main.parse().unwrap()], &wanted, &options).unwrap();
+    let reasons = found.moved.iter();
+    let reasons = reasons.map(|it| format!("{}: {}", it.name, it.reason));
+    (
+        names(Ok(found.packages.clone())).join(", "),
+        reasons.collect(),
+    )
+}
+
+#[test]
+fn locked_versions_move_only_as_far_as_needed() {
+    let text = "lib 1
+         lib 2
+         bin 1 | Depends: lib (= 1)
+         bin 2 | Depends: lib (= 2)
+         kernel 1
+         kernel 2
+         modest 1 | Depends: lib
+         modern 1 | Depends: lib (>= 2)
+         rough 1 | Breaks: kernel (<< 2)";
+    let add = |wanted| relock(text, wanted, "bin 1, kernel 1, lib 1", "");
+    assert_eq!(
+        add("bin kernel modest"),
+        ("bin 1, kernel 1, lib 1, modest 1".to_owned(), vec![])
+    );
+    let (packages, reasons) = add("bin kernel modern");
+    assert_eq!(packages, "bin 2, kernel 1, lib 2, modern 1");
+    assert_eq!(
+        reasons,
+        [
+            "bin: bin 1 needs lib (= 1)",
+            "lib: modern 1 needs lib (>= 2)"
+        ]
+    );
+    let (packages, reasons) = add("bin kernel rough");
+    assert_eq!(packages, "bin 1, kernel 2, lib 1, rough 1");
+    assert_eq!(reasons, ["kernel: rough 1 breaks kernel (<< 2)"]);
+
+    let (packages, reasons) = relock(text, "bin kernel", "bin 1, kernel 1", "lib");
+    assert_eq!(packages, "bin 2, kernel 1, lib 2");
+    assert_eq!(reasons, ["bin: bin 1 needs lib (= 1)"]);
+}
+
+#[test]
+fn keeping_one_version_does_not_downgrade_another() {
+    let text = "lib 1
+         lib 2
+         lib 3 | Breaks: addon (<< 3)
+         addon 2
+         addon 3
+         headers 1 | Depends: lib (= 1)
+         headers 3 | Depends: lib (= 3)";
+    let (packages, _) = relock(text, "addon headers", "addon 2, lib 2", "");
+    assert_eq!(packages, "addon 3, headers 3, lib 3");
 }
 
 #[test]

@@ -5,7 +5,7 @@ use super::error::LockError;
 use super::ids::LockedIds;
 use super::script_problem::ScriptProblem;
 use super::sets::PackageSet;
-use imgbuild_base::{Epoch, credentials};
+use imgbuild_base::{Epoch, TreePath, credentials};
 use imgbuild_cluster::KeyGenerations;
 use imgbuild_debian::lock::{LockedPackage, SuiteName};
 use imgbuild_debian::relation::PackageName;
@@ -32,6 +32,9 @@ pub struct Lock {
     version: u32,
     /// Timestamp of every file: the time at which the packages were last pinned.
     pub epoch: Epoch,
+    /// Time at which all packages were last updated, if that was before `epoch`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    updated: Option<Epoch>,
     /// Fingerprint of the cluster secret, set by the first lock or by `imgbuild secret pin`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret: Option<String>,
@@ -108,7 +111,8 @@ struct MachineLock {
 pub struct Debian {
     /// Time of the newest index used, in the snapshot archive's format.
     pub snapshot: String,
-    /// Timestamp of an earlier snapshot that contains the kernel held back for `[updates]`.
+    /// Timestamp of an earlier snapshot that contains the kernel held back for `[updates]`. Only
+    /// versions up to 0.4.0 wrote it.
     #[serde(
         rename = "kernel-snapshot",
         default,
@@ -117,6 +121,13 @@ pub struct Debian {
     pub kernel_snapshot: Option<String>,
     /// The suites that were searched.
     pub suites: Vec<SuiteName>,
+    /// Paths of the packages that those suites no longer list, by a time at which they did.
+    #[serde(
+        rename = "earlier-snapshots",
+        default,
+        skip_serializing_if = "BTreeMap::is_empty"
+    )]
+    pub(crate) earlier_snapshots: BTreeMap<String, BTreeSet<TreePath>>,
     #[serde(rename = "package")]
     pub packages: Vec<LockedPackage>,
     /// Packages listed in the recipe, and their dependencies. Only documentation is stripped from
@@ -217,6 +228,7 @@ impl Lock {
         Self {
             version: VERSION,
             epoch,
+            updated: None,
             secret: None,
             certificates: None,
             certificates_before: None,
@@ -276,6 +288,19 @@ impl Lock {
     /// Iterates over the packages of all machines. One that several have is repeated.
     pub fn packages(&self) -> impl Iterator<Item = &LockedPackage> {
         self.machines().flat_map(|(_, debian)| &debian.packages)
+    }
+
+    /// Returns the time at which all packages were last updated. Adding or updating single ones
+    /// does not count.
+    pub fn packages_updated(&self) -> Epoch {
+        self.updated.unwrap_or(self.epoch)
+    }
+
+    pub(crate) fn with_packages_updated(self, time: Epoch) -> Self {
+        Self {
+            updated: (time < self.epoch).then_some(time),
+            ..self
+        }
     }
 
     /// Returns the lock with certificates valid from `now`. Everything except the node layers stays

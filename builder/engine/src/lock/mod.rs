@@ -15,6 +15,7 @@ pub(crate) mod older_packages;
 mod script_problem;
 pub(crate) mod selection;
 pub(crate) mod sets;
+pub(crate) mod snapshots;
 
 pub use content::{ContentLock, LockedBlob, LockedDownload, LockedImage, LockedProgram};
 pub use error::LockError;

@@ -206,6 +206,9 @@ impl Locker<'_> {
         let snapshot = SnapshotTime::Present(snapshot_time(now)?);
         let mut resources =
             Resources::new(self.resources, &project.recipe, Some(snapshot), events)?;
+        if let Some(old) = old {
+            resources = resources.with_snapshots(self.resources, &project.recipe, old)?;
+        }
         resources.downloads = Some(self.downloads.clone());
         let keyring = load_keyring(options.keyring.as_deref())?;
         let content = ContentPinner {
@@ -235,7 +238,6 @@ impl Locker<'_> {
             events,
         }
         .lock()?;
-        let resources = resources.with_kernel_snapshot(self.resources, &project.recipe, &lock)?;
         let is_same = old.is_some_and(|old| {
             old.machines().eq(lock.machines())
                 && old.inputs == lock.inputs

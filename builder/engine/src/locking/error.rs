@@ -1,7 +1,7 @@
 //! Errors in pinning a recipe's inputs.
 
 use crate::lock::LockError;
-use crate::realise::error::fetch_hint;
+use crate::realise::error::{StepError, fetch_hint};
 use imgbuild_base::{
     AnyError, Classified, Epoch, ErrorClass, EtcdVersion, Failure, PackageName, PackageNameError,
     with_causes,
@@ -71,6 +71,8 @@ pub enum LockingError {
     },
     #[error(transparent)]
     Store(#[from] StoreError),
+    #[error("reading the locked packages that the mirrors no longer list")]
+    KeptPackages(#[from] StepError),
     #[error("pinning the modules of etcd {version}")]
     Modules {
         version: EtcdVersion,
@@ -100,6 +102,7 @@ impl Classified for LockingError {
                 ..source.class()
             },
             Self::Store(error) => error.class(),
+            Self::KeptPackages(error) => error.class(),
             Self::Keep(_) => Failure::Storage.into(),
             Self::NotThere(_) => {
                 Failure::Recipe.hint("add it to `image.packages`, or remove the section")

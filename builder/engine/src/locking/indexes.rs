@@ -13,6 +13,7 @@ use imgbuild_fetch::mirrors::{self, Archive, Mirror, MirrorOrigin};
 use imgbuild_fetch::{FetchError, FetchItem, Length, Location, LocationError};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::ArchiveComponent;
+use imgbuild_store::ExpectedObject;
 
 /// The size limit of an InRelease file, in bytes.
 const MAX_INRELEASE: u64 = 4 << 20;
@@ -242,21 +243,22 @@ const fn is_expired(error: &InReleaseError) -> bool {
     )
 }
 
-/// Fetches the smallest variant of an index, falling back to `others` if no mirror has it.
+/// Fetches the smallest variant of an index, falling back to `others` if no mirror has it. The
+/// store keeps it for the next lock, since most indexes change only with a point release.
 pub(super) fn fetch_index(
     resources: &Resources,
     smallest: &IndexRef,
     others: &[IndexRef],
     places: impl Fn(&IndexRef) -> Result<Vec<Location>, LocationError>,
 ) -> Result<VerifiedIndex, LockingError> {
-    let kept_path = |index: &IndexRef| {
-        let dir = resources.downloads.as_deref()?.path();
-        Some(dir.join(format!("index-{}", index.sha256)))
-    };
     for index in std::iter::once(smallest).chain(others) {
-        let kept = kept_path(index).and_then(|path| fs_err::read(path).ok());
-        if let Some(verified) = kept.and_then(|bytes| index.verify(&bytes).ok()) {
-            return Ok(verified);
+        let stored = resources.store.read(&ExpectedObject {
+            digest: index.sha256,
+            len: Some(index.size.get()),
+            what: &index.path,
+        })?;
+        if let Some(stored) = stored {
+            return Ok(index.verify(stored.bytes())?);
         }
     }
     let fetch = |index: &IndexRef| -> Result<_, LocationError> {
@@ -282,14 +284,12 @@ pub(super) fn fetch_index(
         suite: form.suite.clone(),
         source,
     })?;
-    if let Some(path) = kept_path(form) {
-        fs_err::write(path, &bytes[0]).map_err(LockingError::Keep)?;
-    }
+    resources.store.put(&bytes[0])?;
     Ok(form.verify(&bytes[0])?)
 }
 
 /// Returns the suites that a recipe's packages come from, each with its archive.
-fn recipe_suites(recipe: &Recipe) -> Result<Vec<(SuiteName, Archive)>, LockingError> {
+pub(super) fn recipe_suites(recipe: &Recipe) -> Result<Vec<(SuiteName, Archive)>, LockingError> {
     let suite = recipe.image.suite.as_str();
     let from_backports = recipe.bases().iter().any(|base| {
         !base.backports.is_empty() || base.versions.values().any(|one| one.is_backport())

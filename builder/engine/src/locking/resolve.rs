@@ -89,16 +89,15 @@ impl Resolver<'_> {
         };
         let etcds = pinner.pin()?;
         let same_packages = |old: &&Lock| {
-            let is_same = |(machine, new): &(Machine, Debian)| {
-                let old = old.debian(*machine);
-                (&old.packages, &old.whole, &old.sets) == (&new.packages, &new.whole, &new.sets)
-            };
-            machines.iter().all(is_same)
+            let mut all = machines.iter();
+            all.all(|(machine, new)| old.debian(*machine).has_same_packages(new))
         };
         let unchanged = self.old.filter(same_packages);
+        let updated = self.find_last_update(&machines);
         let (_, debian) = machines.remove(0);
         let epoch = unchanged.map_or(self.now, |old| old.epoch);
         let lock = Lock::new(self.recipe, epoch, debian, etcds)
+            .with_packages_updated(updated)
             .with_other_machines(machines)
             .with_content(self.content);
         let Some(old) = unchanged else {
@@ -108,7 +107,11 @@ impl Resolver<'_> {
             && old.content == *self.content
             && old.check(self.recipe).is_ok()
         {
-            let mut lock = old.clone();
+            let new = lock;
+            let mut lock = old.clone().with_packages_updated(updated);
+            for (machine, debian) in new.machines() {
+                lock.debian_mut(machine).relocate_packages(debian);
+            }
             // The edition may have changed.
             lock.inputs = imgbuild_recipe::LockInputs::of(self.recipe);
             return Ok(if self.renew {
@@ -118,6 +121,17 @@ impl Resolver<'_> {
             });
         }
         Ok(lock.renewed(self.now).with_cluster_state(Some(old)))
+    }
+
+    /// Returns the time at which all packages were last updated: now, unless pins were kept.
+    fn find_last_update(&self, machines: &[(Machine, Debian)]) -> Epoch {
+        let has_kept_pins = |old: &&Lock| {
+            let mut new = machines.iter().flat_map(|(_, debian)| &debian.packages);
+            *self.update != UpdatePolicy::All
+                && new.any(|new| old.packages().any(|old| old.sha256 == new.sha256))
+        };
+        let old = self.old.filter(has_kept_pins);
+        old.map_or(self.now, Lock::packages_updated)
     }
 
     /// Checks that every name to update is in the new or the previous lock.

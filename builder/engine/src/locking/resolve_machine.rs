@@ -1,8 +1,9 @@
 //! Resolves the Debian packages of one machine.
 
 use super::error::LockingError;
-use super::held_kernel;
+use super::held_kernel::PackagePolicy;
 use super::indexes::{ArchiveIndexes, IndexSource, SuiteReleases};
+use super::kept_packages::KeptPackages;
 use super::update_policy::UpdatePolicy;
 use crate::lock::selection::{packages_for_users, select_packages};
 use crate::lock::sets::{BasePackages, combine_bases};
@@ -12,7 +13,7 @@ use imgbuild_base::{Events, PackageOrigin};
 use imgbuild_debian::index::{Index, IndexRecord, VerifiedIndex};
 use imgbuild_debian::lock::SuiteName;
 use imgbuild_debian::relation::{Dependency, PackageName};
-use imgbuild_debian::resolve::{Pin, Resolution, ResolveError, ResolveOptions, resolve as solve};
+use imgbuild_debian::resolve::{MovedPin, ResolveOptions, resolve as solve};
 use imgbuild_etcd::debian;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{ArchiveComponent, BaseSpec, EtcdSource, Machine};
@@ -40,10 +41,23 @@ impl MachineResolver<'_> {
     ) -> Result<Debian, LockingError> {
         let archive = self.fetch_archive_indexes(self.recipe.image.components_of(self.machine))?;
         let task = self.events.start("resolving packages", None, Unit::Items);
-        let indexes = self.parse_indexes(&archive)?;
+        let mut indexes = self.parse_indexes(&archive)?;
+        let policy = PackagePolicy::new(self.update, self.recipe, self.machine);
+        let kept = self
+            .old
+            .and_then(|old| KeptPackages::new(old, self.machine, policy))
+            .map(|kept| kept.locate(self.recipe, &indexes, self.source.resources, self.events))
+            .transpose()?;
+        // Of two files with the same version, the first index's is used.
+        indexes.splice(0..0, kept.iter().flat_map(KeptPackages::indexes));
+        let mut moved = BTreeSet::new();
         let bases = self.recipe.nodes_on(self.machine).bases().into_iter();
-        let resolved = bases.map(|base| Ok((base, self.resolve_packages(&indexes, base)?)));
-        let mut resolved = match resolved.collect::<Result<Vec<_>, LockingError>>() {
+        let resolved = bases.map(|base| {
+            let (packages, moves) = self.resolve_packages(&indexes, base, kept.as_ref())?;
+            moved.extend(moves);
+            Ok((base, packages))
+        });
+        let resolved = match resolved.collect::<Result<Vec<_>, LockingError>>() {
             Err(error @ LockingError::Resolve(_)) => {
                 if self.recipe.machines().len() > 1 {
                     self.events.note(format!(
@@ -55,25 +69,27 @@ impl MachineResolver<'_> {
             }
             other => other?,
         };
-        let old = self.old.filter(|old| old.has_machine(self.machine));
-        let kernel_snapshot = old
-            .filter(|_| self.recipe.updates.is_some())
-            .and_then(|old| {
-                held_kernel::hold(
-                    self.machine,
-                    self.update,
-                    old.debian(self.machine),
-                    &mut resolved,
-                    self.events,
-                )
-            });
         let combined = combine_bases(self.machine.board, resolved)?;
         let records = indexes.iter().flat_map(|index| &index.records);
         names.extend(records.map(|record| record.name.to_owned()));
         task.done();
+        if let Some(kept) = &kept {
+            kept.warn_about_gone(&combined.packages, self.events);
+        }
+        for pin in moved {
+            self.events.warn_once(format!(
+                "moved {} from {} to {}, because {}",
+                pin.name, pin.old, pin.new, pin.reason
+            ));
+        }
+        policy.warn_about_held_kernel(&combined.packages, &indexes, self.events);
         Ok(Debian {
             snapshot: snapshot.to_owned(),
-            kernel_snapshot,
+            kernel_snapshot: None,
+            earlier_snapshots: kept
+                .as_ref()
+                .map(|kept| kept.earlier_snapshots(&combined.packages))
+                .unwrap_or_default(),
             suites: self.releases.suites(),
             packages: combined.packages,
             whole: combined.whole,
@@ -117,7 +133,8 @@ impl MachineResolver<'_> {
         let indexes = self.parse_indexes(&archive).ok()?;
         let mut missing = BTreeMap::new();
         for base in self.recipe.nodes_on(self.machine).bases() {
-            for package in self.resolve_packages(&indexes, base).ok()?.packages {
+            let (resolved, _) = self.resolve_packages(&indexes, base, None).ok()?;
+            for package in resolved.packages {
                 let of = ArchiveComponent::ALL
                     .into_iter()
                     .find(|one| one.as_str() == package.component.as_str())
@@ -144,7 +161,7 @@ impl MachineResolver<'_> {
             .fetch_indexes(self.releases, self.machine.arch, components)
     }
 
-    /// Resolves the packages of a base layer.
+    /// Resolves the packages of a base layer, and returns them with the pins that had to move.
     ///
     /// The built-in exclusions apply to the builder's own packages, but not to those in the recipe
     /// or their dependencies. Resolution therefore runs twice: first without exclusions, to find
@@ -153,7 +170,8 @@ impl MachineResolver<'_> {
         &self,
         indexes: &[Index<'_>],
         base: &BaseSpec,
-    ) -> Result<BasePackages, LockingError> {
+        kept: Option<&KeptPackages<'_>>,
+    ) -> Result<(BasePackages, Vec<MovedPin>), LockingError> {
         let selection =
             select_packages(self.recipe, self.machine, base).map_err(LockingError::Selection)?;
         let debians = indexes
@@ -199,11 +217,13 @@ impl MachineResolver<'_> {
             );
         }
         let mut options = ResolveOptions {
-            arch: self.machine.arch,
-            exclude: BTreeSet::new(),
-            pins: self.version_pins(indexes, base)?,
+            suites: self.chosen_suites(base)?,
             versions: base.versions.clone(),
+            ..ResolveOptions::new(self.machine.arch)
         };
+        if let Some(kept) = kept {
+            kept.constrain(base, &mut options);
+        }
         let mut whole = BTreeSet::new();
         if !wished.is_empty() {
             let mut own = named;
@@ -212,8 +232,7 @@ impl MachineResolver<'_> {
                     .iter()
                     .cloned()
                     .chain(roots.iter().map(Dependency::from));
-                let all =
-                    self.solve_with_fallback(indexes, &wanted.collect::<Vec<_>>(), &mut options)?;
+                let all = solve(indexes, &wanted.collect::<Vec<_>>(), &options)?;
                 whole = all.needed_by_first(wished.len());
                 let matters = |name: &PackageName| selection.recommended.contains(name.as_str());
                 let further = all.recommended(indexes, &all.needed_by_first(own), matters);
@@ -234,9 +253,8 @@ impl MachineResolver<'_> {
             .retain(|name| !roots.contains(name) && !whole.contains(name));
         roots.extend(whole.iter().cloned());
         let wanted: Vec<Dependency> = roots.iter().map(Dependency::from).collect();
-        let packages = self
-            .solve_with_fallback(indexes, &wanted, &mut options)?
-            .packages;
+        let resolution = solve(indexes, &wanted, &options)?;
+        let packages = resolution.packages;
         let mut told = base
             .backports
             .iter()
@@ -248,65 +266,26 @@ impl MachineResolver<'_> {
         if let Some(name) = told.find(|name| !is_there(name)) {
             return Err(LockingError::NotThere(name.clone()));
         }
-        Ok(BasePackages { packages, whole })
+        Ok((BasePackages { packages, whole }, resolution.moved))
     }
 
-    fn solve_with_fallback(
+    /// Returns the packages that the recipe takes from backports, repositories or files.
+    fn chosen_suites(
         &self,
-        indexes: &[Index<'_>],
-        wanted: &[Dependency],
-        options: &mut ResolveOptions,
-    ) -> Result<Resolution, LockingError> {
-        match solve(indexes, wanted, options) {
-            Err(ResolveError::Conflict(_)) if options.has_versions() => {
-                // The pinned versions conflict with the new packages.
-                self.events
-                    .note("the locked versions are no longer compatible: updating them");
-                options.forget_versions();
-                Ok(solve(indexes, wanted, options)?)
-            }
-            other => Ok(other?),
-        }
-    }
-
-    /// Returns pins for the locked versions that are still available, and for packages that the
-    /// recipe takes from backports, repositories or files.
-    fn version_pins(
-        &self,
-        indexes: &[Index<'_>],
         base: &BaseSpec,
-    ) -> Result<BTreeMap<PackageName, Pin>, LockingError> {
-        let suite: SuiteName = self.recipe.image.suite.backports().parse()?;
+    ) -> Result<BTreeMap<PackageName, SuiteName>, LockingError> {
+        let backports = self.recipe.image.suite.backports();
         let mut chosen = BTreeMap::new();
         for name in &base.backports {
-            chosen.insert(name.clone(), Pin::Suite(suite.clone()));
+            chosen.insert(name.clone(), backports.parse()?);
         }
         for name in base.sources.keys() {
-            chosen.insert(
-                name.clone(),
-                Pin::Suite(PackageOrigin::LOCAL_SUITE.parse()?),
-            );
+            chosen.insert(name.clone(), PackageOrigin::LOCAL_SUITE.parse()?);
         }
         for (name, repository) in &base.repositories {
-            chosen.insert(name.clone(), Pin::Suite(repository.as_str().parse()?));
+            chosen.insert(name.clone(), repository.as_str().parse()?);
         }
-        let Some(old) = self.old else {
-            return Ok(chosen);
-        };
-        let available: BTreeSet<(&str, _)> = indexes
-            .iter()
-            .flat_map(|index| &index.records)
-            .map(|record| (record.name, record.sha256))
-            .collect();
-        let mut pins: BTreeMap<_, _> = old
-            .debian(self.machine)
-            .versions_for(base, self.machine.board)
-            .filter(|package| !self.update.should_update(package.name.as_str()))
-            .filter(|package| available.contains(&(package.name.as_str(), package.sha256)))
-            .map(|package| (package.name.clone(), Pin::Version(package.version.clone())))
-            .collect();
-        pins.extend(chosen);
-        Ok(pins)
+        Ok(chosen)
     }
 }
 

@@ -3,7 +3,7 @@
 use super::Project;
 use crate::realise::StepError;
 use crate::steps::program;
-use imgbuild_base::AnyError;
+use imgbuild_base::{AnyError, Classified as _};
 use imgbuild_cluster::ComposeNodeError;
 use imgbuild_recipe::values::ArtifactName;
 use imgbuild_recipe::{ArtifactProblem, NodeFileError};
@@ -32,6 +32,7 @@ impl Project {
     }
 
     /// Underlines the cause of a failed step, if it is a problem with an artifact or a public file.
+    /// Adapts other errors' hints to the project.
     pub(crate) fn underline_step(&self, error: StepError) -> StepError {
         let mut cause = &error;
         while let StepError::Doing { source, .. } = cause {
@@ -40,6 +41,20 @@ impl Project {
         match cause {
             StepError::Artifact(mistake) => self.underline_artifacts(vec![(**mistake).clone()]),
             StepError::Public(cause) => self.underline_public(cause).unwrap_or(error),
+            _ => self.suggest_copy(error),
+        }
+    }
+
+    /// Completes a hint that would change the lock of a built-in recipe, which is impossible.
+    fn suggest_copy(&self, error: StepError) -> StepError {
+        match error.class().hint {
+            Some(hint) if hint.contains("`imgbuild lock") && self.lock_path().is_err() => {
+                StepError::Explained(AnyError::from(error).hint(format!(
+                    "copy the built-in recipe with `imgbuild init --from {}`, so that its lock can \
+                     change. Then, {hint}",
+                    self.name()
+                )))
+            }
             _ => error,
         }
     }

@@ -18,7 +18,7 @@ use imgbuild_store::StoreError;
 use imgbuild_system::ComposeError;
 use imgbuild_system::boot::BootError;
 use imgbuild_system::check::CheckError;
-
+use std::collections::BTreeSet;
 use std::io;
 
 #[derive(Debug, thiserror::Error)]
@@ -41,6 +41,18 @@ pub enum StepError {
         package: String,
         source: FetchError,
     },
+    /// The mirrors have replaced a locked package, and the snapshot archive is of no help.
+    #[error(transparent)]
+    Gone(FetchError),
+    /// The mirrors have replaced these locked packages, and the snapshot archive is failing for now.
+    #[error("{error}")]
+    Unavailable {
+        packages: BTreeSet<String>,
+        error: FetchError,
+    },
+    /// An error whose hint was completed with facts about the project.
+    #[error(transparent)]
+    Explained(AnyError),
     #[error(transparent)]
     FetchRelease(FetchError),
     #[error("cannot download {name}")]
@@ -210,13 +222,23 @@ impl Classified for StepError {
                 "pin the current version with `imgbuild lock NAME`, or build with a store or cache that \
                  has the old one",
             ),
+            Self::Gone(_) => Failure::Fetch.hint(
+                "if Debian has replaced the locked version, run `imgbuild lock NAME`, which pins the \
+                 current one and keeps the other pins. To keep it, build with a store, cache or \
+                 --mirror that has it",
+            ),
+            Self::Unavailable { packages, .. } => Failure::Fetch.hint(format!(
+                "run the command again later (finished downloads are kept), or pin the current version \
+                 with `imgbuild lock NAME --update {}`",
+                Vec::from_iter(packages.iter().map(String::as_str)).join(" ")
+            )),
             Self::Offline { .. } => Failure::Fetch.hint("run it once without --offline"),
             Self::NotShared { .. } => Failure::Fetch.hint(
                 "populate the cache first: `imgbuild fleet warm DIR --cache URL --cache-push \
                  --cache-sign-key KEY`. If it is already populated, pass the signing key with \
                  --cache-key",
             ),
-            Self::Go(error) | Self::Signing(error) => error.class(),
+            Self::Go(error) | Self::Signing(error) | Self::Explained(error) => error.class(),
             Self::Mirror(_) => Failure::Fetch.into(),
             Self::Package(_) | Self::Release(_) | Self::Binaries(_) => Failure::Verify.into(),
             Self::NoPauseProgram => Failure::Verify.hint(
@@ -266,10 +288,7 @@ pub(crate) fn fetch_hint(error: &FetchError) -> &'static str {
         Failure::Fetch if error.is_throttled() || error.is_outage() => {
             "run the command again later (finished downloads are kept), or pass a mirror with --mirror URL"
         }
-        Failure::Fetch => {
-            "pass a mirror that has it with --mirror URL; if the mirrors now have only newer \
-             versions, pin those with `imgbuild lock`"
-        }
+        Failure::Fetch => "pass a mirror that has it with --mirror URL",
         Failure::Verify => "the download was discarded; to try another mirror, pass --mirror URL",
         _ => "`imgbuild store gc` frees space; --store DIR uses another directory",
     }

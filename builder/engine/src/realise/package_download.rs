@@ -2,38 +2,50 @@
 
 use super::error::StepError;
 use super::realisation::Realisation;
-use imgbuild_base::{PackageOrigin, Pocket};
+use imgbuild_base::{Classified as _, Failure, PackageOrigin, Pocket};
 use imgbuild_debian::lock::LockedPackage;
 use imgbuild_fetch::mirrors::Archive;
 use imgbuild_fetch::{FetchError, FetchItem, ItemError, Length};
 
-fn package_label(package: &LockedPackage) -> String {
+pub(crate) fn package_label(package: &LockedPackage) -> String {
     format!("{} {}", package.name, package.version)
 }
 
-/// Converts a download error, detecting packages that were removed from a third-party repository.
-/// `packages` lists all requested packages.
+/// Converts a download error, detecting packages that their source has removed. `packages` lists
+/// all requested packages.
 pub(crate) fn explain_fetch_error<'p>(
     error: FetchError,
-    mut packages: impl Iterator<Item = &'p LockedPackage>,
+    packages: impl Iterator<Item = &'p LockedPackage>,
 ) -> StepError {
     let FetchError::Items(errors) = &error else {
         return error.into();
     };
-    let missing = |package: &&LockedPackage| {
-        let what = package_label(package);
-        matches!(package.origin(), PackageOrigin::Repository(_))
-            && errors
-                .iter()
-                .any(|one| matches!(one, ItemError::Failed { what: failed, .. } if *failed == what))
-    };
-    match packages.find(missing).filter(|_| error.is_missing()) {
+    let missing: Vec<_> = packages
+        .filter(|package| {
+            let what = package_label(package);
+            let mut missing = errors.iter().filter(|one| one.is_missing_somewhere());
+            missing.any(|one| one.what() == what)
+        })
+        .collect();
+    if missing.is_empty() || error.class().failure != Failure::Fetch {
+        return error.into();
+    }
+    let is_foreign = |it: &&&LockedPackage| matches!(it.origin(), PackageOrigin::Repository(_));
+    match missing
+        .iter()
+        .find(is_foreign)
+        .filter(|_| error.is_missing())
+    {
         Some(package) => StepError::Deleted {
             repository: package.suite.to_string(),
             package: package.name.to_string(),
             source: error,
         },
-        None => error.into(),
+        None if errors.iter().any(ItemError::is_gone) => StepError::Gone(error),
+        None => StepError::Unavailable {
+            packages: missing.iter().map(|it| it.name.to_string()).collect(),
+            error,
+        },
     }
 }
 
@@ -50,16 +62,15 @@ pub(crate) fn fetch_item(
         } => (None, Archive::Security),
         PackageOrigin::Debian { .. } | PackageOrigin::Local => (None, Archive::Main),
     };
-    let path = package.path.as_str();
     Ok(FetchItem {
         what: package_label(package),
         candidates: match repository {
-            Some(base) => vec![base.join(path)?],
+            Some(base) => vec![base.join(package.path.as_str())?],
             None => {
                 if !run.resources.has_mirror(archive) {
                     run.resources.note_snapshot_use(archive, &run.events);
                 }
-                run.resources.debian_urls(archive, path)?
+                run.resources.debian_urls(archive, &package.path)?
             }
         },
         digest: package.sha256,

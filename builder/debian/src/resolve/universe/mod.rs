@@ -10,7 +10,7 @@ pub(super) mod queries;
 mod solver;
 
 use super::error::ResolveError;
-use super::options::{Pin, ResolveOptions};
+use super::options::ResolveOptions;
 use crate::index::{Index, IndexRecord, Priority};
 use crate::relation::{Dependency, Relation, RelationError, parse_list};
 use crate::version::Version;
@@ -92,7 +92,7 @@ impl<'a> Universe<'a> {
             }
         }
         universe.sort_versions(indexes);
-        universe.apply_pins(indexes, options);
+        universe.choose_suites(indexes, options);
         universe.choose_versions(options)?;
         Ok(universe)
     }
@@ -133,10 +133,8 @@ impl<'a> Universe<'a> {
             .any(|&other| self.packages[other].version == version);
         // Another suite may have the same version, but a suite pin must select this one.
         let is_meant = || {
-            options.pins.iter().any(|(pinned, pin)| {
-                pinned.as_str() == record.name
-                    && matches!(pin, Pin::Suite(suite) if *suite == from.suite)
-            })
+            let mut suites = options.suites.iter();
+            suites.any(|(pinned, suite)| pinned.as_str() == record.name && *suite == from.suite)
         };
         if known && !is_meant() {
             return Ok(());
@@ -184,23 +182,15 @@ impl<'a> Universe<'a> {
         }
     }
 
-    fn apply_pins(&mut self, indexes: &[Index<'_>], options: &ResolveOptions) {
-        for (name, pin) in &options.pins {
+    /// Rules out the versions from suites that the user did not choose.
+    fn choose_suites(&mut self, indexes: &[Index<'_>], options: &ResolveOptions) {
+        for (name, suite) in &options.suites {
             let Some(&name) = self.by_name.get(name.as_str()) else {
                 continue;
             };
-            let reason = match pin {
-                Pin::Version(version) => format!("it is pinned to version {version}"),
-                Pin::Suite(suite) => format!("it is pinned to suite {suite}"),
-            };
-            let reason = self.add_string(reason);
+            let reason = self.add_string(format!("it is pinned to suite {suite}"));
             for &at in &self.of_name[name] {
-                let package = &self.packages[at];
-                let fits = match pin {
-                    Pin::Version(version) => package.version == *version,
-                    Pin::Suite(suite) => indexes[package.index].suite == *suite,
-                };
-                if !fits {
+                if indexes[self.packages[at].index].suite != *suite {
                     self.ruled_out.insert(at, reason);
                 }
             }
@@ -233,6 +223,18 @@ impl<'a> Universe<'a> {
             self.ruled_out.extend(others.iter().map(|&at| (at, reason)));
         }
         Ok(())
+    }
+
+    /// Returns the versions of a package that the options do not rule out.
+    pub(super) fn allowed_versions(&self, name: &str) -> impl Iterator<Item = usize> {
+        let versions = self.by_name.get(name).map(|&name| &self.of_name[name]);
+        let versions = versions.into_iter().flatten().copied();
+        versions.filter(|at| !self.ruled_out.contains_key(at))
+    }
+
+    /// Returns a constraint that limits the package of `one` to `versions`, if it is selected.
+    pub(super) fn to_constraint(&self, one: usize, versions: Vec<usize>) -> VersionSetId {
+        self.add_version_set(self.packages[one].name, versions, String::new())
     }
 
     pub(super) fn package(&self, number: usize) -> &PackageVersion<'a> {

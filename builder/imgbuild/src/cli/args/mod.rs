@@ -129,15 +129,15 @@ pub(crate) enum CliCommand {
     /// Pin every input of a recipe by its hash.
     ///
     /// Inputs are packages, etcd, the Go toolchain, firmware and the time.
-    /// Existing pins are kept while they are valid: packages that can still be downloaded stay at
-    /// their version unless you pass --update or --all.
+    /// Existing pins stay unless you pass --update or --all, a new package needs a different
+    /// version, or the file is no longer available anywhere.
     ///
     /// A recipe's first lock records the cluster's secret, and creates it if there is none.
     Lock {
         /// The recipe.
         #[arg(add = complete::recipes())]
         name: String,
-        /// Update these packages (or `etcd`) to the newest version.
+        /// Update these packages, downloads, programs or images to the newest version.
         #[arg(long, value_name = "PKG", num_args = 1.., conflicts_with = "all")]
         update: Vec<String>,
         /// Update everything to the newest version.
