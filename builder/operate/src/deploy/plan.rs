@@ -13,7 +13,7 @@ use super::space::SpacePlan;
 use super::upload::UploadPlan;
 use super::{DeployEffect, NewGeneration, NodeChanges, NodePlan, accounts, etcd_location, machine};
 use crate::addresses::ClusterAddresses;
-use crate::node::{BootAttempts, NodeError, NodeState, RemoteNode, SshKeys};
+use crate::node::{BootAttempts, KernelShortage, NodeError, NodeState, RemoteNode, SshKeys};
 use crate::patience::with_progress;
 use crate::stage::{PackageChange, RebootReason};
 use crate::survey::Survey;
@@ -82,7 +82,26 @@ impl<'a> DeployPlanner<'a> {
         }
         plan.packages =
             self.compare_packages(&plan.node, &plan.state, &ComparedLayer::from_system(system))?;
-        self.with_upload(plan)
+        let plan = self.with_upload(plan)?;
+        self.warn_about_next_kernel(&plan);
+        Ok(plan)
+    }
+
+    /// Warns if the deploy leaves no space for a new kernel, which would end the security updates.
+    fn warn_about_next_kernel(&self, plan: &NodePlan<'_>) {
+        let shortage = match plan.upload.as_ref().map(|upload| &upload.placement) {
+            // The deploy itself will be refused.
+            Some(space) if !space.fits() => None,
+            Some(space) => space.predict_kernel_shortage(&plan.state, plan.changes.effect),
+            None => plan.state.find_kernel_shortage(),
+        };
+        if let Some(shortage) = shortage {
+            self.events.warn_once(format!(
+                "the next kernel will not fit on the boot partition of {}: {shortage}; {}",
+                plan.name(),
+                KernelShortage::REMEDY
+            ));
+        }
     }
 
     /// Completes a plan with the bytes to send and the space that they need.

@@ -5,7 +5,8 @@
 
 use super::new_generation::NewGeneration;
 use super::source::{DeploySource, Recipient};
-use crate::node::{NodeError, NodeState};
+use crate::node::{KernelShortage, NodeError, NodeState, SizedFile};
+use crate::stage::DeployEffect;
 use imgbuild_base::{AnyError, ByteSize, Failure};
 use imgbuild_formats::boot_partition::PRIVATE;
 
@@ -53,6 +54,29 @@ impl SpacePlan {
 
     pub(super) const fn fits(&self) -> bool {
         self.needed <= self.free
+    }
+
+    /// Checks the space that the next kernel will have, once the node with `state` runs the target.
+    pub(super) fn predict_kernel_shortage(
+        &self,
+        state: &NodeState,
+        effect: DeployEffect,
+    ) -> Option<KernelShortage> {
+        let system = self.target.parts.iter().filter_map(|part| {
+            let size = match &part.missing {
+                Some(body) => body.bytes().len() as u64,
+                None => state.files.get(&part.path)?.size,
+            };
+            let (role, path) = (part.role, part.path.as_str());
+            Some(SizedFile { role, path, size })
+        });
+        let mut after = state.clone();
+        // Until a reboot, the node needs the generation that it has booted.
+        after.booted = match effect {
+            DeployEffect::Restart => None,
+            _ => state.booted.or(Some(state.running)),
+        };
+        (after.after_pruning(&[])).find_kernel_shortage_with(&system.collect::<Vec<_>>())
     }
 }
 

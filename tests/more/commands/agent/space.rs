@@ -161,3 +161,43 @@ fn plan_checks_the_space_of_all_nodes_and_counts_the_bytes_to_send() {
     on_boot("etcd-1", &format!("mount -o remount,size=1G {BOOT}"));
     assert_eq!(planned_mib(), 1);
 }
+
+#[test]
+fn deploy_and_status_warn_once_the_next_kernel_would_not_fit() {
+    const WARNING: &str = "the next kernel will not fit on the boot partition of etcd-0";
+    let (dir, out) = (scratch(), scratch());
+    let recipe = recipe_copy(dir.path(), "vm-3node");
+    let text = fs_err::read_to_string(&recipe).unwrap();
+    let file = "[[file]]\npath = '/opt/data'\nsource = 'data'\npublic = true\n";
+    fs_err::write(&recipe, format!("{}\n{file}", first_nodes(&text, 1))).unwrap();
+    let write =
+        |mib: usize| fs_err::write(recipe.with_file_name("data"), noise(0, mib << 20)).unwrap();
+    write(1);
+    build(recipe.to_str().unwrap(), out.path());
+    let nodes = Machines::start(&recipe, out.path(), 1);
+    // Leaves space for a kernel that is a twentieth larger, and for 2 MiB.
+    let script = format!(
+        "set -e; cd {BOOT}; kernel=$(cat vmlinuz initrd.img layers/0* | wc -c)
+         used=$(($(stat -f -c '(%b - %f) * %S' .)))
+         mount -o remount,size=$((used + kernel * 21 / 20 + (2 << 20))) {BOOT}"
+    );
+    must(&mut nodes.shell("etcd-0", "root", &script));
+    let warns = |command: &str| {
+        let output = run(&mut nodes.imgbuild(command));
+        assert!(output.status.success(), "{output:?}");
+        let all = [output.stdout, output.stderr].concat();
+        unwrapped(&String::from_utf8_lossy(&all)).contains(WARNING)
+    };
+    assert!(!warns("status") && !warns("deploy --dry-run"));
+
+    // The old file will be removed, so this takes only 1 MiB more.
+    write(2);
+    assert!(!warns("deploy --dry-run --reboot"));
+    write(4);
+    for command in ["deploy --dry-run --reboot", "deploy --yes", "status"] {
+        assert!(warns(command), "{command}");
+    }
+    assert!(warns("deploy --yes"), "without a change");
+    write(1);
+    assert!(!warns("deploy --yes --reboot") && !warns("status"));
+}
