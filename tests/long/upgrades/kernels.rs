@@ -253,7 +253,8 @@ fn new_card_takes_a_package_and_then_two_kernels() {
     let (dir, out) = (scratch(), scratch());
     let recipe = recipe_copy(dir.path(), "pi-3node");
     let text = fs_err::read_to_string(&recipe).unwrap();
-    fs_err::write(&recipe, first_nodes(&text, 1)).unwrap();
+    let text = first_nodes(&text, 1).replacen("[image]\n", "[image]\nzstd_level = 1\n", 1);
+    fs_err::write(&recipe, text).unwrap();
     let edit = |old: &str, new: &str| {
         replace_in(&recipe, old, new);
         must(imgbuild().arg("lock").arg(&recipe));

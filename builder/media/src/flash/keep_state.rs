@@ -260,7 +260,10 @@ mod tests {
     fn interrupted_flash_keeps_the_partitions_and_the_options() {
         for (mib, options) in [(36, &b""[..]), (40, b""), (40, OPTIONS), (48, b"")] {
             let partitions = [(BOOT, mib), (BOOT + mib * 2048, 4)];
-            assert_eq!(flash_with_interruptions(&partitions, options), mib.into());
+            assert_eq!(
+                flash_with_interruptions(&partitions, options),
+                u64::from(mib)
+            );
         }
     }
 
