@@ -73,7 +73,7 @@ impl Machines {
     }
 
     /// Starts one node with `firmware` and the files in `programs`, as `node.sh` describes them, and
-    /// waits until it is healthy. The pauses of its scripts are short.
+    /// waits until it is healthy.
     #[track_caller]
     pub fn start_with_programs(
         recipe: &Path,
@@ -85,7 +85,6 @@ impl Machines {
         let dir = scratch();
         let own = dir.path().join(node.0);
         fs_err::create_dir(&own).unwrap();
-        fs_err::write(dir.path().join("hurry"), "").unwrap();
         fs_err::write(own.join("firmware"), format!("{firmware}\n")).unwrap();
         fs_err::os::unix::fs::symlink(programs, own.join("programs")).unwrap();
         let machines = Self::set_up(dir, recipe, out, &[node]);
