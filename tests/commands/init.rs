@@ -115,7 +115,8 @@ fn accepts_custom_node_names_and_output_path() {
     assert_eq!(line["type"], "init");
     assert_eq!(line["data"]["path"], "two.toml");
     let events = String::from_utf8(output.stderr).unwrap();
-    assert_says(&events, &["warning", "2 members", "no failure"]);
+    assert_says(&events, &["warning", "no gateway"]);
+    assert!(!events.contains("members"), "{events}");
     let recipe = fs_err::read_to_string(dir.path().join("two.toml")).unwrap();
     assert_says(
         &recipe,

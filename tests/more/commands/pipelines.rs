@@ -6,7 +6,7 @@ use crate::support::fixtures::etcd_archive::lock;
 use crate::support::fixtures::inputs::recipe_copy;
 use crate::support::program::json_output::output_schema;
 use crate::support::servers::debian_archive::Archive;
-use crate::support::{imgbuild, must, must_fail, run, scratch};
+use crate::support::{imgbuild, must, must_fail, run, scratch, variant};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -281,11 +281,14 @@ fn respects_the_color_option() {
 /// Warnings belong in the log even when other output is suppressed.
 #[test]
 fn quiet_keeps_results_and_warnings() {
-    let show = |more: &[&str]| run(imgbuild().args(["show", "pi-2node"]).args(more));
+    let dir = scratch();
+    let open = |text: &str| format!("{text}[access]\nconsole = 'shell'\n");
+    let recipe = variant(dir.path(), "vm-1node", "open", open);
+    let show = |more: &[&str]| run(imgbuild().arg("show").arg(&recipe).args(more));
     let output = show(&["--quiet"]);
     let printed = String::from_utf8(output.stderr).unwrap();
     assert_eq!(printed.lines().count(), 1, "{printed}");
-    assert!(printed.starts_with("warning: 2 members"), "{printed}");
+    assert!(printed.starts_with("warning: console"), "{printed}");
     assert!(!output.stdout.is_empty());
     let output = show(&["--quiet", "--json"]);
     assert_eq!(kinds(&output), ["show"]);

@@ -341,10 +341,10 @@ fn offline_uses_only_the_store() {
 }
 
 #[test]
-fn warns_about_an_even_number_of_members() {
+fn summary_shows_the_tolerance_of_an_even_number_of_members() {
     reference();
     let dir = scratch_beside_store();
-    for (count, tolerates) in [(2, "tolerates no failure"), (4, "tolerates one failure")] {
+    for (count, tolerates) in [(2, "tolerates no failure"), (4, "the failure of 1")] {
         let recipe = recipe_copy(&dir.path().join(count.to_string()), "vm-1node");
         let mut text = fs_err::read_to_string(&recipe).unwrap();
         for node in 1..count {
@@ -358,8 +358,12 @@ fn warns_about_an_even_number_of_members() {
         let output = run(imgbuild().arg("build").arg(&recipe).arg("--out").arg(&out));
         let error = String::from_utf8_lossy(&output.stderr).into_owned();
         assert!(output.status.success(), "{error}");
-        let warning = format!("warning: {count} members");
-        assert_says(&error, &[&warning, tolerates]);
+        assert!(!error.contains("members"), "{error}");
+        let members = format!("of {count} members must be up");
+        assert_says(
+            &String::from_utf8_lossy(&output.stdout),
+            &[&members, tolerates],
+        );
         let images = sums(&out);
         let images = images.lines().filter(|line| line.ends_with(".img"));
         assert_eq!(images.count(), count);

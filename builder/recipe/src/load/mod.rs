@@ -358,12 +358,6 @@ fn read_cluster(table: &Table<'_>, edition: Edition) -> Result<Cluster, Reported
 fn cluster_warnings(recipe: &Recipe) -> Vec<Warning> {
     let members = recipe.members().count();
     let mut warnings = Vec::new();
-    if members > 0 && members.is_multiple_of(2) {
-        warnings.push(Warning::EvenMembers {
-            members,
-            majority: majority(members),
-        });
-    }
     if members > 7 {
         warnings.push(Warning::ManyMembers {
             members,

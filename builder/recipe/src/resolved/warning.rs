@@ -11,11 +11,6 @@ use std::net::IpAddr;
 #[serde(rename_all = "kebab-case", tag = "kind")]
 pub enum Warning {
     #[error(
-        "{members} members: {majority} must be up, so the cluster tolerates {}, the same as with {}",
-        describe_tolerance(*.members), describe_one_fewer(*.members)
-    )]
-    EvenMembers { members: usize, majority: usize },
-    #[error(
         "{members} members: every write waits for {majority} of them; etcd recommends at most 7"
     )]
     ManyMembers { members: usize, majority: usize },
@@ -400,21 +395,6 @@ pub(super) fn format_warnings(warnings: &[Warning], nodes: &[&NodeName]) -> Vec<
 /// Returns the quorum size for a cluster of `members`.
 pub const fn majority(members: usize) -> usize {
     members / 2 + 1
-}
-
-fn describe_tolerance(members: usize) -> String {
-    match members - majority(members) {
-        0 => "no failures".to_owned(),
-        1 => "one failure".to_owned(),
-        more => format!("{more} failures"),
-    }
-}
-
-fn describe_one_fewer(members: usize) -> String {
-    match members - 1 {
-        1 => "a single one".to_owned(),
-        fewer => fewer.to_string(),
-    }
 }
 
 fn advise_on_variable(nearest: Option<&str>) -> String {

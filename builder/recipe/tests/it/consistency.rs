@@ -18,13 +18,8 @@ fn read(cluster: &str, b: &str) -> Recipe {
     load(&text, "good.toml").unwrap_or_else(|errors| panic!("{text}\n{:#?}", errors.mistakes()))
 }
 
-/// Returns the warnings, except the one about an even number of members.
 fn warnings(cluster: &str, b: &str) -> Vec<Warning> {
-    read(cluster, b)
-        .warnings
-        .into_iter()
-        .filter(|warning| !matches!(warning, Warning::EvenMembers { .. }))
-        .collect()
+    read(cluster, b).warnings
 }
 
 macro_rules! refused {
@@ -423,11 +418,11 @@ fn shared_problems_are_reported_once() {
     let errors = load(&wrong, "good.toml").unwrap_err();
     assert_eq!(errors.mistakes().len(), 1, "{:?}", errors.mistakes());
     let recipe = read("[etcd.options]\nunsafe-no-fsync = true", "");
-    assert_eq!(recipe.warnings.len(), 3);
+    assert_eq!(recipe.warnings.len(), 2);
     let warned = recipe.warning_messages();
-    assert_eq!(warned.len(), 2, "{warned:?}");
+    assert_eq!(warned.len(), 1, "{warned:?}");
     assert!(
-        warned[1].starts_with("a, b: with unsafe-no-fsync"),
+        warned[0].starts_with("a, b: with unsafe-no-fsync"),
         "{warned:?}"
     );
 }

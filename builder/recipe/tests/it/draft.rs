@@ -91,7 +91,7 @@ fn draft_settings_survive_loading() {
     let wifi = recipe.nodes[0].network.wifi.as_ref().unwrap();
     assert_eq!(wifi.ssid.as_str(), "Café \"5\"");
     assert!(recipe.any_ssh());
-    assert_eq!(recipe.warnings.len(), 1, "{:?}", recipe.warnings);
+    assert_eq!(recipe.warnings, []);
 }
 
 /// Collects the keys that have a fixed default, by section and name.

@@ -212,7 +212,7 @@ fn node_etcd_options_merge_over_the_cluster() {
     assert_eq!(second.tuning.listeners.client, []);
     assert_eq!(second.tuning.listeners.metrics.len(), 1);
     assert_eq!(
-        recipe.warnings[1].to_string(),
+        recipe.warnings[0].to_string(),
         "a: with unsafe-no-fsync a power cut may lose or damage etcd's data"
     );
 }
@@ -322,10 +322,7 @@ fn warns_about_member_count_and_open_console() {
             .collect()
     };
     let four = smallest("board = \"vm\"", &nodes(4));
-    assert_eq!(
-        four.warnings[0].to_string(),
-        "4 members: 3 must be up, so the cluster tolerates one failure, the same as with 3"
-    );
+    assert_eq!(four.warnings, []);
     let nine = smallest("board = \"vm\"", &nodes(9));
     assert_eq!(
         nine.warnings,

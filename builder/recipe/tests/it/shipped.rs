@@ -33,11 +33,7 @@ fn shipped_recipes_have_the_expected_settings() {
     assert_eq!(etcd.bin_dir.absolute(), "/usr/local/bin");
     let layout = &two.nodes[1].pki.layout;
     assert!(matches!(layout, PkiLayout::Shared { dir } if dir.absolute() == "/etc/etcd"));
-    assert_eq!(
-        two.warnings[0].to_string(),
-        "2 members: 2 must be up, so the cluster tolerates no failures, the same as with a \
-         single one"
-    );
+    assert_eq!(two.warnings, []);
 
     for (name, board, arch, nodes) in [
         ("pi-3node", Board::RaspberryPi, Arch::Arm64, 3),

@@ -54,7 +54,6 @@ fn non_member_has_etcd_binaries_but_no_settings() {
     assert_eq!(files, ["etcd/healthcheck-client.crt"]);
     let asking = read(&with_second("member = false\npki.apiserver_client = true"));
     assert_eq!(asking.nodes[1].certificates().len(), 2);
-    // The non-member does not count towards the even-members warning.
     assert_eq!(recipe.warning_messages(), Vec::<String>::new());
     let all = read(&with_second(""));
     assert_eq!(LockInputs::of(&recipe), LockInputs::of(&all));

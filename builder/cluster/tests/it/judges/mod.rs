@@ -365,8 +365,8 @@ fn summary_reports_quorum_warnings_and_expiry() {
     with(&pi_2node(), |composer| {
         let facts = composer.summary().unwrap();
         assert_eq!(facts.quorum.tolerance(), 0);
-        // For having two members, no name server, and no gateway.
-        assert_eq!(facts.warnings.len(), 3);
+        // For having no name server and no gateway.
+        assert_eq!(facts.warnings.len(), 2);
         assert_eq!(
             facts.certificates_until,
             Epoch::from_u32(NOW + 3650 * 86_400)
