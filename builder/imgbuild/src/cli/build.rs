@@ -148,8 +148,8 @@ fn to_message(built: &BuildOutput, checked: bool, timings: Option<PathBuf>) -> M
     })
 }
 
-/// Returns a line for the certificates' expiry, and one for old packages.
-fn list_reminders(built: &BuildOutput) -> String {
+/// Returns a line each for the certificates' expiry, old packages, and a built-in recipe.
+fn list_reminders(built: &BuildOutput, invocation: &CliInvocation) -> String {
     let mut text = String::new();
     let (expiry, now) = (&built.expiry, epoch::system_time());
     if expiry.first > now {
@@ -160,6 +160,13 @@ fn list_reminders(built: &BuildOutput) -> String {
         let update = expiry.upkeep.change_lock_hint("`imgbuild lock NAME --all`");
         text.push_str(&format!(
             "the packages were locked {when}; for Debian's security fixes, {update}\n"
+        ));
+    }
+    if let Some(name) = &expiry.upkeep.builtin {
+        let init = format!("init --from {name} --subnet SUBNET --ssh-key FILE");
+        text.push_str(&format!(
+            "the addresses are examples, and no ssh key of yours can log in. To set your own: {}\n",
+            invocation.follow_up_command(&init)
         ));
     }
     text
@@ -174,7 +181,7 @@ fn format_summary(built: &BuildOutput, checked: bool, invocation: &CliInvocation
             built.took.as_secs_f64(),
             counted(built.images.len(), "file"),
             built.out.display(),
-            list_reminders(built)
+            list_reminders(built, invocation)
         );
         return text.trim_end().to_owned();
     }
@@ -213,7 +220,7 @@ fn format_summary(built: &BuildOutput, checked: bool, invocation: &CliInvocation
             ""
         },
     ));
-    text.push_str(&list_reminders(built));
+    text.push_str(&list_reminders(built, invocation));
     for (boards, nodes) in &built.boards {
         let names: Vec<&str> = nodes.iter().map(NodeName::as_str).collect();
         text.push_str(&if built.boards.len() == 1 {
