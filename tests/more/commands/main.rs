@@ -34,6 +34,7 @@ mod limits;
 mod live;
 mod mirrors;
 mod missing_pins;
+mod needless_advice;
 mod node_access;
 mod node_snapshots;
 mod older_checkouts;

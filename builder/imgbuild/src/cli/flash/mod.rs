@@ -20,6 +20,7 @@ use imgbuild_media::inspect::NodeIdentity;
 use imgbuild_media::medium::LARGEST;
 use imgbuild_recipe::resolved::{BootReserve, DiskSize, Encryption, Node};
 use std::path::{Path, PathBuf};
+use std::rc::Rc;
 use targets::{describe_contents, list_disks};
 
 /// The content to write, as selected on the command line.
@@ -37,6 +38,8 @@ struct SourceDisk {
     node: Option<(NodeIdentity, Encryption)>,
     /// The names under which the node's data may be on a disk.
     former_names: Vec<String>,
+    /// `None` for an image file.
+    request: Option<Rc<BuildRequest>>,
     content: Box<dyn DiskContent>,
     old_data: OldData,
 }
@@ -51,6 +54,19 @@ impl SourceDisk {
         let mut former = self.former_names.iter().map(rename);
         let found = former.find(|it| flash::identify_card(device) == Some(it.to_string()));
         found.unwrap_or_else(|| rename(&node.node))
+    }
+
+    /// Forgets the node's former names and addresses, once it has no data that could be moved.
+    fn forget_history(&self) {
+        let (Some(request), Ok(node)) = (&self.request, self.name.parse()) else {
+            return;
+        };
+        let mut history = NodeHistory::read(&request.project.recipe, &request.out);
+        if !history.list_former(&node).is_empty() {
+            history.forget_former(&node);
+            // The card is written, and a stale record only costs a needless hint.
+            let _ = history.write(&request.out);
+        }
     }
 }
 
@@ -85,6 +101,7 @@ pub(crate) fn flash(terminal: &Terminal, global: &GlobalArgs, args: &FlashArgs) 
                 name: file.display().to_string(),
                 node: None,
                 former_names: Vec::new(),
+                request: None,
                 content: Box::new(content),
                 old_data: properties.old_data,
             })
@@ -184,7 +201,7 @@ impl FlashSession<'_> {
         build: &BuildArgs,
     ) -> Result<Vec<SourceDisk>> {
         let build = build.with_expiry(self.args.expiry.policy());
-        let request = build_request(self.terminal, global, name, &build)?;
+        let request = Rc::new(build_request(self.terminal, global, name, &build)?);
         if let Some(device) = &self.device {
             let largest = request
                 .nodes()
@@ -221,6 +238,7 @@ impl FlashSession<'_> {
                 ),
                 Some(_) => Vec::new(),
             },
+            request: Some(Rc::clone(&request)),
             content,
             old_data: if node.image.encrypt.is_on() {
                 OldData::Erase
@@ -333,7 +351,11 @@ impl FlashSession<'_> {
                 let node = disk.identify_owner(node, device);
                 flash::flash_keeping_state(device, content, &node, disk.old_data, &events)?
             }
-            (None, _) => flash::flash(device, content, disk.old_data, &events)?,
+            (None, _) => {
+                let done = flash::flash(device, content, disk.old_data, &events)?;
+                disk.forget_history();
+                done
+            }
         };
         self.report_flash(what, &done, old.as_ref());
         Ok(())
