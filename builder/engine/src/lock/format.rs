@@ -25,6 +25,8 @@ const HEAD: &str = "\
 # here by path and hash. Change it with `imgbuild lock`, not by hand.
 ";
 
+const DAY: u64 = 24 * 60 * 60;
+
 /// All pinned inputs of a recipe.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -41,8 +43,7 @@ pub struct Lock {
     /// Start of the certificates' validity, if different from `epoch`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     certificates: Option<Epoch>,
-    /// Start of validity of the most recently replaced certificates. Other machines may still have
-    /// copies of them.
+    /// Start of validity of replaced certificates, of which other machines may still have copies.
     #[serde(
         rename = "certificates-before",
         default,
@@ -362,6 +363,18 @@ impl Lock {
         }
     }
 
+    /// Keeps track of the oldest certificates that are still valid, if they last `days`. A new lock
+    /// does not ask for their copies to be replaced, so they may be in use until they expire.
+    pub(crate) fn with_oldest_certificates(self, old: Option<&Self>, days: u32) -> Self {
+        let now = self.certificates_start().seconds();
+        let is_valid = |start: &Epoch| start.seconds() + u64::from(days) * DAY > now;
+        let oldest = old.and_then(|old| old.certificates_before).filter(is_valid);
+        Self {
+            certificates_before: oldest.or(self.certificates_before),
+            ..self
+        }
+    }
+
     /// Whether `key` is still derived from a former secret.
     pub fn keeps(&self, key: &KeptKey) -> bool {
         let last = self.former_secrets.last();
@@ -383,7 +396,6 @@ impl Lock {
     /// Returns the start of validity of the certificates replaced at `now`. Repeating an
     /// interrupted renewal does not replace any that are in use.
     fn replaced_certificates_start(&self, now: Epoch) -> Option<Epoch> {
-        const DAY: u64 = 24 * 60 * 60;
         let last = self.certificates_start();
         match self.certificates_before {
             Some(before) if now.seconds() < last.seconds() + DAY => Some(before),

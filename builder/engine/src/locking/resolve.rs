@@ -7,6 +7,7 @@ use super::pin_etcd::EtcdPinner;
 use super::resolve_machine::MachineResolver;
 use super::update_policy::UpdatePolicy;
 use crate::lock::{ContentLock, Debian, Lock, LockError};
+use crate::project::epoch::shortest_validity_days;
 use crate::resources::Resources;
 use imgbuild_base::{Epoch, Events};
 use imgbuild_debian::index::VerifiedIndex;
@@ -100,8 +101,13 @@ impl Resolver<'_> {
             .with_packages_updated(updated)
             .with_other_machines(machines)
             .with_content(self.content);
+        let continue_cluster = |lock: Lock| {
+            let days = shortest_validity_days(self.recipe);
+            lock.with_cluster_state(self.old)
+                .with_oldest_certificates(self.old.filter(|_| !self.renew), days)
+        };
         let Some(old) = unchanged else {
-            return Ok(lock.with_cluster_state(self.old));
+            return Ok(continue_cluster(lock));
         };
         if old.pinned_etcds().eq(lock.pinned_etcds())
             && old.content == *self.content
@@ -120,7 +126,7 @@ impl Resolver<'_> {
                 lock
             });
         }
-        Ok(lock.renewed(self.now).with_cluster_state(Some(old)))
+        Ok(continue_cluster(lock.renewed(self.now)))
     }
 
     /// Returns the time at which all packages were last updated: now, unless pins were kept.

@@ -174,7 +174,7 @@ fn check_against_lock(
 }
 
 /// Returns the shortest certificate lifetime, in days.
-pub(super) fn shortest_validity_days(recipe: &Recipe) -> u32 {
+pub(crate) fn shortest_validity_days(recipe: &Recipe) -> u32 {
     let nodes = recipe.nodes.iter().map(|node| node.pki.leaf.days);
     let others = recipe.pki.extra_leaves().map(|leaf| leaf.days);
     nodes
