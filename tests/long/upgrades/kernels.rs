@@ -267,6 +267,10 @@ fn new_card_takes_a_package_and_then_two_kernels() {
     let options = ["--disk-size", "8G"];
     let mut cluster = Cluster::start(recipe.to_str().unwrap(), out.path(), &options);
     cluster.wait_healthy(&[NODE], 900);
+    // On a busy host, sshd starts long after etcd.
+    cluster.wait("the end of the boot", 900, |nodes| {
+        nodes[NODE].report.contains("state=running")
+    });
     cluster.put(NODE, "kept", "through everything");
 
     edit("[image]\n", "[image]\npackages = ['htop']\n");
