@@ -1,5 +1,6 @@
 //! Kernel upgrades, and upgrades of nodes built by released versions.
 
+mod aging;
 mod flaws;
 mod keep_state;
 mod kernels;
