@@ -1,6 +1,7 @@
 //! Checks that the build fails unless the image has enough free space for its node to boot.
 
 use crate::support::fixtures::inputs::{assert_says, replace_in};
+use crate::support::fixtures::old_lock::remove_edition;
 use crate::support::{any_image, boot_range, build, imgbuild, must_fail, run, scratch, variant};
 use std::path::{Path, PathBuf};
 
@@ -101,8 +102,9 @@ fn motd_adds_kernel_modules_only_with_an_older_lock() {
     assert_eq!(built(dir.path(), "", motd), plain);
 
     let (recipe, out) = (recipe(dir.path(), "", motd), dir.path().join("out"));
-    let edition = "\"cluster.edition\" = \"2\"\n";
-    replace_in(&recipe.with_extension("lock"), edition, "");
+    let lock = recipe.with_extension("lock");
+    let text = fs_err::read_to_string(&lock).unwrap();
+    fs_err::write(lock, remove_edition(&text)).unwrap();
     let output = run(imgbuild().arg("build").arg(recipe).arg("--out").arg(&out));
     let printed = String::from_utf8_lossy(&output.stderr);
     assert_says(&printed, &["no longer select all kernel modules"]);

@@ -26,7 +26,7 @@ impl Workshop {
         let recipe = own_recipe(dir, "updates");
         let key = trust_new_key(&recipe);
         let text = fs_err::read_to_string(&recipe).unwrap();
-        let settings = "[image]\nzstd_level = 1\nkernel = \"cloud\"\nkernel_modules = \"needed\"\n";
+        let settings = "[image]\nzstd_level = 1\n";
         let text = first_nodes(&text, 1).replace("[image]\n", settings);
         fs_err::write(&recipe, &text).unwrap();
         // The archive is made from the packages in the store.

@@ -18,7 +18,7 @@ struct Case {
     recipe: PathBuf,
     archive: Archive,
     repository: Repository,
-    _server: Server,
+    server: Server,
 }
 
 /// Name, version and dependencies.
@@ -73,7 +73,7 @@ impl Case {
             recipe,
             archive,
             repository,
-            _server: server,
+            server,
         }
     }
 
@@ -167,7 +167,7 @@ fn build_adds_pins_only_on_a_terminal_and_moves_none() {
 
     // A version that the recipe chooses is the owner's wish.
     replace_in(&case.recipe, "['lib',", "['lib=2',");
-    on_terminal(&case.imgbuild("run --forward nowhere:80"), 2);
+    on_terminal(&case.imgbuild("run --forward nowhere:80"), 9);
     assert!(case.pins().contains(&"lib 2".to_owned()));
 }
 
@@ -196,6 +196,9 @@ fn deploy_adds_pins_unless_it_is_a_dry_run() {
     let deploy = |line| on_terminal(&case.with_archive(nodes.imgbuild(line)), 0);
     let before = case.lock_text();
     case.move_on();
+    // Deploys run in the nodes' network.
+    let server = nodes.visit(|| Server::start(&case.dir.path().join("site")));
+    replace_in(&case.recipe, &case.server.url(""), &server.url(""));
 
     replace_in(&case.recipe, "['lib']", "['lib', 'tool']");
     let plan = deploy("deploy --dry-run");

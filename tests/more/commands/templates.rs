@@ -1,6 +1,7 @@
 //! Templates, trees and links: what `show --file` prints, and what unsquashfs finds in the images.
 
 use crate::support::fixtures::inputs::{assert_says, recipe_copy};
+use crate::support::fixtures::old_lock::remove_edition;
 use crate::support::program::json_output::message;
 use crate::support::{extract_boot, imgbuild, must, must_fail, scratch, tool};
 use imgbuild_engine::project::Project;
@@ -297,10 +298,7 @@ fn older_lock_keeps_its_results_and_warns_only_if_they_would_change() {
     check("deny allow", 0);
 
     let lock = fs_err::read_to_string(site.path("backup-4node.lock")).unwrap();
-    site.write(
-        "backup-4node.lock",
-        &lock.replace("\"cluster.edition\" = \"2\"\n", ""),
-    );
+    site.write("backup-4node.lock", &remove_edition(&lock));
     check("allow deny", 1);
     site.edit("[cluster]\n", "[cluster]\nedition = 1\n");
     check("allow deny", 0);

@@ -4,7 +4,7 @@ use crate::lock::former_defaults::{
     DEFAULTS_KEY, FORMER, FormerDefault, SETTINGS, SRV_KEY, SRV_PERSISTS,
 };
 use crate::lock::inputs::LockInputs;
-use crate::resolved::{Board, CONSOLE_KEY, Edition, Hardware, Node, Suite};
+use crate::resolved::{Board, Edition, Hardware, Node, Suite};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use toml::Value;
@@ -45,10 +45,7 @@ impl LockedDefaults {
         let settings: BTreeMap<_, _> = SETTINGS
             .iter()
             .filter_map(|setting| {
-                // Locks omit these two if no node is affected.
-                let is_unused =
-                    [SRV_KEY, CONSOLE_KEY].contains(&setting.key) && lock.has_recent_defaults();
-                let implied = if is_unused {
+                let implied = if lock.implies_current_default(setting.key) {
                     setting.current
                 } else {
                     setting.former
@@ -63,7 +60,7 @@ impl LockedDefaults {
             .map(|(key, value)| (*key, to_toml(value)))
             .chain(suite)
             .collect();
-        if let Some(board) = board.filter(|_| may_have_former_defaults(recipe, lock)) {
+        if let Some(board) = board.filter(|_| !lock.has_recent_defaults()) {
             omitted.extend(infer_former_defaults(board, recipe, lock));
         }
         Self {
@@ -118,14 +115,6 @@ impl LockedDefaults {
             .iter()
             .map(|(key, value)| (*key, value.as_str()))
     }
-}
-
-/// Whether the lock may be older than the current defaults of [`FORMER`]. The second edition came
-/// after those, but a recipe can also ask for it.
-fn may_have_former_defaults(recipe: &DeTable<'_>, lock: &LockInputs) -> bool {
-    let has_default_edition =
-        lock.get(Edition::KEY).is_some() && find_value(recipe, Edition::KEY).is_none();
-    !lock.has_recent_defaults() && !has_default_edition
 }
 
 /// Takes the values in an older lock for its defaults, since it does not tell them apart.

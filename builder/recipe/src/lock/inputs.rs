@@ -59,6 +59,21 @@ impl LockInputs {
         self.get(DEFAULTS_KEY).or(self.get(LEAF_DAYS_KEY)).is_some()
     }
 
+    /// Whether the lock omits a setting because it was of no use, and not because the lock is older.
+    pub(crate) fn implies_current_default(&self, setting: &str) -> bool {
+        let adds_software = |(key, value): (&str, &str)| {
+            key.ends_with("image.essential") && value == "yes"
+                || key.ends_with(".packages") && !value.is_empty()
+        };
+        self.has_recent_defaults()
+            && match setting {
+                DEFAULTS_KEY => true,
+                SRV_KEY => !self.iter().any(adds_software),
+                CONSOLE_KEY => self.get("image.hardware").is_none(),
+                _ => false,
+            }
+    }
+
     /// Returns the packages that a node was locked with, if it has no Essential packages.
     pub(crate) fn packages_without_essential(&self, node: &str) -> Option<Vec<&str>> {
         let own = |key: &str| self.get(&format!("node.{node}.{key}"));

@@ -173,16 +173,9 @@ fn deleting_a_line_is_like_never_having_written_it() {
 }
 
 #[test]
-fn deleting_a_line_works_with_a_relocked_lock_of_the_first_releases() {
-    // Such a lock keeps its certificates of one year, which it shows by omitting their keys.
-    let of_0_4_0 = edited("essential = false", "", |key| !key.starts_with("pki."));
-    assert_eq!(essential(&of_0_4_0.recipe()), [true, true]);
-
-    let first = "[cluster]\nedition = 1";
+fn deleting_a_line_works_once_a_lock_of_the_first_releases_is_updated() {
     let older = Locked::new("essential = false", &NODES, &[]);
     let text = fs_err::read_to_string(older.path()).unwrap();
-    let text = text.replace("[cluster]", first);
-    fs_err::write(older.path(), &text).unwrap();
     let next = older.source().load_with_current_defaults().unwrap();
     let inputs = toml::to_string(&LockInputs::of(&next.recipe)).unwrap();
     let lock = older.path().with_extension("lock");

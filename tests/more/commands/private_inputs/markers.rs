@@ -99,7 +99,7 @@ impl Planted {
         let recipe = own_recipe(dir.path(), "updates");
         trust_new_key(&recipe);
         let text = fs_err::read_to_string(&recipe).unwrap();
-        let image = "[image]\nzstd_level = 1\nkernel = \"cloud\"\nkernel_modules = \"needed\"\n";
+        let image = "[image]\nzstd_level = 1\n";
         let text = first_nodes(&text, 1).replace("[image]\n", image);
         fs_err::write(&recipe, &text).unwrap();
         // The archive is made from the packages in the store.

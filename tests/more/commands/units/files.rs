@@ -2,6 +2,7 @@
 
 use super::image::{build_command, layers, warnings, with_root, write};
 use crate::support::fixtures::inputs::assert_says;
+use crate::support::fixtures::old_lock::remove_edition;
 use crate::support::{must_fail, run, scratch};
 
 const OWNERS: &str = r#"
@@ -58,7 +59,7 @@ fn defaults_follow_the_package_unless_the_lock_is_older() {
     );
     assert!(!warned.contains("edition"), "{warned}");
 
-    let (warned, found) = build_owners(|lock| lock.replace("\"cluster.edition\" = \"2\"\n", ""));
+    let (warned, found) = build_owners(|lock| remove_edition(&lock));
     assert_eq!(
         found,
         format!("0:0:644 0:0:600 0:1:600 0:0:755 0:0:644 {numeric}")
