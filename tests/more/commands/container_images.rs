@@ -132,6 +132,11 @@ fn registry_image_stays_pinned_until_it_is_updated() {
     shop.write(&section(&name, ""));
     assert_says(&printed(&mut shop.lock()), &[&format!("pinned {name}")]);
 
+    shop.sh("mv registry/docker/registry/v2/repositories deleted");
+    let error = must_fail(shop.imgbuild("build").args(["--out", "images"]), 5);
+    assert_says(&error, &["imgbuild lock", "--update web"]);
+    shop.sh("mv deleted registry/docker/registry/v2/repositories");
+
     let second = push("second", "--format v2s2");
     must(&mut shop.lock());
     assert_eq!(greeting(&shop, &name), first);

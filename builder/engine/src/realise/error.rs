@@ -199,6 +199,15 @@ impl Classified for StepError {
             Self::Fetch(error) | Self::FetchRelease(error) => {
                 error.class().failure.hint(fetch_hint(error))
             }
+            Self::FetchImage {
+                image,
+                hint,
+                source,
+            } if source.is_missing() => Failure::Fetch.hint(format!(
+                "if the registry has deleted the locked image, pin the current one with \
+                 `imgbuild lock NAME --update {}`. Otherwise, {hint}",
+                image.short_name()
+            )),
             Self::FetchImage { hint, source, .. } => source.class().failure.hint(hint.clone()),
             Self::FetchDownload { name, source } => {
                 source.class().failure.hint(if source.is_offline() {
