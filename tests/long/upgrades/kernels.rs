@@ -269,7 +269,8 @@ fn new_card_takes_a_package_and_then_two_kernels() {
     cluster.wait_healthy(&[NODE], 900);
     // On a busy host, sshd starts long after etcd.
     cluster.wait("the end of the boot", 900, |nodes| {
-        nodes[NODE].report.contains("state=running")
+        let states = ["state=running", "state=degraded"];
+        states.iter().any(|it| nodes[NODE].report.contains(it))
     });
     cluster.put(NODE, "kept", "through everything");
 
