@@ -1,9 +1,7 @@
 //! Does an owner's ordinary tasks on a booted node, with the examples that docs/how-to.md shows or links to.
 //! `workloads.rs` has the NFS share, and `operations::encrypted_snapshots` the upload.
 
-use crate::support::fixtures::inputs::{
-    assert_says, first_nodes, new_ssh_key, recipe_copy, replace_in,
-};
+use crate::support::fixtures::inputs::{first_nodes, new_ssh_key, recipe_copy};
 use crate::support::fixtures::manual::find_block;
 use crate::support::nodes::containers::{eventually, output};
 use crate::support::vm::boot_slots;
@@ -109,13 +107,10 @@ fn examples_work_on_a_running_node() {
     cluster.wait_healthy(&[NODE], 900);
     cluster.wait_clean(&[NODE], 300);
 
-    replace_in(&recipe, "essential = false\n", "");
     add_example(&recipe, OWN_SERVICES);
     add_examples(&DEPLOYED);
-    let error = sh("! imgbuild deploy vm-3node 2>&1");
-    assert_says(&error, &["not enough space", "kernel_modules = \"needed\""]);
-    add_example(&recipe, &find_block("how-to.md", "kernel_modules = "));
-    sh("imgbuild lock vm-3node; imgbuild deploy vm-3node --yes");
+    let printed = sh("imgbuild deploy vm-3node --yes 2>&1");
+    assert!(!printed.contains("next kernel"), "{printed}");
 
     let ssh = |login: &str, script: &str| {
         let mut ssh = imgbuild();
