@@ -5,7 +5,7 @@ use crate::support::nodes::containers::{eventually, output};
 use crate::support::nodes::load::{KB, Load, MB};
 use crate::support::nodes::small_members::SmallMembers;
 use crate::support::{imgbuild, must};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 const NODES: [&str; 3] = ["etcd-0", "etcd-1", "etcd-2"];
 const BUILT: &str = "source = \"build\"\nversion = \"3.6.16\"";
@@ -142,15 +142,14 @@ fn history_stays_if_compaction_is_off() {
     let member = start_members(1, &format!("{BUILT}\nauto_compaction = 'off'"));
     member.with_load(NODES[0], |load| {
         load.write_until_failure(200 * MB, 100 * KB);
-        // The service removes this file whenever it has found the alarm.
-        for _ in 0..2 {
-            member.sh(NODES[0], "touch -d @0 /run/imgbuild-etcd/last-poll");
-            let script = "! ls /run/imgbuild-etcd/last-poll";
-            eventually("a poll", || {
-                output(&mut member.nodes.shell(NODES[0], script))
-            });
-            std::thread::sleep(Duration::from_secs(10));
-        }
+        // The leader would have compacted before this.
+        eventually("a defragmentation", || {
+            let journal = read_journal(&member, NODES[0], "etcd-reclaim");
+            journal
+                .contains("defragmenting")
+                .then_some(())
+                .ok_or(journal)
+        });
         must(&mut member.nodes.imgbuild("etcdctl get --rev 2 load/0"));
         let status = member.status();
         assert_says(&status, &["writes fail", "--compact"]);
