@@ -19,7 +19,7 @@ const SUITES: [&str; 4] = [
     "trixie-backports",
 ];
 const COMPONENTS: [&str; 2] = ["main", "non-free-firmware"];
-/// Each kernel's image and modules exceed those of the last one by this many bytes.
+/// Each kernel's image exceeds the last one by this many bytes.
 const KERNEL_GROWTH: usize = 256 << 10;
 
 /// A package in the index.
@@ -233,18 +233,13 @@ fn write_file(path: &Path, content: &[u8]) {
     fs_err::write(path, content).unwrap();
 }
 
-/// Appends to the kernel's image and to a file among its modules, if the package has them.
+/// Appends to the kernel's image, if the package has it.
 fn grow_kernel(root: &Path, release: &str) {
     let image = root.join(format!("boot/vmlinuz-{release}"));
-    let modules = root.join(format!("usr/lib/modules/{release}/kernel"));
-    let files = [
-        image.exists().then_some(image),
-        modules.exists().then(|| modules.join("new-drivers")),
-    ];
-    for file in files.into_iter().flatten() {
-        let mut content = fs_err::read(&file).unwrap_or_default();
+    if image.exists() {
+        let mut content = fs_err::read(&image).unwrap();
         content.extend(noise(content.len().try_into().unwrap(), KERNEL_GROWTH));
-        fs_err::write(file, content).unwrap();
+        fs_err::write(image, content).unwrap();
     }
 }
 

@@ -193,6 +193,7 @@ fn live_three_years(name: &str, server_size: usize) {
     let mut years = Vec::new();
     for month in 1..=MONTHS {
         life.live_month(month);
+        life.owner.collect_garbage();
         let used: u64 = life.node.measure_boot_partition().values().sum();
         eprintln!("{name}: month {month} ends with {} KiB", used >> 10);
         if month.is_multiple_of(12) {
@@ -200,7 +201,7 @@ fn live_three_years(name: &str, server_size: usize) {
         }
     }
     for (before, after) in years.iter().zip(&years[1..]) {
-        // Four kernels have added 2 MiB.
+        // Four kernels have added 1 MiB to each of two generations.
         assert_bounded(&before.boot, &after.boot, 3 << 20);
         let list_records = |boot: &Sizes| {
             let mut records = boot.clone();

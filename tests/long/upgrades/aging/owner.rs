@@ -73,6 +73,13 @@ impl Owner {
         must(lock.arg("--keyring").arg(&self.keyring));
     }
 
+    /// Otherwise the store would grow by gigabytes each year.
+    pub(super) fn collect_garbage(&self) {
+        let mut gc = imgbuild();
+        gc.args(["store", "gc", "--max-size", "2G", "--store"]);
+        must(gc.arg(self.dir.join("store")));
+    }
+
     /// Returns one of the lock's times.
     pub(super) fn read_time(&self, key: &str) -> i64 {
         let text = fs_err::read_to_string(self.recipe.with_extension("lock")).unwrap();
