@@ -81,7 +81,7 @@ pub fn assess_cluster(
     let mut more = Vec::from_iter(find_unchecked_nodes(recipe, expected));
     more.extend(check_protection(records, expected));
     more.extend(check_trusted_cas(records.cas, expected));
-    more.extend(packages::check_age(expected, locked));
+    more.extend(packages::check_age(expected, lock));
     if let Some(lock) = lock {
         more.extend(copies_until.and_then(|until| check_copies(lock, until, expected.now)));
         more.extend(check_rotations(lock));

@@ -9,7 +9,7 @@ use crate::support::fixtures::inputs::{
 use crate::support::fixtures::old_lock::{DAY, set_epoch};
 use crate::support::servers::debian_archive::{Archive, now};
 use crate::support::servers::http::{Route, Server};
-use crate::support::{imgbuild, must, must_fail, repository, shared_store};
+use crate::support::{imgbuild, must, must_fail, repository, run, shared_store};
 use std::cell::Cell;
 use std::path::PathBuf;
 use std::process::Command;
@@ -156,8 +156,16 @@ impl Home {
         (output, moved.map(|old| old.name).collect())
     }
 
+    /// Builds, and returns whether both that and `status` report old packages.
     fn is_reminded(&self) -> bool {
-        printed(&mut self.imgbuild(BUILD)).contains("100 days ago")
+        let is_reminded = printed(&mut self.imgbuild(BUILD)).contains("100 days ago");
+        let mut status = imgbuild();
+        status.args(["status", "home.toml", "--json"]);
+        status.args(["--endpoints", "https://127.0.0.1:1"]);
+        let status = run(status.current_dir(self.dir.path())).stdout;
+        let status = String::from_utf8_lossy(&status);
+        assert_eq!(status.contains("100 days ago"), is_reminded, "{status}");
+        is_reminded
     }
 }
 

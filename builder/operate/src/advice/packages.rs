@@ -2,6 +2,7 @@
 
 use super::finding::{Advice, ExpectedCluster, Urgency};
 use imgbuild_base::Epoch;
+use imgbuild_engine::lock::Lock;
 use imgbuild_engine::project::upkeep::describe_old_lock;
 
 /// Returns the earliest time at which any node's packages were locked, if any node reports it.
@@ -10,13 +11,17 @@ pub fn find_oldest(expected: ExpectedCluster<'_>) -> Option<Epoch> {
     states.filter_map(|state| state.packages_locked).min()
 }
 
-/// Reports packages that were locked more than three months ago. `locked` is the time of the recipe's
-/// lock, which stands in if no node reports its own. The remedy uses `NAME` as a placeholder for
-/// the recipe.
-pub fn check_age(expected: ExpectedCluster<'_>, locked: Option<Epoch>) -> Option<Advice> {
-    let (whose, time) = match find_oldest(expected) {
-        Some(running) => ("the running", running),
-        None => ("the recipe's", locked?),
+/// Reports packages that were last updated more than three months ago. The recipe's lock stands in
+/// if no node reports its own. The remedy uses `NAME` as a placeholder for the recipe.
+pub fn check_age(expected: ExpectedCluster<'_>, lock: Option<&Lock>) -> Option<Advice> {
+    let locked = lock.map(Lock::packages_updated);
+    let (whose, time) = match (find_oldest(expected), lock) {
+        // Nodes report when their lock last changed, even if that only added a package.
+        (Some(running), Some(lock)) if running <= lock.epoch => {
+            ("the running", running.min(lock.packages_updated()))
+        }
+        (Some(running), _) => ("the running", running),
+        (None, _) => ("the recipe's", locked?),
     };
     let when = describe_old_lock(time, expected.now)?;
     let install = if expected.upkeep.can_deploy {
