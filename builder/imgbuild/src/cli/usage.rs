@@ -433,7 +433,8 @@ mod tests {
             found.render_long_help().to_string()
         };
         for (command, has, lacks) in [
-            ("build", "--etcd-mirror", "--keyring"),
+            ("flash", "--etcd-mirror", "--keyring"),
+            ("renew", "--mirror", "--locked"),
             ("lock", "--keyring", "--ca-key"),
             ("show", "--format", "--new-secret"),
             ("graph", "--node", "--name-template"),
