@@ -233,7 +233,8 @@ fn write_file(path: &Path, content: &[u8]) {
     fs_err::write(path, content).unwrap();
 }
 
-/// Appends to the kernel's image, if the package has it.
+/// Appends to the kernel's image, if the package has it. On pi5-3node, the added bytes do not reach
+/// the card, so its kernels change but do not grow.
 fn grow_kernel(root: &Path, release: &str) {
     let image = root.join(format!("boot/vmlinuz-{release}"));
     if image.exists() {
