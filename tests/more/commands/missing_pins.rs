@@ -130,7 +130,8 @@ fn build_adds_pins_only_on_a_terminal_and_moves_none() {
     let case = Case::new();
     must(&mut case.imgbuild("lock"));
     // A lock of 0.2.0 has the former defaults of these keys.
-    let is_newer = |line: &&str| line.starts_with("\"image.size\"") || line.starts_with("\"pki.");
+    let keys = ["\"image.boot_reserve\"", "\"image.size\"", "\"pki."];
+    let is_newer = |line: &&str| keys.iter().any(|key| line.starts_with(key));
     let text = case.lock_text();
     let older = Vec::from_iter(text.lines().filter(|line| !is_newer(line))).join("\n");
     fs_err::write(case.lock_path(), &older).unwrap();
