@@ -43,11 +43,11 @@ fn layers_are_pinned() {
     assert_eq!(
         found,
         [
-            "n1 1310730c",
-            "n2 0197e9b3",
-            "n3 46253124",
-            "controller-0 dff1cb96",
-            "controller-1 610ef2b8"
+            "n1 58a5fada",
+            "n2 109f7469",
+            "n3 f1f0fc48",
+            "controller-0 8eb7f8a6",
+            "controller-1 b1972b65"
         ],
         "this changes every node's layer"
     );
