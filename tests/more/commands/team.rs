@@ -154,7 +154,8 @@ fn interrupted_lock_keeps_its_downloads() {
         lock.current_dir(site.path("ann"))
             .args(["lock", "--dry-run", "--keyring"]);
         lock.arg(site.archive.keyring());
-        isolate(&mut lock, &shared_store(), Some(&server.url("debian")));
+        // The shared store may already have the indexes.
+        isolate(&mut lock, &site.path("store"), Some(&server.url("debian")));
         lock
     };
     let count_requests = |part: &str| {
