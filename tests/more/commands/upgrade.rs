@@ -116,7 +116,7 @@ fn upgrade_and_renewal_keep_the_kernel_of_a_raspberry_pi() {
     };
     // This pins the release instead of the modules.
     changes(&mut lock_command(&recipe, &archive, &["--renew"]));
-    let updates = changes(&mut lock_command(&recipe, &archive, &["--diff"]));
+    let updates = changes(&mut lock_command(&recipe, &archive, &["--all", "--diff"]));
     assert!(
         updates.iter().any(|(name, _)| name == KERNEL),
         "{updates:?}"
