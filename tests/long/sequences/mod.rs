@@ -3,3 +3,4 @@
 mod booted;
 mod pending;
 mod random;
+mod undeployed;
