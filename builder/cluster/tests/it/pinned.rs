@@ -43,11 +43,11 @@ fn layers_are_pinned() {
     assert_eq!(
         found,
         [
-            "n1 58a5fada",
-            "n2 109f7469",
-            "n3 f1f0fc48",
-            "controller-0 8eb7f8a6",
-            "controller-1 b1972b65"
+            "n1 45cd124a",
+            "n2 ee0136db",
+            "n3 ccc2b193",
+            "controller-0 a2e27ec0",
+            "controller-1 d9948766"
         ],
         "this changes every node's layer"
     );
