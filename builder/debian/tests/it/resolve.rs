@@ -178,7 +178,12 @@ fn respects_suite_preference_and_pins() {
 }
 
 /// Resolves with `locked` versions, and returns the packages and the reasons for moved pins.
-fn relock(text: &str, wanted: &str, locked: &str, updated: &str) -> (String, Vec<String>) {
+fn resolve_with_pins(
+    text: &str,
+    wanted: &str,
+    locked: &str,
+    updated: &str,
+) -> (String, Vec<String>) {
     let main = index("trixie", text);
     let wanted: Vec<_> = wanted.split(' ').map(|it| it.parse().unwrap()).collect();
     let mut options = ResolveOptions::new(Arch::Amd64);
@@ -208,7 +213,7 @@ fn locked_versions_move_only_as_far_as_needed() {
          modest 1 | Depends: lib
          modern 1 | Depends: lib (>= 2)
          rough 1 | Breaks: kernel (<< 2)";
-    let add = |wanted| relock(text, wanted, "bin 1, kernel 1, lib 1", "");
+    let add = |wanted| resolve_with_pins(text, wanted, "bin 1, kernel 1, lib 1", "");
     assert_eq!(
         add("bin kernel modest"),
         ("bin 1, kernel 1, lib 1, modest 1".to_owned(), vec![])
@@ -226,7 +231,7 @@ fn locked_versions_move_only_as_far_as_needed() {
     assert_eq!(packages, "bin 1, kernel 2, lib 1, rough 1");
     assert_eq!(reasons, ["kernel: rough 1 breaks kernel (<< 2)"]);
 
-    let (packages, reasons) = relock(text, "bin kernel", "bin 1, kernel 1", "lib");
+    let (packages, reasons) = resolve_with_pins(text, "bin kernel", "bin 1, kernel 1", "lib");
     assert_eq!(packages, "bin 2, kernel 1, lib 2");
     assert_eq!(reasons, ["bin: bin 1 needs lib (= 1)"]);
 }
@@ -240,7 +245,7 @@ fn keeping_one_version_does_not_downgrade_another() {
          addon 3
          headers 1 | Depends: lib (= 1)
          headers 3 | Depends: lib (= 3)";
-    let (packages, _) = relock(text, "addon headers", "addon 2, lib 2", "");
+    let (packages, _) = resolve_with_pins(text, "addon headers", "addon 2, lib 2", "");
     assert_eq!(packages, "addon 3, headers 3, lib 3");
 }
 

@@ -142,7 +142,7 @@ fn key_recorded_in_lock_gets_the_locked_value() {
 }
 
 /// Returns a recipe with `now` in `[image]`, whose lock was created with `before` there.
-fn edited(before: &str, now: &str, keep: impl Fn(&str) -> bool) -> Locked {
+fn edit_after_locking(before: &str, now: &str, keep: impl Fn(&str) -> bool) -> Locked {
     let text = fs_err::read_to_string(Locked::new(before, &NODES, &[]).path()).unwrap();
     let inputs = LockInputs::of(&load(&text, "home.toml").unwrap());
     let inputs = inputs
@@ -164,7 +164,7 @@ fn deleting_a_line_is_like_never_having_written_it() {
         "[pki]\nleaf_days = 365",
     ] {
         for rest in ["", "hardware = 'physical'"] {
-            let locked = edited(line, rest, |_| true);
+            let locked = edit_after_locking(line, rest, |_| true);
             let text = fs_err::read_to_string(locked.path()).unwrap();
             let never = load(&text, "home.toml").unwrap();
             assert_eq!(locked.recipe(), never, "{line} {rest}");
@@ -187,14 +187,15 @@ fn deleting_a_line_works_once_a_lock_of_the_first_releases_is_updated() {
 #[test]
 fn added_package_brings_the_essential_ones_and_a_persistent_srv() {
     let minimal = "essential = false";
-    let added = edited(minimal, &format!("{minimal}\npackages = ['git']"), |_| true).recipe();
+    let added =
+        edit_after_locking(minimal, &format!("{minimal}\npackages = ['git']"), |_| true).recipe();
     assert_eq!(essential(&added), [true, true]);
     let path = "srv/a".parse().unwrap();
     assert!(added.nodes[0].system.is_persistent(&path));
 
     let one = Locked::new(minimal, &[("a", ""), ("b", "packages = ['git']")], &[]);
     assert_eq!(essential(&one.recipe()), [false, true]);
-    let zone = edited(
+    let zone = edit_after_locking(
         minimal,
         &format!("{minimal}\ntimezone = 'Europe/Oslo'"),
         |_| true,
