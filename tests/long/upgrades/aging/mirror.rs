@@ -233,12 +233,15 @@ fn write_file(path: &Path, content: &[u8]) {
     fs_err::write(path, content).unwrap();
 }
 
-/// Appends to the kernel's image, if the package has it. On pi5-3node, the added bytes do not reach
-/// the card, so its kernels change but do not grow.
+/// Appends to the kernel's image, if the package has it. Since Linux 7.0, Debian puts it next to the
+/// modules.
 fn grow_kernel(root: &Path, release: &str) {
-    let image = root.join(format!("boot/vmlinuz-{release}"));
-    if image.exists() {
-        let mut content = fs_err::read(&image).unwrap();
+    let places = [
+        root.join(format!("boot/vmlinuz-{release}")),
+        root.join(format!("usr/lib/modules/{release}/vmlinuz")),
+    ];
+    if let Some(image) = places.iter().find(|place| place.exists()) {
+        let mut content = fs_err::read(image).unwrap();
         content.extend(noise(content.len().try_into().unwrap(), KERNEL_GROWTH));
         fs_err::write(image, content).unwrap();
     }
