@@ -1,14 +1,14 @@
 //! Builds for Raspberry Pis.
 
 use crate::hints::one;
-use crate::support::fixtures::inputs::{assert_says, recipe_copy};
+use crate::support::fixtures::inputs::{assert_says, small_copy};
 use crate::support::{imgbuild, must, must_fail, scratch};
 use std::process::Command;
 
 #[test]
 fn build_prints_the_flash_command() {
     let dir = scratch();
-    let recipe = recipe_copy(dir.path(), "pi-2node");
+    let recipe = small_copy(dir.path(), "pi-2node");
     let build = || {
         let mut build = imgbuild();
         build.current_dir(dir.path()).arg("build").arg(&recipe);

@@ -1,7 +1,7 @@
 //! A build never destroys an image that has changed since it was built.
 
 use crate::support::fixtures::inputs::{
-    assert_says, files_below, recipe_copy, reference, replace_in,
+    assert_says, files_below, reference, replace_in, small_copy,
 };
 use crate::support::fixtures::small_cluster::Small;
 use crate::support::{imgbuild, must, must_fail, scratch, tool};
@@ -78,7 +78,7 @@ fn terminal_is_asked_first() {
 fn thin_disk_keeps_its_backing_file() {
     reference();
     let dir = scratch();
-    let recipe = recipe_copy(dir.path(), "vm-1node");
+    let recipe = small_copy(dir.path(), "vm-1node");
     let build = || {
         let mut build = imgbuild();
         build.current_dir(&dir).arg("build").arg(&recipe);

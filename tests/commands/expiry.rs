@@ -1,6 +1,6 @@
 //! The validity of certificates, and what commands do once a lock is old.
 
-use crate::support::fixtures::inputs::{assert_says, recipe_copy, reference, sums};
+use crate::support::fixtures::inputs::{assert_says, reference, small_copy, sums};
 use crate::support::fixtures::old_lock::{DAY, day, expire, set_epoch, use_one_year};
 use crate::support::fixtures::small_cluster::Small;
 use crate::support::program::json_output::message;
@@ -177,7 +177,7 @@ fn commands_that_put_certificates_on_nodes_refuse_expired_ones() {
 #[test]
 fn expired_image_is_reproducible_and_flashed_only_on_request() {
     let dir = scratch();
-    let recipe = recipe_copy(dir.path(), "vm-1node");
+    let recipe = small_copy(dir.path(), "vm-1node");
     expire(&recipe.with_extension("lock"));
     let name = recipe.to_str().unwrap();
     let out = build(name, &dir.path().join("out"));

@@ -1,6 +1,6 @@
 //! Recipe inheritance: build, lock, release and show all operate on the merged recipe.
 
-use crate::support::fixtures::inputs::{assert_says, recipe_copy, write_secret};
+use crate::support::fixtures::inputs::{assert_says, small_copy, write_secret};
 use crate::support::fixtures::small_cluster::Small;
 use crate::support::{build, imgbuild, must, must_fail, scratch};
 use std::path::Path;
@@ -20,8 +20,8 @@ fn extending_recipe_builds_the_same_images_as_a_flat_one() {
                        gateway = \"10.7.0.1\"\n[[node]]\nname = \"bern-0\"\naddress = \"10.7.0.10\"\n";
     let dirs = [scratch(), scratch()];
     let [short, long] = dirs.each_ref().map(|dir| dir.path());
-    let base = recipe_copy(short, "vm-1node");
-    recipe_copy(long, "vm-1node");
+    let base = small_copy(short, "vm-1node");
+    small_copy(long, "vm-1node");
     let text = fs_err::read_to_string(&base).unwrap();
     let (_, shared) = text.split_once("[image]").unwrap();
     let (shared, _) = shared.split_once("[network]").unwrap();

@@ -2,7 +2,7 @@
 //! directory, with spaces in every path, and with options that override default locations.
 
 use crate::support::fixtures::inputs::{
-    assert_says, cloned_store, link, recipe_copy, reference, scratch_beside_store, sums,
+    assert_says, cloned_store, link, reference, scratch_beside_store, small_copy, sums,
 };
 use crate::support::{imgbuild, must, must_fail, run, scratch};
 use imgbuild_base::{AnyError, EtcdVersion};
@@ -27,7 +27,7 @@ impl Case {
     fn new() -> Self {
         reference();
         let dir = scratch();
-        let copy = recipe_copy(&dir.path().join("my recipes"), "vm-1node");
+        let copy = small_copy(&dir.path().join("my recipes"), "vm-1node");
         let recipe = copy.with_file_name("home lab.toml");
         for extension in ["toml", "lock"] {
             let from = copy.with_extension(extension);
@@ -253,7 +253,7 @@ fn hint_with_sudo_passes_on_the_identity_from_the_environment() {
 fn missing_user_is_reported_with_its_section() {
     reference();
     let dir = scratch();
-    let recipe = recipe_copy(dir.path(), "vm-1node");
+    let recipe = small_copy(dir.path(), "vm-1node");
     let text = fs_err::read_to_string(&recipe).unwrap();
     let client = "[[pki.client]]\nname = 'app'\ndir = '/etc/app'\nowner = 'ghost'\n";
     fs_err::write(&recipe, text + client).unwrap();

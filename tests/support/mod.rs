@@ -271,7 +271,8 @@ pub fn etcd_binaries() -> &'static Path {
     static DIR: OnceLock<PathBuf> = OnceLock::new();
     DIR.get_or_init(|| {
         let dir = shared_scratch();
-        let out = build("vm-1node", &dir.join("out"));
+        let recipe = fixtures::inputs::small_copy(&dir, "vm-1node");
+        let out = build(recipe.to_str().unwrap(), &dir.join("out"));
         let layer = extract_layer(&out, "10-etcd", &dir);
         let to = dir.join("etcd");
         unsquash(&layer, &to);

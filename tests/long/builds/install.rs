@@ -1,6 +1,6 @@
 //! Runs the README's `cargo install` command against this repository's latest commit.
 
-use crate::support::fixtures::inputs::{assert_says, recipe_copy, reference, sums};
+use crate::support::fixtures::inputs::{assert_says, reference, small_copy, sums};
 use crate::support::{must, repository, scratch, shared_store};
 use std::path::Path;
 use std::process::Command;
@@ -37,7 +37,7 @@ fn cargo_install_produces_an_optimised_binary() {
     let out = dir.path().join("out");
     let mut build = Command::new(&program);
     build.env_remove("SOURCE_DATE_EPOCH");
-    build.arg("build").arg(recipe_copy(dir.path(), "vm-1node"));
+    build.arg("build").arg(small_copy(dir.path(), "vm-1node"));
     must(
         build
             .arg("--store")

@@ -4,7 +4,7 @@
 
 use crate::support::fixtures::inputs::{
     assert_nothing_written, assert_says, cloned_store, files_below, isolated_build, mirror,
-    packages, recipe_copy, reference, scratch_beside_store, shell_with_mount_access,
+    packages, reference, scratch_beside_store, shell_with_mount_access, small_copy,
     store_with_etcd, sums, what,
 };
 use crate::support::{imgbuild, must, run, shared_store};
@@ -30,7 +30,7 @@ impl Case {
     fn new() -> Self {
         reference();
         let dir = scratch_beside_store();
-        let recipe = recipe_copy(dir.path(), "vm-1node");
+        let recipe = small_copy(dir.path(), "vm-1node");
         let mirror = mirror(&dir.path().join("mirror"), &recipe.with_extension("lock"));
         Self {
             out: dir.path().join("out"),

@@ -3,7 +3,7 @@
 use crate::support::fixtures::etcd_archive::{lock, release_recipe, release_site};
 use crate::support::fixtures::inputs::{
     assert_says, cloned_store, digests, files_below, isolate, isolated_build, object, packages,
-    recipe_copy, reference, scratch_beside_store, sums,
+    reference, scratch_beside_store, small_copy, sums,
 };
 use crate::support::servers::debian_archive::Archive;
 use crate::support::servers::http::Server;
@@ -27,7 +27,7 @@ impl Case {
         let store = dir.path().join("store");
         cloned_store(&store, |what| what.starts_with("base-layer:"));
         Self {
-            recipe: recipe_copy(dir.path(), "vm-1node"),
+            recipe: small_copy(dir.path(), "vm-1node"),
             out: dir.path().join("out"),
             store,
             _dir: dir,
@@ -292,7 +292,7 @@ fn roots_survive_partial_builds_and_name_collisions() {
     // A recipe with the same name in a different directory has a separate root. Names may contain
     // spaces.
     let there = case.store.with_file_name("another directory");
-    let other = recipe_copy(&there, "vm-1node");
+    let other = small_copy(&there, "vm-1node");
     let text = fs_err::read_to_string(&other).unwrap();
     let text = format!("{text}\n[kernel]\nargs = [\"quiet\"]\n");
     fs_err::write(&other, text).unwrap();

@@ -3,7 +3,7 @@
 //! `overlays/base/prune.txt` are expanded by bash, whose syntax they use. No expected value comes
 //! from the builder's own code, and every allowed difference is listed here with its reason.
 
-use crate::support::fixtures::inputs::{files_below, object, packages, recipe_copy};
+use crate::support::fixtures::inputs::{files_below, object, packages, small_copy};
 use crate::support::{extract_layer, imgbuild, must, repository, run, scratch, shared_store, tool};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -356,7 +356,7 @@ fn missing_programs(file: &Path, entries: &BTreeMap<String, Entry>, to: &Path) -
 
 fn compare(recipe: &str) {
     let dir = scratch();
-    let recipe = recipe_copy(dir.path(), recipe);
+    let recipe = small_copy(dir.path(), recipe);
     let out = dir.path().join("out");
     must(imgbuild().arg("build").arg(&recipe).arg("--out").arg(&out));
     let file = extract_layer(&out, "00-base-", dir.path());

@@ -1,6 +1,6 @@
 //! `deploy` runs the `before_restart` commands, and stops if one fails.
 
-use crate::support::fixtures::inputs::{assert_says, first_nodes, recipe_copy};
+use crate::support::fixtures::inputs::{assert_says, first_nodes, small_copy};
 use crate::support::nodes::namespaces::Machines;
 use crate::support::program::json_output::message;
 use crate::support::{build, must, must_fail, scratch};
@@ -8,7 +8,7 @@ use crate::support::{build, must, must_fail, scratch};
 #[test]
 fn failing_command_stops_the_deploy_before_the_restart() {
     let (dir, out) = (scratch(), scratch());
-    let recipe = recipe_copy(dir.path(), "vm-3node");
+    let recipe = small_copy(dir.path(), "vm-3node");
     let text = fs_err::read_to_string(&recipe).unwrap();
     let text = first_nodes(&text, 1).replace("[image]\n", "[image]\nzstd_level = 1\n");
     let write = |rest: &str| fs_err::write(&recipe, format!("{text}\n{rest}")).unwrap();

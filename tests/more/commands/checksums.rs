@@ -1,13 +1,13 @@
 //! Checks that all checksum code paths produce the same, correct result.
 
-use crate::support::fixtures::inputs::{recipe_copy, sums};
+use crate::support::fixtures::inputs::{small_copy, sums};
 use crate::support::{imgbuild, must, scratch};
 use std::process::Command;
 
 #[test]
 fn checksums_do_not_depend_on_sha_instructions_or_on_the_last_build() {
     let dir = scratch();
-    let recipe = recipe_copy(dir.path(), "vm-3node");
+    let recipe = small_copy(dir.path(), "vm-3node");
     let build = |out: &str, instructions: &str| {
         let out = dir.path().join(out);
         // With fewer threads than images, several images are hashed together.

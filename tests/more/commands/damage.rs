@@ -3,8 +3,8 @@
 
 use crate::support::fixtures::etcd_archive::{lock, release_recipe, release_site};
 use crate::support::fixtures::inputs::{
-    assert_says, cloned_store, files_below, isolate, mirror, object, recipe_copy, reference,
-    scratch_beside_store, store_with_bundles, sums,
+    assert_says, cloned_store, files_below, isolate, mirror, object, reference, remove_free_space,
+    scratch_beside_store, small_copy, store_with_bundles, sums,
 };
 use crate::support::servers::debian_archive::Archive;
 use crate::support::servers::http::Server;
@@ -67,6 +67,7 @@ impl Case {
             &archive,
             &["--etcd-mirror", &server.url("")],
         ));
+        remove_free_space(&recipe);
         let store = dir.path().join("store");
         cloned_store(&store, |_| false);
         Self {
@@ -199,7 +200,7 @@ fn corrupt_toolchain_is_reported_before_compiling() {
     reference();
     for (damage, inflict) in DAMAGES {
         let dir = scratch_beside_store();
-        let recipe = recipe_copy(dir.path(), "vm-1node");
+        let recipe = small_copy(dir.path(), "vm-1node");
         let text = fs_err::read_to_string(recipe.with_extension("lock")).unwrap();
         let pinned: toml::Table = text.parse().unwrap();
         let toolchain = &pinned["etcd"]["build"]["go"]["toolchain"]["bundles"]["linux-amd64"];

@@ -1,6 +1,6 @@
 //! Faults of clusters whose members all respond, with real members on loopback.
 
-use crate::support::fixtures::inputs::{assert_says, files_below, recipe_copy};
+use crate::support::fixtures::inputs::{assert_says, files_below, small_copy};
 use crate::support::nodes::containers::{eventually, output};
 use crate::support::nodes::loopback::{Cluster, damage_database};
 use crate::support::{imgbuild, must, must_fail, run, scratch};
@@ -159,7 +159,7 @@ fn member_with_a_stalled_disk_is_not_healthy() {
 #[test]
 fn cluster_in_a_different_network_is_unreachable() {
     let dir = scratch();
-    let recipe = recipe_copy(dir.path(), "vm-3node");
+    let recipe = small_copy(dir.path(), "vm-3node");
     let status = |network: &str| {
         let script = format!("ip link set lo up; {network}; exec \"$0\" status \"$1\"");
         let mut unshare = Command::new("unshare");

@@ -1,7 +1,7 @@
 //! Checks VM and Raspberry Pi images with external tools: partition tables, file systems, layers,
 //! initramfs and boot files.
 
-use crate::support::fixtures::inputs::{files_below, recipe_copy, sums};
+use crate::support::fixtures::inputs::{files_below, recipe_copy, remove_free_space, sums};
 use crate::support::fixtures::pi_card::recipe_without_etcd;
 use crate::support::tools::loop_device::Loop;
 use crate::support::{
@@ -46,7 +46,13 @@ impl Built {
     /// `tests/long/builds/architectures.rs` checks the arm64 binaries.
     fn pi64() -> &'static Self {
         static BUILT: OnceLock<Built> = OnceLock::new();
-        BUILT.get_or_init(|| Self::of(|dir| recipe_without_etcd(dir, "pi-3node", &[""; 3])))
+        BUILT.get_or_init(|| {
+            Self::of(|dir| {
+                let recipe = recipe_without_etcd(dir, "pi-3node", &[""; 3]);
+                remove_free_space(&recipe);
+                recipe
+            })
+        })
     }
 
     fn images(&self) -> Vec<PathBuf> {

@@ -2,7 +2,7 @@
 //! list of layers.
 
 use crate::support::fixtures::inputs::{
-    cloned_store, first_nodes, recipe_copy, scratch_beside_store, sha256,
+    cloned_store, first_nodes, scratch_beside_store, sha256, small_copy,
 };
 use crate::support::nodes::first_year::done;
 use crate::support::nodes::namespaces::Machines;
@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 
 fn one_node(dir: &Path) -> PathBuf {
-    let recipe = recipe_copy(&dir.join("recipe"), "vm-3node");
+    let recipe = small_copy(&dir.join("recipe"), "vm-3node");
     let text = fs_err::read_to_string(&recipe).unwrap();
     fs_err::write(&recipe, first_nodes(&text, 1)).unwrap();
     recipe

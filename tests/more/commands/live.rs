@@ -2,7 +2,7 @@
 //! the boot `deploy` shows that units follow the plan.
 
 use crate::support::fixtures::inputs::{
-    assert_says, first_nodes, keep_few_modules, recipe_copy, replace_in,
+    assert_says, first_nodes, keep_few_modules, replace_in, small_copy,
 };
 use crate::support::nodes::first_year::done;
 use crate::support::nodes::namespaces::Machines;
@@ -37,7 +37,7 @@ struct Site {
 impl Site {
     fn start() -> Self {
         let dir = scratch();
-        let recipe = recipe_copy(&dir.path().join("recipe"), "vm-3node");
+        let recipe = small_copy(&dir.path().join("recipe"), "vm-3node");
         keep_few_modules(&recipe);
         let text = fs_err::read_to_string(&recipe).unwrap();
         let text = first_nodes(&text, 1).replace("[image]\n", "[image]\nzstd_level = 1\n");

@@ -2,8 +2,8 @@
 
 use crate::support::fixtures::apt_sources::AptSources;
 use crate::support::fixtures::inputs::{
-    assert_says, cloned_store, isolate, mirror, packages, recipe_copy, reference,
-    scratch_beside_store, sums,
+    assert_says, cloned_store, isolate, mirror, packages, reference, scratch_beside_store,
+    small_copy, sums,
 };
 use crate::support::servers::debian_archive::{Archive, now};
 use crate::support::servers::http::Server;
@@ -34,7 +34,7 @@ impl Case {
     fn new() -> Self {
         reference();
         let dir = scratch_beside_store();
-        let lock = recipe_copy(dir.path(), "vm-1node").with_extension("lock");
+        let lock = small_copy(dir.path(), "vm-1node").with_extension("lock");
         let site = dir.path().join("site");
         let archive = Archive::of_lock(&site, &lock, "amd64");
         mirror(&site, &lock);

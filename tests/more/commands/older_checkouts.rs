@@ -1,7 +1,7 @@
 //! Plans that their user may not expect: from an older lock, for a different machine, or a rollback
 //! that leaves the nodes unlike.
 
-use crate::support::fixtures::inputs::{assert_says, first_nodes, keep_few_modules, recipe_copy};
+use crate::support::fixtures::inputs::{assert_says, first_nodes, keep_few_modules, small_copy};
 use crate::support::fixtures::old_lock::{DAY, set_epoch};
 use crate::support::nodes::first_year::done;
 use crate::support::nodes::namespaces::Machines;
@@ -13,7 +13,7 @@ use std::process::Command;
 #[test]
 fn plan_shows_an_older_lock_and_refuses_a_different_machine() {
     let dir = scratch();
-    let recipe = recipe_copy(dir.path(), "vm-3node");
+    let recipe = small_copy(dir.path(), "vm-3node");
     keep_few_modules(&recipe);
     let text = fs_err::read_to_string(&recipe).unwrap();
     let text = first_nodes(&text, 2).replace("[image]\n", "[image]\nzstd_level = 1\n");

@@ -1,8 +1,8 @@
 //! Build visualizations: the step graph and the timings page.
 
 use crate::support::fixtures::inputs::{
-    assert_says, cloned_store, files_below, isolate, isolated_build, recipe_copy, reference,
-    scratch_beside_store, sums,
+    assert_says, cloned_store, files_below, isolate, isolated_build, reference,
+    scratch_beside_store, small_copy, sums,
 };
 use crate::support::tools::browser::Browser;
 use crate::support::{imgbuild, must, must_fail, scratch, tool};
@@ -21,7 +21,7 @@ fn graph(recipe: &Path, store: &Path, words: &[&str]) -> Command {
 #[test]
 fn svg_graph_shows_each_step_kind_with_its_count() {
     let dir = scratch();
-    let recipe = recipe_copy(dir.path(), "vm-3node");
+    let recipe = small_copy(dir.path(), "vm-3node");
     let store = dir.path().join("store");
     let formats = ["--image-format", "img,overlay"];
     let mut counts: BTreeMap<String, usize> = BTreeMap::new();
@@ -77,7 +77,7 @@ fn timings_page_shows_where_the_build_spent_its_time() {
     let dir = scratch_beside_store();
     let store = dir.path().join("store");
     cloned_store(&store, |what| what.starts_with("base-layer:"));
-    let recipe = recipe_copy(dir.path(), "vm-1node");
+    let recipe = small_copy(dir.path(), "vm-1node");
     let out = dir.path().join("out");
     let mut build = isolated_build(&recipe, &out, &store, None);
     let built = must(build.args(["--timings", "--json"]));

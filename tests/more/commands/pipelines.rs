@@ -3,7 +3,7 @@
 //! respected.
 
 use crate::support::fixtures::etcd_archive::lock;
-use crate::support::fixtures::inputs::recipe_copy;
+use crate::support::fixtures::inputs::small_copy;
 use crate::support::program::json_output::output_schema;
 use crate::support::servers::debian_archive::Archive;
 use crate::support::{imgbuild, must, must_fail, run, scratch, variant};
@@ -67,7 +67,7 @@ fn types() -> BTreeSet<String> {
 fn json_output_of_every_command_matches_the_schema() {
     crate::support::fixtures::inputs::reference();
     let dir = scratch();
-    let recipe = recipe_copy(dir.path(), "vm-1node");
+    let recipe = small_copy(dir.path(), "vm-1node");
     let out = dir.path().join("out");
     let pages = dir.path().join("pages");
     let store = dir.path().join("store");
@@ -100,7 +100,7 @@ fn json_output_of_every_command_matches_the_schema() {
     let fleet = fleet.to_str().unwrap();
     let release = dir.path().join("release");
     let release = release.to_str().unwrap();
-    let encrypted = recipe_copy(&dir.path().join("encrypted"), "secure-3node");
+    let encrypted = small_copy(&dir.path().join("encrypted"), "secure-3node");
     let encrypted = encrypted.to_str().unwrap();
     let runs = [
         ("build", offline(&["build"], &recipe, &out)),

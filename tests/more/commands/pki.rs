@@ -1,7 +1,7 @@
 //! `imgbuild pki`: listing certificates, issuing them, and using a custom CA.
 
 use crate::etcd_tls::{DAY, today};
-use crate::support::fixtures::inputs::write_secret;
+use crate::support::fixtures::inputs::{remove_free_space, write_secret};
 use crate::support::{
     build, extract_layer, imgbuild, must, must_fail, run, scratch, unsquash, variant,
 };
@@ -132,6 +132,7 @@ fn signs_with_a_custom_ca() {
     let path = variant(dir.path(), "vm-1node", "own", |text| {
         format!("{text}\n[pki]\nca_cert = \"our.crt\"\nca_key = \"our.key\"\n")
     });
+    remove_free_space(&path);
     write_secret(&dir.path().join("own.secret"));
     let name = path.to_str().unwrap();
     let out = build(name, &dir.path().join("out"));

@@ -1,7 +1,7 @@
 //! Checks that images have a driver for every disk, NIC, keyboard and display that a platform
 //! provides, by querying the same module loaders that run on a node.
 
-use crate::support::fixtures::inputs::own_recipe;
+use crate::support::fixtures::inputs::{own_recipe, remove_free_space};
 use crate::support::fixtures::pi_card::recipe_without_etcd;
 use crate::support::{any_image, extract_boot, imgbuild, must, scratch, tool};
 use std::path::Path;
@@ -381,7 +381,9 @@ fn every_platform_device_has_a_driver() {
     let (vm, pi) = (scratch(), scratch());
     unpack(&own_recipe(vm.path(), "drivers"));
     assert_has_drivers(vm.path(), &PLATFORMS);
-    unpack(&recipe_without_etcd(pi.path(), "pi-3node", &[""]));
+    let recipe = recipe_without_etcd(pi.path(), "pi-3node", &[""]);
+    remove_free_space(&recipe);
+    unpack(&recipe);
     // The host cannot run the Raspberry Pi's busybox.
     let busybox = |dir: &Path| dir.join("initramfs/bin/busybox");
     fs_err::copy(busybox(vm.path()), busybox(pi.path())).unwrap();

@@ -4,7 +4,7 @@
 
 use crate::support::fixtures::inputs::{
     Package, assert_nothing_written, assert_says, cloned_store, files_below, isolated_build,
-    mirror, object, packages, recipe_copy, reference, scratch_beside_store, store_with_etcd, sums,
+    mirror, object, packages, reference, scratch_beside_store, small_copy, store_with_etcd, sums,
 };
 use crate::support::servers::http::{Manner, Server};
 use crate::support::{imgbuild, must, must_fail, run, scratch};
@@ -28,7 +28,7 @@ impl Case {
     fn without(count: usize) -> Self {
         reference();
         let dir = scratch_beside_store();
-        let recipe = recipe_copy(dir.path(), "vm-1node");
+        let recipe = small_copy(dir.path(), "vm-1node");
         let lock = recipe.with_extension("lock");
         let mut missing = packages(&lock);
         missing.retain(|package| package.size > 100_000);
@@ -158,7 +158,7 @@ address = "10.0.0.14"
 #[test]
 fn build_requires_a_valid_matching_lock() {
     let dir = scratch();
-    let recipe = recipe_copy(dir.path(), "vm-1node");
+    let recipe = small_copy(dir.path(), "vm-1node");
     let lock = recipe.with_extension("lock");
     let good = fs_err::read_to_string(&lock).unwrap();
     let out = dir.path().join("out");
@@ -345,7 +345,7 @@ fn summary_shows_the_tolerance_of_an_even_number_of_members() {
     reference();
     let dir = scratch_beside_store();
     for (count, tolerates) in [(2, "tolerates no failure"), (4, "the failure of 1")] {
-        let recipe = recipe_copy(&dir.path().join(count.to_string()), "vm-1node");
+        let recipe = small_copy(&dir.path().join(count.to_string()), "vm-1node");
         let mut text = fs_err::read_to_string(&recipe).unwrap();
         for node in 1..count {
             text.push_str(&format!(

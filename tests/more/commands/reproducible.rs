@@ -3,7 +3,8 @@
 
 use crate::support::fixtures::etcd_archive::{lock, release_recipe, release_site};
 use crate::support::fixtures::inputs::{
-    assert_says, cloned_store, files_below, isolate, object, store_with_etcd, sums, what,
+    assert_says, cloned_store, files_below, isolate, object, remove_free_space, store_with_etcd,
+    sums, what,
 };
 use crate::support::fixtures::other_builder::{Stranger, content, own_build};
 use crate::support::servers::debian_archive::Archive;
@@ -104,6 +105,7 @@ fn check_detects_an_injected_difference() {
     let server = crate::support::servers::http::Server::start(&site);
     let there = server.url("");
     must(&mut lock(&recipe, &archive, &["--etcd-mirror", &there]));
+    remove_free_space(&recipe);
     let store = dir.path().join("store");
     cloned_store(&store, |what| {
         !what.starts_with("unpack:") && what.contains(':')

@@ -1,6 +1,6 @@
 //! `restore`, and the snapshots in `status`, on nodes in namespaces with real etcd.
 
-use crate::support::fixtures::inputs::{assert_says, first_nodes, recipe_copy, replace_in};
+use crate::support::fixtures::inputs::{assert_says, first_nodes, replace_in, small_copy};
 use crate::support::nodes::namespaces::Machines;
 use crate::support::program::json_output::message;
 use crate::support::{build, must, must_fail, repository, run, scratch};
@@ -46,7 +46,7 @@ fn status_when(nodes: &Machines, is_reached: impl Fn(&Value) -> bool) -> Value {
 #[test]
 fn interrupted_restore_keeps_the_survivors_data() {
     let (dir, out) = (scratch(), scratch());
-    let recipe = recipe_copy(dir.path(), "vm-3node");
+    let recipe = small_copy(dir.path(), "vm-3node");
     replace_in(&recipe, "[etcd]\n", "[etcd]\nquota = '16M'\n");
     let nodes = start(&recipe, out.path(), 3);
     on(
@@ -115,7 +115,7 @@ fn interrupted_restore_keeps_the_survivors_data() {
 #[test]
 fn single_member_of_postgres() {
     let (dir, out) = (scratch(), scratch());
-    let recipe = recipe_copy(dir.path(), "postgres-3node");
+    let recipe = small_copy(dir.path(), "postgres-3node");
     let files = repository().join("recipes/postgres-3node");
     must(Command::new("cp").arg("-R").arg(files).arg(dir.path()));
     let text = fs_err::read_to_string(&recipe).unwrap();
@@ -245,7 +245,7 @@ fn restore_checks_a_released_agent(nodes: &Machines) {
 #[test]
 fn full_disk_is_not_reported_as_a_damaged_snapshot() {
     let dir = scratch();
-    recipe_copy(dir.path(), "vm-3node");
+    small_copy(dir.path(), "vm-3node");
     let script = r#"mkdir small; mount -t tmpfs -o size=1M small small; age-keygen -o key
         head -c 700K /dev/zero | age -e -i key -o small/saved.db
         exec "$0" restore vm-3node.toml small/saved.db --identity key --store store"#;

@@ -1,6 +1,6 @@
 //! The rollout loop on nodes in namespaces: checks, hooks, `reboot` and `shutdown`.
 
-use crate::support::fixtures::inputs::{assert_says, first_nodes, recipe_copy};
+use crate::support::fixtures::inputs::{assert_says, first_nodes, small_copy};
 use crate::support::nodes::namespaces::Machines;
 use crate::support::program::json_output::message;
 use crate::support::program::paused::Halted;
@@ -32,7 +32,7 @@ struct Cluster {
 impl Cluster {
     fn start(count: usize) -> Self {
         let dir = scratch();
-        let (recipe, out) = (recipe_copy(dir.path(), "vm-3node"), dir.path().join("out"));
+        let (recipe, out) = (small_copy(dir.path(), "vm-3node"), dir.path().join("out"));
         let text = fs_err::read_to_string(&recipe).unwrap();
         let text = first_nodes(&text, count).replace("[image]\n", "[image]\nzstd_level = 1\n");
         let text = text + UPDATES;

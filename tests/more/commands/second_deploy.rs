@@ -1,7 +1,7 @@
 //! Changing the packages of a locked recipe and of a running node.
 
 use crate::support::fixtures::etcd_archive::lock;
-use crate::support::fixtures::inputs::{assert_says, recipe_copy, scratch_beside_store};
+use crate::support::fixtures::inputs::{assert_says, scratch_beside_store, small_copy};
 use crate::support::nodes::namespaces::Machines;
 use crate::support::program::json_output::message;
 use crate::support::servers::apt_repository::{Made, Repository};
@@ -23,7 +23,7 @@ struct Case {
 impl Case {
     fn new() -> Self {
         let dir = scratch_beside_store();
-        let recipe = recipe_copy(&dir.path().join("recipe"), "vm-3node");
+        let recipe = small_copy(&dir.path().join("recipe"), "vm-3node");
         // The archive lists the lock's packages, but they come from the store.
         let text = fs_err::read_to_string(&recipe).unwrap();
         fs_err::write(

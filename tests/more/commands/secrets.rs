@@ -1,7 +1,7 @@
 //! Checks that the store contains no private keys, and that no image or archive contains the CA
 //! key, by searching every byte for each key in all plausible encodings.
 
-use crate::support::fixtures::inputs::{digests, files_below, object, recipe_copy, secret};
+use crate::support::fixtures::inputs::{digests, files_below, object, secret, small_copy};
 use crate::support::servers::debian_archive::now;
 use crate::support::{
     extract_boot, imgbuild, must, repository, run, shared_scratch, shared_store, tool,
@@ -132,7 +132,7 @@ impl Cluster {
 
     fn build() -> Self {
         let dir = shared_scratch();
-        let recipe = recipe_copy(&dir.join("recipe"), "vm-3node");
+        let recipe = small_copy(&dir.join("recipe"), "vm-3node");
         let out = dir.join("out");
         let mut build = imgbuild();
         build.arg("build").arg(&recipe).arg("--out").arg(&out);

@@ -1,7 +1,7 @@
 //! Verifies the signatures of `secure_boot = "own"` with sbsigntool, osslsigncode, efitools,
 //! veritysetup and openssl.
 
-use crate::support::fixtures::inputs::{assert_says, files_below, first_nodes, recipe_copy};
+use crate::support::fixtures::inputs::{assert_says, files_below, first_nodes, small_copy};
 use crate::support::program::json_output::message;
 use crate::support::vm::secured_node::{edit_boot_file, shell_in};
 use crate::support::{extract_boot, imgbuild, must_fail, scratch};
@@ -10,7 +10,7 @@ use std::path::Path;
 /// Creates a project with one node of `secure-3node`, with `keys` added to `[image]`.
 pub(crate) fn project(keys: &str) -> tempfile::TempDir {
     let dir = scratch();
-    let recipe = recipe_copy(&dir.path().join("recipes"), "secure-3node");
+    let recipe = small_copy(&dir.path().join("recipes"), "secure-3node");
     let text = fs_err::read_to_string(&recipe).unwrap();
     let text = first_nodes(&text, 1).replace(
         "[image]\n",
@@ -192,7 +192,7 @@ fn exports_keys_only_for_features_that_the_recipe_enables() {
         &refused(dir, "secret state-key secure-3node etcd-9", 3),
         &["one of etcd-0"],
     );
-    recipe_copy(&dir.join("recipes"), "vm-1node");
+    small_copy(&dir.join("recipes"), "vm-1node");
     assert_says(
         &refused(dir, "secret state-key vm-1node etcd-0", 3),
         &["set `encrypt`"],

@@ -1,7 +1,7 @@
 //! `[[secret]]`: where its value goes and where it does not, and which commands change it.
 
 use crate::support::fixtures::inputs::{
-    assert_says, files_below, first_nodes, new_ssh_key, recipe_copy, sums,
+    assert_says, files_below, first_nodes, new_ssh_key, small_copy, sums,
 };
 use crate::support::nodes::namespaces::Machines;
 use crate::support::{
@@ -66,7 +66,7 @@ const TOKEN: &str = "a-token-that-the-user-brings";
 
 /// Copies the first `count` nodes of `vm-3node` into `dir`, and appends `sections`.
 fn recipe_with(dir: &Path, count: usize, sections: &str) -> PathBuf {
-    let recipe = recipe_copy(dir, "vm-3node");
+    let recipe = small_copy(dir, "vm-3node");
     let text = fs_err::read_to_string(&recipe).unwrap();
     fs_err::write(
         &recipe,

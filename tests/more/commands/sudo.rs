@@ -2,7 +2,7 @@
 //! creates.
 
 use crate::support::fixtures::inputs::{
-    assert_says, cloned_store, files_below, recipe_copy, reference,
+    assert_says, cloned_store, files_below, reference, small_copy,
 };
 use crate::support::{must, run, scratch, tool};
 use std::os::unix::fs::MetadataExt as _;
@@ -34,7 +34,7 @@ fn flash_uses_the_invoking_users_build() {
     let store: PathBuf = dir.path().join("home/.cache/imgbuild");
     fs_err::create_dir_all(&store).unwrap();
     cloned_store(&store, |_| false);
-    recipe_copy(&dir.path().join("recipes"), "vm-1node");
+    small_copy(&dir.path().join("recipes"), "vm-1node");
     must(&mut under_sudo(
         dir.path(),
         &["build", "vm-1node", "--offline"],

@@ -2,7 +2,7 @@
 
 use crate::support::fixtures::etcd_archive;
 use crate::support::fixtures::inputs::{
-    assert_says, isolate, recipe_copy, reference, sums, write_secret,
+    assert_says, isolate, reference, small_copy, sums, write_secret,
 };
 use crate::support::servers::debian_archive::Archive;
 use crate::support::servers::http::{Manner, Server};
@@ -20,7 +20,7 @@ impl Site {
     fn new() -> Self {
         reference();
         let dir = scratch();
-        let example = recipe_copy(&dir.path().join("example"), "vm-1node");
+        let example = small_copy(&dir.path().join("example"), "vm-1node");
         let lock = example.with_extension("lock");
         let archive = Archive::of_lock(&dir.path().join("archive"), &lock, "amd64");
         let site = Self { dir, archive };

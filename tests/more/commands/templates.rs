@@ -1,6 +1,6 @@
 //! Templates, trees and links: what `show --file` prints, and what unsquashfs finds in the images.
 
-use crate::support::fixtures::inputs::{assert_says, recipe_copy};
+use crate::support::fixtures::inputs::{assert_says, small_copy};
 use crate::support::fixtures::old_lock::remove_edition;
 use crate::support::program::json_output::message;
 use crate::support::{extract_boot, imgbuild, must, must_fail, scratch, tool};
@@ -61,7 +61,7 @@ struct Site(tempfile::TempDir);
 impl Site {
     fn new() -> Self {
         let site = Self(scratch());
-        let recipe = recipe_copy(site.0.path(), "backup-4node");
+        let recipe = small_copy(site.0.path(), "backup-4node");
         let text = fs_err::read_to_string(&recipe).unwrap();
         let (cluster, _) = text.split_once("[[node]]").unwrap();
         site.write("backup-4node.toml", &format!("{cluster}{SECTIONS}"));

@@ -2,7 +2,7 @@
 //! directories.
 
 use crate::support::fixtures::inputs::{
-    assert_says, isolated_build, recipe_copy, reference, store_with_etcd, sums,
+    assert_says, isolated_build, reference, small_copy, store_with_etcd, sums,
 };
 use crate::support::{imgbuild, must, must_fail, run, scratch};
 use serde_json::Value;
@@ -29,7 +29,7 @@ fn script(dir: &Path, script: &str) -> Command {
 fn closed_pipe_does_not_fail_the_command() {
     reference();
     let dir = scratch();
-    recipe_copy(dir.path(), "vm-1node");
+    small_copy(dir.path(), "vm-1node");
     for (at, options) in ["", "--json", "--quiet"].iter().enumerate() {
         let out = format!("out{at}");
         let line = format!(
@@ -50,7 +50,7 @@ fn closed_pipe_does_not_fail_the_command() {
 fn unwritable_stdout_or_stderr_does_not_stop_a_build() {
     reference();
     let dir = scratch();
-    recipe_copy(dir.path(), "vm-1node");
+    small_copy(dir.path(), "vm-1node");
     for (at, to) in ["2>/dev/full", ">/dev/full", ">/dev/full 2>&1", ">&- 2>&-"]
         .iter()
         .enumerate()
@@ -76,7 +76,7 @@ fn unwritable_stdout_or_stderr_does_not_stop_a_build() {
 fn falls_back_when_tmpdir_is_missing() {
     reference();
     let dir = scratch();
-    let recipe = recipe_copy(dir.path(), "vm-1node");
+    let recipe = small_copy(dir.path(), "vm-1node");
     let out = dir.path().join("out");
     let mut build = imgbuild();
     build
@@ -125,7 +125,7 @@ fn output_adapts_to_terminal_capabilities() {
     assert!(ascii.is_ascii(), "{ascii}");
     assert_says(&ascii, &["wrong.toml"]);
 
-    let recipe = recipe_copy(dir.path(), "vm-1node");
+    let recipe = small_copy(dir.path(), "vm-1node");
     reference();
     let line = format!("build {} --out out", recipe.display());
     let dumb = on_a_terminal(dir.path(), &[("TERM", "dumb"), ("LC_ALL", "C")], &line);
@@ -162,7 +162,7 @@ fn empty_variables_count_as_unset() {
 fn failed_steps_are_not_reported_as_finished() {
     reference();
     let dir = scratch();
-    let recipe = recipe_copy(dir.path(), "vm-1node");
+    let recipe = small_copy(dir.path(), "vm-1node");
     let store = dir.path().join("store");
     store_with_etcd(&store);
     // No packages are available from this mirror.

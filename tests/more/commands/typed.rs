@@ -1,7 +1,7 @@
 //! Runs every shell block in the docs. A block can opt out by giving a reason after its language
 //! tag (docs/contributing/style.md).
 
-use crate::support::fixtures::inputs::{files_below, recipe_copy, reference};
+use crate::support::fixtures::inputs::{files_below, reference, small_copy};
 use crate::support::nodes::first_year;
 use crate::support::{imgbuild, must, repository, scratch, shared_store, tool};
 use std::collections::BTreeSet;
@@ -143,7 +143,7 @@ fn documented_commands_work() {
             continue;
         }
         let dir = scratch();
-        recipe_copy(&dir.path().join("recipes"), "vm-3node");
+        small_copy(&dir.path().join("recipes"), "vm-3node");
         let key = dir.path().join(".ssh/id_ed25519");
         fs_err::create_dir(key.parent().unwrap()).unwrap();
         tool(

@@ -2,7 +2,7 @@
 
 use crate::support::fixtures::etcd_archive::lock as lock_command;
 use crate::support::fixtures::inputs::{
-    assert_says, first_nodes, package, packages, recipe_copy, replace_in,
+    assert_says, first_nodes, package, packages, replace_in, small_copy,
 };
 use crate::support::fixtures::relock::{Inputs, OLDER};
 use crate::support::nodes::namespaces::Machines;
@@ -90,7 +90,7 @@ fn archive_with_newer(dir: &Path, lock: &Path, name: &str, arch: &str) -> Archiv
 fn upgrade_and_renewal_keep_the_kernel_of_a_raspberry_pi() {
     const KERNEL: &str = "linux-image-arm64";
     let dir = scratch();
-    let recipe = recipe_copy(dir.path(), "pi-3node");
+    let recipe = small_copy(dir.path(), "pi-3node");
     let lock = recipe.with_extension("lock");
     let site = dir.path().join("site");
     for version in ["3.6.16", "3.7.1"] {
@@ -144,7 +144,7 @@ fn upgrade_and_renewal_keep_the_kernel_of_a_raspberry_pi() {
 #[test]
 fn upgrades_etcd_with_a_full_database_and_rolls_back() {
     let (dir, out) = (scratch(), scratch());
-    let recipe = recipe_copy(dir.path(), "vm-3node");
+    let recipe = small_copy(dir.path(), "vm-3node");
     let text = fs_err::read_to_string(&recipe).unwrap();
     // Start with an older etcd.
     let text = first_nodes(&text, 1).replace("source = \"build\"", "source = \"release\"");

@@ -1,7 +1,7 @@
 //! Switching a Raspberry Pi from wired networking to Wi-Fi.
 
 use crate::private_inputs::search::{assert_nothing_published, search};
-use crate::support::fixtures::inputs::{assert_says, packages};
+use crate::support::fixtures::inputs::{assert_says, packages, remove_free_space};
 use crate::support::fixtures::pi_card::recipe_without_etcd;
 use crate::support::{
     extract_layer, imgbuild, must, must_fail, repository, run, scratch, tool, unsquash,
@@ -18,6 +18,7 @@ fn on_wifi(dir: &Path) -> PathBuf {
            passphrase_file = \"wifi.passphrase\"\n";
     fs_err::write(&recipe, text).unwrap();
     must(imgbuild().arg("lock").arg(&recipe));
+    remove_free_space(&recipe);
     recipe
 }
 

@@ -2,7 +2,7 @@
 //! secret is pinned, encrypted and committed. The long tests run workflows with act.
 
 use crate::support::fixtures::inputs::{
-    assert_says, cloned_store, recipe_copy, scratch_beside_store, sums,
+    assert_says, cloned_store, scratch_beside_store, small_copy, sums,
 };
 use crate::support::{imgbuild, must, must_fail, repository};
 use std::io::Write as _;
@@ -18,7 +18,7 @@ impl Checkout {
     fn new() -> Self {
         let checkout = Self(scratch_beside_store());
         let dir = checkout.0.path();
-        let recipe = recipe_copy(&dir.join("recipes"), RECIPE);
+        let recipe = small_copy(&dir.join("recipes"), RECIPE);
         let text = fs_err::read_to_string(&recipe).unwrap();
         let (first_node, _) = text.match_indices("[[node]]").nth(1).unwrap();
         let text = text[..first_node].replace("[image]\n", "[image]\nzstd_level = 1\n");

@@ -1,6 +1,6 @@
 //! A running cluster with one of every kind of node, key and account.
 
-use crate::support::fixtures::inputs::{files_below, new_ssh_key, recipe_copy};
+use crate::support::fixtures::inputs::{files_below, new_ssh_key, small_copy};
 use crate::support::nodes::key_holders::Holder;
 use crate::support::nodes::namespaces::Machines;
 use crate::support::{build, imgbuild, must, scratch, tool};
@@ -148,7 +148,7 @@ impl Cluster {
     /// Starts the nodes without creating any etcd users.
     pub fn start() -> Self {
         let dir = scratch();
-        let recipe = recipe_copy(&dir.path().join("recipe"), "backup-4node");
+        let recipe = small_copy(&dir.path().join("recipe"), "backup-4node");
         let text = fs_err::read_to_string(&recipe).unwrap();
         let (head, _) = text.split_once("[[node]]").unwrap();
         let mut text = format!("{head}{RECIPE}");

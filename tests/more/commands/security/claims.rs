@@ -2,7 +2,7 @@
 //! cover.
 
 use crate::etcd_tls::{identity, recipe, start, today, unpack, words};
-use crate::support::fixtures::inputs::{recipe_copy, secret};
+use crate::support::fixtures::inputs::{secret, small_copy};
 use crate::support::nodes::key_holders::Holder;
 use crate::support::{any_image, build, imgbuild, must, scratch};
 use imgbuild_base::Epoch;
@@ -53,7 +53,7 @@ fn members_reject_clients_signed_by_the_parent_ca() {
 #[test]
 fn board_report_omits_names_addresses_and_keys() {
     let dir = scratch();
-    let recipe = recipe_copy(&dir.path().join("recipe"), "vm-1node");
+    let recipe = small_copy(&dir.path().join("recipe"), "vm-1node");
     let image = any_image(&build(recipe.to_str().unwrap(), &dir.path().join("out")));
     let report = must(imgbuild().arg("inspect").arg(image).arg("--report"));
     assert!(report.contains("amd64"), "{report}");
