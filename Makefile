@@ -93,7 +93,8 @@ test-long: TEST_PACKAGES += $(MORE_PACKAGES) $(LONG_PACKAGES)
 test-long: test-conda test-packages
 	CARGO=$(CARGO) tests/long/run $(if $(SINCE),--since $(SINCE)) $(GROUP)
 
-test-cheap: GROUP = artifacts operations builds::repositories builds::etcd_releases
+test-cheap: GROUP = artifacts operations builds::repositories builds::etcd_releases \
+	nodes::services secured::first_boot sequences::known
 test-cheap: test-long
 
 test-long-pending:

@@ -12,6 +12,7 @@ mod network;
 mod overlays;
 mod packages;
 mod screens;
+mod services;
 mod ssh;
 mod state;
 mod workloads;

@@ -1,5 +1,6 @@
 //! Tests `secure_boot = "own"` and `encrypt` on booted nodes. Power cuts are covered in `replay`.
 
+mod first_boot;
 mod life;
 mod modes;
 mod new_secret;

@@ -1,5 +1,5 @@
 //! Tests the threat table in docs/secure-boot.md row by row. `tampering.rs` and
-//! `tests/more/boots/secured.rs` cover the remaining rows.
+//! `first_boot.rs` cover the remaining rows.
 
 use crate::support::boot_range;
 use crate::support::fixtures::inputs::assert_says;

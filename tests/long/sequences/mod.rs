@@ -1,5 +1,6 @@
 //! Sequences of events: random ones on nodes in namespaces, and the worst ones on booted nodes.
 
 mod booted;
+mod known;
 mod pending;
 mod random;

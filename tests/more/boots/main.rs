@@ -6,11 +6,8 @@
 mod support;
 
 mod deploy;
-mod local_users;
 mod node_access;
 mod raspberry_pi;
 mod run;
 mod screen;
-mod secured;
-mod services;
 mod system;

@@ -2,13 +2,13 @@
 //! packages and the serial console login. Also checks that node images share every layer that
 //! doesn't differ.
 
-use crate::local_users::assert_keys_unreadable;
 use crate::node_access;
 use crate::support::fixtures::inputs::{assert_says, own_recipe};
 use crate::support::vm::bit_flips;
 use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
 use crate::support::vm::console::Console;
+use crate::support::vm::local_users::assert_keys_unreadable;
 use crate::support::{build, extract_boot, imgbuild, must, must_fail, run, scratch};
 use std::path::Path;
 use std::time::{Duration, Instant};

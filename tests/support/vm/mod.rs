@@ -6,6 +6,7 @@ pub mod boot_slots;
 pub mod cluster;
 pub mod console;
 pub mod live_changes;
+pub mod local_users;
 pub mod plain_debian;
 pub mod platform;
 pub mod power_cut;

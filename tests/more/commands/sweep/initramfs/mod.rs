@@ -146,7 +146,7 @@ fn pi_tries_a_generation_once_and_boots_from_a_worn_card() {
     }
 }
 
-/// The signature and the TPM are stand-ins: `tests/more/boots/secured.rs` has the real ones.
+/// The signature and the TPM are stand-ins: `tests/long/secured` has the real ones.
 #[test]
 fn signed_node_boots_with_every_kind_of_state() {
     let machine = Machine::with_cryptsetup();

@@ -10,7 +10,7 @@ const SECRETS: &str = r"-e 'PRIVATE KE[Y]-' -e '[$]6[$][a-z]*[$]' -e '^hsq[s]'";
 /// Asserts that root can open every file that matches the patterns, and that the `nobody` user
 /// cannot open any of them.
 #[track_caller]
-pub(crate) fn assert_private(console: &mut Console, patterns: &str) {
+pub fn assert_private(console: &mut Console, patterns: &str) {
     let script = r#"'for file; do if (: <$file) 2>/dev/null; then echo $file; fi; done' sh"#;
     let all = console.run(&format!("printf '%s\\n' {patterns}"));
     assert_eq!(console.run(&format!("sh -c {script} {patterns}")), all);
@@ -23,7 +23,7 @@ pub(crate) fn assert_private(console: &mut Console, patterns: &str) {
 /// Searches everything that the `nobody` user can read for secrets. Requires `grep` and `find` on
 /// the node.
 #[track_caller]
-pub(crate) fn assert_keys_unreadable(console: &mut Console) {
+pub fn assert_keys_unreadable(console: &mut Console) {
     // This remounts the boot partition read-write, then read-only again.
     console.run("SSH_ORIGINAL_COMMAND='keep 0' /usr/lib/imgbuild/agent");
     assert_private(console, "/boot/layers/20-* /dev/vda* /dev/loop0 /dev/vcs1");

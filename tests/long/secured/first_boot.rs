@@ -1,9 +1,8 @@
-//! Boots a node of `secure-3node`. `tests/long/secured` covers attacks, recovery and the cluster
-//! lifecycle.
+//! The first boot of a node of `secure-3node`: enrolment, encryption, private keys and a live change.
 
-use crate::local_users::assert_private;
 use crate::support::fixtures::inputs::{assert_says, recipe_copy};
 use crate::support::vm::console::Console;
+use crate::support::vm::local_users::assert_private;
 use crate::support::vm::secured_node::{NODE, SEALING, SecuredNode, add_shell, secrets_on};
 use crate::support::vm::{boot_slots, live_changes};
 use crate::support::{imgbuild, scratch};
