@@ -9,3 +9,4 @@ mod late_peer;
 mod pi_4;
 mod raspberry_pis;
 mod unreachable;
+mod wifi;

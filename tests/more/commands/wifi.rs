@@ -1,51 +1,17 @@
-//! Switching a Raspberry Pi from wired networking to Wi-Fi.
+//! A Raspberry Pi on Wi-Fi.
 
 use crate::private_inputs::search::{assert_nothing_published, search};
-use crate::support::fixtures::inputs::{assert_says, packages, remove_free_space};
-use crate::support::fixtures::pi_card::recipe_without_etcd;
-use crate::support::{
-    extract_layer, imgbuild, must, must_fail, repository, run, scratch, tool, unsquash,
-};
+use crate::support::fixtures::inputs::{assert_says, own_recipe, remove_free_space};
+use crate::support::{extract_layer, imgbuild, must, must_fail, run, scratch, tool, unsquash};
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
-/// Creates and locks a variant of `pi-3node` that uses Wi-Fi.
-fn on_wifi(dir: &Path) -> PathBuf {
-    let recipe = recipe_without_etcd(dir, "pi-3node", &[""]);
-    let text = fs_err::read_to_string(&recipe).unwrap()
-        + "\n[network.wifi]\ncountry = \"DE\"\nssid = \"home\"\n\
-           passphrase_file = \"wifi.passphrase\"\n";
-    fs_err::write(&recipe, text).unwrap();
-    must(imgbuild().arg("lock").arg(&recipe));
-    remove_free_space(&recipe);
-    recipe
-}
-
 #[test]
-fn enabling_wifi_adds_the_expected_packages_and_files() {
+fn image_has_the_firmware_and_a_private_key() {
     let (dir, out) = (scratch(), scratch());
-    let recipe = on_wifi(dir.path());
-    let names = |lock: &Path| -> Vec<String> {
-        packages(lock)
-            .into_iter()
-            .map(|package| package.name)
-            // These depend on the versions that the mirror has today.
-            .filter(|name| !name.starts_with("linux-image-") && !name.starts_with("lib"))
-            .collect()
-    };
-    let wired = names(&repository().join("recipes/pi-3node.lock"));
-    let wireless = names(&recipe.with_extension("lock"));
-    let added: Vec<&String> = wireless
-        .iter()
-        .filter(|name| !wired.contains(name))
-        .collect();
-    let gone: Vec<&String> = wired
-        .iter()
-        .filter(|name| !wireless.contains(name))
-        .collect();
-    assert!(gone.is_empty(), "{gone:?}");
-    assert_eq!(added, WIFI_PACKAGES);
+    let recipe = own_recipe(dir.path(), "wifi");
+    remove_free_space(&recipe);
 
     // The build fails with a missing or invalid passphrase.
     let build = || {
@@ -125,8 +91,5 @@ fn assert_key_stays_private(dir: &Path, out: &Path) {
     fs_err::write(dir.join("markers"), format!("correct horse\n{key}\n")).unwrap();
     unsquash(&extract_layer(out, "20-n0", dir), &dir.join("node"));
     assert_says(&search(dir, &["node"]), &["wpa_supplicant-wlan0.conf"]);
-    assert_nothing_published(dir, "pi-3node", "");
+    assert_nothing_published(dir, "wifi", "");
 }
-
-/// The packages that Wi-Fi adds to `pi-3node`.
-const WIFI_PACKAGES: [&str; 3] = ["firmware-brcm80211", "wireless-regdb", "wpasupplicant"];

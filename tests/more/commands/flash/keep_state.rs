@@ -1,7 +1,9 @@
 //! `flash --keep-state` replaces the system on a card that a node has used.
 
 use super::{built, bytes, card, small_recipe};
+use crate::support::fixtures::etcd_archive;
 use crate::support::fixtures::inputs::assert_says;
+use crate::support::servers::debian_archive::Archive;
 use crate::support::{boot_range, extract_boot, imgbuild, must, must_fail, run, scratch, tool};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
@@ -135,6 +137,19 @@ fn larger_system_gets_the_free_space_that_is_left() {
     assert_has_system(&card, &fitting);
 }
 
+/// An archive makes every package of its lock a dependency, so GRUB is first removed from that.
+fn lock_without_grub(recipe: &Path) {
+    let text = fs_err::read_to_string(recipe.with_extension("lock")).unwrap();
+    let mut lock: toml::Table = text.parse().unwrap();
+    let packages = lock["debian"]["package"].as_array_mut().unwrap();
+    packages.retain(|package| package["name"].as_str() != Some("grub-pc-bin"));
+    let dir = scratch();
+    let file = dir.path().join("packages.lock");
+    fs_err::write(&file, lock.to_string()).unwrap();
+    let archive = Archive::of_lock(dir.path(), &file, "amd64");
+    must(&mut etcd_archive::lock(recipe, &archive, &[]));
+}
+
 /// A hybrid image has one more partition, which changes the number of the state partition.
 #[test]
 fn firmware_may_change() {
@@ -144,7 +159,7 @@ fn firmware_may_change() {
         &dir.path().join("uefi"),
         "firmware = \"uefi\"\nsize = \"384M\"",
     );
-    must(imgbuild().arg("lock").arg(uefi));
+    lock_without_grub(uefi);
     for (old, new) in [(hybrid, uefi), (uefi, hybrid)] {
         let (card, state, data) = card_with_state(dir.path(), old);
         must(flash(new, &card).arg("--keep-state"));
