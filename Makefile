@@ -77,12 +77,15 @@ endif
 # These mostly run once, in a new clone, where incremental compilation only costs time.
 test test-more test-long test-long-pending check clippy: export CARGO_INCREMENTAL ?= 0
 
-# The tests' store starts with hard links to what `make images` has downloaded and compiled.
+# The tests' store starts with what `make images` has downloaded and compiled: as hard links, or as a copy from a
+# different file system.
 USER_STORE = $${IMGBUILD_STORE:-$${XDG_CACHE_HOME:-$$HOME/.cache}/imgbuild}
 target/tmp/store:
-	@mkdir -p $@.new; \
-	  if cp -al "$(USER_STORE)/VERSION" "$(USER_STORE)/objects" "$(USER_STORE)/results" $@.new 2>/dev/null; \
-	  then mv $@.new $@; else rm -rf $@.new; fi
+	@for how in --link --reflink=auto; do \
+	  rm -rf $@.new && mkdir -p $@.new || exit; \
+	  cp -a $$how "$(USER_STORE)/VERSION" "$(USER_STORE)/objects" "$(USER_STORE)/results" $@.new 2>/dev/null \
+	    && exec mv $@.new $@; \
+	done; rm -rf $@.new
 
 test: test-packages target/tmp/store
 	$(TEST) --lib --bin imgbuild --test commands --test boots

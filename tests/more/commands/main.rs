@@ -70,6 +70,7 @@ mod team;
 mod templates;
 mod terminals;
 mod test_runners;
+mod test_store;
 mod typed;
 mod units;
 mod update_hooks;
