@@ -11,7 +11,7 @@ boot_partition() { echo "$1@@$(($(partx --noheadings --output START --nr 1 "$1")
 strip_units() { # ROOT
   local units=$1/etc/systemd/system
   find "$units" -path '*.wants/*' ! -name 'systemd-networkd*' ! -name etcd.service -delete
-  rm -rf "$units"/etcd-* "$units/etcd.service.d" "$units/var.mount"
+  rm -rf "$units"/etcd-* "$units"/*.d/imgbuild-startup.conf "$units/var.mount"
   sed -i '/^ExecStartPre=/d; s,=/run/imgbuild-etcd,=,; /^# Hardening/,$d' "$units/etcd.service"
 }
 
@@ -106,6 +106,8 @@ measure_startup() (
     for system in plain node; do
       power_on $system
       [ "$boot" = 0 ] || echo "$wall" >>"$STARTUP/$system.times"
+      # A first boot that is interrupted would be repeated.
+      [ "$boot:$system" != 0:node ] || timeout 300 sh -c "until grep -q state=running '$STARTUP/node.console'; do sleep 1; done"
       power_off $system
     done
   done

@@ -1,4 +1,5 @@
 //! The scripts that run before every start of etcd, and keep it from starting with the wrong data.
+//! Its unit starts only `overlays/etcd/prestart`, which runs these, and the script of [`limits`]:
 //!
 //! - `overlays/etcd/location` brings the data along if its directories have changed.
 //! - `overlays/etcd/unborn` recovers from a power cut during the first start. etcd creates its write-ahead log
@@ -11,21 +12,28 @@ use crate::config::{EtcdSetting, client_urls};
 use crate::layer::{LayerTree, Owner};
 use crate::{ComposeNodeError, data_dir, limits, quote};
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{Etcd, MemberNode};
+use imgbuild_recipe::resolved::MemberNode;
 use sha1::{Digest as _, Sha1};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Root-relative path of the guard against a log without entries.
-pub const GUARD: &str = "usr/local/lib/imgbuild/etcd-unborn";
-/// Root-relative path of the script that moves the data.
-pub const LOCATION: &str = "usr/local/lib/imgbuild/etcd-location";
-/// Root-relative path of the guard against a second cluster.
-pub const FOUNDING: &str = "usr/local/lib/imgbuild/etcd-founding";
+/// Root-relative path of the script that etcd's unit runs.
+pub const PRESTART: &str = "usr/local/lib/imgbuild/etcd-prestart";
+const GUARD: &str = "usr/local/lib/imgbuild/etcd-unborn";
+const LOCATION: &str = "usr/local/lib/imgbuild/etcd-location";
+const FOUNDING: &str = "usr/local/lib/imgbuild/etcd-founding";
 
 /// The files that etcd's unit needs before it starts etcd.
-pub const UNIT_NEEDS: [&str; 5] = [GUARD, LOCATION, FOUNDING, limits::PROGRAM, limits::SETTINGS];
+pub const UNIT_NEEDS: [&str; 6] = [
+    PRESTART,
+    GUARD,
+    LOCATION,
+    FOUNDING,
+    limits::PROGRAM,
+    limits::SETTINGS,
+];
 
-const SCRIPTS: [(&str, &str); 3] = [
+const SCRIPTS: [(&str, &str); 4] = [
+    (PRESTART, include_str!("../../../overlays/etcd/prestart")),
     (GUARD, include_str!("../../../overlays/etcd/unborn")),
     (LOCATION, include_str!("../../../overlays/etcd/location")),
     (FOUNDING, include_str!("../../../overlays/etcd/founding")),
@@ -39,25 +47,26 @@ pub(crate) fn add(layer: &mut LayerTree) -> Result<(), ComposeNodeError> {
     Ok(())
 }
 
-/// Returns the guard's command line for `ExecStartPre=`.
-pub(crate) fn guard_command(etcd: &Etcd) -> Result<String, ComposeNodeError> {
-    let mut words = vec![
-        format!("/{GUARD}"),
-        data_dir::persistent_path(&etcd.data_dir)?,
-    ];
-    if let (Some(dir), Some(log)) = (&etcd.wal_dir, data_dir::log_dir(etcd)) {
+/// Returns the command line for `ExecStartPre=`.
+pub(crate) fn prestart_command(
+    recipe: &Recipe,
+    node: MemberNode<'_>,
+    settings: &[EtcdSetting],
+) -> Result<String, ComposeNodeError> {
+    for dir in data_dir::directories(node.etcd) {
         data_dir::persistent_path(dir)?;
-        words.push(log);
     }
+    let mut words = vec![
+        format!("/{PRESTART}"),
+        node.etcd.data_dir.absolute(),
+        data_dir::resolve_log_dir(node.etcd),
+    ];
+    words.extend(founding_arguments(recipe, node, settings));
     Ok(words.join(" "))
 }
 
-pub(crate) fn location_command(etcd: &Etcd) -> String {
-    format!("/{LOCATION} {}", join_directories(etcd))
-}
-
-/// Returns `None` for a member that joins a cluster, or has no peers.
-pub(crate) fn founding_command(
+/// Returns the cluster's ID and the peers' URLs, or `None` for a member that joins a cluster or has no peers.
+fn founding_arguments(
     recipe: &Recipe,
     node: MemberNode<'_>,
     settings: &[EtcdSetting],
@@ -74,13 +83,7 @@ pub(crate) fn founding_command(
         return None;
     }
     let id = derive_cluster_id(&read("initial-cluster")?, &read("initial-cluster-token")?);
-    let (dirs, urls) = (join_directories(node.etcd), urls.join(" "));
-    Some(format!("/{FOUNDING} {dirs} {id} {urls}"))
-}
-
-fn join_directories(etcd: &Etcd) -> String {
-    let data = etcd.data_dir.absolute();
-    format!("{data} {}", data_dir::resolve_log_dir(etcd))
+    Some(format!("{id} {}", urls.join(" ")))
 }
 
 /// Returns the ID of the cluster that these members found, as etcd derives it in

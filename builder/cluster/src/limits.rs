@@ -107,8 +107,3 @@ fn largest_quota(recipe: &Recipe) -> ByteSize {
         .any(|node| node.machine().arch == Arch::Armhf);
     ByteSize::mib(if is_32_bit { 512 } else { 2048 })
 }
-
-/// Returns the command line for `ExecStartPre=`.
-pub(crate) fn start_command() -> String {
-    format!("/{PROGRAM} start")
-}

@@ -11,7 +11,7 @@ use crate::config::RenderedConfig;
 use crate::layer::{LayerTree, SystemIds};
 use crate::layout::CertificatePaths;
 use crate::template::{Template, overlay};
-use crate::{ComposeNodeError, first_start, limits, quote};
+use crate::{ComposeNodeError, limits, quote};
 use imgbuild_base::{Arch, TreePath};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::MemberNode;
@@ -33,7 +33,7 @@ pub(crate) struct Pod<'a> {
     pub(crate) node: MemberNode<'a>,
     pub(crate) image: &'a str,
     pub(crate) config: &'a RenderedConfig,
-    pub(crate) founding: Option<&'a str>,
+    pub(crate) prestart: &'a str,
     pub(crate) files: &'a CertificatePaths,
     pub(crate) ids: SystemIds,
 }
@@ -45,10 +45,7 @@ impl Pod<'_> {
         let kube = KUBE.render(context! {
             name => self.node.name.as_str(),
             cluster => self.recipe.cluster.name.as_str(),
-            location => first_start::location_command(self.node.etcd),
-            founding => self.founding,
-            guard => first_start::guard_command(self.node.etcd)?,
-            limits => limits::start_command(),
+            prestart => self.prestart,
             manifest => format!("{}/{MANIFEST_PATH}", limits::OUTPUT),
         })?;
         layer.add_text(KUBE_PATH, kube)?;

@@ -3,7 +3,6 @@
 use crate::ComposeNodeError;
 use crate::config::RenderedConfig;
 use crate::data_dir::{directories, persistent_path};
-use crate::first_start;
 use crate::layer::plain_path;
 use crate::limits;
 use crate::quote;
@@ -15,8 +14,8 @@ use minijinja::context;
 
 const TEMPLATE: Template = overlay!("etcd/etcd.service");
 
-/// Renders the unit for `node`, with the settings in `config`. `founding` is the command that keeps it from
-/// founding a second cluster.
+/// Renders the unit for `node`, with the settings in `config`. `prestart` is the command that runs before
+/// etcd.
 ///
 /// On 32-bit ARM it sets `ETCD_UNSUPPORTED_ARCH=arm`, without which upstream's etcd exits.
 ///
@@ -27,7 +26,7 @@ pub fn render_unit(
     recipe: &Recipe,
     node: MemberNode<'_>,
     config: &RenderedConfig,
-    founding: Option<&str>,
+    prestart: &str,
 ) -> Result<String, ComposeNodeError> {
     let mut environment = Vec::new();
     if node.machine().arch == Arch::Armhf {
@@ -61,10 +60,7 @@ pub fn render_unit(
         cluster => recipe.cluster.name.as_str(),
         environment,
         environment_file => config.environment_file,
-        location => first_start::location_command(node.etcd),
-        founding,
-        guard => first_start::guard_command(node.etcd)?,
-        limits => limits::start_command(),
+        prestart,
         limits_environment => format!("{}/environment", limits::OUTPUT),
         exec => exec.join(" \\\n    "),
         data_dir => plain_path(data, "the data directory")?,

@@ -68,6 +68,7 @@ drwxr-xr-x usr/local/lib/imgbuild/
 -rw-r--r-- usr/local/lib/imgbuild/etcd-limits.conf
 -rwxr-xr-x usr/local/lib/imgbuild/etcd-location
 -rw-r--r-- usr/local/lib/imgbuild/etcd-owners.conf
+-rwxr-xr-x usr/local/lib/imgbuild/etcd-prestart
 -rwxr-xr-x usr/local/lib/imgbuild/etcd-reclaim
 -rwxr-xr-x usr/local/lib/imgbuild/etcd-unborn
 -rwxr-xr-x usr/local/sbin/etcdctl

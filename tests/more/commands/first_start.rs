@@ -1,7 +1,10 @@
-//! Simulates a power cut at every fsync of etcd's first start. The guard that the unit runs before
-//! etcd must make the next start succeed, and must not touch an initialized member.
+//! The scripts that the unit runs before etcd. After a power cut at any fsync of etcd's first start, the guard
+//! must make the next start succeed. It must not touch an initialized member.
 
+use crate::limits;
+use crate::support::fixtures::inputs::assert_says;
 use crate::support::{etcd_binaries, must, repository, run, scratch};
+use imgbuild_cluster::first_start::PRESTART;
 use std::net::TcpListener;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
@@ -77,7 +80,9 @@ impl<'a> Member<'a> {
     /// Runs the script that the unit runs before etcd, and returns its output.
     fn guard(&self) -> String {
         let guard = repository().join("overlays/etcd/unborn");
-        must(Command::new("sh").arg(guard).arg(self.dir.join("data")))
+        let data = self.dir.join("data");
+        let log = data.join("member/wal");
+        must(Command::new("sh").args([guard, data, log]))
     }
 
     #[track_caller]
@@ -141,6 +146,35 @@ fn recovers_from_a_power_cut_during_the_first_start() {
     }
     // The runs must include both states that need the guard and states that don't.
     assert!(!anew.is_empty() && !anew.contains(&1), "{anew:?}");
+}
+
+#[test]
+fn each_step_before_etcd_can_keep_it_from_starting() {
+    let node = limits::member("", 200, 210);
+    node.stub("etcdctl", r#"echo '{"cluster_id":7,"member_id":1}'"#);
+    let prestart = |cluster: u32| {
+        node.script(&format!(
+            "sh /{PRESTART} /var/lib/etcd /var/lib/etcd/member/wal {cluster} https://peer"
+        ))
+    };
+    must(&mut prestart(7));
+    assert_says(&node.sh("cat /run/imgbuild-etcd/environment"), &["QUOTA"]);
+
+    // In the reverse order of the steps, because each fault stays.
+    let record = "echo /var/gone /var/gone/wal >/var/lib/imgbuild/etcd-location";
+    for (fault, error) in [
+        (":", "the cluster already exists"),
+        ("rm /usr/local/lib/imgbuild/*.conf", "etcd-limits.conf"),
+        ("touch /var/lib/etcd/.incomplete", "is incomplete"),
+        (record, "is missing"),
+    ] {
+        node.sh(fault);
+        let output = run(&mut prestart(8));
+        assert!(!output.status.success(), "{fault}");
+        let printed = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(printed.lines().count(), 1, "{printed}");
+        assert_says(&printed, &[error]);
+    }
 }
 
 #[test]

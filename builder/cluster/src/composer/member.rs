@@ -30,7 +30,7 @@ impl Composer<'_> {
         }
         let settings = config::settings(self.recipe, node, &files, &self.origin)?;
         let rendered = config::render(node.etcd, &settings)?;
-        let founding = first_start::founding_command(self.recipe, node, &settings);
+        let prestart = first_start::prestart_command(self.recipe, node, &settings)?;
         if let JoinMode::Moves(former) = &self.origin {
             let recipe = forwarding::add_former_sans(self.recipe, former);
             let own = recipe.nodes.iter().find(|it| it.name == node.name);
@@ -52,7 +52,7 @@ impl Composer<'_> {
                     node,
                     image: &image,
                     config: &rendered,
-                    founding: founding.as_deref(),
+                    prestart: &prestart,
                     files: &files,
                     ids: owners.ids(),
                 };
@@ -60,7 +60,7 @@ impl Composer<'_> {
                 LimitsTarget::Pod(MANIFEST_PATH)
             }
             _ => {
-                let text = unit::render_unit(self.recipe, node, &rendered, founding.as_deref())?;
+                let text = unit::render_unit(self.recipe, node, &rendered, &prestart)?;
                 layer.add_text(config::UNIT, text)?;
                 layer.enable_unit("etcd.service", "/etc/systemd/system")?;
                 match (&rendered.file, &rendered.environment_file) {

@@ -57,6 +57,7 @@ fn client_node_has_no_server_files_and_uses_all_members() {
             "usr/local/lib/imgbuild/etcd-limits",
             "usr/local/lib/imgbuild/etcd-limits.conf",
             "usr/local/lib/imgbuild/etcd-location",
+            "usr/local/lib/imgbuild/etcd-prestart",
             "usr/local/lib/imgbuild/etcd-reclaim",
             "usr/local/lib/imgbuild/etcd-unborn",
         ]

@@ -204,7 +204,7 @@ fn wal_has_a_parent_directory_that_etcd_owns() {
         );
         let unit = text(tree, "etc/systemd/system/etcd.service");
         assert!(
-            unit.contains(&format!("/etcd-unborn /var/lib/etcd {log}\n")),
+            unit.contains(&format!("/etcd-prestart /var/lib/etcd {log} ")),
             "{unit}"
         );
     }

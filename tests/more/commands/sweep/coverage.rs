@@ -29,6 +29,7 @@ const EXEMPT: &[(&str, &str)] = &[
     ("base/usr/lib/imgbuild/report", "writes through `note`"),
     ("base/usr/lib/imgbuild/screen", "only writes to consoles"),
     ("etcd/etcdctl", "only starts the real etcdctl"),
+    ("etcd/prestart", "each of its steps counts instead"),
     (
         "etcd/reclaim",
         "writes no disk, and repeats what has failed",

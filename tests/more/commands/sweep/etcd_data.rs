@@ -143,6 +143,16 @@ fn guard_removes_only_a_log_without_entries() {
     assert!(!node.path(log).exists());
 }
 
+#[test]
+fn guard_follows_no_link_to_files_of_root() {
+    let node = member();
+    let header = format!("\x02\0\0\0\0\0\0\0\x08\x04{}", "\0".repeat(8));
+    node.write("/srv/0.wal", &header);
+    node.sh("rm -r /var/wal/wal; ln -s /srv /var/wal/wal");
+    assert!(!run(&mut node.script(GUARD)).status.success());
+    assert!(node.path("/srv/0.wal").exists());
+}
+
 /// A rollback runs the script with the former directories.
 #[test]
 fn moving_the_data_to_new_directories() {

@@ -81,23 +81,14 @@ fn systemd_accepts_the_unit() {
             .bin_dir
             .join("etcd")
             .unwrap();
-        let guard = TreePath::new(first_start::GUARD).unwrap();
+        let prestart = TreePath::new(first_start::PRESTART).unwrap();
         let mut here = text(&layers(&recipe)[0].1, "etc/systemd/system/etcd.service");
-        let limits = TreePath::new(imgbuild_cluster::limits::PROGRAM).unwrap();
-        for (key, program) in [
-            ("ExecStart=", &etcd),
-            ("ExecStartPre=", &guard),
-            ("ExecStartPre=+", &limits),
-        ] {
+        for (key, program) in [("ExecStart=", &etcd), ("ExecStartPre=+", &prestart)] {
             let path = desk.path().join(program.as_str());
             let (there, path) = (program.absolute(), path.display());
             let named = here.replace(&format!("{key}{there}"), &format!("{key}{path}"));
             assert_ne!(here, named, "{key} does not run {there}");
             here = named;
-        }
-        for script in [first_start::LOCATION, first_start::FOUNDING] {
-            let path = desk.path().join(script);
-            here = here.replace(&format!("=+/{script}"), &format!("=+{}", path.display()));
         }
         fs::write(unit, here).unwrap();
         let (taken, output) = run(
