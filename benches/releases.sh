@@ -1,8 +1,36 @@
 # What the empty space of an image adds to `release` and `verify`: a part of benches/run.
 #
-# The manifest has the SHA-256 of the whole disk, so the floor is OpenSSL's time for as many zeros.
+# The manifest has the SHA-256 of the whole disk, so that step's floor is OpenSSL's time for as many zeros. The rest
+# should not depend on the disk's size.
 
 no_release() { rm -rf release; }
+
+# Reads imgbuild's events, and prints the seconds of the step that hashes the disk. It runs on one processor.
+time_hash() {
+  local line id='' began
+  while read -r line; do
+    if [[ $line =~ \"id\":([0-9]+),\"what\":\"hashing\ the\ whole ]]; then
+      id=${BASH_REMATCH[1]} began=$EPOCHREALTIME
+    elif [[ $line = *"\"finished\",\"id\":$id}"* ]]; then
+      awk "BEGIN { print $EPOCHREALTIME - $began }"
+    fi
+  done
+}
+export -f time_hash
+
+# Sets `rest` to the least processor time of a command without that step.
+measure_without_hash() { # WHAT PREPARE COMMAND...
+  local what=$1 before=$2 hashing
+  shift 2
+  for _ in $(seq "$runs"); do
+    $before
+    timed bash -o pipefail -c '"$@" --json | time_hash' bash "$@"
+    hashing=$(tail -n 1 "$dir/log")
+    awk "BEGIN { print $cpu - $hashing, $hashing }"
+  done >figures
+  read -r rest hashing < <(sort -n figures)
+  printf '  %-46s %7.2f s CPU %7.2f s for the hash\n' "$what" "$rest" "$hashing"
+}
 
 measure_releases() (
   need openssl openssl
@@ -11,16 +39,17 @@ measure_releases() (
   cd "$dir/releases" || exit
   cp "$here/recipes/vm-3node.lock" .
   release=("$imgbuild" --store "$store" release ./vm-3node.toml --out release)
+  releasing=() verifying=()
   for size in 1G 8G; do
     sed "s/^\[image\]/&\nsize = \"$size\"/" "$here/recipes/vm-3node.toml" >vm-3node.toml
     [ -e release ] || timed "${release[@]}"
-    best no_release "${release[@]}"
-    report "release, $size"
-    grep 'hashing the whole.* s' "$dir/log" | tail -n 1
-    best nothing "$imgbuild" verify release
-    report "verify, $size"
-    grep 'hashing the whole.* s' "$dir/log" | tail -n 1
+    measure_without_hash "release, $size" no_release "${release[@]}"
+    releasing=("$rest" "${releasing[@]}")
+    measure_without_hash "verify, $size" nothing "$imgbuild" verify release
+    verifying=("$rest" "${verifying[@]}")
     best nothing sh -c "head -c $size /dev/zero | openssl dgst -sha256"
     report "openssl dgst, $size of zeros"
   done
+  ratio "release without the hash, 8G / 1G" "${releasing[@]}"
+  ratio "verify without the hash, 8G / 1G" "${verifying[@]}"
 )

@@ -3,10 +3,9 @@
 use crate::unsupported::UnsupportedInput;
 use fs_err::File;
 use imgbuild_base::{AnyError, ByteSize, Failure};
-use imgbuild_formats::compress::{Codec, exceeds_memory_limit};
-use imgbuild_formats::disk::is_zero;
+use imgbuild_formats::compress::{Chunk, Codec, decode_sparse, exceeds_memory_limit};
 use imgbuild_formats::source::Source;
-use std::io::{self, BufReader, Read, Seek, SeekFrom};
+use std::io::{self, Read, Seek, SeekFrom};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
@@ -15,8 +14,6 @@ pub const LARGEST: ByteSize = ByteSize::mib(2 << 20);
 /// Maximum amount of non-zero data in a compressed image. Disks are mostly empty, so this is plenty
 /// for our images while stopping decompression bombs.
 const MAX_DATA_SIZE: ByteSize = ByteSize::mib(8 << 10);
-/// Decompression chunk size in bytes. All-zero chunks become holes.
-const BLOCK: usize = 1 << 20;
 
 /// Hint for a file that exceeds the decompression limits.
 const DECOMPRESS: &str =
@@ -150,25 +147,22 @@ fn decompress_to(
     most: ByteSize,
 ) -> Result<(), AnyError> {
     let reading = |source| read_error(path, source);
-    let mut disk = codec.decoder(BufReader::new(packed)).map_err(reading)?;
-    let mut block = Vec::with_capacity(BLOCK);
     let (mut at, mut content) = (0, 0);
-    loop {
-        block.clear();
-        let read = disk.by_ref().take(BLOCK as u64).read_to_end(&mut block);
-        read.map_err(reading)?;
-        if block.is_empty() {
-            return to.set_len(at).map_err(reading);
+    decode_sparse(codec, packed, reading, |chunk| {
+        match chunk {
+            Chunk::Hole(length) => at += length,
+            Chunk::Data(data) => {
+                to.write_all_at(data, at).map_err(reading)?;
+                at += data.len() as u64;
+                content += data.len() as u64;
+            }
         }
-        if !is_zero(&block) {
-            to.write_all_at(&block, at).map_err(reading)?;
-            content += block.len() as u64;
-        }
-        at += block.len() as u64;
         for (length, what, most) in [(at, "a disk", most), (content, "data", MAX_DATA_SIZE)] {
             if length > most.get() {
                 return Err(too_large_error(path, what, most));
             }
         }
-    }
+        Ok(())
+    })?;
+    to.set_len(at).map_err(reading)
 }

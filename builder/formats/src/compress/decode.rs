@@ -7,7 +7,7 @@ use std::io::{self, BufRead, Read};
 /// presets.
 const MEMORY_LIMIT: u64 = 256 << 20;
 /// The base-2 logarithm of the maximum zstd window size.
-const MAX_WINDOW_LOG: u32 = 27;
+pub(super) const MAX_WINDOW_LOG: u32 = 27;
 
 impl Codec {
     /// Detects the codec from a file's magic bytes. Returns `None` if the file is not compressed.
@@ -54,7 +54,7 @@ pub fn exceeds_memory_limit(error: &io::Error) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::compress::write;
+    use crate::compress::{decode_sparse, write};
     use crate::disk::{DiskImage, Extent};
     use imgbuild_base::ByteSize;
     use proptest::prelude::*;
@@ -115,6 +115,8 @@ mod tests {
         for (codec, bytes) in [(Codec::Xz, &xz[..]), (Codec::Zstd, &zstd)] {
             let mut decoder = codec.decoder(bytes).unwrap();
             let error = decoder.read_to_end(&mut Vec::new()).unwrap_err();
+            assert!(exceeds_memory_limit(&error), "{codec:?}: {error}");
+            let error = decode_sparse(codec, bytes, |error| error, |_| Ok(())).unwrap_err();
             assert!(exceeds_memory_limit(&error), "{codec:?}: {error}");
         }
     }

@@ -11,9 +11,11 @@
 
 mod block;
 mod decode;
+mod sparse;
 mod xz;
 
 pub use decode::exceeds_memory_limit;
+pub use sparse::{Chunk, decode_sparse};
 
 use crate::Library;
 use crate::disk::{DiskImage, DiskWindow};
