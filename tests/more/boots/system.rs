@@ -132,7 +132,7 @@ fn recipe_settings_apply_to_the_running_node() {
     // etcd has the larger share of the processor only during the boot, and ssh is not ordered after it.
     let at_boot = console.run("systemctl show --no-pager -P StartupCPUWeight etcd.service");
     let now = console.run("cat /sys/fs/cgroup/system.slice/etcd.service/cpu.weight");
-    assert_eq!([at_boot, now], ["10000", "100"]);
+    assert_eq!([at_boot, now], ["500", "100"]);
     let earlier = "systemctl list-dependencies --no-pager --after --all --plain ssh.service";
     let earlier = console.run(&format!(
         "{earlier} | grep -oE '(etcd|systemd-networkd)[.]service' | sort -u"
