@@ -206,3 +206,18 @@ fn tests_enable_no_features_that_the_program_lacks() {
     );
     assert!(program.len() > 100, "{program:?}");
 }
+
+/// Asks cargo for its plan, because compiling the release profile takes half an hour.
+#[test]
+fn released_program_is_stripped() {
+    let mut cargo = Command::new(env!("CARGO"));
+    cargo.current_dir(workspace()).env("RUSTC_BOOTSTRAP", "1");
+    cargo.args(["build", "--release", "--locked", "--bin=imgbuild"]);
+    cargo.args(["-Zunstable-options", "--unit-graph"]);
+    let output = cargo.output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let mut units = str::from_utf8(&output.stdout).unwrap().split("\"pkg_id\"");
+    let program = units.find(|unit| unit.contains(r#""kind":["bin"]"#));
+    let program = program.unwrap();
+    assert!(program.contains(r#""Named":"symbols""#), "{program}");
+}

@@ -35,6 +35,7 @@ fn cargo_install_produces_an_optimised_binary() {
         &must(Command::new(&program).arg("--version")),
         &[env!("CARGO_PKG_VERSION")],
     );
+    assert_says(&must(Command::new("file").arg(&program)), &[", stripped"]);
     let dir = scratch();
     let out = dir.path().join("out");
     let mut build = Command::new(&program);
