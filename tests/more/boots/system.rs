@@ -129,10 +129,16 @@ fn recipe_settings_apply_to_the_running_node() {
     let memory = console.run("systemctl show --no-pager -P MemoryHigh etcd.service");
     assert_eq!(memory, (150 << 20).to_string());
 
-    // etcd has the larger share of the processor only during the boot, and ssh is not ordered after it.
-    let at_boot = console.run("systemctl show --no-pager -P StartupCPUWeight etcd.service");
-    let now = console.run("cat /sys/fs/cgroup/system.slice/etcd.service/cpu.weight");
-    assert_eq!([at_boot, now], ["500", "100"]);
+    // The larger shares of the processor end with the boot, and ssh is not ordered after it.
+    for (unit, shares) in [
+        ("etcd", ["500", "100"]),
+        ("ssh", ["500", "100"]),
+        ("imgbuild-report", ["100", "10"]),
+    ] {
+        let at_boot = format!("systemctl show --no-pager -P StartupCPUWeight {unit}");
+        let now = format!("cat /sys/fs/cgroup/system.slice/{unit}.service/cpu.weight");
+        assert_eq!([at_boot, now].map(|it| console.run(&it)), shares, "{unit}");
+    }
     let earlier = "systemctl list-dependencies --no-pager --after --all --plain ssh.service";
     let earlier = console.run(&format!(
         "{earlier} | grep -oE '(etcd|systemd-networkd)[.]service' | sort -u"
