@@ -43,11 +43,11 @@ fn layers_are_pinned() {
     assert_eq!(
         found,
         [
-            "n1 45cd124a",
-            "n2 ee0136db",
-            "n3 ccc2b193",
-            "controller-0 a2e27ec0",
-            "controller-1 d9948766"
+            "n1 13530ba2",
+            "n2 9c80ba63",
+            "n3 97efbcb6",
+            "controller-0 d7b49f1b",
+            "controller-1 96e907c9"
         ],
         "this changes every node's layer"
     );
