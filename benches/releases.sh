@@ -5,31 +5,33 @@
 
 no_release() { rm -rf release; }
 
-# Reads imgbuild's events, and prints the seconds of the step that hashes the disk. It runs on one processor.
+# Passes imgbuild's events on, and saves the seconds of the step that hashes the disk.
 time_hash() {
   local line id='' began
   while read -r line; do
+    echo "$line"
     if [[ $line =~ \"id\":([0-9]+),\"what\":\"hashing\ the\ whole ]]; then
       id=${BASH_REMATCH[1]} began=$EPOCHREALTIME
     elif [[ $line = *"\"finished\",\"id\":$id}"* ]]; then
-      awk "BEGIN { print $EPOCHREALTIME - $began }"
+      awk "BEGIN { print $EPOCHREALTIME - $began }" >hashing
     fi
   done
 }
 export -f time_hash
 
-# Sets `rest` to the least processor time of a command without that step.
+# Sets `rest` to the least time of a command without that step.
 measure_without_hash() { # WHAT PREPARE COMMAND...
   local what=$1 before=$2 hashing
   shift 2
   for _ in $(seq "$runs"); do
     $before
-    timed bash -o pipefail -c '"$@" --json | time_hash' bash "$@"
-    hashing=$(tail -n 1 "$dir/log")
-    awk "BEGIN { print $cpu - $hashing, $hashing }"
+    timed bash -o pipefail -c '"$@" --json 2>&1 | time_hash' bash "$@"
+    read -r hashing <hashing
+    rm hashing
+    awk "BEGIN { print $wall - $hashing, $hashing }"
   done >figures
   read -r rest hashing < <(sort -n figures)
-  printf '  %-46s %7.2f s CPU %7.2f s for the hash\n' "$what" "$rest" "$hashing"
+  printf '  %-46s %7.2f s wall, and %7.2f s for the hash\n' "$what" "$rest" "$hashing"
 }
 
 measure_releases() (
