@@ -13,7 +13,7 @@ time_hash() {
     if [[ $line =~ \"id\":([0-9]+),\"what\":\"hashing\ the\ whole ]]; then
       id=${BASH_REMATCH[1]} began=$EPOCHREALTIME
     elif [[ $line = *"\"finished\",\"id\":$id}"* ]]; then
-      awk "BEGIN { print $EPOCHREALTIME - $began }" >hashing
+      awk "BEGIN { print $EPOCHREALTIME - $began }" >hash-time
     fi
   done
 }
@@ -26,8 +26,8 @@ measure_without_hash() { # WHAT PREPARE COMMAND...
   for _ in $(seq "$runs"); do
     $before
     timed bash -o pipefail -c '"$@" --json 2>&1 | time_hash' bash "$@"
-    read -r hashing <hashing
-    rm hashing
+    read -r hashing <hash-time
+    rm hash-time
     awk "BEGIN { print $wall - $hashing, $hashing }"
   done >figures
   read -r rest hashing < <(sort -n figures)
