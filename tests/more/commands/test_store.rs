@@ -10,7 +10,7 @@ use crate::support::{build, repository};
 fn make_store() -> String {
     let makefile = repository().join("Makefile");
     let makefile = makefile.display();
-    format!("IMGBUILD_STORE=../user make -f {makefile} target/tmp/store")
+    format!("IMGBUILD_STORE=../user make --no-print-directory -f {makefile} target/tmp/store")
 }
 
 #[test]
