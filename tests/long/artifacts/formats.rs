@@ -266,7 +266,7 @@ fn vagrant_box_has_the_expected_contents() {
     let metadata: Value = serde_json::from_slice(&metadata).unwrap();
     assert_eq!(
         metadata,
-        serde_json::json!({"provider": "libvirt", "format": "qcow2", "virtual_size": 1})
+        serde_json::json!({"provider": "libvirt", "format": "qcow2", "virtual_size": 2})
     );
     same(
         &dir.path().join("box.img"),
