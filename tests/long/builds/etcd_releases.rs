@@ -286,7 +286,7 @@ fn locks_a_local_package() {
     archive.put_new("sensord");
     archive.sign(now() - 3600, now() + 86_400);
     let deb = recipe.with_file_name("sensord_1_amd64.deb");
-    fs_err::copy(archive.file("pool/new/sensord.deb"), &deb).unwrap();
+    fs_err::copy(archive.file("pool/new/sensord_1.deb"), &deb).unwrap();
     let text = fs_err::read_to_string(&recipe).unwrap();
     let write = |name: &str, packages: &str| {
         let own = format!("[[package]]\nname = \"{name}\"\nsource = \"sensord_1_amd64.deb\"\n");
