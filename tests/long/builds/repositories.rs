@@ -174,8 +174,10 @@ fn locks_and_builds_third_party_packages() {
 
     // The vendor has deleted the locked package, and it is not in the store.
     let agent = package(&case.file(), "acme-agent");
-    fs_err::remove_file(object(&store, &agent.sha256)).unwrap();
-    fs_err::rename(case.repository.file(ALL[0]), case.dir.path().join("kept")).unwrap();
+    let (stored, published) = (object(&store, &agent.sha256), case.repository.file(ALL[0]));
+    let kept = case.dir.path().join("kept");
+    fs_err::rename(&stored, &kept).unwrap();
+    fs_err::remove_file(&published).unwrap();
     let error = must_fail(build().arg("--check"), 5);
     assert_says(
         &error,
@@ -184,9 +186,10 @@ fn locks_and_builds_third_party_packages() {
             "imgbuild lock",
         ],
     );
+    fs_err::copy(&kept, &published).unwrap();
+    fs_err::rename(&kept, &stored).unwrap();
 
     // A `[[package]]` section can override Debian's package of the same name.
-    fs_err::rename(case.dir.path().join("kept"), case.repository.file(ALL[0])).unwrap();
     case.write(|text| text + "[[package]]\nname = \"gcc-14-base\"\nrepository = \"acme\"\n");
     must(&mut lock(&case.recipe, &case.archive, &[]));
     assert_eq!(case.locked("gcc-14-base"), pair("acme", "9:9"));
@@ -205,7 +208,7 @@ fn locks_and_builds_third_party_packages() {
     assert_eq!(case.locked("acme-agent"), pair("acme", "2.1"));
 
     // The vendor has reused the path, so the locked file is gone with the store's copy.
-    fs_err::remove_file(object(&store, &agent.sha256)).unwrap();
+    fs_err::remove_file(&stored).unwrap();
     must(&mut lock(&case.recipe, &case.archive, &[]));
     assert_eq!(case.locked("acme-agent"), pair("acme", "2.2"));
 }
