@@ -132,7 +132,8 @@ fn pi_upgrades_etcd_to_the_next_series_and_keeps_its_kernel() {
     fs_err::write(&recipe, text).unwrap();
     let released = repository().join("tests/released/v0.2.0/recipes/pi-2node.lock");
     fs_err::copy(released, recipe.with_extension("lock")).unwrap();
-    let newer = must(imgbuild().arg("lock").arg(&recipe).arg("--diff"));
+    let options = ["--all", "--dry-run"];
+    let newer = must(imgbuild().arg("lock").arg(&recipe).args(options));
     assert_says(&newer, &["linux-image-armmp"]);
     let node = Deployed {
         recipe: &recipe,
