@@ -6,7 +6,7 @@ use crate::support::program::json_output::message;
 use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
 use crate::support::vm::console::Console;
-use crate::support::{imgbuild, must, must_fail, repository, scratch};
+use crate::support::{imgbuild, must, must_fail, must_within, repository, scratch};
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -145,7 +145,9 @@ fn pi_upgrades_etcd_to_the_next_series_and_keeps_its_kernel() {
     let kernel = node.kernel();
 
     let mut upgrade = node.command("upgrade");
-    must(upgrade.current_dir(&dir).args(["3.7.2", "--yes"]));
+    upgrade.current_dir(&dir).args(["3.7.2", "--yes"]);
+    // This one command pins Go, compiles etcd and reboots an emulated Pi.
+    must_within(&mut upgrade, Duration::from_secs(3600));
     let version = cluster.read_page(NODE, "/version");
     assert_says(&version, &[r#""etcdserver":"3.7.2""#]);
     assert_eq!(node.kernel(), kernel);
