@@ -135,6 +135,16 @@ fn changes_of_generation(recorder: &Recorder, events: &[Event]) -> Vec<usize> {
 
 fn replace_signing_key(node: &mut SecuredNode) {
     node.shell("cp recipes/secure-3node.lock old.lock");
+    // Only `renew` may change the key, also if the lock is ahead of the node.
+    node.shell(
+        r"printf '[keys]\nexchanged = 0\nauthority = 1\nboot = { replaced = 1, unfinished = false }\n' \
+        >>recipes/secure-3node.lock",
+    );
+    assert_says(
+        &must_fail(&mut node.imgbuild("deploy --yes"), 3),
+        &["does not match the recipe and lock", "--boot-key"],
+    );
+    node.shell("cp old.lock recipes/secure-3node.lock");
     must(&mut node.imgbuild("renew --boot-key --yes"));
     node.assert_data_kept();
     let status = node.status().to_string();
@@ -145,8 +155,8 @@ fn replace_signing_key(node: &mut SecuredNode) {
     assert_eq!(node.cluster.console(NODE).matches(SEALING).count(), 2);
     node.shell("cp old.lock recipes/secure-3node.lock");
     assert_says(
-        &must_fail(&mut node.imgbuild("deploy --yes"), 3),
-        &["does not match the recipe and lock"],
+        &must_fail(&mut node.imgbuild("deploy --yes"), 4),
+        &["the lock is behind", "Secure Boot signing key"],
     );
     node.switch_off();
     assert!(!node.boot(SYSTEMD).contains(SEALING));
