@@ -150,10 +150,15 @@ fn former_secret_stays_behind_its_link() {
     );
 }
 
-/// Unpacks the checkouts of version 0.4.0, which kept former secrets only in the lock.
-fn unpack_released() -> tempfile::TempDir {
+/// The last version that kept former secrets only in the lock.
+const SECRET_1: &str = "v0.4.0";
+const SECRET_2: &str = "v0.5.0";
+const STAGES: [&str; 5] = ["first", "begun", "switched", "finished", "second"];
+
+/// Unpacks a version's checkouts, one for each of the stages.
+fn unpack_released(version: &str) -> tempfile::TempDir {
     let dir = scratch();
-    let archive = repository().join("tests/released/v0.4.0/secrets.tar.xz");
+    let archive = repository().join(format!("tests/released/{version}/secrets.tar.xz"));
     shell_in(
         dir.path(),
         &format!("tar -x --strip-components 1 -f '{}'", archive.display()),
@@ -169,8 +174,8 @@ const COMPARE_KEYS: &str =
 
 #[test]
 fn released_files_open_unchanged_and_take_their_former_secrets() {
-    let dir = unpack_released();
-    for stage in ["first", "begun", "switched", "finished", "second"] {
+    let dir = unpack_released(SECRET_1);
+    for stage in STAGES {
         let sh = |script: &str| shell_in(&dir.path().join(stage), script);
         sh("sha256sum c.* >sums; imgbuild secret join parts/* --out joined; cmp joined c.secret");
         sh(&format!("{COMPARE_VALUES}; {COMPARE_KEYS}"));
@@ -191,8 +196,20 @@ fn released_files_open_unchanged_and_take_their_former_secrets() {
 }
 
 #[test]
+fn released_secret_files_give_their_values_without_a_lock() {
+    let dir = unpack_released(SECRET_2);
+    for stage in STAGES {
+        let sh = |script: &str| shell_in(&dir.path().join(stage), script);
+        sh("sha256sum c.* >sums; imgbuild secret join parts/* --out joined; cmp joined c.secret");
+        sh(&format!("{COMPARE_VALUES}; {COMPARE_KEYS}"));
+        sh("imgbuild secret pin c.toml; sha256sum --check sums");
+        sh(&format!("rm c.lock; {COMPARE_VALUES}"));
+    }
+}
+
+#[test]
 fn released_files_lose_no_former_secret() {
-    let dir = unpack_released();
+    let dir = unpack_released(SECRET_1);
     let sh = |script: &str| shell_in(&dir.path().join("finished"), script);
     let fail = |words: &str| sh(&format!("! imgbuild {words} 2>&1"));
     sh("cp c.lock current; cp c.secret bare");
@@ -228,7 +245,7 @@ fn released_files_lose_no_former_secret() {
 
 #[test]
 fn resumes_the_replacement_of_a_released_version() {
-    let dir = unpack_released();
+    let dir = unpack_released(SECRET_1);
     let script = format!(
         "mv c.secret c.$(imgbuild secret fingerprint c.secret | cut -c -8).secret; cp ../begun/c.secret .
         imgbuild secret replace c.toml; cp c.lock c.secret ../begun; cd ../begun; {COMPARE_VALUES}; {COMPARE_KEYS}"
