@@ -130,6 +130,11 @@ impl Owner<'_> {
         for node in [1, 2] {
             self.run_script(node, "systemctl stop etcd.service");
         }
+        // `restore` leaves out no member while there is a leader.
+        poll("the loss of the quorum", || {
+            let status = Judge(self.nodes).etcdctl(0, "endpoint status").ok()?;
+            status.contains("no leader").then_some(())
+        })?;
         fs_err::write(self.recipe, text.replace(&text[others], "")).unwrap();
         self.require_success("restore backup.db --confirm sequences")?;
         fs_err::write(self.recipe, text).unwrap();
