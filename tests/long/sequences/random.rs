@@ -46,6 +46,11 @@ fn replacement_with_a_small_disk_stops_no_writes() {
 }
 
 #[test]
+fn damaged_value_in_a_large_database_is_found_on_request() {
+    assert_holds(r#"[{"mishap": {"small-disk": 1}}, {"mishap": {"damaged-value": 2}}]"#);
+}
+
+#[test]
 fn nodes_that_start_early_can_be_added() {
     assert_holds(r#"[{"mishap": {"early-start": {"is_first_off": false}}}]"#);
 }

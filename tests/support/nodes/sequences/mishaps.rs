@@ -156,14 +156,20 @@ impl Owner<'_> {
     /// A snapshot may be refused. It may be wrong only if no member that responds contradicts it.
     fn check_snapshot(&mut self) -> Result<(), String> {
         let file = self.recipe.with_file_name("rescue.db");
-        let _ = fs_err::remove_file(&file);
         let line = "get account --print-value-only --consistency s --command-timeout 2s";
         let is_right = |node| {
             Judge(self.nodes)
                 .etcdctl(node, line)
                 .is_ok_and(|it| it.trim() == VALUE)
         };
-        if !(0..3).any(is_right) || !self.run_command("snapshot rescue.db").status.success() {
+        if !(0..3).any(is_right) {
+            return Ok(());
+        }
+        let saved = run_with_comparison("snapshot rescue.db", |line| {
+            let _ = fs_err::remove_file(&file);
+            self.run_command(line)
+        });
+        if !saved.status.success() {
             return Ok(());
         }
         let content = String::from_utf8_lossy(&fs_err::read(file).unwrap()).into_owned();
@@ -197,10 +203,9 @@ impl Owner<'_> {
         let deadline = Instant::now() + START_TIME;
         loop {
             let is_last = Instant::now() >= deadline;
-            let status = run(self
-                .nodes
-                .imgbuild("status --json")
-                .env("PATH", search_path()));
+            let status = run_with_comparison("status --json", |line| {
+                run(self.nodes.imgbuild(line).env("PATH", search_path()))
+            });
             if status.status.success() || is_last {
                 *self.log += &format!("status: {}", String::from_utf8_lossy(&status.stdout));
                 return status;
@@ -238,6 +243,17 @@ impl Owner<'_> {
         self.nodes.switch_on(NODES[node].0);
         poll("the boot", || self.nodes.is_on(NODES[node].0).then_some(()))
     }
+}
+
+/// Runs a command, and again with `--compare-data` if it says that the database is too large to compare.
+fn run_with_comparison(line: &str, mut run: impl FnMut(&str) -> Output) -> Output {
+    const OPTION: &str = "--compare-data";
+    let output = run(line);
+    let printed = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
+    if printed.iter().any(|text| text.contains(OPTION)) {
+        return run(&format!("{line} {OPTION}"));
+    }
+    output
 }
 
 /// Returns the `member` command that `status` advises, or else the one in docs/backup.md.
