@@ -22,8 +22,7 @@ fn await_state(cluster: &mut Cluster, text: &str) {
 
 /// Cuts the power, runs a script in the node's /var, and starts the node again.
 fn change_var(cluster: &mut Cluster, script: &str) {
-    cluster.command(&format!("power-off {NODE}"));
-    await_state(cluster, "off");
+    cluster.power_off(NODE);
     let (disk, var) = (cluster.disk(NODE), scratch());
     let mount = r#"start=$(partx --noheadings --output START "$1" | sort -n | tail -n 1)
         mount -o "loop,offset=$((start * 512))" "$1" "$2"; cd "$2"; eval "$3"; cd /; umount "$2""#;
@@ -136,8 +135,7 @@ fn dead_node_of_fcdc6802_comes_back_with_its_data() {
     let year = Year::new(&recipe, out.path());
     assert_says(&status(&year), &["/var on etcd-0 is full", "enlarge"]);
 
-    cluster.command(&format!("power-off {NODE}"));
-    await_state(&mut cluster, "off");
+    cluster.power_off(NODE);
     let disk = cluster.disk(NODE);
     tool(
         "qemu-img",

@@ -90,8 +90,7 @@ fn status_warns_before_small_keys_exhaust_the_memory() {
         take_step(step);
     }
     assert_eq!(etcd_started(&cluster, NODE), started);
-    cluster.command(&format!("power-off {NODE}"));
-    cluster.wait("off", 900, |nodes| nodes[NODE].state.contains("off"));
+    cluster.power_off(NODE);
     cluster.command(&format!("start {NODE}"));
     cluster.wait_healthy(&[NODE], 900);
     cluster.put(NODE, "after", "the restart");

@@ -91,8 +91,7 @@ fn await_status(status: impl Fn() -> Command, expected: &Value) -> String {
 }
 
 fn cut_power(cluster: &mut Cluster, node: &str) {
-    cluster.command(&format!("power-off {node}"));
-    cluster.wait("the power cut", 300, |nodes| nodes[node].state == "off");
+    cluster.power_off(node);
     cluster.command(&format!("start {node}"));
 }
 

@@ -159,6 +159,13 @@ impl Cluster {
         writeln!(self.input, "{line}").unwrap();
     }
 
+    /// Cuts a node's power, and waits until QEMU has released its disk.
+    #[track_caller]
+    pub fn power_off(&mut self, node: &str) {
+        self.command(&format!("power-off {node}"));
+        self.wait("the power cut", 300, |nodes| nodes[node].state == "off");
+    }
+
     /// Sends a command to `imgbuild run` through `--attach` and returns the reply.
     #[track_caller]
     pub fn ask_lab(&self, words: &[&str]) -> String {
