@@ -125,6 +125,21 @@ fn member_of_etcd_3_7_reclaims_its_history() {
     assert_single_member_copes("source = 'build'\nversion = '3.7.2'", " 3.7.2");
 }
 
+/// If each alarm doubled the leader's pause, it would outlast the wait for the report of live data.
+#[test]
+fn alarms_in_quick_succession_do_not_delay_the_next_defragmentation() {
+    let member = start_members(1, BUILT);
+    member.with_load(NODES[0], |load| {
+        eventually("six alarms", || {
+            load.write_steadily(30 * MB, 100 * MB, &[100 * KB]);
+            let journal = read_journal(&member, NODES[0], "etcd-reclaim");
+            let alarms = journal.matches("has space again").count();
+            (alarms >= 6).then_some(()).ok_or(journal)
+        });
+        fill_and_delete(&member, load);
+    });
+}
+
 #[test]
 fn three_members_reclaim_their_history_also_with_one_off() {
     let members = start_members(3, BUILT);

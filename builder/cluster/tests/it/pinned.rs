@@ -43,11 +43,11 @@ fn layers_are_pinned() {
     assert_eq!(
         found,
         [
-            "n1 13530ba2",
-            "n2 9c80ba63",
-            "n3 97efbcb6",
-            "controller-0 d7b49f1b",
-            "controller-1 96e907c9"
+            "n1 6640d520",
+            "n2 aa542669",
+            "n3 56a20539",
+            "controller-0 1489fa91",
+            "controller-1 e71c51d5"
         ],
         "this changes every node's layer"
     );
