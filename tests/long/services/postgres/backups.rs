@@ -9,6 +9,7 @@ use crate::support::servers::cache_storage::{KEY, Service};
 use crate::support::servers::minio::{create_certificate, download, serve_s3};
 use crate::support::tools::conda;
 use std::path::Path;
+use std::time::Duration;
 
 const MINIO_CLIENT: &str = "minio-client=2025.08.13.08.35.41";
 pub(super) const ROWS: &str = "SELECT string_agg(name, ' ' ORDER BY name) FROM orders";
@@ -51,6 +52,17 @@ pub(super) fn grant_s3_key(db: &Database, key: &str, actions: &[&str]) {
     db.run(&script);
 }
 
+/// Takes the first backup, and waits until a recovery to the current time can start from it.
+fn take_first_backup(db: &Database, primary: &str) {
+    db.on(primary, "systemctl start postgres-backup");
+    assert_says(
+        &db.run(&manual::block("postgres-backup list")),
+        &["full backup"],
+    );
+    // pgBackRest only selects a backup that ended in an earlier second than the target.
+    std::thread::sleep(Duration::from_secs(1));
+}
+
 /// Inserts a row, and returns a time after its commit.
 pub(super) fn order(db: &Database, name: &str) -> String {
     db.query(&format!("INSERT INTO orders VALUES ('{name}')"));
@@ -65,12 +77,7 @@ fn recovers_to_just_before_a_drop_table() {
     enable_backups(&db.path("db.toml"));
     let _s3 = start_s3(&db);
     db.run("imgbuild deploy db");
-    let primary = db.settle();
-    db.on(primary, "systemctl start postgres-backup");
-    assert_says(
-        &db.run(&manual::block("postgres-backup list")),
-        &["full backup"],
-    );
+    take_first_backup(&db, db.settle());
 
     let too_early = order(&db, "a");
     let just_before = order(&db, "b");
@@ -219,7 +226,7 @@ fn backup_from_before_a_new_secret_is_recovered() {
     let _s3 = start_s3(&db);
     let primary = db.settle();
     db.query("CREATE TABLE orders (name text)");
-    db.on(primary, "systemctl start postgres-backup");
+    take_first_backup(&db, primary);
     let before = order(&db, "a");
 
     db.run("imgbuild secret pin db; imgbuild secret replace db");
