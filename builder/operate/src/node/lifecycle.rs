@@ -4,7 +4,7 @@ use super::RemoteNode;
 use super::data_in_ram::DataInRam;
 use super::error::{Hook, NodeError};
 use super::problem::{NodeProblem, ProblemKind};
-use std::io::{self, Read as _};
+use std::io::{self, BufReader, Read as _};
 use std::net::{SocketAddr, TcpStream};
 use std::process::Stdio;
 use std::time::Duration;
@@ -29,12 +29,7 @@ impl RemoteNode<'_> {
     /// Checks that an ssh server responds. For a node that is down, this fails sooner than a login.
     pub(crate) fn probe(&self) -> Result<(), NodeError> {
         let address = self.login().address;
-        let greet = || {
-            let mut stream = TcpStream::connect_timeout(&address, PROBE_CONNECT_TIMEOUT)?;
-            stream.set_read_timeout(Some(PROBE_GREETING_TIMEOUT))?;
-            stream.read_exact(&mut [0])
-        };
-        greet().map_err(|error| NodeError::Unreachable {
+        read_greeting(address).map_err(|error| NodeError::Unreachable {
             node: self.name.to_owned(),
             address,
             message: match error.kind() {
@@ -177,5 +172,31 @@ impl RemoteNode<'_> {
         // It fails if no connection is open.
         let _ = ssh.stdout(Stdio::null()).stderr(Stdio::null()).status();
         self.keys.logins.forget_address(self.name);
+    }
+}
+
+fn read_greeting(address: SocketAddr) -> io::Result<()> {
+    let stream = TcpStream::connect_timeout(&address, PROBE_CONNECT_TIMEOUT)?;
+    stream.set_read_timeout(Some(PROBE_GREETING_TIMEOUT))?;
+    // The buffer takes the rest of the line. Closing with unread data resets the connection, which sshd logs as an error.
+    BufReader::new(stream).read_exact(&mut [0])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::io::Write as _;
+    use std::net::TcpListener;
+
+    #[test]
+    fn probe_closes_its_connection_without_a_reset() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = listener.local_addr().unwrap();
+        let probe = std::thread::spawn(move || read_greeting(address));
+        let (mut stream, _) = listener.accept().unwrap();
+        stream.write_all(b"SSH-2.0-OpenSSH_10.0\r\n").unwrap();
+
+        assert_eq!(stream.read(&mut [0]).unwrap(), 0);
+        probe.join().unwrap().unwrap();
     }
 }
