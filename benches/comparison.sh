@@ -39,9 +39,9 @@ measure_comparison() (
     h2load --requests 2000 --clients 2 --max-concurrent-streams 16 --data put \
       --header 'content-type: application/grpc' "$url/etcdserverpb.KV/Put" >/dev/null
   done
-  full=$(time_fastest "${status[@]}")
+  full=$(time_fastest "${status[@]}" --compare-data)
   one=$(time_fastest "${ctl[@]}" "$url" endpoint hashkv)
   all=$(time_fastest "${ctl[@]}" "${endpoints#,}" endpoint hashkv)
-  printf '  %-46s %7d ms\n' "status, empty database" "$empty" "status, 1 GiB" "$full" \
+  printf '  %-46s %7d ms\n' "status, empty database" "$empty" "status --compare-data, 1 GiB" "$full" \
     "etcdctl endpoint hashkv, one member" "$one" "etcdctl endpoint hashkv, three members" "$all"
 )
