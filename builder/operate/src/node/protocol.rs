@@ -2,7 +2,7 @@
 
 /// The protocol version of the current agent. Agents that do not report a version are treated as
 /// version 0. A release that fixes nodes' scripts increases it, so that `status` asks for a deploy.
-pub const PROTOCOL_VERSION: u32 = 9;
+pub const PROTOCOL_VERSION: u32 = 10;
 /// The first version in which the agent reports the states of generations, and who holds the node.
 pub const STATES_PROTOCOL: u32 = 6;
 /// The first version whose node brings etcd's data along when its directories change.
