@@ -1,12 +1,12 @@
 //! Defragmentation: releases the space of deleted keys in the members' databases.
 //!
 //! A member serves no requests while it is being defragmented. Members are therefore processed one
-//! at a time, each after the previous one has caught up. The leader goes last, after transferring
-//! its leadership.
+//! at a time, each after it and the previous one have caught up. The leader goes last, after
+//! transferring its leadership.
 
 use crate::addresses::MemberAddress;
 use crate::api::{Alarm, AlarmKind, ApiError, Endpoint, EtcdClient, MemberId};
-use crate::leadership::{SETTLE_TIMEOUT, move_leader, wait_until};
+use crate::leadership::{SETTLE_TIMEOUT, move_leader, retry_until_settled, wait_until};
 use crate::survey::Survey;
 use imgbuild_base::{AnyError, ByteSize, Events, Failure, event::Unit};
 
@@ -75,7 +75,9 @@ pub fn defragment(
         Unit::Items,
     );
     let mut done = DefragReport::default();
+    let is_corrupt = (survey.alarms.iter()).any(|alarm| alarm.kind == AlarmKind::Corrupt);
     for target in &others {
+        await_compaction(client, target, is_corrupt)?;
         done.members.push(defragment_member(client, target)?);
         task.advance(1);
     }
@@ -83,6 +85,7 @@ pub fn defragment(
         if spare > 0 {
             move_leader(client, addresses, &target.name, target.id, &target.at)?;
         }
+        await_compaction(client, target, is_corrupt)?;
         done.members.push(defragment_member(client, target)?);
         task.advance(1);
     }
@@ -111,6 +114,41 @@ fn compact_history(client: &EtcdClient, at: &Endpoint) -> Result<(), ApiError> {
         Err(error) if error.is_compacted() => Ok(()),
         other => other,
     }
+}
+
+/// Waits until the member has applied the whole log and finished its compactions. Until then,
+/// defragmenting keeps the deleted keys, and before etcd 3.5.23 and 3.6.5 it may overwrite a
+/// database that the leader has just sent. `overlays/etcd/reclaim` does the same.
+fn await_compaction(
+    client: &EtcdClient,
+    target: &DefragMember,
+    is_corrupt: bool,
+) -> Result<(), AnyError> {
+    let wait = || {
+        // etcd refuses to compact during a CORRUPT alarm.
+        if is_corrupt {
+            return client.catch_up(&target.at).map(drop);
+        }
+        // This discards nothing, but the member answers only after its earlier compactions.
+        match client.compact(&target.at, 1) {
+            Err(error) if error.is_compacted() => Ok(()),
+            other => other,
+        }
+    };
+    let answer = retry_until_settled(|| match wait() {
+        Err(error) if !error.is_denial() => Err(error),
+        answer => Ok(answer),
+    });
+    let answer = answer.map_err(|error| {
+        let error = Failure::Cluster.error(format!(
+            "{} has not caught up after {} s: {}; it and the remaining members were not changed",
+            target.name,
+            SETTLE_TIMEOUT.as_secs(),
+            error.reason()
+        ));
+        error.hint("check `imgbuild status NAME`, and run this command again")
+    })?;
+    Ok(answer?)
 }
 
 fn defragment_member(
