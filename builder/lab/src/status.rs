@@ -21,6 +21,8 @@ pub enum BootPhase {
     System,
     /// The system has started, but without the address in its recipe.
     NoAddress,
+    /// A member without data waits for these members before it founds the cluster.
+    Awaiting(Vec<String>),
     /// etcd exits on every start. Contains its last message.
     Failing(String),
     /// etcd responds, but has no quorum.
@@ -63,7 +65,10 @@ pub(crate) fn member_phase(health: Health, console: &ConsoleLog) -> BootPhase {
             let message = console.failed.last().cloned();
             BootPhase::Failing(message.unwrap_or_else(|| "no reason given".to_owned()))
         }
-        Health::Silent(_) => console.boot_phase(),
+        Health::Silent(_) => match console.report_value("awaits=") {
+            Some(names) => BootPhase::Awaiting(names.split(',').map(str::to_owned).collect()),
+            None => console.boot_phase(),
+        },
     }
 }
 
@@ -137,6 +142,12 @@ impl ConsoleLog {
         Some(port.unwrap_or(SSH_PORT))
     }
 
+    /// Returns the rest of the word with this prefix in the node's latest report.
+    fn report_value(&self, prefix: &str) -> Option<&str> {
+        let mut words = self.report.as_deref()?.split_whitespace();
+        words.find_map(|word| word.strip_prefix(prefix))
+    }
+
     /// Whether the node's latest report contains this word.
     fn report_contains(&self, wanted: &str) -> bool {
         let report = self.report.as_deref().unwrap_or_default();
@@ -185,6 +196,15 @@ mod tests {
         assert_eq!(before.failed, ["old"]);
         assert_eq!(member_phase(silent(), &before), BootPhase::System);
         assert_eq!(ConsoleLog::parse("").report, None);
+    }
+
+    #[test]
+    fn member_without_data_names_those_that_it_awaits() {
+        let report = "imgbuild: node=a state=starting etcd=activating awaits=b,c up=24\n";
+        assert_eq!(
+            member_phase(Health::Silent(String::new()), &ConsoleLog::parse(report)),
+            BootPhase::Awaiting(vec!["b".to_owned(), "c".to_owned()])
+        );
     }
 
     #[test]

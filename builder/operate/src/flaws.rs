@@ -39,7 +39,7 @@ pub fn advice(recipe: &Recipe, node: &Node, has: &Protection) -> Vec<Advice> {
     flaws
         .into_iter()
         .map(|(finding, remedy)| Advice {
-            urgency: Urgency::Soon,
+            urgency: Urgency::Now,
             finding,
             remedy: remedy.to_owned(),
         })

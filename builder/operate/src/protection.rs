@@ -71,7 +71,7 @@ pub fn advice(recipe: &Recipe, node: &Node, has: &Protection) -> Vec<Advice> {
     let mut all = Vec::new();
     let mut add = |finding: &str, remedy: String| {
         all.push(Advice {
-            urgency: Urgency::Soon,
+            urgency: Urgency::Now,
             finding: format!("{name} {finding}"),
             remedy,
         });

@@ -198,14 +198,14 @@ fn check_trusted_cas(pem: &[u8], expected: ExpectedCluster<'_>) -> Option<Advice
         let trusted = &state.as_ref().ok()?.protection.trusted_cas;
         (!trusted.iter().all(is_known)).then_some(name.as_str())
     }));
-    (!names.is_empty()).then(|| {
-        advise_soon(
-            format!(
-                "a CA that is not in the lock is trusted by {}: revoked keys may work",
-                names.join(", ")
-            ),
-            "run `imgbuild deploy NAME`, unless a different checkout has a newer lock".to_owned(),
-        )
+    (!names.is_empty()).then(|| Advice {
+        urgency: Urgency::Now,
+        finding: format!(
+            "a CA that is not in the lock is trusted by {}: revoked keys may work",
+            names.join(", ")
+        ),
+        remedy: "run `imgbuild deploy NAME`, unless a different checkout has a newer lock"
+            .to_owned(),
     })
 }
 

@@ -55,7 +55,8 @@ pub(super) fn check_quorum(survey: &Survey, expected: ExpectedCluster<'_>) -> Op
         }
         (
             "no quorum: writes fail, and reads may return stale data".to_owned(),
-            "restart the members that are down; their data is still on their disks",
+            "restart the members that are down. If they run with new disks, they wait for \
+             `imgbuild restore NAME --from-survivor`",
         )
     } else if let Some(subnet) = expected.foreign_subnet {
         (
@@ -63,15 +64,22 @@ pub(super) fn check_quorum(survey: &Survey, expected: ExpectedCluster<'_>) -> Op
             "connect this machine to that network, or check the route to it",
         )
     } else {
+        let remedy = if survey.members.len() > 1 {
+            "check that all nodes are switched on and connected. A member without data does not \
+             respond while it waits for the others, which its screen names"
+        } else {
+            "check that the nodes are switched on and connected"
+        };
         (
             "the cluster is unreachable: no node responds".to_owned(),
-            "check that the nodes are switched on and connected",
+            remedy,
         )
     };
+    let remedy = expected.fill_recipe_name(remedy);
     let remedy = match (expected.is_moving, is_unreachable) {
         (true, false) => "finish the move; the members' data is still on their disks".to_owned(),
         // The former addresses may be those of images that never ran.
-        (true, true) => remedy.to_owned(),
+        (true, true) => remedy,
         (false, _) => {
             format!("{remedy}. If the nodes' addresses have changed, see docs/moving-nodes.md")
         }

@@ -2,9 +2,11 @@
 
 mod certificates;
 mod disks;
+mod etcd_start;
 mod faults;
 mod finding;
 pub mod packages;
+mod services;
 mod space;
 
 pub use finding::{Advice, ExpectedCluster, Urgency};
@@ -13,7 +15,7 @@ pub(crate) use space::check_sizes;
 
 use crate::api::{AlarmKind, MemberId};
 use crate::diagnosis::Diagnosis;
-use crate::node::{FirstBoot, NodeProblem, NodeState, PROTOCOL_VERSION, ProblemKind};
+use crate::node::{FirstBoot, NodeState, PROTOCOL_VERSION};
 use crate::survey::{MemberStatus, Survey, SurveyedMember};
 use crate::{data_loss, kept_files};
 use imgbuild_base::ByteSize;
@@ -30,13 +32,17 @@ const DEFRAG_THRESHOLD: u64 = 64 << 20;
 pub fn advice(diagnosis: &Diagnosis, expected: ExpectedCluster<'_>) -> Vec<Advice> {
     let survey = &diagnosis.survey;
     let mut all = certificates::check_expiry(survey, expected);
+    all.extend(etcd_start::check(survey, expected));
     all.extend(faults::advise_on_faults(diagnosis, expected.recipe));
     all.extend(space::check_disks(diagnosis, expected));
     // Members that cannot be queried for this reason may be running, and a restart would also end the
     // connections that still work.
     let is_locked_out = |member| certificates::is_locked_out(member, expected);
     // A member with an unknown certificate is reachable, and may have a quorum.
-    if !survey.members.iter().any(is_locked_out) && !refuses_credentials(survey, expected) {
+    if !survey.members.iter().any(is_locked_out)
+        && !refuses_credentials(survey, expected)
+        && !etcd_start::is_any_waiting(expected)
+    {
         all.extend(faults::check_quorum(survey, expected));
     }
     check_alarms(diagnosis, expected, &mut all);
@@ -44,6 +50,7 @@ pub fn advice(diagnosis: &Diagnosis, expected: ExpectedCluster<'_>) -> Vec<Advic
         match &member.answer {
             Ok(answer) => check_member(member, answer, expected, consent_flag(survey), &mut all),
             Err(_) if is_locked_out(member) || survey.strangers.contains(&member.name) => {}
+            Err(_) if etcd_start::is_explained(&member.name, expected) => {}
             Err(reason) => all.push(Advice {
                 urgency: Urgency::Now,
                 finding: format!("{} does not respond: {reason}", member.name),
@@ -226,40 +233,10 @@ fn check_versions(survey: &Survey, expected: ExpectedCluster<'_>, all: &mut Vec<
     }
 }
 
-/// Only a failed check is urgent: the recipe's checks decide which services are essential.
-fn advise_on_problem(name: &str, problem: &NodeProblem, recipe: &str) -> Advice {
-    let logs = format!("imgbuild logs {recipe} {name}");
-    let (finding, remedy) = if problem.kind.is_unit() {
-        let remedy = format!("check its log: `{logs} {}`", problem.subject);
-        (format!("{problem} on {name}"), remedy)
-    } else {
-        let remedy = match problem.kind {
-            ProblemKind::Unfinished => {
-                "the node retries on its own; until then, no other node is stopped".to_owned()
-            }
-            _ => format!("check the node's log: `{logs}`"),
-        };
-        (format!("{name}: {}", problem.with_output()), remedy)
-    };
-    Advice {
-        urgency: match problem.kind {
-            ProblemKind::Check => Urgency::Now,
-            _ => Urgency::Soon,
-        },
-        finding,
-        remedy,
-    }
-}
-
 fn check_node(name: &str, state: &NodeState, recipe: &str, all: &mut Vec<Advice>) {
     let data_disks = state.data_disks.iter();
     all.extend(data_disks.filter_map(|disk| disks::check_state(name, disk, recipe)));
-    all.extend(
-        state
-            .problems
-            .iter()
-            .map(|it| advise_on_problem(name, it, recipe)),
-    );
+    all.extend(services::check(name, state, recipe));
     let mut add = |finding, remedy| {
         all.push(Advice {
             urgency: Urgency::Soon,

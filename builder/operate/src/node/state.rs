@@ -2,6 +2,7 @@
 
 use super::data_in_ram::DataInRam;
 use super::disks::NodeDisk;
+use super::etcd_start::EtcdStart;
 use super::generation::{BootSelector, FirstBoot, Generation, GenerationState};
 use super::problem::NodeProblem;
 use super::protection::Protection;
@@ -95,6 +96,11 @@ pub struct NodeState {
     pub kept: BTreeSet<String>,
     /// Units that have failed.
     pub failed: BTreeSet<String>,
+    /// Enabled services that should be running, but have ended without an error.
+    pub stopped: BTreeSet<String>,
+    /// Each unit that has left a warning for the owner, with its text.
+    pub warnings: Vec<(String, String)>,
+    pub etcd_start: EtcdStart,
 }
 
 /// A reply that cannot be parsed.
@@ -251,6 +257,13 @@ impl NodeState {
                 ["failed", unit] => {
                     state.failed.insert(unit.to_owned());
                 }
+                ["stopped", unit] => {
+                    state.stopped.insert(unit.to_owned());
+                }
+                ["warning", unit, ref text @ ..] => {
+                    state.warnings.push((unit.to_owned(), text.join(" ")));
+                }
+                ["etcd-awaits" | "etcd-data", ..] => state.etcd_start.parse_line(&words),
                 ["kept", ref path @ ..] => {
                     state.kept.insert(path.join(" "));
                 }

@@ -135,6 +135,7 @@ fn describe_phase(phase: &BootPhase) -> String {
         BootPhase::CannotStart(reason) => format!("unable to start: {reason}"),
         BootPhase::System => "starting services".to_owned(),
         BootPhase::NoAddress => "running, but without its address".to_owned(),
+        BootPhase::Awaiting(names) => format!("without data, waiting for {}", names.join(" and ")),
         BootPhase::Failing(output) => format!("etcd does not start: {output}"),
         BootPhase::Unhealthy(reason) if reason.is_empty() => "etcd has no quorum".to_owned(),
         BootPhase::Unhealthy(reason) => format!("etcd unhealthy: {reason}"),
