@@ -1,7 +1,6 @@
 //! The disk space that a member needs, from the figures that nodes use too.
 
 use imgbuild_base::ByteSize;
-use imgbuild_recipe::Recipe;
 use imgbuild_recipe::etcd_options::OptionValue;
 use imgbuild_recipe::resolved::MemberNode;
 
@@ -33,23 +32,18 @@ pub(crate) fn log_backlog() -> ByteSize {
     ByteSize::bytes(read_figure("LOG_BACKLOG"))
 }
 
-/// The files of a member, at their largest.
+/// The files of a member, at their largest. Snapshots do not count, because they give way to these.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DiskBudget {
     pub quota: ByteSize,
-    /// Copies of the database, including itself.
-    pub copies: u64,
     log_files: u64,
 }
 
 impl DiskBudget {
     /// Returns the smallest budget that the recipe's settings allow.
-    pub fn of(recipe: &Recipe, node: MemberNode<'_>) -> Self {
-        // Older snapshots are deleted when space is short, but the last one and a new one must fit.
-        let snapshots = if recipe.snapshots.is_some() { 2 } else { 0 };
+    pub fn of(node: MemberNode<'_>) -> Self {
         Self {
             quota: node.tuning.quota.unwrap_or_else(min_quota),
-            copies: 2 + snapshots,
             log_files: match max_wals(node) {
                 Some(files) => files.saturating_add(2),
                 None => read_figure("MIN_LOG_FILES"),
@@ -61,7 +55,6 @@ impl DiskBudget {
     pub fn with_quota(quota: ByteSize) -> Self {
         Self {
             quota,
-            copies: 2,
             log_files: read_figure("MIN_LOG_FILES"),
         }
     }
@@ -77,7 +70,7 @@ impl DiskBudget {
     /// Returns the size of the smallest file system that holds these files and the system's.
     pub fn file_system_size(self) -> ByteSize {
         let log = self.log_files.saturating_mul(read_figure("SEGMENT"));
-        let data = self.copies.saturating_mul(self.quota.get());
+        let data = read_figure("COPIES").saturating_mul(self.quota.get());
         let etcd = log
             .saturating_add(data)
             .saturating_add(read_figure("ETCD_RESERVE"));

@@ -2,11 +2,10 @@
 //! settings. It chooses each limit that the recipe does not set. `overlays/etcd/reclaim` then keeps
 //! the history of keys within these limits.
 
-use crate::budget::{self, DiskBudget};
 use crate::layer::{LayerTree, Owner};
 use crate::option_names::{variable_name, yaml_key};
 use crate::template::{Template, overlay};
-use crate::{ComposeNodeError, data_dir};
+use crate::{ComposeNodeError, budget, data_dir, snapshots};
 use imgbuild_base::{Arch, ByteSize};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::etcd_options::EtcdSeries;
@@ -67,6 +66,7 @@ pub(crate) fn add(
     };
     let data = data_dir::persistent_path(&node.etcd.data_dir)?;
     let log_home = data_dir::directories(node.etcd).last();
+    let snapshot_dir = recipe.snapshots.as_ref().map(snapshots::plain_dir);
     let settings = TEMPLATE.render(context! {
         log => data_dir::resolve_log_dir(node.etcd),
         log_home => data_dir::persistent_path(log_home.unwrap_or(&node.etcd.data_dir))?,
@@ -81,7 +81,7 @@ pub(crate) fn add(
         heap_name => if has_heap { "" } else { HEAP },
         max_quota => tuning.quota.unwrap_or_else(|| largest_quota(recipe)).get(),
         max_wals => budget::max_wals(node).unwrap_or(0),
-        copies => DiskBudget::of(recipe, node).copies,
+        snapshots => snapshot_dir.transpose()?.unwrap_or_default(),
         may_compact => if tuning.auto_compaction == AutoCompaction::Off { "" } else { "yes" },
         budget => budget::FIGURES,
     })?;

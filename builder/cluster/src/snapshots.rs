@@ -1,21 +1,64 @@
-//! Automatic snapshots on a node: a timer, its service and the script, from
-//! `overlays/etcd/snapshot*`.
+//! Automatic snapshots on a node, from `overlays/etcd/snapshot*`: one script takes them, one decides
+//! when, and one deletes them if etcd needs their space.
 
-use crate::ComposeNodeError;
+use crate::config::CLIENT_PORT;
 use crate::layer::{LayerTree, Owner, plain_path};
-use crate::quote;
+use crate::layout::CertificatePaths;
 use crate::sources::RecipeFiles;
 use crate::template::{Template, overlay};
+use crate::{ComposeNodeError, data_dir, quote};
 use imgbuild_base::credentials::without_login;
 use imgbuild_pki::Recipients;
-use imgbuild_recipe::resolved::{Node, SnapshotUpload, Snapshots};
+use imgbuild_recipe::Recipe;
+use imgbuild_recipe::resolved::{MemberNode, SnapshotUpload, Snapshots};
 use imgbuild_recipe::values::SourcePath;
 use minijinja::context;
 
-const SCRIPT: &str = include_str!("../../../overlays/etcd/snapshot");
-const COMPARE: &str = include_str!("../../../overlays/etcd/snapshot.d/compare");
-const SERVICE: Template = overlay!("etcd/snapshot.service");
-const TIMER: Template = overlay!("etcd/snapshot.timer");
+/// Each is named by its suffix after `etcd-snapshot`.
+const SCRIPTS: [(&str, &str); 3] = [
+    ("", include_str!("../../../overlays/etcd/snapshot")),
+    (
+        "-release",
+        include_str!("../../../overlays/etcd/snapshot-release"),
+    ),
+    (
+        "-schedule",
+        include_str!("../../../overlays/etcd/snapshot-schedule"),
+    ),
+];
+const PARTS: [(&str, &str); 4] = [
+    (
+        "compare",
+        include_str!("../../../overlays/etcd/snapshot.d/compare"),
+    ),
+    (
+        "names",
+        include_str!("../../../overlays/etcd/snapshot.d/names"),
+    ),
+    (
+        "space",
+        include_str!("../../../overlays/etcd/snapshot.d/space"),
+    ),
+    (
+        "upload",
+        include_str!("../../../overlays/etcd/snapshot.d/upload"),
+    ),
+];
+const UNITS: [(&str, Template); 5] = [
+    (".service", overlay!("etcd/snapshot.service")),
+    (".timer", overlay!("etcd/snapshot.timer")),
+    (
+        "-schedule.service",
+        overlay!("etcd/snapshot-schedule.service"),
+    ),
+    (
+        "-release.service",
+        overlay!("etcd/snapshot-release.service"),
+    ),
+    ("-release.path", overlay!("etcd/snapshot-release.path")),
+];
+const SETTINGS: Template = overlay!("etcd/snapshot-settings.conf");
+const UNIT_DIR: &str = "etc/systemd/system";
 
 /// Root-relative path of the script.
 const PROGRAM: &str = "usr/local/lib/imgbuild/etcd-snapshot";
@@ -26,15 +69,21 @@ pub(crate) const RECIPIENTS: &str = "usr/local/lib/imgbuild/etcd-snapshot.recipi
 /// curl's configuration file, next to the script (curl(1), "--config").
 const CREDENTIALS: &str = "usr/local/lib/imgbuild/s3";
 
-/// Adds the snapshot script and units to a node's layer.
+/// Adds the snapshot scripts and units to a node's layer.
 pub(crate) fn add(
     layer: &mut LayerTree,
-    node: &Node,
+    recipe: &Recipe,
+    node: MemberNode<'_>,
+    files: &CertificatePaths,
     snapshots: &Snapshots,
     sources: &RecipeFiles,
 ) -> Result<(), ComposeNodeError> {
-    layer.add_file(PROGRAM, 0o755, Owner::ROOT, SCRIPT)?;
-    layer.add_text(&format!("{PROGRAM}.d/compare"), COMPARE.to_owned())?;
+    for (suffix, script) in SCRIPTS {
+        layer.add_file(&format!("{PROGRAM}{suffix}"), 0o755, Owner::ROOT, script)?;
+    }
+    for (name, part) in PARTS {
+        layer.add_text(&format!("{PROGRAM}.d/{name}"), part.to_owned())?;
+    }
     if let Some(path) = &snapshots.recipients {
         layer.add_text(RECIPIENTS, read_recipients(path, sources)?)?;
     }
@@ -50,28 +99,39 @@ pub(crate) fn add(
         let bucket = without_login(upload.url.as_str());
         url = quote::unit_word(&format!("{bucket}/{}", node.name));
     }
-    // `image.timezone` also works through these answers. Other nodes are on UTC, and keep their layer.
-    let mut questions = node.system.base.debconf.keys();
-    let has_zone = questions.any(|question| question.as_str().starts_with("tzdata/"));
+    let turn = recipe.members().position(|member| member.name == node.name);
     let values = context! {
-        zone => if has_zone { " UTC" } else { "" },
         program => format!("/{PROGRAM}"),
-        dir => plain_path(&snapshots.dir, "the snapshot directory")?,
+        dir => plain_dir(snapshots)?,
         keep => snapshots.keep,
         every => snapshots.every.as_str(),
+        period => snapshots.every.seconds().unwrap_or_default(),
+        turn => turn.unwrap_or_default(),
+        members => recipe.members().count(),
+        data => data_dir::persistent_path(&node.etcd.data_dir)?,
+        log => data_dir::resolve_log_dir(node.etcd),
+        endpoint => if url.is_empty() { String::new() } else { node.https_url(CLIENT_PORT) },
+        cacert => files.ca,
+        cert => files.client_cert,
+        key => files.client_key,
         url,
     };
-    const UNITS: &str = "etc/systemd/system";
-    let service = SERVICE.render(values.clone())?;
-    layer.add_text(&format!("{UNITS}/etcd-snapshot.service"), service)?;
-    layer.add_text(
-        &format!("{UNITS}/etcd-snapshot.timer"),
-        TIMER.render(values)?,
-    )?;
-    layer.add_link(
-        &format!("{UNITS}/timers.target.wants/etcd-snapshot.timer"),
-        "/etc/systemd/system/etcd-snapshot.timer",
-    )
+    layer.add_text(&format!("{PROGRAM}.conf"), SETTINGS.render(values.clone())?)?;
+    for (suffix, template) in UNITS {
+        let path = format!("{UNIT_DIR}/etcd-snapshot{suffix}");
+        layer.add_text(&path, template.render(values.clone())?)?;
+    }
+    // An overlay archive takes effect with a restart of etcd, without a boot.
+    for unit in ["etcd-snapshot.timer", "etcd-snapshot-release.path"] {
+        let link = format!("{UNIT_DIR}/etcd.service.wants/{unit}");
+        layer.add_link(&link, &format!("/{UNIT_DIR}/{unit}"))?;
+    }
+    Ok(())
+}
+
+/// Returns the directory of the snapshots, which needs no quoting.
+pub(crate) fn plain_dir(snapshots: &Snapshots) -> Result<String, ComposeNodeError> {
+    plain_path(&snapshots.dir, "the snapshot directory")
 }
 
 /// Returns the file of `snapshots.recipients` in a form that the nodes' age accepts.

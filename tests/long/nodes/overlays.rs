@@ -55,11 +55,18 @@ drwxr-xr-x etc/kubernetes/pki/etcd/
 -rw------- etc/kubernetes/pki/etcd/server.key
 -rw-r--r-- etc/systemd/system/etcd-prepare.service
 -rw-r--r-- etc/systemd/system/etcd-reclaim.service
+-rw-r--r-- etc/systemd/system/etcd-snapshot-release.path
+-rw-r--r-- etc/systemd/system/etcd-snapshot-release.service
+-rw-r--r-- etc/systemd/system/etcd-snapshot-schedule.service
+-rw-r--r-- etc/systemd/system/etcd-snapshot.service
+-rw-r--r-- etc/systemd/system/etcd-snapshot.timer
 -rw-r--r-- etc/systemd/system/etcd.service
 drwxr-xr-x etc/systemd/system/etcd.service.d/
 -rw-r--r-- etc/systemd/system/etcd.service.d/prepare.conf
 drwxr-xr-x etc/systemd/system/etcd.service.wants/
 lrwxrwxrwx etc/systemd/system/etcd.service.wants/etcd-reclaim.service -> /etc/systemd/system/etcd-reclaim.service
+lrwxrwxrwx etc/systemd/system/etcd.service.wants/etcd-snapshot-release.path -> /etc/systemd/system/etcd-snapshot-release.path
+lrwxrwxrwx etc/systemd/system/etcd.service.wants/etcd-snapshot.timer -> /etc/systemd/system/etcd-snapshot.timer
 lrwxrwxrwx etc/systemd/system/multi-user.target.wants/etcd.service -> /etc/systemd/system/etcd.service
 -rw-r--r-- etc/sysusers.d/etcd.conf
 drwxr-xr-x usr/local/lib/imgbuild/
@@ -70,6 +77,15 @@ drwxr-xr-x usr/local/lib/imgbuild/
 -rw-r--r-- usr/local/lib/imgbuild/etcd-owners.conf
 -rwxr-xr-x usr/local/lib/imgbuild/etcd-prestart
 -rwxr-xr-x usr/local/lib/imgbuild/etcd-reclaim
+-rwxr-xr-x usr/local/lib/imgbuild/etcd-snapshot
+-rwxr-xr-x usr/local/lib/imgbuild/etcd-snapshot-release
+-rwxr-xr-x usr/local/lib/imgbuild/etcd-snapshot-schedule
+-rw-r--r-- usr/local/lib/imgbuild/etcd-snapshot.conf
+drwxr-xr-x usr/local/lib/imgbuild/etcd-snapshot.d/
+-rw-r--r-- usr/local/lib/imgbuild/etcd-snapshot.d/compare
+-rw-r--r-- usr/local/lib/imgbuild/etcd-snapshot.d/names
+-rw-r--r-- usr/local/lib/imgbuild/etcd-snapshot.d/space
+-rw-r--r-- usr/local/lib/imgbuild/etcd-snapshot.d/upload
 -rwxr-xr-x usr/local/lib/imgbuild/etcd-unborn
 -rwxr-xr-x usr/local/sbin/etcdctl
 drwx------ var/lib/etcd/

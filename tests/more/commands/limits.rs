@@ -19,7 +19,7 @@ pub(crate) fn member(keys: &str, var: u64, memory: u64) -> Sandbox {
     lay_out(&recipe(&keys, ""), [1; 32], today(), &node.path("/srv"));
     node.write("/opt/meminfo", &format!("MemTotal: {} kB\n", memory * 1024));
     node.sh(&format!(
-        "set -e; cp -r /srv/node/usr/local /usr/; rm -r /srv/*; chmod 755 {LIMITS}
+        "set -e; cp -r /srv/node/usr/local /usr/; rm -r /srv/*; chmod 755 {LIMITS} /usr/local/lib/imgbuild/etcd-snapshot*
         mount --bind /opt/meminfo /proc/meminfo; mount -o remount,size={var}M /var
         mkdir -p /var/lib/etcd/member/snap /var/lib/etcd/member/wal; chown -R etcd:etcd /var/lib/etcd"
     ));
@@ -72,7 +72,7 @@ fn values_in_the_recipe_win() {
     assert_eq!(choose(&node), "");
     // The build's warning and the node must agree on the size that this needs.
     let recipe = recipe(keys, "");
-    let needed = DiskBudget::of(&recipe, recipe.members().next().unwrap()).file_system_size();
+    let needed = DiskBudget::of(recipe.members().next().unwrap()).file_system_size();
     let disks = node.state().space.disks;
     assert_eq!(ByteSize::bytes(disks[0].needed_size), needed);
 }
@@ -117,21 +117,6 @@ fn root_does_not_write_through_etcds_links() {
     node.sh("ln -s /srv/other /var/lib/etcd/imgbuild-quota.new");
     assert_says(&choose(&node), &["quota=214 "]);
     assert_eq!(node.read("/srv/other"), "untouched\n");
-}
-
-#[test]
-fn old_snapshots_give_way_to_etcds_log() {
-    let node = member("", 247, 210);
-    let etcdctl = r#"case $1 in endpoint) echo '"dbSize":9,' ;; *) echo keys >"$3" ;; esac"#;
-    node.stub("etcdctl", etcdctl);
-    node.sh(
-        "cp -r /overlays/etcd/snapshot /overlays/etcd/snapshot.d /usr/local/lib/imgbuild/; mkdir /var/saved; cd /var/saved
-        for year in 2001 2002 2003; do fallocate -l 2M $year-01-01T000000Z.db; done",
-    );
-    // Three log files and one more leave 2.9 MiB.
-    let saved = node.sh("/usr/local/lib/imgbuild/snapshot /var/saved 7 && ls /var/saved");
-    assert_eq!(saved.lines().count(), 2, "{saved}");
-    assert!(saved.starts_with("2003"), "{saved}");
 }
 
 #[test]

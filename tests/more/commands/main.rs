@@ -54,6 +54,7 @@ mod reproducible;
 mod restore;
 mod rights;
 mod rollout;
+mod scheduled_snapshots;
 mod second_deploy;
 mod secret_encrypted;
 mod secrets;

@@ -51,7 +51,7 @@ impl Member {
         let node = Sandbox::empty();
         node.stub("etcdctl", ETCDCTL);
         node.sh(&format!(
-            "mkdir {DIR}; cp /usr/bin/date /opt/date; cp -r /overlays/etcd/snapshot /overlays/etcd/snapshot.d /opt/"
+            "mount -o remount,size=200M /var; mkdir {DIR}; cp /usr/bin/date /opt/date; cp -r /overlays/etcd/snapshot /overlays/etcd/snapshot.d /opt/"
         ));
         node.stub("date", r#"exec /opt/date -d "$YEAR-01-01Z" "$@""#);
         node.write("/opt/s3", "unix-socket = /run/s3\nheader = Expect:\n");
@@ -127,16 +127,15 @@ fn new_snapshot_is_kept_when_the_clock_is_behind() {
 }
 
 #[test]
-fn old_snapshots_make_space_but_the_last_one_stays() {
+fn earlier_snapshots_are_uploaded_if_a_new_one_does_not_fit() {
     let member = Member::new();
-    member.node.sh("mount -o remount,size=3584k /var");
-    assert_eq!(member.snapshot(2034), Ok(()));
-    assert_eq!(member.local_years(), [2033, 2034]);
-
-    member.node.sh("mount -o remount,size=2560k /var");
+    member.answer_uploads_with(403);
+    member.snapshot(2034).unwrap_err();
+    member.answer_uploads_with(200);
+    member.node.sh("mount -o remount,size=4M /var");
     let error = member.snapshot(2035).unwrap_err();
     assert!(error.contains("not enough space"), "{error}");
-    assert_eq!(member.local_years(), [2033, 2034]);
+    assert_eq!(member.local_years(), [2032, 2033, 2034]);
     assert_eq!(member.remote_years(), [2032, 2033, 2034]);
 }
 
@@ -155,7 +154,22 @@ fn doubt_deletes_no_earlier_snapshot_or_copy() {
     let all = [2031, 2032, 2033, 2035, 2036, 2037];
     assert_eq!([member.local_years(), member.remote_years()], [all, all]);
 
-    member.node.sh("mount -o remount,size=6656k /var");
+    member.node.sh("mount -o remount,size=22016k /var");
     member.snapshot(2038).unwrap_err();
     assert_eq!(member.local_years(), [2031, 2032, 2033, 2037, 2038]);
+}
+
+#[test]
+fn doubt_ends_when_the_data_is_too_large_to_compare() {
+    let member = Member::new();
+    let decide = |verdict: &str| {
+        let script = format!("compare_data() {{ verdict={verdict}; }}\n");
+        member.node.write("/opt/snapshot.d/compare", &script);
+    };
+    decide("doubt");
+    member.snapshot(2034).unwrap_err();
+    decide("large");
+    assert_eq!(member.snapshot(2035), Ok(()));
+    let newest = [2033, 2034, 2035];
+    assert_eq!([member.local_years(), member.remote_years()], [newest; 2]);
 }

@@ -119,18 +119,13 @@ fn single_member_of_postgres() {
     let files = repository().join("recipes/postgres-3node");
     must(Command::new("cp").arg("-R").arg(files).arg(dir.path()));
     let text = fs_err::read_to_string(&recipe).unwrap();
-    let snapshots = "[snapshots]\nevery = 'daily'\n";
     let node = "[[node]]\nname = 'etcd-0'\naddress = '10.40.0.10'\n";
     // Only etcd runs in the namespaces.
     for part in ["patroni.toml", "haproxy.toml"] {
         let part = dir.path().join("postgres-3node").join(part);
         replace_in(&part, "\nchecks =", "\n# checks =");
     }
-    fs_err::write(
-        &recipe,
-        format!("{}{snapshots}{node}", first_nodes(&text, 0)),
-    )
-    .unwrap();
+    fs_err::write(&recipe, format!("{}{node}", first_nodes(&text, 0))).unwrap();
     let nodes = start(&recipe, out.path(), 1);
     let mark = "/var/lib/etcd/member/imgbuild-users";
     on(
@@ -164,12 +159,8 @@ fn status_shows_snapshot_ages(nodes: &Machines) {
     let node = &status(nodes)["nodes"][0];
     assert!(node["local_snapshot"]["age"].as_u64().unwrap() < 3600);
     assert_eq!(node["local_snapshot"]["overdue"], false);
-    assert_eq!(node["off_site_snapshot"]["overdue"], true);
-    let expected = [
-        "min ago",
-        "26 h ago",
-        "soon: the off-site snapshot of etcd-0 is overdue",
-    ];
+    assert_eq!(node["off_site_snapshot"]["overdue"], false);
+    let expected = ["min ago", "26 h ago"];
     assert_says(&must(&mut nodes.imgbuild("status")), &expected);
 }
 

@@ -273,6 +273,8 @@ fn add_prometheus(
         low_space => 2 * budget::log_file().get(),
         majority => Quorum::of(recipe.members().count()).majority(),
         until => until.seconds(),
+        period => recipe.snapshots.as_ref().and_then(|snapshots| snapshots.every.seconds()),
+        has_upload => recipe.has_upload(),
     };
     layer.add_text(
         "prometheus/prometheus.yml",

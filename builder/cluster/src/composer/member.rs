@@ -75,7 +75,7 @@ impl Composer<'_> {
         first_start::add(layer)?;
         limits::add(layer, self.recipe, node, target)?;
         if let Some(wished) = &self.recipe.snapshots {
-            snapshots::add(layer, &node, wished, self.sources)?;
+            snapshots::add(layer, self.recipe, node, &files, wished, self.sources)?;
         }
         self.add_etcdctl(layer, &node, &files)
     }

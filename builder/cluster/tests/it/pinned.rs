@@ -43,11 +43,11 @@ fn layers_are_pinned() {
     assert_eq!(
         found,
         [
-            "n1 6640d520",
-            "n2 aa542669",
-            "n3 56a20539",
-            "controller-0 1489fa91",
-            "controller-1 e71c51d5"
+            "n1 43500970",
+            "n2 d078ab55",
+            "n3 2168774b",
+            "controller-0 366b5add",
+            "controller-1 c1ac0ba6"
         ],
         "this changes every node's layer"
     );

@@ -76,16 +76,6 @@ fn srv_persists_unless_the_recipe_decides_otherwise() {
 }
 
 #[test]
-fn snapshots_ignore_the_time_zone() {
-    let tree = layer(
-        "image.timezone = 'Europe/Berlin'\nsnapshots.every = 'daily'",
-        0,
-    );
-    let timer = text(&tree, "etc/systemd/system/etcd-snapshot.timer");
-    assert!(timer.contains("\nOnCalendar=daily UTC\n"), "{timer}");
-}
-
-#[test]
 fn files_in_a_home_directory_belong_to_its_user() {
     let tree = layer(
         r#"user = [

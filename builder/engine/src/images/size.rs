@@ -63,7 +63,7 @@ pub(super) fn largest_budget(
     recipe
         .members()
         .filter(|node| is_limited && node.image == image)
-        .map(|node| DiskBudget::of(recipe, node))
+        .map(DiskBudget::of)
         .max_by_key(|budget| budget.partition_size())
 }
 

@@ -254,7 +254,7 @@ fn node_message(
     });
     let snapshot = |last: LastSnapshot| messages::LastSnapshot {
         age: last.age,
-        overdue: state.snapshots.is_overdue(last, state.uptime),
+        overdue: state.snapshots.is_overdue(last),
     };
     let running = state.generations.get(&state.running);
     let is_booted = running.is_some_and(|it| it.state == GenerationState::Booted);

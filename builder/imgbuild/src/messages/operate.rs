@@ -211,7 +211,7 @@ pub(crate) struct NodeProblem {
 pub(crate) struct LastSnapshot {
     /// In seconds; null if there is none yet.
     pub(crate) age: Option<u64>,
-    /// Whether the next one is more than an hour late.
+    /// Whether the member has failed to make a new one for two periods.
     pub(crate) overdue: bool,
 }
 

@@ -7,6 +7,7 @@ mod faults;
 mod finding;
 pub mod packages;
 mod services;
+mod snapshots;
 mod space;
 
 pub use finding::{Advice, ExpectedCluster, Urgency};
@@ -35,6 +36,7 @@ pub fn advice(diagnosis: &Diagnosis, expected: ExpectedCluster<'_>) -> Vec<Advic
     all.extend(etcd_start::check(survey, expected));
     all.extend(faults::advise_on_faults(diagnosis, expected.recipe));
     all.extend(space::check_disks(diagnosis, expected));
+    all.extend(snapshots::check_snapshots(expected.nodes, expected.recipe));
     // Members that cannot be queried for this reason may be running, and a restart would also end the
     // connections that still work.
     let is_locked_out = |member| certificates::is_locked_out(member, expected);
@@ -299,15 +301,6 @@ fn check_node(name: &str, state: &NodeState, recipe: &str, all: &mut Vec<Advice>
     }
     if let Some((finding, remedy)) = data_loss::describe_data(name, &state.data_in_ram) {
         add(finding, remedy);
-    }
-    let snapshots = &state.snapshots;
-    for (place, last) in [("local", snapshots.local), ("off-site", snapshots.off_site)] {
-        if last.is_some_and(|last| snapshots.is_overdue(last, state.uptime)) {
-            add(
-                format!("the {place} snapshot of {name} is overdue"),
-                format!("check its log: `imgbuild logs {recipe} {name} etcd-snapshot`"),
-            );
-        }
     }
 }
 

@@ -1,42 +1,56 @@
 //! A member's automatic snapshots, as `agent.d/snapshots` reports them.
 
-const HOUR: u64 = 60 * 60;
-/// Allows for the timer's random delay, and for saving and uploading.
-const GRACE: u64 = HOUR;
+use imgbuild_base::ByteSize;
+use imgbuild_recipe::resolved::Period;
 
 /// Empty if the node takes no snapshots, or its agent is too old to report them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct NodeSnapshots {
     /// Seconds between snapshots.
-    interval: Option<u64>,
+    period: Option<u64>,
     pub local: Option<LastSnapshot>,
     /// The last one that the object storage has confirmed.
     pub off_site: Option<LastSnapshot>,
+    /// Set if the last snapshot did not fit on the disk.
+    pub missing_space: Option<ByteSize>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LastSnapshot {
-    /// In seconds, or `None` if there is no snapshot yet.
+    /// In seconds, by the node's clock, or `None` if there is no snapshot.
     pub age: Option<u64>,
+    /// Seconds without a new one. Unlike the age, it does not grow with a power cut or a jump of the
+    /// clock, until an attempt fails.
+    missed: u64,
 }
 
 impl NodeSnapshots {
     /// Parses the line `snapshot KEY VALUE`.
     pub(super) fn parse_line(&mut self, key: &str, value: &str) {
-        let age = value.parse().ok();
-        match (key, value) {
-            ("every", "hourly") => self.interval = Some(HOUR),
-            ("every", "daily") => self.interval = Some(24 * HOUR),
-            ("every", "weekly") => self.interval = Some(7 * 24 * HOUR),
-            ("local", _) => self.local = Some(LastSnapshot { age }),
-            ("off-site", _) => self.off_site = Some(LastSnapshot { age }),
+        let number = value.parse().ok();
+        match key {
+            "every" => {
+                let mut periods = Period::ALL.into_iter();
+                let period = periods.find(|period| period.as_str() == value);
+                self.period = period.and_then(Period::seconds);
+            }
+            "local" => self.local.get_or_insert_default().age = number,
+            "local-missed" => self.local.get_or_insert_default().missed = number.unwrap_or(0),
+            "off-site" => self.off_site.get_or_insert_default().age = number,
+            "off-site-missed" => self.off_site.get_or_insert_default().missed = number.unwrap_or(0),
+            "missing-space" => self.missing_space = number.map(ByteSize::bytes),
             _ => {}
         }
     }
 
-    /// Whether a node that has run for `uptime` seconds should have a newer snapshot than `last`.
-    pub fn is_overdue(&self, last: LastSnapshot, uptime: u64) -> bool {
-        self.interval
-            .is_some_and(|interval| last.age.unwrap_or(uptime) > interval + GRACE)
+    /// Whether the member has missed two periods since `last`.
+    pub fn is_overdue(&self, last: LastSnapshot) -> bool {
+        self.period.is_some_and(|period| last.missed > 2 * period)
+    }
+
+    /// Whether `last` exists, and is from the last two periods.
+    pub fn is_recent(&self, last: LastSnapshot) -> bool {
+        let limits = last.age.zip(self.period);
+        limits.is_some_and(|(age, period)| age <= 2 * period)
     }
 }

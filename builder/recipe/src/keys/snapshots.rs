@@ -29,8 +29,8 @@ pub(crate) static SNAPSHOTS: Section = Section {
 pub(crate) static EVERY: Key<Period, Required> = Key::default(
     "every",
     &OneOf::<Period>::NEW,
-    "\"never\"",
-    "How often each member takes a snapshot.",
+    "\"daily\"",
+    "How often each member takes a snapshot. The members' times are spread evenly over that period.",
 )
 .aliases(&["interval", "schedule", "period"])
 .cluster_only(SAME_DATA);
@@ -39,7 +39,8 @@ pub(crate) static KEEP: Key<u16, Required> = Key::default(
     "keep",
     &IntegerRange(1, 10_000),
     "7",
-    "Number of snapshots to keep on each member; older ones are deleted.",
+    "Number of snapshots to keep on each member. Up to 7, those before the newest are kept only while they \
+     take at most a twentieth of /var. All are deleted if etcd needs their space.",
 )
 .aliases(&["retention", "count"])
 .cluster_only(SAME_DATA);

@@ -320,8 +320,8 @@ words!(
 words! {
     Period, as_str {
         Never: "no snapshots",
-        Hourly: "at the beginning of each hour",
-        Daily: "at midnight, UTC",
-        Weekly: "on Mondays at midnight, UTC",
+        Hourly: "once an hour",
+        Daily: "once a day; the first member at midnight, UTC",
+        Weekly: "once a week; the first member on Mondays",
     }
 }

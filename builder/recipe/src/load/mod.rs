@@ -309,7 +309,7 @@ fn read_recipe(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Rec
         pki,
         rights: rights?,
         secrets: secrets?,
-        snapshots: snapshots?,
+        snapshots: snapshots?.filter(|_| has_etcd),
         restore_without: restore_without?,
         updates: updates?.0,
         repositories: system.repositories()?.to_vec(),

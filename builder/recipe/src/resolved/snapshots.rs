@@ -20,6 +20,16 @@ pub enum Period {
 impl Period {
     pub const ALL: [Self; 4] = [Self::Never, Self::Hourly, Self::Daily, Self::Weekly];
 
+    /// Returns the length, unless the task never runs.
+    pub const fn seconds(self) -> Option<u64> {
+        match self {
+            Self::Never => None,
+            Self::Hourly => Some(3600),
+            Self::Daily => Some(86_400),
+            Self::Weekly => Some(7 * 86_400),
+        }
+    }
+
     /// Returns the name used in recipes. All except `never` are also systemd calendar expressions
     /// (systemd.time(7)).
     pub const fn as_str(self) -> &'static str {

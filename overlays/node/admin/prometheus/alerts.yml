@@ -89,6 +89,28 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The disk at {% raw %}{{ $labels.instance }}{% endraw %} takes more than half a second per write"
+{%- if period %}
+      - alert: EtcdNoSnapshot
+        # Together, the range and the wait are two periods. The wait begins again after a time without power.
+        expr: >-
+          count(up{job="{{ job }}"} == 1) unless sum(increase(
+          grpc_server_handled_total{job="{{ job }}", grpc_method="Snapshot", grpc_code="OK"}[{{ period }}s])) > 0
+        for: {{ period }}s
+        labels: { severity: critical }
+        annotations:
+          summary: "No member of {{ cluster }} has taken a snapshot for two periods"
+{%- endif %}
+{%- if has_upload %}
+      - alert: EtcdNoOffSiteCopy
+        # A member sends this request every five minutes, as long as it has uploaded the snapshot of the current period.
+        expr: >-
+          count(up{job="{{ job }}"} == 1) unless sum(increase(
+          etcd_server_client_requests_total{job="{{ job }}", client_api_version="imgbuild-off-site"}[15m])) > 0
+        for: {{ period }}s
+        labels: { severity: critical }
+        annotations:
+          summary: "No member of {{ cluster }} has uploaded a snapshot for two periods"
+{%- endif %}
       - alert: EtcdCertificatesEnd
         # They expire at {{ until }} seconds since 1970. A renewal writes the new time here: copy this
         # file and the certificates again, and reload Prometheus.

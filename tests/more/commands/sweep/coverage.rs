@@ -34,6 +34,10 @@ const EXEMPT: &[(&str, &str)] = &[
         "etcd/reclaim",
         "writes no disk, and repeats what has failed",
     ),
+    (
+        "etcd/snapshot-schedule",
+        "writes no disk, and repeats what has failed",
+    ),
     ("install/init", "writes through `disk`"),
     ("install/machine", "only reads"),
     (

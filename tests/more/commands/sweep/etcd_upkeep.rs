@@ -42,6 +42,29 @@ fn taking_a_snapshot() {
     assert_eq!(node.sh("cat /bucket/*"), "keys of 2032\nkeys of 2033\n");
 }
 
+#[test]
+fn releasing_snapshots() {
+    let node = Sandbox::empty();
+    node.sh("mount -o remount,size=32M /var; mkdir -p /var/saved/.uploaded-0; cd /var/saved
+        cp -r /overlays/etcd/snapshot* /opt/; chmod 755 /opt/snapshot-release; echo DIR=$PWD >/opt/snapshot.conf
+        for year in 2001 2002 2003; do fallocate -l 5M $year-01-01T000000Z.db; done");
+    node.write("/var/saved/own.db", "copied by hand");
+    node.stub(
+        "/opt/etcd-limits",
+        "echo etcd-quota 9 9 disk; echo etcd-disk 9 9 9 9 /var",
+    );
+    Scenario::new(
+        &node,
+        "etcd/snapshot-release",
+        "/opt/snapshot-release margin",
+    )
+    .keeps("copied by hand")
+    .may_fail("systemctl stop", "the space matters more")
+    .result("ls /var/saved")
+    .sweep();
+    assert_eq!(node.sh("ls /var/saved"), "own.db\n");
+}
+
 /// Keeps each role and user as a file in /cluster.
 const USERS_ETCDCTL: &str = r#"set -eC; cd /cluster
 kind=$1 verb=$2

@@ -32,6 +32,7 @@ fn preparing_the_start_of_etcd() {
             "mv /var/lib/etcd/imgbuild-quota",
             "the next start records it",
         )
+        .optional("etcd-snapshot-release", "etcd must start anyway")
         // It changes the disk's size, and so the limits.
         .without(Fault::FullDisk)
         .sweep();
