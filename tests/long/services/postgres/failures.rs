@@ -1,5 +1,6 @@
 //! Failures and maintenance under a client that keeps writing.
 
+use super::backups::await_success;
 use super::database::{Database, NODES, all_but};
 use super::writer::Writer;
 use crate::support::fixtures::inputs::{assert_says, replace_in};
@@ -121,4 +122,48 @@ fn nodes_keep_no_data_in_ram() {
     db.on(primary, "timeout 300 postgres-node hand-over");
     db.settle();
     db.nodes.assert_no_data_in_ram();
+}
+
+/// While /var/unplugged exists at boot, the node gets no address, and soon stops waiting for it.
+const LATE_NETWORK: &str = r#"
+[[unit]]
+name = "systemd-networkd.service"
+drop_in = "unplugged"
+content = """
+[Unit]
+RequiresMountsFor=/var
+[Service]
+ExecStartPre=+sh -c 'test ! -e /var/unplugged || install -D -m 644 /var/unplugged /run/systemd/network/00.network'
+"""
+
+[[unit]]
+name = "systemd-networkd-wait-online.service"
+drop_in = "short"
+content = "[Service]\nTimeoutStartSec=20\n"
+"#;
+
+#[test]
+fn cluster_becomes_healthy_after_its_network_has_come_late() {
+    let db = Database::boot(|recipe| {
+        let text = fs_err::read_to_string(recipe).unwrap();
+        fs_err::write(recipe, text + LATE_NETWORK).unwrap();
+    });
+    db.settle();
+    for node in NODES {
+        db.on(node, "printf '[Match]\\nName=eth0\\n' >/var/unplugged");
+        db.nodes.power_off(node);
+    }
+    for node in NODES {
+        db.nodes.power_on(node);
+    }
+    for node in NODES {
+        let has_failed = "journalctl --boot --unit=haproxy | grep 'restart counter is at 5'";
+        await_success(&db, node, has_failed);
+    }
+    for node in NODES {
+        let plug_in = "rm /var/unplugged /run/systemd/network/00.network
+            systemctl kill --signal=HUP systemd-networkd";
+        db.on(node, plug_in);
+    }
+    db.settle();
 }
