@@ -1,7 +1,7 @@
 //! Members whose etcd does not start for a known reason: they wait for others, or have lost data.
 
 use super::finding::{Advice, ExpectedCluster, Urgency};
-use crate::node::{AwaitedMembers, EtcdStart, MemberDataLoss};
+use crate::node::{AwaitedMembers, EtcdStart};
 use crate::survey::Survey;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,8 +28,8 @@ pub(super) fn check(survey: &Survey, expected: ExpectedCluster<'_>) -> Vec<Advic
         }
         if start.is_waiting() {
             waiting.entry(&start.awaited).or_default().push(name);
-        } else if let Some(loss) = start.data_loss {
-            losses.push(advise_on_loss(name, loss, survey, expected.recipe));
+        } else if start.is_rolled_back {
+            losses.push(advise_on_rollback(name, survey, expected.recipe));
         }
     }
     let waits = waiting.into_iter();
@@ -65,13 +65,13 @@ fn advise_on_wait(
              is to build without {silent}, which gives a different cluster"
         )
     } else {
-        let first = if silent.is_empty() {
-            String::new()
+        let more = if silent.is_empty() {
+            "more members that have data"
         } else {
-            format!("switch on {silent}, which may have newer data. ")
+            &silent
         };
         format!(
-            "{first}If too few members have data for a quorum, run `imgbuild restore {} \
+            "switch on {more}. If too few have data for a quorum, run `imgbuild restore {} \
              --from-survivor`",
             expected.recipe
         )
@@ -88,11 +88,7 @@ fn advise_on_wait(
     }
 }
 
-fn advise_on_loss(name: &str, loss: MemberDataLoss, survey: &Survey, recipe: &str) -> Advice {
-    let cause = match loss {
-        MemberDataLoss::RolledBack => "its disk was rolled back to an older copy",
-        MemberDataLoss::Erased => "it was a member, but its disk has no data",
-    };
+fn advise_on_rollback(name: &str, survey: &Survey, recipe: &str) -> Advice {
     let first = if survey.failure_tolerance().is_some() {
         ""
     } else {
@@ -100,7 +96,9 @@ fn advise_on_loss(name: &str, loss: MemberDataLoss, survey: &Survey, recipe: &st
     };
     Advice {
         urgency: Urgency::Now,
-        finding: format!("etcd does not start on {name}: {cause}"),
+        finding: format!(
+            "etcd does not start on {name}: its disk was rolled back to an older copy"
+        ),
         remedy: format!(
             "{first}run `imgbuild member {recipe} replace {name}`, which copies the data from the others"
         ),

@@ -6,7 +6,8 @@ use std::collections::BTreeSet;
 pub struct EtcdStart {
     /// The members that hold up this one, which has no data.
     pub awaited: AwaitedMembers,
-    pub data_loss: Option<MemberDataLoss>,
+    /// Whether its log lacks entries that the others know it has acknowledged.
+    pub is_rolled_back: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -15,13 +16,6 @@ pub struct AwaitedMembers {
     pub silent: BTreeSet<String>,
     /// They have the cluster's history, but are too few for a quorum.
     pub with_data: BTreeSet<String>,
-}
-
-/// How a member has lost writes that the others know it has acknowledged.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MemberDataLoss {
-    RolledBack,
-    Erased,
 }
 
 impl EtcdStart {
@@ -34,8 +28,7 @@ impl EtcdStart {
             ["etcd-awaits", name, _] => {
                 self.awaited.silent.insert(name.to_owned());
             }
-            ["etcd-data", "rolled-back"] => self.data_loss = Some(MemberDataLoss::RolledBack),
-            ["etcd-data", "erased"] => self.data_loss = Some(MemberDataLoss::Erased),
+            ["etcd-rolled-back"] => self.is_rolled_back = true,
             _ => {}
         }
     }
@@ -46,6 +39,6 @@ impl EtcdStart {
 
     /// Whether it is known why etcd does not respond.
     pub fn is_explained(&self) -> bool {
-        self.is_waiting() || self.data_loss.is_some()
+        self.is_waiting() || self.is_rolled_back
     }
 }

@@ -33,7 +33,7 @@ pub use disks::{DiskState, DiskUsage, NodeDisk};
 pub(crate) use entries::EntryContent;
 pub use entries::LayerEntries;
 pub use error::{Hook, NodeError};
-pub use etcd_start::{AwaitedMembers, EtcdStart, MemberDataLoss};
+pub use etcd_start::{AwaitedMembers, EtcdStart};
 pub(crate) use generation::count_node_layers;
 pub use generation::{BootSelector, FirstBoot, Generation, GenerationState};
 pub use imgbuild_formats::boot_partition::{BootAttempts, FileRole};

@@ -263,7 +263,7 @@ impl NodeState {
                 ["warning", unit, ref text @ ..] => {
                     state.warnings.push((unit.to_owned(), text.join(" ")));
                 }
-                ["etcd-awaits" | "etcd-data", ..] => state.etcd_start.parse_line(&words),
+                ["etcd-awaits" | "etcd-rolled-back", ..] => state.etcd_start.parse_line(&words),
                 ["kept", ref path @ ..] => {
                     state.kept.insert(path.join(" "));
                 }
