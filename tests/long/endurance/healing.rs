@@ -6,6 +6,7 @@ use crate::support::nodes::client::ClientLimits;
 use crate::support::nodes::containers::{eventually, output};
 use crate::support::nodes::namespaces::{Machines, NODES};
 use crate::support::{build, imgbuild, must, run, scratch};
+use std::path::Path;
 use std::time::Duration;
 
 const BUILT: &str = "source = \"build\"\nversion = \"3.6.16\"";
@@ -130,6 +131,65 @@ fn assert_only_live_data_fills_the_quota(source: &str, count: usize) {
     members.await_verdict().unwrap();
     assert!(members.write_round(record));
     assert_eq!(client.finish().cancelled_watches, 0);
+}
+
+/// Returns a full cluster of two, from which the newer half of the keys was deleted. The follower
+/// takes long to compact them.
+fn start_with_slow_follower(dir: &Path) -> Members {
+    let recipe = small_copy(dir, "vm-3node");
+    replace_in(&recipe, BUILT, &format!("{BUILT}\nquota = '16M'"));
+    let text = fs_err::read_to_string(&recipe).unwrap();
+    let slow = "[node.etcd.options]\ncompaction-sleep-interval = '1s'\n";
+    fs_err::write(&recipe, format!("{}{slow}", first_nodes(&text, 2))).unwrap();
+    let out = build(recipe.to_str().unwrap(), &dir.join("out"));
+    let mut members = Members {
+        nodes: Machines::start(&recipe, &out, 2),
+        count: 2,
+        rounds: 0,
+    };
+    while members.rounds < 90 {
+        assert!(members.write_round("kept/$round-$i"));
+    }
+    while members.write_round("logs/$round-$i") {}
+    must(&mut members.nodes.imgbuild("etcdctl del --prefix logs/"));
+    let lead = "export PATIENT_ETCDCTL=yes
+        id=$(etcdctl member list | while read -r id _ name _; do [ $name != etcd-0, ] || echo ${id%,}; done)
+        etcdctl --endpoints=https://10.40.0.10:2379,https://10.40.0.11:2379 move-leader $id";
+    eventually("etcd-0 as the leader", || {
+        output(&mut members.nodes.shell(NODES[0].0, "root", lead))
+    });
+    members
+}
+
+#[track_caller]
+fn assert_both_databases_have_shrunk(members: &Members) {
+    for (node, _) in &NODES[..2] {
+        let file = members.nodes.root(node).join("var/lib/etcd/member/snap/db");
+        let size = fs_err::metadata(file).unwrap().len();
+        assert!(size < 12 << 20, "{node} has {size} bytes");
+    }
+}
+
+#[test]
+fn leader_waits_until_a_slow_follower_has_compacted() {
+    let dir = scratch();
+    let members = start_with_slow_follower(dir.path());
+    members.start_reclaiming();
+    members.await_verdict().unwrap();
+    eventually("both defragmented", || {
+        let shrunk = members.count_defragmentations() >= 2;
+        shrunk.then_some(()).ok_or_else(|| members.read_logs())
+    });
+    members.nodes.wait();
+    assert_both_databases_have_shrunk(&members);
+}
+
+#[test]
+fn defrag_waits_until_a_slow_follower_has_compacted() {
+    let dir = scratch();
+    let members = start_with_slow_follower(dir.path());
+    must(&mut members.nodes.imgbuild("defrag --compact --yes"));
+    assert_both_databases_have_shrunk(&members);
 }
 
 #[test]

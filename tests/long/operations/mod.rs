@@ -19,4 +19,5 @@ mod released_agents;
 mod robbery;
 mod single_node;
 mod space;
+mod status;
 mod troubles;

@@ -3,7 +3,7 @@
 use crate::support::fixtures::inputs::{first_nodes, recipe_copy};
 use crate::support::fixtures::released_files::{kept, whole_agent};
 use crate::support::nodes::first_year::done;
-use crate::support::nodes::namespaces::Machines;
+use crate::support::nodes::namespaces::{Machines, NODES};
 use crate::support::{build, extract_layer, on_boot_partition, scratch};
 use imgbuild_base::{Epoch, Meta, TreePath};
 use imgbuild_formats::squashfs::{self, SquashOptions};
@@ -41,7 +41,7 @@ fn released_agents_accept_an_additional_layer_and_roll_back() {
         fs_err::write(&recipe, first_nodes(&text, 1)).unwrap();
         let out = build(recipe.to_str().unwrap(), &dir.path().join("out"));
         make_released(&out, &agent, dir.path());
-        let nodes = Machines::start(&recipe, &out, 1);
+        let nodes = Machines::start_flawed(&recipe, &out, &NODES[..1]);
 
         let node = done(&mut nodes.imgbuild("deploy --yes"));
         assert_eq!(node["effect"], "restart", "{node}");

@@ -18,7 +18,7 @@ fn deploy_repairs_tampered_node_built_by_2e30602() {
     let mut node = SecuredNode::start_with_swapped_files(dir, recipe, || older.imgbuild());
     node.fill();
     let changed = "has a modified boot partition";
-    assert_says(&node.status()["to_do"].to_string(), &[changed]);
+    assert_says(&must_fail(&mut node.imgbuild("status"), 9), &[changed]);
     assert_says(&must_fail(&mut node.imgbuild("renew"), 3), &["was changed"]);
 
     // The changelog's workaround for a node that cannot be rebooted yet.

@@ -81,7 +81,7 @@ fn rejects_changed_boot_files_and_survives_a_new_tpm() {
     node.assert_data_kept();
     assert_eq!(node.cluster.served_until(NODE), renewed);
     assert_says(
-        &node.status()["to_do"].to_string(),
+        &must_fail(&mut node.imgbuild("status"), 9),
         &["also boots programs that are signed by O=secure-3node, CN=imgbuild platform key"],
     );
     node.cluster.quit();
@@ -96,7 +96,7 @@ fn changed_files_are_not_approved(node: &SecuredNode, console: &mut Console) {
         ));
     };
     assert_says(
-        &node.status()["to_do"].to_string(),
+        &must_fail(&mut node.imgbuild("status"), 9),
         &["etcd-0 has a modified boot partition"],
     );
     assert_says(

@@ -7,7 +7,7 @@ use crate::support::fixtures::released_version::Older;
 use crate::support::nodes::client::ClientLimits;
 use crate::support::nodes::key_holders::Holder;
 use crate::support::nodes::namespaces::Machines;
-use crate::support::{must, run, scratch};
+use crate::support::{must, must_fail, run, scratch};
 use std::io::{BufRead as _, BufReader};
 use std::process::Stdio;
 
@@ -59,7 +59,7 @@ fn cluster_built_by_2e30602_is_repaired_without_downtime() {
             .arg("--out")
             .arg(&out),
     );
-    let nodes = Machines::start_nodes(&recipe, &out, &NODES);
+    let nodes = Machines::start_flawed(&recipe, &out, &NODES);
     let client = Holder::of("backup", nodes.admin().join("client.key"));
     let open_ports = || {
         NODES[..3]
@@ -73,7 +73,7 @@ fn cluster_built_by_2e30602_is_repaired_without_downtime() {
         "backup holds /etc/kubernetes/pki/apiserver-etcd-client.crt",
     ];
     assert_eq!(open_ports(), 3);
-    assert_says(&must(&mut nodes.imgbuild("status")), &flaws);
+    assert_says(&must_fail(&mut nodes.imgbuild("status"), 9), &flaws);
 
     // The old system accepts new keys, but not the new host key, so imgbuild must avoid locking
     // itself out.
@@ -86,7 +86,7 @@ fn cluster_built_by_2e30602_is_repaired_without_downtime() {
         &warnings(&nodes, "renew --ca --finish"),
         &["old ssh host key is still in use"],
     );
-    assert_says(&must(&mut nodes.imgbuild("status")), &flaws);
+    assert_says(&must_fail(&mut nodes.imgbuild("status"), 9), &flaws);
 
     let client = nodes.start_client(&nodes.admin(), ClientLimits::NO_OUTAGE);
     assert_says(
@@ -95,7 +95,7 @@ fn cluster_built_by_2e30602_is_repaired_without_downtime() {
     );
     interrupt_deploy(&nodes);
     // Old and new members form one cluster. The second one may or may not have been told to reboot.
-    nodes.wait();
+    nodes.wait_despite_flaws();
     let old_members = open_ports();
     assert!(matches!(old_members, 1 | 2), "{old_members} old members");
     must(&mut nodes.imgbuild("deploy"));
@@ -107,7 +107,7 @@ fn cluster_built_by_2e30602_is_repaired_without_downtime() {
 
     // A member that rolls back is still accepted.
     must(&mut nodes.imgbuild("deploy --rollback --node etcd-2"));
-    nodes.wait();
+    nodes.wait_despite_flaws();
     assert_eq!(open_ports(), 1);
-    assert_says(&must(&mut nodes.imgbuild("status")), &flaws[1..2]);
+    assert_says(&must_fail(&mut nodes.imgbuild("status"), 9), &flaws[1..2]);
 }

@@ -54,6 +54,14 @@ impl Machines {
         machines
     }
 
+    /// Like `start_nodes`, for systems with security flaws, which `status` does not accept.
+    #[track_caller]
+    pub fn start_flawed(recipe: &Path, out: &Path, nodes: &[(&str, &str)]) -> Self {
+        let machines = Self::set_up(scratch(), recipe, out, nodes);
+        machines.wait_despite_flaws();
+        machines
+    }
+
     /// Starts all three nodes, each with `uefi` or `bios`, and shortens the pauses of their scripts.
     /// Does not wait for etcd.
     #[track_caller]
@@ -279,13 +287,28 @@ impl Machines {
     /// Waits until `status` reports no urgent problems.
     #[track_caller]
     pub fn wait(&self) {
+        self.wait_until(|_| false);
+    }
+
+    /// Like `wait`, but accepts the problems that only a deploy repairs.
+    #[track_caller]
+    pub fn wait_despite_flaws(&self) {
+        self.wait_until(|report| {
+            let findings = Vec::from_iter(report.split("\nnow: ").skip(1));
+            let is_flaw = |finding: &&str| finding.contains("\n  `imgbuild deploy ");
+            !findings.is_empty() && findings.iter().all(is_flaw)
+        });
+    }
+
+    #[track_caller]
+    fn wait_until(&self, is_acceptable: impl Fn(&str) -> bool) {
         let deadline = Instant::now() + Duration::from_secs(300);
         loop {
             let output = run(&mut self.imgbuild("status"));
-            if output.status.success() {
+            let printed = String::from_utf8_lossy(&output.stdout).into_owned();
+            if output.status.success() || is_acceptable(&printed) {
                 return;
             }
-            let printed = String::from_utf8_lossy(&output.stdout).into_owned();
             assert!(Instant::now() < deadline, "{printed}");
             std::thread::sleep(Duration::from_millis(500));
         }

@@ -2,6 +2,7 @@
 //! off.
 
 use crate::support::fixtures::inputs::{first_nodes, recipe_copy};
+use crate::support::nodes::containers::{eventually, output};
 use crate::support::program::json_output::message;
 use crate::support::tools::pypi;
 use crate::support::vm::cluster::Cluster;
@@ -128,9 +129,11 @@ impl SecuredNode {
         command
     }
 
+    /// Waits until `status` succeeds: etcd may be ready before the rest of the node.
     #[track_caller]
     pub fn status(&self) -> Value {
-        message(&must(&mut self.imgbuild("status --json")))["data"].take()
+        let ask = || output(&mut self.imgbuild("status --json"));
+        message(&eventually("a healthy cluster", ask))["data"].take()
     }
 
     /// Waits until the node has booted without errors, then stores [`PRIVATE`].

@@ -159,13 +159,12 @@ fn recovers_from_the_loss_of_all_disks() {
 
     drop(s3);
     await_success(&db, primary, "! systemctl start postgres-backup");
-    eventually("a warning in status", || {
-        let status = output(&mut db.nodes.imgbuild("status"))?;
-        status
-            .contains("postgres-backup.service")
-            .then_some(())
-            .ok_or(status)
-    });
+    // That lasts through the next attempts.
+    for _ in 0..6 {
+        let error = db.fail("imgbuild status db");
+        assert_says(&error, &["now: postgres-backup.service"]);
+        std::thread::sleep(std::time::Duration::from_secs(15));
+    }
     // The primary now has WAL that it cannot archive.
     order(&db, "d");
     db.run(&format!("imgbuild reboot db {primary} --yes"));

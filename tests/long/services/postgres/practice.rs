@@ -81,7 +81,10 @@ fn practice_writes_nothing(practice: &Database, production: &Database) {
     archive_order(practice, "practice");
     practice.on(first, "timeout 300 postgres-node hand-over");
     archive_order(practice, "after a switchover");
-    practice.on(practice.settle(), "! systemctl start postgres-backup");
+    practice.on(practice.settle(), "systemctl start postgres-backup");
+    practice.nodes.wait_healthy();
+    let status = practice.run("imgbuild status db");
+    assert_says(&status, &["a practice copy, which is not backed up"]);
     assert_eq!(read_bucket(production), before);
 }
 
@@ -91,6 +94,7 @@ fn recovery_asks_after_a_wrong_take_over(practice: &Database, production: &Datab
     let primary = practice.settle();
     practice.run(&manual::block(TAKE_OVER));
     practice.on(primary, "systemctl start postgres-backup");
+    practice.on(primary, "! ls /run/imgbuild/warnings/*");
     drop(s3);
 
     let _s3 = start_s3(production);

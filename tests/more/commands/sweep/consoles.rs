@@ -46,6 +46,33 @@ fn report_outlives_failing_queries() {
 }
 
 #[test]
+fn screen_and_agent_name_the_members_that_a_node_without_data_waits_for() {
+    let node = node();
+    node.stub("sleep", "cat /run/imgbuild/page; kill $PPID");
+    // Earlier restarts do not make it a member that does not start.
+    let etcd = "echo ActiveState=activating NRestarts=5";
+    let systemctl = format!("case $* in *etcd.service) {etcd} ;; is-*) echo starting ;; esac");
+    node.stub("systemctl", &systemctl);
+    for (waiting, expected) in [
+        (
+            "b silent\nc silent\n",
+            "To do If this cluster ever ran, switch on b and c,",
+        ),
+        (
+            "b has-data\nc silent\n",
+            "To do Switch on c. If too few have data for a quorum, run imgbuild restore",
+        ),
+    ] {
+        node.write("/run/imgbuild-founding/waiting", waiting);
+        let page = node.sh("/usr/lib/imgbuild/report");
+        let page = Vec::from_iter(page.split_whitespace()).join(" ");
+        assert_says(&page, &["etcd has no data, and waits", expected]);
+    }
+    let awaited = node.state().etcd_start.awaited;
+    assert!(awaited.with_data.iter().eq(["b"]) && awaited.silent.iter().eq(["c"]));
+}
+
+#[test]
 fn screen_excuses_a_late_network_as_the_agent_does() {
     let node = node();
     let waiter = "/usr/lib/systemd/systemd-networkd-wait-online";
