@@ -14,6 +14,7 @@ use crate::limits;
 use crate::option_names::{variable_name, yaml_key};
 use crate::peer_port::PEER_SAN;
 use crate::quote;
+use crate::token_key;
 use imgbuild_base::NodeName;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::etcd_options::{self, OptionKind, OptionValue};
@@ -201,6 +202,12 @@ pub fn settings(
         .collect();
     if !metrics.is_empty() {
         settings.push(text("listen-metrics-urls", &metrics.join(",")));
+    }
+    if let Some(path) = token_key::find_path(recipe, node, files) {
+        settings.push(text(
+            token_key::OPTION,
+            &token_key::format_option(node, &path),
+        ));
     }
     settings.push(text("log-level", tuning.log_level.as_str()));
     if let (Some(dir), Some(log)) = (&node.etcd.wal_dir, data_dir::log_dir(node.etcd)) {

@@ -66,7 +66,7 @@ pub(crate) fn add(
 }
 
 /// Returns a user's password, which etcdctl must be able to read from its standard input.
-fn user_password(
+pub(crate) fn user_password(
     recipe: &Recipe,
     user: &EtcdUser,
     secrets: &SecretValues,

@@ -20,4 +20,5 @@ mod robbery;
 mod single_node;
 mod space;
 mod status;
+mod tokens;
 mod troubles;

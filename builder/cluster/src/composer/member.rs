@@ -8,7 +8,7 @@ use crate::lower_layers::KeyOwners;
 use crate::pod::{MANIFEST_PATH, Pod};
 use crate::{
     ComposeNodeError, config, etcdctl, first_start, forwarding, layout, limits, overlay, rights,
-    snapshots, unit,
+    snapshots, token_key, unit,
 };
 use imgbuild_base::Tree;
 use imgbuild_recipe::resolved::{MemberNode, Node, RunMode};
@@ -44,6 +44,10 @@ impl Composer<'_> {
             forwarding::add(layer, self.recipe, &node, former)?;
         } else {
             layout::add(layer, self.recipe, &node, &self.issue_context(), owners)?;
+        }
+        if let Some(path) = token_key::find_path(self.recipe, node, &files) {
+            let key = token_key::derive(self.recipe, &self.issue_context(), &self.secrets)?;
+            token_key::add(layer, &path, &key, owners.ids().etcd)?;
         }
         let target = match (run, node.etcd.container_image()) {
             (RunMode::StaticPod, Some(image)) => {

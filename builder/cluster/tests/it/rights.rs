@@ -63,3 +63,35 @@ fn systemd_accepts_the_unit() {
     let output = ok(dir.path(), "systemd-analyze", &verify);
     assert!(!output.contains("etcd-users"), "{output}");
 }
+
+#[test]
+fn members_share_a_token_key_unless_the_recipe_chooses_the_tokens() {
+    const KEY: &str = "etc/kubernetes/pki/etcd/auth-token.key";
+    let settings = |options: &str| {
+        let all = layers(&with_users(&format!(
+            "config = \"flags\"\n[etcd.options]\n{options}"
+        )));
+        let keys: Vec<_> = all.iter().map(|(_, tree)| tree.file(KEY)).collect();
+        assert!(keys.iter().all(|key| *key == keys[0]));
+        let unit = text(&all[0].1, "etc/systemd/system/etcd.service");
+        let token = unit
+            .split_once("--auth-token=")
+            .unwrap()
+            .1
+            .split_whitespace()
+            .next();
+        (keys[0].is_some(), token.unwrap().to_owned())
+    };
+    let signed = |ttl: &str| {
+        (
+            true,
+            format!("jwt,priv-key=/{KEY},sign-method=HS256,ttl={ttl}s"),
+        )
+    };
+    assert_eq!(settings(""), signed("315360000"));
+    assert_eq!(settings("auth-token-ttl = 60"), signed("60"));
+    assert_eq!(
+        settings("auth-token = \"simple\""),
+        (false, "simple".to_owned())
+    );
+}

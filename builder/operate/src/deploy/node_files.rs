@@ -6,7 +6,7 @@ use imgbuild_base::{Kind, Tree};
 use imgbuild_cluster::live::{LIVE_RULES, LiveRules, PathRule, UnitKind, UnitState};
 use imgbuild_cluster::{
     AFTER_RESTART, BEFORE_RESTART, CERTIFICATES_UNTIL, CLOCK_FLOOR, ETCD_USERS, LOCK_TIME,
-    PACKAGES_LOCKED, secrets, trust,
+    PACKAGES_LOCKED, is_token_key, secrets, trust,
 };
 use std::collections::BTreeSet;
 use std::mem::discriminant;
@@ -91,7 +91,8 @@ impl<'a> LayerComparison<'a> {
         match self.activation(path) {
             Activation::Replace => !is_secret && !is_hook(path),
             Activation::Parent => true,
-            Activation::Etcd | Activation::Live(_) | Activation::Reboot(_) => false,
+            Activation::Etcd => self.is_certificate(path),
+            Activation::Live(_) | Activation::Reboot(_) => false,
         }
     }
 
@@ -108,6 +109,8 @@ impl<'a> LayerComparison<'a> {
         } else if path.contains('\n') {
             // Agents read one path per line.
             return Activation::Reboot(RebootReason::System);
+        } else if self.is_certificate(path) && is_token_key(path) && old.is_some() {
+            return Activation::Etcd;
         } else if is_file
             && (self.is_certificate(path) || is_metadata(path) || is_users || is_hook(path))
         {

@@ -5,4 +5,5 @@ pub(crate) mod cluster;
 mod conformance;
 mod emulated;
 mod operations;
+mod restore;
 mod worker_keys;

@@ -39,6 +39,48 @@ fn etcd_restore_that_names_a_lagging_primary_loses_no_row() {
 }
 
 #[test]
+fn patronis_that_logged_in_late_elect_a_primary_after_a_restore() {
+    let db = Database::boot(|_| {});
+    db.settle();
+    db.run("imgbuild snapshot db old.db");
+    // The logins come at a raft index that the restored cluster will not have.
+    db.on(
+        NODES[0],
+        "for i in $(seq 300); do etcdctl put lived $i; done",
+    );
+    let index = || {
+        let status = db.on(NODES[0], "etcdctl endpoint status --write-out=json");
+        let status: serde_json::Value = serde_json::from_str(&status).unwrap();
+        status[0]["Status"]["raftIndex"].as_u64().unwrap()
+    };
+    let lived = index();
+    for node in NODES {
+        db.on(node, "systemctl restart patroni");
+        db.settle();
+    }
+    let writer = Writer::start(&db);
+    let ask = "systemctl show --property=InvocationID patroni";
+    let patronis = || NODES.map(|node| db.on(node, ask));
+    let before = patronis();
+
+    db.run("imgbuild restore db old.db --confirm db");
+    // Without `status`, whose writes would advance etcd.
+    eventually("all Patronis in etcd", || {
+        let keys = db.on(
+            NODES[0],
+            "etcdctl get --keys-only --prefix /service/db/members/",
+        );
+        (keys.split_whitespace().count() == 3)
+            .then_some(())
+            .ok_or(keys)
+    });
+    assert!(index() < lived);
+    db.settle();
+    writer.assert_nothing_lost("the restore");
+    assert_eq!(patronis(), before);
+}
+
+#[test]
 fn power_cut_reboot_and_renewal_lose_no_row() {
     let db = Database::boot(|recipe| {
         // A node that is still the primary after its hand-over stops the reboot.
