@@ -37,7 +37,7 @@ pub(crate) fn output_dir(request: &BuildRequest) -> Result<&Path, AnyError> {
 
 /// Returns `NAME.db`, or `NAME-2.db` and so on if that exists, so that an older snapshot is never
 /// reused or overwritten.
-fn unused_path(dir: &Path, name: &str) -> PathBuf {
+pub(crate) fn unused_path(dir: &Path, name: &str) -> PathBuf {
     let numbered = (2..).map(|number: u32| dir.join(format!("{name}-{number}.db")));
     let first = dir.join(format!("{name}.db"));
     std::iter::once(first.clone())

@@ -114,7 +114,10 @@ fn pcs_and_a_pi_form_a_cluster_and_a_pc_replaces_the_pi() {
         &[snapshot, "--endpoints", &endpoint],
     ));
     cluster.put("third", "late", "yes");
-    must(&mut command("restore", &[snapshot, "--confirm", "mixed"]));
+    must(&mut command(
+        "restore",
+        &[snapshot, "--confirm", "mixed-run"],
+    ));
     cluster.wait_healthy(&NODES, 300);
     assert_eq!(cluster.get("third", "late"), None);
     assert_kept(&cluster, &keys);

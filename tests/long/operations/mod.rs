@@ -9,6 +9,7 @@ mod encrypted_snapshots;
 mod expiry;
 mod first_year;
 mod growth;
+mod last_disk;
 mod leak;
 mod moving;
 mod new_secret;

@@ -6,7 +6,7 @@ use crate::support::program::paused::Halted;
 use crate::support::vm::cluster::Cluster;
 use crate::support::vm::console::Console;
 use crate::support::vm::{boot_slots, live_changes};
-use crate::support::{must, must_fail, scratch};
+use crate::support::{imgbuild, must, must_fail, scratch};
 use std::process::Command;
 
 const NODE: &str = "etcd-0";
@@ -97,7 +97,17 @@ fn data_survives_live_changes_renewals_and_a_restore() {
     let mut snapshot = year.command("imgbuild snapshot vm-3node first-day.db");
     must(snapshot.args(["--to", key.trim()]));
     cluster.put(NODE, "later", "lost");
-    let mut restore = year.command("imgbuild restore vm-3node first-day.db --confirm vm-3node");
+    let mut real = year.command("imgbuild restore vm-3node first-day.db --confirm vm-3node");
+    let refusal = must_fail(real.arg("--identity").arg(&key_file), 2);
+    assert_says(&refusal, &["--confirm vm-3node-run"]);
+    let mut restore = imgbuild();
+    restore
+        .arg("restore")
+        .arg(&recipe)
+        .arg(dir.path().join("first-day.db"));
+    restore
+        .args(["--confirm", "vm-3node-run", "--out"])
+        .arg(out.path());
     assert_says(&must_fail(&mut restore, 2), &["--identity FILE"]);
     must(restore.arg("--identity").arg(&key_file));
     cluster.wait_healthy(&[NODE], 120);

@@ -4,6 +4,7 @@ use crate::support::fixtures::inputs::{assert_says, first_nodes, replace_in, sma
 use crate::support::nodes::namespaces::Machines;
 use crate::support::program::json_output::message;
 use crate::support::{build, must, must_fail, repository, run, scratch};
+use imgbuild_operate::addresses::{ClusterAddresses, LocalCluster, MemberAddress};
 use serde_json::{Value, json};
 use std::path::Path;
 use std::process::Command;
@@ -81,10 +82,17 @@ fn interrupted_restore_keeps_the_survivors_data() {
     stop_at(1);
     assert!(out.path().join("survivor-2.db").exists());
 
-    // Without it, the blank members form an empty cluster.
+    // Without it, blank members that ask no one form an empty cluster.
     on(&nodes, 1, "systemctl stop etcd.service");
-    let blank =
-        |verb: &str| [0, 2].map(|node| on(&nodes, node, &format!("systemctl {verb} etcd.service")));
+    let blank = |verb: &str| {
+        for node in [0, 2] {
+            let root = nodes.root(&format!("etcd-{node}"));
+            let unit = root.join("etc/systemd/system/etcd.service");
+            replace_in(&unit, "\nExecStartPre=", "\n#ExecStartPre=");
+            on(&nodes, node, &format!("systemctl {verb} etcd.service"));
+            replace_in(&unit, "\n#ExecStartPre=", "\nExecStartPre=");
+        }
+    };
     blank("start");
     status_when(&nodes, |status| status["leader"].is_string());
     let error = must_fail(&mut restore(), 9);
@@ -136,7 +144,46 @@ fn single_member_of_postgres() {
 
     status_shows_snapshot_ages(&nodes);
     restore_leaves_out_stale_keys(&nodes, out.path());
+    practice_has_its_own_word_and_can_be_undone(&nodes, out.path());
     restore_checks_a_released_agent(&nodes);
+}
+
+/// Also uses the snapshot that the member has taken, while there were no keys.
+fn practice_has_its_own_word_and_can_be_undone(nodes: &Machines, out: &Path) {
+    let restore = |source: &str, word: &str| {
+        nodes.imgbuild(&format!(
+            "restore {source} --keep-all --confirm postgres-3node{word}"
+        ))
+    };
+    let (own, before) = ("--from-member etcd-0", keys(nodes));
+    assert_says(
+        &must_fail(&mut restore(own, "-run"), 2),
+        &["the real cluster"],
+    );
+
+    let member = MemberAddress {
+        node: Some("etcd-0".to_owned()),
+        endpoint: "https://10.40.0.10:2379".parse().unwrap(),
+        http: None,
+        ssh: "10.40.0.10:22".parse().ok(),
+        is_raspberry_pi: false,
+    };
+    let addresses = ClusterAddresses {
+        members: vec![member],
+        others: Vec::new(),
+    };
+    let running = LocalCluster::publish(out, &addresses).unwrap();
+    assert_says(
+        &must_fail(&mut restore(own, ""), 2),
+        &["--confirm postgres-3node-run"],
+    );
+    let printed = must(&mut restore(own, "-run"));
+    let undo = out.join("practice-before-restore.db").display().to_string();
+    assert_says(&printed, &[" UTC, revision ", &format!("{undo}`")]);
+    assert_eq!(keys(nodes), [""; 0]);
+    drop(running);
+    must(&mut restore(&undo, ""));
+    assert_eq!(keys(nodes), before);
 }
 
 fn status_shows_snapshot_ages(nodes: &Machines) {

@@ -1,25 +1,18 @@
-//! The commands that change running nodes: `deploy`, `renew`, `upgrade`, `member` and `restore`.
+//! The commands that change running nodes: `deploy`, `renew`, `upgrade` and `member`.
 
-use super::args::{
-    DeployArgs, GlobalArgs, MemberArgs, NodesArgs, RenewArgs, RestoreArgs, UpgradeArgs,
-};
+use super::args::{DeployArgs, GlobalArgs, MemberArgs, NodesArgs, RenewArgs, UpgradeArgs};
 use super::missing_pins::{Pinning, pin_and_request};
 use super::request::build_request;
 use super::{cache, stage};
 use crate::failure::{PrintError, Result};
 use crate::messages::{self, Message};
-use crate::terminal::{Terminal, ask_passphrase};
-use imgbuild_base::{Failure, Untrusted, counted};
+use crate::terminal::Terminal;
+use imgbuild_base::Failure;
 use imgbuild_engine::project::expiry::ExpiryPolicy;
 use imgbuild_engine::project::request::RequestSource;
-use imgbuild_engine::project::secret::read_identities;
-use imgbuild_operate::addresses::check_members;
 use imgbuild_operate::member::MemberChange;
-use imgbuild_operate::restore::{self, RestoreSource};
-use imgbuild_operate::snapshot::OpenSnapshot;
 use imgbuild_operate::stage::StageCallback;
 use imgbuild_operate::{deploy, member, moving, renew, upgrade};
-use std::path::Path;
 
 pub(crate) fn deploy(terminal: &Terminal, global: &GlobalArgs, args: &DeployArgs) -> Result<()> {
     let build = args.nodes.build_args(args.node.clone());
@@ -111,82 +104,4 @@ pub(crate) fn member(terminal: &Terminal, global: &GlobalArgs, args: &MemberArgs
         }));
     }
     Ok(())
-}
-
-pub(crate) fn restore(terminal: &Terminal, global: &GlobalArgs, args: &RestoreArgs) -> Result<()> {
-    let build = args.nodes.build_args(Vec::new());
-    let request = build_request(terminal, global, &args.nodes.name, &build)?;
-    check_members(&request.project.recipe)?;
-    let identities = read_identities(&args.nodes.keys.opening.identity, &request.events)?;
-    let open = |file: &Path| OpenSnapshot::open(file, &identities, ask_passphrase);
-    let source = match &args.file {
-        Some(file) => RestoreSource::Snapshot(open(file)?),
-        None => RestoreSource::Survivor(&open),
-    };
-    let recipe = &request.project.recipe;
-    let without = recipe.restore_without.as_deref().filter(|_| !args.keep_all);
-    if without.is_none() && !args.keep_all {
-        request.events.note(
-            "the snapshot's locks and leader keys will be valid again; to leave them out, set \
-             `snapshots.restore_without` in the recipe",
-        );
-    }
-    confirm_restore(terminal, args, recipe.cluster.name.as_str())?;
-    let dropped = restore::run(&request, source, without, &|done| {
-        stage::print(terminal, done)
-    })?;
-    let keys = dropped.keys.iter();
-    let dropped_keys: Vec<String> = keys
-        .map(|key| String::from_utf8_lossy(key).into())
-        .collect();
-    if without.is_some() {
-        terminal.print_result(&describe_dropped(dropped.leases, &dropped_keys));
-    }
-    let members: Vec<String> = recipe.members().map(|node| node.name.to_string()).collect();
-    terminal.print_summary(&format!(
-        "restored the snapshot on {}",
-        counted(members.len(), "member")
-    ));
-    terminal.print_json(&Message::Restore(messages::deploy::Restore {
-        members,
-        dropped_leases: dropped.leases,
-        dropped_keys,
-    }));
-    Ok(())
-}
-
-fn describe_dropped(leases: usize, keys: &[String]) -> String {
-    const LISTED: usize = 20;
-    let (leases, count) = (counted(leases, "lease"), counted(keys.len(), "key"));
-    let mut lines = vec![format!("left out {leases} and {count}")];
-    lines.extend(
-        keys.iter()
-            .take(LISTED)
-            .map(|key| Untrusted(key).to_string()),
-    );
-    if keys.len() > LISTED {
-        lines.push(format!("and {} more", keys.len() - LISTED));
-    }
-    lines.join("\n  ")
-}
-
-/// Requires the cluster's name as confirmation, either at a prompt or with `--confirm`.
-fn confirm_restore(terminal: &Terminal, args: &RestoreArgs, name: &str) -> Result<()> {
-    let message = match &args.confirm {
-        Some(message) => Some(message.clone()),
-        None if terminal.can_ask() => {
-            let question = format!(
-                "This replaces the members' current data. To continue, type the cluster's name \
-                 ({name}): "
-            );
-            terminal.ask(&question).map_err(PrintError::Ask)?
-        }
-        None => None,
-    };
-    if message.as_deref() == Some(name) {
-        Ok(())
-    } else {
-        let error = Failure::Usage.error(format!("this would replace the current data of {name}"));
-        Err(error.hint(format!("to confirm, pass --confirm {name}")))
-    }
 }

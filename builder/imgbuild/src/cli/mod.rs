@@ -30,6 +30,7 @@ mod prompts;
 mod release;
 mod reproduce;
 mod request;
+mod restore;
 mod run;
 mod secret;
 mod shorthand;
@@ -193,7 +194,7 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
         CliCommand::Upgrade(args) => deploy::upgrade(terminal, &global, &args),
         CliCommand::Renew(args) => deploy::renew(terminal, &global, &args),
         CliCommand::Member(args) => deploy::member(terminal, &global, &args),
-        CliCommand::Restore(args) => deploy::restore(terminal, &global, &args),
+        CliCommand::Restore(args) => restore::restore(terminal, &global, &args),
         CliCommand::ReplaceDisk(args) => disks::replace_disk(terminal, &args),
         CliCommand::Reboot(args) => power::reboot(terminal, &global, &args),
         CliCommand::Shutdown(args) => power::shutdown(terminal, &global, &args),

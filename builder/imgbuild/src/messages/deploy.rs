@@ -142,17 +142,6 @@ pub(crate) struct Members {
     pub(crate) members: Vec<String>,
 }
 
-/// A restored cluster.
-#[derive(Debug, Serialize, JsonSchema)]
-pub(crate) struct Restore {
-    /// Its members.
-    pub(crate) members: Vec<String>,
-    /// Number of leases that `snapshots.restore_without` left out.
-    pub(crate) dropped_leases: usize,
-    /// The keys that it left out, including those of the leases.
-    pub(crate) dropped_keys: Vec<String>,
-}
-
 impl From<&stage::DeployReport> for Deploy {
     fn from(report: &stage::DeployReport) -> Self {
         Self {

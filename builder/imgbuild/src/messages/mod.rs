@@ -22,6 +22,7 @@ pub(crate) mod operate;
 pub(crate) mod pki;
 pub(crate) mod program;
 pub(crate) mod release;
+pub(crate) mod restore;
 pub(crate) mod run;
 mod schema;
 pub(crate) mod secret;
@@ -92,7 +93,9 @@ pub(crate) enum Message {
     /// `imgbuild member`: a node joined or left.
     Member(deploy::Members),
     /// `imgbuild restore`: the cluster was restored from a snapshot.
-    Restore(deploy::Restore),
+    Restore(restore::Restore),
+    /// `imgbuild restore --list`: the snapshots that the members have taken.
+    MemberSnapshots(restore::MemberSnapshots),
     /// `imgbuild replace-disk`: a blank disk was formatted.
     ReplaceDisk(disks::ReplacedDisk),
     /// `imgbuild reboot`: the nodes have rebooted and are healthy.

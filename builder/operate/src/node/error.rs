@@ -138,7 +138,7 @@ const HOST_KEY_MISMATCH: &str = "Host key verification failed";
 
 impl NodeError {
     /// Whether the node's agent is too old to support the command.
-    pub(super) fn is_unknown(&self) -> bool {
+    pub(crate) fn is_unknown(&self) -> bool {
         matches!(
             self,
             Self::Refused {

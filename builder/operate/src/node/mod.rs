@@ -20,6 +20,7 @@ mod parallel;
 mod problem;
 mod protection;
 mod protocol;
+mod saved_data;
 mod signer;
 mod snapshots;
 mod space;

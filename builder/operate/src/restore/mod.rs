@@ -5,17 +5,24 @@
 //! cluster has a new ID, so a node that missed the restore cannot join it, and higher revisions, so
 //! that watchers notice (<https://etcd.io/docs/v3.6/op-guide/recovery/>).
 
+mod database;
 mod local_etcd;
+mod member_data;
+mod member_snapshots;
 mod stale_keys;
 mod survivor;
 
+pub use member_snapshots::{
+    MemberSnapshots, SnapshotChoice, SnapshotTime, StoredSnapshot, list_snapshots,
+};
 pub use stale_keys::DroppedKeys;
 
+use crate::addresses::LocalCluster;
 use crate::backup;
 use crate::cluster_access::ClusterAccess;
 use crate::defrag::clear_restored_alarms;
 use crate::diagnosis::{Checks, ComparedSize, diagnose};
-use crate::interrupted_restore::InterruptedRestore;
+use crate::interrupted_restore::{InterruptedRestore, RestoreRecord};
 use crate::leadership::retry_until_settled;
 use crate::node::{DataTag, FIRST_BOOT_TIMEOUT, NodeError, RemoteNode, RestoreSpec};
 use crate::running_etcd;
@@ -23,6 +30,7 @@ use crate::snapshot::{self, OpenSnapshot};
 use crate::stage::StageCallback;
 use crate::survey::Survey;
 use crate::unfinished::OperationGuard;
+use database::Database;
 use imgbuild_base::{AnyError, Events, Failure, TreePath, event::Unit, with_causes};
 use imgbuild_cluster::{config::peer_urls, directories, log_dir};
 use imgbuild_engine::project::request::BuildRequest;
@@ -30,7 +38,7 @@ use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::MemberNode;
 use imgbuild_recipe::values::KeyGlob;
 use std::io::Seek as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// Revision bump: more than any cluster writes between a snapshot and its loss.
 const MORE_REVISIONS: u64 = 1_000_000_000;
@@ -38,8 +46,70 @@ const MORE_REVISIONS: u64 = 1_000_000_000;
 /// The source of the restored data.
 pub enum RestoreSource<'a> {
     Snapshot(OpenSnapshot),
-    /// The only surviving member. Its data is saved to a file, which this function opens.
-    Survivor(&'a dyn Fn(&Path) -> Result<OpenSnapshot, AnyError>),
+    /// A snapshot on a member's disk.
+    Member(&'a SnapshotChoice),
+    /// The only surviving member.
+    Survivor,
+}
+
+/// The cluster that a restore replaces.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RestoreTarget {
+    Real,
+    /// The machines of `imgbuild run`.
+    Practice,
+}
+
+impl RestoreTarget {
+    /// Returns the cluster that commands act on at this moment.
+    pub fn find(request: &BuildRequest) -> Self {
+        LocalCluster::find(&request.out).map_or(Self::Real, |_| Self::Practice)
+    }
+
+    /// Unlike [`Self::find`], this holds even if `imgbuild run` has started since `cluster` was found.
+    fn of(request: &BuildRequest, cluster: &ClusterAccess) -> Self {
+        let local = LocalCluster::find(&request.out);
+        let local = local.filter(|addresses| *addresses == cluster.addresses);
+        local.map_or(Self::Real, |_| Self::Practice)
+    }
+
+    /// Both save their data in the same directory.
+    const fn file_prefix(self) -> &'static str {
+        match self {
+            Self::Real => "",
+            Self::Practice => "practice-",
+        }
+    }
+}
+
+/// A restore that the user has yet to confirm.
+#[derive(Clone, Copy, Debug)]
+pub struct RestorePlan<'a> {
+    pub target: RestoreTarget,
+    pub file: &'a Path,
+    /// `None` unless the file is named after its time.
+    pub time: Option<SnapshotTime>,
+    /// `None` if the database's format is unknown.
+    pub revision: Option<u64>,
+    /// In bytes, after decryption.
+    pub size: u64,
+}
+
+/// The parts of a restore that involve the user.
+#[derive(Clone, Copy)]
+pub struct RestoreCallbacks<'a> {
+    /// Opens a file that the restore has saved or fetched.
+    pub open: &'a dyn Fn(&Path) -> Result<OpenSnapshot, AnyError>,
+    /// Nothing changes unless this succeeds.
+    pub confirm: &'a dyn Fn(&RestorePlan<'_>) -> Result<(), AnyError>,
+    pub report: StageCallback<'a>,
+}
+
+#[derive(Debug)]
+pub struct RestoreOutcome {
+    pub dropped: DroppedKeys,
+    /// The snapshot of the replaced data, if it could be saved.
+    pub undo: Option<PathBuf>,
 }
 
 /// A member's node, which this process holds.
@@ -55,26 +125,44 @@ pub fn run(
     request: &BuildRequest,
     source: RestoreSource<'_>,
     without: Option<&[KeyGlob]>,
-    report: StageCallback<'_>,
-) -> Result<DroppedKeys, AnyError> {
+    callbacks: RestoreCallbacks<'_>,
+) -> Result<RestoreOutcome, AnyError> {
+    let RestoreCallbacks {
+        open,
+        confirm,
+        report,
+    } = callbacks;
     let events = &request.events;
     let cluster = ClusterAccess::find(request)?.with_listed_members(request);
+    let target = RestoreTarget::of(request, &cluster);
     let interrupted = InterruptedRestore::of(backup::output_dir(request)?);
     let before = Survey::take(&cluster.client, &cluster.addresses.members);
     running_etcd::check_no_member_left_out(&request.project.recipe, &before)?;
     running_etcd::check_peer_urls(&request.project.recipe, &before)?;
+    let is_from_survivor = matches!(source, RestoreSource::Survivor);
     let (mut snapshot, survivor) = match source {
         RestoreSource::Snapshot(snapshot) => (snapshot, None),
-        RestoreSource::Survivor(open) => {
-            let diagnosis = diagnose(&cluster.client, &cluster.addresses.members, Checks::Data);
-            let saved = survivor::save(request, &cluster.client, diagnosis, report)?;
+        RestoreSource::Member(choice) => {
+            let file = member_snapshots::fetch(request, &cluster, choice, target.file_prefix())?;
+            (open(&file)?, None)
+        }
+        RestoreSource::Survivor => {
+            let saved = survivor::save(request, &cluster, &before, target, report)?;
             (open(&saved.file)?, saved.survivor)
         }
     };
+    let size = verify_snapshot(&mut snapshot)?;
+    let revision = Database::open(&snapshot.content).and_then(|database| database.read_revision());
+    confirm(&RestorePlan {
+        target,
+        file: &snapshot.path,
+        time: SnapshotTime::of_file(&snapshot.path),
+        revision: revision.ok(),
+        size,
+    })?;
 
     let unfinished = OperationGuard::begin();
     unfinished.set_current_state("the cluster has not changed");
-    verify_snapshot(&mut snapshot)?;
     let mut members = lock_members(request, &cluster)?;
     for LockedMember { node, agent, .. } in &members {
         // Leaving out keys runs the recipe's etcd on the snapshot, which may convert it to its own format.
@@ -93,10 +181,19 @@ pub fn run(
         stage_snapshot(request, member, &mut snapshot, mark)?;
     }
 
-    interrupted.begin(&snapshot.path, survivor.as_ref())?;
+    // As late as possible, so that it has the last writes. The survivor's data is saved already.
+    let undo = (!is_from_survivor)
+        .then(|| save_present_data(request, &cluster, target, mark))
+        .flatten();
+    let record = RestoreRecord {
+        file: snapshot.path.clone(),
+        survivor,
+        undo: interrupted.recent_undo().or(undo),
+    };
+    interrupted.begin(&record)?;
     unfinished.set_current_state("not all members have switched to the restored data");
-    if let Some(survivor) = &survivor {
-        // While it runs, members with blank disks do not form an empty cluster.
+    if let Some(survivor) = &record.survivor {
+        // While it runs, an interrupted restore can start over from it.
         members.sort_by_key(|member| member.agent.name != survivor.name);
     }
     switch_to_restored(&members, mark, events)
@@ -108,11 +205,40 @@ pub fn run(
     // The snapshot may contain alarms of members that no longer exist.
     clear_restored_alarms(&cluster.client, &cluster.addresses.members)?;
     interrupted.end()?;
-    Ok(dropped)
+    let undo = record.undo;
+    Ok(RestoreOutcome { dropped, undo })
 }
 
-fn verify_snapshot(snapshot: &mut OpenSnapshot) -> Result<(), AnyError> {
-    snapshot::check(&mut snapshot.content)?.map(drop).ok_or_else(|| {
+/// A failure is only a warning, because a broken cluster is the usual reason for a restore.
+fn save_present_data(
+    request: &BuildRequest,
+    cluster: &ClusterAccess,
+    target: RestoreTarget,
+    mark: DataTag,
+) -> Option<PathBuf> {
+    let diagnosis = diagnose(&cluster.client, &cluster.addresses.members, Checks::Data);
+    let name = format!("{}before-restore", target.file_prefix());
+    match backup::save(request, &cluster.client, &diagnosis, &name, &|_| {}) {
+        Ok((file, member)) => {
+            let note = format!("saved the present data of {member} as {}", file.display());
+            request.events.note(note);
+            Some(file)
+        }
+        Err(error) => {
+            request.events.warn(format!(
+                "cannot save the present data: {}. Each member keeps its own in before-{mark}, in etcd's \
+                 data directory",
+                with_causes(&*error)
+            ));
+            None
+        }
+    }
+}
+
+/// Returns the snapshot's size.
+fn verify_snapshot(snapshot: &mut OpenSnapshot) -> Result<u64, AnyError> {
+    let checked = snapshot::check(&mut snapshot.content)?;
+    checked.map(|(size, _)| size).ok_or_else(|| {
         Failure::Verify.error(format!(
             "{} is not a snapshot or is damaged: its SHA-256 does not match the one at the end of the file",
             snapshot.path.display()

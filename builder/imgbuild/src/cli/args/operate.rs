@@ -8,6 +8,7 @@ use imgbuild_engine::output::node_history::FormerIdentity;
 use imgbuild_operate::deploy::{DeployGoal, DeployOptions, DeployScope};
 use imgbuild_operate::member::MemberChange;
 use imgbuild_operate::renew::{RenewOptions, ReplaceCa};
+use imgbuild_operate::restore::SnapshotChoice;
 use imgbuild_operate::rollout::RolloutOptions;
 use imgbuild_operate::upgrade::UpgradeOptions;
 use imgbuild_recipe::values::EtcdVersion;
@@ -401,18 +402,26 @@ pub(crate) struct RestoreArgs {
     pub(crate) nodes: NodesArgs,
 
     /// A snapshot written by `imgbuild snapshot` or `etcdctl snapshot save`.
-    #[arg(required_unless_present = "from_survivor")]
+    #[arg(required_unless_present_any = ["from_survivor", "from_member", "list"])]
     pub(crate) file: Option<PathBuf>,
 
     /// Use the data of the only surviving member.
     #[arg(long, conflicts_with = "file")]
     pub(crate) from_survivor: bool,
 
+    /// Use a snapshot that this member has taken: its newest, or the one of that time.
+    #[arg(long, value_name = "NODE[/TIME]", conflicts_with_all = ["file", "from_survivor"])]
+    pub(crate) from_member: Option<SnapshotChoice>,
+
+    /// Only list the snapshots that the members have taken.
+    #[arg(long, conflicts_with_all = ["file", "from_survivor", "from_member", "keep_all", "confirm"])]
+    pub(crate) list: bool,
+
     /// Restore all keys and leases, even if the recipe sets `snapshots.restore_without`.
     #[arg(long)]
     pub(crate) keep_all: bool,
 
-    /// The cluster's name, to confirm without being prompted.
+    /// Confirm without being prompted: the cluster's name, or NAME-run for a cluster in `imgbuild run`.
     #[arg(long, value_name = "NAME")]
     pub(crate) confirm: Option<String>,
 }
