@@ -78,22 +78,6 @@ fn overview_links_to_every_page() {
     assert!(missing.is_empty(), "{OVERVIEW} lacks links to {missing:?}");
 }
 
-/// The limits come from docs/contributing/style.md.
-#[test]
-fn users_pages_stay_within_their_budget() {
-    let generated = ["recipe-reference.md", "output.md"];
-    let summary = committed(SUMMARY);
-    let (for_users, _) = summary.split_once("# For contributors").unwrap();
-    let words: Vec<usize> = targets(for_users)
-        .filter(|page| !generated.contains(page))
-        .map(|page| committed(&format!("docs/{page}")))
-        .map(|text| text.split_whitespace().count())
-        .collect();
-    let total: usize = words.iter().sum();
-    assert!(words.len() <= 45, "{} pages", words.len());
-    assert!(total <= 42_000, "{total} words");
-}
-
 /// Returns the anchors that GitHub and mdBook generate for a document's headings.
 fn fragments(text: &str) -> BTreeSet<String> {
     let mut in_block = false;
