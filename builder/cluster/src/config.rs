@@ -354,7 +354,7 @@ pub fn render(etcd: &Etcd, settings: &[EtcdSetting]) -> Result<RenderedConfig, C
     })
 }
 
-fn render_flag(setting: &EtcdSetting) -> String {
+pub(crate) fn render_flag(setting: &EtcdSetting) -> String {
     match &setting.value {
         SettingValue::Flag(true) => format!("--{}", setting.name),
         value => format!("--{}={}", setting.name, value.to_plain_text()),

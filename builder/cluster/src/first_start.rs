@@ -6,10 +6,10 @@
 //!   some time before it writes the first entry, which lists the cluster's members. A power cut in between leaves
 //!   a member without a cluster, and etcd then waits forever (observed with 3.4.23). The log format is defined in
 //!   etcd's `server/storage/wal` package.
-//! - `overlays/etcd/founding` keeps new nodes from founding a second cluster.
+//! - `overlays/etcd/founding` keeps a member without data from founding a cluster while another may have data.
 
-use crate::config::{EtcdSetting, client_urls};
-use crate::layer::{LayerTree, Owner};
+use crate::config::{EtcdSetting, client_urls, peer_urls, render_flag};
+use crate::layer::{LayerTree, Owner, plain_path};
 use crate::{ComposeNodeError, data_dir, limits, quote};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::MemberNode;
@@ -56,34 +56,59 @@ pub(crate) fn prestart_command(
     for dir in data_dir::directories(node.etcd) {
         data_dir::persistent_path(dir)?;
     }
-    let mut words = vec![
+    let words = [
         format!("/{PRESTART}"),
         node.etcd.data_dir.absolute(),
         data_dir::resolve_log_dir(node.etcd),
     ];
-    words.extend(founding_arguments(recipe, node, settings));
-    Ok(words.join(" "))
+    let program = plain_path(
+        &node.etcd.bin_dir.join("etcd")?,
+        "the directory of etcd's binaries",
+    )?;
+    let founding = founding_arguments(recipe, node, &program, settings).unwrap_or_default();
+    let founding = founding.iter().map(|word| quote::unit_word(word));
+    let lines: Vec<String> = std::iter::once(words.join(" ")).chain(founding).collect();
+    Ok(lines.join(" \\\n    "))
 }
 
-/// Returns the cluster's ID and the peers' URLs, or `None` for a member that joins a cluster or has no peers.
+/// Returns the additional arguments of `overlays/etcd/founding`, or `None` for a member that joins a cluster or has
+/// no peers.
 fn founding_arguments(
     recipe: &Recipe,
     node: MemberNode<'_>,
+    program: &str,
     settings: &[EtcdSetting],
-) -> Option<String> {
+) -> Option<Vec<String>> {
     let read = |name| {
         let setting = settings.iter().find(|setting| setting.name == name)?;
         Some(setting.value.to_plain_text())
     };
     let peers = recipe.members().filter(|peer| peer.name != node.name);
-    let urls: Vec<String> = peers
-        .filter_map(|peer| Some(quote::unit_word(&client_urls(peer).next()?)))
-        .collect();
-    if urls.is_empty() || read("initial-cluster-state")? != "new" {
+    let peers: Vec<String> = peers.map(describe_peer).collect();
+    if peers.is_empty() || read("initial-cluster-state")? != "new" {
         return None;
     }
     let id = derive_cluster_id(&read("initial-cluster")?, &read("initial-cluster-token")?);
-    Some(format!("{id} {}", urls.join(" ")))
+    let mut arguments = vec![
+        format!("{id:x}"),
+        node.name.to_string(),
+        program.to_owned(),
+        read("listen-peer-urls")?,
+        peers.join(" "),
+    ];
+    let peer_tls = settings.iter().filter(|setting| {
+        let name = setting.name.trim_start_matches("experimental-");
+        name.starts_with("peer-")
+    });
+    arguments.extend(peer_tls.map(render_flag));
+    Some(arguments)
+}
+
+/// Returns a peer's first client URL, followed by its entries in `initial-cluster`.
+fn describe_peer(peer: MemberNode<'_>) -> String {
+    let entries = peer_urls(peer).map(|url| format!("{}={url}", peer.name));
+    let fields: Vec<String> = client_urls(peer).take(1).chain(entries).collect();
+    fields.join(",")
 }
 
 /// Returns the ID of the cluster that these members found, as etcd derives it in

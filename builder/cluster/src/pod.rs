@@ -46,6 +46,7 @@ impl Pod<'_> {
             name => self.node.name.as_str(),
             cluster => self.recipe.cluster.name.as_str(),
             prestart => self.prestart,
+            is_32_bit => self.node.machine().arch == Arch::Armhf,
             manifest => format!("{}/{MANIFEST_PATH}", limits::OUTPUT),
         })?;
         layer.add_text(KUBE_PATH, kube)?;

@@ -47,10 +47,10 @@ fn cluster_grows_from_one_member_to_three_and_to_five() {
                     .ok_or(log)
             });
         }
-        // Without the first node, nothing but their memory keeps them from founding a cluster.
+        // The new nodes may be a majority, but must not found a cluster without the first.
         nodes.power_off(NODES[0]);
         for node in new {
-            output(&mut nodes.shell(node, "timeout 60 systemctl restart etcd")).unwrap_err();
+            output(&mut nodes.shell(node, "timeout 20 systemctl restart etcd")).unwrap_err();
             must(&mut nodes.shell(node, "test ! -e /var/lib/etcd/member"));
         }
         nodes.power_on(NODES[0]);

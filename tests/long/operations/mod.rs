@@ -8,6 +8,7 @@ mod disaster;
 mod encrypted_snapshots;
 mod expiry;
 mod first_year;
+mod founding;
 mod growth;
 mod last_disk;
 mod leak;

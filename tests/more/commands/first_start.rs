@@ -151,25 +151,25 @@ fn recovers_from_a_power_cut_during_the_first_start() {
 #[test]
 fn each_step_before_etcd_can_keep_it_from_starting() {
     let node = limits::member("", 200, 210);
-    node.stub("etcdctl", r#"echo '{"cluster_id":7,"member_id":1}'"#);
-    let prestart = |cluster: u32| {
+    node.sh("chmod 755 /usr/local/lib/imgbuild/etcd-founding");
+    let prestart = || {
         node.script(&format!(
-            "sh /{PRESTART} /var/lib/etcd /var/lib/etcd/member/wal {cluster} https://peer"
+            "sh /{PRESTART} /var/lib/etcd /var/lib/etcd/member/wal"
         ))
     };
-    must(&mut prestart(7));
+    must(&mut prestart());
     assert_says(&node.sh("cat /run/imgbuild-etcd/environment"), &["QUOTA"]);
 
     // In the reverse order of the steps, because each fault stays.
     let record = "echo /var/gone /var/gone/wal >/var/lib/imgbuild/etcd-location";
     for (fault, error) in [
-        (":", "the cluster already exists"),
+        ("rm /usr/local/lib/imgbuild/*-founding", "etcd-founding"),
         ("rm /usr/local/lib/imgbuild/*.conf", "etcd-limits.conf"),
         ("touch /var/lib/etcd/.incomplete", "is incomplete"),
         (record, "is missing"),
     ] {
         node.sh(fault);
-        let output = run(&mut prestart(8));
+        let output = run(&mut prestart());
         assert!(!output.status.success(), "{fault}");
         let printed = String::from_utf8_lossy(&output.stderr);
         assert_eq!(printed.lines().count(), 1, "{printed}");

@@ -23,6 +23,7 @@ mod etcd_tls;
 mod etcdctl;
 mod first_start;
 mod flash;
+mod founding;
 mod go_programs;
 mod install;
 mod judges;

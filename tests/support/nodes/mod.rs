@@ -6,6 +6,7 @@ pub mod data_disks;
 pub mod every_key;
 pub mod file_disks;
 pub mod first_year;
+pub mod founding;
 pub mod key_holders;
 pub mod load;
 pub mod loopback;

@@ -32,6 +32,10 @@ const EXEMPT: &[(&str, &str)] = &[
     ("base/usr/lib/imgbuild/report", "writes through `note`"),
     ("base/usr/lib/imgbuild/screen", "only writes to consoles"),
     ("etcd/etcdctl", "only starts the real etcdctl"),
+    (
+        "etcd/founding",
+        "changes nothing that it does not delete again",
+    ),
     ("etcd/prestart", "each of its steps counts instead"),
     (
         "etcd/reclaim",

@@ -188,28 +188,3 @@ fn moving_the_data_to_new_directories() {
     node.sh("rm -r /srv/new/member /var/old/member");
     assert!(!run(&mut node.script(&new)).status.success());
 }
-
-#[test]
-fn new_node_remembers_a_cluster_that_exists_without_it() {
-    let node = Sandbox::empty();
-    let guard = "sh /overlays/etcd/founding /var/data /var/data/wal 7 https://a https://b";
-    node.sh("install -d -o etcd -g etcd /var/data");
-    let answer = |id: u32| {
-        let json = format!(r#"[{{"Status":{{"header":{{"cluster_id":{id},"member_id":1}}}}}}]"#);
-        node.stub(
-            "etcdctl",
-            &format!("case $1 in */b) echo '{json}' ;; *) exit 1 ;; esac"),
-        );
-    };
-    let may_start = || run(&mut node.script(guard)).status.success();
-    answer(7);
-    Scenario::new(&node, "etcd/founding", guard)
-        .may_fail("etcdctl", "the peers of a new cluster do not answer either")
-        .sweep();
-    answer(77);
-    assert!(!may_start());
-    node.stub("etcdctl", "exit 1");
-    assert!(!may_start());
-    node.write("/var/data/wal/0.wal", "log");
-    assert!(may_start());
-}
