@@ -11,10 +11,14 @@ use imgbuild_recipe::resolved::{Node, UpdateSettings};
 use minijinja::context;
 
 const SCRIPT: &str = include_str!("../../../overlays/updates/update");
-const PARTS: [(&str, &str); 3] = [
+const PARTS: [(&str, &str); 4] = [
     (
         "cluster",
         include_str!("../../../overlays/updates/update.d/cluster"),
+    ),
+    (
+        "data",
+        include_str!("../../../overlays/updates/update.d/data"),
     ),
     (
         "health",

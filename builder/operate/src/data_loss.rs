@@ -1,13 +1,216 @@
-//! Warns about the data in RAM that a reboot would lose.
+//! Keeps reboots from losing the data in RAM.
 
 use crate::cluster_access::ClusterAccess;
-use crate::node::{DataInRam, NodeError, RemoteNode, query_each};
-use imgbuild_base::{AnyError, Events, TreePath, Untrusted};
+use crate::node::{DataInRam, NodeError, ProblemKind, RemoteNode, query_each};
+use imgbuild_base::{AnyError, Events, Failure, TreePath, Untrusted, quoted};
 use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_recipe::can_persist;
 use std::fmt::Write as _;
 
 const MAX_LISTED: usize = 8;
+/// The first version of the agent's protocol with the actions `carry` and `set-aside`.
+const CARRY_PROTOCOL: u32 = 10;
+const DISCARD_HINT: &str = "To reboot and lose it, pass --discard-data-in-ram";
+
+/// Decides whether nodes may reboot.
+#[derive(Clone, Copy)]
+pub(crate) struct DataGuard<'a> {
+    pub(crate) disposable: &'a [String],
+    pub(crate) may_discard: bool,
+    pub(crate) events: &'a Events,
+}
+
+/// A reboot that a command intends.
+pub(crate) struct PlannedReboot<'a> {
+    pub(crate) node: RemoteNode<'a>,
+    pub(crate) protocol: u32,
+    /// The directories that persist after it. Empty if it brings no new ones.
+    pub(crate) persistent: Vec<String>,
+    pub(crate) is_rollback: bool,
+}
+
+/// What a reboot would lose, as far as is known.
+struct Loss {
+    finding: String,
+    remedy: String,
+}
+
+/// How much a node needs its reboot.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Need {
+    None,
+    /// Only some units have failed. The reboot goes on if the data can be set aside.
+    Repair,
+    /// The reboot goes on in any case.
+    Recovery,
+}
+
+impl Loss {
+    fn into_error(self) -> AnyError {
+        let error = Failure::Cluster.error(self.finding);
+        error.hint(format!("{}\n{DISCARD_HINT}", self.remedy))
+    }
+}
+
+impl DataGuard<'_> {
+    /// Fails, before any node has changed, if one of the reboots will be refused.
+    pub(crate) fn check_all(&self, reboots: &[PlannedReboot<'_>]) -> Result<(), AnyError> {
+        if self.may_discard {
+            return Ok(());
+        }
+        let refusals = query_each(reboots, |reboot| {
+            let loss = self.find_loss(reboot)?;
+            match reboot.find_need() {
+                Need::Recovery => None,
+                Need::Repair if reboot.protocol >= CARRY_PROTOCOL => None,
+                Need::Repair | Need::None => Some(loss),
+            }
+        });
+        let mut refusals: Vec<Loss> = refusals.into_iter().flatten().collect();
+        let Some(last) = refusals.pop() else {
+            return Ok(());
+        };
+        refusals.iter().for_each(|loss| self.warn(loss));
+        Err(last.into_error())
+    }
+
+    /// Only names the data, for a dry run.
+    pub(crate) fn warn_about_all(&self, reboots: &[PlannedReboot<'_>]) {
+        let losses = query_each(reboots, |reboot| self.find_loss(reboot));
+        losses.iter().flatten().for_each(|loss| self.warn(loss));
+    }
+
+    /// Looks again when it is the node's turn, and sets the data of a broken node aside.
+    pub(crate) fn check_turn(&self, reboot: &PlannedReboot<'_>) -> Result<(), AnyError> {
+        let Some(loss) = self.find_loss(reboot) else {
+            return Ok(());
+        };
+        if self.may_discard {
+            self.events.warn(loss.finding);
+            return Ok(());
+        }
+        let (need, finding) = (reboot.find_need(), &loss.finding);
+        if need == Need::None {
+            return Err(loss.into_error());
+        }
+        let outcome = match reboot.node.set_data_aside() {
+            // By now it is gone, or the node's own recipe has made it disposable.
+            Ok(dir) if dir.is_empty() => String::new(),
+            Ok(dir) => format!("\n  it was copied to {dir} on the node"),
+            Err(error) if need == Need::Recovery => {
+                format!("\n  cannot copy it to /var: {}", error.reason())
+            }
+            Err(_) => return Err(loss.into_error()),
+        };
+        self.events.warn(format!("{finding}{outcome}"));
+        Ok(())
+    }
+
+    /// Makes the node carry its files over into the directories that become persistent.
+    pub(crate) fn carry(&self, reboot: &PlannedReboot<'_>) -> Result<(), AnyError> {
+        let Err(error) = reboot.node.carry_directories(&reboot.persistent) else {
+            return Ok(());
+        };
+        if !matches!(error, NodeError::Refused { .. }) {
+            return Err(error.into());
+        }
+        let loss = Loss {
+            finding: format!(
+                "{} cannot carry its data in RAM over into the new persistent directories: {}",
+                reboot.node.name,
+                error.reason()
+            ),
+            remedy: "free some space in /var, or delete the files that are not needed".to_owned(),
+        };
+        if !self.may_discard && reboot.find_need() != Need::Recovery {
+            return Err(loss.into_error());
+        }
+        self.events.warn(loss.finding);
+        Ok(())
+    }
+
+    fn warn(&self, loss: &Loss) {
+        let Loss { finding, remedy } = loss;
+        self.events.warn(format!("{finding}\n  {remedy}"));
+    }
+
+    fn find_loss(&self, reboot: &PlannedReboot<'_>) -> Option<Loss> {
+        let name = reboot.node.name;
+        self.search(reboot).unwrap_or_else(|error| {
+            Some(Loss {
+                finding: format!("cannot look for data in RAM on {name}: {}", error.reason()),
+                remedy: "run the same command again".to_owned(),
+            })
+        })
+    }
+
+    fn search(&self, reboot: &PlannedReboot<'_>) -> Result<Option<Loss>, NodeError> {
+        let name = reboot.node.name;
+        // Leaves out all persistent directories but `searched`.
+        let find = |searched: Option<&String>| {
+            let others = reboot
+                .persistent
+                .iter()
+                .filter(|dir| Some(*dir) != searched);
+            let ignored: Vec<String> = others.chain(self.disposable).cloned().collect();
+            reboot.node.find_data_in_ram(&ignored)
+        };
+        if let Some((finding, remedy)) = describe_data(name, &find(None)?) {
+            return Ok(Some(Loss { finding, remedy }));
+        }
+        if reboot.protocol >= CARRY_PROTOCOL {
+            return Ok(None);
+        }
+        let mut filled = Vec::new();
+        for dir in &reboot.persistent {
+            if !find(Some(dir))?.is_empty() {
+                filled.push(dir.as_str());
+            }
+        }
+        Ok((!filled.is_empty()).then(|| Loss {
+            finding: format!(
+                "{name} has data in RAM in {}, and its system is too old to carry it over the reboot",
+                filled.join(", ")
+            ),
+            remedy: format!(
+                "stop the programs that write there, run this as root on {name}, and deploy again:\n    {}",
+                format_copy_command(&filled)
+            ),
+        }))
+    }
+}
+
+impl PlannedReboot<'_> {
+    fn find_need(&self) -> Need {
+        if self.is_rollback {
+            return Need::Recovery;
+        }
+        let problems = self.node.problems_or_failure();
+        let mut kinds = problems.iter().map(|problem| problem.kind);
+        if kinds
+            .clone()
+            .any(|kind| !kind.is_unit() && kind != ProblemKind::Unfinished)
+        {
+            Need::Recovery
+        } else if kinds.any(ProblemKind::is_unit) {
+            Need::Repair
+        } else {
+            Need::None
+        }
+    }
+}
+
+/// Returns a command that copies the changes in `dirs` to where they will be mounted from. It lists them
+/// as `set-up` lists its files, so the agent reports only those that are written to afterwards.
+fn format_copy_command(dirs: &[&str]) -> String {
+    let words = dirs.iter().map(|dir| quoted(dir.trim_start_matches('/')));
+    let dirs = words.collect::<Vec<_>>().join(" ");
+    format!(
+        "cd /run/initramfs/changes/upper && install -d -m 700 /var/persist /run/imgbuild-setup && \
+         list=$(mktemp -p /run/imgbuild-setup) && du -al {dirs} | cut -f 2- >$list && \
+         cp -a --parents {dirs} /var/persist && sync && mv $list $list.restored"
+    )
+}
 
 /// Warns about each of the request's nodes that responds.
 pub fn warn_about_request(request: &BuildRequest) -> Result<(), AnyError> {
@@ -16,17 +219,13 @@ pub fn warn_about_request(request: &BuildRequest) -> Result<(), AnyError> {
     let answers = query_each(&nodes, |node| node.probe().and_then(|()| node.boot_state()));
     let mut answers = answers.iter();
     nodes.retain(|_| answers.next().is_some_and(Result::is_ok));
-    warn_about_nodes(request, &nodes);
-    Ok(())
-}
-
-pub(crate) fn warn_about_nodes(request: &BuildRequest, nodes: &[RemoteNode<'_>]) {
     let disposable = &request.project.recipe.disposable;
-    let answers = query_each(nodes, |node| node.find_data_in_ram(disposable));
+    let answers = query_each(&nodes, |node| node.find_data_in_ram(disposable));
     for (node, answer) in nodes.iter().zip(answers) {
         let answer = answer.as_deref().map_err(NodeError::reason);
         warn_about_answer(node.name, answer, &request.events);
     }
+    Ok(())
 }
 
 /// Warns about a node's data, or about the reason why it is not known.
@@ -49,8 +248,7 @@ pub(crate) fn describe_data(node: &str, found: &[DataInRam]) -> Option<(String, 
         let _ = write!(finding, "\n    and {} more", found.len() - MAX_LISTED);
     }
     let remedy = format!(
-        "save it before the next reboot (see \"Data in RAM\" in docs/services.md), or else set `disposable = [\"{}\"]` \
-         in [image]",
+        "change the recipe and deploy it. If the data may be lost, set `disposable = [\"{}\"]` in [image]",
         Untrusted(&first.path)
     );
     Some((finding, remedy))

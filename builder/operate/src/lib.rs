@@ -21,7 +21,7 @@
 //! - [`running_etcd`] finds where the nodes differ from a recipe that has not been deployed.
 //! - [`snapshot`] saves a cluster's data to a file, [`defrag`] reclaims the space of deleted keys.
 //! - [`node`] changes a node over ssh, [`updates`] shows and pauses the updates that nodes install on their own.
-//! - [`data_loss`] warns about the data in RAM that a reboot would lose.
+//! - [`data_loss`] keeps reboots from losing the data in RAM.
 //! - [`node_access`] reads a node's journal, and lets people log in.
 //! - [`rollout`] is the loop that changes one node at a time, and only while the others are healthy.
 //! - [`maintenance_lock`] ensures that only one process takes members out of service.

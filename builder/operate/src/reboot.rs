@@ -1,6 +1,7 @@
 //! Reboots nodes one at a time, without changing their system.
 
 use crate::cluster_access::ClusterAccess;
+use crate::data_loss::{DataGuard, PlannedReboot};
 use crate::node::{BootAttempts, BootState, NodeState, RemoteNode, query_each};
 use crate::rollout::{ChangeImpact, NodeChange, Rollout, RolloutOptions, RolloutProgress};
 use imgbuild_base::{AnyError, Failure, input};
@@ -22,7 +23,8 @@ pub fn run(request: &BuildRequest, options: &RolloutOptions) -> Result<Vec<Strin
     nodes.retain(|node| chosen.iter().any(|it| it.name.as_str() == node.name));
     let states = query_each(&nodes, lock_for_reboot).into_iter();
     let states: Vec<NodeState> = states.collect::<Result<_, _>>()?;
-    let rollout = Rollout::begin(access.rollout_context(request, options), "imgbuild reboot")?;
+    let cx = access.rollout_context(request, options);
+    let rollout = Rollout::begin(cx, "imgbuild reboot")?;
     let progress = (nodes.len() > 1).then(|| RebootProgress::open(&request.out));
     let progress = progress.transpose()?;
     let mut reboots = Vec::new();
@@ -40,8 +42,11 @@ pub fn run(request: &BuildRequest, options: &RolloutOptions) -> Result<Vec<Strin
             boot,
             progress,
             is_done,
+            guard: cx.data_guard(),
         });
     }
+    let planned: Vec<_> = reboots.iter().filter_map(Reboot::planned).collect();
+    cx.data_guard().check_all(&planned)?;
     let mut finished = RolloutProgress::default();
     rollout.run(&reboots, &mut finished)?;
     progress.as_ref().map(RebootProgress::remove).transpose()?;
@@ -114,6 +119,18 @@ struct Reboot<'a> {
     progress: Option<&'a RebootProgress>,
     /// Whether an earlier run has rebooted the node, so that only the later steps remain.
     is_done: bool,
+    guard: DataGuard<'a>,
+}
+
+impl Reboot<'_> {
+    fn planned(&self) -> Option<PlannedReboot<'_>> {
+        (!self.is_done).then(|| PlannedReboot {
+            node: self.node,
+            protocol: self.state.protocol,
+            persistent: Vec::new(),
+            is_rollback: false,
+        })
+    }
 }
 
 impl NodeChange for Reboot<'_> {
@@ -148,7 +165,8 @@ impl NodeChange for Reboot<'_> {
     }
 
     fn prepare(&self) -> Result<(), AnyError> {
-        Ok(())
+        let planned = self.planned();
+        planned.map_or(Ok(()), |reboot| self.guard.check_turn(&reboot))
     }
 
     fn apply(&self, (): &()) -> Result<u32, AnyError> {

@@ -36,7 +36,7 @@ const DEPLOYED: [Task; 11] = [
     ("how-to.md", "[firewall]", "systemctl is-active nftables greet.socket"),
     ("services.md", "\"sudo\", \"adm\"", "id anna"),
     ("services.md", "OnCalendar=daily", "systemctl is-active report.timer && systemctl start report"),
-    ("services.md", "/etc/letsencrypt\"", "touch /etc/letsencrypt/x && ls /var/persist/etc/letsencrypt/x"),
+    ("services.md", "/opt/app\"", "touch /opt/app/x && ls /var/persist/opt/app/x"),
     ("packages.md", "vm.swappiness", "grep -x 10 /proc/sys/vm/swappiness"),
     ("service-secrets.md", "LoadCredential=", "journalctl -u app -o cat | grep -x 32"),
     ("certificates.md", "app.crt and app.key", "etcdctl endpoint health"),

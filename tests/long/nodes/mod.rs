@@ -1,5 +1,6 @@
 //! Single-node tests: firmware, displays, ssh, packages and overlay archives.
 
+mod carrying;
 mod data_in_ram;
 mod debian;
 mod disks;

@@ -205,18 +205,16 @@ fn disk_share_tunnel_and_volumes_keep_their_data() {
     );
     assert_eq!(checkout.list_data_in_ram(), ["app /opt/app"]);
     assert_says(&must(&mut checkout.imgbuild("status home")), &WARNING);
-    let declined = run(&mut checkout.imgbuild("deploy home --dry-run"));
-    assert_says(&String::from_utf8_lossy(&declined.stderr), &WARNING);
+    let refused = run(&mut checkout.imgbuild("reboot home app --yes"));
+    assert_says(&String::from_utf8_lossy(&refused.stderr), &WARNING);
 
     checkout.ssh("store", "echo scratch >/root/notes");
     let rebooted = run(&mut checkout.imgbuild("reboot home store --yes"));
     let printed = String::from_utf8_lossy(&rebooted.stderr);
     assert!(rebooted.status.success(), "{printed}");
-    assert_says(&printed, &["store has data in RAM", "such as notes"]);
     assert_ne!(checkout.ssh("store", BOOT_ID), store_boot);
-    checkout.ssh("store", "test ! -e /root/notes");
+    checkout.ssh("store", "test -e /root/notes");
 
-    checkout.ssh("app", &find_block("services.md", "mkdir -p /var/persist"));
     pipeline.resume();
     pipeline.await_pause();
     let boots = format!("{app_boot}\n{}", checkout.ssh("app", BOOT_ID));

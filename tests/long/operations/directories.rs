@@ -60,11 +60,11 @@ fn three_members_take_their_data_to_new_directories_and_back() {
 fn full_root_is_reported_although_its_files_are_disposable() {
     let member = SmallMembers::start(1);
     let fill = "/usr/bin/mount --options-mode ignore -o remount,size=8M /run/initramfs/changes
-        mkdir -p /root/.cache; ! cat /dev/zero >/root/.cache/large";
+        mkdir -p /opt/__pycache__; ! cat /dev/zero >/opt/__pycache__/large";
     member.sh(NODE, fill);
     let error = must_fail(&mut member.nodes.imgbuild("status"), 9);
     assert_says(&error, &["/ on etcd-0, which is in RAM, is full"]);
-    member.sh(NODE, "rm /root/.cache/large");
+    member.sh(NODE, "rm /opt/__pycache__/large");
     member.nodes.wait_healthy();
 }
 

@@ -254,6 +254,16 @@ fn assert_reports_data_in_ram(site: &Site) {
     ];
     assert_says(&must(&mut site.nodes.imgbuild("status")), &warning);
     let plan = |line| String::from_utf8(run(&mut site.nodes.imgbuild(line)).stderr).unwrap();
-    assert!(!plan("deploy --dry-run").contains(warning[0]));
     assert_says(&plan("deploy --dry-run --reboot"), &warning);
+    assert!(!plan("deploy").contains(warning[0]));
+    assert_says(&plan("reboot --yes"), &warning);
+
+    // The node's own list decides what an automatic update waits for.
+    site.sh(": >/run/imgbuild/update.held");
+    let error = must_fail(&mut site.nodes.imgbuild("status"), 9);
+    assert_says(
+        &error,
+        &["does not install its automatic update", "/opt/app"],
+    );
+    site.sh("rm /run/imgbuild/update.held");
 }

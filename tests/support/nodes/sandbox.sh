@@ -22,7 +22,7 @@ for name in sys run srv var; do mount -t tmpfs -o mode=755 $name root/$name; don
 mount -t tmpfs tmp root/tmp
 echo a >root/etc/hostname
 boot=root/run/initramfs/boot
-mkdir -p root/run/imgbuild root/opt/released $boot
+mkdir -p root/run/imgbuild root/run/initramfs/changes/upper root/opt/released $boot
 # The agent syncs the partition's device, so the source must be an existing file.
 mount -t tmpfs /etc/hostname $boot
 cp -r "$dir/boot/." $boot

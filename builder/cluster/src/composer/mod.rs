@@ -276,6 +276,7 @@ impl<'a> Composer<'a> {
             layer.add_text(CHECKS, checks.collect::<String>())?;
         }
         crate::hooks::add(&mut layer, node)?;
+        state::add_disposable(&mut layer, &self.recipe.disposable)?;
         if !node.system.config_txt.is_empty() {
             let lines = node
                 .system

@@ -17,12 +17,13 @@ use std::collections::BTreeMap;
 pub(crate) const CHECKS: &str = "usr/local/lib/imgbuild/checks";
 
 /// Generated files that are read again for each use.
-const REREAD: [&str; 6] = [
+const REREAD: [&str; 7] = [
     "etc/hosts",
     ROOT_KEYS,
     accounts::KEYS,
     CHECKS,
     snapshots::RECIPIENTS,
+    state::DISPOSABLE,
     updates::SETTINGS,
 ];
 

@@ -70,6 +70,7 @@ pub(super) fn set_permissions(
             group,
             mode,
             lifetime,
+            ..
         } = directory;
         let existing = layer.meta_of(path);
         let mut owner = match user {

@@ -9,18 +9,33 @@ mod homes;
 mod persist;
 
 pub(crate) use directories::create_all;
+pub use persist::list_persistent_directories;
 
 use crate::ComposeNodeError;
 use crate::layer::{LayerTree, Owner};
 use crate::lower_layers::LowerLayers;
 use imgbuild_base::{Kind, Meta, TreePath};
 use imgbuild_recipe::resolved::System;
+use imgbuild_systemd::escaped;
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 /// Describes the recipe's files that are copied at boot. Nothing reads it: it makes `deploy`
 /// restart the node for any change to them, even of a mode or a certificate.
 pub(crate) const INVENTORY: &str = "usr/lib/imgbuild/state-files";
+
+/// Lists the paths that automatic updates may lose, for the agent.
+pub(crate) const DISPOSABLE: &str = "usr/lib/imgbuild/disposable";
+
+pub(crate) fn add_disposable(
+    layer: &mut LayerTree,
+    paths: &[String],
+) -> Result<(), ComposeNodeError> {
+    if paths.is_empty() {
+        return Ok(());
+    }
+    layer.add_text(DISPOSABLE, paths.join("\n") + "\n")
+}
 
 /// Adds directories, home directories and mounts. Must run after the recipe's files have been
 /// added; `generated` has the paths that the layer had before.
@@ -33,12 +48,18 @@ pub(crate) fn add(
     directories::create(layer, &system.directories, below)?;
     homes::add(layer, system, below)?;
     directories::set_permissions(layer, &system.directories, below)?;
-    // /srv persists by default, which must not displace the recipe's own mount there.
-    let has_own_srv = directories::has_fstab_entry(layer, "/srv")?
-        || (system.units.iter()).any(|unit| unit.name.as_str() == "srv.mount");
-    let kept = system.directories.iter();
-    let mounts =
-        persist::mount_points(kept.filter(|dir| !has_own_srv || dir.path.as_str() != "srv"));
+    // A directory that persists by default must not displace the recipe's own mount there.
+    let mut kept = Vec::new();
+    for directory in &system.directories {
+        let unit = format!("{}.mount", escaped(directory.path.as_str()));
+        let has_own_mount = directories::has_fstab_entry(layer, &directory.path.absolute())?
+            || system.units.iter().any(|own| own.name.as_str() == unit);
+        let is_default = !directory.is_persist_set || directory.path.as_str() == "srv";
+        if !(has_own_mount && is_default) {
+            kept.push(directory);
+        }
+    }
+    let mounts = persist::mount_points(kept.into_iter());
     persist::add(layer, &mounts, generated)?;
 
     let mut inventory = String::new();

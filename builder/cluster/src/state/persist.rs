@@ -2,8 +2,9 @@
 
 use crate::ComposeNodeError;
 use crate::layer::LayerTree;
+use crate::sshd::ROOT_KEYS;
 use crate::template::{Template, overlay};
-use imgbuild_base::{Kind, TreePath};
+use imgbuild_base::{Kind, Tree, TreePath};
 use imgbuild_recipe::resolved::{Directory, Lifetime};
 use imgbuild_systemd::{ADMIN_DIR, escaped};
 use minijinja::context;
@@ -14,6 +15,17 @@ const SERVICE: &str = include_str!("../../../../overlays/node/persist.service");
 
 /// The directory of the lists that `sync-state` reads.
 const LISTS: &str = "usr/lib/imgbuild/persist";
+
+/// With [`ROOT_KEYS`], the paths that decide which keys sshd accepts for root by default.
+const ROOT_LOGIN: [&str; 2] = ["root/.ssh", "root/.ssh/authorized_keys2"];
+
+/// Returns the absolute paths that a node layer mounts from /var/persist.
+pub fn list_persistent_directories(layer: &Tree) -> Vec<String> {
+    let list = layer.file(&format!("{LISTS}/directories"));
+    let list = String::from_utf8_lossy(list.map_or(&[], |bytes| bytes));
+    let paths = list.lines().filter_map(|line| line.strip_prefix('.'));
+    paths.map(str::to_owned).collect()
+}
 
 /// Returns the persistent directories that are not inside another one.
 pub(super) fn mount_points<'a>(
@@ -37,11 +49,15 @@ pub(super) fn add(
     if mounts.is_empty() {
         return Ok(());
     }
-    let managed = generated.iter().filter(|path| {
-        mounts.iter().any(|dir| path.is_within(dir.as_str()))
-            && layer.kind(path) != Some(&Kind::Directory)
-    });
-    let managed = format_path_list(managed);
+    let mut managed = generated.clone();
+    managed.retain(|path| layer.kind(path) != Some(&Kind::Directory));
+    if managed.contains(&TreePath::new(ROOT_KEYS)?) {
+        for path in ROOT_LOGIN {
+            managed.insert(TreePath::new(path)?);
+        }
+    }
+    managed.retain(|path| mounts.iter().any(|dir| path.is_within(dir.as_str())));
+    let managed = format_path_list(managed.iter());
     layer.add_text(&format!("{LISTS}/managed"), managed)?;
     let directories = format_path_list(mounts.iter().copied());
     layer.add_text(&format!("{LISTS}/directories"), directories)?;

@@ -1,6 +1,6 @@
 //! `imgbuild reboot` and `imgbuild shutdown`.
 
-use super::args::{GlobalArgs, PowerArgs, ShutdownArgs};
+use super::args::{GlobalArgs, PowerArgs, RebootArgs, ShutdownArgs};
 use super::request::build_request;
 use crate::failure::{PrintError, Result};
 use crate::messages::{Message, deploy::PoweredNodes};
@@ -10,11 +10,13 @@ use imgbuild_engine::project::expiry::ExpiryPolicy;
 use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_operate::{data_loss, reboot, shutdown};
 
-pub(crate) fn reboot(terminal: &Terminal, global: &GlobalArgs, args: &PowerArgs) -> Result<()> {
+pub(crate) fn reboot(terminal: &Terminal, global: &GlobalArgs, args: &RebootArgs) -> Result<()> {
+    let options = args.discard.apply_to(args.power.options());
+    let args = &args.power;
     let request = select_nodes(terminal, global, args)?;
     let which = args.node.as_deref().unwrap_or("all nodes, one at a time");
-    confirm_action(terminal, &request, args, &format!("reboot {which}"))?;
-    let nodes = reboot::run(&request, &args.options())?;
+    confirm_action(terminal, args, &format!("reboot {which}"))?;
+    let nodes = reboot::run(&request, &options)?;
     terminal.print_summary(&format!("rebooted {}", nodes.join(", ")));
     terminal.print_json(&Message::Reboot(PoweredNodes { nodes }));
     Ok(())
@@ -27,12 +29,10 @@ pub(crate) fn shutdown(
 ) -> Result<()> {
     let request = select_nodes(terminal, global, &args.power)?;
     let nodes = if let Some(node) = &args.power.node {
-        confirm_action(
-            terminal,
-            &request,
-            &args.power,
-            &format!("power off {node}"),
-        )?;
+        if args.power.yes || terminal.can_ask() {
+            data_loss::warn_about_request(&request)?;
+        }
+        confirm_action(terminal, &args.power, &format!("power off {node}"))?;
         shutdown::node(&request, &args.power.options())?
     } else {
         confirm_name(terminal, &request, args)?;
@@ -57,15 +57,7 @@ fn select_nodes(
     )
 }
 
-fn confirm_action(
-    terminal: &Terminal,
-    request: &BuildRequest,
-    args: &PowerArgs,
-    action: &str,
-) -> Result<()> {
-    if args.yes || terminal.can_ask() {
-        data_loss::warn_about_request(request)?;
-    }
+fn confirm_action(terminal: &Terminal, args: &PowerArgs, action: &str) -> Result<()> {
     let question = format!("This will {action}. Continue? [y/N] ");
     if args.yes
         || matches!(

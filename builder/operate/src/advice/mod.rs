@@ -1,6 +1,7 @@
 //! Derives problems and their remedies from a cluster's state.
 
 mod certificates;
+mod data_in_ram;
 mod disks;
 mod etcd_start;
 mod faults;
@@ -16,9 +17,9 @@ pub(crate) use space::check_sizes;
 
 use crate::api::{AlarmKind, MemberId};
 use crate::diagnosis::Diagnosis;
+use crate::kept_files;
 use crate::node::{FirstBoot, NodeState, PROTOCOL_VERSION};
 use crate::survey::{MemberStatus, Survey, SurveyedMember};
-use crate::{data_loss, kept_files};
 use imgbuild_base::ByteSize;
 use std::collections::BTreeSet;
 
@@ -236,6 +237,7 @@ fn check_versions(survey: &Survey, expected: ExpectedCluster<'_>, all: &mut Vec<
 }
 
 fn check_node(name: &str, state: &NodeState, recipe: &str, all: &mut Vec<Advice>) {
+    all.extend(data_in_ram::check(name, state, recipe));
     let data_disks = state.data_disks.iter();
     all.extend(data_disks.filter_map(|disk| disks::check_state(name, disk, recipe)));
     all.extend(services::check(name, state, recipe));
@@ -298,9 +300,6 @@ fn check_node(name: &str, state: &NodeState, recipe: &str, all: &mut Vec<Advice>
     }
     if let Some(finding) = kept_files::describe(name, state) {
         add(finding, kept_files::REMEDY.to_owned());
-    }
-    if let Some((finding, remedy)) = data_loss::describe_data(name, &state.data_in_ram) {
-        add(finding, remedy);
     }
 }
 

@@ -101,7 +101,7 @@ fn check_ram_disk(name: &str, disk: &RamDisk) -> Option<Advice> {
     Some(Advice {
         urgency,
         finding: format!("{} on {name}, which is in RAM, {state}", disk.path),
-        remedy: "delete unneeded files, such as those in /root/.cache and /tmp, or reboot. Give \
+        remedy: "delete unneeded files, such as those in /tmp, or reboot. Give \
                  services that write there a directory below /var"
             .to_owned(),
     })

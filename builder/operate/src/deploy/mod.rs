@@ -36,12 +36,14 @@ pub use new_generation::NewGeneration;
 pub use run::{ConsentFn, run};
 pub use versions::{VersionChangeError, check_versions};
 
+use crate::data_loss::PlannedReboot;
 use crate::node::{NodeState, RemoteNode};
 use crate::rollout::RolloutOptions;
 use crate::stage::NodeReport;
 use boot_chain::BootChainUpdate;
 use changes::NodeChanges;
 use imgbuild_base::ByteSize;
+use imgbuild_cluster::list_persistent_directories;
 use source::{DeploySource, Recipient};
 use upload::UploadPlan;
 
@@ -115,6 +117,19 @@ impl NodePlan<'_> {
             state: &self.state,
             source: &self.source,
         }
+    }
+
+    /// Returns `None` if the node does not reboot.
+    fn reboot(&self) -> Option<PlannedReboot<'_>> {
+        (self.changes.effect == DeployEffect::Restart).then(|| PlannedReboot {
+            node: self.node,
+            protocol: self.state.protocol,
+            persistent: match self.source {
+                DeploySource::Built(system) => list_persistent_directories(&system.own),
+                DeploySource::Renewed(..) | DeploySource::Before(_) => Vec::new(),
+            },
+            is_rollback: matches!(self.source, DeploySource::Before(_)),
+        })
     }
 
     fn report(&self) -> NodeReport {

@@ -3,12 +3,11 @@
 
 use super::plan::DeployPlanner;
 use super::rollout::{DeployRollout, NodeDeploy, refuse_new_pi_kernel};
-use super::run::{ConsentFn, create_planner, describe_plans, identify_deploy};
+use super::run::{ConsentFn, check_data_in_ram, create_planner, describe_plans, identify_deploy};
 use super::{
     DeployEffect, DeployGoal, DeployOptions, NewGeneration, NodePlan, check_versions, clocks, space,
 };
 use crate::cluster_access::ClusterAccess;
-use crate::data_loss;
 use crate::node::{FileRole, NodeError, RemoteNode, query_each};
 use crate::patience::{PollResult, wait_for};
 use crate::rollout::NodeChange;
@@ -94,10 +93,8 @@ impl Relocation<'_> {
             (self.report)(OperationStage::Planned(&nodes));
         }
         doubts.iter().for_each(|doubt| request.events.warn(doubt));
-        let rebooting = plans
-            .iter()
-            .filter(|it| it.changes.effect == DeployEffect::Restart);
-        data_loss::warn_about_nodes(request, &rebooting.map(|it| it.node).collect::<Vec<_>>());
+        let cx = access.rollout_context(request, &self.options.rollout);
+        check_data_in_ram(cx, &plans, self.options)?;
         let uploads = plans.iter().filter_map(|plan| plan.upload.as_ref());
         space::check(uploads.map(|upload| &upload.placement))?;
         if self.options.dry_run {
@@ -117,7 +114,7 @@ impl Relocation<'_> {
         }
         clocks::advance(&Vec::from_iter(&plans), &survey, &access.addresses)?;
         let deploy = &DeployRollout {
-            cx: access.rollout_context(request, &self.options.rollout),
+            cx,
             id: &identify_deploy(systems),
             lock_time: request.times.now,
             record: Cell::new(None),

@@ -152,14 +152,20 @@ impl NodeChange for NodeDeploy<'_, '_> {
                 .source
                 .target_generation(&self.plan.node, &self.plan.state)?,
         };
-        if matches!(self.plan.source, DeploySource::Built(_)) {
+        if self.installs_build() {
             target.deploy = Some(self.deploy.id.to_owned());
+        }
+        if let Some(reboot) = self.plan.reboot() {
+            self.deploy.cx.data_guard().check_turn(&reboot)?;
         }
         Ok(target)
     }
 
     fn apply(&self, target: &NewGeneration) -> Result<u32, AnyError> {
         let NodePlan { node, state, .. } = self.plan;
+        if let Some(reboot) = self.plan.reboot().filter(|_| self.installs_build()) {
+            self.deploy.cx.data_guard().carry(&reboot)?;
+        }
         // Not before the hand-over, which may fail: to older versions, a generation that has a list
         // passes for a rollback target.
         let number = self.store_list(target)?;
@@ -202,6 +208,10 @@ impl NodeChange for NodeDeploy<'_, '_> {
     fn confirm(&self, target: &NewGeneration, number: u32) -> Result<(), AnyError> {
         if self.impact().is_trial {
             self.select_generation(target, number, BootAttempts::Unlimited)?;
+            if self.installs_build() {
+                // From now on, only the recipe's directories persist.
+                self.plan.node.carry_directories(&[])?;
+            }
             self.warn_about_state();
         }
         self.prune_other_generations(number)
@@ -209,6 +219,10 @@ impl NodeChange for NodeDeploy<'_, '_> {
 }
 
 impl NodeDeploy<'_, '_> {
+    const fn installs_build(&self) -> bool {
+        matches!(self.plan.source, DeploySource::Built(_))
+    }
+
     /// The deploy has succeeded at this point, so a node that does not answer is not an error.
     fn warn_about_state(&self) {
         let (name, events) = (self.plan.name(), self.deploy.cx.events);
@@ -240,7 +254,7 @@ impl NodeDeploy<'_, '_> {
         let is_older = time
             .parse()
             .is_ok_and(|it: u64| it < self.deploy.lock_time.seconds());
-        if is_older && matches!(self.plan.source, DeploySource::Built(_)) {
+        if is_older && self.installs_build() {
             return;
         }
         let release = Untrusted(release).to_string();

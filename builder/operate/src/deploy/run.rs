@@ -9,10 +9,10 @@ use super::{
 };
 use crate::cluster_access::ClusterAccess;
 use crate::node::{FIRST_BOOT_TIMEOUT, NodeError, query_each};
-use crate::rollout::{RolloutOutcome, RolloutProgress};
-use crate::stage::{DeployEffect, DeployReport, NodeReport, OperationStage, StageCallback};
+use crate::rollout::{RolloutContext, RolloutOutcome, RolloutProgress};
+use crate::stage::{DeployReport, NodeReport, OperationStage, StageCallback};
 use crate::survey::Survey;
-use crate::{admin_copies, data_loss, defrag, moved_nodes};
+use crate::{admin_copies, defrag, moved_nodes};
 use imgbuild_base::{AnyError, Digest, Events, Failure};
 use imgbuild_cluster::admin;
 use imgbuild_cluster::config::JoinMode;
@@ -184,11 +184,8 @@ pub(crate) fn change_nodes(
     let (mut nodes, doubts) = describe_plans(request, options.goal, &planned, &survey);
     report(OperationStage::Planned(&nodes));
     doubts.iter().for_each(|doubt| events.warn(doubt));
-    let rebooting = planned
-        .iter()
-        .filter(|plan| plan.changes.effect == DeployEffect::Restart);
-    let rebooting: Vec<_> = rebooting.map(|plan| plan.node).collect();
-    data_loss::warn_about_nodes(request, &rebooting);
+    let cx = access.rollout_context(request, &options.rollout);
+    check_data_in_ram(cx, &planned, options)?;
     let uploads = planned.iter().filter_map(|plan| plan.upload.as_ref());
     space::check(uploads.map(|upload| &upload.placement))?;
     if !options.dry_run {
@@ -199,7 +196,7 @@ pub(crate) fn change_nodes(
             (callbacks.consent)()?;
         }
         let deploy = DeployRollout {
-            cx: access.rollout_context(request, &options.rollout),
+            cx,
             id: &id,
             lock_time: request.times.now,
             record: Cell::new(Some(callbacks.record)),
@@ -225,6 +222,20 @@ pub(crate) fn change_nodes(
         },
         away,
     })
+}
+
+/// Fails if a reboot would lose data. A dry run only warns.
+pub(super) fn check_data_in_ram(
+    cx: RolloutContext<'_>,
+    plans: &[NodePlan<'_>],
+    options: &DeployOptions,
+) -> Result<(), AnyError> {
+    let reboots: Vec<_> = plans.iter().filter_map(NodePlan::reboot).collect();
+    if options.dry_run {
+        cx.data_guard().warn_about_all(&reboots);
+        return Ok(());
+    }
+    cx.data_guard().check_all(&reboots)
 }
 
 /// Returns an ID that a resumed run has too.

@@ -1,7 +1,6 @@
 //! Requests about a node's health, and those around a restart.
 
 use super::RemoteNode;
-use super::data_in_ram::DataInRam;
 use super::error::{Hook, NodeError};
 use super::problem::{NodeProblem, ProblemKind};
 use std::io::{self, BufReader, Read as _};
@@ -74,16 +73,6 @@ impl RemoteNode<'_> {
             let why = format!("cannot query its health: {}", error.reason());
             vec![NodeProblem::new(ProblemKind::Unchecked, why)]
         })
-    }
-
-    /// Returns the files that a reboot would lose, or none if the agent is too old. It needs an earlier
-    /// query, which finds the user name.
-    pub fn find_data_in_ram(&self, disposable: &[String]) -> Result<Vec<DataInRam>, NodeError> {
-        let input = DataInRam::format_request(disposable);
-        match self.send_input(DataInRam::ACTION, &mut input.as_bytes(), None) {
-            Err(error) if error.is_unknown() => Ok(Vec::new()),
-            answer => Ok(DataInRam::parse_list(&answer?)),
-        }
     }
 
     /// Records the problems that the node has before a change. Returns the record, which may be

@@ -34,8 +34,8 @@ pub fn query_health(
         let mut state = node.health()?;
         state.problems = node.problems_or_failure();
         let mut failures = Vec::new();
-        match node.find_data_in_ram(disposable) {
-            Ok(found) => state.data_in_ram = found,
+        match node.search_ram(disposable) {
+            Ok(found) => (state.data_in_ram, state.update_held_by) = found,
             Err(error) => failures.push(("look for data in RAM", error)),
         }
         if state.free < AMPLE_BOOT_SPACE {

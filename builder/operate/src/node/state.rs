@@ -58,6 +58,8 @@ pub struct NodeState {
     pub problems: Vec<NodeProblem>,
     /// Only [`super::query_health`] asks for it.
     pub data_in_ram: Vec<DataInRam>,
+    /// The paths in RAM that an automatic update waits for. Only [`super::query_health`] asks for them.
+    pub update_held_by: Vec<String>,
     pub kernel: String,
     /// Free bytes on the boot partition.
     pub free: u64,

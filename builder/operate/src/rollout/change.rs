@@ -2,6 +2,7 @@
 
 use crate::addresses::{ClusterAddresses, MemberAddress};
 use crate::api::{EndpointStatus, EtcdClient};
+use crate::data_loss::DataGuard;
 use crate::diagnosis::DataVerdict;
 use crate::node::{NodeState, RemoteNode, SshKeys};
 use imgbuild_base::{AnyError, Events, Failure};
@@ -28,6 +29,8 @@ pub struct RolloutOptions {
     pub ignore_unhealthy: Vec<String>,
     /// Whether nodes restart without running their `before_restart` commands.
     pub skip_before_restart: bool,
+    /// Whether nodes reboot although that loses data in RAM.
+    pub may_discard_data: bool,
     /// How long a node may take to boot and become healthy.
     pub patience: Duration,
     pub clients: ClientOrder,
@@ -41,6 +44,7 @@ impl Default for RolloutOptions {
             may_interrupt: false,
             ignore_unhealthy: Vec::new(),
             skip_before_restart: false,
+            may_discard_data: false,
             patience: Duration::from_secs(600),
             clients: ClientOrder::First,
             data: Arc::default(),
@@ -96,7 +100,15 @@ pub(crate) struct RolloutContext<'a> {
     pub(crate) events: &'a Events,
 }
 
-impl RolloutContext<'_> {
+impl<'a> RolloutContext<'a> {
+    pub(crate) fn data_guard(&self) -> DataGuard<'a> {
+        DataGuard {
+            disposable: &self.recipe.disposable,
+            may_discard: self.options.may_discard_data,
+            events: self.events,
+        }
+    }
+
     /// Returns `None` for a node that is not a member.
     pub(super) fn member_address(&self, node: &str) -> Option<&MemberAddress> {
         let mut members = self.addresses.members.iter();

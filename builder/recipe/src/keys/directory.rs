@@ -9,7 +9,7 @@ use crate::values::{AccountRef, FileMode};
 
 pub(crate) static DIRECTORY: Section = Section {
     name: "directory",
-    doc: "A directory on the nodes. Below /var, /home and /srv, and with `persist`, its content \
+    doc: "A directory on the nodes. Below /var, /home, /root and /srv, and with `persist`, its content \
           survives reboots and deploys.",
     overrides: None,
     own: &[
@@ -63,6 +63,7 @@ pub(crate) static PERSIST: Key<bool, Required> = Key::default(
     "false",
     "Keep the directory's content across reboots. The directory is mounted from /var/persist, and \
      filled from the image. Files that the node has not changed are updated from later images. \
-     For /srv itself, the default is `true`.",
+     The default is `true` for /root, /srv, and the directories in which well-known packages \
+     keep their state, such as /etc/letsencrypt.",
 )
 .aliases(&["persistent", "keep", "state", "writable"]);

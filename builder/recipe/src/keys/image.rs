@@ -242,8 +242,8 @@ pub(crate) static DISPOSABLE: Key<Vec<Located<PathPattern>>, Required> = Key::de
     "disposable",
     &ListOf(&PATH_PATTERN),
     "[]",
-    "Files and directories that may be lost at a reboot, so that they are not reported as data in \
-     RAM. `*` matches any text. A change needs no deploy.",
+    "Files and directories that may be lost at a reboot, so that they do not count as data in \
+     RAM. `*` matches any text. Automatic updates follow a change after a deploy, which needs no reboot.",
 )
 .cluster_only("a path has no effect on nodes that do not write to it")
 .aliases(&["volatile", "ephemeral"]);

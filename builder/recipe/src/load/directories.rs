@@ -44,6 +44,7 @@ pub(super) fn persist_srv(nodes: &mut [Node]) {
                 group: None,
                 mode: None,
                 lifetime: Lifetime::Persistent,
+                is_persist_set: false,
             });
         }
     }
@@ -121,6 +122,7 @@ fn read_directory(table: &Table<'_>, accounts: &[Account]) -> Result<Located<Dir
     let (written, persist) = (path?, persist?);
     let path = written.value.tree_path();
     let by_default = path.as_str() == SRV && table.checker().defaults().persists_srv();
+    let is_persist_set = persist.is_some();
     let persist = persist.map_or(by_default, |found| found.value);
     let is_temporary = path.is_within("run") || path.is_within("tmp");
     if let Some((problem, help)) = find_path_problem(path, persist, is_temporary) {
@@ -162,6 +164,7 @@ fn read_directory(table: &Table<'_>, accounts: &[Account]) -> Result<Located<Dir
         group: group?.map(|found| found.value),
         mode: mode.map(|found| found.value),
         lifetime,
+        is_persist_set,
     }))
 }
 

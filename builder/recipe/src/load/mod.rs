@@ -29,6 +29,7 @@ mod nodes;
 mod options;
 mod package_list;
 mod paths;
+mod persistence;
 mod pki;
 mod program;
 mod repositories;
@@ -324,6 +325,7 @@ fn read_recipe(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Rec
     if checker.defaults().persists_srv() {
         directories::persist_srv(&mut recipe.nodes);
     }
+    persistence::add_defaults(&mut recipe.nodes, &recipe.disposable);
     disks::assign_to_nodes(&disks?, &mut recipe.nodes)?;
     secrets::check_files(&root, &recipe.secrets)?;
     image::enlarge_default_disks(&mut recipe);

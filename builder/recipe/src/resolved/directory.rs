@@ -14,6 +14,9 @@ pub struct Directory {
     pub group: Option<AccountRef>,
     pub mode: Option<FileMode>,
     pub lifetime: Lifetime,
+    /// Whether the recipe sets `persist`, and so overrides the directory's default.
+    #[serde(skip)]
+    pub is_persist_set: bool,
 }
 
 /// How long the content of a directory lasts, and why.

@@ -319,16 +319,6 @@ pub enum Warning {
         instead: &'static str,
     },
     #[error(
-        "{node}: {package} keeps {content} in {directory}, which every reboot resets: add a \
-         [[directory]] with `path = \"{directory}\"` and `persist = true`"
-    )]
-    LostState {
-        node: NodeName,
-        package: PackageName,
-        content: &'static str,
-        directory: String,
-    },
-    #[error(
         "{node}: `restart` and `reload` have no effect on {path}: a change to {category} always reboots the node"
     )]
     AlwaysReboots {

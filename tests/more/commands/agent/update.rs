@@ -70,6 +70,30 @@ fn failed_query_is_a_reason_to_wait() {
 }
 
 #[test]
+fn data_in_ram_holds_the_update_until_it_is_disposable() {
+    let node = node();
+    node.write("/run/initramfs/changes/upper/opt/app/db", "precious");
+    // A client's recipe may list paths that the node's does not.
+    let report = || node.call("data-in-ram", "/opt/app\n");
+    assert_eq!(report(), "");
+    assert_does_not_restart(&node, "would lose data in RAM: /opt/app");
+    assert_eq!(report(), "holds-update /opt/app\n");
+    node.write("/usr/lib/imgbuild/disposable", "/opt/a*\n");
+    assert_eq!(report(), "");
+    assert_says(&node.sh(LOOK), &["restarting into"]);
+}
+
+#[test]
+fn broken_node_sets_its_data_aside_and_updates() {
+    let node = node();
+    node.write("/run/initramfs/changes/upper/opt/app/db", "precious");
+    node.write("/usr/local/lib/imgbuild/checks", "false\n");
+    assert_says(&node.sh(LOOK), &["restarting into"]);
+    let copy = node.sh("cat /var/lib/imgbuild/set-aside/*/opt/app/db");
+    assert_eq!(copy, "precious");
+}
+
+#[test]
 fn silent_peer_blocks_unless_it_has_never_published() {
     let node = node();
     node.write("/etcd/modified", "5\n");

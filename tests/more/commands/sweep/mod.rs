@@ -2,6 +2,7 @@
 //! is cut off, or meets a full disk. See `harness` for what must hold then.
 
 mod agent;
+mod carry;
 mod consoles;
 mod coverage;
 mod data_disks;

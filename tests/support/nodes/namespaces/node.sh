@@ -76,6 +76,9 @@ power_on() {
     mkdir -p root/run/initramfs/boot root/run/sshd root/tmp
     [ "$firmware" != uefi ] || mkdir -p root/sys/firmware/efi
     mount --mkdir --bind changes/upper root/run/initramfs/changes/upper
+    # Tests put their stand-ins here, which must not count as data in RAM.
+    mkdir root/run/imgbuild-setup
+    printf './%s\n' etc/failed-units usr/sbin usr/lib/imgbuild usr/local/lib/imgbuild >root/run/imgbuild-setup/tests.paths
     mount --bind boot root/run/initramfs/boot
     mount -o remount,ro,bind root/run/initramfs/boot
     for stand_in in systemctl systemd-run; do

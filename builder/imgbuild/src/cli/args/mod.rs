@@ -36,7 +36,7 @@ pub(crate) use operate::{
     RestoreArgs, SnapshotArgs, StatusArgs, UpdatesArgs, UpdatesChange, UpgradeArgs,
 };
 pub(crate) use pki::{PkiArgs, PkiCommand};
-pub(crate) use power::{PowerArgs, ShutdownArgs};
+pub(crate) use power::{PowerArgs, RebootArgs, ShutdownArgs};
 pub(crate) use release::{ReleaseArgs, VerifyArgs};
 pub(crate) use run::{AcceleratorArg, FirmwareArg, NetworkOptions, RunArgs, Until};
 pub(crate) use secret::{ReplaceSecretArgs, SecretArgs, SecretCommand, ShowSecretArgs};
@@ -302,7 +302,7 @@ pub(crate) enum CliCommand {
     ///
     /// A node reboots only while the others are healthy. The recipe's `before_restart` and
     /// `after_restart` commands run as in a deploy.
-    Reboot(PowerArgs),
+    Reboot(RebootArgs),
     /// Power off a node, or the whole cluster.
     ///
     /// A single node first runs `before_restart`, and only while the others are healthy. imgbuild

@@ -172,6 +172,23 @@ impl UnhealthyArgs {
     }
 }
 
+/// Options of the commands that reboot nodes.
+#[derive(Args, Debug, Clone)]
+pub(crate) struct DiscardArgs {
+    /// Reboot nodes even if that loses files that neither persist nor are disposable.
+    #[arg(long)]
+    discard_data_in_ram: bool,
+}
+
+impl DiscardArgs {
+    pub(crate) fn apply_to(&self, options: RolloutOptions) -> RolloutOptions {
+        RolloutOptions {
+            may_discard_data: self.discard_data_in_ram,
+            ..options
+        }
+    }
+}
+
 /// Options of `deploy`.
 #[derive(Args, Debug, Clone)]
 pub(crate) struct DeployArgs {
@@ -223,6 +240,9 @@ pub(crate) struct DeployArgs {
     #[command(flatten)]
     pub(crate) unhealthy: UnhealthyArgs,
 
+    #[command(flatten)]
+    pub(crate) discard: DiscardArgs,
+
     /// Roll a node back if its new system is not healthy after this many seconds.
     #[arg(
         long,
@@ -256,7 +276,7 @@ impl DeployArgs {
             rollout: RolloutOptions {
                 skip_before_restart: self.skip_before_restart,
                 patience: Duration::from_secs(self.rollback_after),
-                ..self.unhealthy.options(self.yes)
+                ..self.discard.apply_to(self.unhealthy.options(self.yes))
             },
         }
     }
@@ -285,6 +305,9 @@ pub(crate) struct UpgradeArgs {
 
     #[command(flatten)]
     pub(crate) unhealthy: UnhealthyArgs,
+
+    #[command(flatten)]
+    pub(crate) discard: DiscardArgs,
 }
 
 impl UpgradeArgs {
@@ -292,7 +315,7 @@ impl UpgradeArgs {
         UpgradeOptions {
             version: self.version,
             may_downgrade: self.downgrade,
-            rollout: self.unhealthy.options(self.yes),
+            rollout: self.discard.apply_to(self.unhealthy.options(self.yes)),
             keyring,
             dry_run: self.dry_run,
         }
@@ -336,6 +359,9 @@ pub(crate) struct RenewArgs {
 
     #[command(flatten)]
     pub(crate) unhealthy: UnhealthyArgs,
+
+    #[command(flatten)]
+    pub(crate) discard: DiscardArgs,
 }
 
 impl RenewArgs {
@@ -348,7 +374,7 @@ impl RenewArgs {
         RenewOptions {
             new_keys: self.exchange_keys,
             ca: self.ca.then_some(ca),
-            rollout: self.unhealthy.options(self.yes),
+            rollout: self.discard.apply_to(self.unhealthy.options(self.yes)),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Options of `reboot` and `shutdown`.
 
 use super::complete;
-use super::operate::{NodesArgs, UnhealthyArgs};
+use super::operate::{DiscardArgs, NodesArgs, UnhealthyArgs};
 use clap::Args;
 use imgbuild_operate::rollout::RolloutOptions;
 
@@ -34,6 +34,15 @@ impl PowerArgs {
             ..self.unhealthy.options(self.yes)
         }
     }
+}
+
+#[derive(Args, Debug, Clone)]
+pub(crate) struct RebootArgs {
+    #[command(flatten)]
+    pub(crate) power: PowerArgs,
+
+    #[command(flatten)]
+    pub(crate) discard: DiscardArgs,
 }
 
 #[derive(Args, Debug, Clone)]

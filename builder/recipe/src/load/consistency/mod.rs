@@ -24,7 +24,6 @@ mod one_node;
 mod options;
 mod packages;
 mod peers;
-mod persistence;
 mod places;
 mod readers;
 mod rights;
@@ -86,7 +85,6 @@ pub(super) fn check(root: &Table<'_>, recipe: &Recipe) -> Result<Vec<Warning>, R
         packages::check(&one, &mut warnings);
         node_scripts::check(&one);
         container_images::check(&one, &mut warnings);
-        persistence::check(&one, &mut warnings);
         readers::check(&one, &mut warnings);
         device_trees::check(&one, &mut warnings);
         idle_units::check(&one, &mut warnings);
