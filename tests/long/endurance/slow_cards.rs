@@ -7,10 +7,12 @@ use crate::support::nodes::loopback::Cluster;
 use crate::support::vm::boot_slots;
 use crate::support::{must, scratch, tool};
 use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 const QUOTA: u64 = 200 << 20;
-const READ_RATE: u64 = 10_000_000;
+/// Bytes a second, in each direction.
+const RATE: u64 = 10_000_000;
 const LIMITS: ClientLimits = ClientLimits {
     pause: Duration::from_secs(60),
     lease: Duration::from_secs(10),
@@ -27,7 +29,7 @@ assert ctypes.CDLL(None).syscall(440, os.pidfd_open(pid), span, 1, 21, 0) > 0
 os.posix_fadvise(file, 0, 0, os.POSIX_FADV_DONTNEED)
 "#;
 
-/// A cgroup that limits the reads of one process.
+/// A cgroup that gives a member, and the programs that join it, one slow queue to the disk.
 struct SlowDisk {
     cgroup: PathBuf,
     pid: String,
@@ -39,18 +41,18 @@ impl SlowDisk {
             [ ! -e partition ] || cd ..; cat dev"#;
         let disk = tool("sh", &["-ec", script, dir.to_str().unwrap()]);
         let (disk, first_version) = (disk.trim(), Path::new("/sys/fs/cgroup/blkio"));
-        let (parent, file, limit) = if first_version.exists() {
+        let (parent, limits) = if first_version.exists() {
+            let files = [
+                "blkio.throttle.read_bps_device",
+                "blkio.throttle.write_bps_device",
+            ];
             (
                 first_version,
-                "blkio.throttle.read_bps_device",
-                format!("{disk} {READ_RATE}"),
+                files.map(|file| (file, format!("{disk} {RATE}"))),
             )
         } else {
-            (
-                Path::new("/sys/fs/cgroup"),
-                "io.max",
-                format!("{disk} rbps={READ_RATE}"),
-            )
+            let limits = ["rbps", "wbps"].map(|key| ("io.max", format!("{disk} {key}={RATE}")));
+            (Path::new("/sys/fs/cgroup"), limits)
         };
         let cgroup = parent.join(format!("imgbuild-test-{pid}"));
         fs_err::create_dir(&cgroup).unwrap();
@@ -58,9 +60,20 @@ impl SlowDisk {
             cgroup,
             pid: pid.to_string(),
         };
-        fs_err::write(slow.cgroup.join(file), limit).unwrap();
+        for (file, limit) in limits {
+            fs_err::write(slow.cgroup.join(file), limit).unwrap();
+        }
         fs_err::write(slow.cgroup.join("cgroup.procs"), &slow.pid).unwrap();
         slow
+    }
+
+    /// Runs a command on this disk, and returns its output.
+    fn run(&self, command: &mut Command) -> String {
+        let child = command.stdout(Stdio::piped()).spawn().unwrap();
+        fs_err::write(self.cgroup.join("cgroup.procs"), child.id().to_string()).unwrap();
+        let output = child.wait_with_output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stdout).unwrap()
     }
 
     fn evict_database(&self) {
@@ -103,12 +116,15 @@ fn short_lease_survives_status_and_snapshots() {
     let dir = scratch();
     let file = dir.path().join("saved.db");
     must(&mut cluster.imgbuild(&["snapshot", file.to_str().unwrap()], 3));
-    for member in 0..3 {
+    for (member, disk) in disks.iter().enumerate() {
         evict();
-        let log = cluster.run_snapshot_script(member, dir.path()).unwrap();
-        assert_says(&log, &["not compared"]);
+        // The second one reads from memory, much faster than the disk writes.
+        for _ in 0..2 {
+            let log = disk.run(&mut cluster.snapshot_script(member, dir.path()));
+            assert_says(&log, &["not compared"]);
+        }
     }
-    client.finish();
+    eprintln!("with snapshots: {:?}", client.finish());
 
     // The disks are slow enough for a comparison to do harm.
     let client = Client::start(&cluster.admin(), &cluster.endpoints(3), LIMITS);

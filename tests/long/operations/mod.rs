@@ -3,6 +3,7 @@
 mod addresses;
 mod clients;
 mod comparison;
+mod default_snapshots;
 mod directories;
 mod disaster;
 mod encrypted_snapshots;

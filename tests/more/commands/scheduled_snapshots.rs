@@ -125,19 +125,29 @@ impl Member {
 fn never_opts_out() {
     let has_snapshots = |extra: &str| {
         let dir = scratch();
-        let mut recipe = recipe("", "");
-        let text = format!(
-            "cluster.name = 'a'\nimage.board = 'vm'\nnetwork.subnet = '10.0.0.0/24'\n\
-             node = [{{ name = 'a', address = '10.0.0.10' }}]\n{extra}"
-        );
-        recipe.snapshots = imgbuild_recipe::load(&text, "a.toml").unwrap().snapshots;
+        let recipe = recipe("", extra);
         lay_out(&recipe, [1; 32], today(), dir.path());
         let alerts = fs_err::read_to_string(dir.path().join("admin/prometheus/alerts.yml"));
         let program = dir.path().join("node").join(&PROGRAM[1..]);
         (program.exists(), alerts.unwrap().contains("EtcdNoSnapshot"))
     };
     assert_eq!(has_snapshots(""), (true, true));
-    assert_eq!(has_snapshots("snapshots.every = 'never'"), (false, false));
+    assert_eq!(
+        has_snapshots("[snapshots]\nevery = 'never'"),
+        (false, false)
+    );
+}
+
+#[test]
+fn recipe_with_a_unit_of_the_same_name_keeps_its_own() {
+    let has_snapshots = |keys: &str| {
+        let unit =
+            format!("[[unit]]\nname = 'etcd-snapshot.service'\ncontent = '[Service]'\n{keys}");
+        recipe("", &unit).snapshots.is_some()
+    };
+    assert!(!has_snapshots(""));
+    assert!(has_snapshots("drop_in = 'proxy'"));
+    assert!(has_snapshots("[snapshots]\nevery = 'daily'"));
 }
 
 #[test]
@@ -234,10 +244,10 @@ fn older_snapshots_take_little_of_var_unless_the_recipe_keeps_more() {
     }
 }
 
-/// Without any log files, etcd may need four, and a snapshot leaves one more: 306 MiB.
+/// Without any log files, etcd may need four: 245 MiB.
 #[test]
 fn newest_snapshot_borrows_the_space_of_a_copy_until_etcd_needs_it() {
-    let mut member = Member::new(306 + 2 * 20 + 10);
+    let mut member = Member::new(245 + 2 * 20 + 10);
     member.resize_database(20);
     let free = |member: &Member| member.node.state().space.disks[0].free;
     let before = free(&member);
@@ -257,17 +267,18 @@ fn newest_snapshot_borrows_the_space_of_a_copy_until_etcd_needs_it() {
     // A restore that cannot fit anyway deletes nothing.
     member.save(7).unwrap();
     assert_eq!(release(&member, &format!("{} /var", 400 << 20)), 1);
-    assert_eq!(release(&member, &format!("{} /run", 330 << 20)), 1);
-    assert_eq!(release(&member, &format!("{} /var", 330 << 20)), 0);
+    assert_eq!(release(&member, &format!("{} /run", 270 << 20)), 1);
+    assert_eq!(release(&member, &format!("{} /var", 270 << 20)), 0);
 
     member.save(7).unwrap();
-    member.shrink_var(306 + 2 * 20 - 5);
+    member.shrink_var(245 + 2 * 20 - 5);
     member.node.sh(&format!("{LIMITS} start"));
     assert_eq!(member.names(), [""; 0]);
     assert_says(&member.save(7).unwrap_err(), &["not enough space"]);
     let missing = member.report().missing_space.unwrap();
-    assert_eq!(missing.get() >> 20, 4);
-    member.shrink_var(306 + 2 * 20);
+    // This start has let the database grow by half.
+    assert_eq!(missing.get() >> 20, 4 + 10);
+    member.shrink_var(245 + 2 * 20 + 10);
     member.save(7).unwrap();
     assert_eq!(member.report().missing_space, None);
 }

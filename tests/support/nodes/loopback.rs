@@ -178,6 +178,10 @@ impl Cluster {
 
     /// Runs the nodes' script for scheduled snapshots against a member. It keeps one in `dir`.
     pub fn run_snapshot_script(&self, member: usize, dir: &Path) -> Result<String, String> {
+        output(&mut self.snapshot_script(member, dir))
+    }
+
+    pub fn snapshot_script(&self, member: usize, dir: &Path) -> Command {
         let mut script = Command::new("sh");
         script.arg(repository().join("overlays/etcd/snapshot"));
         script.env("PATH", format!("{}:/usr/bin", etcd_binaries().display()));
@@ -190,7 +194,8 @@ impl Cluster {
         ] {
             script.env(format!("ETCDCTL_{name}"), self.admin().join(file));
         }
-        output(script.arg(dir).arg("1"))
+        script.arg(dir).arg("1");
+        script
     }
 
     /// Returns an imgbuild command that targets the first `count` members.

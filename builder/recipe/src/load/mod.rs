@@ -237,12 +237,10 @@ fn read_recipe(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Rec
     let firewall = root
         .section(&keys::FIREWALL)
         .and_then(|table| firewall::read(&table, context.subnet));
-    let snapshots = root.section(&keys::SNAPSHOTS);
-    let restore_without = snapshots
-        .as_ref()
-        .map_err(|&reported| reported)
-        .and_then(snapshots::read_restore_without);
-    let snapshots = snapshots.and_then(|table| snapshots::read(&table));
+    let snapshot_table = root.section(&keys::SNAPSHOTS);
+    let section = snapshot_table.as_ref().map_err(|&reported| reported);
+    let restore_without = section.and_then(snapshots::read_restore_without);
+    let snapshots = section.and_then(snapshots::read);
     let updates = root.section(&keys::UPDATES);
     let hooks = updates
         .as_ref()
@@ -302,6 +300,7 @@ fn read_recipe(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Rec
     etcd?;
 
     let (cluster, image) = (cluster?, image?.image);
+    let has_custom_job = snapshots::has_custom_job(&snapshot_table?, &nodes);
     let mut recipe = Recipe {
         cluster,
         defaults: checker.defaults().settings(image.machine.board),
@@ -310,7 +309,7 @@ fn read_recipe(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Rec
         pki,
         rights: rights?,
         secrets: secrets?,
-        snapshots: snapshots?.filter(|_| has_etcd),
+        snapshots: snapshots?.filter(|_| has_etcd && !has_custom_job),
         restore_without: restore_without?,
         updates: updates?.0,
         repositories: system.repositories()?.to_vec(),

@@ -4,7 +4,7 @@ use super::disabled_section::DisabledSection;
 use super::paths::check_below_var;
 use crate::checker::{KeyDeclaration, Reported, Table, error_at};
 use crate::keys::snapshots as keys;
-use crate::resolved::{Period, SnapshotUpload, Snapshots};
+use crate::resolved::{Node, Period, SnapshotUpload, Snapshots, UnitAction};
 use crate::values::KeyGlob;
 
 /// Returns the snapshot settings, or `None` if snapshots are disabled.
@@ -26,6 +26,23 @@ pub(super) fn read(table: &Table<'_>) -> Result<Option<Snapshots>, Reported> {
         upload: upload?,
         recipients: recipients?.map(|file| file.value),
     }))
+}
+
+/// Whether the recipe has its own unit with a name that automatic snapshots need, and does not ask for them.
+pub(super) fn has_custom_job(table: &Table<'_>, nodes: &[Node]) -> bool {
+    let members = nodes.iter().filter(|node| node.member().is_some());
+    let mut units = members.flat_map(|node| &node.system.units);
+    let is_requested = table
+        .present_keys()
+        .any(|(key, _)| key.name != keys::RESTORE_WITHOUT.spec.name);
+    !is_requested
+        && units.any(|unit| {
+            matches!(unit.action, UnitAction::Write { replace: false, .. })
+                && matches!(
+                    unit.name.as_str(),
+                    "etcd-snapshot.service" | "etcd-snapshot.timer"
+                )
+        })
 }
 
 pub(super) fn read_restore_without(table: &Table<'_>) -> Result<Option<Vec<KeyGlob>>, Reported> {

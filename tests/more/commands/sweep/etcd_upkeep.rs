@@ -51,7 +51,7 @@ fn releasing_snapshots() {
     node.write("/var/saved/own.db", "copied by hand");
     node.stub(
         "/opt/etcd-limits",
-        "echo etcd-quota 9 9 disk; echo etcd-disk 9 9 9 9 /var",
+        "echo etcd-quota 9 9 disk; echo etcd-disk 9 9 9 99000000 /var",
     );
     Scenario::new(
         &node,
