@@ -10,7 +10,7 @@ use std::time::Duration;
 const NODE: &str = "etcd-0";
 const MEMBERS: [&str; 3] = [NODE, "etcd-1", "etcd-2"];
 
-/// Two services that keep running, one that finishes, and a job that fails until /run/gate exists, and
+/// Three services that keep running, two that finish, and a job that fails until /run/gate exists, and
 /// then waits for a line from it.
 const UNITS: &str = r#"
 [[unit]]
@@ -27,6 +27,16 @@ content = "[Service]\nExecStart=sh -c 'trap \"exit 0\" TERM; sleep infinity & wa
 name = "finished.service"
 wanted_by = ["multi-user.target"]
 content = "[Service]\nExecStart=true\n"
+
+[[unit]]
+name = "daemon.service"
+wanted_by = ["multi-user.target"]
+content = "[Service]\nType=notify\nNotifyAccess=all\nExecStart=sh -c 'trap \"exit 0\" TERM; systemd-notify --ready; sleep infinity & wait'\n"
+
+[[unit]]
+name = "idle-daemon.service"
+wanted_by = ["multi-user.target"]
+content = "[Service]\nType=notify\nNotifyAccess=all\nExecStart=sh -c 'systemd-notify --ready; exit 0'\n"
 
 [[unit]]
 name = "job.service"
@@ -99,6 +109,10 @@ fn dead_services_fail_status_but_not_a_deploy() {
     assert_says(&read_failure(nodes).unwrap(), &["now: job.service keeps"]);
     member.sh(NODE, "echo >/run/gate");
     nodes.wait_healthy();
+
+    member.sh(NODE, "systemctl kill --kill-whom=main daemon");
+    await_finding(nodes, "daemon.service is enabled, but has stopped");
+    member.sh(NODE, "systemctl start daemon");
 
     replace_in(&member.recipe, "[image]\n", "[image]\nencrypt = 'key'\n");
     must(imgbuild().arg("lock").arg(&member.recipe));
