@@ -2,22 +2,27 @@
 
 use crate::support::fixtures::inputs::{assert_says, remove_free_space, replace_in, small_copy};
 use crate::support::fixtures::released_version::{Older, PREVIOUS_RELEASE};
-use crate::support::nodes::containers::{eventually, output};
+use crate::support::nodes::containers::{Containers, eventually, output};
 use crate::support::nodes::namespaces::{Machines, NODES};
 use crate::support::program::json_output::message;
 use crate::support::program::terminal::run_on_terminal;
 use crate::support::{build, must, must_fail, scratch, tool};
 use serde_json::json;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 const FROM_SURVIVOR: &str = "restore --from-survivor --confirm vm-3node";
 const NEW_DISKS: [&str; 2] = ["etcd-1", "etcd-2"];
 const KILL: &str = "kill -9 $(cat /run/etcd.pid); systemctl stop etcd.service";
 
-fn start(dir: &Path) -> Machines {
+fn build_images(dir: &Path) -> (PathBuf, PathBuf) {
     let recipe = small_copy(dir, "vm-3node");
     replace_in(&recipe, "[image]\n", "[image]\nzstd_level = 1\n");
     let out = build(recipe.to_str().unwrap(), &dir.join("out"));
+    (recipe, out)
+}
+
+fn start(dir: &Path) -> Machines {
+    let (recipe, out) = build_images(dir);
     Machines::start(&recipe, &out, 3)
 }
 
@@ -196,4 +201,41 @@ fn cluster_that_released_images_founded_is_never_preferred() {
         cut_off("del");
     });
     assert_keys(&nodes, &["/old/1", "/old/2"]);
+}
+
+/// With the nodes' own systemd, and the snapshot that they take by default.
+#[test]
+fn survivor_of_a_power_cut_has_its_data_and_a_snapshot() {
+    let dir = scratch();
+    let (recipe, out) = build_images(dir.path());
+    let nodes = Containers::start(&recipe, &out, "10.40.0.1/24", &NODES.map(|(node, _)| node));
+    nodes.wait_healthy();
+    let writes = "etcdctl put /saved a; systemctl start etcd-snapshot; etcdctl put /later a";
+    must(&mut nodes.shell("etcd-0", writes));
+    let restore_after_loss = |source: &str| {
+        nodes.power_off("etcd-0");
+        NEW_DISKS.iter().for_each(|node| nodes.replace_disk(node));
+        NODES
+            .iter()
+            .rev()
+            .for_each(|(node, _)| nodes.power_on(node));
+        must(&mut nodes.imgbuild(&format!("restore {source} --confirm vm-3node")));
+        nodes.wait_healthy();
+        must(&mut nodes.shell("etcd-2", "etcdctl get --prefix / --keys-only"))
+    };
+    let listed = message(&must(&mut nodes.imgbuild("restore --list --json")));
+    let snapshots = listed["data"]["snapshots"].as_array().unwrap();
+    let saved = snapshots
+        .iter()
+        .rfind(|snapshot| snapshot["node"] == "etcd-0");
+    let saved = saved.unwrap()["name"].as_str().unwrap();
+
+    assert_eq!(
+        restore_after_loss("--from-survivor"),
+        "/later\n\n/saved\n\n"
+    );
+    assert_eq!(
+        restore_after_loss(&format!("--from-member {saved}")),
+        "/saved\n\n"
+    );
 }

@@ -165,6 +165,9 @@ fn upgrades_etcd_with_a_full_database_and_rolls_back() {
     let upgrade = || nodes.imgbuild("upgrade 3.6.16");
     let error = must_fail(inputs.add_to(&mut upgrade()), 9);
     assert_says(&error, &["--yes"]);
+    must(&mut nodes.shell("etcd-0", "root", "echo precious >/opt/db"));
+    let error = must_fail(inputs.add_to(upgrade().arg("--yes")), 9);
+    assert_says(&error, &["/opt/db", "--discard-data-in-ram"]);
     assert_eq!(fs_err::read_to_string(&recipe).unwrap(), text);
     assert_eq!(fs_err::read(recipe.with_extension("lock")).unwrap(), lock);
 
@@ -175,7 +178,7 @@ fn upgrades_etcd_with_a_full_database_and_rolls_back() {
     let newer = archive_with_newer(&dir.path().join("newer"), &lock, "base-files", "amd64");
     let mut command = upgrade();
     command.arg("--keyring").arg(newer.keyring());
-    command.args(["--mirror", &newer.mirror(), "--yes"]);
+    command.args(["--mirror", &newer.mirror(), "--yes", "--discard-data-in-ram"]);
     must(command.arg("--etcd-mirror").arg(&inputs.releases));
     assert_eq!(pinned(), before);
     assert!(version(&nodes).contains("\"3.6.16\""));

@@ -21,10 +21,6 @@ fn making_the_first_copy() {
         .input("/opt/app\n")
         .result(&format!("cd {CARRY}; cat directories files/opt/app/db"))
         .may_fail("cp", "it is repeated")
-        .may_fail(
-            "du",
-            "a file may vanish, and a copy that does not fit fails",
-        )
         .stride(2)
         .sweep();
     assert_eq!(
@@ -60,10 +56,6 @@ fn setting_data_aside() {
     Scenario::agent(&node, "set-aside")
         .result(copies)
         .may_fail("cp", "it is repeated")
-        .may_fail(
-            "du",
-            "a file may vanish, and a copy that does not fit fails",
-        )
         .stride(3)
         .sweep();
     assert_eq!(node.sh(copies), "precious\n");
