@@ -164,28 +164,6 @@ fn update_reads_the_origin_of_a_released_copy() {
 }
 
 #[test]
-fn update_recognises_released_copies_by_their_content() {
-    let postgres = ["db/postgres-node.j2", "db/postgres-archive.py"];
-    let kubernetes = ["db/api-server.toml", "db/files/kubernetes-node.j2"];
-    for (version, service, repaired) in [
-        ("5ac7da5f", "postgres", postgres),
-        ("v0.2.0", "postgres", postgres),
-        ("v0.2.0", "kubernetes", kubernetes),
-    ] {
-        let site = Site::unpack_released(version, service);
-        let recipe = format!("{service}-3node");
-        assert_says(&site.list_warnings(), &[&format!("a copy of {recipe}")]);
-        let printed = must(&mut site.imgbuild("init --update db"));
-        assert!(!printed.contains("edited"), "{printed}");
-        assert_eq!(site.list_warnings(), "");
-        let new = create_updated_copy(&recipe);
-        for name in ["db.toml", "db.origin"].into_iter().chain(repaired) {
-            assert_eq!(site.read_file(name), new.read_file(name), "{version}");
-        }
-    }
-}
-
-#[test]
 fn copy_takes_the_network_the_nodes_and_ssh_keys() {
     let keys = scratch();
     let key = new_ssh_key(keys.path(), "key");

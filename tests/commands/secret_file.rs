@@ -250,7 +250,7 @@ fn split_and_join_round_trip() {
         "home.toml",
         "--parts",
         "3",
-        "--needed",
+        "--threshold",
         "2",
     ];
     let printed = must(&mut home.imgbuild(&split));

@@ -180,7 +180,10 @@ fn released_files_open_unchanged_and_take_their_former_secrets() {
         sh("sha256sum c.* >sums; imgbuild secret join parts/* --out joined; cmp joined c.secret");
         sh(&format!("{COMPARE_VALUES}; {COMPARE_KEYS}"));
         let advice = sh("imgbuild check c.toml 2>&1; sha256sum --check sums");
-        let printed = sh("imgbuild secret pin c.toml 2>&1; grep c.lock sums | sha256sum --check");
+        sh("grep ^encrypted c.lock >former || :");
+        let printed = sh(
+            "imgbuild secret pin c.toml 2>&1; grep ^encrypted c.lock | cmp - former || [ ! -s former ]",
+        );
         if stage == "first" {
             assert!(!advice.contains("former"), "{advice}");
             sh("cmp joined c.secret");
@@ -196,13 +199,57 @@ fn released_files_open_unchanged_and_take_their_former_secrets() {
 }
 
 #[test]
+fn lock_copies_former_secrets_into_the_secret_and_keeps_them() {
+    let dir = unpack_released(SECRET_1);
+    let sh = |script: &str| shell_in(&dir.path().join("finished"), script);
+    let former = sh("grep ^encrypted c.lock");
+    assert_says(
+        &sh("imgbuild lock c.toml --renew --offline 2>&1"),
+        &["back it up again"],
+    );
+    assert_eq!(sh("grep ^encrypted c.lock"), former);
+    sh(&format!(
+        "grep -x 'version = 2' c.lock; rm c.lock; {COMPARE_VALUES}"
+    ));
+}
+
+#[test]
+fn dated_and_numbered_copies_of_the_secret_disturb_nothing() {
+    let dir = unpack_released(SECRET_1);
+    new_ssh_key(&dir.path().join("first"), "key");
+    let copies = "cp c.secret c.20270104.secret; cp c.secret c.deadbeef.secret
+        imgbuild secret encrypt c.toml --recipient key.pub --out c.00000002.secret";
+    shell_in(
+        &dir.path().join("first"),
+        &format!("{copies}; {COMPARE_VALUES}"),
+    );
+}
+
+#[test]
+fn newer_lock_or_secret_asks_for_a_newer_imgbuild() {
+    let dir = unpack_released(SECRET_2);
+    let sh = |script: &str| shell_in(&dir.path().join("finished"), script);
+    sh(
+        "cp c.lock current; sed -i 's/^version = 1$/version = 3\\nunknown = 1/' c.lock; cp c.lock newer",
+    );
+    for command in ["lock", "check", "build", "status", "secret pin"] {
+        let error = sh(&format!(
+            "! imgbuild {command} c.toml 2>&1; cmp c.lock newer"
+        ));
+        assert_says(&error, &["upgrade imgbuild"]);
+    }
+    sh("cp current c.lock; sed -i s/imgbuild-secret-2/imgbuild-secret-3/ c.secret");
+    assert_says(&sh("! imgbuild pki c.toml 2>&1"), &["upgrade imgbuild"]);
+}
+
+#[test]
 fn released_secret_files_give_their_values_without_a_lock() {
     let dir = unpack_released(SECRET_2);
     for stage in STAGES {
         let sh = |script: &str| shell_in(&dir.path().join(stage), script);
         sh("sha256sum c.* >sums; imgbuild secret join parts/* --out joined; cmp joined c.secret");
         sh(&format!("{COMPARE_VALUES}; {COMPARE_KEYS}"));
-        sh("imgbuild secret pin c.toml; sha256sum --check sums");
+        sh("imgbuild secret pin c.toml; grep c.secret sums | sha256sum --check");
         sh(&format!("rm c.lock; {COMPARE_VALUES}"));
     }
 }

@@ -149,7 +149,7 @@ pub enum ManifestError {
     #[error("the manifest cannot be read: {0}")]
     Format(#[from] serde_json::Error),
     #[error(
-        "the manifest has format {0}, but this version of imgbuild reads {VERSION}: use a matching version"
+        "the manifest has format {0}, but this version of imgbuild reads {VERSION}: upgrade imgbuild"
     )]
     Version(u32),
 }

@@ -1,5 +1,6 @@
 use imgbuild_base::{Arch, Digest};
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 /// An input to the images, as identified in SBOMs and provenance.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Material {
@@ -164,16 +165,13 @@ pub(crate) fn go_module_purl(path: &str, version: &str) -> String {
 /// Percent-encodes text for a package URL. Every byte except letters, digits, `.`, `-`, `_`, `~`
 /// and `:` is escaped.
 pub(crate) fn percent_encode(text: &str) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    for byte in text.bytes() {
-        match byte {
-            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'.' | b'-' | b'_' | b'~' | b':' => {
-                escaped.push(char::from(byte));
-            }
-            other => escaped.push_str(&format!("%{other:02X}")),
-        }
-    }
-    escaped
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
+        .remove(b'.')
+        .remove(b'-')
+        .remove(b'_')
+        .remove(b'~')
+        .remove(b':');
+    utf8_percent_encode(text, ESCAPED).to_string()
 }
 
 #[cfg(test)]

@@ -4,6 +4,9 @@ use crate::Epoch;
 use time::OffsetDateTime;
 use time::macros::format_description;
 
+/// In seconds.
+pub const DAY: u64 = 24 * 60 * 60;
+
 /// Formats a timestamp as an ISO 8601 date.
 pub fn date(epoch: Epoch) -> String {
     i64::try_from(epoch.seconds())

@@ -36,6 +36,7 @@ mod etcd;
 pub mod event;
 mod failure;
 mod hashed;
+mod host_path;
 mod ids;
 pub mod input;
 mod key_kind;
@@ -55,7 +56,7 @@ pub use arch::{Arch, ArchError};
 pub use bounded::{Bounded, TooLarge};
 pub use capabilities::FileCapabilities;
 pub use count::counted;
-pub use date::date;
+pub use date::{DAY, date};
 pub use digest::{
     Digest, DigestError, Hasher, SavedHasher, SparseHasher, disable_sha_instructions,
 };
@@ -64,6 +65,7 @@ pub use etcd::{EtcdNote, EtcdVersion, EtcdVersionError};
 pub use event::{Event, Events};
 pub use failure::{AnyError, Classified, ErrorClass, Failure, is_full, with_causes};
 pub use hashed::Hashed;
+pub use host_path::normalize_path;
 pub use ids::{AccountIds, IdTable};
 pub use key_kind::KeyKind;
 pub use links::{MAX_SYMLINKS, follow_links};

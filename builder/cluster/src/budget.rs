@@ -10,7 +10,11 @@ pub(crate) const FIGURES: &str =
 
 pub(crate) const MAX_WALS: &str = "max-wals";
 
-fn read_figure(name: &str) -> u64 {
+/// Returns a figure of `budget.conf`.
+///
+/// # Panics
+/// If there is none of that name.
+pub fn read_figure(name: &str) -> u64 {
     FIGURES
         .lines()
         .find_map(|line| line.strip_prefix(name)?.strip_prefix('=')?.parse().ok())

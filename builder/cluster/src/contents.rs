@@ -8,7 +8,7 @@ use crate::{ComposeNodeError, RecipeFiles};
 use bytes::Bytes;
 use imgbuild_base::{Body, Digest, Kind, TreePath};
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{ContentSource, Edition, FileContent, Node, UserFile};
+use imgbuild_recipe::resolved::{ContentSource, FileContent, Node, UserFile};
 use imgbuild_recipe::values::{FileMode, SecretName, SourcePath};
 
 /// The recipe's files, as they are for one destination.
@@ -80,10 +80,6 @@ impl<'a> ContentResolver<'a> {
             reveal: Some(reveal),
             ..self
         }
-    }
-
-    pub(crate) const fn edition(&self) -> Edition {
-        self.recipe.cluster.edition
     }
 
     /// Resolves a section's content.
@@ -200,11 +196,10 @@ impl<'a> ContentResolver<'a> {
             FileContent::Removed => special(WHITEOUT),
             FileContent::Data(content) => {
                 let data = self.resolve_at(content, Some(&file.path))?;
-                let is_for_group = file.is_group_owned() && !self.edition().is_first();
                 let mode = match file.mode {
                     Some(mode) => mode,
                     None if file.mode() != FileMode::DEFAULT => file.mode(),
-                    None if data.uses_secrets && is_for_group => FileMode::GROUP_PRIVATE,
+                    None if data.uses_secrets && file.is_group_owned() => FileMode::GROUP_PRIVATE,
                     None => data.default_mode(),
                 };
                 data.into_entry(path, mode)

@@ -34,11 +34,8 @@ pub(crate) fn add(
             if entry.follows_secrets {
                 secrets::mark_file(layer, entry.path.as_str())?;
             }
-            let Permissions { owner, mode } = if contents.edition().is_first() {
-                Permissions::as_written(file, &entry, below)?
-            } else {
-                Permissions::with_defaults(node, file, &entry, below)?
-            };
+            let Permissions { owner, mode } =
+                Permissions::with_defaults(node, file, &entry, below)?;
             let FileEntry { path, kind, .. } = entry;
             // A directory in this layer hides the owner and mode of the lower one, so copy them.
             let itself = (kind == Kind::Directory).then(|| path.clone());

@@ -71,6 +71,7 @@ pub(crate) fn add(
         log => data_dir::resolve_log_dir(node.etcd),
         log_home => data_dir::persistent_path(log_home.unwrap_or(&node.etcd.data_dir))?,
         data,
+        binaries => imgbuild_base::quoted(node.etcd.bin_dir.absolute()),
         output => OUTPUT,
         format,
         source,

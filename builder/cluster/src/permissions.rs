@@ -5,8 +5,7 @@ use crate::contents::{ContentResolver, FileEntry};
 use crate::layer::Owner;
 use crate::lower_layers::LowerLayers;
 use imgbuild_base::{Kind, Meta};
-use imgbuild_recipe::resolved::{Account, Edition, FileContent, Node, UserFile};
-use std::collections::BTreeMap;
+use imgbuild_recipe::resolved::{Account, Node, UserFile};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Permissions {
@@ -15,8 +14,7 @@ pub(crate) struct Permissions {
 }
 
 impl Permissions {
-    /// Uses the section alone, as the first edition does.
-    pub(crate) fn as_written(
+    fn as_written(
         file: &UserFile,
         entry: &FileEntry,
         below: &LowerLayers,
@@ -67,16 +65,6 @@ impl Permissions {
         }
         Ok(result)
     }
-
-    fn describe(self, below: &LowerLayers) -> String {
-        let name = |all: &BTreeMap<String, u32>, id: u32| {
-            let known = all.iter().find(|(_, known)| **known == id);
-            known.map_or_else(|| id.to_string(), |(name, _)| name.clone())
-        };
-        let user = name(below.users(), self.owner.uid);
-        let group = name(below.groups(), self.owner.gid);
-        format!("{user}:{group} {:04o}", self.mode)
-    }
 }
 
 /// Returns the metadata of the regular file that `entry` replaces.
@@ -97,37 +85,22 @@ fn inherited_mode(mode: u16, entry: &FileEntry, owner: Owner) -> u16 {
     }
 }
 
-/// Returns a warning for each section whose files do not get the usual defaults.
+/// Returns a warning for each public file that replaces a private one.
 pub(crate) fn warnings(
     node: &Node,
     below: &LowerLayers,
     contents: &ContentResolver<'_>,
 ) -> Result<Vec<String>, ComposeNodeError> {
-    let may_differ = |file: &&UserFile| {
-        file.replace || file.is_group_owned() || matches!(file.content, FileContent::Tree(_))
-    };
     let mut found = Vec::new();
-    for file in node.system.files.iter().filter(may_differ) {
-        let entries = contents.entries(file)?;
-        for entry in entries.iter().filter(|it| matches!(it.kind, Kind::File(_))) {
-            let path = &entry.path;
-            if file.public
-                && replaced_file_meta(entry, below).is_some_and(|it| it.mode & 0o004 == 0)
-            {
+    let files = node.system.files.iter();
+    for file in files.filter(|file| file.public && file.replace) {
+        for entry in contents.entries(file)? {
+            if replaced_file_meta(&entry, below).is_some_and(|meta| meta.mode & 0o004 == 0) {
                 found.push(format!(
-                    "/{path} is private in its package, but its replacement is public: remove \
-                     `public = true` from its [[file]]"
+                    "/{} is private in its package, but its replacement is public: remove \
+                     `public = true` from its [[file]]",
+                    entry.path
                 ));
-            }
-            let old = Permissions::as_written(file, entry, below)?;
-            let new = Permissions::with_defaults(node, file, entry, below)?;
-            if contents.edition().warns_about_changes() && old != new {
-                let (old, new) = (old.describe(below), new.describe(below));
-                let advice = Edition::ADVICE;
-                found.push(format!(
-                    "/{path} is {old}, but would be {new} in edition 2: {advice}"
-                ));
-                break;
             }
         }
     }

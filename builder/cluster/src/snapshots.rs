@@ -26,7 +26,8 @@ const SCRIPTS: [(&str, &str); 3] = [
         include_str!("../../../overlays/etcd/snapshot-schedule"),
     ),
 ];
-const PARTS: [(&str, &str); 4] = [
+const PARTS: [(&str, &str); 5] = [
+    ("budget.conf", crate::budget::FIGURES),
     (
         "compare",
         include_str!("../../../overlays/etcd/snapshot.d/compare"),

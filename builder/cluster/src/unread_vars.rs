@@ -3,8 +3,7 @@
 //! This searches the templates' text instead of rendering them, so that a variable in a branch
 //! that is not taken today still counts as read.
 
-use crate::editions::list_content_sources;
-use imgbuild_recipe::resolved::{ContentSource, Warning};
+use imgbuild_recipe::resolved::Warning;
 use imgbuild_recipe::values::{SourcePath, Vars};
 use imgbuild_recipe::{Recipe, closest_match};
 use std::collections::BTreeSet;
@@ -24,19 +23,13 @@ pub fn find_unread_vars(
     if defined.is_empty() {
         return Vec::new();
     }
-    let templates: BTreeSet<_> = (list_content_sources(recipe).into_iter())
-        .filter_map(|(_, _, content)| match content {
-            Some(ContentSource::Template(path)) => Some(path),
-            _ => None,
-        })
-        .collect();
     let in_certificates = recipe
         .pki
         .servers
         .iter()
         .flat_map(|server| &server.variables);
     let mut used: BTreeSet<String> = in_certificates.map(ToString::to_string).collect();
-    for template in templates {
+    for template in recipe.templates() {
         let names = read(template).and_then(|text| list_read_vars(&String::from_utf8_lossy(&text)));
         let Some(names) = names else {
             return Vec::new();

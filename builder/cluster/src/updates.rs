@@ -35,7 +35,7 @@ const JUDGE: Template = overlay!("updates/judge.service");
 const HEALTH: Template = overlay!("updates/health.service");
 
 /// Root-relative path of the script.
-pub const PROGRAM: &str = "usr/local/lib/imgbuild/update";
+const PROGRAM: &str = "usr/local/lib/imgbuild/update";
 /// The script's settings file, with one key and value per line.
 pub(crate) const SETTINGS: &str = "usr/local/lib/imgbuild/updates";
 

@@ -1,14 +1,15 @@
 //! Finds the errors and warnings of a build that need no packages, no network and no output.
 
-use crate::build::{plan_checked, warn_about_access};
 use crate::images::node_layer::underline_compose_error;
 use crate::lock::Lock;
+use crate::prepare::{plan_checked, warn_about_access};
 use crate::project::last_keys::check_output;
 use crate::project::private::{check_private_files, warn_about_tracked_inputs};
 use crate::project::request::{BuildOptions, BuildRequest};
+use crate::project::secret::brought;
+use crate::project::secret::choice::{compare_with_lock, find_record};
 use crate::project::secret::{SecretFile, SecretFileError};
-use crate::project::secret_choice::{compare_with_lock, find_record};
-use crate::project::{Project, local_content, passphrase, secret_files};
+use crate::project::{Project, local_content, passphrase};
 use crate::resources::ResourceOptions;
 use imgbuild_base::{AnyError, Events, with_causes};
 use imgbuild_cluster::{ComposeNodeError, find_content_errors};
@@ -116,7 +117,7 @@ impl InputCheck<'_> {
             None => SecretFile::new(&self.options.secret, project.secret_path()),
         };
         for secret in &project.recipe.secrets {
-            self.record_result(secret_files::read(project, [secret], &file, events));
+            self.record_result(brought::read(project, [secret], &file, events));
         }
         let nodes: Vec<_> = project.recipe.nodes.iter().collect();
         self.record_result(passphrase::read(project, &nodes, events));

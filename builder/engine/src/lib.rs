@@ -78,6 +78,7 @@ pub mod lock;
 pub mod locking;
 pub mod output;
 pub mod plan;
+mod prepare;
 pub mod project;
 pub mod realise;
 pub mod resources;

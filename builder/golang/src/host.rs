@@ -57,11 +57,7 @@ struct MissingModule {
 impl HostGo {
     /// Finds `go` in `PATH`. Returns `None` if it is missing or fails to run.
     pub fn find() -> Option<Self> {
-        let path = std::env::var_os("PATH")?;
-        std::env::split_paths(&path)
-            .map(|dir| dir.join("go"))
-            .find(|go| go.is_file())
-            .and_then(|go| Self::at(&go).ok())
+        Self::at(&which::which("go").ok()?).ok()
     }
 
     /// Uses the given `go` binary and reads the user's settings through it.

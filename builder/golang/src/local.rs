@@ -7,6 +7,7 @@ use crate::error::Setting;
 use crate::go_mod::{GoMod, ReplacementTarget, split_words};
 use crate::imports::parse_imports;
 use globset::GlobBuilder;
+use imgbuild_base::normalize_path;
 use imgbuild_base::{AnyError, ByteSize, Digest, Hasher, input};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -383,19 +384,6 @@ fn embed_patterns(source: &[u8]) -> BTreeSet<String> {
         .flat_map(split_words)
         .map(str::to_owned)
         .collect()
-}
-
-/// Removes `.`, and `..` that is not at the start.
-fn normalize_path(path: &Path) -> PathBuf {
-    let mut normal = PathBuf::new();
-    for part in path.components() {
-        match part {
-            Component::CurDir => {}
-            Component::ParentDir if normal.file_name().is_some() => drop(normal.pop()),
-            _ => normal.push(part),
-        }
-    }
-    normal
 }
 
 #[cfg(test)]

@@ -8,8 +8,8 @@ use imgbuild_cluster::{ComposeNodeError, Composer, Issuance, RecipeFiles, sshd};
 use imgbuild_engine::project::Project;
 use imgbuild_engine::project::authority::{self, AuthorityFiles};
 use imgbuild_engine::project::epoch::BuildTimes;
+use imgbuild_engine::project::secret::record::SecretRecord;
 use imgbuild_engine::project::secret::{SecretFile, SecretOptions};
-use imgbuild_engine::project::secret_record::SecretRecord;
 use imgbuild_pki::{Certificate, ClusterSecret};
 use std::path::Path;
 

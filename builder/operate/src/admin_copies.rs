@@ -2,12 +2,11 @@
 //!
 //! Every new lock reissues the certificates, but the copies of earlier ones work until they expire.
 
-use imgbuild_base::Epoch;
+use imgbuild_base::{DAY, Epoch};
 use imgbuild_cluster::RotationStage;
 use imgbuild_engine::lock::Lock;
 use imgbuild_recipe::Recipe;
 
-const DAY: u64 = 86_400;
 /// Copies that stay valid for longer than this are not worth a notice.
 const NOTICE_DAYS: u64 = 365;
 

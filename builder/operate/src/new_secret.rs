@@ -13,11 +13,11 @@ use imgbuild_engine::project::Project;
 use imgbuild_engine::project::epoch::BuildTimes;
 use imgbuild_engine::project::last_keys::check_last_keys;
 use imgbuild_engine::project::request::BuildRequest;
-use imgbuild_engine::project::secret::{SecretFile, SecretOptions};
-use imgbuild_engine::project::secret_history::{
+use imgbuild_engine::project::secret::history::{
     HistoryError, check_current, check_secret, complete_secret, is_pinned, locate_former,
     record_secret,
 };
+use imgbuild_engine::project::secret::{SecretFile, SecretOptions};
 use imgbuild_pki::{ClusterSecret, KeptKey, state_key};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{PkiAuthority, SecretSource, SecureBoot};

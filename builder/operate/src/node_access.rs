@@ -3,7 +3,7 @@
 
 use crate::access::ClusterKeys;
 use crate::addresses::{self, LocalCluster};
-use crate::node::{AgentErrorKind, LogQuery, LogSink, LogSource, NodeError, RemoteNode, SshKeys};
+use crate::node::{LogQuery, LogSink, LogSource, NodeError, RemoteNode, SshKeys};
 use imgbuild_base::{AnyError, Events, Failure};
 use imgbuild_engine::project::Project;
 use imgbuild_engine::project::request::node_index;
@@ -74,16 +74,9 @@ impl<'a> NodeAccess<'a> {
             sink(entry)
         });
         result.map_err(|error| match error {
-            NodeError::Refused {
-                kind: AgentErrorKind::UnknownAction,
-                ..
-            } => Failure::Cluster
-                .error(format!(
-                    "{name} runs an older system, which cannot send its logs"
-                ))
-                .hint(format!(
-                    "update it with `imgbuild deploy NAME`, or run {by_hand}"
-                )),
+            NodeError::Outdated(_) => AnyError::from(error).hint(format!(
+                "deploy first, with `imgbuild deploy NAME`, or run {by_hand}"
+            )),
             NodeError::Unreachable { .. } if has_answered => Failure::Cluster
                 .error(format!("lost the connection to {name}"))
                 .hint("if it has rebooted, pass --previous to see its last entries"),

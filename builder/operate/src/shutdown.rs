@@ -9,8 +9,6 @@ use imgbuild_base::{AnyError, Events, Failure};
 use imgbuild_engine::project::request::BuildRequest;
 use std::time::Duration;
 
-/// The first version of the agent's protocol with the action `poweroff`.
-const MIN_PROTOCOL: u32 = 3;
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Powers off the request's node, once the others have taken over its work. Returns its name.
@@ -18,7 +16,7 @@ pub fn node(request: &BuildRequest, options: &RolloutOptions) -> Result<Vec<Stri
     let access = ClusterAccess::find(request)?.with_listed_members(request);
     let nodes = access.nodes(request)?;
     for node in &nodes {
-        lock_for_shutdown(node)?;
+        reboot::lock_for_reboot(node)?;
         let rollout = Rollout::begin(
             access.rollout_context(request, options),
             "imgbuild shutdown",
@@ -48,7 +46,7 @@ pub fn cluster(request: &BuildRequest) -> Result<Vec<String>, AnyError> {
     others
         .iter()
         .chain(&members)
-        .try_for_each(lock_for_shutdown)?;
+        .try_for_each(|node| reboot::lock_for_reboot(node).map(drop))?;
     for group in [&others, &members] {
         group.iter().try_for_each(RemoteNode::power_off)?;
         for node in group {
@@ -63,15 +61,6 @@ pub fn cluster(request: &BuildRequest) -> Result<Vec<String>, AnyError> {
         ));
     }
     Ok(node_names(&[others, members].concat()))
-}
-
-fn lock_for_shutdown(node: &RemoteNode<'_>) -> Result<(), AnyError> {
-    if reboot::lock_for_reboot(node)?.protocol >= MIN_PROTOCOL {
-        return Ok(());
-    }
-    let text = format!("the agent on {} is too old to power it off", node.name);
-    let error = Failure::Cluster.error(text);
-    Err(error.hint("update it with `imgbuild deploy NAME`"))
 }
 
 fn wait_until_down(node: &RemoteNode<'_>, events: &Events) -> Result<(), AnyError> {

@@ -9,7 +9,7 @@ use crate::moved_nodes::{MemberLookup, find_unmoved};
 use crate::renew::{LOST_NODE_STEPS, describe_next_ca_step};
 use crate::unchecked::list_unchecked;
 use crate::{admin_copies, flaws, new_secret, protection};
-use imgbuild_base::{Epoch, date};
+use imgbuild_base::{DAY, Epoch, date};
 use imgbuild_cluster::RotationStage;
 use imgbuild_engine::lock::Lock;
 use imgbuild_pki::Certificate;
@@ -18,7 +18,6 @@ use imgbuild_recipe::resolved::Node;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
 use std::path::Path;
 
-const DAY: u64 = 86_400;
 /// Warn this many days before copies of certificates expire.
 const EXPIRY_WARNING_DAYS: u64 = 30;
 

@@ -2,7 +2,7 @@
 
 use crate::advice::ExpectedCluster;
 use crate::diagnosis::{CheckSubject, Diagnosis, Unchecked};
-use crate::node::{ProblemKind, is_local_failure};
+use crate::node::ProblemKind;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::Node;
 
@@ -60,8 +60,8 @@ fn find_unchecked_system(
         }
         // Other advice reports a node that does not respond at all.
         Some(Err(_)) if diagnosis.survey.responding().all(|(it, _)| it.name != name) => return None,
-        Some(Err(reason)) if is_local_failure(reason) => system(
-            reason,
+        Some(Err(reason)) if reason.is_local => system(
+            &reason.to_string(),
             "install OpenSSH's client, and run imgbuild as a user that /etc/passwd lists",
         ),
         Some(Err(reason)) => system(

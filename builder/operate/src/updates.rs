@@ -34,7 +34,7 @@ pub struct UpdateReport {
 }
 
 impl UpdateReport {
-    /// Whether the node runs the update script from commit 1830d8f, which cannot read current
+    /// Whether the node runs the first update script, which cannot read current
     /// releases and does not suggest a fix.
     pub fn needs_deploy(&self) -> bool {
         self.what

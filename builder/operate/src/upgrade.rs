@@ -63,7 +63,6 @@ pub fn run(
         let name = format!("before-etcd-{version}");
         let diagnosis = diagnose(&client, &addresses, Checks::Data);
         backup::save(&request, &client, &diagnosis, &name, report)?;
-        options.rollout.data.get_or_init(|| diagnosis.data);
     }
     let lock_options = LockOptions {
         update: UpdatePolicy::Freeze,

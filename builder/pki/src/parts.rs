@@ -51,6 +51,8 @@ pub enum PartError {
     Random(#[from] SecretError),
     #[error("not a part of a secret, or damaged: expected a line that starts with \"{TAG}\"")]
     Format,
+    #[error("this version of imgbuild does not read the part's format: upgrade imgbuild")]
+    Newer,
     #[error("the parts do not belong together")]
     Mixed,
     #[error("{needed} different parts are needed, but only {given} were given")]
@@ -74,6 +76,9 @@ impl SecretPart {
             return Err(PartError::Format);
         };
         let (tag, encoded) = line.split_at_checked(TAG.len()).ok_or(PartError::Format)?;
+        if crate::secret::is_later_tag(tag, HISTORY_TAG) {
+            return Err(PartError::Newer);
+        }
         let bytes = STANDARD
             .decode(encoded.trim())
             .map(Zeroizing::new)

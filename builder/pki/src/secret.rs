@@ -43,6 +43,8 @@ pub enum SecretError {
     Several(usize),
     #[error("line {0} is not a secret: expected it to start with \"{TAG}\"")]
     Tag(usize),
+    #[error("it has a format that this version of imgbuild does not read")]
+    Newer,
     #[error(
         "line {0}: what follows \"{TAG}\" is not the base64 of a secret (48 characters): it is \
          truncated or corrupt"
@@ -134,6 +136,7 @@ impl ClusterSecret {
             }
             TAG => secret.ok_or(SecretError::Checksum(number)),
             HISTORY_TAG => secret.ok_or(SecretError::History(number)),
+            _ if is_later_tag(tag, HISTORY_TAG) => Err(SecretError::Newer),
             _ => Err(SecretError::Tag(number)),
         }
     }
@@ -217,6 +220,16 @@ pub(crate) fn tagged_checksum(tag: &str, content: &[u8]) -> [u8; CHECKSUM] {
     first
 }
 
+/// Whether `tag` is `latest` with a higher version at its end.
+pub(crate) fn is_later_tag(tag: &str, latest: &str) -> bool {
+    fn split(tag: &str) -> Option<(&str, u64)> {
+        let (name, version) = tag.rsplit_once('-')?;
+        Some((name, version.parse().ok()?))
+    }
+    let both = split(tag).zip(split(latest));
+    both.is_some_and(|((name, version), (known, latest))| name == known && version > latest)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -275,7 +288,7 @@ mod tests {
         assert!(ClusterSecret::parse(&edited).is_ok());
         let parse = |text: &str| ClusterSecret::parse(text).err().unwrap();
         assert_eq!(parse("# only a comment\n\n"), SecretError::Missing);
-        assert_eq!(parse("imgbuild-secret-3 abc"), SecretError::Tag(1));
+        assert_eq!(parse("imgbuild-secret-3 abc"), SecretError::Newer);
         assert_eq!(parse("#\nnonsense"), SecretError::Tag(2));
         assert_eq!(parse(&good[..good.len() - 4]), SecretError::Encoding(1));
         assert_eq!(parse(&format!("{TAG} ???")), SecretError::Encoding(1));

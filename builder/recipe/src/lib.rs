@@ -64,13 +64,13 @@ pub use find::{
 };
 pub use keys::RECIPE;
 pub use load::{LoadedRecipe, can_persist, load, managed_path};
-pub use lock::defaults::LockedDefaults;
-pub use lock::former_defaults::SRV_KEY;
+pub use lock::defaults::{DefaultValue, EDITION_KEY, LockedDefaults, PinnedDefaults};
 pub use lock::inputs::{InputDifference, LockInputs};
+pub use lock::reading::{LOCK_VERSION, ReadLockError, read_lock};
 pub use mask::masked_text;
 pub use node_mistake::NodeFileError;
 pub use print::KeyLocations;
-pub use resolved::{CONSOLE_KEY, Recipe};
+pub use resolved::Recipe;
 pub use schema::{reference, schema};
 pub use source_files::SourceLocation;
 pub use write::complete::complete;

@@ -69,12 +69,6 @@ fn section_schema(section: &'static Section, needs: RequiredKeysScope) -> Value 
         {
             value["default"] = default;
         }
-        if let Some(old) = key.spec.formerly {
-            let mut value = value.clone();
-            value["description"] = format!("The old name of `{}`.", key.spec.name).into();
-            value["deprecated"] = true.into();
-            properties.insert(old.to_owned(), value);
-        }
         properties.insert(key.spec.name.to_owned(), value);
     }
     let required = match needs {

@@ -1,6 +1,5 @@
 //! Built-in commands and the registry that looks them up by name.
 
-use crate::world::ScriptRules;
 use crate::{
     FileError, InterpretError, Process, RefusalReason, ScriptLine, Uninterpretable, World, encode,
     randomness,
@@ -146,11 +145,6 @@ impl Invocation<'_> {
     /// Runs a subcommand that inherits this command's working directory, variables and streams.
     pub fn launch(&mut self, words: &[String]) -> Result<CommandStatus, InterpretError> {
         self.launcher.launch(self.world, self.process, words)
-    }
-
-    /// Whether the options that [`ScriptRules::Basic`] lacks are available.
-    pub(crate) fn is_extended(&self) -> bool {
-        self.world.rules == ScriptRules::Extended
     }
 
     /// Returns the script line that invoked the command.

@@ -46,7 +46,6 @@ pub use error::{InterpretError, LimitReached, RefusalReason, Script, ScriptLine,
 pub use files::{Credentials, FileError, FileSystem, Follow, ResolvedPath, StandardDevice};
 pub use limits::{Budget, ScriptLimits};
 pub use process::{Process, Variable, Variables};
-pub use randomness::NO_RANDOMNESS;
 pub use shell::{Call, Interpreter, ScriptOutcome};
 pub use state::DpkgState;
 pub use streams::{FileDescriptor, Stream, Streams};

@@ -5,7 +5,7 @@ use crate::world::ScriptRules;
 use crate::{InterpretError, RefusalReason, ScriptLine, Uninterpretable, World};
 
 /// The end of the message about a script that draws a random value.
-pub const NO_RANDOMNESS: &str = "an image cannot contain random values";
+const NO_RANDOMNESS: &str = "an image cannot contain random values";
 
 /// Reading one of these gives a random value (random(4)).
 pub(crate) const KERNEL_FILES: [&str; 2] = [
@@ -24,8 +24,8 @@ fn describe_draw(at: &ScriptLine, command: &str) -> Omission {
     }
 }
 
-/// Stops a script that would compute with a random value. Under an older lock it goes on with a
-/// warning instead, because a build must not drop the services that its lock has.
+/// Stops a script that would compute with a random value. Unless the lock lists its package, it
+/// goes on with a warning instead, because a build must not drop the services that its lock has.
 pub(crate) fn refuse_value(
     world: &mut World,
     at: &ScriptLine,

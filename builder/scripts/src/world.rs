@@ -4,13 +4,13 @@ use crate::omissions::{Omission, Omissions};
 use crate::{Budget, DpkgState, FileSystem, ScriptLimits};
 use imgbuild_base::{Arch, Epoch, Tree};
 
-/// The features of the interpreter that a script may use. A lock must keep building the same bytes,
-/// so whatever stops a script under [`Self::Basic`] has to stop it in later versions too.
+/// How a script goes on at something that cannot be interpreted. The lock lists the packages with
+/// [`Self::Extended`], because leaving out commands would be too slow for every script.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ScriptRules {
-    /// Those of version 0.3.0.
+    /// It stops at a command, and goes on with a warning at a random value.
     Basic,
-    /// More options of the utilities, and commands may be left out.
+    /// Commands may be left out, including those that compute with a random value.
     Extended,
 }
 

@@ -46,8 +46,8 @@ pub enum StoreError {
         source: io::Error,
     },
     #[error(
-        "{} contains {found:?}, but this version of imgbuild expects {expected:?}: use the version \
-         that created it, or another store with --store",
+        "{} contains {found:?}, but this version of imgbuild expects {expected:?}: upgrade \
+         imgbuild, or use another store with --store",
         path.display()
     )]
     Version {

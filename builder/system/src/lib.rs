@@ -48,7 +48,6 @@ pub use compose::{
 pub use device_firmware::Microcode;
 pub use drivers::Drivers;
 pub use imgbuild_recipe::resolved::Board;
-pub use imgbuild_scripts::NO_RANDOMNESS;
 pub use imgbuild_scripts::install::Problem;
 pub use keyboards::read_keyboard_drivers;
 pub use overlays::{OverlayError, Overlays};

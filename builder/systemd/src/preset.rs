@@ -2,6 +2,7 @@
 //! (systemd.preset(5)).
 
 use crate::syntax::split_words;
+use globset::GlobBuilder;
 use std::collections::BTreeMap;
 
 /// The preset action for a unit.
@@ -42,7 +43,7 @@ impl Presets {
         let rule = self
             .rules
             .iter()
-            .find(|(pattern, _)| matches_glob(pattern.as_bytes(), unit.as_bytes()));
+            .find(|(pattern, _)| matches_glob(pattern, unit));
         match rule {
             Some((_, preset)) => preset.clone(),
             None => Preset::Enable(Vec::new()),
@@ -64,45 +65,13 @@ fn parse_rule(line: &str) -> Option<(String, Preset)> {
 }
 
 /// Whether a glob matches the whole name, like fnmatch(3) with `FNM_NOESCAPE`.
-fn matches_glob(pattern: &[u8], name: &[u8]) -> bool {
-    match (pattern, name) {
-        ([], name) => name.is_empty(),
-        ([b'*', rest @ ..], name) => (0..=name.len())
-            .any(|skipped| matches_glob(rest, name.get(skipped..).unwrap_or_default())),
-        (_, []) => false,
-        ([b'?', rest @ ..], [_, name @ ..]) => matches_glob(rest, name),
-        ([b'[', rest @ ..], [letter, name @ ..]) => match match_class(rest, *letter) {
-            Some((inside, rest)) => inside && matches_glob(rest, name),
-            None => *letter == b'[' && matches_glob(rest, name),
-        },
-        ([own, rest @ ..], [letter, name @ ..]) => own == letter && matches_glob(rest, name),
-    }
-}
-
-/// Matches `letter` against the character class at the start of `pattern`, and returns the result
-/// with the rest of the pattern. Returns `None` if the class is not closed.
-fn match_class(pattern: &[u8], letter: u8) -> Option<(bool, &[u8])> {
-    let (negated, body) = match pattern {
-        [b'!' | b'^', rest @ ..] => (true, rest),
-        rest => (false, rest),
-    };
-    // A `]` directly after the opening bracket is literal.
-    let end = 1 + body.iter().skip(1).position(|byte| *byte == b']')?;
-    let (mut members, rest) = (body.get(..end)?, body.get(end + 1..)?);
-    let mut inside = false;
-    while let [first, others @ ..] = members {
-        members = match others {
-            [b'-', last, others @ ..] => {
-                inside |= (*first..=*last).contains(&letter);
-                others
-            }
-            others => {
-                inside |= *first == letter;
-                others
-            }
-        };
-    }
-    Some((inside != negated, rest))
+fn matches_glob(pattern: &str, name: &str) -> bool {
+    let mut glob = GlobBuilder::new(pattern);
+    let glob = glob
+        .backslash_escape(false)
+        .allow_unclosed_class(true)
+        .build();
+    glob.is_ok_and(|glob| glob.compile_matcher().is_match(name))
 }
 
 #[cfg(test)]
@@ -147,11 +116,7 @@ mod tests {
             ("a\\*", "a\\b", true),
             ("a", "ab", false),
         ] {
-            assert_eq!(
-                matches_glob(pattern.as_bytes(), name.as_bytes()),
-                expected,
-                "{pattern} {name}"
-            );
+            assert_eq!(matches_glob(pattern, name), expected, "{pattern} {name}");
         }
     }
 }

@@ -63,10 +63,10 @@ pub fn sums(data: &[u8]) {
 
 pub fn lock(data: &[u8]) {
     let Ok(text) = from_utf8(data) else { return };
-    let lock = Lock::parse(text, "fuzz.lock");
+    let lock = Lock::parse(text, "fuzz.lock", "");
     outcome::note(&lock);
     let Ok(lock) = lock else { return };
     let written = lock.to_text().expect("what was read can be written");
-    let again = Lock::parse(&written, "fuzz.lock").expect("it was just written");
+    let again = Lock::parse(&written, "fuzz.lock", "").expect("it was just written");
     assert_eq!(again, lock);
 }

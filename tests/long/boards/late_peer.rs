@@ -29,7 +29,12 @@ fn two_pis_form_a_cluster_in_1970_despite_a_late_peer() {
     let _turn = boot_slots::cluster(2);
     let (dir, out) = (scratch(), scratch());
     let recipe = CONTROLLERS.open(dir.path(), |text| text);
-    let options = ["--clock", "1970-01-01T00:00:00", "--hold", "controller-1"];
+    let options = [
+        "--clock",
+        "1970-01-01T00:00:00",
+        "--powered-off",
+        "controller-1",
+    ];
     let mut cluster = Cluster::start_in(dir.path(), &recipe, out.path(), &options);
     cluster.wait("controller-0 waits for its peer", 600, |nodes| {
         nodes

@@ -155,12 +155,16 @@ fn lock_options_control_what_is_updated() {
 
     must(&mut lock(&recipe, &archive, &[]));
     assert_eq!(text(), before, "a pin moved");
-    let changes = must(&mut lock(&recipe, &archive, &["--all", "--diff", "--json"]));
+    let changes = must(&mut lock(
+        &recipe,
+        &archive,
+        &["--all", "--dry-run", "--json"],
+    ));
     for (old, newer) in old.iter().zip(&newer) {
         assert!(changes.contains(&format!("{old} (")), "{changes}");
         assert!(changes.contains(&format!("{newer} (")), "{changes}");
     }
-    assert_eq!(text(), before, "--diff wrote");
+    assert_eq!(text(), before, "--dry-run wrote");
 
     must(&mut lock(&recipe, &archive, &["--update", "zlib1g"]));
     assert_eq!(locked(), [newer[0].clone(), old[1].clone()]);

@@ -1,7 +1,7 @@
 //! Checks that the build fails unless the image has enough free space for its node to boot.
 
-use crate::support::fixtures::inputs::{assert_says, replace_in};
-use crate::support::fixtures::old_lock::remove_edition;
+use crate::support::fixtures::inputs::assert_says;
+use crate::support::fixtures::old_lock::pin_default;
 use crate::support::{any_image, boot_range, build, imgbuild, must_fail, run, scratch, variant};
 use std::path::{Path, PathBuf};
 
@@ -39,15 +39,11 @@ fn default_size_grows_with_the_boot_partition() {
 }
 
 #[test]
-fn older_lock_keeps_its_default_size_and_gets_a_warning() {
+fn small_default_size_gets_a_warning() {
     let dir = scratch();
     let build_older = |keys: &str| {
         let (recipe, out) = (recipe(dir.path(), keys, ""), dir.path().join("out"));
-        replace_in(
-            &recipe.with_extension("lock"),
-            "\"image.size\" = \"1G\"\n",
-            "",
-        );
+        pin_default(&recipe.with_extension("lock"), "image.size", "384M");
         let output = run(imgbuild().arg("build").arg(recipe).arg("--out").arg(&out));
         let printed = String::from_utf8_lossy(&output.stderr);
         assert_says(&printed, &["etcd may run out of space"]);
@@ -95,19 +91,9 @@ fn rejects_size_without_space_for_var_and_reports_the_minimum() {
 }
 
 #[test]
-fn motd_adds_kernel_modules_only_with_an_older_lock() {
+fn motd_adds_no_kernel_modules() {
     let dir = scratch();
     let motd = "[[file]]\npath = '/etc/motd'\ncontent = 'Hello'\n";
     let plain = built(dir.path(), "", "");
     assert_eq!(built(dir.path(), "", motd), plain);
-
-    let (recipe, out) = (recipe(dir.path(), "", motd), dir.path().join("out"));
-    let lock = recipe.with_extension("lock");
-    let text = fs_err::read_to_string(&lock).unwrap();
-    fs_err::write(lock, remove_edition(&text)).unwrap();
-    let output = run(imgbuild().arg("build").arg(recipe).arg("--out").arg(&out));
-    let printed = String::from_utf8_lossy(&output.stderr);
-    assert_says(&printed, &["no longer select all kernel modules"]);
-    let boot = boot_range(&any_image(&out)).end >> 20;
-    assert!(boot > plain.1 + 60, "{boot} MiB: {printed}");
 }

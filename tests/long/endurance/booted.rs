@@ -70,7 +70,7 @@ fn status(year: &Year) -> String {
 }
 
 #[test]
-fn small_node_of_fcdc6802_gets_limits_from_one_deploy() {
+fn small_node_gets_its_first_limits_from_one_deploy() {
     let older = Older::compile("fcdc6802");
     let _turn = boot_slots::machine();
     let (dir, out, work) = (scratch(), scratch(), scratch());
@@ -115,7 +115,7 @@ fn small_node_of_fcdc6802_gets_limits_from_one_deploy() {
 
 /// Follows "A member that has already failed" in docs/space.md.
 #[test]
-fn dead_node_of_fcdc6802_comes_back_with_its_data() {
+fn dead_node_without_limits_comes_back_with_its_data() {
     let older = Older::compile("fcdc6802");
     let _turn = boot_slots::machine();
     let (dir, out, work) = (scratch(), scratch(), scratch());

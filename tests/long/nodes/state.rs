@@ -230,7 +230,7 @@ fn users_and_their_files_behave_as_on_debian() {
 
 /// That version kept no record of the files that it copied, and cannot undo an update.
 #[test]
-fn files_that_489864f_copied_follow_the_image() {
+fn files_without_records_follow_the_image() {
     let older = Older::compile("489864f");
     let _turn = boot_slots::machine();
     let site = Site::new();

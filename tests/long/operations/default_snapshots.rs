@@ -94,7 +94,7 @@ fn large_snapshot_gives_way_to_defragmenting_to_the_log_and_to_a_restore() {
     sh("systemctl stop etcd-snapshot.timer");
     must(&mut members.nodes.imgbuild("snapshot empty.db"));
     sh(
-        r"until [ $(stat -c %b /var/lib/etcd/member/snap/db) -gt $((190 << 11)) ]; do
+        r"until [ $(stat -c %b /var/lib/etcd/member/snap/db) -gt $((170 << 11)) ]; do
         key=$((key + 1)); head -c 1M /dev/zero | tr '\0' x | etcdctl put $key; done",
     );
     sh(&format!("{SAVE}; sleep 1; {SAVE}"));

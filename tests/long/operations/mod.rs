@@ -18,7 +18,6 @@ mod new_secret;
 mod old_locks;
 mod others;
 mod recovery;
-mod released_agents;
 mod robbery;
 mod single_node;
 mod space;

@@ -95,7 +95,7 @@ fn data_survives_live_changes_renewals_and_a_restore() {
     must(Command::new("age-keygen").arg("-o").arg(&key_file));
     let key = must(Command::new("age-keygen").arg("-y").arg(&key_file));
     let mut snapshot = year.command("imgbuild snapshot vm-3node first-day.db");
-    must(snapshot.args(["--to", key.trim()]));
+    must(snapshot.args(["--recipient", key.trim()]));
     cluster.put(NODE, "later", "lost");
     let mut real = year.command("imgbuild restore vm-3node first-day.db --confirm vm-3node");
     let refusal = must_fail(real.arg("--identity").arg(&key_file), 2);

@@ -132,7 +132,7 @@ fn cache_only_worker_builds_only_cluster_specific_steps() {
         .small
         .imgbuild(&["fleet", "warm", "recipes", "--cache-push"]);
     warm.arg("--cache").arg(&cache);
-    must(warm.arg("--cache-sign").arg(&team.keys[0]));
+    must(warm.arg("--cache-sign-key").arg(&team.keys[0]));
     must(&mut worker());
     must(&mut check(&team.small, &out));
 }

@@ -111,7 +111,7 @@ fn runners_build_a_fleet_together() {
             "secret",
             "encrypt",
             &recipe,
-            "--to",
+            "--recipient",
             &public,
             "--identity",
             key,

@@ -10,7 +10,7 @@ use crate::support::vm::secured_node::{NODE, SEALING, SecuredNode, secrets_on};
 use crate::support::{must_fail, scratch};
 
 #[test]
-fn deploy_repairs_tampered_node_built_by_2e30602() {
+fn deploy_repairs_a_tampered_node_of_the_first_signed_release() {
     let older = Older::compile("2e30602");
     let _turn = boot_slots::machine();
     let dir = scratch();
@@ -19,7 +19,10 @@ fn deploy_repairs_tampered_node_built_by_2e30602() {
     node.fill();
     let changed = "has a modified boot partition";
     assert_says(&must_fail(&mut node.imgbuild("status"), 9), &[changed]);
-    assert_says(&must_fail(&mut node.imgbuild("renew"), 3), &["was changed"]);
+    assert_says(
+        &must_fail(&mut node.imgbuild("renew"), 9),
+        &["deploy first"],
+    );
 
     // The changelog's workaround for a node that cannot be rebooted yet.
     let mut console = Console::connect(&node.cluster.console_socket(NODE), 120);

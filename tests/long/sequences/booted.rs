@@ -168,7 +168,7 @@ fn raspberry_pi_ends_on_the_right_system() {
 }
 
 #[test]
-fn generations_of_fcdc6802_get_their_states() {
+fn generations_without_states_get_them() {
     const NODE: &str = "etcd-0";
     let older = Older::compile("fcdc6802");
     let _turn = boot_slots::machine();
@@ -193,7 +193,6 @@ fn generations_of_fcdc6802_get_their_states() {
     );
     let plan = |program| must(&mut project.command(program, "deploy --rollback --dry-run"));
     assert_says(&plan(older.imgbuild()), &["back to generation 2"]);
-    assert_says(&plan(imgbuild()), &["back to generation 0"]);
 
     project.write("third", "");
     must(&mut project.imgbuild("deploy --yes"));

@@ -37,7 +37,7 @@ fn cut_power_and_await(nodes: &Containers, expected: &Value) {
 }
 
 #[test]
-fn pending_first_boot_of_3f9328e4_gets_the_rule_with_one_deploy() {
+fn pending_first_boot_of_an_older_node_gets_the_rule_with_one_deploy() {
     let older = Older::compile("3f9328e4");
     let dir = scratch();
     let (recipe, out) = (

@@ -14,7 +14,7 @@ const NODE: &str = "etcd-0";
 
 /// The first release had no agent on its nodes, and no partition for GRUB.
 #[test]
-fn node_built_by_305cd8f_is_flashed_once_and_then_deployed_to() {
+fn node_without_an_agent_is_flashed_once_and_then_deployed_to() {
     let older = Older::compile("305cd8f");
     let _turn = boot_slots::machine();
     let dir = scratch();

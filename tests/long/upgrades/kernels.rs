@@ -82,7 +82,9 @@ fn bios_node_rolls_back_a_generation_that_fails_to_boot() {
     // No kernel can boot with this little memory, so the machine has to be power-cycled.
     fs_err::write(&recipe, with_kernel_args(&text, "mem=16M")).unwrap();
     let mut deploying = node.deploy();
-    let deploying = deploying.args(["--patience", "60"]).stderr(Stdio::piped());
+    let deploying = deploying
+        .args(["--rollback-after", "60"])
+        .stderr(Stdio::piped());
     let deploying = deploying.spawn().unwrap();
     cluster.wait("the node restarts", 300, |nodes| !nodes[NODE].is_healthy());
     std::thread::sleep(Duration::from_secs(20));
@@ -110,12 +112,12 @@ fn bios_node_rolls_back_a_generation_that_fails_to_boot() {
         format!("{text}{hang}"),
     ] {
         fs_err::write(&recipe, bad).unwrap();
-        let went_back = must_fail(node.deploy().args(["--patience", "60"]), 9);
+        let went_back = must_fail(node.deploy().args(["--rollback-after", "60"]), 9);
         assert_says(&went_back, &["etcd-0 rolled back to generation 1"]);
         cluster.wait_healthy(&[NODE], 300);
     }
 
-    must(node.deploy().arg("--roll-back"));
+    must(node.deploy().arg("--rollback"));
     assert!(!words(&cluster).contains("probe"));
     cluster.quit();
 }
@@ -190,7 +192,7 @@ fn secure_boot_accepts_a_different_debian_kernel() {
     with("generic");
     must(&mut node.deploy());
     assert!(!node.kernel().contains("cloud"));
-    must(node.deploy().arg("--roll-back"));
+    must(node.deploy().arg("--rollback"));
     assert!(node.kernel().contains("cloud"));
     let kept = cluster.get(NODE, "kept");
     assert_eq!(kept.as_deref(), Some("through everything"));
@@ -230,16 +232,19 @@ fn raspberry_pi_upgrades_to_a_backports_kernel_and_rolls_back() {
     let refused = must_fail(&mut node.deploy(), 9);
     assert_says(&refused, &["new kernel", "--allow-kernel-change"]);
     let mut deploy = node.deploy();
-    let went_back = must_fail(deploy.args(["--other-kernel", "--patience", "120"]), 9);
+    let went_back = must_fail(
+        deploy.args(["--allow-kernel-change", "--rollback-after", "120"]),
+        9,
+    );
     assert_says(&went_back, &["pi-0 rolled back to generation 0"]);
     cluster.wait_healthy(&[NODE], 600);
     assert_eq!(node.kernel(), first);
 
     take("pi5-3node", "");
-    must(node.deploy().arg("--other-kernel"));
+    must(node.deploy().arg("--allow-kernel-change"));
     let second = node.kernel();
     assert_ne!(second, first);
-    must(node.deploy().arg("--roll-back"));
+    must(node.deploy().arg("--rollback"));
     assert_eq!(node.kernel(), first);
     assert_eq!(
         cluster.get(NODE, "kept").as_deref(),

@@ -1,7 +1,7 @@
 //! Kernel upgrades, and upgrades of nodes built by released versions.
 
 mod aging;
-mod flaws;
+mod every_release;
 mod keep_state;
 mod kernels;
 mod released;

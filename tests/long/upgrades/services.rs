@@ -33,7 +33,7 @@ RestartSec=5
 "#;
 
 #[test]
-fn node_built_by_5ac7da5f_takes_every_operation() {
+fn booted_node_runs_its_hooks_in_every_operation() {
     let older = Older::compile("5ac7da5f");
     let _turn = boot_slots::machine();
     let (dir, out, work) = (scratch(), scratch(), scratch());
@@ -61,10 +61,9 @@ fn node_built_by_5ac7da5f_takes_every_operation() {
     };
 
     assert_says(&must(&mut command("status")), &["older imgbuild"]);
-    for line in ["logs etcd-0", "shutdown etcd-0 --yes"] {
+    for line in ["logs etcd-0", "shutdown etcd-0 --yes", "renew"] {
         assert_says(&must_fail(&mut command(line), 9), &["imgbuild deploy"]);
     }
-    assert_eq!(done(&mut command("renew"))["effect"], "certificates");
 
     // The old agent keeps no record, and the new one still runs the hook.
     fs_err::write(&recipe, text.replace("#new ", "")).unwrap();

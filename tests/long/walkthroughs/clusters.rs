@@ -17,7 +17,14 @@ fn kubeadm_3node() {
     let (dir, out) = (scratch(), scratch());
     let Kubeadm { recipe, server } = Kubeadm::new(&KUBEADM, dir.path());
     let there = server.url("");
-    let options = ["--memory", "256", "--hold", "e2", "--hold", "e3"];
+    let options = [
+        "--memory",
+        "256",
+        "--powered-off",
+        "e2",
+        "--powered-off",
+        "e3",
+    ];
     let options = [&options[..], &["--etcd-mirror", &there]].concat();
     let mut cluster = Cluster::start_in(dir.path(), &recipe, out.path(), &options);
     cluster.wait("e1 waits for its peers", 600, |nodes| {

@@ -43,7 +43,8 @@ fn deploy_updates_a_running_node_and_rolls_back_on_failure() {
         &["cannot accept writes while etcd-0 restarts", "--yes"],
     );
     std::thread::scope(|scope| {
-        let deploying = scope.spawn(|| must_fail(deploy().args(["--yes", "--patience", "240"]), 9));
+        let deploying =
+            scope.spawn(|| must_fail(deploy().args(["--yes", "--rollback-after", "240"]), 9));
         cluster.wait("etcd-0 says why etcd does not start", 600, |nodes| {
             let state = &nodes[NODE].state;
             state.starts_with("etcd does not start") && state.contains("'--nonsense'")

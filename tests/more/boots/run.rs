@@ -36,7 +36,7 @@ fn web_page_and_attached_terminal_control_the_nodes() {
     let _turn = boot_slots::machine();
     let (out, temporary, profile) = (scratch(), scratch(), scratch());
     let mut run = run_command(out.path(), temporary.path());
-    run.args(["--web", "--hold", "etcd-0"]);
+    run.args(["--web", "--powered-off", "etcd-0"]);
     let mut child = run
         .stdout(Stdio::null())
         .stderr(Stdio::piped())

@@ -86,7 +86,7 @@ impl Workshop {
         let out = self.dir.join(name);
         let mut release = self.imgbuild("release");
         release
-            .args(["--packing", "raw", "--sign-key"])
+            .args(["--compression", "raw", "--sign-key"])
             .arg(&self.key);
         must(release.arg("--out").arg(&out));
         out

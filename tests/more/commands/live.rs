@@ -203,8 +203,7 @@ fn renew_leaves_edits_to_deploy() {
     site.edit(&edits[..3]);
     assert_reports_data_in_ram(&site);
 
-    // The last release's agent reports no modes, and cannot switch.
-    let released = repository().join("tests/released/5ac7da5f/node/.");
+    let released = repository().join("tests/released/v0.4.0/node/.");
     let to = site.nodes.root("etcd-0").join("usr/lib/imgbuild");
     must(
         std::process::Command::new("cp")
@@ -213,8 +212,10 @@ fn renew_leaves_edits_to_deploy() {
             .arg(to),
     );
     site.edit(&[]);
-    renew();
-    assert_eq!(files(), "600\npem 2note 2");
+    assert_says(
+        &must_fail(&mut site.nodes.imgbuild("renew"), 9),
+        &["deploy first"],
+    );
     assert_says(&site.plan()["reboot_causes"].to_string(), &["too old"]);
 }
 

@@ -3,6 +3,7 @@
 use crate::support::fixtures::inputs::{
     assert_says, packages, recipe_copy, replace_in, scratch_beside_store,
 };
+use crate::support::fixtures::old_lock::use_small_disks;
 use crate::support::nodes::namespaces::Machines;
 use crate::support::program::terminal::run_on_terminal;
 use crate::support::servers::apt_repository::{Made, Repository};
@@ -129,12 +130,8 @@ fn on_terminal(command: &Command, code: i32) -> String {
 fn build_adds_pins_only_on_a_terminal_and_moves_none() {
     let case = Case::new();
     must(&mut case.imgbuild("lock"));
-    // A lock of 0.2.0 has the former defaults of these keys.
-    let keys = ["\"image.boot_reserve\"", "\"image.size\"", "\"pki."];
-    let is_newer = |line: &&str| keys.iter().any(|key| line.starts_with(key));
-    let text = case.lock_text();
-    let older = Vec::from_iter(text.lines().filter(|line| !is_newer(line))).join("\n");
-    fs_err::write(case.lock_path(), &older).unwrap();
+    use_small_disks(&case.lock_path(), "384M");
+    let older = case.lock_text();
     let before = case.pins();
     case.move_on();
 

@@ -51,7 +51,7 @@ impl Member {
         let node = Sandbox::empty();
         node.stub("etcdctl", ETCDCTL);
         node.sh(&format!(
-            "mount -o remount,size=200M /var; mkdir {DIR}; cp /usr/bin/date /opt/date; cp -r /overlays/etcd/snapshot /overlays/etcd/snapshot.d /opt/"
+            "mount -o remount,size=200M /var; mkdir {DIR}; cp /usr/bin/date /opt/date; cp -rL /overlays/etcd/snapshot /overlays/etcd/snapshot.d /opt/"
         ));
         node.stub("date", r#"exec /opt/date -d "$YEAR-01-01Z" "$@""#);
         node.write("/opt/s3", "unix-socket = /run/s3\nheader = Expect:\n");

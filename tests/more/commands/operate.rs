@@ -244,7 +244,12 @@ fn monitors_snapshots_and_defragments_a_cluster() {
     );
     must(Command::new("age-keygen").arg("-o").arg(&key));
     let public = must(Command::new("age-keygen").arg("-y").arg(&key));
-    let words = ["snapshot", sealed.to_str().unwrap(), "--to", public.trim()];
+    let words = [
+        "snapshot",
+        sealed.to_str().unwrap(),
+        "--recipient",
+        public.trim(),
+    ];
     must(&mut cluster.imgbuild(&words, 3));
     let plain = cluster.dir.path().join("plain.db");
     let mut age = Command::new("age");

@@ -116,7 +116,7 @@ fn json_output_of_every_command_matches_the_schema() {
         ("lock", {
             let lock_file = recipe.with_extension("lock");
             let archive = Archive::of_lock(&dir.path().join("archive"), &lock_file, "amd64");
-            lock(&recipe, &archive, &["--diff", "--json"])
+            lock(&recipe, &archive, &["--dry-run", "--json"])
         }),
         ("pki", of_recipe(&["pki"], &[])),
         (
@@ -127,12 +127,12 @@ fn json_output_of_every_command_matches_the_schema() {
             "secret-key",
             own(&["secret", "state-key", encrypted, "etcd-0"]),
         ),
-        ("secret", of_recipe(&["secret", "show-fingerprint"], &[])),
+        ("secret", of_recipe(&["secret", "fingerprint"], &[])),
         (
             "secret-parts",
             of_recipe(
                 &["secret", "split"],
-                &["--parts", "3", "--needed", "2", "--out", clients],
+                &["--parts", "3", "--threshold", "2", "--out", clients],
             ),
         ),
         (

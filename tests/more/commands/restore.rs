@@ -145,7 +145,6 @@ fn single_member_of_postgres() {
     status_shows_snapshot_ages(&nodes);
     restore_leaves_out_stale_keys(&nodes, out.path());
     practice_has_its_own_word_and_can_be_undone(&nodes, out.path());
-    restore_checks_a_released_agent(&nodes);
 }
 
 /// Also uses the snapshot that the member has taken, while there were no keys.
@@ -259,25 +258,6 @@ fn restore_leaves_out_stale_keys(nodes: &Machines, out: &Path) {
 
     must(restore(nodes, "--keep-all").envs(epoch));
     assert_eq!(keys(nodes), all);
-}
-
-fn restore_checks_a_released_agent(nodes: &Machines) {
-    let released = repository().join("tests/released/5ac7da5f/node/.");
-    let lib = nodes.root("etcd-0").join("usr/lib/imgbuild");
-    must(Command::new("cp").arg("-RL").arg(released).arg(lib));
-    // It ignores that the old data, or the restored data, could not be moved.
-    for stuck in ["before-", "restored-"] {
-        let script = format!(
-            r#"printf '#!/bin/sh\ncase $* in *{stuck}*) exit 1 ;; esac; exec /usr/bin/mv "$@"' >/usr/sbin/mv
-            chmod +x /usr/sbin/mv"#
-        );
-        on(nodes, 0, &script);
-        let error = must_fail(&mut restore(nodes, "--keep-all"), 9);
-        assert_says(&error, &["etcd-0 has started without the restored data"]);
-    }
-    on(nodes, 0, "rm /usr/sbin/mv");
-    must(&mut restore(nodes, ""));
-    assert_eq!(keys(nodes).len(), 3);
 }
 
 #[test]

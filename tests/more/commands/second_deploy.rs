@@ -225,22 +225,19 @@ fn deploy_lists_packages_and_keeps_the_ids_of_a_running_node() {
     };
     assert_eq!(packages(), expected(Some("1.33.4-1"), Some("1")));
 
-    // The agents of older signed nodes cannot mount the base layer, which must not block a deploy.
+    // A damaged base layer must not block the deploy that replaces it.
     let layers = "mount -o remount,rw /run/initramfs/boot; cd /run/initramfs/boot/layers";
     let on_layers = |script| must(&mut nodes.shell("n0", "root", &format!("{layers}; {script}")));
     on_layers("set -- 00-*; mv $1 ../real; echo unmountable >$1");
     assert_eq!(packages(), json!([]));
     on_layers("mv ../real 00-*");
 
-    // The agent of 2e30602 reports no versions. They come from the store, if it has the layer.
+    // The first agents report no packages and no groups.
     let agent = nodes.root("n0").join("usr/lib/imgbuild/agent");
     let released = repository().join("tests/released/2e30602/node/agent");
     fs_err::write(agent, fs_err::read(released).unwrap()).unwrap();
-    assert_eq!(packages(), expected(Some("1.33.4-1"), Some("1")));
+    assert_eq!(packages(), json!([]));
     assert_eq!(fs_err::read(case.lock_path()).unwrap(), lock);
-    let base = "cd /run/initramfs/boot; mount -o remount,rw .; for layer in layers/00-*; do echo >>$layer; done";
-    on_node(base);
-    assert_eq!(packages(), expected(None, None));
 
     must(&mut nodes.imgbuild("deploy --keep-ids"));
     let after = on_node("cat /etc/passwd /etc/group");

@@ -42,7 +42,13 @@ fn every_command_accepts_a_secret_encrypted_to_age_or_ssh_keys() {
     keygen(&rsa, "rsa", "");
 
     // Without a private key, decryption cannot be verified, so the plain file is kept.
-    let mut command = home.imgbuild(&["secret", "encrypt", "home.toml", "--to", recipient.trim()]);
+    let mut command = home.imgbuild(&[
+        "secret",
+        "encrypt",
+        "home.toml",
+        "--recipient",
+        recipient.trim(),
+    ]);
     let reported = must_fail(&mut command, 1);
     assert_says(&reported, &["cannot check that", "--identity", "--out"]);
     assert_eq!(fs_err::read_to_string(&secret).unwrap(), plain);
@@ -52,11 +58,11 @@ fn every_command_accepts_a_secret_encrypted_to_age_or_ssh_keys() {
         "secret",
         "encrypt",
         "home.toml",
-        "--to",
+        "--recipient",
         recipient.trim(),
-        "--to",
+        "--recipient",
         "id_ed25519.pub",
-        "--to",
+        "--recipient",
         "id_rsa.pub",
     ];
     must(&mut home.imgbuild(&encrypt));
@@ -88,7 +94,7 @@ fn every_command_accepts_a_secret_encrypted_to_age_or_ssh_keys() {
     must(&mut home.imgbuild(&["pki", "home.toml", "client", "me", "--identity", "me.txt"]));
     let show = [
         "secret",
-        "show-fingerprint",
+        "fingerprint",
         "home.secret",
         "--identity",
         "me.txt",
@@ -131,7 +137,7 @@ fn reads_armored_and_binary_age_files() {
         age.args(form).arg("-R").arg(home.join("key.pub"));
         must(age.arg("-o").arg(&secret).arg(&plain));
         // The key is protected by a passphrase.
-        let mut show = home.imgbuild(&["secret", "show-fingerprint", "home.toml"]);
+        let mut show = home.imgbuild(&["secret", "fingerprint", "home.toml"]);
         show.args(["--identity", "key"]);
         let reported = must_fail(&mut show, 1);
         assert_says(&reported, &["IMGBUILD_SECRET_PASSPHRASE"]);
@@ -179,7 +185,7 @@ fn decrypts_with_a_passphrase() {
         home.build()
             .env("IMGBUILD_SECRET_PASSPHRASE", "correct horse"),
     );
-    let mut show = home.imgbuild(&["secret", "show-fingerprint", "home.toml"]);
+    let mut show = home.imgbuild(&["secret", "fingerprint", "home.toml"]);
     let shown = must(show.env("IMGBUILD_SECRET_PASSPHRASE", "correct horse"));
     assert_eq!(shown.trim(), fingerprint);
 }
@@ -206,13 +212,13 @@ fn nothing_secret_is_printed_or_stored() {
         "home.toml",
         "--parts",
         "3",
-        "--needed",
+        "--threshold",
         "2",
         "--out",
         "parts",
     ]);
     call(&["secret", "encrypt", "home.toml", "--passphrase"]);
-    call(&["secret", "show-fingerprint", "home.toml"]);
+    call(&["secret", "fingerprint", "home.toml"]);
     call(&["build", "home.toml", "--format", "overlay", "--check"]);
     call(&["secret", "decrypt", "home.toml", "--out", "again"]);
     for part in files_below(&home.join("parts")) {

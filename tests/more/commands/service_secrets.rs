@@ -243,7 +243,7 @@ fn releases_and_caches_do_not_depend_on_secrets() {
         command(format!(
             "build --out {name} --cache {cache} --cache-push --cache-sign-key key"
         ));
-        command(format!("release --packing raw --out {name}-release"));
+        command(format!("release --compression raw --out {name}-release"));
         // A cache's files are named by the digest of their content, or of their step.
         let cached: BTreeSet<_> = (files_below(Path::new(&cache)).iter())
             .map(|file| file.strip_prefix(&cache).unwrap().to_owned())

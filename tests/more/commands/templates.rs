@@ -1,11 +1,9 @@
 //! Templates, trees and links: what `show --file` prints, and what unsquashfs finds in the images.
 
 use crate::support::fixtures::inputs::{assert_says, small_copy};
-use crate::support::fixtures::old_lock::remove_edition;
+use crate::support::fixtures::old_lock::pin_default;
 use crate::support::program::json_output::message;
 use crate::support::{extract_boot, imgbuild, must, must_fail, scratch, tool};
-use imgbuild_engine::project::Project;
-use imgbuild_recipe::resolved::Edition;
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
@@ -278,46 +276,18 @@ fn rejects_trees_that_exceed_the_limits_or_contain_the_secret() {
 }
 
 #[test]
-fn older_lock_keeps_its_results_and_warns_only_if_they_would_change() {
+fn first_edition_stops_builds_until_the_templates_are_checked() {
     let site = Site::new();
-    site.edit("[vars]\n", "[vars]\nrules = { deny = 1, allow = 2 }\n");
-    site.write("app.j2", "{{ vars.rules | join(' ') }}\n");
-    let check = |expected: &str, warnings: usize| {
-        let output = site
-            .imgbuild("show", &["--file", "/etc/app.conf"])
-            .output()
-            .unwrap();
-        let errors = String::from_utf8(output.stderr).unwrap();
-        assert_eq!(String::from_utf8(output.stdout).unwrap().trim(), expected);
-        assert_eq!(
-            errors.matches(".j2: in edition 2").count(),
-            warnings,
-            "{errors}"
+    site.write("app.j2", "{{ node.name }}\n");
+    pin_default(&site.path("backup-4node.lock"), "cluster.edition", 1);
+    for command in ["check", "build"] {
+        let error = must_fail(&mut site.imgbuild(command, &[]), 3);
+        assert_says(
+            &error,
+            &["app.j2 is now rendered as in Ansible", "edition = 2"],
         );
-    };
-    check("deny allow", 0);
-
-    let lock = fs_err::read_to_string(site.path("backup-4node.lock")).unwrap();
-    site.write("backup-4node.lock", &remove_edition(&lock));
-    check("allow deny", 1);
-    site.edit("[cluster]\n", "[cluster]\nedition = 1\n");
-    check("allow deny", 0);
-    site.edit("edition = 1", "edition = 2");
-    check("deny allow", 0);
-    let project = Project::find(site.path("backup-4node.toml").to_str().unwrap());
-    project.unwrap().matching_lock().unwrap();
-}
-
-#[test]
-fn built_in_recipes_render_the_same_in_both_editions() {
-    for name in ["postgres-3node", "kubernetes-3node"] {
-        let mut project = Project::find(name).unwrap();
-        assert_eq!(project.recipe.warnings, []);
-        project.recipe.cluster.edition = Edition::FirstByLock;
-        project.sources().unwrap();
-        let warnings = imgbuild_cluster::edition_warnings(&project.recipe, &|path| {
-            Some(fs_err::read(path.resolve_in(project.source_dir().unwrap())).unwrap())
-        });
-        assert_eq!(warnings, []);
     }
+    must(&mut site.imgbuild("show", &["--file", "/etc/app.conf"]));
+    site.edit("[cluster]\n", "[cluster]\nedition = 2\n");
+    must(&mut site.imgbuild("check", &[]));
 }

@@ -67,7 +67,7 @@ impl Publisher {
         let mut release = imgbuild();
         release.arg("release").arg(recipe).arg("--out").arg(&out);
         release
-            .args(["--packing", "raw", "--sign-key"])
+            .args(["--compression", "raw", "--sign-key"])
             .arg(&self.key);
         if let Some(time) = time {
             release.env("SOURCE_DATE_EPOCH", time.to_string());
@@ -308,9 +308,9 @@ fn five_nodes_update_themselves_one_at_a_time() {
 
     // Unless updates are paused, all nodes install a good release, one at a time.
     publisher.serve(&good);
-    updates(&["hold", "--why", "holidays"]);
+    updates(&["pause", "--why", "holidays"]);
     look("updates are paused: holidays");
-    updates(&["release"]);
+    updates(&["resume"]);
     let (printed, restarts) = run_update_round(&mut nodes, || {});
     assert_all_contain(&printed, "up to date");
     assert_eq!((restarts, site.peak_nodes_down()), (5, 1));

@@ -116,7 +116,11 @@ fn upgrade_and_renewal_keep_the_kernel_of_a_raspberry_pi() {
     };
     // This pins the release instead of the modules.
     changes(&mut lock_command(&recipe, &archive, &["--renew"]));
-    let updates = changes(&mut lock_command(&recipe, &archive, &["--all", "--diff"]));
+    let updates = changes(&mut lock_command(
+        &recipe,
+        &archive,
+        &["--all", "--dry-run"],
+    ));
     assert!(
         updates.iter().any(|(name, _)| name == KERNEL),
         "{updates:?}"
@@ -178,7 +182,12 @@ fn upgrades_etcd_with_a_full_database_and_rolls_back() {
     let newer = archive_with_newer(&dir.path().join("newer"), &lock, "base-files", "amd64");
     let mut command = upgrade();
     command.arg("--keyring").arg(newer.keyring());
-    command.args(["--mirror", &newer.mirror(), "--yes", "--discard-data-in-ram"]);
+    command.args([
+        "--mirror",
+        &newer.mirror(),
+        "--yes",
+        "--discard-data-in-ram",
+    ]);
     must(command.arg("--etcd-mirror").arg(&inputs.releases));
     assert_eq!(pinned(), before);
     assert!(version(&nodes).contains("\"3.6.16\""));

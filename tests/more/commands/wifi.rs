@@ -77,7 +77,7 @@ fn image_has_the_firmware_and_a_private_key() {
     // QEMU's generic stand-in for a Pi has no radio, which `run` reports.
     let mut run = imgbuild();
     run.arg("run").arg(&recipe).arg("--out").arg(out.path());
-    let printed = must_fail(run.args(["--work"]).arg(dir.path().join("lab")), 9);
+    let printed = must_fail(run.args(["--work-dir"]).arg(dir.path().join("lab")), 9);
     assert_says(&printed, &["Wi-Fi, which QEMU does not emulate"]);
 }
 

@@ -104,7 +104,7 @@ impl Cluster {
             .arg(&recipe)
             .args(["--json", "--out"])
             .arg(out)
-            .arg("--work")
+            .arg("--work-dir")
             .arg(work)
             .args(options)
             .stdin(Stdio::piped())

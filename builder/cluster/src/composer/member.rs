@@ -5,18 +5,48 @@ use crate::config::JoinMode;
 use crate::layer::LayerTree;
 use crate::limits::LimitsTarget;
 use crate::lower_layers::KeyOwners;
+use crate::lower_layers::LowerLayers;
 use crate::pod::{MANIFEST_PATH, Pod};
 use crate::{
     ComposeNodeError, config, etcdctl, first_start, forwarding, layout, limits, overlay, rights,
     snapshots, token_key, unit,
 };
+use imgbuild_base::Meta;
 use imgbuild_base::Tree;
 use imgbuild_recipe::resolved::{MemberNode, Node, RunMode};
 
 impl Composer<'_> {
+    /// Makes the node of an image an etcd member.
+    pub(super) fn add_member(
+        &self,
+        layer: &mut LayerTree,
+        node: MemberNode<'_>,
+        below: &LowerLayers,
+    ) -> Result<(), ComposeNodeError> {
+        self.add_member_files(layer, node, KeyOwners::Users(below), node.etcd.run)?;
+        add_data_directories(layer, node)
+    }
+
+    /// Gives a node that is not a member its client certificate, and etcdctl if it has that.
+    pub(super) fn add_client(
+        &self,
+        layer: &mut LayerTree,
+        node: &Node,
+        below: &LowerLayers,
+    ) -> Result<(), ComposeNodeError> {
+        layout::add(
+            layer,
+            self.recipe,
+            node,
+            &self.issue_context(),
+            KeyOwners::Users(below),
+        )?;
+        self.add_etcdctl(layer, node, &layout::certificate_paths(&node.pki)?)
+    }
+
     /// Adds everything that makes a machine a cluster member: certificates, configuration, the unit
     /// or pod, and tools.
-    pub(super) fn add_member_files(
+    fn add_member_files(
         &self,
         layer: &mut LayerTree,
         node: MemberNode<'_>,
@@ -31,24 +61,7 @@ impl Composer<'_> {
         let settings = config::settings(self.recipe, node, &files, &self.origin)?;
         let rendered = config::render(node.etcd, &settings)?;
         let prestart = first_start::prestart_command(self.recipe, node, &settings)?;
-        if let JoinMode::Moves(former) = &self.origin {
-            let recipe = forwarding::add_former_sans(self.recipe, former);
-            let own = recipe.nodes.iter().find(|it| it.name == node.name);
-            layout::add(
-                layer,
-                &recipe,
-                own.unwrap_or(&node),
-                &self.issue_context(),
-                owners,
-            )?;
-            forwarding::add(layer, self.recipe, &node, former)?;
-        } else {
-            layout::add(layer, self.recipe, &node, &self.issue_context(), owners)?;
-        }
-        if let Some(path) = token_key::find_path(self.recipe, node, &files) {
-            let key = token_key::derive(self.recipe, &self.issue_context(), &self.secrets)?;
-            token_key::add(layer, &path, &key, owners.ids().etcd)?;
-        }
+        self.add_keys(layer, node, &files, owners)?;
         let target = match (run, node.etcd.container_image()) {
             (RunMode::StaticPod, Some(image)) => {
                 let pod = Pod {
@@ -84,8 +97,37 @@ impl Composer<'_> {
         self.add_etcdctl(layer, &node, &files)
     }
 
+    /// Adds the member's certificates, and the key for its tokens.
+    fn add_keys(
+        &self,
+        layer: &mut LayerTree,
+        node: MemberNode<'_>,
+        files: &layout::CertificatePaths,
+        owners: KeyOwners<'_>,
+    ) -> Result<(), ComposeNodeError> {
+        if let JoinMode::Moves(former) = &self.origin {
+            let recipe = forwarding::add_former_sans(self.recipe, former);
+            let own = recipe.nodes.iter().find(|it| it.name == node.name);
+            layout::add(
+                layer,
+                &recipe,
+                own.unwrap_or(&node),
+                &self.issue_context(),
+                owners,
+            )?;
+            forwarding::add(layer, self.recipe, &node, former)?;
+        } else {
+            layout::add(layer, self.recipe, &node, &self.issue_context(), owners)?;
+        }
+        if let Some(path) = token_key::find_path(self.recipe, node, files) {
+            let key = token_key::derive(self.recipe, &self.issue_context(), &self.secrets)?;
+            token_key::add(layer, &path, &key, owners.ids().etcd)?;
+        }
+        Ok(())
+    }
+
     /// Adds root's etcdctl wrapper, if the node has etcd's binaries.
-    pub(super) fn add_etcdctl(
+    fn add_etcdctl(
         &self,
         layer: &mut LayerTree,
         node: &Node,
@@ -113,5 +155,34 @@ impl Composer<'_> {
             RunMode::Service,
         )?;
         overlay::from_layer(layer, node.etcd, self.issuance.from)
+    }
+}
+
+/// podman does not create directories for other users, and `StateDirectory=` only works under /var/lib.
+fn add_data_directories(
+    layer: &mut LayerTree,
+    node: MemberNode<'_>,
+) -> Result<(), ComposeNodeError> {
+    let lines: String = crate::data_dir::directories(node.etcd)
+        .filter(|dir| node.etcd.run == RunMode::StaticPod || !dir.is_within("var/lib"))
+        .map(|dir| format!("d {} 0700 etcd etcd\n", dir.absolute()))
+        .collect();
+    if lines.is_empty() {
+        return Ok(());
+    }
+    layer.add_text("etc/tmpfiles.d/etcd.conf", lines)
+}
+
+/// Keeps the owners and modes of the directories above etcd's programs. The etcd layer has those too,
+/// but does not know the base layer.
+pub(super) fn inherit_bin_dir(layer: &mut LayerTree, node: &Node, below: &LowerLayers) {
+    let Some((_, bin_dir)) = node.etcd_binaries() else {
+        return;
+    };
+    let is_special = |meta: &Meta| (meta.mode, meta.uid, meta.gid) != (0o755, 0, 0);
+    for dir in bin_dir.ancestors().chain([bin_dir.clone()]) {
+        if let Some(meta) = below.directory_meta(&dir).filter(is_special) {
+            layer.add_directory_with_meta(dir, meta);
+        }
     }
 }

@@ -19,10 +19,10 @@ use crate::{
     RecipeFiles, SystemIds, access, accounts, clock, files, identity, kernel, logins, network,
     permissions, reload, state, summary, trust, units, updates,
 };
-use imgbuild_base::{Digest, Epoch, HostName, Kind, Meta, Tree, TreePath};
+use imgbuild_base::{Digest, Epoch, HostName, Kind, Tree, TreePath};
 use imgbuild_pki::{Authority, Certificate, ClusterSecret, Issued, KeyLabel};
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{Node, RunMode};
+use imgbuild_recipe::resolved::Node;
 
 /// Builds the node layers and the admin bundle of a cluster.
 ///
@@ -189,7 +189,7 @@ impl<'a> Composer<'a> {
             issuance: self.issuance,
             services: &self.services,
             generation: self.issuance.keys.authority,
-            default_days: self.recipe.default_leaf_days(),
+            default_days: self.recipe.default_leaf_days,
         }
     }
 
@@ -240,51 +240,13 @@ impl<'a> Composer<'a> {
         access::add(&mut layer, node, &self.issue_context(), below)?;
         accounts::add(&mut layer, &node.system.accounts)?;
         match node.member() {
-            Some(member) => {
-                let run = member.etcd.run;
-                self.add_member_files(&mut layer, member, KeyOwners::Users(below), run)?;
-                // podman does not create directories for other users, and StateDirectory= only
-                // works under /var/lib.
-                let made: String = crate::data_dir::directories(member.etcd)
-                    .filter(|dir| run == RunMode::StaticPod || !dir.is_within("var/lib"))
-                    .map(|dir| format!("d {} 0700 etcd etcd\n", dir.absolute()))
-                    .collect();
-                if !made.is_empty() {
-                    layer.add_text("etc/tmpfiles.d/etcd.conf", made)?;
-                }
-            }
-            None => {
-                let owners = KeyOwners::Users(below);
-                layout::add(&mut layer, self.recipe, node, &self.issue_context(), owners)?;
-                self.add_etcdctl(&mut layer, node, &layout::certificate_paths(&node.pki)?)?;
-            }
+            Some(member) => self.add_member(&mut layer, member, below)?,
+            None => self.add_client(&mut layer, node, below)?,
         }
-        layer.add_timestamp_file(CLOCK_FLOOR, self.clock_floor())?;
-        // systemd sees this layer's /usr, which is newer than the base's after certificates are
-        // renewed. Mark /etc as equally new (ConditionNeedsUpdate= in systemd.unit(5)).
-        layer.add_timestamp_file("etc/.updated", self.clock_floor())?;
+        self.add_dates(&mut layer, node)?;
         trust::add(&mut layer, &self.trusted)?;
-        layer.add_text(REVISION_FILE, format!("{LAYER_REVISION}\n"))?;
         reload::add(&mut layer, self.recipe, node)?;
-        let until = summary::node_expiry(self.recipe, node, &self.issue_context())?;
-        layer.add_text(CERTIFICATES_UNTIL, format!("{until}\n"))?;
-        if let Some(time) = self.packages_locked {
-            layer.add_text(PACKAGES_LOCKED, format!("{time}\n"))?;
-        }
-        if !node.checks.is_empty() {
-            let checks = node.checks.iter().map(|check| format!("{check}\n"));
-            layer.add_text(CHECKS, checks.collect::<String>())?;
-        }
-        crate::hooks::add(&mut layer, node)?;
-        state::add_disposable(&mut layer, &self.recipe.disposable)?;
-        if !node.system.config_txt.is_empty() {
-            let lines = node
-                .system
-                .config_txt
-                .iter()
-                .map(|line| format!("{line}\n"));
-            layer.add_text(CONFIG_TXT, lines.collect())?;
-        }
+        self.add_agent_settings(&mut layer, node)?;
         if let Some(wished) = &self.recipe.updates {
             updates::add(&mut layer, self.recipe, node, wished, self.lock_time)?;
         }
@@ -312,15 +274,7 @@ impl<'a> Composer<'a> {
             let key = access::authorized_deploy_key(node, self.secret)?;
             sshd.add(&mut layer, below, key.as_deref())?;
         }
-        // The etcd layer has the parents of its programs, too, but does not know the base layer.
-        if let Some((_, bin_dir)) = node.etcd_binaries() {
-            for dir in bin_dir.ancestors().chain([bin_dir.clone()]) {
-                let is_special = |meta: &Meta| (meta.mode, meta.uid, meta.gid) != (0o755, 0, 0);
-                if let Some(meta) = below.directory_meta(&dir).filter(is_special) {
-                    layer.add_directory_with_meta(dir, meta);
-                }
-            }
-        }
+        member::inherit_bin_dir(&mut layer, node, below);
         layer.inherit_directories(|dir| below.directory_meta(dir));
         logins::add(&mut layer, node, below)?;
         crate::disks::add(&mut layer, self.recipe, node, below)?;
@@ -328,6 +282,39 @@ impl<'a> Composer<'a> {
         crate::mounts::add_guards(&mut layer, system, below)?;
         recorder.finish(&mut layer)?;
         Ok(layer.into_tree())
+    }
+
+    /// Adds the earliest time that the node's clock may show, and the dates that `status` reports.
+    fn add_dates(&self, layer: &mut LayerTree, node: &Node) -> Result<(), ComposeNodeError> {
+        layer.add_timestamp_file(CLOCK_FLOOR, self.clock_floor())?;
+        // systemd sees this layer's /usr, which is newer than the base's after certificates are
+        // renewed. Mark /etc as equally new (ConditionNeedsUpdate= in systemd.unit(5)).
+        layer.add_timestamp_file("etc/.updated", self.clock_floor())?;
+        let until = summary::node_expiry(self.recipe, node, &self.issue_context())?;
+        layer.add_text(CERTIFICATES_UNTIL, format!("{until}\n"))?;
+        if let Some(time) = self.packages_locked {
+            layer.add_text(PACKAGES_LOCKED, format!("{time}\n"))?;
+        }
+        Ok(())
+    }
+
+    /// Adds the parts of the recipe that the agent and a deploy read on the node.
+    fn add_agent_settings(
+        &self,
+        layer: &mut LayerTree,
+        node: &Node,
+    ) -> Result<(), ComposeNodeError> {
+        layer.add_text(REVISION_FILE, format!("{LAYER_REVISION}\n"))?;
+        if !node.checks.is_empty() {
+            let checks = node.checks.iter().map(|check| format!("{check}\n"));
+            layer.add_text(CHECKS, checks.collect::<String>())?;
+        }
+        crate::hooks::add(layer, node)?;
+        if !node.system.config_txt.is_empty() {
+            let lines = node.system.config_txt.iter();
+            layer.add_text(CONFIG_TXT, lines.map(|line| format!("{line}\n")).collect())?;
+        }
+        state::add_disposable(layer, &self.recipe.disposable)
     }
 
     /// Returns warnings about the recipe's files in `layer`, which was built for `node`.

@@ -51,9 +51,7 @@ impl Passphrase {
         let mut key = Zeroizing::new(String::new());
         // 256 bits take one SHA-1 block and part of a second.
         for block in [1_u8, 2] {
-            for byte in self.pbkdf2_block(ssid, block) {
-                key.push_str(&format!("{byte:02x}"));
-            }
+            key.push_str(&Zeroizing::new(hex::encode(self.pbkdf2_block(ssid, block))));
         }
         key.truncate(64);
         key

@@ -109,7 +109,7 @@ impl<S> TemplateItem<S> {
                 });
                 let mut slots: IndexMap<_, _> = slots.collect();
                 let is_open = matches!(self, Self::OpenMap(_));
-                if !is_open || session.edition.is_first() {
+                if !is_open {
                     slots.sort_keys();
                 }
                 ContextSlot::Value(Value::from_object(WatchedMap {

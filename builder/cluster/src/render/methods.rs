@@ -1,14 +1,11 @@
 //! The methods of Python's strings and dictionaries that templates commonly use.
 
 use super::values::is_list;
-use imgbuild_recipe::resolved::Edition;
 use minijinja::value::ValueKind;
 use minijinja::{Environment, Error, ErrorKind, State, Value};
 
-pub(super) fn register(environment: &mut Environment<'_>, edition: Edition) {
-    environment.set_unknown_method_callback(move |state, value, name, args| {
-        call_method(state, value, name, args, edition)
-    });
+pub(super) fn register(environment: &mut Environment<'_>) {
+    environment.set_unknown_method_callback(call_method);
 }
 
 fn call_method(
@@ -16,7 +13,6 @@ fn call_method(
     value: &Value,
     name: &str,
     args: &[Value],
-    edition: Edition,
 ) -> Result<Value, Error> {
     let with_value = || [std::slice::from_ref(value), args].concat();
     match (value.kind(), name, args) {
@@ -27,7 +23,7 @@ fn call_method(
         }
         (ValueKind::Map, "get", [key, rest @ ..]) => match (value.get_item(key)?, rest) {
             (found, [default]) if found.is_undefined() => Ok(default.clone()),
-            (found, []) if found.is_undefined() && !edition.is_first() => Ok(Value::from(())),
+            (found, []) if found.is_undefined() => Ok(Value::from(())),
             (found, _) => Ok(found),
         },
         (ValueKind::String, "lower" | "upper" | "replace" | "split", _) => {

@@ -3,7 +3,7 @@
 //! A template sees only its [`context`]: there is no clock, environment, randomness or file access.
 //! Its work and its output are limited, and an unknown name is an error.
 //!
-//! In edition 2, a template gives the same text as in Ansible, except where the manual lists a
+//! A template gives the same text as in Ansible, except where the manual lists a
 //! difference. [`source`], [`operators`], [`filters`] and [`predicates`] adapt minijinja to that.
 //!
 //! Secrets are placeholders at first. If a template reads any, those are derived, and it is
@@ -55,9 +55,8 @@ pub(crate) fn render<S>(
     reveal: Option<SecretResolver<'_, S>>,
 ) -> Result<RenderedTemplate, ComposeNodeError> {
     let source = diagnosis::decode_template(name, source).map_err(ComposeNodeError::Render)?;
-    let source = &*source::normalize_line_endings(source, settings.edition);
-    let prepared =
-        PreparedTemplate::new(name, source, settings.edition).map_err(ComposeNodeError::Render)?;
+    let source = &source::normalize_line_endings(source);
+    let prepared = PreparedTemplate::new(name, source).map_err(ComposeNodeError::Render)?;
     let secrets = context.list_secrets();
     let mut revealed = BTreeMap::new();
     loop {
@@ -109,11 +108,11 @@ fn render_once(
     environment.set_fuel(Some(limits::STEPS));
     environment.set_recursion_limit(limits::RECURSION);
     filters::register(&mut environment, session);
-    methods::register(&mut environment, session.edition);
+    methods::register(&mut environment);
     operators::register(&mut environment, session);
     predicates::register(&mut environment, session);
 
-    let text = program::run(&environment, source, context, session.edition)?;
+    let text = program::run(&environment, source, context)?;
     Ok(if session.has_output() {
         source.restore_trailing_newlines(text)
     } else {

@@ -3,10 +3,9 @@
 use super::session::RenderSession;
 use super::source::UNFOLDED;
 use super::values::{self, check_printable, invalid_operation};
-use imgbuild_recipe::resolved::Edition;
 use minijinja::machinery::Instruction;
-use minijinja::value::{Kwargs, ValueKind};
-use minijinja::{Environment, Error, State, Value, context, escape_formatter, functions};
+use minijinja::value::ValueKind;
+use minijinja::{Environment, Error, State, Value, context, escape_formatter};
 use std::sync::Arc;
 
 /// Checks or converts the two operands of an operator.
@@ -15,7 +14,6 @@ type OperandFilter = fn(&RenderSession, [Value; 2]) -> Result<[Value; 2], Error>
 /// Returns the instructions to run instead of `instruction`, if it needs to change.
 pub(super) fn rewrite_instruction<'s>(
     instruction: &Instruction<'s>,
-    edition: Edition,
 ) -> Option<Vec<Instruction<'s>>> {
     use Instruction as I;
     // The last value turns off minijinja's cache of filters.
@@ -29,13 +27,12 @@ pub(super) fn rewrite_instruction<'s>(
         I::CompareAndPreserve(operator) if format!("{operator:?}").starts_with(['L', 'G']) => {
             after("__ordered")
         }
-        I::Div | I::IntDiv if !edition.is_first() => after("__divisible"),
-        I::Rem if !edition.is_first() => vec![filter("__remainder", 2)],
-        I::In if !edition.is_first() => after("__searchable"),
+        I::Div | I::IntDiv => after("__divisible"),
+        I::Rem => vec![filter("__remainder", 2)],
+        I::In => after("__searchable"),
         I::Slice => vec![filter("__forwards", 4), I::UnpackList(4), I::Slice],
         I::GetAttr(_) => vec![filter("__or_empty", 1), instruction.clone()],
         I::GetItem => vec![I::Swap, filter("__or_empty", 1), I::Swap, I::GetItem],
-        I::BuildMap(_) if edition.is_first() => vec![instruction.clone(), filter("__sorted", 1)],
         I::EmitRaw(text) => vec![
             I::LoadConst(Value::from_safe_string((*text).to_owned())),
             I::Emit,
@@ -64,22 +61,16 @@ pub(super) fn register(environment: &mut Environment<'_>, session: &Arc<RenderSe
     environment.add_filter("__forwards", normalize_slice);
     environment.add_filter("__remainder", remainder);
     environment.add_filter("__or_empty", or_empty);
-    if session.edition.is_first() {
-        environment.add_filter("__sorted", values::sort_map);
-        environment.add_function("dict", |map: Option<Value>, more: Kwargs| {
-            values::sort_map(&functions::dict(map, more)?)
-        });
-    }
 
     let session = Arc::clone(session);
     environment.set_formatter(move |output, state, value| {
         // Only an `if` expression without `else` gets here with an undefined value.
-        if value.is_undefined() || value.is_none() && !session.edition.is_first() {
+        if value.is_undefined() || value.is_none() {
             return Ok(());
         }
         session.record_output();
         session.budget.charge(value, &check_printable)?;
-        escape_formatter(output, state, &values::to_text(value, session.edition))
+        escape_formatter(output, state, &values::to_text(value))
     });
 }
 
@@ -107,7 +98,7 @@ fn charge_operands(session: &RenderSession, operands: [Value; 2]) -> Result<[Val
 }
 
 fn operands_to_text(session: &RenderSession, operands: [Value; 2]) -> Result<[Value; 2], Error> {
-    Ok(charge_operands(session, operands)?.map(|value| values::to_text(&value, session.edition)))
+    Ok(charge_operands(session, operands)?.map(|value| values::to_text(&value)))
 }
 
 pub(super) fn make_comparable(

@@ -23,8 +23,8 @@ pub(super) fn register(environment: &mut Environment<'_>, session: &Arc<RenderSe
             environment.add_test(name, move |args: Rest<Value>| {
                 let args = check_arguments(group, args.0, &session)?;
                 match args.first().and_then(|value| run_python_test(name, value)) {
-                    Some(result) if !session.edition.is_first() => Ok(result),
-                    _ => ORIGINAL.empty_state().perform_test(name, &args),
+                    Some(result) => Ok(result),
+                    None => ORIGINAL.empty_state().perform_test(name, &args),
                 }
             });
         }
@@ -40,16 +40,13 @@ fn check_arguments(
         Some(text) => session.find_placeholder(text).is_some(),
         None => arg.is_number(),
     };
-    let is_strict = !session.edition.is_first();
-    if is_strict {
-        args.iter().try_for_each(check_defined)?;
-    }
+    args.iter().try_for_each(check_defined)?;
     match (group, &args[..]) {
         (ORDERING, [left, right]) => {
             operators::make_comparable(session, [left.clone(), right.clone()]).map(Vec::from)
         }
         (NUMERIC, [_, divisor]) if !divisor.is_true() => Err(invalid_operation("division by zero")),
-        (NUMERIC, _) if is_strict && !args.iter().all(is_number) => Err(invalid_operation(
+        (NUMERIC, _) if !args.iter().all(is_number) => Err(invalid_operation(
             "expected a number; convert the value with `| int`",
         )),
         _ => Ok(args),

@@ -6,7 +6,6 @@
 
 use super::source::PreparedTemplate;
 use super::{limits, operators};
-use imgbuild_recipe::resolved::Edition;
 use minijinja::machinery::{
     CodeGenerator, Instruction, Instructions, Vm, make_string_output, parse,
 };
@@ -19,13 +18,12 @@ pub(super) fn run(
     environment: &Environment<'_>,
     source: &PreparedTemplate,
     context: Value,
-    edition: Edition,
 ) -> Result<String, Error> {
     let mut generator = CodeGenerator::new(NAME, &source.text);
     generator.compile_stmt(&parse(&source.text, NAME, SyntaxConfig, source.whitespace)?);
     let (mut main, mut blocks) = generator.finish();
     for code in blocks.values_mut().chain([&mut main]) {
-        rewrite_instructions(code, edition);
+        rewrite_instructions(code);
     }
 
     // The budget limits the size of the text while it grows.
@@ -43,13 +41,13 @@ pub(super) fn run(
     result.map(|_| text)
 }
 
-fn rewrite_instructions(code: &mut Instructions<'_>, edition: Edition) {
+fn rewrite_instructions(code: &mut Instructions<'_>) {
     let end = code.add(Instruction::Jump(u32::MAX));
     let mut last = end;
     for at in 0..end {
         let (span, line) = (code.get_span(at), code.get_line(at).unwrap_or_default());
         if let Some(instruction) = code.get_mut(at)
-            && let Some(replacement) = operators::rewrite_instruction(instruction, edition)
+            && let Some(replacement) = operators::rewrite_instruction(instruction)
         {
             *instruction = Instruction::Jump(last + 1);
             for instruction in replacement.into_iter().chain([Instruction::Jump(at + 1)]) {

@@ -2,7 +2,6 @@
 
 use super::limits::DataBudget;
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::Edition;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -14,7 +13,6 @@ const RECENT: usize = 16;
 /// The parts of a recipe that affect rendering without being variables.
 #[derive(Clone, Copy)]
 pub(crate) struct RenderSettings<'a> {
-    pub(crate) edition: Edition,
     /// The cluster's name, from which password hashes get their default salt.
     pub(crate) cluster: &'a str,
 }
@@ -22,7 +20,6 @@ pub(crate) struct RenderSettings<'a> {
 impl<'a> RenderSettings<'a> {
     pub(crate) fn of(recipe: &'a Recipe) -> Self {
         Self {
-            edition: recipe.cluster.edition,
             cluster: recipe.cluster.name.as_str(),
         }
     }
@@ -48,7 +45,6 @@ pub(super) enum MissReason {
 
 #[derive(Debug)]
 pub(super) struct RenderSession {
-    pub(super) edition: Edition,
     pub(super) cluster: String,
     pub(super) budget: DataBudget,
     /// The variables and macros of the template, which may be looked up before they are set.
@@ -78,7 +74,6 @@ impl RenderSession {
             .filter(|(keyword, _)| matches!(*keyword, "set" | "macro"))
             .map(|(_, name)| name.to_owned());
         Self {
-            edition: settings.edition,
             cluster: settings.cluster.to_owned(),
             budget: DataBudget::default(),
             locals: locals.collect(),

@@ -1,10 +1,8 @@
 //! Prepares a template's text for minijinja: the line of options, whitespace and literals.
 
 use imgbuild_recipe::RecipeErrors;
-use imgbuild_recipe::resolved::Edition;
 use minijinja::machinery::{Token, WhitespaceConfig, tokenize};
 use minijinja::syntax::SyntaxConfig;
-use std::borrow::Cow;
 use std::ops::Range;
 
 /// The start of Ansible's line of options.
@@ -25,31 +23,25 @@ pub(super) struct PreparedTemplate {
 }
 
 /// Converts line endings to `\n`, as Jinja does.
-pub(super) fn normalize_line_endings(source: &str, edition: Edition) -> Cow<'_, str> {
-    if edition.is_first() {
-        source.into()
-    } else {
-        source.replace("\r\n", "\n").replace('\r', "\n").into()
-    }
+pub(super) fn normalize_line_endings(source: &str) -> String {
+    source.replace("\r\n", "\n").replace('\r', "\n")
 }
 
 impl PreparedTemplate {
-    pub(super) fn new(name: &str, source: &str, edition: Edition) -> Result<Self, RecipeErrors> {
+    pub(super) fn new(name: &str, source: &str) -> Result<Self, RecipeErrors> {
         let header = TemplateHeader::parse(name, source)?;
         let whitespace = WhitespaceConfig {
-            keep_trailing_newline: edition.is_first(),
-            lstrip_blocks: header.lstrip_blocks.unwrap_or(edition.is_first()),
+            keep_trailing_newline: false,
+            lstrip_blocks: header.lstrip_blocks.unwrap_or(false),
             trim_blocks: header.trim_blocks.unwrap_or(true),
         };
         let tokens = read_tokens(source);
         let mut edits = vec![(0..header.length, "")];
         edits.extend(unfold_literals(&tokens));
-        if !edition.is_first() {
-            edits.extend(rewrite_python_escapes(source, &tokens));
-            edits.extend(keep_breaks_after_raw(source, &tokens));
-            if whitespace.trim_blocks && header.lstrip_blocks.is_none() {
-                edits.extend(unindent_tag_lines(source, &tokens));
-            }
+        edits.extend(rewrite_python_escapes(source, &tokens));
+        edits.extend(keep_breaks_after_raw(source, &tokens));
+        if whitespace.trim_blocks && header.lstrip_blocks.is_none() {
+            edits.extend(unindent_tag_lines(source, &tokens));
         }
         edits.sort_by_key(|(range, _)| range.start);
 

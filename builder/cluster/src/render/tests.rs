@@ -1,13 +1,9 @@
 use super::*;
-use imgbuild_recipe::resolved::Edition;
 use std::cell::RefCell;
 use std::process::Command;
 
 const PASSWORD: &str = "s3cr3t";
-const SETTINGS: RenderSettings<'_> = RenderSettings {
-    edition: Edition::Second,
-    cluster: "home",
-};
+const SETTINGS: RenderSettings<'_> = RenderSettings { cluster: "home" };
 
 fn make_item(text: &str) -> TemplateItem<&'static str> {
     let node = |name: &str| {
@@ -326,39 +322,4 @@ fn password_hash_is_masked_and_depends_only_on_the_password_and_the_cluster() {
 #[test]
 fn masked_secret_can_be_compared_with_a_number() {
     render_masked("{{ secret.db_admin | int > 5 }} {{ secret.db_admin | int is odd }}").unwrap();
-}
-
-#[test]
-fn edition_1_keeps_its_results_unless_they_were_wrong() {
-    for (source, expected) in [
-        (
-            "{{ vars | list }} {{ {'b': 1, 'a': 2} | to_json }} {{ dict(b=1, a=2) | first }}",
-            Some(r#"["on", "port", "text"] {"a":2,"b":1} a"#),
-        ),
-        ("a\r\n  {% if 1 %}b{% endif %}\r\n", Some("a\r\nb")),
-        (
-            "{{ 2.5 | round }} {{ 'a\\n' | indent }} {{ 'text' | bool }}",
-            Some("3.0 a true"),
-        ),
-        (
-            "{{ [vars] | selectattr('nope') }} {{ vars.nope is true }}",
-            Some("[] false"),
-        ),
-        (
-            "#jinja2: trim_blocks: True\n{{ 'no' | bool }} {{ 'a' ~ vars.on }} {{ vars.a.b | default(1) }}",
-            Some("false atrue 1"),
-        ),
-        ("{{ '15' >= 17 }}", None),
-    ] {
-        let settings = RenderSettings {
-            edition: Edition::First,
-            ..SETTINGS
-        };
-        let result = render("t", source.as_bytes(), &make_item(""), settings, None);
-        assert_eq!(
-            result.ok().map(|it| it.text).as_deref(),
-            expected,
-            "{source}"
-        );
-    }
 }

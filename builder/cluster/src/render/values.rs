@@ -1,6 +1,5 @@
 //! Checks on values, and their conversion to text.
 
-use imgbuild_recipe::resolved::Edition;
 use minijinja::value::ValueKind;
 use minijinja::{Error, ErrorKind, Value};
 
@@ -67,18 +66,18 @@ pub(super) fn check_order(left: &Value, right: &Value) -> Result<(), Error> {
 }
 
 /// Converts a value to a string. Undefined and binary values are left for the caller to handle.
-pub(super) fn to_text(value: &Value, edition: Edition) -> Value {
+pub(super) fn to_text(value: &Value) -> Value {
     match value.kind() {
         ValueKind::Undefined | ValueKind::Invalid | ValueKind::String | ValueKind::Bytes => {
             value.clone()
         }
-        _ => python_literal(value, edition).into(),
+        _ => python_literal(value).into(),
     }
 }
 
 /// Writes a value as Python does, except that booleans are written as in the recipe.
-fn python_literal(value: &Value, edition: Edition) -> String {
-    let inner = |value: Value| python_literal(&value, edition);
+fn python_literal(value: &Value) -> String {
+    let inner = |value: Value| python_literal(&value);
     match value.kind() {
         ValueKind::Bool => value.is_true().to_string(),
         ValueKind::Seq | ValueKind::Iterable => {
@@ -90,9 +89,8 @@ fn python_literal(value: &Value, edition: Edition) -> String {
             let entries = entries.map(|(key, value)| format!("{}: {}", inner(key), inner(value)));
             format!("{{{}}}", Vec::from_iter(entries).join(", "))
         }
-        ValueKind::String if edition.is_first() => format!("{value:?}"),
         ValueKind::String => string_literal(&value.to_string()),
-        _ if edition.is_first() || value.is_integer() => value.to_string(),
+        _ if value.is_integer() => value.to_string(),
         _ => to_number(value).map_or_else(|| value.to_string(), float_literal),
     }
 }

@@ -1,6 +1,7 @@
 //! Reads sshd_config(5) as sshd does: in order, with `Include` expanded in place.
 
 use crate::ComposeNodeError;
+use globset::GlobBuilder;
 
 /// sshd's limit for nested `Include` directives.
 const MAX_DEPTH: usize = 16;
@@ -131,23 +132,11 @@ fn split_line(line: &str) -> Option<(String, Vec<String>)> {
 
 /// Whether `text` matches a pattern with the wildcards `*` and `?`.
 pub(super) fn matches_pattern(pattern: &str, text: &str) -> bool {
-    let text = text.as_bytes();
-    // Whether the pattern so far matches the first `n` bytes of the text.
-    let mut reached = vec![false; text.len() + 1];
-    reached[0] = true;
-    for wanted in pattern.bytes() {
-        if wanted == b'*' {
-            for at in 1..reached.len() {
-                reached[at] |= reached[at - 1];
-            }
-        } else {
-            for at in (1..reached.len()).rev() {
-                reached[at] = reached[at - 1] && (wanted == b'?' || wanted == text[at - 1]);
-            }
-            reached[0] = false;
-        }
-    }
-    reached[text.len()]
+    let literal = globset::escape(pattern)
+        .replace("[*]", "*")
+        .replace("[?]", "?");
+    let glob = GlobBuilder::new(&literal).backslash_escape(false).build();
+    glob.is_ok_and(|glob| glob.compile_matcher().is_match(text))
 }
 
 /// Whether `text` matches a comma-separated list of patterns, in which `!` excludes.

@@ -68,6 +68,7 @@ fn client_node_has_no_server_files_and_uses_all_members() {
             "usr/local/lib/imgbuild/etcd-snapshot-release",
             "usr/local/lib/imgbuild/etcd-snapshot-schedule",
             "usr/local/lib/imgbuild/etcd-snapshot.conf",
+            "usr/local/lib/imgbuild/etcd-snapshot.d/budget.conf",
             "usr/local/lib/imgbuild/etcd-snapshot.d/compare",
             "usr/local/lib/imgbuild/etcd-snapshot.d/names",
             "usr/local/lib/imgbuild/etcd-snapshot.d/space",

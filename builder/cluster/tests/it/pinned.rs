@@ -22,10 +22,13 @@ fn load_with_older_lock(text: &str) -> Recipe {
     let inputs = LockInputs::of(&common::recipe(text));
     let lines: String = inputs
         .iter()
-        .filter(|(key, _)| !key.starts_with("pki.") && *key != imgbuild_recipe::SRV_KEY)
         .map(|(key, value)| format!("{key:?} = {value:?}\n"))
         .collect();
-    fs_err::write(dir.path().join("old.lock"), format!("[inputs]\n{lines}")).unwrap();
+    fs_err::write(
+        dir.path().join("old.lock"),
+        format!("version = 1\n[inputs]\n{lines}"),
+    )
+    .unwrap();
     let path = dir.path().join("old.toml");
     fs_err::write(&path, text).unwrap();
     let source = imgbuild_recipe::find(path.to_str().unwrap(), dir.path()).unwrap();

@@ -1,23 +1,13 @@
 //! Errors in reading or using a lock.
 
-use imgbuild_base::{Classified, ErrorClass, Failure, quoted};
-use imgbuild_recipe::InputDifference;
+use imgbuild_base::{Classified, ErrorClass, Failure};
 use imgbuild_recipe::resolved::Machine;
+use imgbuild_recipe::{InputDifference, ReadLockError};
 
 #[derive(Debug, thiserror::Error)]
 pub enum LockError {
     #[error("reading the lock {name}")]
-    Parse {
-        name: String,
-        source: Box<toml::de::Error>,
-    },
-    #[error("the lock {name} has format {found}, but this version of imgbuild reads {expected}")]
-    Version {
-        name: String,
-        found: u32,
-        /// The supported format version.
-        expected: u32,
-    },
+    Read { name: String, source: ReadLockError },
     #[error(transparent)]
     Encode(#[from] toml::ser::Error),
     #[error("the lock does not match the recipe:{}", format_differences(.0))]
@@ -48,11 +38,6 @@ pub enum LockError {
     },
 }
 
-/// Returns a shell command that renames the lock to `NAME.old`.
-fn move_command(name: &str) -> String {
-    format!("mv {} {}", quoted(name), quoted(format!("{name}.old")))
-}
-
 fn format_differences(differences: &[InputDifference]) -> String {
     differences.iter().map(|one| format!("\n  {one}")).collect()
 }
@@ -60,19 +45,13 @@ fn format_differences(differences: &[InputDifference]) -> String {
 impl Classified for LockError {
     fn class(&self) -> ErrorClass {
         match self {
-            Self::Parse { .. } => Failure::Lock.hint(
+            Self::Read { source: ReadLockError::Newer(_), .. } => {
+                Failure::Lock.hint("upgrade imgbuild: a newer version has written the lock")
+            }
+            Self::Read { .. } => Failure::Lock.hint(
                 "restore the last good one from version control or a backup. After a merge conflict, \
                  take the side that the nodes run, and run `imgbuild lock NAME`: see docs/teams.md",
             ),
-            Self::Version {
-                found, expected, ..
-            } if found > expected => {
-                Failure::Lock.hint("use the version of imgbuild that wrote it, or a newer one")
-            }
-            Self::Version { name, .. } => Failure::Lock.hint(format!(
-                "rename it, {}, and run `imgbuild lock NAME`",
-                move_command(name)
-            )),
             Self::NoEtcd { .. } | Self::NoSet(_) | Self::NoMachine(_) => {
                 Failure::Lock.hint("lock the recipe again with `imgbuild lock`")
             }

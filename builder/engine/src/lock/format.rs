@@ -5,27 +5,22 @@ use super::error::LockError;
 use super::ids::LockedIds;
 use super::script_problem::ScriptProblem;
 use super::sets::PackageSet;
-use imgbuild_base::{Epoch, TreePath, credentials};
+use imgbuild_base::{DAY, Epoch, TreePath, credentials};
 use imgbuild_cluster::KeyGenerations;
 use imgbuild_debian::lock::{LockedPackage, SuiteName};
 use imgbuild_debian::relation::PackageName;
 use imgbuild_etcd::{BuildLock, ReleaseLock};
 use imgbuild_pki::{FormerSecret, KeptKey};
-use imgbuild_recipe::resolved::{BaseSpec, Board, EtcdSource, Machine};
+use imgbuild_recipe::resolved::{BaseSpec, EtcdSource, Machine};
 use imgbuild_recipe::values::ValueError;
-use imgbuild_recipe::{LockInputs, Recipe};
+use imgbuild_recipe::{LOCK_VERSION, LockInputs, PinnedDefaults, Recipe, read_lock};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// Version of the file format.
-const VERSION: u32 = 1;
 
 const HEAD: &str = "\
 # Written by `imgbuild lock`; commit it together with its recipe. Every input of the images is pinned
 # here by path and hash. Change it with `imgbuild lock`, not by hand.
 ";
-
-const DAY: u64 = 24 * 60 * 60;
 
 /// All pinned inputs of a recipe.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -58,6 +53,9 @@ pub struct Lock {
     pub former_secrets: Vec<FormerSecret>,
     /// The recipe settings that this lock was created for.
     pub inputs: LockInputs,
+    /// Former defaults, which the cluster's nodes still have.
+    #[serde(default, skip_serializing_if = "PinnedDefaults::is_empty")]
+    pub defaults: PinnedDefaults,
     #[serde(default, skip_serializing_if = "LockedIds::is_empty")]
     pub ids: LockedIds,
     /// The packages of the machine in `[image]`.
@@ -112,14 +110,6 @@ struct MachineLock {
 pub struct Debian {
     /// Time of the newest index used, in the snapshot archive's format.
     pub snapshot: String,
-    /// Timestamp of an earlier snapshot that contains the kernel held back for `[updates]`. Only
-    /// versions up to 0.4.0 wrote it.
-    #[serde(
-        rename = "kernel-snapshot",
-        default,
-        skip_serializing_if = "Option::is_none"
-    )]
-    pub kernel_snapshot: Option<String>,
     /// The suites that were searched.
     pub suites: Vec<SuiteName>,
     /// Paths of the packages that those suites no longer list, by a time at which they did.
@@ -141,8 +131,7 @@ pub struct Debian {
     /// Units enabled by packages listed in the recipe.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub services: BTreeSet<String>,
-    /// Packages whose scripts need the interpreter's extensions. Those of all others stop wherever
-    /// they did in version 0.3.0.
+    /// Packages whose scripts may leave out a command that cannot be interpreted.
     #[serde(
         rename = "extended-scripts",
         default,
@@ -171,18 +160,14 @@ pub enum EtcdLock {
 
 impl Debian {
     /// Returns the packages of the given base layer.
-    pub fn base_packages(
-        &self,
-        base: &BaseSpec,
-        board: Board,
-    ) -> Result<Vec<&LockedPackage>, LockError> {
+    pub fn base_packages(&self, base: &BaseSpec) -> Result<Vec<&LockedPackage>, LockError> {
         if self.sets.is_empty() {
             return Ok(self.packages.iter().collect());
         }
         let set = self
             .sets
             .iter()
-            .find(|set| set.matches_base(base, board))
+            .find(|set| set.matches_base(base))
             .ok_or_else(|| {
                 let wished = base.packages.iter().map(ToString::to_string);
                 LockError::NoSet(wished.collect())
@@ -199,9 +184,8 @@ impl Debian {
     pub(crate) fn versions_for<'d>(
         &'d self,
         base: &'d BaseSpec,
-        board: Board,
     ) -> impl Iterator<Item = &'d LockedPackage> {
-        let own = self.base_packages(base, board).unwrap_or_default();
+        let own = self.base_packages(base).unwrap_or_default();
         self.packages.iter().chain(own).filter(|package| {
             let chosen = base.versions.get(&package.name);
             chosen.is_none_or(|chosen| chosen.matches(&package.version.to_string()))
@@ -227,7 +211,7 @@ impl Lock {
     pub(crate) fn new(recipe: &Recipe, epoch: Epoch, debian: Debian, etcds: Vec<EtcdLock>) -> Self {
         let mut etcds = etcds.into_iter();
         Self {
-            version: VERSION,
+            version: LOCK_VERSION,
             epoch,
             updated: None,
             secret: None,
@@ -236,6 +220,7 @@ impl Lock {
             keys: None,
             former_secrets: Vec::new(),
             inputs: LockInputs::of(recipe),
+            defaults: PinnedDefaults::new(),
             ids: LockedIds::default(),
             debian,
             other_machines: BTreeMap::new(),
@@ -362,7 +347,7 @@ impl Lock {
         }
     }
 
-    /// Carries over the secret fingerprint, key state and account numbers from the cluster's previous lock.
+    /// Carries over the secret fingerprint, key state, defaults and account numbers from the cluster's previous lock.
     pub fn with_cluster_state(self, old: Option<&Self>) -> Self {
         Self {
             secret: old.and_then(|old| old.secret.clone()),
@@ -370,6 +355,7 @@ impl Lock {
                 .and_then(|old| old.replaced_certificates_start(self.certificates_start())),
             keys: old.and_then(|old| old.keys),
             former_secrets: old.map_or_else(Vec::new, |old| old.former_secrets.clone()),
+            defaults: old.map(|old| old.defaults.clone()).unwrap_or_default(),
             ids: old.map(|old| old.ids.clone()).unwrap_or_default(),
             ..self
         }
@@ -452,20 +438,18 @@ impl Lock {
             .any(|package| package.name.as_str() == SHIM)
     }
 
-    /// Parses a lock. `name` is the file name used in errors.
-    pub fn parse(text: &str, name: &str) -> Result<Self, LockError> {
-        let lock: Self = toml::from_str(text).map_err(|source| LockError::Parse {
+    /// Parses a lock of any version. `name` is the file name used in errors, and `recipe` the text of
+    /// its recipe, without which [`Self::defaults`] is only a guess.
+    pub fn parse(text: &str, name: &str, recipe: &str) -> Result<Self, LockError> {
+        read_lock(text, recipe).map_err(|source| LockError::Read {
             name: name.to_owned(),
-            source: Box::new(source),
-        })?;
-        match lock.version {
-            VERSION => Ok(lock),
-            found => Err(LockError::Version {
-                name: name.to_owned(),
-                found,
-                expected: VERSION,
-            }),
-        }
+            source,
+        })
+    }
+
+    /// Whether `text` is this lock, in today's format.
+    pub(crate) fn is_written_as(&self, text: &str) -> bool {
+        toml::from_str(text).is_ok_and(|written: Self| written == *self)
     }
 
     pub fn to_text(&self) -> Result<String, LockError> {
@@ -475,7 +459,7 @@ impl Lock {
 
     /// Checks that the lock matches `recipe`.
     pub fn check(&self, recipe: &Recipe) -> Result<(), LockError> {
-        let differences = LockInputs::of(recipe).conflicts(&self.inputs);
+        let differences = LockInputs::of(recipe).differences(&self.inputs);
         if !differences.is_empty() {
             return Err(LockError::OtherRecipe(differences));
         }

@@ -35,7 +35,7 @@ fn find_package_set<'l>(lock: &'l Lock, node: &NodeName) -> Option<&'l PackageSe
     .flatten()
     .flat_map(str::split_whitespace)
     .collect();
-    // A set omits inputs that have their former default, so the one with the most inputs fits best.
+    // A set omits the settings that are off, so the one with the most inputs fits best.
     lock.debian(lock.first_machine())
         .sets
         .iter()

@@ -27,11 +27,6 @@ pub struct ScriptProblem {
 struct LeftOutCommands {
     /// Lines of shell, in order.
     commands: Vec<String>,
-    /// Unused, like `directories`. Locks of version 0.4.0 have both, and must keep their digests.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    services: BTreeSet<String>,
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    directories: BTreeSet<String>,
 }
 
 /// Directory in which dpkg keeps maintainer scripts.
@@ -63,8 +58,6 @@ impl ScriptProblem {
             disabled: disabled.clone(),
             left_out: (!left_out.is_empty()).then(|| LeftOutCommands {
                 commands: left_out.clone(),
-                services: BTreeSet::new(),
-                directories: BTreeSet::new(),
             }),
         }
     }
@@ -73,7 +66,6 @@ impl ScriptProblem {
         self.package == other.package
             && self.part == other.part
             && self.left_out() == other.left_out()
-            && !self.is_obsolete()
     }
 
     /// Returns the commands that the script went on without.
@@ -84,15 +76,6 @@ impl ScriptProblem {
     /// Whether the rest of the script did not run.
     pub(crate) fn is_stop(&self) -> bool {
         self.left_out.is_none() && self.part != "files"
-    }
-
-    /// Whether an earlier version recorded this problem for a command that now works.
-    pub(crate) fn is_obsolete(&self) -> bool {
-        const NOW_SUPPORTED: [&str; 2] = [
-            "show -bs create_main_cluster` cannot",
-            "/usr/sbin/locale-gen, line",
-        ];
-        NOW_SUPPORTED.iter().any(|text| self.reason.contains(text))
     }
 }
 
@@ -153,14 +136,5 @@ mod tests {
             assert_eq!(warning.lines().count(), 3, "{warning}");
             assert!(warning.contains(expected), "{warning}");
         }
-    }
-
-    #[test]
-    fn problem_of_version_0_4_0_is_kept_and_recognised() {
-        let new = format!("{STOPPED}\n[left-out]\ncommands = [\"a\"]\n");
-        let old = format!("{new}services = [\"a.service\"]\ndirectories = [\"/etc/a\"]\n");
-        let problem: ScriptProblem = toml::from_str(&old).unwrap();
-        assert_eq!(toml::to_string(&problem).unwrap(), old);
-        assert!(problem.has_same_script(&toml::from_str(&new).unwrap()));
     }
 }

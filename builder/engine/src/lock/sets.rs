@@ -10,7 +10,7 @@ use imgbuild_debian::relation::PackageName;
 use imgbuild_debian::version::Version;
 use imgbuild_etcd::debian::PACKAGES as ETCD_PACKAGES;
 use imgbuild_recipe::LockInputs;
-use imgbuild_recipe::resolved::{BaseSpec, Board};
+use imgbuild_recipe::resolved::BaseSpec;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +20,6 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) struct PackageSet {
     /// Additional packages requested for these nodes, including cluster-wide ones.
     pub(crate) wished: Vec<String>,
-    #[serde(default, skip_serializing_if = "LockInputs::is_empty")]
     pub(crate) inputs: LockInputs,
     /// All packages installed on these nodes.
     pub(crate) packages: BTreeSet<PackageName>,
@@ -30,10 +29,10 @@ pub(crate) struct PackageSet {
 }
 
 impl PackageSet {
-    fn new(base: &BaseSpec, board: Board, packages: BTreeSet<PackageName>) -> Self {
+    fn new(base: &BaseSpec, packages: BTreeSet<PackageName>) -> Self {
         Self {
             wished: base.packages.iter().map(ToString::to_string).collect(),
-            inputs: LockInputs::base_inputs(base, board),
+            inputs: LockInputs::base_inputs(base),
             packages,
             versions: BTreeMap::new(),
         }
@@ -45,8 +44,8 @@ impl PackageSet {
     }
 
     /// Whether this set belongs to the given base layer.
-    pub(crate) fn matches_base(&self, base: &BaseSpec, board: Board) -> bool {
-        let own = Self::new(base, board, BTreeSet::new());
+    pub(crate) fn matches_base(&self, base: &BaseSpec) -> bool {
+        let own = Self::new(base, BTreeSet::new());
         (&own.wished, &own.inputs) == (&self.wished, &self.inputs)
     }
 }
@@ -68,22 +67,17 @@ pub(crate) struct CombinedPackages {
 
 /// Merges the resolved packages of all base layers.
 pub(crate) fn combine_bases(
-    board: Board,
     resolved: Vec<(&BaseSpec, BasePackages)>,
 ) -> Result<CombinedPackages, LockError> {
     let mut all: BTreeMap<PackageName, Vec<LockedPackage>> = BTreeMap::new();
     let mut combined = CombinedPackages::default();
     for (base, BasePackages { packages, whole }) in resolved {
         // Base layers with the same packages may differ in configuration.
-        if combined
-            .sets
-            .iter()
-            .any(|set| set.matches_base(base, board))
-        {
+        if combined.sets.iter().any(|set| set.matches_base(base)) {
             continue;
         }
         let names = packages.iter().map(|package| package.name.clone());
-        let mut set = PackageSet::new(base, board, names.collect());
+        let mut set = PackageSet::new(base, names.collect());
         combined.whole.extend(whole);
         for package in packages {
             set.versions

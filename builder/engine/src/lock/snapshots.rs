@@ -6,26 +6,12 @@
 use super::format::Debian;
 use imgbuild_debian::lock::LockedPackage;
 
-/// Whether a package is part of the kernel or the initramfs.
-pub(crate) fn is_boot_package(name: &str) -> bool {
-    let kernel = [
-        "linux-image-",
-        "linux-base-",
-        "linux-binary-",
-        "linux-modules-",
-    ];
-    name == "busybox-static" || kernel.iter().any(|start| name.starts_with(start))
-}
-
 impl Debian {
     /// Returns a time at which the snapshot archive has one of these packages.
     pub(crate) fn snapshot_of(&self, package: &LockedPackage) -> &str {
         let mut earlier = self.earlier_snapshots.iter();
         let own = earlier.find(|(_, paths)| paths.contains(&package.path));
-        let held = self.kernel_snapshot.as_ref();
-        own.map(|(time, _)| time)
-            .or(held.filter(|_| is_boot_package(package.name.as_str())))
-            .unwrap_or(&self.snapshot)
+        own.map_or(&self.snapshot, |(time, _)| time)
     }
 
     /// Whether both have the same files for the same nodes, wherever in the archive those are.
@@ -42,7 +28,6 @@ impl Debian {
             self.suites.clone_from(&new.suites);
             self.snapshot.clone_from(&new.snapshot);
             self.earlier_snapshots.clone_from(&new.earlier_snapshots);
-            self.kernel_snapshot = None;
         }
     }
 }

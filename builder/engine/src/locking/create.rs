@@ -22,7 +22,7 @@ use imgbuild_debian::release::Keyring;
 use imgbuild_fetch::mirrors::SnapshotTime;
 use imgbuild_pki::SecretFingerprint;
 use imgbuild_recipe::resolved::Machine;
-use imgbuild_recipe::{LockInputs, Recipe};
+use imgbuild_recipe::{EDITION_KEY, LockInputs, Recipe};
 use std::error::Error;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -110,16 +110,19 @@ impl NewLock {
             old => locker.resolve(old.as_ref()),
         };
         downloads.finish(&new);
-        let new = new?;
+        let mut new = new?;
+        if project.recipe.list_edition_changes().is_empty() {
+            new.defaults.remove(EDITION_KEY);
+        }
         authority::check(
             project,
             &AuthorityFiles::default(),
             new.certificates_start(),
         )?;
-        let outcome = match (
-            project.written_lock()?.as_ref() == Some(&new),
-            options.diff_only,
-        ) {
+        let is_written = project
+            .lock_file()?
+            .is_some_and(|(text, _)| new.is_written_as(&text));
+        let outcome = match (is_written, options.diff_only) {
             (true, _) => LockOutcome::UpToDate,
             (false, true) => LockOutcome::LeftAsItIs,
             (false, false) => LockOutcome::Written,
@@ -241,6 +244,7 @@ impl Locker<'_> {
         let is_same = old.is_some_and(|old| {
             old.machines().eq(lock.machines())
                 && old.inputs == lock.inputs
+                && !old.ids.packages.is_empty()
                 && old.content == lock.content
                 // A newer imgbuild, or a change to the recipe, may have solved a script's problem.
                 && old.machines().all(|(_, debian)| debian.problems.is_empty())

@@ -5,13 +5,13 @@
 //! nodes would soon stop receiving all other fixes too.
 
 use super::update_policy::UpdatePolicy;
-use crate::lock::snapshots::is_boot_package;
 use imgbuild_base::Events;
 use imgbuild_debian::index::Index;
 use imgbuild_debian::lock::LockedPackage;
 use imgbuild_debian::version::Version;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::Machine;
+use imgbuild_recipe::resolved::is_boot_package;
 use std::collections::BTreeSet;
 
 /// The update policy for the Debian packages of one machine.

@@ -137,7 +137,7 @@ impl<'a> KeptPackages<'a> {
 
     /// Adds the versions that a base layer keeps, and the packages that it updates.
     pub(super) fn constrain(&self, base: &BaseSpec, options: &mut ResolveOptions) {
-        let locked = self.debian.versions_for(base, self.machine.board);
+        let locked = self.debian.versions_for(base);
         let locked: BTreeMap<_, _> = locked.map(|package| (&package.name, package)).collect();
         for (name, package) in locked {
             if !options.suites.contains_key(name) && self.was_source_chosen(package) {

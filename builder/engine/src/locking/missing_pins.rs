@@ -7,7 +7,7 @@ use crate::lock::selection::describe_missing_for_users;
 use crate::project::Project;
 use crate::project::request::BuildOptions;
 use crate::project::secret::SecretFile;
-use crate::project::secret_record::SecretRecord;
+use crate::project::secret::record::SecretRecord;
 use crate::resources::ResourceOptions;
 use imgbuild_base::{AnyError, Events, Failure, PackageOrigin};
 use imgbuild_recipe::{LockInputs, Recipe, is_public_recipe};
@@ -62,8 +62,7 @@ impl MissingPins {
         matches!(self, Self::WholeLock | Self::Inputs)
     }
 
-    /// Returns the completed lock, which keeps the defaults of the existing one. Writes only to the
-    /// store.
+    /// Returns the completed lock. Writes only to the store.
     ///
     /// # Errors
     /// Fails if a pinned package would have to change.
@@ -104,7 +103,7 @@ fn has_secret(project: &Project, build: &BuildOptions) -> bool {
 
 /// Refuses a different version of any pinned package, unless the recipe now chooses it.
 fn check_pins_stay(recipe: &Recipe, old: &Lock, new: &Lock) -> Result<(), AnyError> {
-    let edits = LockInputs::of(recipe).conflicts(&old.inputs);
+    let edits = LockInputs::of(recipe).differences(&old.inputs);
     let is_chosen = |name: &str| {
         let section = format!("package.{name}.");
         edits.iter().any(|edit| edit.key.contains(&section))

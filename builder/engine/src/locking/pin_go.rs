@@ -26,7 +26,7 @@ use std::path::{Path, PathBuf};
 /// Iterates over the locks of the built-in recipes that contain `text`. That saves parsing the rest.
 pub(super) fn builtin_locks(text: &str) -> impl Iterator<Item = Lock> {
     let matching = builtin::ALL.iter().filter(move |it| it.lock.contains(text));
-    matching.filter_map(|it| Lock::parse(it.lock, it.name).ok())
+    matching.filter_map(|it| Lock::parse(it.lock, it.name, it.text).ok())
 }
 
 /// Calls `work` with a resolver that knows the toolchains of `lock`, and keeps its files in

@@ -1,8 +1,8 @@
 //! Finds the numbers of the packages' accounts by installing the packages, and pins them.
 
 use crate::install_check::{self, plan_systems};
+use crate::lock::Lock;
 use crate::lock::older_packages::packages_of;
-use crate::lock::{Debian, Lock};
 use crate::project::Project;
 use crate::project::request::BuildRequest;
 use crate::resources::{ResourceOptions, Resources};
@@ -29,14 +29,6 @@ impl IdPinner<'_> {
         options: &ResourceOptions,
     ) -> Result<(), AnyError> {
         if let Some(old) = old.filter(|old| old.ids.packages.is_empty()) {
-            // The same packages get the same numbers, and their layers need not be rebuilt.
-            let before = old.debian(old.first_machine());
-            let is_same =
-                |(_, new): (_, &Debian)| new.sets.is_empty() && new.packages == before.packages;
-            if before.sets.is_empty() && before.problems.is_empty() && lock.machines().all(is_same)
-            {
-                return Ok(());
-            }
             self.pin_older(lock, old, options)?;
         }
         self.allocate_ids(lock)
@@ -159,7 +151,7 @@ pub fn adopt_ids(
         for node in &recipe.nodes {
             let packages = lock
                 .debian(node.machine())
-                .base_packages(&node.system.base, node.machine().board)?;
+                .base_packages(&node.system.base)?;
             let ids = pinner.unpinned_ids(&lock, node, &packages, &request.resources)?;
             found.insert(node.name.clone(), ids);
         }

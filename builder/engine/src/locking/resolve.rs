@@ -118,8 +118,6 @@ impl Resolver<'_> {
             for (machine, debian) in new.machines() {
                 lock.debian_mut(machine).relocate_packages(debian);
             }
-            // The edition may have changed.
-            lock.inputs = imgbuild_recipe::LockInputs::of(self.recipe);
             return Ok(if self.renew {
                 lock.renewed(self.now)
             } else {

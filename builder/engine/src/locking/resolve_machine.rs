@@ -69,7 +69,7 @@ impl MachineResolver<'_> {
             }
             other => other?,
         };
-        let combined = combine_bases(self.machine.board, resolved)?;
+        let combined = combine_bases(resolved)?;
         let records = indexes.iter().flat_map(|index| &index.records);
         names.extend(records.map(|record| record.name.to_owned()));
         task.done();
@@ -85,7 +85,6 @@ impl MachineResolver<'_> {
         policy.warn_about_held_kernel(&combined.packages, &indexes, self.events);
         Ok(Debian {
             snapshot: snapshot.to_owned(),
-            kernel_snapshot: None,
             earlier_snapshots: kept
                 .as_ref()
                 .map(|kept| kept.earlier_snapshots(&combined.packages))

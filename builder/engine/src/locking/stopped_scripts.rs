@@ -5,7 +5,6 @@ use crate::lock::{Debian, Lock, ScriptProblem};
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_debian::lock::LockedPackage;
 use imgbuild_recipe::Recipe;
-use imgbuild_system::NO_RANDOMNESS;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Fails if a script stops that ran to its end under `old`, leaves out a new command, or no longer
@@ -84,14 +83,8 @@ fn find_new_omission<'a>(
     before: &Debian,
     after: &Debian,
 ) -> Option<&'a str> {
-    let is_kept = |old: &&LockedPackage| after.packages.iter().any(|new| new.sha256 == old.sha256);
-    let mut replaced = before.packages.iter().filter(|old| !is_kept(old));
-    // Locks up to version 0.4.0 do not record the random values that a script went on without.
-    let is_updated = if problem.reason.ends_with(NO_RANDOMNESS) {
-        replaced.any(|old| old.name.as_str() == problem.package)
-    } else {
-        replaced.next().is_some()
-    };
+    let is_kept = |old: &LockedPackage| after.packages.iter().any(|new| new.sha256 == old.sha256);
+    let is_updated = !before.packages.iter().all(is_kept);
     let known = || {
         before
             .problems

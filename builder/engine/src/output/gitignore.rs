@@ -7,7 +7,7 @@
 //! `git init` often comes after the first build. So without a checkout, a path below the working
 //! directory gets its line in a `.gitignore` next to it, which works wherever the checkout will begin.
 
-use crate::output::permissions::shell_quote;
+use crate::output::permissions::quote_operand;
 use crate::output::{FileVisibility, replace_file};
 use ignore::Match;
 use ignore::gitignore::{Gitignore, GitignoreBuilder};
@@ -56,7 +56,7 @@ pub fn keep_out_of_git(private: PrivateFile<'_>, events: &Events) {
              add the line `{line}` yourself, and do not commit {}",
             given.display(),
             file.display(),
-            shell_quote(given)
+            quote_operand(given)
         )),
     }
 }
@@ -76,7 +76,7 @@ pub(crate) fn warn_if_tracked(path: &Path, content: &[u8], events: &Events) -> b
             "git tracks the secret {} unencrypted: run `git rm --cached {}`, or encrypt it and add it \
              again. If it was ever pushed, treat it as leaked (see docs/security.md)",
             path.display(),
-            shell_quote(path)
+            quote_operand(path)
         ));
     }
     true

@@ -1,6 +1,6 @@
 //! Permissions of files that hold secrets.
 
-use imgbuild_base::Events;
+use imgbuild_base::{Events, quoted};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
@@ -14,24 +14,17 @@ pub fn warn_if_shared(path: &Path, events: &Events) {
         events.warn(format!(
             "other users can read {}, which contains a secret: run chmod 600 {}",
             path.display(),
-            shell_quote(path)
+            quote_operand(path)
         ));
     }
 }
 
-/// Quotes a path for use as a shell argument.
-pub fn shell_quote(path: &Path) -> String {
-    let text = path.to_string_lossy();
-    let plain = |c: char| c.is_ascii_alphanumeric() || "/._-+=:,@%".contains(c);
-    if !text.is_empty() && text.chars().all(plain) && !text.starts_with('-') {
-        text.into_owned()
+/// Quotes a path for a shell, so that no command takes it for an option.
+pub fn quote_operand(path: &Path) -> String {
+    if path.as_os_str().as_encoded_bytes().starts_with(b"-") {
+        quoted(Path::new(".").join(path))
     } else {
-        let quoted = text.replace('\'', "'\\''");
-        if text.starts_with('-') {
-            format!("'./{quoted}'")
-        } else {
-            format!("'{quoted}'")
-        }
+        quoted(path)
     }
 }
 

@@ -204,7 +204,7 @@ impl<'a> Planner<'a> {
         let Machine { board, arch } = self.machine;
         let packages: Vec<&LockedPackage> = self
             .debian
-            .base_packages(&node.system.base, board)?
+            .base_packages(&node.system.base)?
             .into_iter()
             .filter(|package| !self.is_etcd(package))
             .collect();

@@ -1,7 +1,7 @@
 //! The signing CA, either derived from the cluster secret or supplied by the user. A user's CA is
 //! read in place and never copied.
 
-use crate::output::permissions::shell_quote;
+use crate::output::permissions::quote_operand;
 use crate::project::Project;
 use imgbuild_base::{AnyError, Epoch, Failure, input};
 use imgbuild_cluster::{Composer, Issuance, RecipeFiles};
@@ -150,12 +150,18 @@ pub(super) fn read_pem(
                 return Ok(text);
             };
             let ((before, behind), ending) = part(inside);
-            let (from, to) = (shell_quote(file), shell_quote(&file.with_extension(ending)));
+            let (from, to) = (
+                quote_operand(file),
+                quote_operand(&file.with_extension(ending)),
+            );
             let convert = format!("{before} {from}{behind} > {to}");
             return Err(not_pem_error(file, inside.what, &convert));
         }
     };
-    let (from, to) = (shell_quote(file), shell_quote(&file.with_extension("pem")));
+    let (from, to) = (
+        quote_operand(file),
+        quote_operand(&file.with_extension("pem")),
+    );
     let convert = format!("openssl {convert} -in {from} -out {to}");
     Err(not_pem_error(file, what, &convert))
 }

@@ -1,13 +1,11 @@
 //! The timestamps used in build outputs.
 
 use crate::lock::Lock;
-use imgbuild_base::{AnyError, Epoch, Events, Failure, date};
+use imgbuild_base::{AnyError, DAY, Epoch, Events, Failure, date};
 use imgbuild_cluster::Issuance;
 use imgbuild_recipe::Recipe;
 use std::error::Error;
 use std::time::{SystemTime, UNIX_EPOCH};
-
-const DAY: u64 = 24 * 60 * 60;
 
 /// Maximum difference in days between `SOURCE_DATE_EPOCH` and the lock's time before a warning is
 /// shown.

@@ -6,10 +6,8 @@
 use crate::project::Project;
 use crate::project::epoch::shortest_validity_days;
 use crate::project::upkeep::MaintenanceHints;
-use imgbuild_base::{AnyError, Epoch, Failure, counted, date};
+use imgbuild_base::{AnyError, DAY, Epoch, Failure, counted, date};
 use imgbuild_recipe::Recipe;
-
-const DAY: u64 = 24 * 60 * 60;
 
 /// Warn about certificates that expire within this many days.
 const WARNING_DAYS: u64 = 30;

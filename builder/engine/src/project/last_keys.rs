@@ -1,7 +1,7 @@
 //! Compares a lock with the keys in the admin bundle of the last build or renewal.
 
 use super::request::BuildRequest;
-use super::secret_history::OLD_LOCK_HINT;
+use super::secret::history::OLD_LOCK_HINT;
 use imgbuild_base::{AnyError, Failure, input};
 use imgbuild_cluster::{Composer, KeyGenerations};
 use imgbuild_pki::{Certificate, HostKey};

@@ -16,12 +16,6 @@ mod public_files;
 pub mod request;
 pub mod role_bypasses;
 pub mod secret;
-pub mod secret_choice;
-mod secret_error;
-pub mod secret_files;
-pub mod secret_history;
-pub mod secret_pin;
-pub mod secret_record;
 mod source_tree;
 mod sources;
 mod underline;
@@ -33,8 +27,8 @@ use imgbuild_base::{AnyError, Classified, ErrorClass, Failure, NodeName, input};
 use imgbuild_cluster::ComposeNodeError;
 use imgbuild_recipe::values::{EtcdVersion, SourcePath};
 use imgbuild_recipe::{
-    EditError, FindRecipeError, KeyLocations, LoadedRecipe, LockInputs, LockedDefaults,
-    NodeFileError, Recipe, RecipeErrors, RecipeOrigin, RecipeSource, resolved,
+    EditError, FindRecipeError, KeyLocations, LoadedRecipe, LockedDefaults, NodeFileError, Recipe,
+    RecipeErrors, RecipeOrigin, RecipeSource, resolved,
 };
 use imgbuild_store::RootOwner;
 use std::collections::BTreeMap;
@@ -72,6 +66,8 @@ pub enum ProjectError {
          {path}"
     )]
     NoDirectory { name: String, path: SourcePath },
+    #[error("the recipe is of edition 1, and its files may now come out differently:\n  {}", .0.join("\n  "))]
+    FirstEdition(Vec<String>),
     #[error("unpacking the files of a built-in recipe")]
     Unpack(#[source] io::Error),
     #[error(transparent)]
@@ -102,6 +98,10 @@ impl Classified for ProjectError {
             Self::NoDirectory { name, .. } => Failure::Recipe.hint(format!(
                 "save the recipe as recipes/{name}.toml and the file next to it"
             )),
+            Self::FirstEdition(_) => Failure::Recipe.hint(
+                "compare them with the nodes' files, using `imgbuild show NAME --node NODE --file PATH`: \
+                 CHANGELOG.md lists the differences. Then set `edition = 2` in [cluster]",
+            ),
             Self::Unpack(_) => Failure::Storage.hint("set TMPDIR to a writable directory"),
             Self::ReadLock(_) => Failure::Lock.into(),
             Self::NoLock(_) => Failure::Lock
@@ -147,12 +147,11 @@ impl Project {
         let read = |path: &SourcePath| {
             source_tree::read_file(&path.resolve_in(project.source_dir()?)).ok()
         };
-        let mut of_templates = imgbuild_cluster::edition_warnings(&project.recipe, &read);
         // A release's recipe lacks the private templates.
         if !imgbuild_recipe::is_public_recipe(&project.source.text) {
-            of_templates.extend(imgbuild_cluster::find_unread_vars(&project.recipe, &read));
+            let unread = imgbuild_cluster::find_unread_vars(&project.recipe, &read);
+            project.recipe.warnings.extend(unread);
         }
-        project.recipe.warnings.extend(of_templates);
         if let RecipeOrigin::File(path) = &project.source.origin {
             project.recipe.warnings.extend(origin::list_warnings(path));
         }
@@ -185,13 +184,18 @@ impl Project {
         })
     }
 
-    /// Reloads the recipe for a new lock, so that unset keys get the current defaults rather than
-    /// those in the existing lock.
-    pub fn with_new_defaults(&self) -> Result<Self, ProjectError> {
-        Self::new(
-            self.source.clone(),
-            self.source.load_with_current_defaults(),
-        )
+    /// Reloads the recipe for resolving its packages again.
+    pub fn for_new_lock(&self) -> Result<Self, ProjectError> {
+        Self::new(self.source.clone(), self.source.load_for_new_lock())
+    }
+
+    /// Fails if the owner has yet to check files that today's rules could build differently.
+    pub fn check_edition(&self) -> Result<(), ProjectError> {
+        let changes = self.recipe.list_edition_changes();
+        if changes.is_empty() {
+            return Ok(());
+        }
+        Err(ProjectError::FirstEdition(Vec::from_iter(changes)))
     }
 
     /// Returns a copy of the project that uses `lock`, which need not be on disk.
@@ -279,18 +283,6 @@ impl Project {
         &self.source.text
     }
 
-    /// Returns the locked defaults that differ in `new`, the same recipe with current defaults.
-    /// Each item is a dotted key and a TOML value.
-    pub fn former_defaults<'p>(
-        &'p self,
-        new: &Self,
-    ) -> impl Iterator<Item = (&'static str, &'p str)> + use<'p> {
-        let changed = LockInputs::of(&new.recipe).differences(&LockInputs::of(&self.recipe));
-        self.defaults
-            .iter()
-            .filter(move |(key, _)| changed.iter().any(|one| one.key.ends_with(key)))
-    }
-
     /// Returns the values that the lock supplies for keys the recipe does not set.
     pub const fn defaults(&self) -> &LockedDefaults {
         &self.defaults
@@ -328,7 +320,7 @@ impl Project {
     pub(crate) fn written_lock(&self) -> Result<Option<Lock>, ProjectError> {
         let file = self.lock_file()?;
         Ok(file
-            .map(|(text, name)| Lock::parse(&text, &name))
+            .map(|(text, name)| Lock::parse(&text, &name, &self.text))
             .transpose()?)
     }
 

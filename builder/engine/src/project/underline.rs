@@ -41,22 +41,19 @@ impl Project {
         match cause {
             StepError::Artifact(mistake) => self.underline_artifacts(vec![(**mistake).clone()]),
             StepError::Public(cause) => self.underline_public(cause).unwrap_or(error),
-            _ => self.suggest_copy(error),
+            _ if cause.suggests_lock() && self.lock_path().is_err() => self.suggest_copy(error),
+            _ => error,
         }
     }
 
     /// Completes a hint that would change the lock of a built-in recipe, which is impossible.
     fn suggest_copy(&self, error: StepError) -> StepError {
-        match error.class().hint {
-            Some(hint) if hint.contains("`imgbuild lock") && self.lock_path().is_err() => {
-                StepError::Explained(AnyError::from(error).hint(format!(
-                    "copy the built-in recipe with `imgbuild init --from {}`, so that its lock can \
-                     change. Then, {hint}",
-                    self.name()
-                )))
-            }
-            _ => error,
-        }
+        let hint = error.class().hint.unwrap_or_default();
+        StepError::Explained(AnyError::from(error).hint(format!(
+            "copy the built-in recipe with `imgbuild init --from {}`, so that its lock can change. \
+             Then, {hint}",
+            self.name()
+        )))
     }
 
     fn underline_public(&self, error: &ComposeNodeError) -> Option<StepError> {

@@ -4,9 +4,8 @@
 //! as a placeholder for the recipe.
 
 use crate::project::Project;
-use imgbuild_base::{Epoch, counted, date};
+use imgbuild_base::{DAY, Epoch, counted, date};
 
-const DAY: u64 = 24 * 60 * 60;
 /// Three months. Debian publishes a point release about every two, and security fixes in between.
 const OLD_PACKAGES_DAYS: u64 = 92;
 

@@ -183,6 +183,22 @@ impl StepError {
     }
 }
 
+impl StepError {
+    /// Whether a new lock is among the remedies.
+    pub(crate) fn suggests_lock(&self) -> bool {
+        match self {
+            Self::FetchImage { source, .. } => source.is_missing(),
+            Self::FetchDownload { source, .. } => !source.is_offline(),
+            Self::Deleted { .. }
+            | Self::Gone(_)
+            | Self::Unavailable { .. }
+            | Self::Unpinned(_)
+            | Self::Host => true,
+            _ => false,
+        }
+    }
+}
+
 impl Classified for StepError {
     fn class(&self) -> ErrorClass {
         match self {

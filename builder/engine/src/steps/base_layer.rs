@@ -22,8 +22,6 @@ pub struct WriteBaseLayer {
 impl Step for WriteBaseLayer {
     const KIND: StepKind = StepKind {
         name: "base-layer",
-        // 2: an outline replaces two IDs. 3: blocks have checksums. 4: checksums moved to where
-        // Linux reads them. 5: kernel modules are excluded.
         version: 5,
         doing: ("writing the base layer", "writing the base layer for {}"),
         kept: ResultStorage::Store,

@@ -47,9 +47,6 @@ pub struct MakeBootFiles {
 impl Step for MakeBootFiles {
     const KIND: StepKind = StepKind {
         name: "boot",
-        // Version 2 adds the digest of the file tree. Version 3 stores the kernel and initramfs as
-        // separate files. Version 4 compresses the initramfs and GRUB less. Version 5 selects a
-        // Raspberry Pi's firmware files based on config.txt. Version 6 hides the kernel from rEFInd.
         version: 6,
         doing: ("building the boot files", "building the boot files for {}"),
         kept: ResultStorage::Store,

@@ -40,12 +40,7 @@ pub struct ComposeBase {
 impl Step for ComposeBase {
     const KIND: StepKind = StepKind {
         name: "compose",
-        // 2: scripts can set file capabilities, and debconf answers apply to `choices-c`.
-        // 3: scripts know their user, and the units that they create stay enabled.
-        // 4: early units wait for /var.
-        // 5: awk has its environment, and hexadecimal escapes.
-        // 6: scripts stop at random values, and Postfix's tables follow a reload.
-        version: 6,
+        version: 7,
         doing: (
             "composing the base system",
             "composing the base system for {}",

@@ -62,7 +62,6 @@ impl Step for ProvideEtcd {
     fn kind(&self) -> StepKind {
         match self {
             Self::Build { .. } => StepKind {
-                // 2: the modules' licences.
                 version: 2,
                 doing: ("compiling etcd", "compiling etcd ({})"),
                 ..Self::KIND

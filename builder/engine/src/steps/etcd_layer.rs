@@ -35,8 +35,6 @@ pub struct EtcdContainer {
 impl Step for WriteEtcdLayer {
     const KIND: StepKind = StepKind {
         name: "etcd-layer",
-        // 2: blocks have checksums. 3: unsquashfs can also read layers with few files. 4: checksums
-        // moved to where Linux reads them. 5: licence files.
         version: 5,
         doing: ("writing the etcd layer", "writing the etcd layer for {}"),
         kept: ResultStorage::Store,

@@ -10,7 +10,6 @@ use imgbuild_base::{NodeName, credentials};
 /// Builds a node layer in memory.
 pub const NODE_LAYER: StepKind = StepKind {
     name: "node-layer",
-    // 2: blocks have checksums. 3: checksums moved to where Linux reads them.
     version: 3,
     doing: ("building node layers", "building the layer of {}"),
     kept: ResultStorage::Memory,

@@ -25,7 +25,6 @@ pub struct UnpackPackage {
 impl Step for UnpackPackage {
     const KIND: StepKind = StepKind {
         name: "unpack",
-        // 2: manifest and bodies are one object. 3: includes maintainer scripts.
         version: 3,
         doing: ("unpacking packages", "unpacking {}"),
         kept: ResultStorage::Store,

@@ -38,7 +38,7 @@ pub fn write(dir: &Path) -> Result<(), Box<dyn Error>> {
     fs_err::write(dir.join("home.toml"), RECIPE)?;
     let recipe = imgbuild_recipe::load(RECIPE, "home.toml")?;
     let lock = format!(
-        "version = 1\nepoch = 1790000000\n\n[inputs]\n{}\n[debian]\nsnapshot = \
+        "version = 2\nepoch = 1790000000\n\n[inputs]\n{}\n[debian]\nsnapshot = \
          \"20260921T125320Z\"\nsuites = [\"trixie\"]\npackage = []\n\n[etcd.release]\nversion = \
          \"3.6.14\"\n\n[etcd.release.archives]\namd64 = \"{}\"\n",
         toml::to_string(&LockInputs::of(&recipe))?,

@@ -2,64 +2,46 @@
 //! are treated as UTC here.
 
 use imgbuild_base::Epoch;
+use time::{Date, Month, Time, UtcDateTime};
 
-/// 1980-01-01 in days since 1970.
-const FIRST_DAY: u32 = 3652;
-const DAY: u32 = 86400;
-
-const fn is_leap_year(year: u32) -> bool {
-    // 2000 is a leap year, but 2100 is not.
-    year.is_multiple_of(4) && year != 2100
-}
-
-const fn month_days(year: u32, month: u32) -> u32 {
-    match month {
-        2 if is_leap_year(year) => 29,
-        2 => 28,
-        4 | 6 | 9 | 11 => 30,
-        _ => 31,
-    }
-}
-
-const fn year_days(year: u32) -> u32 {
-    365 + is_leap_year(year) as u32
-}
+const FIRST_YEAR: u16 = 1980;
+/// The start of that year.
+const FIRST_SECOND: u32 = 315_532_800;
 
 /// Converts a timestamp to DOS date and time words. Times before 1980 are clamped to the start of
 /// 1980.
 pub(super) fn to_dos(epoch: Epoch) -> (u16, u16) {
-    let seconds = epoch.seconds_u32().saturating_sub(FIRST_DAY * DAY);
-    let (mut days, rest) = (seconds / DAY, seconds % DAY);
-    let (mut year, mut month) = (1980, 1);
-    while days >= year_days(year) {
-        days -= year_days(year);
-        year += 1;
-    }
-    while days >= month_days(year, month) {
-        days -= month_days(year, month);
-        month += 1;
-    }
-    let date = (year - 1980) << 9 | month << 5 | (days + 1);
-    let time = (rest / 3600) << 11 | (rest / 60 % 60) << 5 | (rest % 60 / 2);
-    let word = |value: u32| u16::try_from(value).unwrap_or(u16::MAX);
-    (word(date), word(time))
+    let seconds = epoch.seconds_u32().max(FIRST_SECOND);
+    let at = UtcDateTime::from_unix_timestamp(seconds.into()).expect("32 bits end in 2106");
+    let years = u16::try_from(at.year()).map_or(0, |year| year - FIRST_YEAR);
+    let [month, day, hour, minute, second] = [
+        at.month().into(),
+        at.day(),
+        at.hour(),
+        at.minute(),
+        at.second(),
+    ]
+    .map(u16::from);
+    (
+        years << 9 | month << 5 | day,
+        hour << 11 | minute << 5 | (second / 2),
+    )
 }
 
 /// Converts DOS date and time words to a timestamp, clamping out-of-range fields.
 pub(super) fn from_dos(date: u16, time: u16) -> Epoch {
-    let (date, time) = (u32::from(date), u32::from(time));
-    let year = 1980 + (date >> 9);
-    let month = (date >> 5 & 15).clamp(1, 12);
-    let day = (date & 31).clamp(1, month_days(year, month));
-    let days: u32 = (1980..year).map(year_days).sum::<u32>()
-        + (1..month).map(|month| month_days(year, month)).sum::<u32>()
-        + day
-        - 1
-        + FIRST_DAY;
-    let seconds =
-        (time >> 11).min(23) * 3600 + (time >> 5 & 63).min(59) * 60 + (time & 31).min(29) * 2;
-    let total = u64::from(days) * u64::from(DAY) + u64::from(seconds);
-    Epoch::from_u32(u32::try_from(total).unwrap_or(u32::MAX))
+    let field = |bits: u16, max: u8| u8::try_from(bits).map_or(max, |value| value.min(max));
+    let year = i32::from(FIRST_YEAR + (date >> 9));
+    let month = Month::try_from(field(date >> 5 & 15, 12)).unwrap_or(Month::January);
+    let day = field(date & 31, month.length(year)).max(1);
+    let date = Date::from_calendar_date(year, month, day).expect("the day is in the month");
+    let time = Time::from_hms(
+        field(time >> 11, 23),
+        field(time >> 5 & 63, 59),
+        field(time & 31, 29) * 2,
+    );
+    let seconds = UtcDateTime::new(date, time.expect("the fields are clamped")).unix_timestamp();
+    Epoch::from_u32(u32::try_from(seconds).unwrap_or(u32::MAX))
 }
 
 #[cfg(test)]

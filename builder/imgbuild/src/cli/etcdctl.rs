@@ -59,18 +59,11 @@ fn etcdctl_command(
     let resources = cache::resource_options(terminal, global)?;
     match host_etcd::etcdctl(&project.recipe, &lock, &resources, &events, dir) {
         Ok(program) => Ok(program),
-        Err(error) => match find_in_path() {
+        Err(error) => match which::which("etcdctl").ok() {
             Some(program) => Ok(Command::new(program)),
             None => Err(error),
         },
     }
-}
-
-fn find_in_path() -> Option<PathBuf> {
-    let path = std::env::var_os("PATH")?;
-    std::env::split_paths(&path)
-        .map(|dir| dir.join("etcdctl"))
-        .find(|program| program.is_file())
 }
 
 /// Writes a file that only the current user can read.

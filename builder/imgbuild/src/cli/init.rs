@@ -11,7 +11,7 @@ use imgbuild_cluster::Quorum;
 use imgbuild_engine::output::gitignore::{PrivateFile, keep_out_of_git};
 use imgbuild_engine::output::{put_new_file, put_text};
 use imgbuild_engine::project::origin::Origin;
-use imgbuild_engine::project::secret_record::SecretRecord;
+use imgbuild_engine::project::secret::record::SecretRecord;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::builtin::{BuiltinRecipe, rename_cluster};
 use std::io;

@@ -12,7 +12,7 @@ use imgbuild_engine::project::Project;
 use imgbuild_engine::project::private::keep_inputs_out_of_git;
 use imgbuild_engine::project::role_bypasses::warn_about_role_bypasses;
 use imgbuild_engine::project::secret::SecretOptions;
-use imgbuild_engine::project::secret_choice::FirstSecret;
+use imgbuild_engine::project::secret::choice::FirstSecret;
 use imgbuild_operate::stage::OperationStage;
 
 /// Converts `--update`, `--all` and `--renew` to an update policy.
@@ -25,8 +25,7 @@ pub(crate) fn update_policy(update: Vec<String>, all: bool, renew: bool) -> Upda
     }
 }
 
-/// Locks a recipe with the current defaults, and reports each default that changed since the
-/// previous lock. A mere renewal keeps the defaults. A first lock records the `secret`.
+/// Locks a recipe. A first lock records the `secret`.
 pub(crate) fn lock(
     terminal: &Terminal,
     global: &GlobalArgs,
@@ -38,16 +37,19 @@ pub(crate) fn lock(
     let new = if options.update == UpdatePolicy::Freeze {
         project.clone()
     } else {
-        project.with_new_defaults()?
+        project.for_new_lock()?
     };
-    note_new_defaults(&project, &new, &events);
+    note_defaults(&project, &new, &events);
     let lock = NewLock::create(&new, &global.resource_options()?, options, &events)?;
     if options.diff_only {
         warn_about_role_bypasses(&new.recipe, &lock.lock, &events);
         stage::print(terminal, OperationStage::Locked(&lock.report));
         return Ok(());
     }
-    save(terminal, &new, lock, secret)
+    save(terminal, &new, lock, secret)?;
+    secret.map_or(Ok(()), |secret| {
+        super::secret::copy_former_secrets(terminal, &new, secret)
+    })
 }
 
 /// Writes a new lock and reports its changes. A first lock records the `secret`.
@@ -74,29 +76,8 @@ pub(super) fn save(
     Ok(())
 }
 
-/// Reports the differences between a recipe with its lock's defaults and with the `new` ones.
-fn note_new_defaults(project: &Project, new: &Project, events: &Events) {
-    for (key, former) in project.former_defaults(new) {
-        if key == imgbuild_recipe::SRV_KEY {
-            events.note(
-                "/srv now persists across reboots; to reset it at every boot as before, add a \
-                 [[directory]] with `path = \"/srv\"` and `persist = false`",
-            );
-            continue;
-        }
-        if key == imgbuild_recipe::CONSOLE_KEY {
-            events.note(
-                "physical PCs no longer use the serial port as a console; to keep it, add \
-                 \"console=ttyS0,115200\" to `args` in [kernel]",
-            );
-            continue;
-        }
-        let (section, name) = key.split_once('.').unwrap_or(("", key));
-        events.note(format!(
-            "the default of {key} has changed since this recipe was locked; to keep the old one, set \
-             `{name} = {former}` in [{section}]"
-        ));
-    }
+/// Mentions short certificates, and packages that the `new` lock adds unasked.
+fn note_defaults(project: &Project, new: &Project, events: &Events) {
     if project
         .defaults()
         .iter()

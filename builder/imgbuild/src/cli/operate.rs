@@ -13,7 +13,8 @@ use imgbuild_operate::addresses::{self, ClusterAddresses, LocalCluster, MemberAd
 use imgbuild_operate::api::{Alarm, EtcdClient};
 use imgbuild_operate::defrag::{self, DefragOptions};
 use imgbuild_operate::diagnosis::{Checks, ComparedSize, Diagnosis, diagnose};
-use imgbuild_operate::node::{self, NodeState, SshKeys};
+use imgbuild_operate::node::NodeReplies;
+use imgbuild_operate::node::{self, SshKeys};
 use imgbuild_operate::patience::with_progress;
 use imgbuild_operate::running_etcd::add_listed_members;
 use imgbuild_operate::snapshot;
@@ -134,7 +135,7 @@ impl ClusterConnection {
     }
 
     /// Queries the state of each node that is accessible over ssh.
-    pub(crate) fn query_nodes(&self) -> BTreeMap<String, Result<NodeState, String>> {
+    pub(crate) fn query_nodes(&self) -> NodeReplies {
         let keys = self.keys.as_ref();
         let mut answers = keys.map_or_else(BTreeMap::new, |keys| {
             node::query_health(&self.all, keys, &self.disposable)

@@ -12,7 +12,7 @@ use imgbuild_engine::project::Project;
 use imgbuild_engine::project::authority;
 use imgbuild_engine::project::epoch::{self, BuildTimes};
 use imgbuild_engine::project::secret::SecretFile;
-use imgbuild_engine::project::secret_record::SecretRecord;
+use imgbuild_engine::project::secret::record::SecretRecord;
 use imgbuild_engine::project::upkeep::MaintenanceHints;
 use imgbuild_pki::Certificate;
 use imgbuild_recipe::Recipe;

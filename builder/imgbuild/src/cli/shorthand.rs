@@ -311,20 +311,12 @@ fn find_option<'c>(command: &'c Command, word: &str) -> Option<(&'c Arg, usize)>
     let (option, has_value) = match word.strip_prefix("--") {
         Some(long) => {
             let name = long.split('=').next()?;
-            let is_it = |it: &&Arg| {
-                it.get_long() == Some(name)
-                    || it.get_all_aliases().is_some_and(|all| all.contains(&name))
-            };
+            let is_it = |option: &&Arg| option.get_long() == Some(name);
             (command.get_arguments().find(is_it)?, long.contains('='))
         }
         // In `-qj2` and `-qj 2`, the first letter that takes a value ends the flags.
         None => word.char_indices().skip(1).find_map(|(at, letter)| {
-            let is_it = |it: &&Arg| {
-                it.get_short() == Some(letter)
-                    || it
-                        .get_all_short_aliases()
-                        .is_some_and(|all| all.contains(&letter))
-            };
+            let is_it = |option: &&Arg| option.get_short() == Some(letter);
             let option = command
                 .get_arguments()
                 .find(is_it)

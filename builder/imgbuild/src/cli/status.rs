@@ -15,13 +15,12 @@ use imgbuild_engine::project::upkeep::MaintenanceHints;
 use imgbuild_operate::advice::{Advice, ExpectedCluster, Urgency};
 use imgbuild_operate::diagnosis::{Checks, ComparedSize, DataVerdict, Diagnosis};
 use imgbuild_operate::node::{
-    FirstBoot, GenerationState, LastSnapshot, NodeState, STATES_PROTOCOL,
+    FirstBoot, GenerationState, LastSnapshot, NodeReplies, NodeState, QueryFailure,
 };
 use imgbuild_operate::patience::with_progress;
 use imgbuild_operate::status::{ClusterRecords, assess_cluster};
 use imgbuild_operate::survey::{MemberRole, Survey, SurveyedMember};
 use indicatif::{ProgressBar, ProgressStyle};
-use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -33,7 +32,6 @@ const NODES_INTERVAL: Duration = Duration::from_secs(60);
 const DATA_INTERVAL: Duration = Duration::from_secs(15 * 60);
 
 /// Each node's state as queried over ssh, by name.
-type NodeReplies = BTreeMap<String, Result<NodeState, String>>;
 
 /// Runs `imgbuild status`.
 pub(crate) fn status(
@@ -230,7 +228,7 @@ fn member_message(seen: &SurveyedMember) -> messages::Member {
 fn other_node_message(name: &str, nodes: &NodeReplies) -> messages::OtherNode {
     let state = match nodes.get(name) {
         None => "not queried".to_owned(),
-        Some(Err(reason)) => reason.clone(),
+        Some(Err(reason)) => reason.to_string(),
         Some(Ok(state)) if state.failed.is_empty() => "running".to_owned(),
         Some(Ok(state)) => {
             let units: Vec<&str> = state.failed.iter().map(String::as_str).collect();
@@ -244,7 +242,7 @@ fn other_node_message(name: &str, nodes: &NodeReplies) -> messages::OtherNode {
 }
 
 fn node_message(
-    (name, answer): (&String, &Result<NodeState, String>),
+    (name, answer): (&String, &Result<NodeState, QueryFailure>),
 ) -> Option<messages::NodeState> {
     let state = answer.as_ref().ok()?;
     let problems = state.problems.iter().map(|problem| messages::NodeProblem {
@@ -262,7 +260,7 @@ fn node_message(
         node: name.clone(),
         generation: state.running,
         on_trial: state.on_trial,
-        booted: (state.protocol >= STATES_PROTOCOL).then_some(is_booted),
+        booted: (!state.is_outdated()).then_some(is_booted),
         fallback: running.and_then(|it| it.fallback),
         waits_for_peers: state.first_boot == Some(FirstBoot::WaitingForPeers),
         next_generation: state.next_to_boot(),

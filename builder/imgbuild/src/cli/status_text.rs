@@ -3,10 +3,8 @@
 use super::stage;
 use crate::messages::operate as messages;
 use crate::terminal::render_table;
-use imgbuild_base::{ByteSize, Epoch, Untrusted, date};
+use imgbuild_base::{ByteSize, DAY, Epoch, Untrusted, date};
 use imgbuild_engine::project::epoch::system_time;
-
-const DAY: u64 = 86_400;
 
 pub(super) fn format_status(status: &messages::Status) -> String {
     let now = system_time().seconds();

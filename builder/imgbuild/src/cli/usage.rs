@@ -290,25 +290,6 @@ mod tests {
         assert_eq!(parsed("imgbuild --json").err(), missing);
     }
 
-    #[test]
-    fn accepts_command_lines_of_released_versions() {
-        let released = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/released");
-        let mut seen = 0;
-        for version in fs_err::read_dir(released).unwrap() {
-            let file = version.unwrap().path().join("commands.txt");
-            let Ok(text) = fs_err::read_to_string(&file) else {
-                continue;
-            };
-            for line in text.lines().filter(|line| !line.starts_with('#')) {
-                if let Err(error) = parse_arguments(grammar(), words(line)) {
-                    panic!("{}: {line}\n{error}", file.display());
-                }
-                seen += 1;
-            }
-        }
-        assert!(seen > 90, "only {seen} lines");
-    }
-
     /// Global options may come before or after the command. Build options must come after it.
     #[test]
     fn only_global_options_may_precede_the_command() {

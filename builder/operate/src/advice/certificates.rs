@@ -5,10 +5,9 @@ use crate::api::{
     WRONG_CLUSTER_HINT, is_not_yet_valid, is_refused_certificate, is_untrusted_certificate,
 };
 use crate::survey::{Survey, SurveyedMember};
-use imgbuild_base::{Epoch, date};
+use imgbuild_base::{DAY, Epoch, date};
 use std::collections::BTreeMap;
 
-const DAY: u64 = 24 * 60 * 60;
 /// Days before a certificate expires at which it gets a warning.
 const WARNING_DAYS: u64 = 30;
 /// Days before a certificate expires at which that becomes urgent.

@@ -1,9 +1,8 @@
 //! The form of advice, and the context that it depends on.
 
-use crate::node::NodeState;
+use crate::node::NodeReplies;
 use imgbuild_base::Epoch;
 use imgbuild_engine::project::upkeep::MaintenanceHints;
-use std::collections::BTreeMap;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Urgency {
@@ -25,7 +24,7 @@ pub struct Advice {
 #[derive(Clone, Copy, Debug)]
 pub struct ExpectedCluster<'a> {
     /// The state of each node that can be queried, or the reason why it does not respond.
-    pub nodes: &'a BTreeMap<String, Result<NodeState, String>>,
+    pub nodes: &'a NodeReplies,
     /// The recipe's name as given on the command line.
     pub recipe: &'a str,
     pub upkeep: &'a MaintenanceHints,

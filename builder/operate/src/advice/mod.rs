@@ -316,7 +316,7 @@ mod tests {
     };
 
     /// Returns the context of a cluster on 2026-09-21.
-    fn expected(nodes: &BTreeMap<String, Result<NodeState, String>>) -> ExpectedCluster<'_> {
+    fn expected(nodes: &crate::node::NodeReplies) -> ExpectedCluster<'_> {
         ExpectedCluster {
             nodes,
             recipe: "home",
@@ -440,7 +440,13 @@ mod tests {
     #[test]
     fn unreachable_node_without_etcd_is_urgent() {
         let nodes = [
-            ("ns1".to_owned(), Err("Connection refused".to_owned())),
+            (
+                "ns1".to_owned(),
+                Err(crate::node::QueryFailure {
+                    reason: "Connection refused".to_owned(),
+                    is_local: false,
+                }),
+            ),
             ("ns2".to_owned(), Ok(with_protocol(PROTOCOL_VERSION))),
         ];
         let all = advice(&Diagnosis::default(), expected(&nodes.into()));

@@ -2,13 +2,9 @@
 //! while any member makes them.
 
 use super::finding::{Advice, Urgency};
-use crate::node::{LastSnapshot, NodeSnapshots, NodeState};
-use std::collections::BTreeMap;
+use crate::node::{LastSnapshot, NodeReplies, NodeSnapshots};
 
-pub(super) fn check_snapshots(
-    nodes: &BTreeMap<String, Result<NodeState, String>>,
-    recipe: &str,
-) -> Vec<Advice> {
+pub(super) fn check_snapshots(nodes: &NodeReplies, recipe: &str) -> Vec<Advice> {
     let members: Vec<(&str, &NodeSnapshots)> = nodes
         .iter()
         .filter_map(|(name, state)| Some((name.as_str(), &state.as_ref().ok()?.snapshots)))
@@ -65,6 +61,7 @@ fn check_space(name: &str, member: &NodeSnapshots) -> Option<Advice> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::node::NodeState;
 
     /// Each member has the age of its daily snapshot and the time that it has missed, in hours.
     fn findings(members: &[(Option<u64>, u64)]) -> Vec<(Urgency, String)> {

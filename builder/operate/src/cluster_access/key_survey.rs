@@ -8,7 +8,7 @@ use crate::patience::with_progress;
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_cluster::{Composer, KeyGenerations, RecipeFiles, RotationStage};
 use imgbuild_engine::project::request::BuildRequest;
-use imgbuild_engine::project::secret_history::OLD_LOCK_HINT;
+use imgbuild_engine::project::secret::history::OLD_LOCK_HINT;
 use imgbuild_pki::ClusterSecret;
 use imgbuild_recipe::resolved::Node;
 use std::collections::BTreeSet;

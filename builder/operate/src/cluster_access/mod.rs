@@ -5,6 +5,7 @@ mod key_survey;
 use crate::access::Credentials;
 use crate::addresses::{self, ClusterAddresses, LocalCluster};
 use crate::api::EtcdClient;
+use crate::diagnosis::DataVerdict;
 use crate::node::{Logins, NodeError, RemoteNode, SshKeys};
 use crate::rollout::{RolloutContext, RolloutOptions};
 use imgbuild_base::{AnyError, Failure};
@@ -14,12 +15,14 @@ use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_pki::ClusterSecret;
 use imgbuild_recipe::resolved::Node;
 use key_survey::KeySurvey;
+use std::sync::OnceLock;
 
 pub struct ClusterAccess {
     pub(crate) secret: ClusterSecret,
     pub(crate) keys: SshKeys,
     pub(crate) client: EtcdClient,
     pub(crate) addresses: ClusterAddresses,
+    data: OnceLock<DataVerdict>,
 }
 
 impl ClusterAccess {
@@ -62,6 +65,7 @@ impl ClusterAccess {
         let credentials = Credentials::of(&composer)?;
         drop(composer);
         Ok(Self {
+            data: OnceLock::new(),
             keys: SshKeys::new(&secret, recipe, request.lock.keys().ssh, logins)?,
             client: EtcdClient::new(&credentials)?,
             addresses: match LocalCluster::find(&request.out) {
@@ -124,6 +128,7 @@ impl ClusterAccess {
             addresses: &self.addresses,
             keys: &self.keys,
             options,
+            data: &self.data,
             events: &request.events,
         }
     }

@@ -3,7 +3,7 @@
 //! A node brings the data along when etcd's directories change (`overlays/etcd/location`), and back
 //! when it rolls back. That needs the script, and the same disks, in both generations.
 
-use crate::node::{DiskState, LOCATION_PROTOCOL, NodeState};
+use crate::node::{DiskState, NodeState};
 use imgbuild_base::{AnyError, Failure, TreePath};
 use imgbuild_cluster::directories;
 use imgbuild_recipe::resolved::Node;
@@ -18,7 +18,7 @@ pub(super) fn check(node: &Node, state: &NodeState) -> Result<(), AnyError> {
     let new_data = member.etcd.data_dir.absolute();
     if let Some(old) = state.space.disks.first()
         && old.dir != new_data
-        && state.protocol < LOCATION_PROTOCOL
+        && state.is_outdated()
     {
         let error = Failure::Recipe.error(format!(
             "{name} has etcd's data in {}, and was built by an imgbuild that cannot move it to {new_data}",
@@ -109,7 +109,7 @@ mod tests {
             disk.unwrap_or_default()
         );
         let recipe = imgbuild_recipe::load(&text, "home.toml").unwrap();
-        let state = format!("protocol {LOCATION_PROTOCOL}\netcd-disk 9 9 1 1 {dir}\n{lines}");
+        let state = format!("protocol 9\netcd-disk 9 9 1 1 {dir}\n{lines}");
         check(&recipe.nodes[0], &NodeState::parse(&state).unwrap()).map_err(|it| it.to_string())
     }
 

@@ -11,7 +11,7 @@ use imgbuild_engine::lock::Lock;
 use imgbuild_engine::locking::pin_ids::adopt_ids;
 use imgbuild_engine::output::put_text;
 use imgbuild_engine::project::request::{BuildRequest, RequestSource};
-use imgbuild_engine::project::secret_history::{check_secret, is_unrelated, record_secret};
+use imgbuild_engine::project::secret::history::{check_secret, is_unrelated, record_secret};
 use std::collections::BTreeMap;
 
 /// Updates the lock, unless this is a dry run, and deploys it.

@@ -104,6 +104,8 @@ pub struct NodePlan<'a> {
     upload: Option<UploadPlan>,
     pub changes: NodeChanges,
     packages: Vec<PackageChange>,
+    /// See [`crate::rollout::ChangeImpact::is_rescue`].
+    is_rescue: bool,
 }
 
 impl NodePlan<'_> {

@@ -1,19 +1,15 @@
 //! Lists the packages that a deploy adds, removes or changes on a node.
 
-use crate::node::{FileRole, Generation, NodeError, NodeState, RemoteNode};
+use crate::node::{FileRole, Generation, NodeError, RemoteNode};
 use crate::stage::{PackageChange, PackageChangeKind};
 use bytes::Bytes;
-use imgbuild_base::{Digest, EtcdNote, Events, Kind};
+use imgbuild_base::{Digest, EtcdNote, Events};
 use imgbuild_engine::images::layer_contents;
 use imgbuild_engine::images::node_disk::NodeSystem;
-use imgbuild_engine::resources::Resources;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Versions by package name.
 type PackageVersions = BTreeMap<String, String>;
-
-/// The directory with a list of files for each package.
-const FILE_LISTS: &str = "var/lib/dpkg/info/";
 
 /// A shared layer, in this process's memory or on the node.
 pub(super) enum ComparedLayer<'a> {
@@ -51,11 +47,7 @@ impl<'a> ComparedLayer<'a> {
 
 pub(super) struct PackageComparison<'a> {
     pub(super) node: &'a RemoteNode<'a>,
-    pub(super) state: &'a NodeState,
-    pub(super) resources: &'a Resources,
     pub(super) events: &'a Events,
-    /// Whether an older node may hash its whole base layer, which takes minutes on a small board.
-    pub(super) may_hash: bool,
 }
 
 impl PackageComparison<'_> {
@@ -90,33 +82,23 @@ impl PackageComparison<'_> {
             &self.etcd_versions(new, old)?,
         );
         if old_base.digest() != new_base.digest() {
-            changes.extend(
-                match (
-                    self.package_versions(old_base)?,
-                    self.package_versions(new_base)?,
-                ) {
-                    (Some(old), Some(new)) => diff_versions(&old, &new),
-                    _ => self.without_versions(old_base, new_base)?,
-                },
+            let (old, new) = (
+                self.package_versions(old_base)?,
+                self.package_versions(new_base)?,
             );
+            changes.extend(diff_versions(&old, &new));
         }
         changes.sort_by(|a, b| a.name.cmp(&b.name));
         Ok(changes)
     }
 
-    fn package_versions(
-        &self,
-        base: &ComparedLayer<'_>,
-    ) -> Result<Option<PackageVersions>, NodeError> {
-        Ok(match *base {
-            ComparedLayer::Built(_, bytes) => layer_contents::package_versions(bytes),
-            ComparedLayer::OnNode(digest, path) => self.node.packages(path)?.or_else(|| {
-                layer_contents::package_versions(&layer_contents::read_from_store(
-                    self.resources,
-                    digest,
-                )?)
-            }),
-        })
+    fn package_versions(&self, base: &ComparedLayer<'_>) -> Result<PackageVersions, NodeError> {
+        match *base {
+            ComparedLayer::Built(_, bytes) => {
+                Ok(layer_contents::package_versions(bytes).unwrap_or_default())
+            }
+            ComparedLayer::OnNode(_, path) => self.node.packages(path),
+        }
     }
 
     /// Returns the version of the etcd in `layers`, unless its layer is also in `others`.
@@ -134,9 +116,7 @@ impl PackageComparison<'_> {
                     layer_contents::read_files(bytes, |path| path.as_str() == EtcdNote::PATH)
                         .and_then(|tree| tree.file(EtcdNote::PATH).cloned())
                 }
-                ComparedLayer::OnNode(_, path) => {
-                    self.node.etcd_origin(path, self.state)?.map(Bytes::from)
-                }
+                ComparedLayer::OnNode(_, path) => self.node.etcd_origin(path)?.map(Bytes::from),
             };
             let version = note.and_then(|note| {
                 let note: EtcdNote = serde_json::from_slice(&note).ok()?;
@@ -148,30 +128,6 @@ impl PackageComparison<'_> {
             }
         }
         Ok(PackageVersions::new())
-    }
-
-    /// Compares with the base layer of an older agent, which reports only the checksums of files.
-    fn without_versions(
-        &self,
-        old: &ComparedLayer<'_>,
-        new: &ComparedLayer<'_>,
-    ) -> Result<Vec<PackageChange>, NodeError> {
-        let name = self.node.name;
-        let why = format!(
-            "{name} runs an older system that does not report versions, and the store lacks its base layer"
-        );
-        if let (ComparedLayer::OnNode(_, path), ComparedLayer::Built(_, bytes), true) =
-            (old, new, self.may_hash)
-        {
-            self.events.note(format!("{why}: comparing files instead"));
-            match self.node.layer_digests(path) {
-                Err(error) if error.is_layer_in_use(self.state) => {}
-                digests => return Ok(by_files(&digests?, bytes).unwrap_or_default()),
-            }
-        }
-        self.events
-            .note(format!("{why}: its packages are not listed"));
-        Ok(Vec::new())
     }
 }
 
@@ -196,44 +152,4 @@ fn diff_versions(old: &PackageVersions, new: &PackageVersions) -> Vec<PackageCha
             })
         })
         .collect()
-}
-
-/// Compares a base layer with the checksums of an old one. A package counts as changed if one of
-/// its files in /usr differs; scripts edit those elsewhere.
-fn by_files(old: &BTreeMap<String, String>, layer: &[u8]) -> Option<Vec<PackageChange>> {
-    let package_of = |path: &str| {
-        let file = path.strip_prefix(FILE_LISTS)?.strip_suffix(".list")?;
-        file.split(':').next().map(str::to_owned)
-    };
-    let new = layer_contents::package_versions(layer)?;
-    let tree = layer_contents::read_files(layer, |_| true)?;
-    let differs = |path: &str| match (old.get(path), tree.at(path).map(|entry| &entry.kind)) {
-        (Some(old), Some(Kind::File(body))) => *old != body.digest().to_string(),
-        _ => false,
-    };
-    let changed: BTreeSet<String> = tree
-        .iter()
-        .filter_map(|(path, _)| {
-            let name = package_of(path.as_str())?;
-            let list = String::from_utf8_lossy(tree.file(path.as_str())?);
-            let mut files = list.lines().filter_map(|line| line.strip_prefix('/'));
-            files
-                .any(|file| file.starts_with("usr/") && differs(file))
-                .then_some(name)
-        })
-        .collect();
-    // An empty version differs from every real one.
-    let assumed = old.keys().filter_map(|path| package_of(path)).map(|name| {
-        let same = new.get(&name).filter(|_| !changed.contains(&name));
-        (name, same.cloned().unwrap_or_default())
-    });
-    let changes = diff_versions(&assumed.collect(), &new).into_iter();
-    Some(
-        changes
-            .map(|change| PackageChange {
-                old: None,
-                ..change
-            })
-            .collect(),
-    )
 }

@@ -72,6 +72,10 @@ impl<'a> DeployPlanner<'a> {
             plan.changes
                 .require_reboot(RebootReason::Image, Some(change));
         }
+        if plan.state.is_outdated() {
+            plan.changes.require_reboot(RebootReason::OlderNode, None);
+            plan.is_rescue = self.lacks_quorum(&plan.node, &plan.state);
+        }
         if self.always_reboots
             && matches!(
                 plan.changes.effect,
@@ -85,6 +89,15 @@ impl<'a> DeployPlanner<'a> {
         let plan = self.with_upload(plan)?;
         self.warn_about_next_kernel(&plan);
         Ok(plan)
+    }
+
+    /// Whether the node is a member of a cluster that is down. The node has to agree, as far as it can tell,
+    /// because this machine may merely be cut off from etcd.
+    fn lacks_quorum(&self, node: &RemoteNode<'_>, state: &NodeState) -> bool {
+        let mut members = self.recipe.members();
+        members.any(|member| member.name.as_str() == node.name)
+            && self.survey.failure_tolerance().is_none()
+            && (state.protocol == 0 || !node.problems_or_failure().is_empty())
     }
 
     /// Warns if the deploy leaves no space for a new kernel, which would end the security updates.
@@ -112,7 +125,6 @@ impl<'a> DeployPlanner<'a> {
         ) {
             return Ok(plan);
         }
-        // With an older agent, an interrupted upload would look like a lack of space forever.
         let may_clean = plan.state.leftovers.is_none() && !self.looks_only;
         if may_clean && !SpacePlan::predict(plan.recipient(), &plan.state)?.fits() {
             plan.node.remove_leftovers()?;
@@ -129,16 +141,20 @@ impl<'a> DeployPlanner<'a> {
         state: &NodeState,
         target: &[ComparedLayer<'_>],
     ) -> Result<Vec<PackageChange>, NodeError> {
+        if state.is_outdated() {
+            self.events.note(format!(
+                "{} runs an older system, so its packages are not listed",
+                node.name
+            ));
+            return Ok(Vec::new());
+        }
         let running = state
             .generations
             .get(&state.running)
             .map(ComparedLayer::from_generation);
         let comparison = PackageComparison {
             node,
-            state,
-            resources: self.resources,
             events: self.events,
-            may_hash: self.looks_only,
         };
         let what = format!("comparing the packages of {}", node.name);
         with_progress(&what, self.events, || {
@@ -235,6 +251,7 @@ impl<'a> DeployPlanner<'a> {
         system: &'a NodeSystem,
     ) -> Result<NodePlan<'a>, AnyError> {
         let (node, state) = self.inspect_node(system.node.as_str())?;
+        node.require_current(&state)?;
         machine::check(self.recipe, node.name, &state)?;
         boot_chain::check(system, &state.protection, SignerChange::Refuse)?;
         let withheld = self.warn_about_withheld(&node, &state, system, "`renew` does not renew")?;
@@ -288,7 +305,7 @@ impl<'a> DeployPlanner<'a> {
         };
         node.wait_for_agent(patience, self.events)?;
         if !self.looks_only {
-            node.lock()?;
+            node.lock_for_deploy()?;
         }
         let what = format!("inspecting {name}");
         let task = self.events.start(what, None, Unit::Items);
@@ -315,6 +332,7 @@ fn node_plan<'a>(
         upload: None,
         changes,
         packages: Vec::new(),
+        is_rescue: false,
     })
 }
 

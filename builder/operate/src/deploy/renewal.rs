@@ -9,7 +9,7 @@ use super::node_files::LayerComparison;
 use crate::node::{Generation, NodeState, RemoteNode};
 use imgbuild_base::{AnyError, Body, Epoch, Failure, Kind, Tree, TreePath, with_causes};
 use imgbuild_cluster::live::PathRule;
-use imgbuild_cluster::{CLOCK_FLOOR, PACKAGES_LOCKED, UPDATE_PROGRAM};
+use imgbuild_cluster::{CLOCK_FLOOR, PACKAGES_LOCKED};
 use imgbuild_engine::images::node_disk::NodeSystem;
 use imgbuild_formats::squashfs;
 use imgbuild_system::boot::signed;
@@ -82,7 +82,7 @@ impl Renewal {
         let changed = layers.changed_paths();
         // The packages stay as old as they are.
         let is_renewed = |path: &&str| layers.is_renewable(path) && *path != PACKAGES_LOCKED;
-        // Older nodes do not report modes and owners, so an edit of those would go unnoticed.
+        // An automatic update keeps the node layer, which may be too old to list its certificates.
         if let Some(layer) = system.layers.last()
             && before.rules.is_some()
             && changed.iter().all(is_renewed)
@@ -92,13 +92,6 @@ impl Renewal {
                 is_whole: true,
                 skipped: Vec::new(),
             });
-        }
-        if state.protocol == 0 && before.contains(UPDATE_PROGRAM) {
-            // The first update script supports only a single node layer.
-            return Err(needs_full_deploy(format!(
-                "{name} runs an older system and installs releases automatically, which would remove \
-                 separately renewed certificates"
-            )));
         }
         let gone = changed.iter().find(|path| {
             let is_named_so = [".crt", ".key", ".pem"]

@@ -17,6 +17,10 @@ impl<'a> DeployPlanner<'a> {
     /// rolled back on request needs nothing.
     pub(super) fn plan_rollback(&self, name: &'a str) -> Result<NodePlan<'a>, AnyError> {
         let (node, state) = self.inspect_node(name)?;
+        // A deploy cannot go on until a trial has ended.
+        if !state.on_trial {
+            node.require_current(&state)?;
+        }
         let running = state.generations.get(&state.running);
         let is_rollback = running.is_some_and(|running| running.is_rollback);
         let (number, changes) = if is_rollback && state.on_trial && state.applying.is_none() {
@@ -44,6 +48,7 @@ impl<'a> DeployPlanner<'a> {
             .get(&number)
             .map(ComparedLayer::from_generation);
         self.with_upload(NodePlan {
+            is_rescue: false,
             packages: self.compare_packages(&node, &state, &target.unwrap_or_default())?,
             node,
             state,
@@ -80,7 +85,7 @@ impl<'a> DeployPlanner<'a> {
             if running.contains(digest) {
                 continue;
             }
-            let note = node.etcd_origin(path, state)?;
+            let note = node.etcd_origin(path)?;
             if let (Some(answer), Some(to)) = (answer, note.as_deref().and_then(parse_etcd_version))
             {
                 versions::check(&answer.status, to)?;

@@ -126,6 +126,7 @@ impl NodeChange for NodeDeploy<'_, '_> {
             }
             DeployEffect::Restart => impact = ChangeImpact::reboot(),
         }
+        impact.is_rescue = self.plan.is_rescue;
         impact.is_trial = !matches!(
             changes.effect,
             DeployEffect::Nothing | DeployEffect::Certificates

@@ -165,9 +165,8 @@ pub(crate) fn change_nodes(
     }
     let mut systems = match options.goal {
         DeployGoal::Before => Vec::new(),
-        DeployGoal::Built | DeployGoal::Certificates => {
-            build::node_systems(request, &access.secret, &JoinMode::Founds)?
-        }
+        DeployGoal::Built => build::node_systems(request, &access.secret, &JoinMode::Founds)?,
+        DeployGoal::Certificates => build::renewed_systems(request, &access.secret)?,
     };
     let id = identify_deploy(&systems);
     systems.retain(|system| chosen.iter().any(|node| node.name == system.node));

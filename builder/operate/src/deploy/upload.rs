@@ -11,9 +11,6 @@ use imgbuild_formats::delta::{BlockIndex, Delta};
 use imgbuild_formats::squashfs;
 use std::collections::BTreeMap;
 
-/// The first protocol version with `match` and `assemble`.
-const DELTA_PROTOCOL: u32 = 4;
-
 #[derive(Debug)]
 pub(super) struct UploadPlan {
     pub(super) placement: SpacePlan,
@@ -79,7 +76,7 @@ fn bytes_to_send(target: &NewGeneration, deltas: &BTreeMap<Digest, Delta>) -> u6
 /// Returns the index of a file, if the node can make use of it.
 fn index_of(role: FileRole, body: &Body, state: &NodeState) -> Option<BlockIndex> {
     match role {
-        _ if state.protocol < DELTA_PROTOCOL => None,
+        _ if state.is_outdated() => None,
         FileRole::Layer => squashfs::read_index(body.bytes()),
         FileRole::Kernel if state.protection.signer.is_some() => {
             BlockIndex::of_signed_kernel(body.bytes())

@@ -15,17 +15,12 @@ use crate::api::{ApiError, Endpoint, EtcdClient, KeyHash};
 use crate::node::query_each;
 use crate::survey::Survey;
 use imgbuild_base::ByteSize;
+use imgbuild_cluster::budget::read_figure;
 use std::time::Duration;
 
-/// Each write or compaction at the wrong moment costs one attempt.
-const MAX_ATTEMPTS: usize = 12;
 /// Each may take a whole timeout.
 const MAX_ERRORS: usize = 3;
-/// How often in a row a difference must be seen.
-const CONFIRMATIONS: usize = 3;
 const PAUSE: Duration = Duration::from_millis(300);
-/// The bytes in use that a card with 10 MB/s reads within two seconds. Larger members take turns.
-const MAX_SMALL_SIZE: u64 = 16 << 20;
 
 /// The databases that may be compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -90,7 +85,7 @@ pub(super) fn compare(
     }
     let names: Vec<&str> = comparison.members.iter().map(|it| it.name).collect();
     let (mut errors, mut sightings, mut last) = (0, 0, None);
-    for _ in 0..MAX_ATTEMPTS {
+    for _ in 0..read_figure("COMPARE_ATTEMPTS") {
         match comparison.take_fingerprints() {
             Ok(Some(prints)) => {
                 let verdict = judge_fingerprints(&names, &prints);
@@ -100,7 +95,7 @@ pub(super) fn compare(
                     old_verdict == verdict && (old_revision != revision || old_prints == prints)
                 });
                 sightings = if is_repeated { sightings + 1 } else { 1 };
-                if verdict == DataVerdict::Same || sightings == CONFIRMATIONS {
+                if verdict == DataVerdict::Same || sightings == read_figure("CONFIRMATIONS") {
                     return verdict;
                 }
                 last = Some((verdict, revision, prints));
@@ -154,7 +149,7 @@ impl<'a> Comparison<'a> {
     }
 
     fn is_small(&self) -> bool {
-        self.find_largest_size() <= MAX_SMALL_SIZE
+        self.find_largest_size() <= read_figure("MAX_COMPARED_SIZE")
     }
 
     /// Whether `revision` is known to be later than the last compaction.

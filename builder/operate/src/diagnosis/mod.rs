@@ -10,7 +10,7 @@ pub use unchecked::{CheckSubject, Unchecked};
 
 use crate::addresses::MemberAddress;
 use crate::api::{AlarmKind, ApiError, EtcdClient};
-use crate::node::{NodeState, query_each};
+use crate::node::{NodeReplies, query_each};
 use crate::survey::{Survey, SurveyedMember};
 use imgbuild_base::Events;
 use std::collections::BTreeMap;
@@ -22,8 +22,6 @@ const ATTEMPTS: usize = 3;
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// A database with fewer bytes in use cannot have too many keys.
 const MIN_COUNTED_SIZE: u64 = 4 << 20;
-/// A member ends its alarm once this share of its quota is free: see `overlays/etcd/reclaim`.
-const FREE_PERCENT: u64 = 5;
 
 /// The checks in addition to the [`Survey`], which finds the nodes that are not in the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,7 +93,7 @@ impl Diagnosis {
 
     /// Finds out from the nodes' reports whether live data fills a database. Only defragmenting shows
     /// that, because the space in use also counts pages that are mostly empty.
-    pub fn consider_nodes(&mut self, nodes: &BTreeMap<String, Result<NodeState, String>>) {
+    pub fn consider_nodes(&mut self, nodes: &NodeReplies) {
         let alarms = &self.survey.alarms;
         self.is_full_of_live_data = self.survey.responding().any(|(member, status)| {
             let reported = nodes
@@ -106,7 +104,8 @@ impl Diagnosis {
             alarms
                 .iter()
                 .any(|it| (it.member, it.kind) == (status.id(), AlarmKind::NoSpace))
-                && status.size >= quota - quota * FREE_PERCENT / 100
+                && status.size
+                    >= quota - quota * imgbuild_cluster::budget::read_figure("FREE_PERCENT") / 100
                 && nodes
                     .values()
                     .flatten()

@@ -4,8 +4,7 @@ use super::{NodeError, RemoteNode};
 use imgbuild_base::{ByteSize, Untrusted};
 
 impl RemoteNode<'_> {
-    /// Returns the files that a reboot would lose, or none if the agent is too old. It needs an earlier
-    /// query, which finds the user name.
+    /// Returns the files that a reboot would lose. It needs an earlier query, which finds the user name.
     pub fn find_data_in_ram(&self, disposable: &[String]) -> Result<Vec<DataInRam>, NodeError> {
         Ok(self.search_ram(disposable)?.0)
     }
@@ -16,10 +15,7 @@ impl RemoteNode<'_> {
         disposable: &[String],
     ) -> Result<(Vec<DataInRam>, Vec<String>), NodeError> {
         let input = DataInRam::format_request(disposable);
-        let text = match self.send_input(DataInRam::ACTION, &mut input.as_bytes(), None) {
-            Err(error) if error.is_unknown() => String::new(),
-            answer => answer?,
-        };
+        let text = self.send_input(DataInRam::ACTION, &mut input.as_bytes(), None)?;
         let lines = text.lines();
         let holding = lines.filter_map(|line| line.strip_prefix("holds-update "));
         Ok((
@@ -32,10 +28,8 @@ impl RemoteNode<'_> {
     /// they persist. An empty list ends that.
     pub(crate) fn carry_directories(&self, persistent: &[String]) -> Result<(), NodeError> {
         let input = DataInRam::format_request(persistent);
-        match self.send_input("carry", &mut input.as_bytes(), None) {
-            Err(error) if error.is_unknown() => Ok(()),
-            answer => answer.map(drop),
-        }
+        self.send_input("carry", &mut input.as_bytes(), None)
+            .map(drop)
     }
 
     /// Copies the data in RAM to a directory in /var, and returns its path.

@@ -1,7 +1,7 @@
 //! Errors of requests to a node.
 
 use super::protocol::{AgentErrorKind, NO_MESSAGE};
-use super::state::{NodeState, StateError};
+use super::state::StateError;
 use imgbuild_base::{Classified, ErrorClass, Failure, Untrusted, with_causes};
 use std::io;
 use std::net::SocketAddr;
@@ -35,6 +35,8 @@ pub enum NodeError {
         /// The last lines that the command printed.
         output: String,
     },
+    #[error("{0} runs an older system, which does not support this")]
+    Outdated(String),
     #[error("{0} has changed since this command inspected it")]
     Changed(String),
     #[error("{node}: {source}")]
@@ -102,6 +104,10 @@ impl NodeError {
                 "wait for it to finish, then retry. If it has lost its connection, the node \
                  notices within a minute"
             }
+            Self::Outdated(_) => {
+                "deploy first: `imgbuild deploy NAME`, or `imgbuild deploy NAME NODE` if other nodes are lost. If \
+                 the certificates have expired, run `imgbuild lock NAME --renew` before that"
+            }
             Self::Changed(_)
             | Self::Refused {
                 kind: AgentErrorKind::HoldLost,
@@ -137,26 +143,16 @@ const KEY_REJECTED: &str = "Permission denied";
 const HOST_KEY_MISMATCH: &str = "Host key verification failed";
 
 impl NodeError {
-    /// Whether the node's agent is too old to support the command.
-    pub(crate) fn is_unknown(&self) -> bool {
-        matches!(
-            self,
-            Self::Refused {
-                kind: AgentErrorKind::UnknownAction,
-                ..
-            }
-        )
-    }
-
     /// Whether the agent could not mount a layer.
     pub(crate) fn is_unmountable(&self) -> bool {
         matches!(self, Self::Refused { message, .. } if message.ends_with("is not a layer"))
     }
 
-    /// Whether a layer may be intact although it could not be mounted. On signed nodes, older
-    /// agents cannot mount the layers that are in use.
-    pub(crate) fn is_layer_in_use(&self, state: &NodeState) -> bool {
-        self.is_unmountable() && state.protocol < 2 && state.protection.signer.is_some()
+    /// Whether ssh cannot run on this machine.
+    pub(super) fn is_local(&self) -> bool {
+        // This is ssh's message under a UID that /etc/passwd does not list, as in many containers.
+        matches!(self, Self::Unreachable { message, .. } if message.starts_with("No user exists for uid"))
+            || matches!(self, Self::NoSsh(_))
     }
 
     /// Whether the node rejected the login, and so ran nothing.

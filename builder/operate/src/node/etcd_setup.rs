@@ -2,7 +2,7 @@
 
 use imgbuild_recipe::values::EtcdVersion;
 
-/// A field is `None` if the node is too old to report it.
+/// A field is `None` if the node's layer does not record it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct EtcdSetup {
     /// Whether the node runs no etcd.

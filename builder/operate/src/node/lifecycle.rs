@@ -42,29 +42,7 @@ impl RemoteNode<'_> {
 
     /// Returns everything that is wrong with the node. This runs the recipe's checks.
     pub fn problems(&self) -> Result<Vec<NodeProblem>, NodeError> {
-        match self.request("problems") {
-            Err(error) if error.is_unknown() => self.legacy_problems(),
-            answer => Ok(NodeProblem::parse_list(&answer?)),
-        }
-    }
-
-    /// Before protocol 3, an agent reports its failed units, and only the first other problem.
-    fn legacy_problems(&self) -> Result<Vec<NodeProblem>, NodeError> {
-        let failed = self.boot_state()?.failed;
-        let ignored: String = failed.iter().map(|unit| format!("{unit}\n")).collect();
-        let first = match self.send_input("well", &mut ignored.as_bytes(), None) {
-            Err(error) if error.is_unknown() => None,
-            answer => match answer?.trim() {
-                "well" => None,
-                why => Some(match why.strip_prefix("check failed: ") {
-                    Some(check) => NodeProblem::new(ProblemKind::Check, check),
-                    None => NodeProblem::new(ProblemKind::Unchecked, why),
-                }),
-            },
-        };
-        let units = failed.into_iter();
-        let units = units.map(|unit| NodeProblem::new(ProblemKind::FailedUnit, unit));
-        Ok(units.chain(first).collect())
+        Ok(NodeProblem::parse_list(&self.request("problems")?))
     }
 
     /// Like [`Self::problems`], but a failed query is a problem.
@@ -81,11 +59,9 @@ impl RemoteNode<'_> {
         &self,
         problems: &[NodeProblem],
     ) -> Result<Option<Vec<NodeProblem>>, NodeError> {
-        let line =
-            |problem: &NodeProblem| format!("{} {}\n", problem.kind.as_str(), problem.subject);
-        let lines: String = problems.iter().map(line).collect();
+        let lines = NodeProblem::format_list(problems);
         match self.send_input("record", &mut lines.as_bytes(), None) {
-            Err(error) if error.is_unknown() => Ok(None),
+            Err(NodeError::Outdated(_)) => Ok(None),
             answer => Ok(Some(NodeProblem::parse_list(&answer?))),
         }
     }
@@ -96,10 +72,7 @@ impl RemoteNode<'_> {
     }
 
     pub(crate) fn schedule_after_restart(&self) -> Result<(), NodeError> {
-        match self.request("before-restart skip") {
-            Err(error) if error.is_unknown() => Ok(()),
-            answer => answer.map(drop),
-        }
+        self.request("before-restart skip").map(drop)
     }
 
     /// Removes the record, and runs `after_restart` if it is scheduled.
@@ -107,12 +80,11 @@ impl RemoteNode<'_> {
         self.run_hook("finish", Hook::AfterRestart)
     }
 
-    /// Does nothing with an agent that predates the hook.
     fn run_hook(&self, action: &str, hook: Hook) -> Result<(), NodeError> {
         let login = self.login();
         let output = self.run_ssh(login, action, &mut io::empty(), None)?;
         match self.check_output(login, &output) {
-            Err(error) if error.is_unknown() => Ok(()),
+            Err(NodeError::Outdated(_)) => self.stand_in(action).map(drop),
             Err(NodeError::Refused { node, message, .. }) => Err(NodeError::Hook {
                 node,
                 hook,
@@ -123,12 +95,9 @@ impl RemoteNode<'_> {
         }
     }
 
-    /// Keeps the generations that follow in this boot from falling back. Older agents ignore it.
+    /// Keeps the generations that follow in this boot from falling back.
     pub(crate) fn forbid_fallback(&self) -> Result<(), NodeError> {
-        match self.request("forbid-fallback") {
-            Err(error) if error.is_unknown() => Ok(()),
-            answer => answer.map(drop),
-        }
+        self.request("forbid-fallback").map(drop)
     }
 
     pub fn reboot(&self) -> Result<(), NodeError> {

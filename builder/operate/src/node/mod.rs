@@ -16,6 +16,7 @@ mod lifecycle;
 mod logins;
 mod logs;
 mod mark;
+mod older_agent;
 mod parallel;
 mod problem;
 mod protection;
@@ -42,13 +43,12 @@ pub use keys::SshKeys;
 pub(crate) use logins::Logins;
 pub use logs::{LogEntry, LogQuery, LogSink, LogSource};
 pub use mark::DataTag;
-pub use parallel::query_health;
-pub(crate) use parallel::{is_local_failure, query_each};
+pub(crate) use parallel::query_each;
+pub use parallel::{NodeReplies, QueryFailure, query_health};
 pub use problem::{NodeProblem, ProblemKind};
 pub(crate) use protection::node_layer_dir;
 pub use protection::{DbUpdate, Protection};
-pub(crate) use protocol::LOCATION_PROTOCOL;
-pub use protocol::{AgentErrorKind, PROTOCOL_VERSION, STATES_PROTOCOL};
+pub use protocol::{AgentErrorKind, PROTOCOL_VERSION};
 pub use snapshots::{LastSnapshot, NodeSnapshots};
 pub use space::{EtcdDisk, KernelShortage, NodeSpace, Quota, QuotaLimit, RamDisk};
 pub use state::{BootState, NodeState, StateError, StoredFile};
@@ -136,9 +136,14 @@ impl<'a> RemoteNode<'a> {
         }
     }
 
-    /// Locks the node against other runs of imgbuild until the keys are dropped or it reboots. Does
-    /// nothing with an older agent.
+    /// Locks the node against other runs of imgbuild until the keys are dropped or it reboots. Fails
+    /// if it needs a deploy first.
     pub fn lock(&self) -> Result<(), NodeError> {
+        self.lock_for_deploy()?;
+        self.require_current(&self.generations()?)
+    }
+
+    pub(crate) fn lock_for_deploy(&self) -> Result<(), NodeError> {
         let held = &self.keys.held;
         if held.contains(self.name) {
             return Ok(());
@@ -158,7 +163,7 @@ impl<'a> RemoteNode<'a> {
         }
         let output = ssh.wait_with_output().map_err(NodeError::NoSsh)?;
         match self.check_output(login, &output) {
-            Err(error) if error.is_unknown() => Ok(()),
+            Err(NodeError::Outdated(_)) => self.stand_in("hold").map(drop),
             answer => answer.map(drop),
         }
     }
@@ -167,12 +172,12 @@ impl<'a> RemoteNode<'a> {
     /// or else the agent refuses all changes.
     pub(crate) fn renew_lock(&self) -> Result<NodeState, NodeError> {
         let state = self.generations()?;
-        let is_reported = state.is_held || state.protocol < STATES_PROTOCOL;
+        let is_reported = state.is_held || state.is_outdated();
         if is_reported && self.keys.held.is_connected(self.name) {
             return Ok(state);
         }
         self.keys.held.release(self.name);
-        self.lock()?;
+        self.lock_for_deploy()?;
         self.generations()
     }
 
@@ -198,10 +203,8 @@ impl<'a> RemoteNode<'a> {
 
     /// Like [`Self::health`], but only the generations and their states are certain to be set.
     pub(crate) fn generations(&self) -> Result<NodeState, NodeError> {
-        match self.request("generations") {
-            Err(error) if error.is_unknown() => self.health(),
-            answer => NodeState::parse(&answer?).map_err(|source| self.reply_error(source)),
-        }
+        let message = self.request("generations")?;
+        NodeState::parse(&message).map_err(|source| self.reply_error(source))
     }
 
     /// Returns the node's full state. This hashes its files, which takes a few seconds on a small
@@ -211,37 +214,18 @@ impl<'a> RemoteNode<'a> {
         NodeState::parse(&message).map_err(|source| self.reply_error(source))
     }
 
-    /// Lists a layer on the boot partition: files with their digests, and symlinks with their
-    /// targets.
-    pub fn layer_digests(&self, layer: &str) -> Result<BTreeMap<String, String>, NodeError> {
-        Ok(state::parse_checksums(
-            &self.request(&format!("sums {layer}"))?,
-        ))
+    /// Returns the origin note of the etcd in a layer, if it has one.
+    pub fn etcd_origin(&self, layer: &str) -> Result<Option<String>, NodeError> {
+        Ok(Some(self.request(&format!("origin {layer}"))?).filter(|note| !note.is_empty()))
     }
 
-    /// Returns the origin note of the etcd in a layer, or `None` if it has none or the agent is too
-    /// old.
-    pub fn etcd_origin(&self, layer: &str, state: &NodeState) -> Result<Option<String>, NodeError> {
-        match self.request(&format!("origin {layer}")) {
-            Err(error) if error.is_unmountable() && !error.is_layer_in_use(state) => Err(error),
-            // Older agents fail if the layer has no note.
-            Err(NodeError::Refused { .. }) if state.protocol < 3 => Ok(None),
-            answer => Ok(Some(answer?).filter(|note| !note.is_empty())),
-        }
-    }
-
-    /// Returns the versions of the packages in a base layer, or `None` if the agent is too old.
-    pub fn packages(&self, layer: &str) -> Result<Option<BTreeMap<String, String>>, NodeError> {
-        let list = match self.request(&format!("packages {layer}")) {
-            Err(error) if error.is_unknown() => return Ok(None),
-            answer => answer?,
-        };
+    /// Returns the versions of the packages in a base layer.
+    pub fn packages(&self, layer: &str) -> Result<BTreeMap<String, String>, NodeError> {
+        let list = self.request(&format!("packages {layer}"))?;
         let pairs = list.lines().filter_map(|line| line.split_once(' '));
-        Ok(Some(
-            pairs
-                .map(|(name, version)| (name.to_owned(), version.to_owned()))
-                .collect(),
-        ))
+        Ok(pairs
+            .map(|(name, version)| (name.to_owned(), version.to_owned()))
+            .collect())
     }
 
     /// Passes entries of the node's journal to `sink` as they arrive.
@@ -287,15 +271,6 @@ impl<'a> RemoteNode<'a> {
         let words = format!("assemble {path} {digest}");
         self.send_input(&words, &mut delta, Some(progress))
             .map(drop)
-    }
-
-    /// Removes the remains of interrupted uploads. Every agent does that before an upload, and this
-    /// one stores nothing, because it has no valid digest.
-    pub fn remove_leftovers(&self) -> Result<(), NodeError> {
-        match self.request("put store/nothing -") {
-            Err(NodeError::Refused { .. }) => Ok(()),
-            answer => answer.map(drop),
-        }
     }
 
     /// Replaces the boot loader, or the db that it enrols.
@@ -380,16 +355,7 @@ impl<'a> RemoteNode<'a> {
     }
 
     pub(crate) fn etcd_setup(&self) -> Result<EtcdSetup, NodeError> {
-        match self.request("etcd-setup") {
-            Err(error) if error.is_unknown() => {
-                let mut disks = self.health()?.space.disks.into_iter();
-                Ok(EtcdSetup {
-                    data_dir: disks.next().map(|disk| disk.dir),
-                    ..EtcdSetup::default()
-                })
-            }
-            answer => Ok(EtcdSetup::parse(&answer?)),
-        }
+        Ok(EtcdSetup::parse(&self.request("etcd-setup")?))
     }
 
     pub fn stop_etcd(&self) -> Result<(), NodeError> {
@@ -408,10 +374,7 @@ impl<'a> RemoteNode<'a> {
     }
 
     fn start_etcd(&self, action: &str, mark: DataTag, dirs: &[&TreePath]) -> Result<(), NodeError> {
-        let ask = |action| self.request(&format!("{action} {mark} {}", join_dirs(dirs)));
-        match ask(action) {
-            Err(error) if error.is_unknown() => ask("begin").map(drop),
-            answer => answer.map(drop),
-        }
+        self.request(&format!("{action} {mark} {}", join_dirs(dirs)))
+            .map(drop)
     }
 }

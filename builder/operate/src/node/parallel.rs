@@ -9,6 +9,27 @@ use std::panic::resume_unwind;
 /// for that, once in each boot.
 const AMPLE_BOOT_SPACE: u64 = 512 << 20;
 
+/// Each node's state, by its name.
+pub type NodeReplies = BTreeMap<String, Result<NodeState, QueryFailure>>;
+
+/// Why a node's state is unknown.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{reason}")]
+pub struct QueryFailure {
+    pub reason: String,
+    /// Whether the cause lies with this machine, and shows nothing about the node.
+    pub is_local: bool,
+}
+
+impl From<NodeError> for QueryFailure {
+    fn from(error: NodeError) -> Self {
+        Self {
+            reason: error.reason(),
+            is_local: error.is_local(),
+        }
+    }
+}
+
 /// Returns the answers in the order of `nodes`.
 pub(crate) fn query_each<'a, N: Sync, T: Send>(
     nodes: &'a [N],
@@ -28,7 +49,7 @@ pub fn query_health(
     addresses: &ClusterAddresses,
     keys: &SshKeys,
     disposable: &[String],
-) -> BTreeMap<String, Result<NodeState, String>> {
+) -> NodeReplies {
     let health = |name: &str| -> Result<NodeState, NodeError> {
         let node = RemoteNode::find(name, addresses, keys)?;
         let mut state = node.health()?;
@@ -52,12 +73,6 @@ pub fn query_health(
         Ok(state)
     };
     let names: Vec<String> = addresses.node_names().map(str::to_owned).collect();
-    let answers = query_each(&names, |name| health(name).map_err(|error| error.reason()));
+    let answers = query_each(&names, |name| health(name).map_err(QueryFailure::from));
     names.into_iter().zip(answers).collect()
-}
-
-/// Whether a reason from [`query_health`] lies with this machine, and shows nothing about the node.
-pub(crate) fn is_local_failure(reason: &str) -> bool {
-    // The second is ssh's message under a UID that /etc/passwd does not list, as in many containers.
-    reason.starts_with("cannot run ssh") || reason.starts_with("No user exists for uid")
 }

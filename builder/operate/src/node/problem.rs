@@ -59,6 +59,12 @@ pub struct NodeProblem {
 }
 
 impl NodeProblem {
+    /// Returns the lines that [`Self::parse_list`] reads, without the output of checks.
+    pub(super) fn format_list(problems: &[Self]) -> String {
+        let line = |problem: &Self| format!("{} {}\n", problem.kind.as_str(), problem.subject);
+        problems.iter().map(line).collect()
+    }
+
     pub fn new(kind: ProblemKind, subject: impl Into<String>) -> Self {
         Self {
             kind,

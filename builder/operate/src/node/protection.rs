@@ -29,8 +29,7 @@ pub struct Protection {
     /// The permission bits granted by both the boot partition and its parent directory. Older
     /// agents do not report them.
     pub boot_mode: Option<u32>,
-    /// The number of security fixes in the node layer. It is 0 for layers built by commit 2e30602
-    /// or older.
+    /// The number of security fixes in the node layer.
     pub layer_revision: u32,
     /// The key IDs of the cluster's CAs that the node trusts. Older agents do not report them.
     pub(crate) trusted_cas: Vec<String>,

@@ -1,22 +1,15 @@
 //! The agent's protocol version, and the kinds of errors that it reports. See `docs/boot-partition.md`.
 
-/// The protocol version of the current agent. Agents that do not report a version are treated as
-/// version 0. A release that fixes nodes' scripts increases it, so that `status` asks for a deploy.
+/// The protocol version of the current agent. A release that fixes nodes' scripts increases it, so
+/// that `status` asks for a deploy.
 pub const PROTOCOL_VERSION: u32 = 10;
-/// The first version in which the agent reports the states of generations, and who holds the node.
-pub const STATES_PROTOCOL: u32 = 6;
-/// The first version whose node brings etcd's data along when its directories change.
-pub(crate) const LOCATION_PROTOCOL: u32 = 8;
+/// The oldest version whose nodes take every command. Older ones need a deploy first.
+pub(super) const OLDEST_SERVED: u32 = 9;
 
-/// Exit statuses since version 1: `EX_USAGE` and `EX_TEMPFAIL` of sysexits.h.
+/// `EX_USAGE`, `EX_TEMPFAIL` and `EX_PROTOCOL` of sysexits.h.
 const EXIT_UNKNOWN_ACTION: i32 = 64;
 const EXIT_BUSY: i32 = 75;
-/// Since version 6.
 const EXIT_HOLD_LOST: i32 = 76;
-
-/// Version 0 agents exit with 1 for every error, so errors can only be classified by their message.
-const LEGACY_UNKNOWN_ACTION: [&str; 2] = ["does not know", "unknown command"];
-const LEGACY_BUSY: &str = "is changing this node";
 
 /// The kind of error reported by an agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,24 +26,14 @@ pub enum AgentErrorKind {
 impl AgentErrorKind {
     /// Classifies a failed call by its exit status and standard error.
     pub fn classify(status: Option<i32>, stderr: &str) -> Self {
-        if stderr.lines().any(is_version_line) {
-            return match status {
-                Some(EXIT_UNKNOWN_ACTION) => Self::UnknownAction,
-                Some(EXIT_BUSY) => Self::Busy,
-                Some(EXIT_HOLD_LOST) => Self::HoldLost,
-                _ => Self::Other,
-            };
-        }
-        let message = error_message(stderr);
-        if LEGACY_UNKNOWN_ACTION
-            .iter()
-            .any(|words| message.contains(words))
-        {
-            Self::UnknownAction
-        } else if message.contains(LEGACY_BUSY) {
-            Self::Busy
-        } else {
-            Self::Other
+        match status {
+            _ if !stderr.lines().any(is_version_line) => {
+                super::older_agent::classify(error_message(stderr))
+            }
+            Some(EXIT_UNKNOWN_ACTION) => Self::UnknownAction,
+            Some(EXIT_BUSY) => Self::Busy,
+            Some(EXIT_HOLD_LOST) => Self::HoldLost,
+            _ => Self::Other,
         }
     }
 }

@@ -471,7 +471,7 @@ mod tests {
                 format!("{intact}{}file {other} 1 cmdline.txt\n", file(kept)),
                 true,
             ),
-            // Output of the agent from commit 2e30602.
+            // Output of an agent without a protocol version.
             (format!("{entry}{}", file(kept)), false),
             (file(other), true),
         ] {

@@ -37,9 +37,7 @@ impl RemoteNode<'_> {
     fn layer_entries(&self, layer: &str) -> Result<LayerEntries, NodeError> {
         let action = format!("entries {layer}");
         match self.request(&action) {
-            Err(error) if error.is_unknown() => {
-                self.layer_digests(layer).map(LayerEntries::from_checksums)
-            }
+            Err(NodeError::Outdated(_)) => self.sum_layer(layer),
             answer => {
                 LayerEntries::parse(&answer?).ok_or_else(|| self.reply_error(StateError(action)))
             }

@@ -75,7 +75,10 @@ impl RemoteNode<'_> {
         progress: Option<&Task>,
     ) -> Result<String, NodeError> {
         let login = self.login();
-        self.check_output(login, &self.run_ssh(login, words, input, progress)?)
+        match self.check_output(login, &self.run_ssh(login, words, input, progress)?) {
+            Err(NodeError::Outdated(_)) => self.stand_in(words),
+            answer => answer,
+        }
     }
 
     pub(super) fn run_ssh(
@@ -123,10 +126,13 @@ impl RemoteNode<'_> {
                     message,
                 })
             }
-            status => Err(NodeError::Refused {
-                node,
-                kind: AgentErrorKind::classify(status, &stderr),
-                message,
+            status => Err(match AgentErrorKind::classify(status, &stderr) {
+                AgentErrorKind::UnknownAction => NodeError::Outdated(node),
+                kind => NodeError::Refused {
+                    node,
+                    kind,
+                    message,
+                },
             }),
         }
     }

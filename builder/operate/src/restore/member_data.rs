@@ -96,7 +96,7 @@ impl MemberData {
         let downloaded = agent.download_database(&node.etcd.data_dir, &mut copy, &task);
         task.done();
         match downloaded {
-            Err(error) if error.downcast_ref().is_some_and(NodeError::is_unknown) => {
+            Err(error) if matches!(error.downcast_ref(), Some(NodeError::Outdated(_))) => {
                 return Ok(DiskData::Unknown("its system is too old to send its data"));
             }
             downloaded => downloaded?,

@@ -104,15 +104,7 @@ fn find_dir(request: &BuildRequest) -> Result<TreePath, AnyError> {
 }
 
 fn list_on(agent: &RemoteNode<'_>, dir: &TreePath) -> Result<Vec<StoredSnapshot>, AnyError> {
-    let files = match agent.list_snapshots(dir) {
-        Err(error) if error.is_unknown() => {
-            let text = format!("{} runs a system that cannot send snapshots", agent.name);
-            return Err(Failure::Cluster.error(text).hint(
-                "deploy first. Without a quorum, rewrite its system with `imgbuild flash --keep-state`",
-            ));
-        }
-        files => files?,
-    };
+    let files = agent.list_snapshots(dir)?;
     let mut snapshots: Vec<_> = files
         .into_iter()
         .filter_map(|(name, size)| {

@@ -9,7 +9,7 @@ use imgbuild_base::{AnyError, Events, Failure};
 use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::Node;
-use std::sync::{Arc, OnceLock};
+use std::sync::OnceLock;
 use std::time::Duration;
 
 /// When non-members are changed, relative to the members.
@@ -34,8 +34,6 @@ pub struct RolloutOptions {
     /// How long a node may take to boot and become healthy.
     pub patience: Duration,
     pub clients: ClientOrder,
-    /// The result of comparing the members' data. Clones share it, so that a command compares only once.
-    pub data: Arc<OnceLock<DataVerdict>>,
 }
 
 impl Default for RolloutOptions {
@@ -47,7 +45,6 @@ impl Default for RolloutOptions {
             may_discard_data: false,
             patience: Duration::from_secs(600),
             clients: ClientOrder::First,
-            data: Arc::default(),
         }
     }
 }
@@ -97,6 +94,8 @@ pub(crate) struct RolloutContext<'a> {
     pub(crate) addresses: &'a ClusterAddresses,
     pub(crate) keys: &'a SshKeys,
     pub(crate) options: &'a RolloutOptions,
+    /// The result of comparing the members' data, which a rollout does only once.
+    pub(crate) data: &'a OnceLock<DataVerdict>,
     pub(crate) events: &'a Events,
 }
 
@@ -136,6 +135,9 @@ pub(crate) struct ChangeImpact {
     pub(crate) is_trial: bool,
     /// Whether an interrupted run has already made the change.
     pub(crate) is_resumed: bool,
+    /// Whether the cluster is down, and cannot be repaired before this node has its new system. The
+    /// trial then only asks that it boots and that its units start.
+    pub(crate) is_rescue: bool,
 }
 
 impl ChangeImpact {

@@ -21,7 +21,7 @@ pub(super) fn check_etcd(
 ) -> Result<(), AnyError> {
     // Any trial may end in a reboot.
     let may_stop = impact.stops_etcd || impact.is_trial && !impact.is_resumed;
-    if !may_stop || cx.member_address(node).is_none() {
+    if !may_stop || impact.is_rescue || cx.member_address(node).is_none() {
         return Ok(());
     }
     let healthy = wait_for("waiting for etcd", UNHEALTHY_GRACE, cx.events, || {
@@ -54,13 +54,13 @@ pub(super) fn check_etcd(
 }
 
 fn add_data_verdict(cx: RolloutContext<'_>, diagnosis: &mut Diagnosis) {
-    match cx.options.data.get() {
+    match cx.data.get() {
         Some(verdict) => diagnosis.data = verdict.clone(),
         None => diagnosis.compare_data(cx.client, ComparedSize::Small),
     }
     // More members may respond the next time.
     if diagnosis.data != DataVerdict::NotCompared {
-        cx.options.data.get_or_init(|| diagnosis.data.clone());
+        cx.data.get_or_init(|| diagnosis.data.clone());
     }
     diagnosis.warn_if_not_compared(cx.events);
 }
@@ -81,7 +81,7 @@ pub(super) fn check_peers(
     impact: ChangeImpact,
     own: &[NodeProblem],
 ) -> Result<(), AnyError> {
-    if impact.is_resumed {
+    if impact.is_resumed || impact.is_rescue {
         return Ok(());
     }
     let peers = peers_to_check(cx, node)?;

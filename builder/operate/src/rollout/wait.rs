@@ -38,6 +38,9 @@ impl Baseline {
     pub(super) fn tolerates(&self, problem: &NodeProblem, impact: ChangeImpact) -> bool {
         match problem.kind {
             ProblemKind::Unfinished => true,
+            kind if impact.is_rescue && (!kind.is_unit() || problem.subject == "etcd.service") => {
+                true
+            }
             ProblemKind::Users if impact.changes_etcd_users => false,
             kind if impact.is_trial && !kind.is_unit() => false,
             _ => problem.is_among(&self.problems),

@@ -11,7 +11,7 @@ use crate::validity::to_date_time;
 use crate::{
     Certificate, CertificateError, ClusterSecret, KeptKey, KeyLabel, PrivateKeyError, PrivateText,
 };
-use imgbuild_base::{Classified, Epoch, ErrorClass, Failure, date};
+use imgbuild_base::{Classified, DAY, Epoch, ErrorClass, Failure, date};
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
     Issuer, KeyIdMethod, KeyUsagePurpose, SanType, SerialNumber,
@@ -21,7 +21,6 @@ use rcgen::{
 const COMMON_NAME_MAX: usize = 64;
 
 /// Seconds per day.
-const DAY: u64 = 86_400;
 
 /// A certificate and its private key.
 pub struct Issued {

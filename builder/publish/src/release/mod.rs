@@ -72,6 +72,7 @@ pub fn release(request: &ReleaseRequest) -> Result<ReleaseOutput, ReleaseError> 
     if request.secrets {
         keep_out_of_git(PrivateFile::Directory(&request.out), &build.events);
     }
+    build.project.check_edition()?;
     let assembly = Assembly::realise(build, build.plan()?, boot_keys)?;
     let secure_boot = secure_boot::write(&assembly, &staging)?;
     let images = write_images(request, &assembly, secret.as_ref(), &staging)?;

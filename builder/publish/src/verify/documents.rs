@@ -79,7 +79,7 @@ fn read_lock(
 ) -> Option<Lock> {
     let path = &manifest.lock.path;
     let text = files.read(path)?;
-    match Lock::parse(&String::from_utf8_lossy(&text), path.as_str()) {
+    match Lock::parse(&String::from_utf8_lossy(&text), path.as_str(), "") {
         Ok(lock) => Some(lock),
         Err(error) => {
             problems.add(format!("{path}: {error}"));

@@ -168,12 +168,6 @@ impl<T, A: Copy> Key<T, A> {
         self
     }
 
-    /// Sets the key's former name, which is still accepted.
-    pub(crate) const fn formerly(mut self, name: &'static str) -> Self {
-        self.spec.formerly = Some(name);
-        self
-    }
-
     /// Forbids the key in node sections, for the given reason.
     pub(crate) const fn cluster_only(mut self, why: &'static str) -> Self {
         self.spec.nodes = NodeOverride::Never(why);
@@ -318,7 +312,6 @@ const fn new_spec(
         name,
         doc,
         absent,
-        formerly: None,
         aka: &[],
         nodes: NodeOverride::Override,
         off: None,

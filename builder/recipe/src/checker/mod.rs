@@ -19,10 +19,8 @@ pub(crate) use key::{
 pub(crate) use table::{Table, values_equal};
 
 use crate::error::RecipeError;
-use crate::language::Section;
-use crate::language::old_names;
 use crate::lock::defaults::LockedDefaults;
-use crate::resolved::{Edition, Warning};
+use crate::resolved::Warning;
 use duplicate::DuplicateKey;
 use std::borrow::Cow;
 use std::cell::{OnceCell, RefCell};
@@ -41,7 +39,6 @@ pub(crate) struct Checker {
     warnings: RefCell<Vec<Warning>>,
     extends: OnceCell<ExtendsClause>,
     defaults: LockedDefaults,
-    pub(crate) edition: Edition,
     /// The offsets of the recipe's files. Each comes after its base and before its parts.
     files: RefCell<Vec<Range<usize>>>,
 }
@@ -53,13 +50,6 @@ pub(crate) struct ExtendsClause {
 }
 
 impl Checker {
-    pub(crate) fn new(edition: Edition) -> Self {
-        Self {
-            edition,
-            ..Self::default()
-        }
-    }
-
     pub(crate) fn add_file(&self, range: Range<usize>) {
         self.files.borrow_mut().push(range);
     }
@@ -152,11 +142,9 @@ impl RecipeError {
 /// `Ok` if there were none.
 pub(crate) fn parse_document<'a>(
     checker: &Checker,
-    language: &'static Section,
     text: &'a str,
 ) -> (Spanned<DeTable<'a>>, Result<(), Reported>) {
-    let (mut document, errors) = DeTable::parse_recoverable(text);
-    old_names::replace(document.get_mut(), language);
+    let (document, errors) = DeTable::parse_recoverable(text);
     let mut whole = Ok(());
     let mut repeated = BTreeSet::new();
     for error in errors {

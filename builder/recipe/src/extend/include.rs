@@ -2,8 +2,6 @@
 
 use crate::checker::{Checker, Reported, error_at, values_equal};
 use crate::print::join_key;
-use crate::resolved::Warning;
-use crate::source_files::ExtendsChain;
 use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
@@ -14,7 +12,6 @@ const IDENTITY: [&str; 4] = ["name", "path", "drop_in", "nodes"];
 /// A file with an `include` key.
 pub(super) struct Includer<'i> {
     pub(super) checker: &'i Checker,
-    pub(super) chain: &'i ExtendsChain,
     /// The file's offsets in the chain. Its values take precedence over those of its parts.
     pub(super) range: Range<usize>,
 }
@@ -95,18 +92,7 @@ impl Includer<'_> {
             return !is_redefined;
         }
         // Only the lists of variables are not sets: they may be a program's arguments.
-        if is_included_twice || !is_variable(path) {
-            return false;
-        }
-        if self.checker.edition.warns_about_changes()
-            && let Some(place) = self.chain.locate_offset(item.span().start)
-        {
-            self.checker.warn(Warning::DroppedEntry {
-                key: path.to_owned(),
-                place: place.to_string(),
-            });
-        }
-        !self.checker.edition.is_first()
+        !is_included_twice && is_variable(path)
     }
 }
 

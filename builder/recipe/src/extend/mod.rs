@@ -9,7 +9,7 @@ mod include;
 mod node_part;
 mod reader;
 
-pub(crate) use reader::{SiblingFiles, SourceText, normalize_path};
+pub(crate) use reader::{SiblingFiles, SourceText};
 
 use crate::checker::{Checker, ExtendsClause, Key, Located, Reported, ValueContext, values_equal};
 use crate::keys;
@@ -57,11 +57,7 @@ fn resolve_references<'c>(
     }
     let parts = take_key(checker, table.get_mut(), &keys::INCLUDE)?;
     checker.add_file(range.clone());
-    let includer = Includer {
-        checker,
-        chain: reader.chain,
-        range,
-    };
+    let includer = Includer { checker, range };
     let mut result = Ok(());
     for named in parts.iter().flat_map(|parts| &parts.value) {
         let part = reader.read_referenced(FileRelation::Includes, named, resolve_references);
@@ -103,11 +99,7 @@ fn include_in_node<'c>(
     let file = reader.chain.file_at(parts.span.start);
     let range = file.map_or(0..0, ChainFile::range);
     let mut target = NodeInclude {
-        includer: Includer {
-            checker,
-            chain: reader.chain,
-            range,
-        },
+        includer: Includer { checker, range },
         cluster,
         node,
     };

@@ -7,8 +7,9 @@ use crate::language::{Section, ValueShape};
 use crate::source_files::{ChainFile, DEPTH, ExtendsChain, MAX_FILES};
 use crate::values::{GoSource, SourcePath};
 use imgbuild_base::input;
+use imgbuild_base::normalize_path;
 use std::ops::Range;
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
@@ -149,7 +150,7 @@ impl<'r, 'c> ChainReader<'r, 'c> {
 
     fn parse_file(&mut self, file: Option<&'c ChainFile>, dir: &Path) -> ParsedFile<'c> {
         let text = file.map_or("", ChainFile::padded);
-        let (mut table, syntax) = parse_document(self.checker, &keys::RECIPE, text);
+        let (mut table, syntax) = parse_document(self.checker, text);
         self.syntax = self.syntax.and(syntax);
         if dir != Path::new("") {
             rebase_paths(table.get_mut(), &keys::RECIPE, dir);
@@ -232,21 +233,6 @@ fn load_file(
             Ok((identity, shown.display().to_string(), text))
         }
     }
-}
-
-/// Normalizes a path lexically, removing `.` and any `..` that follows a directory name.
-pub(crate) fn normalize_path(path: &Path) -> PathBuf {
-    let mut tidy = PathBuf::new();
-    for part in path.components() {
-        match part {
-            Component::CurDir => {}
-            Component::ParentDir if tidy.file_name().is_some() => {
-                tidy.pop();
-            }
-            part => tidy.push(part),
-        }
-    }
-    tidy
 }
 
 /// Finds a similarly named recipe in the directory of the missing file.

@@ -10,8 +10,7 @@ use crate::error::{RecipeErrors, closest_match};
 use crate::extend::{SiblingFiles, SourceText};
 use crate::keys;
 use crate::load::{LoadedRecipe, load_source};
-use crate::lock::defaults::parse_inputs;
-use crate::lock::inputs::LockInputs;
+use crate::lock::defaults::LockedDefaults;
 use crate::resolved::Warning;
 use foreign::{ForeignFile, detect_foreign_file};
 use imgbuild_base::{Classified, ClusterName, ErrorClass, Failure, input};
@@ -81,21 +80,21 @@ impl RecipeSource {
     /// # Errors
     /// Returns [`RecipeErrors`] with every error found.
     pub fn load(&self) -> Result<LoadedRecipe, RecipeErrors> {
-        self.load_with(self.locked_inputs().as_ref())
+        load_source(self.source_text(&self.file_name()), |recipe| {
+            self.find_defaults(recipe)
+        })
     }
 
-    /// Like `load`, but uses the current defaults, for creating a new lock. The suite stays
-    /// that of the old lock: a routine update must not move nodes to the next Debian release. So does
-    /// the validity of certificates.
+    /// Like `load`, but for resolving the recipe's packages again.
     ///
     /// # Errors
     /// Returns [`RecipeErrors`] with every error found.
-    pub fn load_with_current_defaults(&self) -> Result<LoadedRecipe, RecipeErrors> {
-        self.load_with(self.locked_inputs().map(LockInputs::carried_over).as_ref())
-    }
-
-    fn load_with(&self, lock: Option<&LockInputs>) -> Result<LoadedRecipe, RecipeErrors> {
-        load_source(self.source_text(&self.file_name()), lock)
+    pub fn load_for_new_lock(&self) -> Result<LoadedRecipe, RecipeErrors> {
+        load_source(self.source_text(&self.file_name()), |recipe| {
+            let mut defaults = self.find_defaults(recipe);
+            defaults.forget_packages();
+            defaults
+        })
     }
 
     /// Returns the parser input, with `name` as the file name in errors.
@@ -118,13 +117,12 @@ impl RecipeSource {
         }
     }
 
-    /// Returns the inputs recorded in the recipe's lock, if it exists and is readable.
-    fn locked_inputs(&self) -> Option<LockInputs> {
+    fn find_defaults(&self, recipe: &toml::de::DeTable<'_>) -> LockedDefaults {
         match &self.origin {
-            RecipeOrigin::File(path) => {
-                parse_inputs(&input::read_to_string(path.with_extension("lock")).ok()?)
-            }
-            RecipeOrigin::Builtin { lock } => parse_inputs(lock),
+            RecipeOrigin::File(path) => input::read_to_string(path.with_extension("lock"))
+                .map(|lock| LockedDefaults::of(recipe, &lock))
+                .unwrap_or_default(),
+            RecipeOrigin::Builtin { lock } => LockedDefaults::of(recipe, lock),
         }
     }
 

@@ -1,8 +1,8 @@
 //! Reads the references between recipe files, without validating the files.
 
-use crate::extend::normalize_path;
 use crate::source_files::MAX_FILES;
 use imgbuild_base::input;
+use imgbuild_base::normalize_path;
 use std::collections::{BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 use toml::{Table, Value};

@@ -41,7 +41,7 @@ pub(crate) static EDITION: Key<u8, Required> = Key::default(
     "edition",
     &IntegerRange(1, 2),
     "2",
-    "The version of the rules for templates, variables and files. A lock that records no edition \
-     keeps the recipe at 1.",
+    "Set it to 2 if a build asks for that: it confirms that you have checked the templates and files of a \
+     recipe from before imgbuild 0.2.0.",
 )
 .cluster_only("it applies to the whole recipe");

@@ -59,7 +59,7 @@ words!(
     ModuleSet,
     as_str {
         Auto: "`all` if the recipe adds packages, units, files, programs or container images, else `needed`. \
-        In edition 2, files for greetings, logins and trusted CAs, such as /etc/motd, do not count",
+        Files for greetings, logins and trusted CAs, such as /etc/motd, do not count",
         Needed: "drivers for known platforms, modules that known packages need, and `kernel.modules`",
         All: "every module that a server might need, about 45 MB: file systems, networks, tunnels, \
         disks and others, but neither sound nor graphics",

@@ -4,8 +4,6 @@
 //! Each key is declared once. The parser takes its form and default from the declaration, the JSON
 //! Schema and the reference are generated from it, and an undeclared key is an error.
 
-pub(crate) mod old_names;
-
 use std::fmt;
 
 /// The definition of a TOML table in a recipe.
@@ -28,8 +26,6 @@ pub struct KeySpec {
     pub doc: &'static str,
     /// Behavior when the key is omitted.
     pub absent: DefaultSpec,
-    /// The key's former name, which is still accepted.
-    pub formerly: Option<&'static str>,
     /// Other names that users may try, used for suggestions.
     pub aka: &'static [&'static str],
     /// Whether and how a node can change the cluster's value.

@@ -69,7 +69,7 @@ pub(super) fn read_node(
 }
 
 /// Gives Debian's Essential packages to each node with additional packages, which rely on them
-/// without declaring it.
+/// without declaring it. Packages that are locked without them wait for the next `imgbuild lock`.
 pub(super) fn add_essential(nodes: &mut [Node], locked: &LockedDefaults) {
     for node in nodes {
         let has_packages = node.system.base.named_packages().next().is_some();

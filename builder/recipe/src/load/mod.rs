@@ -53,11 +53,9 @@ use crate::etcd_options::OptionValue;
 use crate::extend::{self, SiblingFiles, SourceText};
 use crate::keys;
 use crate::lock::defaults::LockedDefaults;
-use crate::lock::inputs::LockInputs;
+use crate::lock::validity::DEFAULT_LEAF_DAYS;
 use crate::print::{KeyLocations, print_document};
-use crate::resolved::{
-    Board, Cluster, ConsoleAccess, Edition, Encryption, Node, Recipe, Warning, majority,
-};
+use crate::resolved::{Board, Cluster, ConsoleAccess, Encryption, Node, Recipe, Warning, majority};
 use crate::source_files::{ExtendsChain, unix_lines};
 use imgbuild_base::{Arch, ByteSize, HostName};
 use serde::Deserialize as _;
@@ -88,72 +86,67 @@ pub fn load(text: &str, file_name: &str) -> Result<Recipe, RecipeErrors> {
         name: file_name,
         siblings: SiblingFiles::None,
     };
-    validate_then(written, None, |_, recipe, _| recipe)
+    validate_then(
+        written,
+        |_| LockedDefaults::default(),
+        |_, recipe, _, _| recipe,
+    )
 }
 
-/// Parses and validates a recipe and the files that it extends. Omitted keys use the defaults from
-/// `lock`, if given.
+/// Parses and validates a recipe and the files that it extends, with the defaults that its lock pins.
 pub(crate) fn load_source(
     written: SourceText<'_>,
-    lock: Option<&LockInputs>,
+    find_defaults: impl FnOnce(&DeTable<'_>) -> LockedDefaults,
 ) -> Result<LoadedRecipe, RecipeErrors> {
-    validate_then(written, lock, |chain, recipe, document| {
-        let defaults = locked_defaults(document.get_ref(), lock);
-        if !chain.is_extended() {
-            return LoadedRecipe {
+    validate_then(
+        written,
+        find_defaults,
+        |chain, recipe, document, defaults| {
+            if !chain.is_extended() {
+                return LoadedRecipe {
+                    recipe,
+                    text: unix_lines(written.text),
+                    places: KeyLocations::new(),
+                    defaults,
+                };
+            }
+            let places = extend::locate_keys(chain, document.get_ref());
+            // The document was just validated, so this cannot fail.
+            let document =
+                toml::Table::deserialize(Deserializer::from(document)).unwrap_or_default();
+            let about: String = written
+                .text
+                .lines()
+                .take_while(|line| line.starts_with('#'))
+                .map(|line| format!("{line}\n"))
+                .collect();
+            LoadedRecipe {
+                text: about + &print_document(&document, &recipe, &KeyLocations::new()),
                 recipe,
-                text: unix_lines(written.text),
-                places: KeyLocations::new(),
+                places,
                 defaults,
-            };
-        }
-        let places = extend::locate_keys(chain, document.get_ref());
-        // The document was just validated, so this cannot fail.
-        let document = toml::Table::deserialize(Deserializer::from(document)).unwrap_or_default();
-        let about: String = written
-            .text
-            .lines()
-            .take_while(|line| line.starts_with('#'))
-            .map(|line| format!("{line}\n"))
-            .collect();
-        LoadedRecipe {
-            text: about + &print_document(&document, &recipe, &KeyLocations::new()),
-            recipe,
-            places,
-            defaults,
-        }
-    })
-}
-
-fn locked_defaults(document: &DeTable<'_>, lock: Option<&LockInputs>) -> LockedDefaults {
-    lock.map(|lock| LockedDefaults::of(document, lock))
-        .unwrap_or_default()
+            }
+        },
+    )
 }
 
 /// Parses and validates a recipe. If there are no errors, passes it and its document to `make`.
 fn validate_then<T>(
     written: SourceText<'_>,
-    lock: Option<&LockInputs>,
-    make: impl FnOnce(&ExtendsChain, Recipe, Spanned<DeTable<'_>>) -> T,
+    find_defaults: impl FnOnce(&DeTable<'_>) -> LockedDefaults,
+    make: impl FnOnce(&ExtendsChain, Recipe, Spanned<DeTable<'_>>, LockedDefaults) -> T,
 ) -> Result<T, RecipeErrors> {
-    let (mut checker, chain) = (Checker::default(), ExtendsChain::default());
-    let mut document = extend::load_document(&checker, &chain, written);
-    // The edition decides how files are merged, but any of them may set it.
-    if let Ok(merged) = document.as_ref().map(Spanned::get_ref)
-        && let edition = locked_defaults(merged, lock).edition(merged)
-        && edition != checker.edition
-    {
-        checker = Checker::new(edition);
-        document = extend::load_document(&checker, &chain, written);
-    }
-    let locked = document
-        .as_ref()
-        .map(|document| locked_defaults(document.get_ref(), lock));
-    let checker = checker.with_defaults(locked.unwrap_or_default());
+    let (checker, chain) = (Checker::default(), ExtendsChain::default());
+    let document = extend::load_document(&checker, &chain, written);
+    let merged = document.as_ref().map(Spanned::get_ref);
+    let defaults = merged.map(find_defaults).unwrap_or_default();
+    let checker = checker.with_defaults(defaults.clone());
     let read = document.and_then(|document| Ok((read_recipe(&checker, &document)?, document)));
     let mistakes = checker.into_mistakes();
     match read {
-        Ok((recipe, document)) if mistakes.is_empty() => Ok(make(&chain, recipe, document)),
+        Ok((recipe, document)) if mistakes.is_empty() => {
+            Ok(make(&chain, recipe, document, defaults))
+        }
         _ => Err(RecipeErrors::new(&chain, mistakes)),
     }
 }
@@ -163,7 +156,7 @@ fn read_recipe(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Rec
 
     let cluster_table = root.section(&keys::CLUSTER);
     let cluster_table = cluster_table.as_ref().map_err(|&reported| reported);
-    let cluster = cluster_table.and_then(|table| read_cluster(table, checker.edition));
+    let cluster = cluster_table.and_then(read_cluster);
     let has_etcd = cluster_table
         .and_then(|table| table.get(&keys::cluster::ETCD))
         .map_or(true, |found| found.value);
@@ -303,7 +296,11 @@ fn read_recipe(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Rec
     let has_custom_job = snapshots::has_custom_job(&snapshot_table?, &nodes);
     let mut recipe = Recipe {
         cluster,
-        defaults: checker.defaults().settings(image.machine.board),
+        default_leaf_days: checker
+            .defaults()
+            .leaf_days()
+            .or(DEFAULT_LEAF_DAYS.parse().ok()),
+        keeps_serial_console: checker.defaults().has_serial_console(),
         image,
         disposable: disposable?,
         pki,
@@ -335,10 +332,10 @@ fn read_recipe(checker: &Checker, document: &Spanned<DeTable<'_>>) -> Result<Rec
     Ok(recipe)
 }
 
-fn read_cluster(table: &Table<'_>, edition: Edition) -> Result<Cluster, Reported> {
+fn read_cluster(table: &Table<'_>) -> Result<Cluster, Reported> {
     let name = table.get(&keys::cluster::NAME);
     let token = table.get_optional(&keys::cluster::TOKEN);
-    table.get(&keys::cluster::EDITION)?;
+    let edition = table.get(&keys::cluster::EDITION)?.value;
     let name = name?.value;
     let token = match token? {
         Some(token) => token.value,
@@ -352,7 +349,7 @@ fn read_cluster(table: &Table<'_>, edition: Edition) -> Result<Cluster, Reported
     Ok(Cluster {
         name,
         token,
-        edition,
+        is_unchecked: edition == 1,
     })
 }
 
@@ -368,15 +365,6 @@ fn cluster_warnings(recipe: &Recipe) -> Vec<Warning> {
     let open = |node: &Node| node.access.console == ConsoleAccess::Shell;
     if recipe.nodes.iter().any(open) {
         warnings.push(Warning::OpenConsole);
-    }
-    let changes_modules = |machine| {
-        let group = recipe.nodes_on(machine);
-        group.has_all_modules() != group.has_all_modules_in(Edition::Second)
-    };
-    if recipe.cluster.edition.warns_about_changes()
-        && recipe.machines().into_iter().any(changes_modules)
-    {
-        warnings.push(Warning::ModulesEdition);
     }
     if recipe.nodes_with_arch(Arch::Arm64).max_encryption() == Encryption::Tpm2 {
         warnings.push(Warning::TpmOnArm);

@@ -264,7 +264,6 @@ fn read_node(
             address,
             subnet: subnet.unwrap_or_else(|| address.into()),
             image: image?,
-            other_machine: (machine? != shared.image?.image.machine).then_some(machine?),
             network,
             firewall: firewall?,
             part: match tuning {

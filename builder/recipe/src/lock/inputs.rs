@@ -1,13 +1,8 @@
 //! The part of a recipe that its lock depends on.
 
-use crate::lock::former_defaults::{
-    DEFAULTS_KEY, FORMER, LEAF_DAYS_KEY, LockedSetting, RelockEffect, SETTINGS, SRV_KEY, lock_entry,
-};
 use crate::lock::machines;
-use crate::resolved::{
-    BaseSpec, Board, CONSOLE_KEY, Edition, EtcdSource, Firmware, Machine, Recipe, RunMode, Suite,
-};
-use imgbuild_base::{Digest, Hasher, credentials};
+use crate::resolved::{BaseSpec, Board, EtcdSource, Firmware, Machine, Recipe, RunMode, Suite};
+use imgbuild_base::credentials;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -40,50 +35,16 @@ fn format_value(value: &Option<String>) -> String {
 }
 
 impl LockInputs {
-    /// Returns the defaults that also apply to the recipe's next lock.
-    pub(crate) fn carried_over(self) -> Self {
-        let suite = self.get(Suite::KEY).map(|suite| (Suite::KEY, suite));
-        let kept = SETTINGS
-            .iter()
-            .filter(|setting| setting.on_relock == RelockEffect::Keep)
-            .filter_map(|setting| {
-                let former = self.board().map(setting.former);
-                Some((setting.key, self.get(setting.key).or(former)?))
-            });
-        let all = kept.chain(suite);
-        Self(all.map(|(key, value)| (key.into(), value.into())).collect())
-    }
-
-    /// Whether the lock was created with the defaults of 0.3.0 or later.
-    pub(crate) fn has_recent_defaults(&self) -> bool {
-        self.get(DEFAULTS_KEY).or(self.get(LEAF_DAYS_KEY)).is_some()
-    }
-
-    /// Whether the lock omits a setting because it was of no use, and not because the lock is older.
-    pub(crate) fn implies_current_default(&self, setting: &str) -> bool {
-        let adds_software = |(key, value): (&str, &str)| {
-            key.ends_with("image.essential") && value == "yes"
-                || key.ends_with(".packages") && !value.is_empty()
-        };
-        self.has_recent_defaults()
-            && match setting {
-                DEFAULTS_KEY => true,
-                SRV_KEY => !self.iter().any(adds_software),
-                CONSOLE_KEY => self.get("image.hardware").is_none(),
-                _ => false,
-            }
-    }
-
     /// Returns the packages that a node was locked with, if it has no Essential packages.
     pub(crate) fn packages_without_essential(&self, node: &str) -> Option<Vec<&str>> {
         let own = |key: &str| self.get(&format!("node.{node}.{key}"));
         let essential = own("image.essential").or(self.get("image.essential"));
         let lists = [self.get("image.packages"), own("packages")];
         let names = lists.into_iter().flatten().flat_map(str::split_whitespace);
-        (essential != Some("yes")).then(|| names.collect())
+        (essential == Some("no")).then(|| names.collect())
     }
 
-    pub(crate) fn board(&self) -> Option<Board> {
+    fn board(&self) -> Option<Board> {
         let board = self.get("image.board")?;
         Board::ALL.into_iter().find(|known| known.as_str() == board)
     }
@@ -102,6 +63,11 @@ impl LockInputs {
         let Machine { board, arch } = image.machine;
         let words = |words: Vec<&str>| words.join(" ");
         let ssh = if recipe.any_ssh() { "yes" } else { "no" };
+        let firmware = if all.any_bios() {
+            Firmware::Hybrid
+        } else {
+            Firmware::Uefi
+        };
         let mut inputs: BTreeMap<String, String> = [
             ("image.board", board.as_str().to_owned()),
             ("image.arch", arch.debian().to_owned()),
@@ -114,45 +80,23 @@ impl LockInputs {
                 "image.packages",
                 words(image.packages.iter().map(|one| one.as_str()).collect()),
             ),
+            (
+                "image.kernel_modules",
+                image.kernel_modules.as_str().to_owned(),
+            ),
+            ("image.firmware", firmware.as_str().to_owned()),
             ("access.ssh", ssh.to_owned()),
         ]
         .into_iter()
         .map(|(key, value)| (key.to_owned(), value))
         .collect();
-        let modules = image.kernel_modules.as_str().to_owned();
-        inputs.extend(lock_entry("image.kernel_modules", modules, board));
-        let edition = if recipe.cluster.edition.is_first() {
-            "1"
-        } else {
-            "2"
-        };
-        inputs.extend(lock_entry(Edition::KEY, edition.to_owned(), board));
-        for setting in &SETTINGS {
-            let default = recipe.defaults.get(setting.key);
-            if let Some(default) = default.filter(|it| *it != (setting.former)(board)) {
-                inputs.insert(setting.key.to_owned(), default.clone());
-            }
-        }
-        if inputs.contains_key(LEAF_DAYS_KEY) {
-            inputs.remove(DEFAULTS_KEY);
-        }
-        if recipe.nodes.iter().all(|node| node.system.is_minimal()) {
-            inputs.remove(SRV_KEY);
-        }
-        if recipe
-            .nodes
-            .iter()
-            .all(|node| recipe.has_serial_console(node))
-        {
-            inputs.remove(CONSOLE_KEY);
-        }
         // Rarely used settings are recorded only when enabled.
         if all.any_login() {
             inputs.insert("access.login".to_owned(), "yes".to_owned());
         }
         let mut shared = None;
         for node in &recipe.nodes {
-            let Self(base) = Self::base_inputs(&node.system.base, board);
+            let Self(base) = Self::base_inputs(&node.system.base);
             match &shared {
                 None => {
                     inputs.extend(base.clone());
@@ -201,7 +145,6 @@ impl LockInputs {
             let run = RunMode::StaticPod.as_str().to_owned();
             inputs.insert("etcd.run".to_owned(), run);
         }
-        // Record these only when enabled, so that locks that predate them stay valid.
         let wishes = [
             ("network.wifi", all.has_wifi()),
             ("firewall.enabled", all.has_firewall()),
@@ -240,10 +183,6 @@ impl LockInputs {
         if encrypt.is_on() {
             inputs.insert("image.encrypt".to_owned(), encrypt.as_str().to_owned());
         }
-        if all.any_bios() {
-            let firmware = Firmware::Hybrid.as_str().to_owned();
-            inputs.insert("image.firmware".to_owned(), firmware);
-        }
         inputs.extend(machines::lock_inputs(recipe));
         Self(inputs).without_credentials()
     }
@@ -259,18 +198,12 @@ impl LockInputs {
     }
 
     /// Returns the base layer settings that affect package selection, other than the package names.
-    /// Values that match the behavior before these keys existed are omitted, so that older locks
-    /// stay valid.
-    pub fn base_inputs(base: &BaseSpec, board: Board) -> Self {
+    pub fn base_inputs(base: &BaseSpec) -> Self {
         let essential = if base.essential { "yes" } else { "no" };
-        let values = [
-            ("image.essential", essential.to_owned()),
-            ("image.kernel", base.kernel_package.to_string()),
-        ];
-        let mut keys: BTreeMap<String, String> = values
-            .into_iter()
-            .filter_map(|(key, value)| lock_entry(key, value, board))
-            .collect();
+        let mut keys = BTreeMap::from([
+            ("image.essential".to_owned(), essential.to_owned()),
+            ("image.kernel".to_owned(), base.kernel_package.to_string()),
+        ]);
         if base.timezone.is_some() {
             keys.insert("image.timezone".to_owned(), "yes".to_owned());
         }
@@ -303,16 +236,6 @@ impl LockInputs {
         self.0.is_empty()
     }
 
-    /// Hashes the keys in sorted order, each followed by its value, encoded with [`Hasher::field`].
-    /// Changing the hashed data invalidates every lock.
-    pub fn digest(&self) -> Digest {
-        let mut hasher = Hasher::new();
-        for (key, value) in &self.0 {
-            hasher.field(key).field(value);
-        }
-        hasher.finish()
-    }
-
     /// Returns the keys whose values differ between `self` (from a recipe) and `locked`.
     pub fn differences(&self, locked: &Self) -> Vec<InputDifference> {
         let mut keys: Vec<&String> = self.0.keys().chain(locked.0.keys()).collect();
@@ -322,32 +245,15 @@ impl LockInputs {
             .filter(|key| self.0.get(*key) != locked.0.get(*key))
             .map(|key| InputDifference {
                 key: key.clone(),
-                recipe: self.get_or_implied(key),
-                lock: locked.get_or_implied(key),
+                recipe: self.0.get(key).cloned(),
+                lock: locked.0.get(key).cloned(),
             })
             .collect()
     }
 
-    /// Returns the value of `key`, or the former default that its absence stands for.
-    fn get_or_implied(&self, key: &str) -> Option<String> {
-        let implied = || {
-            let former = FORMER.iter().find(|former| former.key == key)?;
-            Some((former.value)(self.board()?))
-        };
-        self.get(key).or_else(implied).map(str::to_owned)
-    }
-
-    /// Returns the differences that need a new lock. The edition and the settings affect nothing
-    /// that is pinned.
-    pub fn conflicts(&self, locked: &Self) -> Vec<InputDifference> {
-        let mut differences = self.differences(locked);
-        differences.retain(|it| it.key != Edition::KEY && LockedSetting::find(&it.key).is_none());
-        differences
-    }
-
     /// Whether `locked` needs no change other than different versions of upstream's etcd.
     pub fn differs_only_in_etcd(&self, locked: &Self) -> bool {
-        self.conflicts(locked).iter().all(|it| {
+        self.differences(locked).iter().all(|it| {
             let values = [it.recipe.as_deref(), it.lock.as_deref()];
             // A node's entries exist only while it differs from the first node.
             let is_of_node = it.key.starts_with("node.")

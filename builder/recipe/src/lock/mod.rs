@@ -1,7 +1,8 @@
-//! The inputs that a recipe's lock depends on, and the defaults that it pins.
+//! The inputs that a recipe's lock depends on, the defaults that it pins, and its versions.
 
 pub(crate) mod defaults;
-pub(crate) mod former_defaults;
 pub(crate) mod inputs;
 mod machines;
+mod migration;
+pub(crate) mod reading;
 pub(crate) mod validity;

@@ -63,3 +63,14 @@ impl BaseSpec {
 const fn is_false(flag: &bool) -> bool {
     !*flag
 }
+
+/// Whether a package is part of the kernel or the initramfs.
+pub fn is_boot_package(name: &str) -> bool {
+    let kernel = [
+        "linux-image-",
+        "linux-base-",
+        "linux-binary-",
+        "linux-modules-",
+    ];
+    name == "busybox-static" || kernel.iter().any(|start| name.starts_with(start))
+}

@@ -4,7 +4,6 @@
 use super::access::ConsoleAccess;
 use super::artifact::Artifact;
 use super::base::BaseSpec;
-use super::edition::Edition;
 use super::etcd::{EtcdSource, RunMode};
 use super::image::{Firmware, ModuleSet};
 use super::node::Node;
@@ -15,7 +14,6 @@ use super::protection::Encryption;
 pub struct NodeGroup<'a> {
     pub nodes: Vec<&'a Node>,
     pub(super) modules: ModuleSet,
-    pub(super) edition: Edition,
 }
 
 impl<'a> NodeGroup<'a> {
@@ -57,11 +55,7 @@ impl<'a> NodeGroup<'a> {
 
     /// Whether the images include all kernel modules that a server might need.
     pub fn has_all_modules(&self) -> bool {
-        self.has_all_modules_in(self.edition)
-    }
-
-    pub(crate) fn has_all_modules_in(&self, edition: Edition) -> bool {
-        let may_need = |node: &&Node| node.system.may_need_modules(edition);
+        let may_need = |node: &&Node| node.system.may_need_modules();
         match self.modules {
             ModuleSet::All => true,
             ModuleSet::Needed => false,

@@ -90,7 +90,6 @@ impl ModuleSet {
 /// Per-node image settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 pub struct NodeImage {
-    #[serde(skip)]
     pub machine: Machine,
     /// The boot firmware. Always supported by the board and architecture.
     #[serde(skip_serializing_if = "Firmware::is_standard")]
@@ -414,28 +413,16 @@ pub enum DiskSize {
     /// A fixed size. The state partition fills the space after the boot partition.
     Exactly(ByteSize),
     /// The default for virtual machines: this size, or more if the content needs it.
-    // For compatibility, `show --json` reports the default in the same way as an explicit size.
-    #[serde(rename = "exactly")]
     AtLeast(ByteSize),
 }
 
 /// The space that an image keeps free on its boot partition for updates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
-// For compatibility, `show --json` reports only an explicit size.
-#[serde(into = "Option<ByteSize>")]
+#[serde(rename_all = "kebab-case")]
 pub enum BootReserve {
     /// Enough for a second system, and for the packages and kernels of later years.
     Auto,
-    /// Enough for a second system of the same size. The default of older locks.
+    /// Enough for a second system of the same size.
     Minimal,
     Exactly(ByteSize),
-}
-
-impl From<BootReserve> for Option<ByteSize> {
-    fn from(reserve: BootReserve) -> Self {
-        match reserve {
-            BootReserve::Auto | BootReserve::Minimal => None,
-            BootReserve::Exactly(size) => Some(size),
-        }
-    }
 }

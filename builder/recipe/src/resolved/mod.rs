@@ -42,10 +42,10 @@ pub use artifact::{
 };
 pub use base::BaseSpec;
 pub(crate) use base::TIME_ZONES;
+pub use base::is_boot_package;
 pub use bundle::{BondMode, BundleKind, InterfaceBundle};
 pub use directory::{Directory, Lifetime};
 pub use disk::DataDisk;
-pub use edition::Edition;
 pub use etcd::{
     AdvertisedUrls, ConfigStyle, Etcd, EtcdSource, EtcdSourceKind, Listeners, LogLevel, RunMode,
     Tuning,
@@ -86,16 +86,12 @@ pub use traffic::TrafficMatch;
 pub use updates::{RestartHook, UpdateSettings};
 pub use warning::{Warning, majority};
 
+use crate::values::SourcePath;
 use crate::values::{ClusterToken, KeyGlob, Vars};
 use imgbuild_base::{Arch, ClusterName};
 use ipnet::IpNet;
-use serde::{Serialize, Serializer};
-use std::collections::BTreeMap;
-
-/// The consoles of physical PCs in a lock. Recipes have no such key: they add a console to
-/// `kernel.args`.
-pub const CONSOLE_KEY: &str = "kernel.console";
-pub(crate) const SCREEN_ONLY: &str = "screen";
+use serde::Serialize;
+use std::collections::BTreeSet;
 
 /// A validated recipe, ready to build.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -130,22 +126,18 @@ pub struct Recipe {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub admin_files: Vec<AdminFile>,
     /// The subnet that contains all node addresses, or `None` if each node has its own.
-    #[serde(serialize_with = "subnet_or_empty")]
     pub subnet: Option<IpNet>,
     /// The nodes in source order. There is at least one, and their names, host names and addresses
     /// are unique.
     pub nodes: Vec<Node>,
-    /// The defaults that a lock records although they affect no pinned input, by dotted key. They
-    /// are listed even if the recipe sets the key.
+    /// The default of `pki.leaf_days`, which the lock may pin.
     #[serde(skip)]
-    pub defaults: BTreeMap<&'static str, String>,
+    pub default_leaf_days: Option<u32>,
+    /// Whether the lock keeps the serial console of physical PCs.
+    #[serde(skip)]
+    pub keeps_serial_console: bool,
     /// Non-fatal problems to show to the user.
     pub warnings: Vec<Warning>,
-}
-
-/// Keeps the field a string, as earlier versions promised to readers of `show --json`.
-fn subnet_or_empty<S: Serializer>(subnet: &Option<IpNet>, to: S) -> Result<S::Ok, S::Error> {
-    to.serialize_str(&subnet.map(|subnet| subnet.to_string()).unwrap_or_default())
 }
 
 impl Recipe {
@@ -154,17 +146,26 @@ impl Recipe {
         self.nodes.iter().filter_map(Node::member)
     }
 
-    /// Returns the default of `pki.leaf_days`, which depends on the lock.
-    pub fn default_leaf_days(&self) -> Option<u32> {
-        self.defaults.get("pki.leaf_days")?.parse().ok()
-    }
-
     /// Whether imgbuild makes the first serial port a console of the node's kernel. On some PCs
     /// without a working port, that hangs the boot.
     pub fn has_serial_console(&self, node: &Node) -> bool {
         let is_pc = self.image.hardware.is_physical() && node.machine() == Machine::PC;
-        let default = self.defaults.get(CONSOLE_KEY);
-        !is_pc || default.is_some_and(|it| it != SCREEN_ONLY)
+        !is_pc || self.keeps_serial_console
+    }
+
+    /// Returns the templates of all files and units.
+    pub fn templates(&self) -> BTreeSet<&SourcePath> {
+        let systems = self.nodes.iter().map(|node| &node.system);
+        let of_nodes = systems.flat_map(|system| {
+            let files = system.files.iter().filter_map(|file| file.content.data());
+            files.chain(system.units.iter().filter_map(|unit| unit.action.content()))
+        });
+        let all = of_nodes.chain(self.admin_files.iter().map(|file| &file.content));
+        all.filter_map(|content| match content {
+            ContentSource::Template(path) => Some(path),
+            _ => None,
+        })
+        .collect()
     }
 
     /// Looks up a secret by its name in the recipe or in templates.
@@ -199,7 +200,6 @@ impl Recipe {
         NodeGroup {
             nodes: self.nodes.iter().filter(|node| is_wanted(node)).collect(),
             modules: self.image.kernel_modules,
-            edition: self.cluster.edition,
         }
     }
 
@@ -265,6 +265,7 @@ pub struct Cluster {
     pub name: ClusterName,
     /// etcd's `initial-cluster-token`.
     pub token: ClusterToken,
+    /// Whether the recipe was written for edition 1: see [`Recipe::list_edition_changes`].
     #[serde(skip)]
-    pub edition: Edition,
+    pub(crate) is_unchecked: bool,
 }

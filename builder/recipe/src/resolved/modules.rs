@@ -1,11 +1,10 @@
 //! The rule behind `kernel_modules = "auto"`.
 
-use super::edition::Edition;
 use super::file::UserFile;
 use super::system::System;
 
 /// Files and directories for greetings, logins and trusted CAs, which need no kernel module.
-/// Adding one takes modules away from locked recipes, so it needs a new edition.
+/// Adding one would take modules away from running nodes.
 const HARMLESS: [&str; 9] = [
     "etc/issue",
     "etc/issue.d",
@@ -20,12 +19,12 @@ const HARMLESS: [&str; 9] = [
 
 impl System {
     /// Whether the recipe adds anything that could use any kernel module.
-    pub(crate) fn may_need_modules(&self, edition: Edition) -> bool {
+    pub(crate) fn may_need_modules(&self) -> bool {
         let mut files = self.files.iter();
         !self.artifacts.is_empty()
             || self.base.named_packages().next().is_some()
             || !self.units.is_empty()
-            || files.any(|file| edition.is_first() || !is_harmless(file))
+            || files.any(|file| !is_harmless(file))
     }
 }
 

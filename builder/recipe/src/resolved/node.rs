@@ -26,9 +26,6 @@ pub struct Node {
     /// The network of `address`. It is the cluster's subnet if the recipe has one.
     pub subnet: IpNet,
     pub image: NodeImage,
-    /// Only for serialisation, which omits the machine of `[image]` as earlier versions did.
-    #[serde(rename = "machine", skip_serializing_if = "Option::is_none")]
-    pub(crate) other_machine: Option<Machine>,
     pub network: Network,
     /// If `None`, all hosts can reach the node's ports.
     pub firewall: Option<Firewall>,

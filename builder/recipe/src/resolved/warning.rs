@@ -1,6 +1,5 @@
 //! Recipe warnings and quorum arithmetic.
 
-use super::edition::Edition;
 use crate::values::{ConfigLine, InterfaceName, PackageName, SubjectName, UnitName};
 use imgbuild_base::{ByteSize, ClusterName, HostName, NodeName};
 use serde::Serialize;
@@ -116,13 +115,6 @@ pub enum Warning {
         dropped: String,
     },
     #[error(
-        "`{key}` lacks the repeated entry at {place}, which edition 2 keeps: {}",
-        Edition::ADVICE
-    )]
-    DroppedEntry { key: String, place: String },
-    #[error("{template}: in edition 2, {change}: {}", Edition::ADVICE)]
-    TemplateEdition { template: String, change: String },
-    #[error(
         "{path} is a copy of {builtin}, of which imgbuild has a newer version: see what changes with \
          `imgbuild init --update {path} --dry-run`"
     )]
@@ -134,11 +126,6 @@ pub enum Warning {
         name: String,
         nearest: Option<String>,
     },
-    #[error(
-        "in edition 2, this recipe's files no longer select all kernel modules: {}",
-        Edition::ADVICE
-    )]
-    ModulesEdition,
     #[error(
         "{place} has a Jinja tag with `{name}`, which is copied verbatim: only the file of a `template` \
          is rendered, so move the tag there"

@@ -9,7 +9,6 @@ use crate::keys::RECIPE;
 use crate::language::{DefaultSpec, Section, ValueShape};
 use crate::load::load;
 use crate::lock::defaults::LockedDefaults;
-use crate::lock::former_defaults::LockedSetting;
 use crate::print::{KeyLocations, print_document};
 use crate::resolved::Recipe;
 use toml::{Table, Value};
@@ -38,7 +37,7 @@ pub fn complete(
         let path: Vec<&str> = section.split('.').collect();
         let mut with = document.clone();
         insert_if_missing(&mut with, &path, name, value);
-        // A setting's default may not apply, such as the validity of a CA that the user brings.
+        // Other defaults may not apply, such as the validity of a CA that the user brings.
         let is_valid = || {
             load(
                 &print_document(&with, &written, &KeyLocations::new()),
@@ -46,7 +45,7 @@ pub fn complete(
             )
             .is_ok()
         };
-        if LockedSetting::find(key).is_none() || is_valid() {
+        if key.starts_with("image.") || is_valid() {
             document = with;
         }
     }

@@ -127,8 +127,7 @@ fn public_keys(table: &Table, section: &'static Section, path: &str) -> Table {
     let mut kept = Table::new();
     for key in section.keys() {
         let name = key.spec.name;
-        let former = key.spec.formerly.and_then(|former| table.get(former));
-        let Some(value) = table.get(name).or(former) else {
+        let Some(value) = table.get(name) else {
             continue;
         };
         let path = join_key(path, name);

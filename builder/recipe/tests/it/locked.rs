@@ -2,45 +2,59 @@
 //! versions keep their meaning.
 
 use imgbuild_recipe::resolved::Firmware;
-use imgbuild_recipe::{LockInputs, Recipe, RecipeSource, complete, find, load};
-use serde::Deserialize;
+use imgbuild_recipe::{
+    LockInputs, PinnedDefaults, ReadLockError, Recipe, RecipeSource, complete, find, load,
+    read_lock,
+};
+use serde::{Deserialize, Serialize};
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-#[derive(Deserialize)]
+#[derive(Debug, Serialize, Deserialize)]
 struct Lock {
+    version: u32,
     inputs: LockInputs,
+    #[serde(default)]
+    defaults: PinnedDefaults,
 }
 
 /// Returns the differences between a recipe and its lock's inputs.
 fn differences(recipe: &Recipe, lock: &str) -> Vec<String> {
-    let lock: Lock = toml::from_str(lock).unwrap();
+    let lock: Lock = read_lock(lock, "").unwrap();
     let differences = LockInputs::of(recipe).differences(&lock.inputs);
     differences.iter().map(ToString::to_string).collect()
 }
 
 #[test]
-fn released_recipes_match_their_locks() {
-    let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/released");
-    let mut seen = 0;
-    for version in fs_err::read_dir(&released).unwrap() {
-        let recipes = version.unwrap().path().join("recipes");
-        let Ok(files) = fs_err::read_dir(recipes) else {
-            continue;
-        };
-        let files = files.map(|file| file.unwrap().path());
-        for path in files.filter(|path| path.extension().is_some_and(|end| end == "toml")) {
-            let source = find(path.to_str().unwrap(), Path::new("")).unwrap();
-            let recipe = source.load().unwrap().recipe;
-            let lock = fs_err::read_to_string(path.with_extension("lock")).unwrap();
-            assert_eq!(differences(&recipe, &lock), [""; 0], "{}", path.display());
-            seen += 1;
-        }
+fn version_is_read_before_anything_else() {
+    for rest in ["", "inputs = 1", "new = [", "[inputs]"] {
+        let error = read_lock::<Lock>(&format!("version = 3\n{rest}"), "").unwrap_err();
+        assert!(matches!(error, ReadLockError::Newer(3)), "{rest}: {error}");
     }
-    assert!(seen >= 4, "only {seen} recipes in {}", released.display());
 }
 
-/// A recipe in a temporary directory, with a lock that records `inputs`.
+#[test]
+fn migration_moves_a_held_kernel_and_drops_solved_problems() {
+    let old = r#"version = 1
+        inputs."image.board" = "vm"
+        [machine."raspberry-pi/arm64".debian]
+        kernel-snapshot = "1"
+        package = [{ name = "linux-image-6", path = "a" }, { name = "libc6", path = "b" }]
+        set = [{}]
+        problem = [
+            { reason = "/usr/sbin/locale-gen, line 3" },
+            { reason = "c", left-out = { commands = ["d"], services = ["e"], directories = ["f"] } },
+        ]"#;
+    let expected = r#"earlier-snapshots.1 = ["a"]
+        package = [{ name = "linux-image-6", path = "a" }, { name = "libc6", path = "b" }]
+        set = [{ inputs = { "image.essential" = "no", "image.kernel" = "generic" } }]
+        problem = [{ reason = "c", left-out.commands = ["d"] }]"#;
+    let new: toml::Table = read_lock(old, "").unwrap();
+    let debian = new["machine"]["raspberry-pi/arm64"]["debian"].as_table();
+    assert_eq!(debian, Some(&expected.parse().unwrap()));
+}
+
+/// A recipe in a temporary directory, with a lock of version 1 that records `inputs`.
 struct Locked {
     dir: tempfile::TempDir,
     lock: String,
@@ -60,7 +74,7 @@ impl Locked {
             )
             .unwrap();
         }
-        let mut lock = "[inputs]\n\"image.board\" = \"vm\"\n".to_owned();
+        let mut lock = "version = 1\n[inputs]\n\"image.board\" = \"vm\"\n".to_owned();
         for (key, value) in inputs {
             writeln!(lock, "\"{key}\" = \"{value}\"").unwrap();
         }
@@ -79,6 +93,16 @@ impl Locked {
 
     fn recipe(&self) -> Recipe {
         self.source().load().unwrap().recipe
+    }
+
+    /// Saves the lock as `imgbuild lock` would, and returns the recipe that it then gives.
+    fn lock_again(&self) -> Recipe {
+        let loaded = self.source().load_for_new_lock().unwrap();
+        let mut lock: Lock = read_lock(&self.lock, &loaded.text).unwrap();
+        lock.inputs = LockInputs::of(&loaded.recipe);
+        let text = toml::to_string(&lock).unwrap();
+        fs_err::write(self.path().with_extension("lock"), text).unwrap();
+        self.recipe()
     }
 
     /// Returns the differences between the recipe and the lock for the `[image]` keys.
@@ -108,9 +132,7 @@ fn key_missing_from_lock_gets_the_former_default() {
     let locked = Locked::new("", &NODES, &[]);
     assert_eq!(essential(&locked.recipe()), [false, false]);
     assert_eq!(locked.differences(), [""; 0]);
-    // A new lock uses the current default.
-    let new = locked.source().load_with_current_defaults().unwrap().recipe;
-    assert_eq!(essential(&new), [true, true]);
+    assert_eq!(locked.recipe(), locked.lock_again());
 }
 
 #[test]
@@ -142,13 +164,13 @@ fn key_recorded_in_lock_gets_the_locked_value() {
 }
 
 /// Returns a recipe with `now` in `[image]`, whose lock was created with `before` there.
-fn edit_after_locking(before: &str, now: &str, keep: impl Fn(&str) -> bool) -> Locked {
+fn edit_after_locking(before: &str, now: &str) -> Locked {
     let text = fs_err::read_to_string(Locked::new(before, &NODES, &[]).path()).unwrap();
-    let inputs = LockInputs::of(&load(&text, "home.toml").unwrap());
-    let inputs = inputs
-        .iter()
-        .filter(|(key, _)| *key != "image.board" && keep(key));
-    Locked::new(now, &NODES, &Vec::from_iter(inputs))
+    let inputs = toml::to_string(&LockInputs::of(&load(&text, "home.toml").unwrap())).unwrap();
+    let locked = Locked::new(now, &NODES, &[]);
+    let lock = format!("version = 2\n[inputs]\n{inputs}");
+    fs_err::write(locked.path().with_extension("lock"), &lock).unwrap();
+    Locked { lock, ..locked }
 }
 
 #[test]
@@ -164,7 +186,7 @@ fn deleting_a_line_is_like_never_having_written_it() {
         "[pki]\nleaf_days = 365",
     ] {
         for rest in ["", "hardware = 'physical'"] {
-            let locked = edit_after_locking(line, rest, |_| true);
+            let locked = edit_after_locking(line, rest);
             let text = fs_err::read_to_string(locked.path()).unwrap();
             let never = load(&text, "home.toml").unwrap();
             assert_eq!(locked.recipe(), never, "{line} {rest}");
@@ -176,10 +198,7 @@ fn deleting_a_line_is_like_never_having_written_it() {
 fn deleting_a_line_works_once_a_lock_of_the_first_releases_is_updated() {
     let older = Locked::new("essential = false", &NODES, &[]);
     let text = fs_err::read_to_string(older.path()).unwrap();
-    let next = older.source().load_with_current_defaults().unwrap();
-    let inputs = toml::to_string(&LockInputs::of(&next.recipe)).unwrap();
-    let lock = older.path().with_extension("lock");
-    fs_err::write(lock, format!("[inputs]\n{inputs}")).unwrap();
+    older.lock_again();
     fs_err::write(older.path(), text.replace("essential = false", "")).unwrap();
     assert_eq!(essential(&older.recipe()), [true, true]);
 }
@@ -187,19 +206,14 @@ fn deleting_a_line_works_once_a_lock_of_the_first_releases_is_updated() {
 #[test]
 fn added_package_brings_the_essential_ones_and_a_persistent_srv() {
     let minimal = "essential = false";
-    let added =
-        edit_after_locking(minimal, &format!("{minimal}\npackages = ['git']"), |_| true).recipe();
+    let added = edit_after_locking(minimal, &format!("{minimal}\npackages = ['git']")).recipe();
     assert_eq!(essential(&added), [true, true]);
     let path = "srv/a".parse().unwrap();
     assert!(added.nodes[0].system.is_persistent(&path));
 
     let one = Locked::new(minimal, &[("a", ""), ("b", "packages = ['git']")], &[]);
     assert_eq!(essential(&one.recipe()), [false, true]);
-    let zone = edit_after_locking(
-        minimal,
-        &format!("{minimal}\ntimezone = 'Europe/Oslo'"),
-        |_| true,
-    );
+    let zone = edit_after_locking(minimal, &format!("{minimal}\ntimezone = 'Europe/Oslo'"));
     assert_eq!(essential(&zone.recipe()), [false, false]);
 }
 
@@ -211,53 +225,84 @@ fn packages_that_were_locked_without_the_essential_ones_stay_so_until_the_next_l
     };
     for packages in ["'curl', 'less'", "'curl'"] {
         assert_eq!(essential(&with(packages).recipe()), [false, false]);
-        let next = with(packages).source().load_with_current_defaults();
+        let next = with(packages).source().load_for_new_lock();
         assert_eq!(essential(&next.unwrap().recipe), [true, true]);
     }
     assert_eq!(essential(&with("'curl', 'git'").recipe()), [true, true]);
 }
 
 #[test]
-fn srv_persists_only_from_the_next_lock_on() {
-    let persists = |recipe: &Recipe| {
-        let path = "srv/a".parse().unwrap();
-        recipe.nodes[0].system.is_persistent(&path)
+fn migration_keeps_srv_the_console_and_the_validity_of_certificates() {
+    let observe = |recipe: &Recipe| {
+        let node = &recipe.nodes[0];
+        let srv = node.system.is_persistent(&"srv/a".parse().unwrap());
+        (srv, recipe.has_serial_console(node), recipe.pki.leaf.days)
     };
-    let essential = ("image.essential", "yes");
-    for own in ["", "[[directory]]\npath = '/srv'"] {
-        let older = Locked::new(own, &NODES, &[essential]);
-        assert!(!persists(&older.recipe()));
-        assert_eq!(LockInputs::of(&older.recipe()).get("directory.srv"), None);
-        let next = older.source().load_with_current_defaults().unwrap();
-        let inputs = LockInputs::of(&next.recipe);
-        let srv = ("directory.srv", inputs.get("directory.srv").unwrap());
-        assert!(persists(
-            &Locked::new(own, &NODES, &[essential, srv]).recipe()
-        ));
+    let shared = [
+        ("image.essential", "yes"),
+        ("image.hardware", "physical"),
+        ("image.kernel", "generic"),
+    ];
+    for (inputs, expected) in [
+        (&[][..], (false, true, 365)),
+        (&[("pki.leaf_days", "3650")], (false, true, 3650)),
+        (
+            &[("defaults", "1"), ("directory.srv", "persistent")],
+            (true, true, 365),
+        ),
+        (&[("kernel.console", "screen")], (false, false, 365)),
+    ] {
+        for own in ["", "[[directory]]\npath = '/srv'"] {
+            let image = format!("hardware = 'physical'\n{own}");
+            let locked = Locked::new(&image, &NODES, &[&shared[..], inputs].concat());
+            assert_eq!(observe(&locked.recipe()), expected, "{inputs:?}");
+            assert_eq!(observe(&locked.lock_again()), expected, "{inputs:?}");
+        }
     }
 }
 
 #[test]
-fn next_lock_keeps_the_default_validity_of_certificates() {
-    for (inputs, days) in [(&[][..], 365), (&[("pki.leaf_days", "3650")], 3650)] {
-        let locked = Locked::new("", &NODES, inputs);
-        let next = locked.source().load_with_current_defaults().unwrap();
-        assert_eq!(next.recipe.pki.leaf.days, days);
-        let recorded = LockInputs::of(&next.recipe);
-        assert_eq!(recorded.get("pki.leaf_days"), inputs.first().map(|it| it.1));
-    }
-}
+fn first_edition_lists_exactly_the_files_that_may_differ() {
+    let file = |keys: &str| format!("[[file]]\n{}\n", keys.replace("; ", "\n"));
+    let accounts = "[[user]]\nname = 'anna'\n[[secret]]\nname = 'key'\n";
+    for (keys, expected) in [
+        ("path = '/etc/a'; content = 'a'", ""),
+        (
+            "path = '/etc/a'; source = 'a'; replace = true; user = 'root'; group = 'root'; mode = '0644'",
+            "",
+        ),
+        ("path = '/opt/app'; source = 'tree/'", ""),
+        ("path = '/etc/a'; secret = 'key'", ""),
+        ("path = '/etc/a'; template = 'a.j2'", "a.j2 is now rendered"),
+        (
+            "path = '/etc/a'; content = 'a'; replace = true",
+            "/etc/a now keeps the owner",
+        ),
+        ("path = '/home'; source = 'tree/'", "home directories"),
+        (
+            "path = '/etc/a'; secret = 'key'; group = 'anna'",
+            "/etc/a is now readable",
+        ),
+        ("path = '/etc/motd'; content = 'a'", "kernel_modules"),
+    ] {
+        let image = format!("kernel_modules = 'auto'\n{accounts}{}", file(keys));
+        let list = |recipe: Recipe| Vec::from_iter(recipe.list_edition_changes());
+        let locked = Locked::new(&image, &NODES, &[]);
+        let changes = list(locked.recipe());
+        assert_eq!(
+            changes.len(),
+            usize::from(!expected.is_empty()),
+            "{keys}: {changes:?}"
+        );
+        assert!(changes.concat().contains(expected), "{keys}: {changes:?}");
 
-#[test]
-fn lock_records_the_default_validity_and_not_the_recipes() {
-    let locked = Locked::new(
-        "[pki]\nleaf_days = 90",
-        &NODES,
-        &[("pki.leaf_days", "3650")],
-    );
-    let recipe = locked.recipe();
-    assert_eq!(recipe.pki.leaf.days, 90);
-    assert_eq!(LockInputs::of(&recipe).get("pki.leaf_days"), Some("3650"));
+        let text = fs_err::read_to_string(locked.path()).unwrap();
+        let with_edition =
+            |number: u8| text.replace("[cluster]", &format!("[cluster]\nedition = {number}"));
+        assert_eq!(list(load(&with_edition(1), "home.toml").unwrap()), changes);
+        fs_err::write(locked.path(), with_edition(2)).unwrap();
+        assert_eq!(list(locked.recipe()), [""; 0]);
+    }
 }
 
 #[test]
@@ -284,10 +329,7 @@ fn printed_recipe_has_the_validity_of_an_older_lock() {
 fn only_the_recipe_can_change_the_locked_suite() {
     let inputs = [("image.suite", "forky")];
     let source = Locked::new("", &NODES, &inputs);
-    for result in [
-        source.source().load(),
-        source.source().load_with_current_defaults(),
-    ] {
+    for result in [source.source().load(), source.source().load_for_new_lock()] {
         let error = format!("{:?}", result.unwrap_err());
         assert!(error.contains("forky") && error.contains("lock"), "{error}");
     }
@@ -330,48 +372,12 @@ fn nodes_without_overrides_keep_their_locked_values() {
     assert_eq!(locked.recipe().nodes[1].image.firmware, Firmware::Uefi);
 }
 
-/// GRUB cannot pass a backslash through. Images without GRUB, as built by released versions, can
-/// still use one.
+/// GRUB cannot pass a backslash through.
 #[test]
-fn backslash_in_kernel_args_is_rejected_once_lock_adds_grub() {
-    let args = "[kernel]\nargs = ['probe=a\\b']";
-    let locked = Locked::new(args, &NODES, &[]);
-    assert_eq!(
-        locked.recipe().nodes[0].system.kernel.args[0].as_str(),
-        "probe=a\\b"
-    );
-    assert!(locked.source().load_with_current_defaults().is_err());
-    let uefi = format!("firmware = \"uefi\"\n{args}");
-    let locked = Locked::new(&uefi, &NODES, &[]);
-    locked.source().load_with_current_defaults().unwrap();
-}
-
-#[test]
-fn physical_hardware_overrides_a_locked_cloud_kernel() {
-    let locked = Locked::new("hardware = \"physical\"", &[("a", "")], &[]);
-    let path = locked.dir.path().join("home.toml");
-    let source = find(path.to_str().unwrap(), Path::new("")).unwrap();
-    let changes = differences(&source.load().unwrap().recipe, &locked.lock).join("\n");
-    for key in [
-        "hardware is \"physical\"",
-        "microcode is \"amd\"",
-        "kernel is \"generic\"",
-    ] {
-        assert!(changes.contains(key), "{changes}");
-    }
-}
-
-#[test]
-fn physical_pcs_lose_the_serial_console_only_with_the_next_lock() {
-    let has_serial = |recipe: &Recipe| recipe.has_serial_console(&recipe.nodes[0]);
-    for (hardware, recorded) in [("virtual", None), ("physical", Some("screen"))] {
-        let own = format!("hardware = '{hardware}'");
-        let older = Locked::new(&own, &NODES, &[]);
-        assert!(has_serial(&older.recipe()));
-        let next = older.source().load_with_current_defaults().unwrap();
-        assert_eq!(LockInputs::of(&next.recipe).get("kernel.console"), recorded);
-        let inputs = Vec::from_iter(recorded.map(|value| ("kernel.console", value)));
-        let newer = Locked::new(&own, &NODES, &inputs);
-        assert_eq!(has_serial(&newer.recipe()), recorded.is_none());
-    }
+fn backslash_in_kernel_args_stays_valid_with_a_lock_without_grub() {
+    let locked = Locked::new("[kernel]\nargs = ['probe=a\\b']", &NODES, &[]);
+    let text = fs_err::read_to_string(locked.path()).unwrap();
+    assert!(load(&text, "home.toml").is_err());
+    let recipe = locked.lock_again();
+    assert_eq!(recipe.nodes[0].system.kernel.args[0].as_str(), "probe=a\\b");
 }

@@ -48,8 +48,8 @@ fn node_sets_its_board_or_architecture() {
         [&json["image"]["board"], &json["image"]["arch"]],
         ["vm", "amd64"]
     );
-    assert!(json["nodes"][0].get("machine").is_none());
-    assert_eq!(json["nodes"][1]["machine"]["arch"], "armhf");
+    assert_eq!(json["nodes"][0]["image"]["machine"]["arch"], "amd64");
+    assert_eq!(json["nodes"][1]["image"]["machine"]["arch"], "armhf");
 }
 
 #[test]
@@ -198,7 +198,7 @@ fn lock_notices_a_feature_that_is_new_to_one_machine() {
     let before = inputs("");
     assert_eq!(before.get("node.b.image.board"), Some("raspberry-pi"));
     assert_eq!(before.get("node.a.image.board"), None);
-    let conflicts = inputs("access.deploy = true").conflicts(&before);
+    let conflicts = inputs("access.deploy = true").differences(&before);
     assert_eq!(
         Vec::from_iter(conflicts.iter().map(|one| &one.key)),
         ["machine.vm/amd64"]

@@ -47,7 +47,7 @@ mistakes! {
     missing_section: [("[network]\nsubnet = \"10.0.0.0/24\"\ngateway = \"10.0.0.1\"", "")];
     type_string: [("\"home\"", "7")];
     type_number: [("board = \"vm\"", "board = \"vm\"\nzstd_level = \"9\"")];
-    key_by_both_names: [("source = \"build\"", "plain_local_listener = true\ninsecure_local_listener = true")];
+    renamed_key: [("source = \"build\"", "plain_local_listener = true")];
     type_flag: [("source = \"build\"", "insecure_local_listener = \"yes\"")];
     type_array: [("gateway = \"10.0.0.1\"", "dns = \"10.0.0.1\"")];
     type_section: [("[etcd]\nsource = \"build\"", ""), ("[cluster]", "etcd = \"3.6.16\"\n[cluster]")];

@@ -133,7 +133,7 @@ fn node_overrides_etcd_settings() {
         "[etcd]\nsource = \"build\"\nwal_dir = \"/var/lib/wal\"",
         "[node.etcd]\nsource = \"release\"\nversion = \"3.6.15\"\nbin_dir = \"/opt/etcd\"\n\
          data_dir = \"/var/lib/b\"\nwal_dir = \"/var/lib/b-wal\"\nconfig = \"environment\"\n\
-         config_path = \"/etc/b.env\"\nplain_local_listener = true",
+         config_path = \"/etc/b.env\"\ninsecure_local_listener = true",
     );
     assert!(matches!(a.source, EtcdSource::Build { .. }));
     assert_eq!(a.bin_dir.absolute(), "/usr/local/bin");

@@ -22,20 +22,6 @@ fn smallest(image: &str, rest: &str) -> Recipe {
 }
 
 #[test]
-fn accepts_former_key_names() {
-    let etcd = |lines: &str| {
-        let nodes = smallest("board = \"vm\"", &format!("[etcd]\n{lines}")).nodes;
-        nodes[0].member().unwrap().etcd.plain_local_listener
-    };
-    assert!(etcd("insecure_local_listener = true"));
-    assert!(etcd("plain_local_listener = true"));
-    assert!(!etcd("plain_local_listener = false"));
-    let schema = imgbuild_recipe::schema();
-    let old = &schema["properties"]["etcd"]["properties"]["plain_local_listener"];
-    assert_eq!(old["deprecated"], true);
-}
-
-#[test]
 fn lock_inputs_include_bios_support() {
     let inputs = |image: &str| LockInputs::of(&smallest(image, ""));
     let plain = inputs("board = \"vm\"\nfirmware = \"uefi\"");
@@ -407,12 +393,12 @@ fn spelling_out_a_default_changes_nothing() {
 fn lock_inputs_name_the_key_that_changed() {
     let one = LockInputs::of(&smallest("board = \"vm\"", ""));
     let same = LockInputs::of(&smallest("board = \"vm\"\nsize = \"1G\"", ""));
-    assert_eq!(one.digest(), same.digest());
+    assert_eq!(one, same);
     let other = LockInputs::of(&smallest(
         "board = \"vm\"\npackages = [\"htop\"]\n[etcd]\nsource = \"debian\"",
         "",
     ));
-    assert_ne!(one.digest(), other.digest());
+    assert_ne!(one, other);
     let shown: Vec<String> = other
         .differences(&one)
         .iter()

@@ -122,33 +122,15 @@ fn tables_keep_their_order_when_merged_and_printed() {
 }
 
 #[test]
-fn include_keeps_repeated_entries_of_vars_in_edition_2() {
-    let old_lock = "[inputs]\n'image.board' = 'vm'\n";
-    let new_lock = &*format!("{old_lock}'cluster.edition' = '2'");
-    let (all, once) = (r#"["-l","a","-l","b"]"#, r#"["-l","a","b"]"#);
-    for (lock, setting, expected, warns) in [
-        ("", "", all, false),
-        (new_lock, "", all, false),
-        (old_lock, "", once, true),
-        (old_lock, "cluster.edition = 1", once, false),
-        (old_lock, "cluster.edition = 2", all, false),
-    ] {
-        let own = format!("include = ['part.toml', 'again.toml']\n{GOOD}\n[vars]\nx = ['-l', 'a']");
-        let LoadedRecipe { recipe, .. } = settle(&[
-            ("home.toml", &own),
-            ("home.lock", lock),
-            ("part.toml", "vars.x = ['-l', 'b']"),
-            ("again.toml", &format!("include = ['part.toml']\n{setting}")),
-        ]);
-        assert_eq!(
-            serde_json::to_string(&recipe.vars.get("x")).unwrap(),
-            expected
-        );
-        assert_eq!(
-            recipe.warning_messages().concat().contains("part.toml:1"),
-            warns
-        );
-    }
+fn include_keeps_repeated_entries_of_vars() {
+    let own = format!("include = ['part.toml', 'again.toml']\n{GOOD}\n[vars]\nx = ['-l', 'a']");
+    let LoadedRecipe { recipe, .. } = settle(&[
+        ("home.toml", &own),
+        ("part.toml", "vars.x = ['-l', 'b']"),
+        ("again.toml", "include = ['part.toml']"),
+    ]);
+    let found = serde_json::to_string(&recipe.vars.get("x")).unwrap();
+    assert_eq!(found, r#"["-l","a","-l","b"]"#);
 }
 
 #[test]

@@ -55,8 +55,7 @@ pub struct InstallRequest<'a> {
     pub on_node: &'a BTreeSet<String>,
     /// Packages that are not from Debian. Their scripts see a booted system.
     pub third_party: &'a BTreeSet<String>,
-    /// Packages whose scripts get the interpreter's extensions if they stop without them: more
-    /// options of the utilities, and leaving out commands.
+    /// Packages whose scripts may leave out commands if they would stop otherwise.
     pub extended: &'a BTreeSet<String>,
     /// sysusers.d(5) lines for accounts that are created before any package adds its own, so that
     /// their IDs do not depend on the package set.

@@ -45,10 +45,8 @@ pub(super) fn cp(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
         anywhere: true,
     };
     let options = ParsedOptions::read(call, &GRAMMAR)?;
-    for letter in if call.is_extended() { "N" } else { "bNSA" }.chars() {
-        if options.has(&letter.to_string()) {
-            return Err(call.unknown_argument(&format!("-{letter}")));
-        }
+    if options.has("N") {
+        return Err(call.unknown_argument("-N"));
     }
     let copying = CopyJob {
         options: &options,
@@ -299,9 +297,6 @@ pub(super) fn mv(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
         anywhere: true,
     };
     let options = ParsedOptions::read(call, &GRAMMAR)?;
-    if options.has("bS") && !call.is_extended() {
-        return Err(call.unknown_argument("--backup"));
-    }
     each_pair(call, &options, |call, from, to| {
         let (source, target) = (call.process.absolute(from), call.process.absolute(to));
         let old = call.world.files.stat(&target, Follow::No).ok();

@@ -2,17 +2,9 @@
 
 use super::options::{OptionGrammar, ParsedOptions, Takes};
 use crate::{CommandStatus, InterpretError, Invocation};
-use imgbuild_base::Epoch;
+use imgbuild_base::{DAY, Epoch};
+use time::{Date, Month, UtcDateTime};
 
-const DAYS: [&str; 7] = [
-    "Sunday",
-    "Monday",
-    "Tuesday",
-    "Wednesday",
-    "Thursday",
-    "Friday",
-    "Saturday",
-];
 const MONTHS: [&str; 12] = [
     "January",
     "February",
@@ -82,62 +74,11 @@ pub(super) fn date(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     Ok(CommandStatus::SUCCESS)
 }
 
-/// A timestamp broken down into calendar fields.
-struct DateFields {
-    year: u64,
-    month: usize,
-    day: u64,
-    hour: u64,
-    minute: u64,
-    second: u64,
-    weekday: usize,
-    yearday: u64,
-}
-
-/// Converts a timestamp to calendar fields. The algorithm counts from 0000-03-01 so that leap days
-/// fall at the end of the year.
-fn to_date_fields(time: Epoch) -> DateFields {
-    let seconds = time.seconds();
-    let days = seconds / 86_400;
-    let shifted = days + 719_468;
-    let era = shifted / 146_097;
-    let of_era = shifted % 146_097;
-    let year_of_era = (of_era - of_era / 1460 + of_era / 36_524 - of_era / 146_096) / 365;
-    let of_year = of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let shifted_month = (5 * of_year + 2) / 153;
-    let day = of_year - (153 * shifted_month + 2) / 5 + 1;
-    let month = if shifted_month < 10 {
-        shifted_month + 3
-    } else {
-        shifted_month - 9
-    };
-    let year = year_of_era + era * 400 + u64::from(month <= 2);
-    let january = days_to(year, 1, 1);
-    DateFields {
-        year,
-        month: usize::try_from(month).unwrap_or(1),
-        day,
-        hour: seconds / 3600 % 24,
-        minute: seconds / 60 % 60,
-        second: seconds % 60,
-        weekday: usize::try_from((days + 4) % 7).unwrap_or(0),
-        yearday: days - january + 1,
-    }
-}
-
-/// Returns the number of days since 1970-01-01. The date must not be earlier than that.
-fn days_to(year: u64, month: u64, day: u64) -> u64 {
-    let year = if month <= 2 { year - 1 } else { year };
-    let shifted_month = if month > 2 { month - 3 } else { month + 9 };
-    let of_year = (153 * shifted_month + 2) / 5 + day - 1;
-    let days = year * 365 + year / 4 - year / 100 + year / 400 + of_year;
-    days.saturating_sub(719_468)
-}
-
 /// Formats a time like strftime(3) in the C locale and UTC. Returns `None` for an unsupported
 /// conversion.
 pub(super) fn format_time(time: Epoch, format: &str) -> Option<String> {
-    let at = to_date_fields(time);
+    let at = UtcDateTime::from_unix_timestamp(time.seconds_u32().into()).ok()?;
+    let (year, weekday) = (at.year(), at.weekday());
     let mut text = String::new();
     let mut chars = format.chars();
     while let Some(char) = chars.next() {
@@ -150,11 +91,11 @@ pub(super) fn format_time(time: Epoch, format: &str) -> Option<String> {
         if unpadded {
             letter = chars.next()?;
         }
-        let twelve = match at.hour % 12 {
+        let twelve = match at.hour() % 12 {
             0 => 12,
             hour => hour,
         };
-        let two = |number: u64| {
+        let two = |number: u8| {
             if unpadded {
                 number.to_string()
             } else {
@@ -162,26 +103,26 @@ pub(super) fn format_time(time: Epoch, format: &str) -> Option<String> {
             }
         };
         text.push_str(&match letter {
-            'Y' => at.year.to_string(),
-            'C' => two(at.year / 100),
-            'y' => two(at.year % 100),
-            'm' => two(at.month as u64),
-            'd' => two(at.day),
-            'e' if unpadded => at.day.to_string(),
-            'e' => format!("{:2}", at.day),
-            'H' => two(at.hour),
+            'Y' => year.to_string(),
+            'C' => two(u8::try_from(year / 100).ok()?),
+            'y' => two(u8::try_from(year % 100).ok()?),
+            'm' => two(at.month().into()),
+            'd' => two(at.day()),
+            'e' if unpadded => at.day().to_string(),
+            'e' => format!("{:2}", at.day()),
+            'H' => two(at.hour()),
             'I' => two(twelve),
-            'M' => two(at.minute),
-            'S' => two(at.second),
+            'M' => two(at.minute()),
+            'S' => two(at.second()),
             'N' => "000000000".to_owned(),
-            'p' => if at.hour < 12 { "AM" } else { "PM" }.to_owned(),
-            'j' => format!("{:03}", at.yearday),
-            'u' => if at.weekday == 0 { 7 } else { at.weekday }.to_string(),
-            'w' => at.weekday.to_string(),
-            'A' => DAYS[at.weekday].to_owned(),
-            'a' => DAYS[at.weekday][..3].to_owned(),
-            'B' => MONTHS[at.month - 1].to_owned(),
-            'b' | 'h' => MONTHS[at.month - 1][..3].to_owned(),
+            'p' => if at.hour() < 12 { "AM" } else { "PM" }.to_owned(),
+            'j' => format!("{:03}", at.ordinal()),
+            'u' => weekday.number_from_monday().to_string(),
+            'w' => weekday.number_days_from_sunday().to_string(),
+            'A' => weekday.to_string(),
+            'a' => format!("{weekday:.3}"),
+            'B' => at.month().to_string(),
+            'b' | 'h' => format!("{:.3}", at.month()),
             's' => time.seconds().to_string(),
             'Z' => "UTC".to_owned(),
             'z' => "+0000".to_owned(),
@@ -261,8 +202,10 @@ fn epoch_from_fields([year, month, day, hour, minute, second]: [u64; 6]) -> Opti
     if !valid {
         return None;
     }
-    let days = days_to(year, month, day);
-    Epoch::try_from(days * 86_400 + hour * 3600 + minute * 60 + second).ok()
+    let month = Month::try_from(u8::try_from(month).ok()?).ok()?;
+    let first = Date::from_calendar_date(year.try_into().ok()?, month, 1).ok()?;
+    let first = u64::try_from(first.midnight().as_utc().unix_timestamp()).ok()?;
+    Epoch::try_from(first + (day - 1) * DAY + hour * 3600 + minute * 60 + second).ok()
 }
 
 #[cfg(test)]

@@ -49,8 +49,8 @@ pub(super) fn grep(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpret
     // Only the search is implemented for -z, and only lists of files for -Z.
     let is_partial =
         options.has("z") && !options.has("qlLc") || options.has("Z") && !options.has("lL");
-    if is_partial || options.has("PzU") && !call.is_extended() {
-        return Err(call.unknown_argument("-P, -z or -U"));
+    if is_partial {
+        return Err(call.unknown_argument("-z or -Z"));
     }
     let mut patterns: Vec<String> = Vec::new();
     for text in options.values('e') {

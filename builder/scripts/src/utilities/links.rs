@@ -23,9 +23,6 @@ pub(super) fn ln(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretEr
         anywhere: true,
     };
     let options = ParsedOptions::read(call, &GRAMMAR)?;
-    if options.has("bS") && !call.is_extended() {
-        return Err(call.unknown_argument("--backup"));
-    }
     let mut sources = options.operands.clone();
     let target = match options.value('t') {
         Some(target) => target.to_owned(),

@@ -1,6 +1,6 @@
 //! Command-line option parsing, following GNU getopt_long(3).
 
-use super::extended::find_option;
+use super::rare_options::find_option;
 use crate::{InterpretError, Invocation};
 
 /// Whether a long option takes a value.
@@ -72,8 +72,8 @@ impl ParsedOptions {
                     Some((name, value)) => (name, Some(value.to_owned())),
                     None => (long, None),
                 };
-                let extended = find_extended(call, &format!("--{name}"));
-                let Some((letter, takes)) = extended.or_else(|| grammar.find_long(name)) else {
+                let rare = find_rare(call, &format!("--{name}"));
+                let Some((letter, takes)) = rare.or_else(|| grammar.find_long(name)) else {
                     return Err(call.unknown_argument(word));
                 };
                 let value = match (takes, value) {
@@ -87,8 +87,8 @@ impl ParsedOptions {
             } else if word.len() > 1 && word.starts_with('-') {
                 let mut letters = word[1..].chars();
                 while let Some(letter) = letters.next() {
-                    let extended = || find_extended(call, &format!("-{letter}"));
-                    let Some((letter, takes)) = grammar.find_short(letter).or_else(extended) else {
+                    let rare = || find_rare(call, &format!("-{letter}"));
+                    let Some((letter, takes)) = grammar.find_short(letter).or_else(rare) else {
                         return Err(call.unknown_argument(word));
                     };
                     if takes == Takes::Nothing {
@@ -148,7 +148,7 @@ impl ParsedOptions {
     }
 }
 
-fn find_extended(call: &Invocation<'_>, option: &str) -> Option<(char, Takes)> {
+fn find_rare(call: &Invocation<'_>, option: &str) -> Option<(char, Takes)> {
     find_option(call, option).map(|(letter, colons)| (letter, Takes::from_colons(colons)))
 }
 

@@ -73,9 +73,6 @@ pub(super) fn chmod(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
 /// its capabilities.
 pub(super) fn chown(call: &mut Invocation<'_>) -> Result<CommandStatus, InterpretError> {
     let mut options = ParsedOptions::read(call, &GRAMMAR)?;
-    if options.has("F") && !call.is_extended() {
-        return Err(call.unknown_argument("--from"));
-    }
     let (user, group) = match options.value('r').map(str::to_owned) {
         Some(file) => match read_reference_owner(call, &file)? {
             Some(ids) => ids,
@@ -175,8 +172,7 @@ fn set_owner(
     } else {
         Follow::Yes
     };
-    // Without the extensions, chgrp ignores `--from`.
-    let from = options.value('F').filter(|_| call.is_extended());
+    let from = options.value('F');
     let Some((old_user, old_group)) = from.map_or(Some((None, None)), |it| owner_of(call, it))
     else {
         call.complain("invalid user in --from")?;

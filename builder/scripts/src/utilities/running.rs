@@ -129,8 +129,8 @@ pub(super) fn xargs(call: &mut Invocation<'_>) -> Result<CommandStatus, Interpre
         anywhere: false,
     };
     let options = ParsedOptions::read(call, &GRAMMAR)?;
-    if options.has(if call.is_extended() { "Ep" } else { "aEp" }) {
-        return Err(call.unknown_argument("-a, -E or -p"));
+    if options.has("Ep") {
+        return Err(call.unknown_argument("-E or -p"));
     }
     let Ok(input) = call.read(options.value('a').unwrap_or("-"))? else {
         call.complain("cannot open the input file")?;

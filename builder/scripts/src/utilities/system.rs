@@ -184,7 +184,7 @@ pub(super) fn hostname(call: &mut Invocation<'_>) -> Result<CommandStatus, Inter
             .split_once('.')
             .map_or("", |(_, domain)| domain)
             .to_owned(),
-        Some("-y" | "--yp" | "--nis") if call.is_extended() => {
+        Some("-y" | "--yp" | "--nis") => {
             call.print("hostname: Local domain name not set\n")?;
             return Ok(CommandStatus::FAILURE);
         }

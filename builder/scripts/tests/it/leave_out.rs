@@ -175,11 +175,9 @@ fn key_generator_is_reported_as_left_out() {
     assert!(installed.tree.at("end").is_some());
 }
 
-/// Existing locks rely on this.
 #[test]
-fn extensions_apply_only_where_they_are_allowed_and_needed() {
+fn only_scripts_that_would_stop_leave_out_commands() {
     for lines in [
-        "tool",
         "find /etc -execdir true {} +",
         "echo 1 | grep -P 1",
         "chown --from=1 2 /etc",
@@ -190,16 +188,14 @@ fn extensions_apply_only_where_they_are_allowed_and_needed() {
         "sed --follow-symlinks -i s/a/b/ /etc/app/config",
         "hostname --nis || true",
     ] {
-        let basic = install_app(lines, &[]);
-        assert!(
-            basic.tree.at("end").is_none() && left_out(&basic).is_empty(),
-            "{lines}"
-        );
-        let extended = install_app(lines, &["app", "absent"]);
-        assert!(extended.tree.at("end").is_some(), "{lines}");
-        assert_eq!(Vec::from_iter(&extended.extended), ["app"]);
+        let installed = install_app(lines, &["app"]);
+        assert!(installed.tree.at("end").is_some(), "{lines}");
+        assert!(installed.extended.is_empty(), "{lines}");
     }
-    assert!(install_app("true", &["app"]).extended.is_empty());
+    assert!(install_app("tool", &[]).tree.at("end").is_none());
+    let extended = install_app("tool", &["app", "absent"]);
+    assert!(extended.tree.at("end").is_some());
+    assert_eq!(Vec::from_iter(&extended.extended), ["app"]);
 }
 
 #[test]

@@ -138,7 +138,7 @@ fn compare(dir: &Path, recipe: &Path, options: &[&str]) {
     let release = dir.join("release");
     must(
         command("release", recipe, &release)
-            .args(["--packing", "raw"])
+            .args(["--compression", "raw"])
             .args(options),
     );
     let root = dir.join("root");

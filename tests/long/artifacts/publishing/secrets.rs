@@ -30,7 +30,7 @@ fn release_and_show_omit_recipe_secrets() {
     fs_err::write(&lock, text(&lock).replace("[inputs]\n", inputs)).unwrap();
 
     let release = dir.path().join("release");
-    must(command("release", &recipe, &release).args(["--packing", "raw"]));
+    must(command("release", &recipe, &release).args(["--compression", "raw"]));
     let secrets = AhoCorasick::new(["s3cret", "/etc/token", "PRIVATE KEY-----\n"]).unwrap();
     for name in names(&release) {
         let bytes = fs_err::read(release.join(&name)).unwrap();

@@ -234,7 +234,10 @@ fn unreachable_cache_only_causes_a_warning() {
 
     // Pushing requires a signing key, and the cache URL must be valid.
     let mut push = team.build(machine.path(), "/srv/cache");
-    assert_says(&must_fail(push.arg("--cache-push"), 2), &["--cache-sign"]);
+    assert_says(
+        &must_fail(push.arg("--cache-push"), 2),
+        &["--cache-sign-key"],
+    );
     let wrong = team
         .build(machine.path(), "ftp://example.org")
         .output()
@@ -353,7 +356,7 @@ fn empty_store_fetches_only_layers_and_boot_files() {
         build
     };
     let mut publish = build("publisher", cache.path().to_str().unwrap());
-    must(publish.args(["--cache-push", "--cache-sign", files[1]]));
+    must(publish.args(["--cache-push", "--cache-sign-key", files[1]]));
 
     let server = Server::start(cache.path());
     let mut other = build("other", &server.url(""));

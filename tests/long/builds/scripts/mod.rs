@@ -60,20 +60,16 @@ fn update_that_stops_a_script_leaves_the_lock_unchanged() {
 }
 
 #[test]
-fn older_lock_stops_a_script_until_it_is_locked_again() {
+fn script_leaves_out_commands_only_if_the_lock_lists_it() {
     let site = Site::new("");
-    site.publish("1", "find /etc -maxdepth 0 -execdir true {} +");
+    site.publish("1", "unknown-tool");
     must(&mut site.command("lock"));
     let lock = site.read("site.lock");
     let older = lock.replace("extended-scripts = [\"app\"]\n", "");
     assert_ne!(older, lock);
     fs_err::write(site.path("site.lock"), &older).unwrap();
     let warnings = site.warnings("build --format layers");
-    assert_says(&warnings, &["does not support -execdir"]);
-
-    let problem =
-        "[[debian.problem]]\npackage = \"app\"\npart = \"postinst\"\nreason = \"-execdir\"\n";
-    fs_err::write(site.path("site.lock"), older + problem).unwrap();
+    assert_says(&warnings, &["unknown-tool"]);
     must(&mut site.command("lock"));
     assert_eq!(site.read("site.lock"), lock);
 }

@@ -8,7 +8,7 @@ use crate::support::fixtures::inputs::{
 use crate::support::fixtures::released_version::Older;
 use crate::support::nodes::containers::{Containers, eventually, output};
 use crate::support::nodes::founding::Peers;
-use crate::support::{build, extract_layer, imgbuild, must, must_fail, scratch, unsquash};
+use crate::support::{build, extract_layer, imgbuild, must, run, scratch, unsquash};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -72,6 +72,13 @@ fn get(nodes: &Containers, node: &str, key: &str) -> String {
     eventually("a value", || output(&mut nodes.shell(node, &script)))
 }
 
+#[track_caller]
+fn read_failing_status(nodes: &Containers) -> String {
+    let output = run(&mut nodes.imgbuild("status"));
+    assert_eq!(output.status.code(), Some(9));
+    String::from_utf8(output.stdout).unwrap()
+}
+
 fn assert_rule_holds(etcd: &str, programs: &str) {
     let dir = scratch();
     let out = build_images(&write_recipe(dir.path(), 1, etcd));
@@ -129,13 +136,13 @@ fn assert_survivor_keeps_its_data(etcd: &str) {
     for node in [second, third] {
         assert_waits(&nodes, node, "etcd-0 silent\n");
     }
-    let status = must_fail(&mut nodes.imgbuild("status"), 9);
+    let status = read_failing_status(&nodes);
     assert_says(&status, &["if this cluster ever ran, switch", "etcd-0"]);
     nodes.power_on(survivor);
     for node in [second, third] {
         assert_waits(&nodes, node, "etcd-0 has-data\n");
     }
-    let status = must_fail(&mut nodes.imgbuild("status"), 9);
+    let status = read_failing_status(&nodes);
     assert_says(&status, &["--from-survivor"]);
     must(&mut nodes.imgbuild("restore --from-survivor --confirm vm-3node"));
     nodes.wait_healthy();
@@ -174,8 +181,16 @@ fn cluster_forms_with_a_node_of_0_5_0() {
     let recipe = write_recipe(dir.path(), 3, BUILT);
     let out = build_images(&recipe);
     let old_out = dir.path().join("old");
-    let mut build = Older::compile("90cff779").imgbuild();
-    must(build.arg("build").arg(&recipe).arg("--out").arg(&old_out));
+    let older = Older::compile("90cff779");
+    let old_recipe = older.recipe_copy(&dir.path().join("old-recipe"), "vm-3node");
+    must(
+        older
+            .imgbuild()
+            .arg("build")
+            .arg(&old_recipe)
+            .arg("--out")
+            .arg(&old_out),
+    );
     fs_err::rename(old_out.join("etcd-0.img"), out.join("etcd-0.img")).unwrap();
     let [old, second, third, ..] = NODES;
     let nodes = set_up(&recipe, &out, &NODES[..3]);

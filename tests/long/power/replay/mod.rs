@@ -110,7 +110,7 @@ fn replay(loader: Loader, name: &str, node: &str, program: &str, options: &[&str
         fs_err::write(&recipe, format!("{text}{more}")).unwrap();
         let mut deploy = command("deploy");
         assert_eq!(
-            done(deploy.args(["--yes", "--other-kernel"]))["effect"],
+            done(deploy.args(["--yes", "--allow-kernel-change"]))["effect"],
             "restart"
         );
     }

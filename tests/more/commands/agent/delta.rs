@@ -5,7 +5,7 @@ use super::rollback::deploy;
 use super::update::{self, LOOK};
 use crate::support::fixtures::inputs::assert_says;
 use crate::support::fixtures::noise::noise;
-use crate::support::nodes::sandbox::{AGENT, BOOT, Sandbox};
+use crate::support::nodes::sandbox::{BOOT, Sandbox};
 use imgbuild_base::{Body, Digest, Epoch, Meta, Tree};
 use imgbuild_formats::boot_partition::UNIFIED_KERNEL;
 use imgbuild_formats::delta::BlockIndex;
@@ -174,11 +174,8 @@ pub(crate) fn updating_node() -> Sandbox {
 #[test]
 fn update_falls_back_to_the_whole_file() {
     let flip = format!("printf x | dd of={BASE} bs=1 seek=999 conv=notrunc");
-    let older =
-        format!("cp -r /opt/released/5ac7da5f/agent* /usr/lib/imgbuild/; touch -d @0 {AGENT}");
     for (damage, why) in [
         (":", ""),
-        (&older, ""),
         (&flip, "it cannot be assembled"),
         ("echo >>/web/index", "its index is missing or damaged"),
         ("sed -i s/206/200/ /usr/bin/curl", "a range request failed"),

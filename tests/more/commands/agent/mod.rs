@@ -40,7 +40,7 @@ pub(crate) fn assert_rejects_invalid_requests(node: &Node<'_>) {
         ("put store/a/b x", "not a file in store/"),
         ("put store/../../etc/shadow x", "invalid argument"),
         ("put /etc/shadow x", "invalid argument"),
-        ("sums $(reboot)", "invalid argument"),
+        ("entries $(reboot)", "invalid argument"),
         ("sh -c reboot", "unknown command"),
         ("", "unknown command"),
     ] {

@@ -133,22 +133,29 @@ fn judge_leaves_the_rollout_of_a_client_alone() {
 }
 
 #[test]
-fn script_works_with_released_agents() {
-    // Earlier agents cannot stage a release.
-    for version in ["2e30602", "489864f", "5ac7da5f"] {
-        let node = node();
-        node.sh(&format!(
-            "cp -r /opt/released/{version}/agent* /usr/lib/imgbuild/ && touch -d @0 {AGENT}"
-        ));
-        node.write("/usr/local/lib/imgbuild/checks", "test -e /srv/ok\n");
-        let health = node.sh(&format!(
-            "{PUBLISH} && tee {KEYS}/health/b <{KEYS}/health/a"
-        ));
-        assert_eq!(health, "check test -e /srv/ok", "{version}");
-        assert_says(&node.sh(LOOK), &["restarting into"]);
-        boot(&node, 1);
-        node.write("/srv/ok", "");
-        assert_says(&node.sh(JUDGE), &["running release"]);
-        assert!(!node.state().on_trial && !holds_lock(&node), "{version}");
-    }
+fn script_stops_with_an_outdated_agent() {
+    let node = node();
+    node.sh(&format!(
+        "cp -r /opt/released/v0.4.0/agent* /usr/lib/imgbuild/ && touch -d @0 {AGENT}"
+    ));
+    assert_says(&node.sh(LOOK), &["no update", "before imgbuild 0.5.0"]);
+    assert!(!holds_lock(&node));
+}
+
+#[test]
+fn script_works_with_the_agent_of_the_last_release() {
+    let node = node();
+    node.sh(&format!(
+        "cp -r /opt/released/v0.5.0/agent* /usr/lib/imgbuild/ && touch -d @0 {AGENT}"
+    ));
+    node.write("/usr/local/lib/imgbuild/checks", "test -e /srv/ok\n");
+    let health = node.sh(&format!(
+        "{PUBLISH} && tee {KEYS}/health/b <{KEYS}/health/a"
+    ));
+    assert_eq!(health, "check test -e /srv/ok");
+    assert_says(&node.sh(LOOK), &["restarting into"]);
+    boot(&node, 1);
+    node.write("/srv/ok", "");
+    assert_says(&node.sh(JUDGE), &["running release"]);
+    assert!(!node.state().on_trial && !holds_lock(&node));
 }

@@ -1,8 +1,9 @@
 //! Raspberry Pi cards with the small boot partition of an older lock, and their way to the large one.
 
 use super::{MIB, json};
-use crate::support::fixtures::inputs::{assert_says, replace_in};
+use crate::support::fixtures::inputs::assert_says;
 use crate::support::fixtures::manual::find_block;
+use crate::support::fixtures::old_lock::pin_default;
 use crate::support::fixtures::pi_card::recipe_without_etcd;
 use crate::support::vm::secured_node::shell_in;
 use crate::support::{boot_range, imgbuild, must_fail, scratch};
@@ -11,7 +12,7 @@ use std::process::Command;
 
 const ON_SSD: &str = "imgbuild.state=other-disk";
 
-/// A directory with `recipes/pi-2node.toml`, and a `card` that was written with an older lock.
+/// A directory with `recipes/pi-2node.toml`, and a `card` that was written with a minimal boot partition.
 struct OldCard(tempfile::TempDir);
 
 impl OldCard {
@@ -20,12 +21,11 @@ impl OldCard {
         let recipe = recipe_without_etcd(&this.dir().join("recipes"), "pi-2node", &[""]);
         let lock = recipe.with_extension("lock");
         let current = fs_err::read(&lock).unwrap();
-        replace_in(&lock, "\"image.boot_reserve\" = \"auto\"\n", "");
-        let printed = this.run(&format!(
+        pin_default(&lock, "image.boot_reserve", "minimal");
+        this.run(&format!(
             "truncate -s {size} card; imgbuild flash pi-2node n0 card --yes 2>&1
              echo {options} | mcopy -i card@@4M - ::IMGBUILD.TXT"
         ));
-        assert_says(&printed, &["older lock", "boot_reserve"]);
         assert!(this.boot_mib("card") < 128);
         fs_err::write(lock, current).unwrap();
         this

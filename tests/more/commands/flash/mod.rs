@@ -8,7 +8,8 @@ mod keep_state;
 mod refusals;
 mod state_from;
 
-use crate::support::fixtures::inputs::{assert_says, recipe_copy, replace_in};
+use crate::support::fixtures::inputs::{assert_says, recipe_copy};
+use crate::support::fixtures::old_lock::use_small_disks;
 use crate::support::tools::loop_device::Loop;
 use crate::support::{
     boot_offset, boot_range, imgbuild, must, must_fail, run, scratch, shared_scratch, tool,
@@ -33,12 +34,7 @@ struct Built {
 /// Copies `vm-3node` with a default size of 384 MiB, because the tests fill whole cards.
 fn small_recipe(dir: &Path) -> PathBuf {
     let recipe = recipe_copy(dir, "vm-3node");
-    for line in [
-        "\"image.boot_reserve\" = \"auto\"\n",
-        "\"image.size\" = \"1G\"\n",
-    ] {
-        replace_in(&recipe.with_extension("lock"), line, "");
-    }
+    use_small_disks(&recipe.with_extension("lock"), "384M");
     recipe
 }
 

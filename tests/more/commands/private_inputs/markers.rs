@@ -293,7 +293,7 @@ fn older_lock_is_accepted_and_cleaned(planted: &mut Planted) {
         );
     assert_eq!(older.matches(MARKER).count(), 3, "{older}");
     fs_err::write(&lock, older).unwrap();
-    let line = "release NAME --out release --packing raw --sign-key key.sec";
+    let line = "release NAME --out release --compression raw --sign-key key.sec";
     assert_says(&planted.run(line, 0), &["the download by-query (os)"]);
     planted.run("lock NAME", 0);
     assert_eq!(fs_err::read_to_string(&lock).unwrap(), clean);

@@ -273,8 +273,6 @@ fn reading_a_layer() {
         printf 'Package: a\nVersion: 1\n' >var/lib/dpkg/status",
     );
     let read = |scenario| on(machine, scenario).stride(3).sweep();
-    let sums = read(Scenario::agent(&node, "sums store/new"));
-    assert!(sums.contains("  ./var/lib/dpkg/status\n") && sums.contains("-> ./link nowhere\n"));
     assert_eq!(read(Scenario::agent(&node, "origin store/new")), "note\n");
     assert_eq!(read(Scenario::agent(&node, "packages store/new")), "a 1\n");
 }

@@ -59,16 +59,17 @@ fn preparing_a_restore() {
     assert!(!node.path("/run/serving").exists());
 }
 
-/// `begin` only selects one of the two newer actions.
 #[test]
 fn switching_to_restored_data() {
     let node = member();
     node.call(&format!("restore 7 9 {DIRS}"), INPUT);
     let new = "data: new keys new log";
-    replacing(Scenario::agent(&node, &format!("begin 7 {DIRS}")), new)
-        .covers("agent begin-restored")
-        .keeps("new keys")
-        .sweep();
+    replacing(
+        Scenario::agent(&node, &format!("begin-restored 7 {DIRS}")),
+        new,
+    )
+    .keeps("new keys")
+    .sweep();
     assert_eq!(node.read("/run/serving").trim(), new);
 }
 
@@ -97,30 +98,12 @@ fn missing_restored_data_changes_nothing() {
     assert!(is_refused("begin-restored") && is_refused("begin"));
 }
 
-/// They do with `SOURCE_DATE_EPOCH`: here for two restores, and then `member add`.
-#[test]
-fn released_clients_may_repeat_a_mark() {
-    let node = member();
-    let begin = || {
-        node.call("stop", "");
-        node.call(&format!("begin 7 {DIRS}"), "");
-        node.read("/run/serving")
-    };
-    for keys in ["first", "second"] {
-        node.call(&format!("restore 7 9 {DIRS}"), format!("etcdutl\n{keys}\n"));
-        assert_eq!(begin(), format!("data: {keys} new log\n"));
-    }
-    assert_eq!(begin(), "data:\n");
-    let kept = node.sh("sort /var/lib/etcd/before-7/*/snap/db");
-    assert_eq!(kept, "first\nold keys\nsecond\n");
-}
-
 #[test]
 fn links_in_the_data_directory_do_not_lead_root_elsewhere() {
     let node = member();
     node.call(&format!("restore 7 9 {DIRS}"), INPUT);
     node.sh("ln -s /srv /var/lib/etcd/before-7");
-    let output = node.try_call(&[], &format!("begin 7 {DIRS}"), b"");
+    let output = node.try_call(&[], &format!("begin-restored 7 {DIRS}"), b"");
     assert_eq!(node.sh("ls -A /srv; stat -c %U /srv"), "root\n");
     assert!(!output.status.success());
 }

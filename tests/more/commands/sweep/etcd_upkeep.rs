@@ -46,7 +46,7 @@ fn taking_a_snapshot() {
 fn releasing_snapshots() {
     let node = Sandbox::empty();
     node.sh("mount -o remount,size=32M /var; mkdir -p /var/saved/.uploaded-0; cd /var/saved
-        cp -r /overlays/etcd/snapshot* /opt/; chmod 755 /opt/snapshot-release; echo DIR=$PWD >/opt/snapshot.conf
+        cp -rL /overlays/etcd/snapshot* /opt/; chmod 755 /opt/snapshot-release; echo DIR=$PWD >/opt/snapshot.conf
         for year in 2001 2002 2003; do fallocate -l 5M $year-01-01T000000Z.db; done");
     node.write("/var/saved/own.db", "copied by hand");
     node.stub(

@@ -2,7 +2,6 @@
 
 use super::image::{build_command, layers, warnings, with_root, write};
 use crate::support::fixtures::inputs::assert_says;
-use crate::support::fixtures::old_lock::remove_edition;
 use crate::support::{must_fail, run, scratch};
 
 const OWNERS: &str = r#"
@@ -40,35 +39,24 @@ owner = "472"
 "#;
 
 /// Returns the warnings for [`OWNERS`], and the owners and modes of its files.
-fn build_owners(edit_lock: fn(String) -> String) -> (String, String) {
+fn build_owners() -> (String, String) {
     let dir = scratch();
     write(&dir.path().join("homes/anna/notes/a"), "a");
-    let warned = warnings(run(&mut build_command(dir.path(), OWNERS, edit_lock)));
+    let warned = warnings(run(&mut build_command(dir.path(), OWNERS, |lock| lock)));
     let script = "chroot root stat -c %u:%g:%a /etc/security/opasswd /usr/bin/expiry /etc/for-group \
         /home/anna/notes /home/anna/notes/a /etc/numeric /var/lib/numeric /etc/site/site.key | xargs";
     (warned, with_root(dir.path(), &layers(dir.path()), script))
 }
 
 #[test]
-fn defaults_follow_the_package_unless_the_lock_is_older() {
+fn defaults_follow_the_package() {
     let numeric = "472:473:644 472:472:755 472:472:600\n";
-    let (warned, found) = build_owners(|lock| lock);
+    let (warned, found) = build_owners();
     assert_eq!(
         found,
         format!("0:0:600 0:42:750 0:1:640 1000:1000:755 1000:1000:644 {numeric}")
     );
     assert!(!warned.contains("edition"), "{warned}");
-
-    let (warned, found) = build_owners(|lock| remove_edition(&lock));
-    assert_eq!(
-        found,
-        format!("0:0:644 0:0:600 0:1:600 0:0:755 0:0:644 {numeric}")
-    );
-    assert_says(
-        &warned,
-        &["opasswd is root:root 0644, but would be root:root 0600"],
-    );
-    assert_eq!(warned.matches("but would be").count(), 4, "{warned}");
 }
 
 #[test]

@@ -31,7 +31,11 @@ impl Fixture {
             let mut release = imgbuild();
             release.arg("release").arg(&recipe).arg("--out");
             release.arg(fixture.release(public));
-            must(release.args(["--packing", "raw", "--sign-key"]).arg(&key));
+            must(
+                release
+                    .args(["--compression", "raw", "--sign-key"])
+                    .arg(&key),
+            );
         }
         fixture.write_recipe(&recipe, Version::default());
         build(recipe.to_str().unwrap(), &fixture.images());

@@ -1,7 +1,6 @@
 //! Filters for lists and tables.
 
 use crate::render::values::{self, check_defined, invalid_operation, is_list, map_entries};
-use imgbuild_recipe::resolved::Edition;
 use indexmap::IndexMap;
 use minijinja::value::{Enumerator, Kwargs, Object, ObjectRepr, Rest, ValueKind, from_args};
 use minijinja::{Error, ErrorKind, State, Value, filters};
@@ -187,12 +186,9 @@ pub(super) fn join(
     items: &Value,
     separator: Option<String>,
     path: Option<String>,
-    edition: Edition,
 ) -> Result<String, Error> {
     let items = get_attributes(items, path.as_deref())?;
-    let texts = items
-        .iter()
-        .map(|item| values::to_text(item, edition).to_string());
+    let texts = items.iter().map(|item| values::to_text(item).to_string());
     Ok(Vec::from_iter(texts).join(&separator.unwrap_or_default()))
 }
 

@@ -8,8 +8,7 @@ use serde::Serialize as _;
 use serde_json::ser::{CompactFormatter, Formatter, PrettyFormatter, Serializer};
 use std::io;
 
-/// `to_json` and `tojson` in edition 1.
-pub(super) fn to_compact_json(value: &Value, indent: Option<u8>) -> Result<String, Error> {
+fn to_compact_json(value: &Value, indent: Option<u8>) -> Result<String, Error> {
     write_json(value, indent, CompactFormatter)
 }
 

@@ -13,7 +13,6 @@ mod yaml;
 use super::limits;
 use super::session::RenderSession;
 use super::values::{self, check_defined, check_printable, invalid_operation};
-use imgbuild_recipe::resolved::Edition;
 use minijinja::value::{Rest, ValueKind};
 use minijinja::{Environment, Error, ErrorKind, State, Value};
 use std::sync::Arc;
@@ -51,7 +50,7 @@ fn apply_filter(
     for arg in &args {
         session.budget.charge(arg, check)?;
     }
-    let converted = with_texts(name, &args, session.edition);
+    let converted = with_texts(name, &args);
     check_growth(name, &converted)?;
     let result = match filter.function.call(state, &converted) {
         // `%d` needs a boolean as a number.
@@ -101,7 +100,7 @@ fn to_positional(mut args: Vec<Value>, parameters: &[&str]) -> Result<Vec<Value>
 }
 
 /// Converts the arguments that a filter uses as text, so that they look as if they were printed.
-fn with_texts(name: &str, args: &[Value], edition: Edition) -> Vec<Value> {
+fn with_texts(name: &str, args: &[Value]) -> Vec<Value> {
     let convert = |(at, arg): (usize, &Value)| {
         let is_text = match name {
             "b64encode" | "capitalize" | "e" | "escape" | "indent" | "lower" | "regex_replace"
@@ -112,11 +111,11 @@ fn with_texts(name: &str, args: &[Value], edition: Edition) -> Vec<Value> {
             _ => false,
         };
         match (name == "format").then(|| values::map_entries(arg)) {
-            _ if is_text => values::to_text(arg, edition),
+            _ if is_text => values::to_text(arg),
             Some(Ok(entries)) => {
                 let flag = |value: Value| {
                     if value.kind() == ValueKind::Bool {
-                        values::to_text(&value, edition)
+                        values::to_text(&value)
                     } else {
                         value
                     }

@@ -1,14 +1,13 @@
 //! Filters for booleans, numbers and optional values.
 
 use crate::render::values::{self, check_defined, invalid_operation};
-use imgbuild_recipe::resolved::Edition;
 use minijinja::{Error, Value};
 
-pub(super) fn bool(value: &Value, edition: Edition) -> Result<bool, Error> {
+pub(super) fn bool(value: &Value) -> Result<bool, Error> {
     match value.to_string().to_lowercase().as_str() {
         "true" | "yes" | "on" | "1" => Ok(true),
         "false" | "no" | "off" | "0" => Ok(false),
-        _ if edition.is_first() || !value.is_true() => Ok(value.is_true()),
+        _ if !value.is_true() => Ok(false),
         _ => Err(invalid_operation(
             "`bool` expects true, yes, on or 1, or false, no, off or 0",
         )),

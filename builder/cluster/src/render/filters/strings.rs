@@ -2,7 +2,6 @@
 
 use crate::render::values::{self, invalid_operation, is_list};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use imgbuild_recipe::resolved::Edition;
 use minijinja::value::ValueKind;
 use minijinja::{Error, Value, filters};
 
@@ -23,22 +22,17 @@ pub(super) fn b64decode(text: &str) -> Result<Value, Error> {
 }
 
 /// Quotes a word for a POSIX shell, or each word in a list.
-pub(super) fn quote(value: &Value, edition: Edition) -> Result<String, Error> {
+pub(super) fn quote(value: &Value) -> Result<String, Error> {
     if is_list(value) {
-        let words: Result<Vec<_>, _> = value
-            .try_iter()?
-            .map(|word| quote(&word, edition))
-            .collect();
+        let words: Result<Vec<_>, _> = value.try_iter()?.map(|word| quote(&word)).collect();
         return Ok(words?.join(" "));
     }
-    let text = values::to_text(value, edition).to_string();
+    let text = values::to_text(value).to_string();
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "_@%+=:,./-".contains(c);
     if text.contains('\0') {
         Err(invalid_operation(
             "a shell word cannot contain a NUL character",
         ))
-    } else if edition.is_first() {
-        Ok(imgbuild_base::quoted(text))
     } else if text.is_empty() || value.is_none() {
         Ok("''".to_owned())
     } else if text.chars().all(is_plain) {
@@ -109,8 +103,7 @@ pub(super) fn title(text: &str) -> String {
 /// Encodes text as a path, and a table or a list of pairs as a query.
 pub(super) fn urlencode(value: &Value) -> Result<String, Error> {
     let path = |value: &Value| {
-        filters::urlencode(&values::to_text(value, Edition::Second))
-            .map(|text| text.replace("%7E", "~"))
+        filters::urlencode(&values::to_text(value)).map(|text| text.replace("%7E", "~"))
     };
     let pairs = match value.kind() {
         ValueKind::Map => filters::items(value)?,

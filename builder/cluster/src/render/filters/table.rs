@@ -26,69 +26,54 @@ macro_rules! table {
 }
 
 pub(super) fn all_filters(session: &Arc<RenderSession>) -> BTreeMap<&'static str, Filter> {
-    let (edition, session) = (session.edition, Arc::clone(session));
-    let mut all = BTreeMap::from(table! {
+    let session = Arc::clone(session);
+    BTreeMap::from(table! {
         abs, attr, capitalize, chain, first, float, format, int, items, last, length, lines, list,
         lower, pprint, reverse, safe, string, upper, zip,
         b64decode => strings::b64decode,
         b64encode => strings::b64encode,
         batch(linecount fill_with),
-        bool => move |value: &Value| scalars::bool(value, edition),
+        bool => scalars::bool,
         combine => collections::combine,
         count => filters::length,
         d(default_value boolean) => filters::default,
         default(default_value boolean),
+        dictsort(case_sensitive by reverse) => collections::dictsort,
+        e => strings::escape,
+        escape => strings::escape,
+        groupby(attribute default case_sensitive) => collections::groupby,
+        indent(width first blank) => strings::indent,
         ipsubnet => addresses::ipsubnet,
-        join(d attribute) => move |items: &Value, separator: Option<String>, path: Option<String>| {
-            collections::join(items, separator, path, edition)
-        },
+        join(d attribute) => collections::join,
         map => collections::map,
+        max(case_sensitive attribute) => collections::min_or_max::<true>,
+        min(case_sensitive attribute) => collections::min_or_max::<false>,
         nthhost => addresses::nthhost,
         password_hash(hashtype salt salt_size rounds ident) => move |args: Rest<Value>| {
             password::hash(&args, &session)
         },
-        quote => move |value: &Value| strings::quote(value, edition),
+        quote => strings::quote,
         regex_replace(pattern replacement ignorecase multiline count mandatory_count) => regex::replace,
+        reject => collections::select::<false>,
+        rejectattr => collections::selectattr::<false>,
+        replace(old new count) => strings::replace,
+        round(precision method) => scalars::round,
+        select => collections::select::<true>,
+        selectattr => collections::selectattr::<true>,
         slice(slices fill_with),
+        sort(reverse case_sensitive attribute) => collections::sort,
         split(sep maxsplit),
+        sum(attribute start) => collections::sum,
         ternary(true_val false_val none_val) => scalars::ternary,
+        title => strings::title,
+        to_json(indent sort_keys ensure_ascii) => json::to_json,
         to_nice_json(indent sort_keys ensure_ascii) => json::to_nice_json,
         to_nice_yaml(indent width sort_keys explicit_start) => yaml::to_nice_yaml,
         to_yaml => json::to_yaml,
+        tojson(indent) => json::tojson,
         trim(chars),
+        unique(case_sensitive attribute) => collections::unique,
+        urlencode => strings::urlencode,
         with_port => addresses::with_port,
-    });
-    all.extend(if edition.is_first() {
-        table! {
-            dictsort, escape, groupby, indent, max, min, reject, rejectattr, replace, round, select,
-            selectattr, sort, sum, title, unique, urlencode,
-            e => filters::escape,
-            to_json(indent) => json::to_compact_json,
-            tojson(indent) => json::to_compact_json,
-        }
-    } else {
-        table! {
-            dictsort(case_sensitive by reverse) => collections::dictsort,
-            e => strings::escape,
-            escape => strings::escape,
-            groupby(attribute default case_sensitive) => collections::groupby,
-            indent(width first blank) => strings::indent,
-            max(case_sensitive attribute) => collections::min_or_max::<true>,
-            min(case_sensitive attribute) => collections::min_or_max::<false>,
-            reject => collections::select::<false>,
-            rejectattr => collections::selectattr::<false>,
-            replace(old new count) => strings::replace,
-            round(precision method) => scalars::round,
-            select => collections::select::<true>,
-            selectattr => collections::selectattr::<true>,
-            sort(reverse case_sensitive attribute) => collections::sort,
-            sum(attribute start) => collections::sum,
-            title => strings::title,
-            to_json(indent sort_keys ensure_ascii) => json::to_json,
-            tojson(indent) => json::tojson,
-            unique(case_sensitive attribute) => collections::unique,
-            urlencode => strings::urlencode,
-        }
-    });
-    all
+    })
 }

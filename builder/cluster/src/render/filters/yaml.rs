@@ -4,7 +4,6 @@ use super::json;
 use crate::render::limits;
 use crate::render::values::{self, invalid_operation, is_list};
 use fancy_regex::Regex;
-use imgbuild_recipe::resolved::Edition;
 use libyaml_safer::{Emitter, Encoding, Event, MappingStyle, ScalarStyle, SequenceStyle};
 use minijinja::value::ValueKind;
 use minijinja::{Error, Value};
@@ -89,7 +88,7 @@ fn emit_value(
 }
 
 fn scalar_event(value: &Value) -> Event {
-    let text = values::to_text(value, Edition::Second).to_string();
+    let text = values::to_text(value).to_string();
     let needs_quotes =
         value.kind() == ValueKind::String && NOT_A_STRING.is_match(&text).unwrap_or(true);
     let text = match value.kind() {

@@ -1,8 +1,8 @@
-//! Reads and writes `NAME.origin`, and recognises copies that have none.
+//! Reads and writes `NAME.origin`.
 
 use crate::output::put_text;
 use imgbuild_base::{AnyError, ClusterName, Digest, Failure, input};
-use imgbuild_recipe::builtin::{self, BuiltinRecipe, rename_cluster};
+use imgbuild_recipe::builtin::BuiltinRecipe;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::io;
@@ -25,11 +25,6 @@ pub struct Origin {
     pub(super) main: Digest,
     /// By their paths in `directory`.
     pub(super) files: BTreeMap<String, Digest>,
-}
-
-#[derive(Deserialize)]
-struct Unrecorded {
-    copy: Vec<Origin>,
 }
 
 impl Origin {
@@ -59,9 +54,7 @@ impl Origin {
     pub(super) fn find_for(recipe: &Path) -> Result<Option<Self>, AnyError> {
         let path = locate_record(recipe);
         let text = match input::read_to_string(&path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                return Ok(recognise_copy(recipe));
-            }
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             text => text?,
         };
         toml::from_str(&text).map(Some).map_err(|error| {
@@ -90,49 +83,4 @@ pub(super) fn list_files(
 
 fn locate_record(recipe: &Path) -> PathBuf {
     recipe.with_extension("origin")
-}
-
-/// Finds the version of a built-in recipe that has the most files in common with the recipe's
-/// directory, which is named after the cluster or the recipe.
-fn recognise_copy(recipe: &Path) -> Option<Origin> {
-    let text = input::read_to_string(recipe).ok()?;
-    let keys: toml::Table = text.parse().ok()?;
-    let cluster = keys
-        .get("cluster")
-        .and_then(|table| table.get("name")?.as_str());
-    let names = [cluster, recipe.file_stem()?.to_str()]
-        .into_iter()
-        .flatten();
-    let mut names = names.filter_map(|name| name.parse::<ClusterName>().ok());
-    // A recipe that only extends a copy does not refer to the directory itself.
-    let directory = names.find(|name| {
-        text.contains(&format!("{name}/")) && recipe.with_file_name(name.as_str()).is_dir()
-    })?;
-
-    let former: Unrecorded = toml::from_str(include_str!("unrecorded.toml")).ok()?;
-    let current = (builtin::ALL
-        .iter()
-        .filter(|builtin| !builtin.files.is_empty()))
-    .filter_map(|builtin| Origin::for_copy(builtin, &builtin.name.parse().ok()?).ok());
-    let dir = recipe.with_file_name(directory.as_str());
-    let scored = former.copy.into_iter().chain(current).map(|origin| {
-        let is_same = |(path, digest): &(&String, &Digest)| {
-            input::read(dir.join(path)).is_ok_and(|bytes| Digest::of(&bytes) == **digest)
-        };
-        (origin.files.iter().filter(is_same).count(), origin)
-    });
-    // In a tie the older version wins, so that no repair is missed.
-    let (_, mut origin) = scored
-        .filter(|(same, origin)| same * 4 >= origin.files.len())
-        .min_by_key(|(same, _)| std::cmp::Reverse(*same))?;
-
-    let original = rename_cluster(&text, directory.as_str(), &origin.recipe).ok()?;
-    let builtin = builtin::find(&origin.recipe)?;
-    if origin.main == Digest::of(builtin.text.as_bytes()) {
-        origin.main = Origin::for_copy(builtin, &directory).ok()?.main;
-    } else if origin.main == Digest::of(original.as_bytes()) {
-        origin.main = Digest::of(text.as_bytes());
-    }
-    origin.directory = directory;
-    Some(origin)
 }

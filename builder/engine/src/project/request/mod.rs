@@ -17,10 +17,10 @@ use crate::project::formats;
 use crate::project::local_content;
 use crate::project::own_packages;
 use crate::project::private::{check_private_files, warn_about_tracked_inputs};
+use crate::project::secret::brought;
+use crate::project::secret::choice::find_record;
+use crate::project::secret::record::SecretRecord;
 use crate::project::secret::{SecretFile, SecretOptions};
-use crate::project::secret_choice::find_record;
-use crate::project::secret_files;
-use crate::project::secret_record::SecretRecord;
 use crate::project::{Project, ProjectError};
 use crate::resources::{ResourceOptions, Resources};
 use imgbuild_base::{AnyError, Events, Failure};
@@ -299,7 +299,7 @@ impl BuildRequest {
             let mut skipped = bases
                 .iter()
                 .flat_map(|base| base.skipped_scripts.union(&base.partial_scripts));
-            !problem.is_obsolete() && !skipped.any(|name| name.as_str() == problem.package)
+            !skipped.any(|name| name.as_str() == problem.package)
         };
         let problems = self
             .lock
@@ -355,7 +355,7 @@ impl BuildRequest {
     /// Reads the secrets that the user brings.
     pub fn secret_files(&self) -> Result<SecretFiles, AnyError> {
         let project = &self.project;
-        secret_files::read(project, &project.recipe.secrets, &self.secret, &self.events)
+        brought::read(project, &project.recipe.secrets, &self.secret, &self.events)
     }
 
     /// Returns the keys that sign the boot files, or `None` if Debian's signatures are used.

@@ -33,7 +33,7 @@ impl BuildRequest {
             boot: self.lock.keys().boot,
             ..KeyGenerations::default()
         });
-        let lock = if Lock::parse(&lock, &lock_name)? == public {
+        let lock = if public.is_written_as(&lock) {
             lock
         } else {
             public.to_text()?
@@ -62,7 +62,7 @@ impl BuildRequest {
         let mut source = self.project.source.clone();
         source.text.clone_from(&public.recipe);
         let recipe = source.load().map_err(ProjectError::Mistakes)?.recipe;
-        Lock::parse(&public.lock, lock_name)?.check(&recipe)?;
+        Lock::parse(&public.lock, lock_name, &public.recipe)?.check(&recipe)?;
         let (full, reduced) = (
             self.plan_for(&self.project.recipe)?,
             self.plan_for(&recipe)?,

@@ -36,13 +36,7 @@ pub(crate) struct CacheArgs {
     pub(crate) cache_push: bool,
 
     /// The minisign secret key for --cache-push.
-    #[arg(
-        long,
-        alias = "cache-sign",
-        global = true,
-        value_name = "FILE",
-        env = "IMGBUILD_CACHE_SIGN"
-    )]
+    #[arg(long, global = true, value_name = "FILE", env = "IMGBUILD_CACHE_SIGN")]
     pub(crate) cache_sign_key: Option<PathBuf>,
 
     /// Fail, instead of warning, if a cache is unreachable or returns bad data.
@@ -51,7 +45,7 @@ pub(crate) struct CacheArgs {
 
     /// Fail instead of building anything that a cache could provide: etcd binaries, shared layers,
     /// boot files.
-    #[arg(long, alias = "cache-require", global = true)]
+    #[arg(long, global = true)]
     pub(crate) cache_only: bool,
 }
 

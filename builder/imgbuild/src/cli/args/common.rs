@@ -194,14 +194,7 @@ fn format_parser() -> impl TypedValueParser<Value = ImageFormat> {
 #[derive(Args, Debug, Clone, Default)]
 pub(crate) struct BuildArgs {
     /// The output directory [default: images/NAME].
-    // `-i` used to be the only short option.
-    #[arg(
-        id = "images",
-        long = "out",
-        short = 'o',
-        short_alias = 'i',
-        value_name = "DIR"
-    )]
+    #[arg(id = "images", long = "out", short = 'o', value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
 
     /// Build only this node's image; can be repeated.

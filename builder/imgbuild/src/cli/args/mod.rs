@@ -154,7 +154,7 @@ pub(crate) enum CliCommand {
         #[arg(long, value_name = "SUITE")]
         skip_suite: Vec<String>,
         /// Show what would change and write nothing.
-        #[arg(long, alias = "diff")]
+        #[arg(long)]
         dry_run: bool,
         /// Record no secret in a first lock, because several clusters will share it.
         #[arg(long, conflicts_with = "secret")]
@@ -396,40 +396,4 @@ pub(crate) enum Topic {
     Recipe,
     /// The output of `--json`.
     Output,
-}
-
-#[cfg(test)]
-mod tests {
-    use super::{Cli, grammar};
-    use clap::FromArgMatches as _;
-
-    #[test]
-    fn old_option_names_are_aliases() {
-        let parsed = |line: &str| {
-            let matches = grammar()
-                .try_get_matches_from(line.split(' '))
-                .unwrap_or_else(|error| panic!("{line}: {error}"));
-            format!("{:?}", Cli::from_arg_matches(&matches).unwrap())
-        };
-        for (command, old, new) in [
-            ("updates home", "hold", "pause"),
-            ("updates home", "release", "resume"),
-            ("secret", "show-fingerprint home", "fingerprint home"),
-            ("secret encrypt home", "--to age1x", "--recipient age1x"),
-            ("secret split home --parts 3", "--needed 2", "--threshold 2"),
-            ("snapshot home a.db", "--to age1x", "--recipient age1x"),
-            ("deploy home", "--patience 60", "--rollback-after 60"),
-            ("deploy home", "--other-kernel", "--allow-kernel-change"),
-            ("deploy home", "--roll-back", "--rollback"),
-            ("lock home", "--diff", "--dry-run"),
-            ("release home", "--packing xz", "--compression xz"),
-            ("run home", "--hold a", "--powered-off a"),
-            ("run home", "--work dir", "--work-dir dir"),
-            ("build home", "--cache-sign key", "--cache-sign-key key"),
-            ("build home", "--cache-require", "--cache-only"),
-        ] {
-            let [old, new] = [old, new].map(|last| parsed(&format!("imgbuild {command} {last}")));
-            assert_eq!(old, new);
-        }
-    }
 }

@@ -63,7 +63,7 @@ pub(crate) struct SnapshotArgs {
 
     /// Encrypt the snapshot for a public key (age1…, ssh-ed25519 …, ssh-rsa …) or a file of public
     /// keys; can be repeated.
-    #[arg(long, alias = "to", value_name = "KEY|FILE")]
+    #[arg(long, value_name = "KEY|FILE")]
     pub(crate) recipient: Vec<String>,
 }
 
@@ -73,10 +73,8 @@ pub(crate) enum UpdatesChange {
     /// Show the update status of the nodes.
     Status,
     /// Pause updates until `resume`. A node that is already restarting continues.
-    #[value(alias = "hold")]
     Pause,
     /// Resume updates, and retry releases that were rolled back.
-    #[value(alias = "release")]
     Resume,
 }
 
@@ -204,7 +202,7 @@ pub(crate) struct DeployArgs {
     pub(crate) dry_run: bool,
 
     /// Roll the nodes back to the previous generation.
-    #[arg(long, alias = "roll-back")]
+    #[arg(long)]
     pub(crate) rollback: bool,
 
     /// Give the nodes the recipe's new addresses or names, and keep their data. Writes may fail
@@ -226,7 +224,7 @@ pub(crate) struct DeployArgs {
 
     /// Also replace the kernel of Raspberry Pis. They cannot roll back from a kernel that hangs
     /// early in boot.
-    #[arg(long, alias = "other-kernel")]
+    #[arg(long)]
     pub(crate) allow_kernel_change: bool,
 
     /// First pin the nodes' current keys, UIDs and GIDs in the lock.
@@ -246,7 +244,6 @@ pub(crate) struct DeployArgs {
     /// Roll a node back if its new system is not healthy after this many seconds.
     #[arg(
         long,
-        alias = "patience",
         value_name = "SECONDS",
         default_value_t = RolloutOptions::default().patience.as_secs(),
         value_parser = number_parser::<u64>(30, 86_400)

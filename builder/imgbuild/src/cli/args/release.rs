@@ -21,7 +21,6 @@ pub(crate) struct ReleaseArgs {
     /// The compression format for images.
     #[arg(
         long,
-        alias = "packing",
         value_enum,
         default_value_t = PackingArg::Zst,
         value_name = "COMPRESSION"

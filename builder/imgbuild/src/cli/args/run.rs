@@ -81,7 +81,7 @@ pub(crate) struct RunArgs {
     pub(crate) firmware: Option<FirmwareArg>,
 
     /// Leave this node off until `start NODE`; can be repeated.
-    #[arg(long, alias = "hold", value_name = "NODE", add = complete::nodes())]
+    #[arg(long, value_name = "NODE", add = complete::nodes())]
     pub(crate) powered_off: Vec<String>,
 
     /// The nodes' clocks at power-on, such as 1970-01-01T00:00:00.
@@ -94,7 +94,7 @@ pub(crate) struct RunArgs {
     pub(crate) disk_size: Option<imgbuild_base::ByteSize>,
 
     /// Keep the nodes' disks, consoles and sockets here [default: a temporary directory].
-    #[arg(long, alias = "work", value_name = "DIR")]
+    #[arg(long, value_name = "DIR")]
     pub(crate) work_dir: Option<PathBuf>,
 
     /// A test to run on this machine after --until; imgbuild exits with its code.

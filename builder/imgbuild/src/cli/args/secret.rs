@@ -9,7 +9,6 @@ use std::path::PathBuf;
 #[derive(Subcommand, Debug)]
 pub(crate) enum SecretCommand {
     /// Print a secret's fingerprint, which reveals nothing about the secret itself.
-    #[command(alias = "show-fingerprint")]
     Fingerprint {
         /// The recipe, or the secret file.
         #[arg(value_name = "NAME|FILE", add = complete::recipes())]
@@ -40,7 +39,7 @@ pub(crate) enum SecretCommand {
         name: String,
         /// A public key to encrypt for (age1…, ssh-ed25519 …, ssh-rsa …) or a file of public keys;
         /// can be repeated.
-        #[arg(long, alias = "to", value_name = "KEY|FILE")]
+        #[arg(long, value_name = "KEY|FILE")]
         recipient: Vec<String>,
         /// Encrypt with a passphrase, from a prompt or IMGBUILD_SECRET_PASSPHRASE.
         #[arg(long)]
@@ -113,7 +112,7 @@ pub(crate) enum SecretCommand {
         #[arg(long, value_name = "N")]
         parts: u8,
         /// The number of parts needed to restore the secret.
-        #[arg(long, alias = "needed", value_name = "K")]
+        #[arg(long, value_name = "K")]
         threshold: u8,
         /// The directory for the parts [default: next to the secret].
         #[arg(long, short, value_name = "DIR")]

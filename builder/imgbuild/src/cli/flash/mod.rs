@@ -18,7 +18,7 @@ use imgbuild_media::flash::host::{PathKind, SysRoot};
 use imgbuild_media::flash::{self, FlashReport, OldData, OldDisk};
 use imgbuild_media::inspect::NodeIdentity;
 use imgbuild_media::medium::LARGEST;
-use imgbuild_recipe::resolved::{BootReserve, DiskSize, Encryption, Node};
+use imgbuild_recipe::resolved::{DiskSize, Encryption, Node};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use targets::{describe_contents, list_disks};
@@ -215,7 +215,6 @@ impl FlashSession<'_> {
                 .and_then(|size| self.needed_size(size));
             flash::check(&self.host, device, largest, self.args.allow_fixed)?;
         }
-        self.warn_about_small_cards(&request);
         let history = NodeHistory::read(&request.project.recipe, &request.out);
         if let Some(warning) = history.describe_changes(request.project.name()) {
             self.terminal.events().warn(warning);
@@ -272,23 +271,6 @@ impl FlashSession<'_> {
     /// Returns the size that a device needs for an `image`. A kept boot partition has its own limit.
     fn needed_size(&self, image: ByteSize) -> Option<ByteSize> {
         (!self.args.keep_state).then_some(image)
-    }
-
-    /// A card's boot partition is for life, so an old lock should not decide its size unnoticed.
-    fn warn_about_small_cards(&self, request: &BuildRequest) {
-        let mut defaults = request.project.defaults().iter();
-        let is_small = |node: &&Node| {
-            node.machine().is_raspberry_pi() && node.image.boot_reserve == BootReserve::Minimal
-        };
-        if !self.args.keep_state
-            && defaults.any(|it| it == ("image.boot_reserve", "\"minimal\""))
-            && request.nodes().iter().any(is_small)
-        {
-            self.terminal.events().warn(
-                "with this recipe's older lock, a card has space for only a few updates; to give it a \
-                 larger boot partition, set `boot_reserve = \"auto\"` in [image]",
-            );
-        }
     }
 
     /// Writes one card.

@@ -2,7 +2,6 @@
 
 use crate::failure::Result;
 use imgbuild_base::{Failure, quoted};
-use rustix::fs::{Access, access};
 use rustix::process::{Pid, Signal, kill_process};
 use std::ffi::{OsStr, OsString};
 use std::io;
@@ -18,14 +17,7 @@ pub(in crate::cli) fn check_program(command: &[OsString]) -> Result<()> {
     let Some(program) = command.first().map(Path::new) else {
         return Ok(());
     };
-    let is_program = |path: &Path| path.is_file() && access(path, Access::EXEC_OK).is_ok();
-    let is_found = if program.components().count() > 1 {
-        is_program(program)
-    } else {
-        let dirs = std::env::var_os("PATH").unwrap_or_default();
-        std::env::split_paths(&dirs).any(|dir| is_program(&dir.join(program)))
-    };
-    if is_found {
+    if which::which(program).is_ok() {
         return Ok(());
     }
     let error = Failure::Usage.error(format!("{} is not an executable program", quoted(program)));

@@ -8,10 +8,11 @@ use imgbuild_base::{AnyError, Failure, NodeName};
 use imgbuild_cluster::secrets::SecretValues;
 use imgbuild_engine::output::gitignore::{PrivateFile, keep_out_of_git};
 use imgbuild_engine::output::put_new_file;
+use imgbuild_engine::project::Project;
 use imgbuild_engine::project::secret::SecretFile;
-use imgbuild_engine::project::secret_history::{check_current, check_not_replaced, is_unrelated};
-use imgbuild_engine::project::secret_record::SecretRecord;
-use imgbuild_engine::project::{Project, secret_files};
+use imgbuild_engine::project::secret::brought;
+use imgbuild_engine::project::secret::history::{check_current, check_not_replaced, is_unrelated};
+use imgbuild_engine::project::secret::record::SecretRecord;
 use imgbuild_pki::{ClusterSecret, PrivateText, state_key};
 use imgbuild_recipe::resolved::Secret;
 use std::io;
@@ -29,7 +30,7 @@ pub(super) fn show_secret(terminal: &Terminal, args: &ShowSecretArgs) -> Result<
     let (events, opening) = (terminal.events(), &args.secret.opening);
     let options = opening.options(args.secret.secret.as_ref());
     let file = SecretFile::for_project(&options, &project);
-    let files = secret_files::read(&project, [secret], &file, &events)?;
+    let files = brought::read(&project, [secret], &file, &events)?;
     let brought = secret.file(node).and_then(|path| files.get(&path).cloned());
     let value = match brought {
         Some(value) => value,

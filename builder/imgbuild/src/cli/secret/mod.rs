@@ -13,10 +13,13 @@ use imgbuild_base::{AnyError, Events, Failure, input, with_causes};
 use imgbuild_engine::output::gitignore::{PrivateFile, is_tracked_unencrypted, keep_out_of_git};
 use imgbuild_engine::output::permissions::warn_if_shared;
 use imgbuild_engine::output::{FileVisibility, make_private_dir, replace_file};
-use imgbuild_engine::project::secret::SecretFile;
-use imgbuild_engine::project::{Project, boot_keys, secret_pin};
+use imgbuild_engine::project::secret::pin;
+use imgbuild_engine::project::secret::{SecretFile, SecretOptions};
+use imgbuild_engine::project::{Project, boot_keys};
 use imgbuild_operate::new_secret;
-use imgbuild_pki::{ClusterSecret, PartError, RecipientError, Recipients, SecretPart};
+use imgbuild_pki::{
+    ClusterSecret, FormerSecret, PartError, RecipientError, Recipients, SecretPart,
+};
 use std::path::{Path, PathBuf};
 use zeroize::Zeroizing;
 
@@ -144,18 +147,40 @@ pub(crate) fn secret(terminal: &Terminal, command: &SecretCommand) -> Result<()>
 fn pin_secret(terminal: &Terminal, name: &str, args: &SecretArgs) -> Result<()> {
     let project = Project::find(name)?;
     let file = SecretFile::for_project(&args.opening.options(args.secret.as_ref()), &project);
-    let secret = secret_pin::pin_secret(&project, &file, &terminal.events())?;
+    let secret = pin::pin_secret(&project, &file, &terminal.events())?;
     let (lock, is_encrypted) = (project.lock_path()?, file.is_encrypted()?);
     terminal.print_result(&format!(
         "{} now records the secret's fingerprint: commit it",
         lock.display()
     ));
-    if file.lacks_former(&secret) && !is_encrypted {
+    add_former(terminal, &file, &secret)?;
+    report_secret(terminal, file.path(), &secret, is_encrypted);
+    Ok(())
+}
+
+/// Copies the former secrets that only the lock has into the secret's file. An encrypted one needs
+/// its recipients, so builds ask for `secret encrypt` instead.
+pub(super) fn copy_former_secrets(
+    terminal: &Terminal,
+    project: &Project,
+    options: &SecretOptions,
+) -> Result<()> {
+    let file = SecretFile::for_project(options, project);
+    let has_any = project
+        .lock()?
+        .is_some_and(|lock| lock.former_secrets.iter().any(FormerSecret::has_secret));
+    if has_any && file.path().is_file() && !file.is_encrypted()? {
+        add_former(terminal, &file, &file.read_any(None, &terminal.events())?)?;
+    }
+    Ok(())
+}
+
+fn add_former(terminal: &Terminal, file: &SecretFile, secret: &ClusterSecret) -> Result<()> {
+    if file.lacks_former(secret) && !file.is_encrypted()? {
         let text = secret.to_text();
         replace_file(file.path(), text.expose().as_bytes(), FileVisibility::Owner)?;
-        note_added_former(terminal, &file, &secret, file.path());
+        note_added_former(terminal, file, secret, file.path());
     }
-    report_secret(terminal, file.path(), &secret, is_encrypted);
     Ok(())
 }
 

@@ -144,7 +144,7 @@ pub(crate) static INSECURE_LOCAL_LISTENER: Key<bool, Required> = Key::default(
     "Also serve clients without TLS on http://127.0.0.1:2379. Every process on the node can then \
      read and write all data.",
 )
-.formerly("plain_local_listener");
+.aliases(&["plain_local_listener"]);
 
 pub(crate) static HEARTBEAT_MS: Key<u32, DefaultPerWord<Board>> = Key::dependent_default(
     "heartbeat_ms",

@@ -148,8 +148,10 @@ impl ImageKeys {
         if check_whole_mib(table, &keys::SIZE, found).is_err() {
             return;
         }
-        let reserve = reserve.as_ref().and_then(|found| found.value.0.into());
-        let reserve = reserve.unwrap_or(RESERVE);
+        let reserve = match reserve.as_ref().map(|found| found.value.0) {
+            Some(BootReserve::Exactly(size)) => size,
+            _ => RESERVE,
+        };
         let smallest = ByteSize::bytes(SMALLEST.get() + reserve.get());
         if bytes < smallest {
             let message = format!(

@@ -9,11 +9,6 @@ use crate::utilities::regexes::{self, RegexSyntax};
 use crate::{Follow, InterpretError, Invocation};
 use std::collections::BTreeMap;
 
-/// The words that [`ScriptRules::Basic`](crate::world::ScriptRules) lacks.
-const EXTENDED: [&str; 7] = [
-    "-anewer", "-cnewer", "-execdir", "-ipath", "-iregex", "-nowarn", "-xtype",
-];
-
 pub(super) fn parse_walk(
     call: &mut Invocation<'_>,
     words: Vec<String>,
@@ -103,9 +98,6 @@ impl FindParser {
     ) -> Result<FindExpression, InterpretError> {
         call.step(1)?;
         let word = self.next(call)?;
-        if EXTENDED.contains(&word.as_str()) && !call.is_extended() {
-            return Err(call.unknown_argument(&word));
-        }
         Ok(match word.as_str() {
             "(" => {
                 let test = self.parse_or(call)?;

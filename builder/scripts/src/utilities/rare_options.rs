@@ -1,4 +1,4 @@
-//! The options that only [`ScriptRules::Extended`](crate::world::ScriptRules) has.
+//! Options of the utilities that few scripts use.
 
 use crate::Invocation;
 
@@ -29,7 +29,7 @@ xargs = --arg-file=a: --exit=x --max-chars=s:";
 pub(super) fn find_option(call: &Invocation<'_>, option: &str) -> Option<(char, usize)> {
     let lines = OPTIONS.lines().filter_map(|line| line.split_once(" = "));
     let mut meaning = lines
-        .filter(|(commands, _)| call.is_extended() && commands.split(' ').any(|it| it == call.name))
+        .filter(|(commands, _)| commands.split(' ').any(|it| it == call.name))
         .flat_map(|(_, options)| options.split(' '))
         .find_map(|entry| entry.strip_prefix(option)?.strip_prefix('='))?
         .chars();

@@ -1,8 +1,8 @@
 //! Errors in reading or creating the cluster secret file.
 
-use super::secret_history::HistoryError;
-use super::secret_record::SecretRecord;
-use crate::output::permissions::shell_quote;
+use crate::output::permissions::quote_operand;
+use crate::project::secret::history::HistoryError;
+use crate::project::secret::record::SecretRecord;
 use imgbuild_base::{Classified, ErrorClass, Failure};
 use imgbuild_pki::{OpenSecretError, SecretError, SecretFingerprint};
 use std::io;
@@ -74,12 +74,12 @@ impl Classified for SecretFileError {
             ),
             Self::Lost { path, .. } => Failure::Storage.hint(format!(
                 "copy it from a backup to {}, or pass it with --secret FILE. {NEW_SECRET_HINT}",
-                shell_quote(path)
+                quote_operand(path)
             )),
             Self::NotCopied { path, .. } => Failure::Storage.hint(format!(
                 "copy it from a colleague or a backup to {}, or pass it with --secret FILE (see \
                  docs/teams.md). {NEW_SECRET_HINT}",
-                shell_quote(path)
+                quote_operand(path)
             )),
             Self::StrayOutput { .. } => Failure::Storage.hint(
                 "move their directory away, and build again. Nodes that were written from them cannot \
@@ -95,6 +95,9 @@ impl Classified for SecretFileError {
             Self::History(error) => error.class(),
             Self::Read(_) => Failure::Storage
                 .hint("make sure that it is a file you can read, or use another with --secret FILE"),
+            Self::Parse { source: SecretError::Newer, .. } => {
+                Failure::Other.hint("upgrade imgbuild: a newer version has written the secret")
+            }
             Self::Parse { .. }
             | Self::Open {
                 source: OpenSecretError::Damaged,

@@ -1,12 +1,12 @@
 //! Records a secret in an existing lock.
 
-use super::Project;
-use super::epoch::BuildTimes;
-use super::last_keys::find_last_keys;
-use super::secret::SecretFile;
-use super::secret_history::{check_secret, is_unrelated, record_secret};
 use crate::lock::Lock;
 use crate::output::put_text;
+use crate::project::Project;
+use crate::project::epoch::BuildTimes;
+use crate::project::last_keys::find_last_keys;
+use crate::project::secret::SecretFile;
+use crate::project::secret::history::{check_secret, is_unrelated, record_secret};
 use imgbuild_base::{AnyError, Events, Failure};
 use imgbuild_cluster::{Composer, KeyGenerations, RecipeFiles, RotationStage};
 use imgbuild_pki::{ClusterSecret, FormerSecret};
@@ -27,8 +27,8 @@ pub fn pin_secret(
             file.path().display()
         ));
         return Err(error.hint(
-            "pass the right one with --secret FILE. For a new cluster, delete the lock, and run \
-             `imgbuild lock NAME`",
+            "pass the right one with --secret FILE. For a new cluster, create a new recipe with \
+             `imgbuild init`",
         ));
     }
     let mut lock = record_secret(&secret, old.clone());

@@ -4,15 +4,22 @@
 //! a build with a missing or different secret fails before writing anything, because it would
 //! produce a different cluster.
 
-pub use super::secret_error::SecretFileError;
+pub mod brought;
+pub mod choice;
+pub(super) mod error;
+pub mod history;
+pub mod pin;
+pub mod record;
+
+pub use crate::project::secret::error::SecretFileError;
 
 use crate::lock::Lock;
 use crate::output::gitignore::{PrivateFile, keep_out_of_git, warn_if_tracked};
 use crate::output::permissions::warn_if_shared;
 use crate::output::put_new_file;
 use crate::project::Project;
-use crate::project::secret_history::{HistoryError, check_current, complete_secret};
-use crate::project::secret_record::SecretRecord;
+use crate::project::secret::history::{HistoryError, check_current, complete_secret};
+use crate::project::secret::record::SecretRecord;
 use imgbuild_base::{AnyError, Bounded, ByteSize, Events, Failure, input};
 use imgbuild_pki::{
     AskPassphrase, Certificate, ClusterSecret, IdentityFile, OpenSecretError, PrivateText,
@@ -51,7 +58,7 @@ pub struct SecretFile {
 enum SecretLock {
     /// The file is read without a recipe.
     Ignored,
-    Unreadable,
+    Unreadable(Arc<crate::project::ProjectError>),
     /// `None` if the recipe has no lock.
     Read(Option<Arc<Lock>>),
 }
@@ -84,7 +91,9 @@ impl SecretFile {
     pub fn for_project(options: &SecretOptions, project: &Project) -> Self {
         let read = |lock: Option<Lock>| SecretLock::Read(lock.map(Arc::new));
         Self {
-            lock: project.lock().map_or(SecretLock::Unreadable, read),
+            lock: project
+                .lock()
+                .map_or_else(|error| SecretLock::Unreadable(Arc::new(error)), read),
             ..Self::new(options, project.secret_path())
         }
     }
@@ -309,7 +318,9 @@ impl SecretFile {
         let secret = self.read_and_parse(events)?;
         Ok(match &self.lock {
             SecretLock::Ignored => secret,
-            SecretLock::Unreadable => return Err(HistoryError::UnreadableLock.into()),
+            SecretLock::Unreadable(error) => {
+                return Err(HistoryError::UnreadableLock(Arc::clone(error)).into());
+            }
             SecretLock::Read(lock) => complete_secret(secret, &self.path, lock.as_deref())?,
         })
     }

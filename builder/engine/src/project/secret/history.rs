@@ -4,10 +4,13 @@
 //! refused, and can be brought forward again.
 
 use crate::lock::Lock;
-use imgbuild_base::{Classified, ErrorClass, Failure};
+use crate::project::ProjectError;
+use imgbuild_base::{Classified, ErrorClass, Failure, input};
 use imgbuild_cluster::KeyGenerations;
 use imgbuild_pki::{ClusterSecret, FormerSecret, KeptKey};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use zeroize::Zeroizing;
 
 /// The remedy for every lock that is behind its cluster.
 pub const OLD_LOCK_HINT: &str = "get the current lock with `git pull`, or from git's history. If it is lost, \
@@ -39,7 +42,7 @@ pub enum HistoryError {
     #[error("the lock's `former_secrets` are damaged")]
     DamagedLock,
     #[error("the secret depends on the lock, which cannot be read")]
-    UnreadableLock,
+    UnreadableLock(#[source] Arc<ProjectError>),
 }
 
 impl Classified for HistoryError {
@@ -58,9 +61,8 @@ impl Classified for HistoryError {
                 "get the current lock with `git pull`, or from git's history: version 0.4.0 kept former \
                  secrets only there. If this is a new cluster, move the former file away",
             ),
-            Self::DamagedLock | Self::UnreadableLock => {
-                Failure::Verify.hint("restore the lock from git or a backup")
-            }
+            Self::DamagedLock => Failure::Verify.hint("restore the lock from git or a backup"),
+            Self::UnreadableLock(error) => error.class(),
         }
     }
 }
@@ -85,8 +87,19 @@ fn find_former_file(secret: &ClusterSecret, path: &Path) -> Option<PathBuf> {
         let digits = Path::new(file.file_stem()?).extension()?.to_str()?;
         let is_fingerprint =
             digits.len() == NAME_DIGITS && digits.bytes().all(|it| it.is_ascii_hexdigit());
-        (is_fingerprint && file != own && file == locate_former(path, digits)).then_some(file)
+        let has_former_name = is_fingerprint && file != own && file == locate_former(path, digits);
+        (has_former_name && has_fingerprint(&file, digits)).then_some(file)
     })
+}
+
+/// Whether the `digits` in a file's name are from its fingerprint, and not the date or number of a copy.
+fn has_fingerprint(file: &Path, digits: &str) -> bool {
+    let text = input::read_to_string(file).map(Zeroizing::new).ok();
+    match text.and_then(|text| ClusterSecret::parse(&text).ok()) {
+        Some(secret) => secret.fingerprint().to_string().starts_with(digits),
+        // It is encrypted.
+        None => !digits.bytes().all(|digit| digit.is_ascii_digit()),
+    }
 }
 
 /// Returns the secret that was read from `path` with all of its former secrets, whether or not `lock` is

@@ -2,8 +2,8 @@
 
 use crate::lock::Lock;
 use crate::project::Project;
+use crate::project::secret::record::SecretRecord;
 use crate::project::secret::{SecretFile, SecretFileError, SecretOptions};
-use crate::project::secret_record::SecretRecord;
 use imgbuild_base::Events;
 use imgbuild_pki::{ClusterSecret, SecretFingerprint};
 use std::path::{Path, PathBuf};
