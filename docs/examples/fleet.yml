@@ -1,12 +1,9 @@
-# A GitHub Actions workflow for a repository that holds the recipes of a fleet below recipes/, their locks, and
-# their secrets, encrypted with `imgbuild secret encrypt`. Four runners share the work.
+# A GitHub Actions workflow for a repository that holds the recipes of a fleet below recipes/, and their locks.
+# Four runners share the work. They build each cluster's release, which has no keys and needs no secret.
 #
 # The repository needs
 #   file     imgbuild/action.yml, a copy of imgbuild's action
 #   variable IMGBUILD_ARCHIVE, IMGBUILD_SHA256 and DEBIAN_MIRROR, as in release.yml
-#   secret   IDENTITY, the private key that decrypts the clusters' secrets
-#
-# The images hold the nodes' keys: whoever may read this repository's artifacts may join the clusters.
 name: fleet
 
 on: push
@@ -30,13 +27,8 @@ jobs:
 
       - name: Build this runner's clusters
         env:
-          IDENTITY: ${{ secrets.IDENTITY }}
           IMGBUILD_MIRROR: ${{ vars.DEBIAN_MIRROR }}
-        run: |
-          (umask 077; printf '%s\n' "$IDENTITY" > "$RUNNER_TEMP/identity")
-          trap 'rm "$RUNNER_TEMP/identity"' EXIT
-          export IMGBUILD_IDENTITY="$RUNNER_TEMP/identity"
-          imgbuild fleet build recipes --shard ${{ matrix.part }}/4 --out images
+        run: imgbuild fleet build recipes --public --shard ${{ matrix.part }}/4 --out images
 
       - uses: actions/upload-artifact@v6
         with:

@@ -99,25 +99,8 @@ fn runners_build_a_fleet_together() {
     let small = Small::new();
     recipes(&small, 6, |_| 1);
     let alone = small.join("alone");
-    must(&mut build(&small, &alone, "1/1"));
+    must(build(&small, &alone, "1/1").arg("--public"));
     must(&mut check(&small, &alone));
-    let key = small.join("identity");
-    let key = key.to_str().unwrap();
-    tool("ssh-keygen", &["-q", "-t", "ed25519", "-N", "", "-f", key]);
-    for at in 0..6 {
-        let recipe = format!("recipes/site-{at}.toml");
-        let public = format!("{key}.pub");
-        let words = [
-            "secret",
-            "encrypt",
-            &recipe,
-            "--recipient",
-            &public,
-            "--identity",
-            key,
-        ];
-        must(&mut small.imgbuild(&words));
-    }
     let workflow = repository().join("docs/examples/fleet.yml");
     let repository = Repository::new(
         &small,
@@ -127,8 +110,7 @@ fn runners_build_a_fleet_together() {
             ("recipes", &small.join("recipes")),
         ],
     );
-    let identity = format!("IDENTITY={}", fs_err::read_to_string(key).unwrap());
-    let output = must(&mut repository.push(&["--secret", &identity]));
+    let output = must(&mut repository.push(&[]));
     assert_says(&output, &["Check that every cluster is there once"]);
     let together = small.join("together");
     let merge = "mkdir \"$2\"; for one in \"$1\"/*; do cp -r \"$one/.\" \"$2\"; done";
