@@ -61,6 +61,23 @@ impl ApiServer {
         self.child = spawn(&self.inside, self.dir.path(), &self.etcd, self.port);
     }
 
+    /// Sends an object in YAML or JSON to the collection at `path`, and returns the answer.
+    pub fn post(&self, path: &str, object: &str) -> String {
+        let mut curl = command(&self.inside, "curl".as_ref());
+        curl.args([
+            "--silent",
+            "--insecure",
+            "--max-time",
+            "30",
+            "--noproxy",
+            "*",
+        ]);
+        curl.args(["--header", "Authorization: Bearer token"]);
+        curl.args(["--header", "Content-Type: application/yaml"]);
+        let url = format!("https://127.0.0.1:{}/{path}", self.port);
+        String::from_utf8(run(curl.args(["--data-binary", object, &url])).stdout).unwrap()
+    }
+
     /// Stores an object, retrying until the server reaches etcd. If the server exits because a
     /// member is too slow, it is restarted, as kubelet would do.
     #[track_caller]
@@ -68,25 +85,9 @@ impl ApiServer {
         let object = format!(
             r#"{{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {{"name": "{name}"}}}}"#
         );
-        let url = format!(
-            "https://127.0.0.1:{}/api/v1/namespaces/default/configmaps",
-            self.port
-        );
         let deadline = Instant::now() + Duration::from_secs(1200);
         loop {
-            let mut curl = command(&self.inside, "curl".as_ref());
-            curl.args([
-                "--silent",
-                "--insecure",
-                "--max-time",
-                "30",
-                "--noproxy",
-                "*",
-            ]);
-            curl.args(["--header", "Authorization: Bearer token"]);
-            curl.args(["--header", "Content-Type: application/json"]);
-            let output = run(curl.args(["--data", &object, &url]));
-            let printed = String::from_utf8(output.stdout).unwrap();
+            let printed = self.post("api/v1/namespaces/default/configmaps", &object);
             if printed.contains("\"uid\"") || printed.contains("AlreadyExists") {
                 return;
             }

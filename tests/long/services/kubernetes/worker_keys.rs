@@ -37,6 +37,28 @@ fn remove_programs(value: &mut Value) {
     }
 }
 
+fn assert_refuses_network_policies(server: &ApiServer, addon: &str) {
+    let collections = [
+        "validatingadmissionpolicies",
+        "validatingadmissionpolicybindings",
+    ];
+    for (collection, object) in collections.iter().zip(addon.split("\n---\n")) {
+        let path = format!("apis/admissionregistration.k8s.io/v1/{collection}");
+        assert_says(&server.post(&path, object), &["\"uid\""]);
+    }
+    let policy = "apiVersion: networking.k8s.io/v1\nkind: NetworkPolicy\nmetadata: {generateName: deny-}\nspec: {podSelector: {}}";
+    eventually("the refusal", || {
+        let answer = server.post(
+            "apis/networking.k8s.io/v1/namespaces/default/networkpolicies",
+            policy,
+        );
+        answer
+            .contains("does not enforce NetworkPolicy")
+            .then_some(())
+            .ok_or(answer)
+    });
+}
+
 #[test]
 fn api_server_can_use_etcd_but_no_key_of_a_worker() {
     let dir = scratch();
@@ -68,7 +90,12 @@ fn api_server_can_use_etcd_but_no_key_of_a_worker() {
     let inside = inside
         .map(|word| word.to_str().unwrap().to_owned())
         .collect();
-    ApiServer::start(inside, "https://10.40.0.10:2379", &nodes.admin()).stores("object");
+    let mut server = ApiServer::start(inside, "https://10.40.0.10:2379", &nodes.admin());
+    server.stores("object");
+    let addon = nodes
+        .root(NODES[0])
+        .join("etc/kubernetes/addons/network-policies.yaml");
+    assert_refuses_network_policies(&server, &fs_err::read_to_string(addon).unwrap());
 
     let try_keys = |node| must(&mut nodes.shell(node, TRY_KEYS));
     assert_says(&try_keys(NODES[0]), &["apiserver-etcd.key may put"]);
