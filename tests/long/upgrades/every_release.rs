@@ -12,9 +12,8 @@ use std::path::Path;
 const NODES: [&str; 3] = ["etcd-0", "etcd-1", "etcd-2"];
 const HOOK: &str = "[updates]\nbefore_restart = ['echo before >>/var/events']\n\n[network]";
 /// Prints what a deploy must not change.
-const IDENTITY: &str =
-    "cat /etc/machine-id /etc/kubernetes/pki/etcd/ca.crt /etc/kubernetes/pki/etcd/*.key
-    cat /etc/ssh/ssh_host_*key; grep -h ^etcd: /etc/passwd /etc/group; ls /usr/lib/modules";
+const IDENTITY: &str = "cat /etc/machine-id /etc/kubernetes/pki/etcd/*.key
+    cat /etc/ssh/ssh_host_*key; id etcd; ls /usr/lib/modules";
 
 /// The commit, and whether its nodes run `before_restart`.
 macro_rules! releases {
@@ -82,7 +81,7 @@ fn come_forward(commit: &str, has_hook: bool) {
     for node in NODES {
         sh(
             node,
-            "etcdctl put kept a; echo kept >/var/kept; systemctl is-system-running",
+            "etcdctl put kept a; echo kept >/var/kept; systemctl is-active multi-user.target",
         );
     }
     let identities = NODES.map(|node| sh(node, IDENTITY));

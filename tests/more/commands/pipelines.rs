@@ -241,6 +241,7 @@ fn json_output_of_every_command_matches_the_schema() {
         "deploy",
         "member",
         "restore",
+        "member-snapshots",
         "reboot",
         "shutdown",
         "replace-disk",

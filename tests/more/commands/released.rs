@@ -140,10 +140,24 @@ fn recipe_schema_is_backward_compatible() {
 #[test]
 fn released_recipes_and_locks_can_be_built() {
     for dir in kept("recipes") {
-        let files = fs_err::read_dir(dir)
+        let copy = scratch();
+        must(
+            Command::new("cp")
+                .arg("-rL")
+                .arg(dir.join("."))
+                .arg(copy.path()),
+        );
+        let files = fs_err::read_dir(copy.path())
             .unwrap()
             .map(|file| file.unwrap().path());
         for recipe in files.filter(|file| file.extension().is_some_and(|end| end == "toml")) {
+            // The changelog's only step for these recipes.
+            let text = fs_err::read_to_string(&recipe).unwrap();
+            fs_err::write(
+                &recipe,
+                text.replace("plain_local_listener", "insecure_local_listener"),
+            )
+            .unwrap();
             let mut show = imgbuild();
             show.args(["show", "--json"]).arg(&recipe);
             let shown = message(&must(&mut show))["data"].clone();

@@ -333,9 +333,10 @@ fn gateway_clients_log_in_with_the_passwords_in_the_recipe() {
     assert!(put("app", &token, "YXBw").contains("CommonName"));
     node.assert_allowed("app", &["put", "app", "by certificate"]);
 
-    // Other changes do not end the user's sessions.
+    // After any change of the users, etcd asks the holders of signed tokens to log in again.
     apply(&format!("{}[[etcd.user]]\nname = \"new\"\n", with("first")));
-    assert!(may_put(&token));
+    assert!(put("gateway", &token, "YXBw").contains("revision of auth store is old"));
+    assert!(may_put(&node.log_in("The App", &first).unwrap()));
 
     apply(&with("second"));
     assert_eq!(node.log_in("The App", &first), None);

@@ -110,7 +110,9 @@ fn after_restart_runs_however_the_rollout_ends() {
     cluster.wait_for(NODE, "etc/failed-units", "app");
     deploy.kill().unwrap();
     deploy.wait().unwrap();
-    cluster.nodes.wait();
+    cluster.nodes.wait_until(|report| {
+        report.contains("app.service has failed") && report.contains("leader")
+    });
     cluster.drop_lock();
     cluster.fails("reboot --yes", &["in the middle of a deploy", "--rollback"]);
     // End the trial at the fifth query. An excused unit would pass at the third.

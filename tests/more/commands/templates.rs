@@ -287,7 +287,7 @@ fn first_edition_stops_builds_until_the_templates_are_checked() {
             &["app.j2 is now rendered as in Ansible", "edition = 2"],
         );
     }
-    must(&mut site.imgbuild("show", &["--file", "/etc/app.conf"]));
+    must(&mut site.imgbuild("show", &["--node", "etcd-0", "--file", "/etc/app.conf"]));
     site.edit("[cluster]\n", "[cluster]\nedition = 2\n");
     must(&mut site.imgbuild("check", &[]));
 }

@@ -253,14 +253,19 @@ fn five_nodes_update_themselves_one_at_a_time() {
         }
         Node::new(&site, &name, &format!("10.40.0.1{number}"), &image)
     });
-    // The first node keeps the current script.
-    let released = released_update_scripts();
-    assert!(released.len() < nodes.len(), "add a node for each script");
-    for (node, script) in nodes.iter_mut().rev().zip(released) {
-        node.older = Some(script);
-    }
+    // The first node keeps the current script. The others share the released ones: a second one takes
+    // over at a node's first restart.
+    let mut released = released_update_scripts().into_iter();
+    let mut give_scripts = |nodes: &mut [Node<'_>]| {
+        for (node, script) in nodes[1..].iter_mut().rev().zip(&mut released) {
+            node.older = Some(script);
+        }
+    };
+    give_scripts(&mut nodes);
     nodes.iter_mut().for_each(Node::start);
     nodes.iter().for_each(Node::wait);
+    give_scripts(&mut nodes);
+    assert_eq!(released.next(), None, "add a node");
     assert_rejects_invalid_requests(&nodes[0]);
     assert_released_agents_work(&nodes[0]);
     stages_a_release_that_removes_or_reorders_layers(&nodes[0]);

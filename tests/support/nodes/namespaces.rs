@@ -300,8 +300,9 @@ impl Machines {
         });
     }
 
+    /// Like `wait`, but also ends at a report that `is_acceptable`.
     #[track_caller]
-    fn wait_until(&self, is_acceptable: impl Fn(&str) -> bool) {
+    pub fn wait_until(&self, is_acceptable: impl Fn(&str) -> bool) {
         let deadline = Instant::now() + Duration::from_secs(300);
         loop {
             let output = run(&mut self.imgbuild("status"));

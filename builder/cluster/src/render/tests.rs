@@ -301,10 +301,7 @@ fn password_hash_is_masked_and_depends_only_on_the_password_and_the_cluster() {
             "t",
             source.as_bytes(),
             &make_item(""),
-            RenderSettings {
-                cluster,
-                ..SETTINGS
-            },
+            RenderSettings { cluster },
             Some(&reveal),
         )
         .unwrap()

@@ -31,8 +31,6 @@ const NODES_INTERVAL: Duration = Duration::from_secs(60);
 /// A comparison reads the whole database of each member.
 const DATA_INTERVAL: Duration = Duration::from_secs(15 * 60);
 
-/// Each node's state as queried over ssh, by name.
-
 /// Runs `imgbuild status`.
 pub(crate) fn status(
     terminal: &Terminal,

@@ -20,8 +20,6 @@ use rcgen::{
 /// Maximum length of a common name in characters (RFC 5280 A.1, `ub-common-name`).
 const COMMON_NAME_MAX: usize = 64;
 
-/// Seconds per day.
-
 /// A certificate and its private key.
 pub struct Issued {
     pub certificate: Certificate,

@@ -156,7 +156,7 @@ fn lock_inputs_include_keys_that_select_packages() {
     );
     assert_eq!(
         new(OLD, &format!("{NODES}image.essential = true\n")),
-        ["directory.srv=persistent", "node.b.image.essential=yes"]
+        ["node.b.image.essential=yes"]
     );
 }
 

@@ -124,7 +124,11 @@ fn assert_survivor_keeps_its_data(etcd: &str) {
     nodes.power_on(survivor);
     nodes.wait_healthy();
     must(&mut nodes.shell(third, "test ! -e /var/lib/etcd/.waiting"));
-    must(&mut nodes.shell(survivor, "etcdctl put precious data"));
+    // Without a quorum, the survivor cannot tell whether its very last write was committed.
+    must(&mut nodes.shell(
+        survivor,
+        "etcdctl put precious data; etcdctl put next write",
+    ));
 
     nodes.power_off(survivor);
     for node in [second, third] {
