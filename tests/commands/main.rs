@@ -12,6 +12,7 @@ mod completions;
 mod docs;
 mod expiry;
 mod extends;
+mod hazards;
 mod hints;
 mod init;
 mod init_copies;

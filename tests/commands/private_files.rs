@@ -25,7 +25,7 @@ fn temporary_directories_and_disk_copies_are_private() {
 }
 
 #[test]
-fn git_ignores_private_inputs_or_they_get_a_warning() {
+fn git_ignores_private_inputs_or_they_are_an_error() {
     let home = Small::new();
     let git = |args: &[&str]| must(Command::new("git").current_dir(home.path()).args(args));
     let recipe = fs_err::read_to_string(home.join("home.toml")).unwrap();
@@ -51,6 +51,9 @@ fn git_ignores_private_inputs_or_they_get_a_warning() {
     );
 
     fs_err::write(home.join("home.toml"), recipe).unwrap();
-    let built = must_fail(home.build().args(["--identity", "identity"]), 0);
-    assert_says(&built, &["git tracks the secret identity"]);
+    let released = must_fail(
+        &mut home.imgbuild(&["release", "--identity", "identity"]),
+        3,
+    );
+    assert_says(&released, &["git tracks the secret identity"]);
 }

@@ -337,17 +337,24 @@ fn git_ignores_keys_even_if_it_comes_after_the_build() {
 }
 
 #[test]
-fn warns_while_git_tracks_a_plain_secret() {
+fn check_fails_while_git_tracks_a_plain_secret() {
     let home = Small::new();
     let git = |args: &[&str]| must(Command::new("git").current_dir(home.path()).args(args));
-    let is_warned = |mut command: Command| {
-        must_fail(&mut command, 0).contains("git tracks the secret home.secret unencrypted")
+    let is_refused = || {
+        let output = run(&mut home.imgbuild(&["check"]));
+        let printed = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(
+            printed.contains("git tracks the secret home.secret"),
+            !output.status.success(),
+            "{printed}"
+        );
+        !output.status.success()
     };
-    let check = || home.imgbuild(&["check"]);
     git(&["init", "-q"]);
-    assert!(!is_warned(home.build()));
+    must(&mut home.build());
+    assert!(!is_refused());
     git(&["add", "-f", "home.secret"]);
-    assert!(is_warned(home.build()) && is_warned(check()));
+    assert!(is_refused());
 
     let key = home.join("key");
     tool(
@@ -355,11 +362,11 @@ fn warns_while_git_tracks_a_plain_secret() {
         &["-q", "-t", "ed25519", "-N", "", "-f", key.to_str().unwrap()],
     );
     must(&mut home.imgbuild(&["secret", "encrypt", "--recipient", "key.pub"]));
-    assert!(is_warned(check()), "the plain one is still staged");
+    assert!(is_refused(), "the plain one is still staged");
     git(&["add", "-f", "home.secret"]);
-    assert!(!is_warned(check()));
+    assert!(!is_refused());
     must(&mut home.imgbuild(&["secret", "decrypt", "--identity", "key"]));
-    assert!(is_warned(check()), "`git commit -a` would take it");
+    assert!(is_refused(), "`git commit -a` would take it");
 }
 
 /// A colleague has built from a lock that recorded no secret, and then gets the right one.

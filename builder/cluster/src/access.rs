@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub use crate::sshd::HOST_KEY;
 
 const SSHD_PROGRAM: &str = "usr/sbin/sshd";
-const SHADOW: &str = "etc/shadow";
+pub(crate) const SHADOW: &str = "etc/shadow";
 
 /// Adds the ssh, password and console files to a node's layer.
 pub(crate) fn add(
@@ -102,10 +102,10 @@ fn start_on_port(
 }
 
 /// A hash that matches no password. `!` would lock the account, which the ssh server rejects.
-const NO_PASSWORD: &str = "*";
+pub(crate) const NO_PASSWORD: &str = "*";
 
 /// Returns the password hashes of a node's users, by name.
-fn password_hashes(node: &Node) -> BTreeMap<&str, &str> {
+pub(crate) fn password_hashes(node: &Node) -> BTreeMap<&str, &str> {
     let accounts = node.system.accounts.iter().map(|account| {
         let hash = account.password.as_ref().map(PasswordHash::expose);
         (account.name.as_str(), hash.unwrap_or(NO_PASSWORD))

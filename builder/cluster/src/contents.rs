@@ -8,6 +8,7 @@ use crate::{ComposeNodeError, RecipeFiles};
 use bytes::Bytes;
 use imgbuild_base::{Body, Digest, Kind, TreePath};
 use imgbuild_recipe::Recipe;
+use imgbuild_recipe::content::has_key;
 use imgbuild_recipe::resolved::{ContentSource, FileContent, Node, UserFile};
 use imgbuild_recipe::values::{FileMode, SecretName, SourcePath};
 
@@ -33,6 +34,7 @@ pub struct ResolvedContent {
 impl ResolvedContent {
     pub fn into_entry(self, path: TreePath, mode: FileMode) -> FileEntry {
         FileEntry {
+            has_private_key: has_key(&self.bytes),
             path,
             kind: Kind::File(match self.digest {
                 Some(digest) => Body::known(self.bytes, digest),
@@ -62,6 +64,26 @@ pub struct FileEntry {
     pub uses_secrets: bool,
     /// See [`ResolvedContent::follows_secrets`].
     pub follows_secrets: bool,
+    pub has_private_key: bool,
+}
+
+impl FileEntry {
+    /// Closes a private key to other users, unless its section has a `mode`.
+    fn protect_key(mut self, file: &UserFile) -> Self {
+        if self.has_private_key && file.mode.is_none() && !file.public {
+            let private = if file.is_group_owned() {
+                FileMode::GROUP_PRIVATE
+            } else {
+                FileMode::PRIVATE
+            };
+            self.mode = if self.mode.is_executable() {
+                private.executable()
+            } else {
+                private
+            };
+        }
+        self
+    }
 }
 
 impl<'a> ContentResolver<'a> {
@@ -189,6 +211,7 @@ impl<'a> ContentResolver<'a> {
             mode: file.mode(),
             uses_secrets: false,
             follows_secrets: false,
+            has_private_key: false,
         };
         let entry = match &file.content {
             FileContent::Tree(source) => return self.tree_entries(file, source),
@@ -202,7 +225,7 @@ impl<'a> ContentResolver<'a> {
                     None if data.uses_secrets && file.is_group_owned() => FileMode::GROUP_PRIVATE,
                     None => data.default_mode(),
                 };
-                data.into_entry(path, mode)
+                data.into_entry(path, mode).protect_key(file)
             }
         };
         Ok(vec![entry])
@@ -226,13 +249,15 @@ impl<'a> ContentResolver<'a> {
                 mode = mode.executable();
             }
             let kind = entry.kind.clone();
-            placed.push(FileEntry {
+            let entry = FileEntry {
+                has_private_key: matches!(&kind, Kind::File(body) if has_key(body.bytes())),
                 path,
                 kind,
                 mode,
                 uses_secrets: false,
                 follows_secrets: false,
-            });
+            };
+            placed.push(entry.protect_key(file));
         }
         Ok(placed)
     }

@@ -19,6 +19,7 @@
 //!   templates.
 //! - [`disks`]: the scripts and units of data disks.
 //! - [`live`]: the record of how each file can change without a reboot.
+//! - [`credentials`]: the record of the keys and passwords that a layer accepts or contains.
 //! - [`overlay`]: the subset of a node's files for a machine that already has an operating system.
 //! - [`check_clock`]: checks that a node's clock cannot start before its certificates are valid.
 //!
@@ -36,6 +37,7 @@ mod clock;
 mod composer;
 pub mod config;
 mod contents;
+pub mod credentials;
 mod data_dir;
 pub mod disks;
 mod error;
@@ -82,7 +84,9 @@ mod updates;
 
 pub use client_request::ClientRequest;
 pub use clock::{CLOCK_FLOOR, ClockError, check_clock, find_certificates, leaf_certificates};
-pub use composer::{CERTIFICATES_UNTIL, CONFIG_TXT, Composer, PACKAGES_LOCKED, SecretRendering};
+pub use composer::{
+    CERTIFICATES_FROM, CERTIFICATES_UNTIL, CONFIG_TXT, Composer, PACKAGES_LOCKED, SecretRendering,
+};
 pub use contents::{ContentResolver, FileEntry, ResolvedContent};
 pub use data_dir::{directories, log_dir, resolve_log_dir};
 pub use error::ComposeNodeError;

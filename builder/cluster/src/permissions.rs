@@ -59,7 +59,7 @@ impl Permissions {
             if let Some(Meta { mode, .. }) = replaced {
                 result.mode = inherited_mode(mode, entry, result.owner);
             }
-            if entry.uses_secrets && file.is_group_owned() {
+            if (entry.uses_secrets || entry.has_private_key) && file.is_group_owned() {
                 result.mode |= 0o040;
             }
         }
@@ -77,7 +77,7 @@ fn replaced_file_meta(entry: &FileEntry, below: &LowerLayers) -> Option<Meta> {
 
 /// Never passes on a set-ID bit, which was meant for the package's own program.
 fn inherited_mode(mode: u16, entry: &FileEntry, owner: Owner) -> u16 {
-    match (entry.uses_secrets, owner.gid) {
+    match (entry.uses_secrets || entry.has_private_key, owner.gid) {
         (true, 0) => mode & 0o700,
         (true, _) => mode & 0o750,
         _ if entry.mode.is_executable() => (mode & 0o777) | ((mode & 0o444) >> 2),

@@ -111,9 +111,14 @@ pub fn placeholders(recipe: &Recipe) -> SecretFiles {
         .collect()
 }
 
+/// Returns the path that records that the file at `path` contains a secret.
+pub fn locate_marker(path: &str) -> String {
+    format!("{MARKERS}/{path}")
+}
+
 /// Records that the file at `path` contains a secret.
 pub(crate) fn mark_file(layer: &mut LayerTree, path: &str) -> Result<(), ComposeNodeError> {
-    layer.add_text(&format!("{MARKERS}/{path}"), String::new())
+    layer.add_text(&locate_marker(path), String::new())
 }
 
 /// Whether `path` records that another file contains a secret.
@@ -124,5 +129,5 @@ pub fn is_marker(path: &str) -> bool {
 
 /// Whether the file at `path` in a node's layer contains a secret.
 pub fn holds_secret(layer: &Tree, path: &str) -> bool {
-    layer.file(&format!("{MARKERS}/{path}")).is_some()
+    layer.file(&locate_marker(path)).is_some()
 }

@@ -4,15 +4,15 @@ use crate::images::node_layer::underline_compose_error;
 use crate::lock::Lock;
 use crate::prepare::{plan_checked, warn_about_access};
 use crate::project::last_keys::check_output;
-use crate::project::private::{check_private_files, warn_about_tracked_inputs};
+use crate::project::private::check_private_files;
 use crate::project::request::{BuildOptions, BuildRequest};
 use crate::project::secret::brought;
 use crate::project::secret::choice::{compare_with_lock, find_record};
 use crate::project::secret::{SecretFile, SecretFileError};
-use crate::project::{Project, local_content, passphrase};
+use crate::project::{Project, hazards, local_content, passphrase};
 use crate::resources::ResourceOptions;
 use imgbuild_base::{AnyError, Events, with_causes};
-use imgbuild_cluster::{ComposeNodeError, find_content_errors};
+use imgbuild_cluster::{ComposeNodeError, RecipeFiles, find_content_errors};
 use imgbuild_pki::ClusterSecret;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -48,9 +48,19 @@ pub fn check_inputs(
         report: InputReport::default(),
     };
     let lock = check.record_result(project.matching_lock());
-    check.check_files();
-    warn_about_tracked_inputs(project, events);
+    let sources = check.check_files();
     let is_buildable = check.report.errors.is_empty();
+    let file = SecretFile::new(&options.secret, project.secret_path());
+    check
+        .report
+        .errors
+        .extend(hazards::find(project, file.path(), &sources));
+    if !hazards::has_earlier_build(&check.out()) {
+        check
+            .report
+            .errors
+            .extend(hazards::find_mixed_postgres(project));
+    }
     let secret = match secrets {
         SecretCheck::Read => check.check_secrets(lock.as_ref()),
         SecretCheck::Skip => None,
@@ -85,7 +95,15 @@ impl InputCheck<'_> {
         None
     }
 
-    fn check_files(&mut self) {
+    fn out(&self) -> PathBuf {
+        self.options
+            .out
+            .clone()
+            .unwrap_or_else(|| self.project.out_path())
+    }
+
+    /// Returns those that can be read.
+    fn check_files(&mut self) -> RecipeFiles {
         let (project, errors) = (self.project, &mut self.report.errors);
         let sources = project.read_all_sources();
         errors.extend(sources.errors.into_iter().map(AnyError::from));
@@ -107,6 +125,7 @@ impl InputCheck<'_> {
         if errors.is_empty() {
             errors.extend(local_content::read(project).err());
         }
+        sources.files
     }
 
     fn check_secrets(&mut self, lock: Option<&Lock>) -> Option<ClusterSecret> {
@@ -121,12 +140,7 @@ impl InputCheck<'_> {
         }
         let nodes: Vec<_> = project.recipe.nodes.iter().collect();
         self.record_result(passphrase::read(project, &nodes, events));
-        let out = self
-            .options
-            .out
-            .clone()
-            .unwrap_or_else(|| project.out_path());
-        let record = lock.and_then(|lock| find_record(project, lock, &out, &file));
+        let record = lock.and_then(|lock| find_record(project, lock, &self.out(), &file));
         let secret = self.record_result(file.read_matching(record, events))??;
         if let Some(lock) = lock {
             compare_with_lock(project, lock, &file, &secret, events);

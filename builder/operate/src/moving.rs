@@ -11,13 +11,13 @@
 use crate::backup;
 use crate::cluster_access::ClusterAccess;
 use crate::deploy::relocation::{Relocation, runs_system};
-use crate::deploy::{self, ConsentFn, DeployOptions};
+use crate::deploy::{self, DeployCallbacks, DeployOptions};
 use crate::leadership::{SETTLE_TIMEOUT, retry_for};
 use crate::moved_nodes::{MemberLookup, has_peer_urls};
 use crate::node::{NodeError, NodeProblem, query_each};
 use crate::patience::with_progress;
 use crate::rollout::{RolloutOptions, await_health};
-use crate::stage::{NodeMove, OperationStage, StageCallback};
+use crate::stage::{NodeMove, OperationStage};
 use crate::survey::Survey;
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_cluster::Quorum;
@@ -41,9 +41,11 @@ pub fn run(
     request: &BuildRequest,
     mut options: DeployOptions,
     given: &[(String, FormerIdentity)],
-    consent: ConsentFn<'_>,
-    report: StageCallback<'_>,
+    callbacks: DeployCallbacks<'_>,
 ) -> Result<(), AnyError> {
+    let DeployCallbacks {
+        consent, report, ..
+    } = callbacks;
     let recipe = &request.project.recipe;
     let mut history = NodeHistory::read(recipe, &request.out);
     for (name, former) in given {
@@ -58,7 +60,8 @@ pub fn run(
         report(OperationStage::Moving(&moves));
     }
     if !options.dry_run {
-        if !moves.is_empty() {
+        // The question is about the outage.
+        if !moves.is_empty() && !options.rollout.may_interrupt {
             consent()?;
         }
         history.write(backup::output_dir(request)?)?;
@@ -72,8 +75,7 @@ pub fn run(
             access: &access,
             history: &history,
             options: &options,
-            consent,
-            report,
+            callbacks,
         };
         let problems = find_nodes(&relocation, &nodes)?;
         move_nodes(&relocation, &nodes, former)?;
@@ -84,7 +86,7 @@ pub fn run(
     }
     options.rollout.may_interrupt = true;
     let rollout = options.rollout.clone();
-    deploy::run(request, options, consent, report)?;
+    deploy::run(request, options, callbacks)?;
     check_health(
         request,
         &rollout,

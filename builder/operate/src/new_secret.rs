@@ -8,7 +8,7 @@ use imgbuild_base::{AnyError, Events, Failure, input, quoted};
 use imgbuild_cluster::{Composer, KeyGenerations, RecipeFiles, RotationStage};
 use imgbuild_engine::lock::Lock;
 use imgbuild_engine::output::gitignore::{PrivateFile, keep_out_of_git};
-use imgbuild_engine::output::{FileVisibility, put_text, replace_file};
+use imgbuild_engine::output::{FileVisibility, replace_file};
 use imgbuild_engine::project::Project;
 use imgbuild_engine::project::epoch::BuildTimes;
 use imgbuild_engine::project::last_keys::check_last_keys;
@@ -34,7 +34,7 @@ pub fn begin(
     encode: &dyn Fn(&ClusterSecret) -> Result<Zeroizing<String>, AnyError>,
     events: &Events,
 ) -> Result<ClusterSecret, AnyError> {
-    let (lock_path, lock) = (project.lock_path()?, project.matching_lock()?);
+    let (lock_file, lock) = (project.lock_writer()?, project.matching_lock()?);
     let file = SecretFile::new(options, project.secret_path());
     let (path, found) = (file.path(), file.read(None, events)?);
     check_secret(&found, path, &lock)?;
@@ -80,17 +80,20 @@ pub fn begin(
             "this is the secret of an earlier `secret replace`, which the lock did not record. If the \
              wrong people could read it, finish this replacement, and then begin another",
         );
-    } else {
-        replace_file(
-            &copy,
-            &Zeroizing::new(input::read(path)?),
-            FileVisibility::Owner,
-        )?;
-        keep_out_of_git(PrivateFile::File(&copy), events);
-        events.note(format!("kept the old secret as {}", quoted(&copy)));
     }
-    replace_file(path, text.as_bytes(), FileVisibility::Owner)?;
-    put_text(&lock_path, &lock.to_text()?)?;
+    let write_secrets = || {
+        if !is_resumed {
+            replace_file(
+                &copy,
+                &Zeroizing::new(input::read(path)?),
+                FileVisibility::Owner,
+            )?;
+            keep_out_of_git(PrivateFile::File(&copy), events);
+            events.note(format!("kept the old secret as {}", quoted(&copy)));
+        }
+        replace_file(path, text.as_bytes(), FileVisibility::Owner)
+    };
+    lock_file.write_after(write_secrets, &lock.to_text()?)?;
     Ok(new)
 }
 
@@ -212,7 +215,7 @@ pub(crate) fn list_exposed(recipe: &Recipe, lock: &Lock) -> Vec<Advice> {
 
 /// Reports what the owner must do after a step of the replacement.
 pub(crate) fn report_next_steps(recipe: &Recipe, lock: &Lock, events: &Events) {
-    events.note("commit the lock, so that any checkout can continue from here");
+    events.note("commit the lock, and the secret if git has it encrypted, so that any checkout can continue from here");
     let stage = lock.keys().rotation_stage();
     let is_encrypted = recipe.nodes.iter().any(|node| node.image.encrypt.is_on());
     if stage == RotationStage::Switched && is_encrypted {

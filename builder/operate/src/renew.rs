@@ -2,16 +2,15 @@
 
 use crate::cluster_access::ClusterAccess;
 use crate::deploy::run::{DeployCallbacks, DeployOutcome, change_nodes};
-use crate::deploy::{DeployGoal, DeployOptions};
+use crate::deploy::{DeployGoal, DeployOptions, require_deployed};
 use crate::rollout::RolloutOptions;
 use crate::stage::{OperationStage, StageCallback};
 use crate::{host_keys, new_secret};
 use imgbuild_base::{AnyError, ErrorClass, Failure};
 use imgbuild_cluster::{BootKeyGeneration, KeyGenerations, RotationStage};
 use imgbuild_engine::lock::Lock;
-use imgbuild_engine::output::put_text;
 use imgbuild_engine::project::request::{BuildRequest, RequestSource};
-use imgbuild_engine::project::{boot_keys, epoch};
+use imgbuild_engine::project::{Project, boot_keys, epoch};
 
 /// Options for replacing more than the certificates.
 #[derive(Clone, Debug, Default)]
@@ -108,7 +107,7 @@ fn deploy_stages(
     let mut last = None;
     if options.ca.is_none() || options.new_keys || keys.rotation_stage() != RotationStage::Settled {
         lock = lock.with_keys(keys);
-        last = Some(deploy_lock(source, &deploy, &lock, report)?);
+        last = Some(deploy_lock(source, &project, &deploy, &lock, report)?);
     }
     while keys.rotation_stage() != goal && last.as_ref().is_none_or(|(_, done)| done.is_complete())
     {
@@ -128,13 +127,13 @@ fn deploy_stages(
             RotationStage::Offered | RotationStage::Settled
         ) {
             // These steps change only the lock.
-            put_text(&project.lock_path()?, &lock.to_text()?)?;
+            project.lock_writer()?.write(&lock.to_text()?)?;
             continue;
         }
         if let Some((request, done)) = last.take() {
             done.finish(&request, report)?;
         }
-        last = Some(deploy_lock(source, &deploy, &lock, report)?);
+        last = Some(deploy_lock(source, &project, &deploy, &lock, report)?);
     }
     let Some((mut request, mut done)) = last else {
         return Ok(());
@@ -195,8 +194,12 @@ pub fn replace_boot_key(
     }
     let lock = project.matching_lock()?;
     // Otherwise the next key may be one that the nodes already have.
-    ClusterAccess::find(&source.request_for(project.clone())?)?;
+    let request = source.request_for(project.clone())?;
+    let access = ClusterAccess::find(&request)?;
     let before = lock.keys().boot.unwrap_or_default();
+    if !before.unfinished {
+        require_deployed(&request, &access)?;
+    }
     let replaced = before.replaced + u32::from(!before.unfinished);
     let locked = |unfinished| {
         let boot = Some(BootKeyGeneration {
@@ -213,10 +216,10 @@ pub fn replace_boot_key(
         ..DeployOptions::default()
     };
     for _ in 0..2 {
-        let (request, done) = deploy_lock(source, &options, &locked(true), report)?;
+        let (request, done) = deploy_lock(source, &project, &options, &locked(true), report)?;
         done.finish(&request, report)?;
     }
-    put_text(&project.lock_path()?, &locked(false).to_text()?)?;
+    project.lock_writer()?.write(&locked(false).to_text()?)?;
     source.events.note(
         "nodes now boot only images signed with the new key: commit the lock, build again, and give the \
          new key to your release pipeline (`imgbuild secret boot-key`)",
@@ -242,14 +245,14 @@ fn target_stage(ca: ReplaceCa, begun: RotationStage) -> RotationStage {
 /// earlier failure it still matches the nodes.
 fn deploy_lock(
     source: &RequestSource<'_>,
+    project: &Project,
     options: &DeployOptions,
     lock: &Lock,
     report: StageCallback<'_>,
 ) -> Result<(BuildRequest, DeployOutcome), AnyError> {
-    let project = source.load_project()?.with_lock(lock)?;
-    let (path, text) = (project.lock_path()?, lock.to_text()?);
-    let request = source.request_for(project)?;
-    let record = || put_text(&path, &text);
+    let (file, text) = (project.lock_writer()?, lock.to_text()?);
+    let request = source.request_for(project.with_lock(lock)?)?;
+    let record = || file.write(&text);
     let done = change_nodes(
         &request,
         options,

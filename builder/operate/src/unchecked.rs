@@ -2,7 +2,7 @@
 
 use crate::advice::ExpectedCluster;
 use crate::diagnosis::{CheckSubject, Diagnosis, Unchecked};
-use crate::node::ProblemKind;
+use crate::node::{NodeError, ProblemKind};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::Node;
 
@@ -58,6 +58,12 @@ fn find_unchecked_system(
             let remedy = format!("check the node's log: `imgbuild logs NAME {name}`");
             system(&problem.subject, &remedy).into_fault()
         }
+        // With a lock from before a new CA, etcd does not respond either.
+        Some(Err(reason)) if reason.has_unknown_host_key => system(
+            "its host key is not one of this lock",
+            NodeError::UNKNOWN_HOST_KEY_HINT,
+        )
+        .into_fault(),
         // Other advice reports a node that does not respond at all.
         Some(Err(_)) if diagnosis.survey.responding().all(|(it, _)| it.name != name) => return None,
         Some(Err(reason)) if reason.is_local => system(

@@ -1,10 +1,11 @@
 //! Changes the etcd version of a running cluster.
 
-use crate::addresses::{ClusterAddresses, check_members};
+use crate::addresses::check_members;
 use crate::backup;
 use crate::cluster_access::ClusterAccess;
-use crate::deploy::run::{DeployCallbacks, run_with_callbacks};
-use crate::deploy::{DeployOptions, VersionChangeError, check_versions};
+use crate::deploy::{
+    self, DeployCallbacks, DeployOptions, VersionChangeError, check_versions, require_deployed,
+};
 use crate::diagnosis::{Checks, diagnose};
 use crate::downgrade;
 use crate::rollout::{ClientOrder, RolloutOptions};
@@ -43,14 +44,9 @@ pub fn run(
     let request = source.request()?;
     check_members(&request.project.recipe)?;
     let project = request.project.with_etcd(version)?;
-    let ClusterAccess {
-        client,
-        addresses: ClusterAddresses {
-            members: addresses, ..
-        },
-        ..
-    } = ClusterAccess::find(&request)?.with_listed_members(&request);
-    let survey = Survey::take(&client, &addresses);
+    let access = ClusterAccess::find(&request)?.with_listed_members(&request);
+    let (client, addresses) = (&access.client, &access.addresses.members);
+    let survey = Survey::take(client, addresses);
     let nodes: Vec<_> = project.recipe.nodes.iter().collect();
     let is_downgrade = match check_versions(&nodes, &request.lock, &survey) {
         Err(VersionChangeError::Back { .. }) if options.may_downgrade => true,
@@ -60,9 +56,10 @@ pub fn run(
         }
     };
     if !options.dry_run {
+        require_deployed(&request, &access)?;
         let name = format!("before-etcd-{version}");
-        let diagnosis = diagnose(&client, &addresses, Checks::Data);
-        backup::save(&request, &client, &diagnosis, &name, report)?;
+        let diagnosis = diagnose(client, addresses, Checks::Data);
+        backup::save(&request, client, &diagnosis, &name, report)?;
     }
     let lock_options = LockOptions {
         update: UpdatePolicy::Freeze,
@@ -79,7 +76,7 @@ pub fn run(
     let (path, text) = (project.path()?.to_owned(), project.file_text().to_owned());
     let upgraded = source.request_for(project.with_lock(&new.lock)?)?;
     if is_downgrade {
-        downgrade::prepare(&client, &addresses, version, source.events)?;
+        downgrade::prepare(client, addresses, version, source.events)?;
     }
     // Write them only now, so that after an earlier failure the recipe and the lock still match the
     // nodes.
@@ -100,7 +97,7 @@ pub fn run(
         ..DeployOptions::default()
     };
     let callbacks = DeployCallbacks::with_recorder(&record, report);
-    let done = run_with_callbacks(&upgraded, deploy_options, callbacks);
+    let done = deploy::run(&upgraded, deploy_options, callbacks);
     if done.is_err() && is_written.get() {
         source.events.warn(format!(
             "{} and its lock now have etcd {version}, but not all nodes run it yet. To resume, run the \

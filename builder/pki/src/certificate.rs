@@ -1,5 +1,6 @@
 use crate::Validity;
 use imgbuild_base::{Digest, Epoch};
+use x509_parser::oid_registry::{OID_X509_EXT_EXTENDED_KEY_USAGE, OID_X509_EXT_SUBJECT_ALT_NAME};
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
 /// A parsed X.509 certificate and its PEM text.
@@ -113,6 +114,21 @@ impl Certificate {
 
     pub const fn validity(&self) -> Validity {
         self.validity
+    }
+
+    /// Returns a digest of the subject, its other names and its purposes, which a renewal keeps. A CA has
+    /// none.
+    pub fn identify_holder(&self) -> Option<Digest> {
+        let parsed = parse_der(&self.der).ok().filter(|parsed| !parsed.is_ca())?;
+        let mut bytes = parsed.subject().as_raw().to_vec();
+        for oid in [
+            OID_X509_EXT_SUBJECT_ALT_NAME,
+            OID_X509_EXT_EXTENDED_KEY_USAGE,
+        ] {
+            let extension = parsed.get_extension_unique(&oid).ok()?;
+            bytes.extend(extension.map_or(&[][..], |extension| extension.value));
+        }
+        Some(Digest::of(&bytes))
     }
 
     /// Whether the certificate is self-issued (RFC 5280 3.2).

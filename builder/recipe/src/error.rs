@@ -95,7 +95,7 @@ impl Diagnostic for RecipeError {
 /// All errors in a recipe: at least one [`RecipeError`], in source order, with those in extended
 /// files last. Any of miette's report handlers can render it; the errors are its related
 /// diagnostics.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct RecipeErrors {
     /// The kind of file: "recipe" or "template".
     noun: &'static str,

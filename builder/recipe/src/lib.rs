@@ -63,7 +63,9 @@ pub use find::{
     FindRecipeError, ambiguity_warning, builtin, duplicate_cluster_warnings, find, foreign, list,
 };
 pub use keys::RECIPE;
-pub use load::{LoadedRecipe, can_persist, load, managed_path};
+pub use load::{
+    LoadedRecipe, UNRENDERED_SECRET_HELP, can_persist, find_secret_tag, load, managed_path,
+};
 pub use lock::defaults::{DefaultValue, EDITION_KEY, LockedDefaults, PinnedDefaults};
 pub use lock::inputs::{InputDifference, LockInputs};
 pub use lock::reading::{LOCK_VERSION, ReadLockError, read_lock};

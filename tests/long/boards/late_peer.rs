@@ -46,8 +46,7 @@ fn two_pis_form_a_cluster_in_1970_despite_a_late_peer() {
     assert!(!cluster.node("controller-0").is_healthy());
     cluster.command("start controller-1");
     let mut console = CONTROLLERS.verify(&mut cluster);
-    // The walkthrough's tools connect locally on the node, without a certificate.
-    let etcdctl = "/usr/local/bin/etcdctl --command-timeout=60s --endpoints=http://127.0.0.1:2379";
+    let etcdctl = "etcdctl --command-timeout=60s";
     assert_eq!(
         console.run(&format!("{etcdctl} get outside --print-value-only")),
         "two"

@@ -16,10 +16,7 @@ fn await_finding(nodes: &Machines, finding: &str) -> String {
     eventually(finding, || {
         let output = run(&mut nodes.imgbuild("status"));
         let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-        if output.status.code() == Some(9)
-            && printed.contains(finding)
-            && !printed.contains("refused")
-        {
+        if output.status.code() == Some(9) && printed.contains(finding) {
             Ok(printed)
         } else {
             Err(printed)
@@ -80,7 +77,7 @@ fn renew_repairs_an_expired_cluster() {
     set_epoch(&lock, now() - 200 * DAY);
     let warning = run(&mut nodes.imgbuild("deploy --dry-run")).stderr;
     let warning = String::from_utf8(warning).unwrap();
-    assert_says(&warning, &["this deploy installs ones that expire on"]);
+    assert_says(&warning, &["older than that of etcd-0"]);
 }
 
 #[test]

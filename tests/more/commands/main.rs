@@ -53,6 +53,7 @@ mod refusals;
 mod released;
 mod reproducible;
 mod restore;
+mod revocations;
 mod rights;
 mod rollout;
 mod scheduled_snapshots;

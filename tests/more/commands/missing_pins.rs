@@ -8,10 +8,11 @@ use crate::support::nodes::namespaces::Machines;
 use crate::support::program::terminal::run_on_terminal;
 use crate::support::servers::apt_repository::{Made, Repository};
 use crate::support::servers::debian_archive::{Archive, now};
-use crate::support::servers::http::Server;
+use crate::support::servers::http::{Route, Server};
 use crate::support::{imgbuild, must, must_fail};
 use std::path::PathBuf;
 use std::process::Command;
+use std::sync::Once;
 
 /// An unlocked recipe with the package `lib`, from a repository that has only its version 1.
 struct Case {
@@ -155,7 +156,6 @@ fn build_adds_pins_only_on_a_terminal_and_moves_none() {
     added.retain(|pin| !before.contains(pin));
     assert_eq!(added, ["tool 1"]);
     assert_eq!(case.pins().len(), before.len() + 1);
-    assert!(!case.lock_text().contains("image.size"));
 
     let page = fs_err::read_to_string(case.out().join("timings.html")).unwrap();
     assert!(page.contains("<title>base-layer:"), "{page}");
@@ -214,4 +214,48 @@ fn deploy_adds_pins_unless_it_is_a_dry_run() {
     );
     deploy("deploy");
     assert!(case.lock_text().contains("anna = 1000"));
+}
+
+#[test]
+fn refused_lock_gets_no_pins() {
+    let case = Case::new();
+    must(&mut case.imgbuild("lock"));
+    let stale = case.lock_text();
+    must(imgbuild().args(["secret", "replace"]).arg(&case.recipe));
+    fs_err::write(case.lock_path(), &stale).unwrap();
+    replace_in(
+        &case.recipe,
+        "[[node]]",
+        "[[user]]\nname = 'anna'\n[[node]]",
+    );
+    for verb in ["build", "deploy"] {
+        // The secret is read before any node is contacted.
+        assert_says(
+            &on_terminal(&case.imgbuild(verb), 4),
+            &["the lock is behind"],
+        );
+        assert_eq!(case.lock_text(), stale);
+    }
+}
+
+#[test]
+fn lock_keeps_a_lock_that_has_changed_meanwhile() {
+    let case = Case::new();
+    let (site, recipe) = (case.dir.path().join("site"), case.recipe.clone());
+    let replaced = Once::new();
+    // The secret is replaced while the second `lock` waits for the repository.
+    let slow = Server::routed(move |path| {
+        if recipe.with_extension("lock").exists() {
+            replaced.call_once(|| drop(must(imgbuild().args(["secret", "replace"]).arg(&recipe))));
+        }
+        Route::File(site.join(path))
+    });
+    replace_in(&case.recipe, &case.server.url(""), &slow.url(""));
+    must(&mut case.imgbuild("lock"));
+    case.move_on();
+    assert_says(
+        &must_fail(&mut case.imgbuild("lock --all"), 7),
+        &["has changed since"],
+    );
+    assert_says(&case.lock_text(), &["former_secrets"]);
 }

@@ -37,26 +37,25 @@ fn plan_shows_an_older_lock_and_refuses_a_different_machine() {
         done(&mut nodes.imgbuild("deploy --dry-run"))["older_lock"],
         true
     );
-    let (code, printed) = run_on_terminal(&nodes.imgbuild("deploy"), "");
+    let error = must_fail(&mut nodes.imgbuild("deploy --yes"), 4);
     assert_says(
-        &printed,
+        &error,
         &[
-            "with an older lock",
-            "renewed in a different checkout",
-            "Continue anyway?",
+            "older than that of etcd-0",
+            "git pull",
+            "--allow-older-lock",
         ],
     );
-    assert_eq!((code, &*generation("etcd-0")), (Some(2), "1\n"));
-    assert_eq!(
-        run_on_terminal(&nodes.imgbuild("deploy --node etcd-0"), "y").0,
-        Some(0)
-    );
+    assert_eq!(generation("etcd-0"), "1\n");
+    must(&mut nodes.imgbuild("deploy --node etcd-0 --allow-older-lock"));
     assert_says(
         &stderr("deploy --rollback --dry-run"),
         &["different deploys (etcd-0; etcd-1)"],
     );
-    // A script is not asked.
-    must(&mut nodes.imgbuild("deploy"));
+    let (code, printed) = run_on_terminal(&nodes.imgbuild("deploy --rollback --yes"), "");
+    assert_says(&printed, &["Continue anyway?"]);
+    assert_eq!((code, &*generation("etcd-0")), (Some(2), "2\n"));
+    must(&mut nodes.imgbuild("deploy --allow-older-lock"));
     assert_eq!(generation("etcd-1"), "2\n");
 
     set_epoch(&lock, now() + DAY);

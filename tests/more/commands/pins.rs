@@ -351,3 +351,30 @@ fn pins_of_go_are_taken_from_existing_locks() {
         "{asked:?}"
     );
 }
+
+#[test]
+fn update_moves_all_packages_of_a_source() {
+    let home = Home::new();
+    let publish = |version| {
+        for (name, fields) in [
+            ("tool", "Source: ssl\n"),
+            ("libssl", "Source: ssl (1)\n"),
+            ("other", ""),
+        ] {
+            home.archive.put_version(name, version, fields);
+        }
+        home.publish();
+    };
+    publish("1");
+    ["tool", "libssl", "other"]
+        .into_iter()
+        .for_each(|name| home.add_package(name));
+    must(&mut home.imgbuild(LOCK));
+    for (version, name) in [("2", "tool"), ("3", "ssl")] {
+        publish(version);
+        let (_, moved) = home.relock(home.imgbuild(&format!("{LOCK} --update {name}")));
+        assert_eq!(moved, ["libssl", "tool"]);
+        assert_eq!(home.locked("libssl").version, version);
+    }
+    must_fail(&mut home.imgbuild(&format!("{LOCK} --update sssl")), 1);
+}

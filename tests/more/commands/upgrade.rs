@@ -12,7 +12,7 @@ use crate::support::{imgbuild, must, must_fail, scratch, shared_store};
 use imgbuild_base::Events;
 use imgbuild_engine::project::request::{BuildOptions, RequestSource};
 use imgbuild_engine::resources::ResourceOptions;
-use imgbuild_operate::deploy::{self, DeployGoal, DeployOptions};
+use imgbuild_operate::deploy::{self, DeployCallbacks, DeployGoal, DeployOptions};
 use imgbuild_operate::rollout::RolloutOptions;
 use imgbuild_operate::stage::OperationStage;
 use serde_json::Value;
@@ -56,7 +56,7 @@ fn roll_back(recipe: &Path, out: &Path) {
         ..DeployOptions::default()
     };
     let stages = RefCell::new(Vec::new());
-    let done = deploy::run(&source.request().unwrap(), options, &|| Ok(()), &|stage| {
+    let report = |stage: OperationStage<'_>| {
         stages.borrow_mut().push(match stage {
             OperationStage::Planned([node]) => {
                 format!("{} of {}", node.changes.join(", "), node.node)
@@ -69,7 +69,9 @@ fn roll_back(recipe: &Path, out: &Path) {
             }
             other => format!("{other:?}"),
         });
-    });
+    };
+    let callbacks = DeployCallbacks::with_recorder(&|| Ok(()), &report);
+    let done = deploy::run(&source.request().unwrap(), options, callbacks);
     done.unwrap();
     let expected = ["back to generation 0 of etcd-0", "1 updated", "deployed"];
     assert_eq!(stages.into_inner(), expected);

@@ -8,6 +8,8 @@ use imgbuild_recipe::resolved::{PkiClient, ServiceAuthority};
 const CA: &str = "ca.crt";
 /// Name of the client certificate that Prometheus uses, if the recipe defines it.
 const PROMETHEUS: &str = "prometheus";
+/// The name of the certificate without a role that Prometheus gets otherwise, if etcd has users.
+pub(super) const METRICS_CLIENT: &str = "prometheus/metrics";
 
 /// The files copied to one kind of machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,6 +28,8 @@ pub(super) fn prometheus_client(recipe: &Recipe) -> &'static str {
     // Monitoring needs no permissions once etcd's authentication is on.
     if bundled_clients(recipe).any(is_prometheus) {
         PROMETHEUS
+    } else if recipe.rights.is_some() {
+        METRICS_CLIENT
     } else {
         "client"
     }

@@ -31,6 +31,9 @@ const NODES: Template = overlay!("node/admin/nodes.md");
 /// Common name of the bundle's certificate: the superuser once etcd's authentication is enabled.
 pub const USER: &str = ROOT;
 
+/// Common name of a certificate that has no user in etcd, and so can read only metrics and health.
+const METRICS_USER: &str = "imgbuild:metrics";
+
 /// Issues the bundle's admin certificate.
 pub(crate) fn issue_admin_certificate(
     recipe: &Recipe,
@@ -259,11 +262,21 @@ fn add_prometheus(
     for node in &recipe.nodes {
         until = until.min(issuing.validity(node.pki.leaf)?.not_after());
     }
+    let client = copies::prometheus_client(recipe);
+    if client == copies::METRICS_CLIENT {
+        let label = KeyLabel::new(["admin", METRICS_USER]);
+        let issued = issuing.issue(
+            CertificateHolder::client(label, METRICS_USER),
+            recipe.pki.leaf,
+        )?;
+        layer.add_text(&format!("{client}.crt"), issued.pem())?;
+        layer.add_private_key(&format!("{client}.key"), Owner::ROOT, &issued.key)?;
+    }
     let cluster = recipe.cluster.name.as_str();
     let values = context! {
         cluster,
         job => format!("etcd-{cluster}"),
-        client => copies::prometheus_client(recipe),
+        client,
         targets,
         hidden => hidden.join(", "),
         exporters => list_exporters(recipe),

@@ -5,6 +5,7 @@ mod member;
 use crate::authorities::ServiceAuthorities;
 use crate::config::JoinMode;
 use crate::contents::ContentResolver;
+use crate::credentials::CredentialRecorder;
 use crate::layer::LayerTree;
 use crate::layout::{self, IssueContext};
 use crate::live::record::{CHECKS, LiveRulesRecorder};
@@ -51,6 +52,10 @@ pub struct Composer<'a> {
 /// File in a node's layer with the earliest certificate expiry, as a Unix timestamp. The node uses
 /// it to show a reminder on its console.
 pub const CERTIFICATES_UNTIL: &str = "usr/lib/imgbuild/certificates-until";
+
+/// File in a node's layer with the time from which its lock has issued the certificates, as a Unix
+/// timestamp. The agent reports it, so that `deploy` recognises an older lock.
+pub const CERTIFICATES_FROM: &str = "usr/lib/imgbuild/certificates-from";
 
 /// File in a node's layer with the time at which the packages below it were locked, as a Unix
 /// timestamp. The agent reports it. A renewal that keeps the packages must keep this file, too.
@@ -250,7 +255,11 @@ impl<'a> Composer<'a> {
         if let Some(wished) = &self.recipe.updates {
             updates::add(&mut layer, self.recipe, node, wished, self.lock_time)?;
         }
-        let reveal = |secret: &SecretRef| secret.reveal(&self.secrets, &self.issue_context());
+        let credentials = CredentialRecorder::new(self.recipe, self.secret, &self.secrets);
+        let reveal = |secret: &SecretRef| {
+            credentials.add_reference(secret)?;
+            secret.reveal(&self.secrets, &self.issue_context())
+        };
         let contents = match secrets {
             SecretRendering::Revealed => self
                 .masked_contents(Scope::Node(node))
@@ -280,7 +289,8 @@ impl<'a> Composer<'a> {
         crate::disks::add(&mut layer, self.recipe, node, below)?;
         state::add(&mut layer, system, below, &generated)?;
         crate::mounts::add_guards(&mut layer, system, below)?;
-        recorder.finish(&mut layer)?;
+        let access = credentials.finish(node, self.issuance.keys, &layer)?;
+        recorder.finish(&mut layer, access)?;
         Ok(layer.into_tree())
     }
 
@@ -292,6 +302,7 @@ impl<'a> Composer<'a> {
         layer.add_timestamp_file("etc/.updated", self.clock_floor())?;
         let until = summary::node_expiry(self.recipe, node, &self.issue_context())?;
         layer.add_text(CERTIFICATES_UNTIL, format!("{until}\n"))?;
+        layer.add_text(CERTIFICATES_FROM, format!("{}\n", self.issuance.from))?;
         if let Some(time) = self.packages_locked {
             layer.add_text(PACKAGES_LOCKED, format!("{time}\n"))?;
         }

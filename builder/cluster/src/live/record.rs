@@ -3,6 +3,7 @@
 use super::rules::{LIVE_RULES, LiveRules, PathRule, UnitStates};
 use super::unit_state::{UnitIndex, UnitKind};
 use crate::contents::ContentResolver;
+use crate::credentials::CredentialRecord;
 use crate::layer::{LayerTree, Owner};
 use crate::lower_layers::LowerLayers;
 use crate::sshd::ROOT_KEYS;
@@ -74,7 +75,12 @@ impl<'a> LiveRulesRecorder<'a> {
     }
 
     /// Adds the rules to the finished layer.
-    pub(crate) fn finish(mut self, layer: &mut LayerTree) -> Result<(), ComposeNodeError> {
+    pub(crate) fn finish(
+        mut self,
+        layer: &mut LayerTree,
+        access: CredentialRecord,
+    ) -> Result<(), ComposeNodeError> {
+        self.rules.access = Some(access);
         let readers = self
             .system
             .files

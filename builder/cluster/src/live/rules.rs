@@ -1,6 +1,7 @@
 //! The format of the rules. Later versions read it from running nodes.
 
 use super::unit_state::UnitState;
+use crate::credentials::CredentialRecord;
 use imgbuild_base::Tree;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -13,6 +14,9 @@ pub struct LiveRules {
     pub paths: BTreeMap<String, PathRule>,
     /// The units that [`PathRule::Unit`] names.
     pub units: BTreeMap<String, UnitStates>,
+    /// `None` in the layers of 0.5.0 and before.
+    #[serde(default)]
+    pub access: Option<CredentialRecord>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -46,11 +46,11 @@ fn layers_are_pinned() {
     assert_eq!(
         found,
         [
-            "n1 43500970",
-            "n2 d078ab55",
-            "n3 2168774b",
-            "controller-0 366b5add",
-            "controller-1 c1ac0ba6"
+            "n1 8066bbc5",
+            "n2 d886eb8f",
+            "n3 dd450b42",
+            "controller-0 be3797f2",
+            "controller-1 26fa0854"
         ],
         "this changes every node's layer"
     );

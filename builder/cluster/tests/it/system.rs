@@ -83,6 +83,23 @@ mode = "0444"
 }
 
 #[test]
+fn private_key_is_closed_to_others_unless_the_recipe_has_a_mode() {
+    let key = "-----BEGIN EC PRIVATE KEY-----\\nAAAA\\n-----END EC PRIVATE KEY-----\\n";
+    for (path, more, mode) in [
+        ("etc/tls.key", "", 0o600),
+        ("etc/tls.key", "user = 'etcd'", 0o600),
+        ("etc/tls.key", "group = 'shadow'", 0o640),
+        ("etc/tls.key", "mode = '0644'", 0o644),
+        ("usr/share/zoneinfo/Europe/Berlin", "replace = true", 0o600),
+    ] {
+        let layer = layer(&format!(
+            "[[file]]\npath = '/{path}'\ncontent = \"# Ours.\\n{key}\"\n{more}"
+        ));
+        assert_eq!(layer.at(path).unwrap().meta.mode, mode, "{more}");
+    }
+}
+
+#[test]
 fn adds_recipe_units() {
     insta::assert_snapshot!(added(
         r#"

@@ -15,8 +15,9 @@ use crate::output::node_history::NodeHistory;
 use crate::output::{OutDir, find_changed, make_private_dir, private_temp_dir, ssh_addresses};
 use crate::plan::BuildPlan;
 use crate::prepare::{self, BuildKeys, PrivateInputs};
-use crate::project::boot_keys;
+use crate::project::last_keys::check_output;
 use crate::project::request::BuildRequest;
+use crate::project::{boot_keys, hazards};
 use imgbuild_base::AnyError;
 use imgbuild_base::event::Unit;
 use imgbuild_system::boot::signed;
@@ -26,12 +27,25 @@ use std::time::Instant;
 /// Builds the images of a request.
 pub fn build(request: &BuildRequest) -> Result<BuildOutput, AnyError> {
     let started = Instant::now();
+    hazards::check_build(request)?;
     let plan = prepare::plan_checked(request)?;
     let inputs = PrivateInputs::read(request)?;
     let out = OutDir::open(&request.out, &request.events)?;
     prepare::protect_from_git(request);
     let keys = BuildKeys::read_or_create(request, inputs)?;
     build_into(out, request, plan, &keys, started)
+}
+
+/// Makes the checks of a build that concern its recipe, its lock and its secret.
+pub fn check_before(request: &BuildRequest) -> Result<(), AnyError> {
+    hazards::check_build(request)?;
+    request.project.check_edition()?;
+    let secret = request
+        .secret()
+        .read_matching(request.secret_record(), &request.events)?;
+    secret.map_or(Ok(()), |secret| {
+        check_output(request, &request.composer(&secret)?)
+    })
 }
 
 fn build_into(

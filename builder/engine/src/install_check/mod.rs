@@ -13,6 +13,7 @@ use crate::graph::StepGraph;
 use crate::images::node_layer::NodeLayerError;
 use crate::images::stack::LayerStack;
 use crate::lock::{Lock, ScriptProblem};
+use crate::locking::job_runners::JobRunners;
 use crate::plan::{BuildPlan, PlanInput, SharedSystem};
 use crate::project::Project;
 use crate::project::authority::with_quick_keys;
@@ -43,22 +44,43 @@ fn with_package_hint(error: AnyError, packages: &BTreeSet<String>) -> AnyError {
     }
 }
 
+/// The result of a trial installation.
+pub(crate) enum Installation {
+    Works(Box<Lock>),
+    /// The packages must be resolved again, with these.
+    Needs(JobRunners),
+}
+
 /// Test-installs the packages of a new lock and records the resulting services and script problems
-/// in it. `archive` lists all available package names.
+/// in it. `archive` lists all available package names. `guessed` is set if the lock may have the
+/// wrong job runners.
 ///
 /// # Errors
 /// Fails if a build would fail.
-pub fn check_installation(
+pub(crate) fn check_installation(
     project: &Project,
     mut lock: Lock,
     archive: &BTreeSet<String>,
+    guessed: Option<&JobRunners>,
     resources: &Resources,
     events: &Events,
-) -> Result<Lock, AnyError> {
+) -> Result<Installation, AnyError> {
     let recipe = &project.recipe;
     let sources = project.sources()?;
     let (graph, systems) = plan_systems(project, &lock, &Vec::from_iter(&recipe.nodes))?;
     let bases = systems::try_systems(&graph, &systems, resources, events)?;
+    if let Some(tried) = guessed {
+        let mut needed = JobRunners::default();
+        for (system, base) in systems.iter().zip(&bases) {
+            system
+                .nodes
+                .iter()
+                .for_each(|node| needed.add_needed(node, &base.tree, tried));
+        }
+        if needed != *tried {
+            return Ok(Installation::Needs(needed));
+        }
+    }
     check_answers(&bases)?;
     for machine in recipe.machines() {
         let debian = lock.debian_mut(machine);
@@ -77,9 +99,6 @@ pub fn check_installation(
         let added = check_nodes(project, &lock, &sources, &stacks, &remedies)?;
         missing_accounts::report(&missing, base, &added, events)?;
         accounts.extend(added);
-        for warning in check::idle_jobs(&base.tree) {
-            events.warn_once(warning);
-        }
         let debian = lock.debian_mut(system.machine);
         debian.services.extend(base.services.iter().cloned());
         debian
@@ -92,7 +111,7 @@ pub fn check_installation(
 
     lock.ids.recipe.pin_accounts(recipe, &accounts);
     keep_for_build(project, &lock, systems.iter().zip(&bases), resources)?;
-    Ok(lock)
+    Ok(Installation::Works(Box::new(lock)))
 }
 
 /// Keeps the `tried` systems under the keys that the finished lock gives them. Those differ only

@@ -1,5 +1,6 @@
 //! Locks a recipe: pins its inputs and test-installs them to check that they are compatible.
 
+use super::job_runners::JobRunners;
 use super::pin_content::ContentPinner;
 use super::pin_etcd::EtcdPinner;
 use super::pin_ids::IdPinner;
@@ -7,14 +8,14 @@ use super::repositories;
 use super::resolve::{ResolvedLock, Resolver, snapshot_time};
 use super::stopped_scripts;
 use super::update_policy::UpdatePolicy;
-use crate::install_check;
+use crate::install_check::{self, Installation};
 use crate::kept_downloads::KeptDownloads;
 use crate::lock::Lock;
 use crate::lock::diff::{LockChange, diff};
-use crate::output::put_text;
 use crate::project::Project;
 use crate::project::authority::{self, AuthorityFiles};
 use crate::project::epoch;
+use crate::project::lock_file::LockFile;
 use crate::project::own_packages;
 use crate::resources::{ResourceOptions, Resources, open_store, store_path};
 use imgbuild_base::{AnyError, Arch, Epoch, Events, Failure, input, with_causes};
@@ -69,6 +70,7 @@ pub struct NewLock {
     pub lock: Lock,
     pub report: LockReport,
     text: String,
+    file: Arc<LockFile>,
 }
 
 impl NewLock {
@@ -79,7 +81,7 @@ impl NewLock {
         options: &LockOptions,
         events: &Events,
     ) -> Result<Self, AnyError> {
-        let path = project.lock_path()?;
+        let file = project.lock_writer()?.clone();
         let old = project.lock()?;
         let resources = ResourceOptions {
             // The trial installation does not produce reusable results.
@@ -130,13 +132,14 @@ impl NewLock {
         Ok(Self {
             text: new.to_text()?,
             report: LockReport {
-                path,
+                path: file.path().to_owned(),
                 outcome,
                 packages: new.packages().count(),
                 changes: diff(old.as_ref(), &new),
                 is_first: old.is_none(),
             },
             lock: new,
+            file,
         })
     }
 
@@ -150,7 +153,7 @@ impl NewLock {
     /// Writes the lock if it differs from the existing file.
     pub fn write(&self) -> io::Result<()> {
         match self.report.outcome {
-            LockOutcome::Written => put_text(&self.report.path, &self.text),
+            LockOutcome::Written => self.file.write(&self.text),
             LockOutcome::UpToDate | LockOutcome::LeftAsItIs => Ok(()),
         }
     }
@@ -227,20 +230,63 @@ impl Locker<'_> {
             let local = own_packages::build_index(project, machine, &resources, events)?;
             others.entry(machine).or_default().extend(local);
         }
-        let ResolvedLock { mut lock, archive } = Resolver {
-            others: &others,
-            content: &content,
-            recipe: &project.recipe,
-            old,
-            update: &options.update,
-            renew: options.renew,
-            skip: &options.skip,
-            keyring: &keyring,
-            resources: &resources,
-            now,
-            events,
+        let mut runners = JobRunners::guess(&project.recipe, old);
+        let mut is_guess = true;
+        let new = loop {
+            let resolver = Resolver {
+                others: &others,
+                content: &content,
+                recipe: &project.recipe,
+                old,
+                update: &options.update,
+                runners: &runners,
+                renew: options.renew,
+                skip: &options.skip,
+                keyring: &keyring,
+                resources: &resources,
+                now,
+                events,
+            };
+            match self.try_installing(
+                resolver.lock()?,
+                old,
+                is_guess.then_some(&runners),
+                &resources,
+            )? {
+                Installation::Works(lock) => break *lock,
+                Installation::Needs(needed) => (runners, is_guess) = (needed, false),
+            }
+        };
+        if let Some(old) = old.filter(|_| !options.diff_only) {
+            stopped_scripts::check(&project.recipe, old, &new)?;
         }
-        .lock()?;
+        if !options.diff_only {
+            stopped_scripts::check_services(&project.recipe, &new)?;
+        }
+        repositories::warn_about_deletion(&project.recipe, old, &new, events);
+        if let Some(old) = old {
+            note_new_limits(&project.recipe, old, events);
+        }
+        Ok(new)
+    }
+
+    /// Completes a lock with the results of installing its packages, unless the `old` one has them.
+    fn try_installing(
+        &self,
+        resolved: ResolvedLock,
+        old: Option<&Lock>,
+        guessed: Option<&JobRunners>,
+        resources: &Resources,
+    ) -> Result<Installation, AnyError> {
+        let (project, events) = (self.project, self.events);
+        let ResolvedLock { mut lock, archive } = resolved;
+        if self.options.diff_only {
+            return Ok(Installation::Works(Box::new(lock)));
+        }
+        let text = project
+            .lock_file()?
+            .map(|(text, _)| text)
+            .unwrap_or_default();
         let is_same = old.is_some_and(|old| {
             old.machines().eq(lock.machines())
                 && old.inputs == lock.inputs
@@ -248,35 +294,26 @@ impl Locker<'_> {
                 && old.content == lock.content
                 // A newer imgbuild, or a change to the recipe, may have solved a script's problem.
                 && old.machines().all(|(_, debian)| debian.problems.is_empty())
+                // The version that wrote it may have made fewer checks.
+                && old.is_written_as(&text)
         });
-        if !options.diff_only {
-            lock.ids.pin_users(&project.recipe);
+        lock.ids.pin_users(&project.recipe);
+        if is_same {
+            return Ok(Installation::Works(Box::new(lock)));
         }
-        let new = if options.diff_only || is_same {
-            lock
-        } else {
-            // The trial installation keeps those that need it.
-            for machine in project.recipe.machines() {
-                let debian = lock.debian_mut(machine);
-                let names = debian.packages.iter().map(|it| it.name.to_string());
-                debian.extended_scripts = names.collect();
-            }
-            let pinner = IdPinner {
-                project,
-                resources: &resources,
-                events,
-            };
-            pinner.pin(&mut lock, old, self.resources)?;
-            install_check::check_installation(project, lock, &archive, &resources, events)?
+        // The trial installation keeps those that need it.
+        for machine in project.recipe.machines() {
+            let debian = lock.debian_mut(machine);
+            let names = debian.packages.iter().map(|it| it.name.to_string());
+            debian.extended_scripts = names.collect();
+        }
+        let pinner = IdPinner {
+            project,
+            resources,
+            events,
         };
-        if let Some(old) = old.filter(|_| !options.diff_only) {
-            stopped_scripts::check(&project.recipe, old, &new)?;
-        }
-        repositories::warn_about_deletion(&project.recipe, old, &new, events);
-        if let Some(old) = old {
-            note_new_limits(&project.recipe, old, events);
-        }
-        Ok(new)
+        pinner.pin(&mut lock, old, self.resources)?;
+        install_check::check_installation(project, lock, &archive, guessed, resources, events)
     }
 }
 

@@ -3,8 +3,9 @@
 
 use super::error::LockingError;
 use super::indexes::IndexSource;
+use super::job_runners::JobRunners;
 use super::pin_etcd::EtcdPinner;
-use super::resolve_machine::MachineResolver;
+use super::resolve_machine::{ArchiveNames, MachineResolver};
 use super::update_policy::UpdatePolicy;
 use crate::lock::{ContentLock, Debian, Lock, LockError};
 use crate::project::epoch::shortest_validity_days;
@@ -27,6 +28,7 @@ pub struct Resolver<'a> {
     pub old: Option<&'a Lock>,
     pub content: &'a ContentLock,
     pub update: &'a UpdatePolicy,
+    pub runners: &'a JobRunners,
     /// Whether to reissue certificates even if nothing else changed.
     pub renew: bool,
     /// Suites to skip.
@@ -61,26 +63,28 @@ impl Resolver<'_> {
     /// The file timestamp changes only with the packages, so neither a renewal nor an etcd upgrade
     /// affects the lower layers.
     pub fn lock(&self) -> Result<ResolvedLock, LockingError> {
-        let mut archive = BTreeSet::new();
-        let machines = self.resolve_machines(&mut archive)?;
+        let mut names = ArchiveNames::default();
+        let machines = self.resolve_machines(&mut names)?;
         for (_, debian) in machines
             .iter()
             .filter(|(machine, _)| machine.board == Board::Vm)
         {
             let packages = debian.packages.iter().map(|package| package.name.as_str());
             for kernel in packages.filter(|name| is_unsigned_kernel(name)) {
-                self.events.warn(format!(
+                self.events.warn_once(format!(
                     "{kernel} is not signed: machines with Secure Boot will not boot it"
                 ));
             }
         }
         check_debian_etcd(self.recipe, &machines)?;
-        let lock = self.assemble_lock(machines)?;
-        Ok(ResolvedLock { lock, archive })
+        self.check_names(&machines, &names)?;
+        Ok(ResolvedLock {
+            lock: self.assemble_lock(machines)?,
+            archive: names.packages,
+        })
     }
 
     fn assemble_lock(&self, mut machines: Vec<(Machine, Debian)>) -> Result<Lock, LockingError> {
-        self.check_names(&machines)?;
         let pinner = EtcdPinner {
             old: self.old,
             recipe: self.recipe,
@@ -139,7 +143,11 @@ impl Resolver<'_> {
     }
 
     /// Checks that every name to update is in the new or the previous lock.
-    fn check_names(&self, machines: &[(Machine, Debian)]) -> Result<(), LockingError> {
+    fn check_names(
+        &self,
+        machines: &[(Machine, Debian)],
+        known: &ArchiveNames,
+    ) -> Result<(), LockingError> {
         let UpdatePolicy::Update(names) = self.update else {
             return Ok(());
         };
@@ -148,6 +156,7 @@ impl Resolver<'_> {
             let mut packages = new.chain(self.old.into_iter().flat_map(Lock::packages));
             let mut artifacts = self.recipe.artifacts().into_iter();
             name == "etcd"
+                || known.locked_sources.contains(name)
                 || artifacts.any(|artifact| artifact.short_name() == name)
                 || packages.any(|package| package.name.as_str() == name)
         };
@@ -158,10 +167,9 @@ impl Resolver<'_> {
     }
 
     /// Resolves the packages of each machine from the same releases, starting with that of `[image]`.
-    /// Adds the names of all available packages to `names`.
     fn resolve_machines(
         &self,
-        names: &mut BTreeSet<String>,
+        names: &mut ArchiveNames,
     ) -> Result<Vec<(Machine, Debian)>, LockingError> {
         let source = IndexSource {
             recipe: self.recipe,
@@ -183,6 +191,7 @@ impl Resolver<'_> {
                 others: self.others.get(&machine).map_or(&[], Vec::as_slice),
                 old: self.old,
                 update: self.update,
+                runners: self.runners,
                 events: self.events,
             };
             all.push((machine, resolver.resolve(&snapshot, names)?));

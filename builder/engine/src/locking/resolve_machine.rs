@@ -3,8 +3,9 @@
 use super::error::LockingError;
 use super::held_kernel::PackagePolicy;
 use super::indexes::{ArchiveIndexes, IndexSource, SuiteReleases};
+use super::job_runners::{CRON, JobRunners};
 use super::kept_packages::KeptPackages;
-use super::update_policy::UpdatePolicy;
+use super::update_policy::{UpdatePolicy, source_name};
 use crate::lock::selection::{packages_for_users, select_packages};
 use crate::lock::sets::{BasePackages, combine_bases};
 use crate::lock::{Debian, Lock};
@@ -19,6 +20,15 @@ use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::{ArchiveComponent, BaseSpec, EtcdSource, Machine};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// Names from the indexes of all machines.
+#[derive(Debug, Default)]
+pub(super) struct ArchiveNames {
+    /// All available packages.
+    pub(super) packages: BTreeSet<String>,
+    /// The source packages of the locked ones.
+    pub(super) locked_sources: BTreeSet<String>,
+}
+
 pub(super) struct MachineResolver<'a> {
     pub(super) recipe: &'a Recipe,
     pub(super) machine: Machine,
@@ -28,21 +38,24 @@ pub(super) struct MachineResolver<'a> {
     pub(super) others: &'a [VerifiedIndex],
     pub(super) old: Option<&'a Lock>,
     pub(super) update: &'a UpdatePolicy,
+    pub(super) runners: &'a JobRunners,
     pub(super) events: &'a Events,
 }
 
 impl MachineResolver<'_> {
-    /// Resolves all base layers of the machine, and adds the names of all available packages to
-    /// `names`.
+    /// Resolves all base layers of the machine, and adds to `names`.
     pub(super) fn resolve(
         &self,
         snapshot: &str,
-        names: &mut BTreeSet<String>,
+        names: &mut ArchiveNames,
     ) -> Result<Debian, LockingError> {
         let archive = self.fetch_archive_indexes(self.recipe.image.components_of(self.machine))?;
         let task = self.events.start("resolving packages", None, Unit::Items);
         let mut indexes = self.parse_indexes(&archive)?;
-        let policy = PackagePolicy::new(self.update, self.recipe, self.machine);
+        let locked = self.old.into_iter().flat_map(Lock::packages);
+        let locked = locked.map(|package| package.name.as_str()).collect();
+        let update = self.update.expand_to_sources(&indexes, &locked);
+        let policy = PackagePolicy::new(&update, self.recipe, self.machine);
         let kept = self
             .old
             .and_then(|old| KeptPackages::new(old, self.machine, policy))
@@ -70,8 +83,13 @@ impl MachineResolver<'_> {
             other => other?,
         };
         let combined = combine_bases(resolved)?;
-        let records = indexes.iter().flat_map(|index| &index.records);
-        names.extend(records.map(|record| record.name.to_owned()));
+        let chosen = BTreeSet::from_iter(combined.packages.iter().map(|package| package.sha256));
+        for record in indexes.iter().flat_map(|index| &index.records) {
+            names.packages.insert(record.name.to_owned());
+            if chosen.contains(&record.sha256) {
+                names.locked_sources.insert(source_name(record).to_owned());
+            }
+        }
         task.done();
         if let Some(kept) = &kept {
             kept.warn_about_gone(&combined.packages, self.events);
@@ -184,7 +202,15 @@ impl MachineResolver<'_> {
             .filter(|record| record.essential || standard.essential.contains(record.name))
             .filter(|record| !selection.is_replaced(record.name, is_named));
         let (mut wished, named) = requested_packages(essential, base)?;
-        for name in packages_for_users(self.recipe, base, &selection) {
+        let mut runners = self.runners.list_for(self.recipe, self.machine, base);
+        let mut records = indexes.iter().flat_map(|index| &index.records);
+        if records.any(|record| is_named(record.name) && record.provides.contains("cron-daemon")) {
+            runners.remove(CRON);
+        }
+        for name in packages_for_users(self.recipe, base, &selection)
+            .into_iter()
+            .chain(runners)
+        {
             let mut records = indexes.iter().flat_map(|index| &index.records);
             if records.any(|record| record.name == name) {
                 let name: PackageName = name.parse().map_err(LockingError::Wanted)?;

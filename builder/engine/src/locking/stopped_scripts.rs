@@ -1,10 +1,11 @@
-//! Refuses an update after which a package is no longer set up completely. A service that is not
+//! Refuses a lock with which a package is not set up completely. A service that is not
 //! enabled does not fail, so no later check would notice that it is gone.
 
 use crate::lock::{Debian, Lock, ScriptProblem};
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_debian::lock::LockedPackage;
 use imgbuild_recipe::Recipe;
+use imgbuild_recipe::resolved::UnitAction;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Fails if a script stops that ran to its end under `old`, leaves out a new command, or no longer
@@ -63,6 +64,66 @@ pub(super) fn check(recipe: &Recipe, old: &Lock, new: &Lock) -> Result<(), AnyEr
          runs the scripts on the node, and `script = \"partial\"` accepts the loss",
         Vec::from_iter(pins).join(", "),
         Vec::from_iter(names).join(", and one with "),
+    )))
+}
+
+/// Fails if a script has stopped before it enabled a service, and the recipe does not decide about that.
+pub(super) fn check_services(recipe: &Recipe, lock: &Lock) -> Result<(), AnyError> {
+    let mut found = BTreeMap::new();
+    for node in &recipe.nodes {
+        let (base, debian) = (&node.system.base, lock.debian(node.machine()));
+        for problem in &debian.problems {
+            let is_package = |name: &str| name == problem.package;
+            let mut installed = debian.base_packages(base)?.into_iter();
+            let mut decided = base
+                .partial_scripts
+                .iter()
+                .chain(&base.skipped_scripts)
+                .chain(&base.node_scripts);
+            if !installed.any(|package| is_package(package.name.as_str()))
+                || decided.any(|name| is_package(name.as_str()))
+            {
+                continue;
+            }
+            let is_unwanted = |name: &&String| {
+                let mut units = node.system.units.iter();
+                units.any(|unit| {
+                    unit.name.as_str() == *name
+                        && matches!(unit.action, UnitAction::Disable | UnitAction::Mask)
+                })
+            };
+            found.extend(
+                problem
+                    .disabled
+                    .iter()
+                    .filter(|name| !is_unwanted(name))
+                    .map(|unit| (unit, problem)),
+            );
+        }
+    }
+    if found.is_empty() {
+        return Ok(());
+    }
+    let lines = found.iter().map(|(unit, problem)| {
+        let reason = problem.reason.lines().next().unwrap_or_default();
+        format!(
+            "\n  {unit} will not start: {} of package {}: {reason}",
+            problem.part, problem.package
+        )
+    });
+    let names = BTreeSet::from_iter(
+        found
+            .values()
+            .map(|problem| format!("`name = {:?}`", problem.package)),
+    );
+    let error = Failure::Recipe.error(format!(
+        "the lock was not written, because scripts cannot run to their end:{}",
+        String::from_iter(lines)
+    ));
+    Err(error.hint(format!(
+        "add a [[package]] with {}: `script = \"node\"` runs the scripts on the node, and \
+         `script = \"partial\"` accepts the loss",
+        Vec::from_iter(names).join(", and one with ")
     )))
 }
 

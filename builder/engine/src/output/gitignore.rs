@@ -61,25 +61,29 @@ pub fn keep_out_of_git(private: PrivateFile<'_>, events: &Events) {
     }
 }
 
-/// Warns if the next commit would contain a secret without encryption. `content` is that of the
-/// file. Returns whether git, if it is installed, tracks the file in any form.
-pub(crate) fn warn_if_tracked(path: &Path, content: &[u8], events: &Events) -> bool {
+/// How git, if it is installed, tracks a private file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Tracking {
+    None,
+    Encrypted,
+    /// The next commit would contain it without encryption.
+    Plain,
+}
+
+/// `content` is that of the file at `path`.
+pub(crate) fn find_tracking(path: &Path, content: &[u8]) -> Tracking {
     let place = CheckoutPath::find(PrivateFile::File(path));
     let Some(staged) = place.and_then(|place| place.read_staged()) else {
-        return false;
+        return Tracking::None;
     };
     let is_link = fs_err::symlink_metadata(path).is_ok_and(|about| about.is_symlink());
     // Anything else in the index is the work of a filter such as git-crypt.
     let will_be_staged = !is_link && (is_sealed(&staged) || *staged == content);
     if has_secret_tag(&staged) || will_be_staged && !is_sealed(content) {
-        events.warn_once(format!(
-            "git tracks the secret {} unencrypted: run `git rm --cached {}`, or encrypt it and add it \
-             again. If it was ever pushed, treat it as leaked (see docs/security.md)",
-            path.display(),
-            quote_operand(path)
-        ));
+        Tracking::Plain
+    } else {
+        Tracking::Encrypted
     }
-    true
 }
 
 /// Whether git tracks a secret as it is, without age or a filter such as git-crypt.

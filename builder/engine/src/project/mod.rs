@@ -6,8 +6,10 @@ pub mod boot_keys;
 pub mod epoch;
 pub mod expiry;
 pub mod formats;
+pub mod hazards;
 pub mod last_keys;
 pub(crate) mod local_content;
+pub mod lock_file;
 pub mod origin;
 pub(crate) mod own_packages;
 pub mod passphrase;
@@ -31,6 +33,7 @@ use imgbuild_recipe::{
     RecipeErrors, RecipeOrigin, RecipeSource, resolved,
 };
 use imgbuild_store::RootOwner;
+use lock_file::LockFile;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -127,6 +130,10 @@ pub struct Project {
     defaults: LockedDefaults,
     /// Lock text that overrides the lock file.
     lock: Option<String>,
+    /// `None` for a built-in recipe.
+    writer: Option<Arc<LockFile>>,
+    /// See [`LoadedRecipe::hazards`].
+    hazards: Option<RecipeErrors>,
     /// Private files that the recipe does not name, each with its role.
     private_files: BTreeMap<PathBuf, String>,
     pub recipe: Recipe,
@@ -136,8 +143,9 @@ impl Project {
     /// Finds and loads a recipe, reporting all of its problems in a single error.
     pub fn find(given: &str) -> Result<Self, ProjectError> {
         let source = imgbuild_recipe::find(given, Path::new(""))?;
+        let writer = source.lock_path().map(LockFile::open).map(Arc::new);
         let settled = source.load();
-        let mut project = Self::new(source, settled)?;
+        let mut project = Self::new(source, settled, writer)?;
         let name = &project.recipe.cluster.name;
         let same = imgbuild_recipe::duplicate_cluster_warnings(&project.source, name);
         project.recipe.warnings.extend(same);
@@ -165,12 +173,14 @@ impl Project {
     fn new(
         source: RecipeSource,
         settled: Result<LoadedRecipe, RecipeErrors>,
+        writer: Option<Arc<LockFile>>,
     ) -> Result<Self, ProjectError> {
         let LoadedRecipe {
             recipe,
             text,
             places,
             defaults,
+            hazards,
         } = settled.map_err(ProjectError::Mistakes)?;
         Ok(Self {
             unpacked: unpack_to_temp_dir(source.embedded_files()).map_err(ProjectError::Unpack)?,
@@ -179,6 +189,8 @@ impl Project {
             places,
             defaults,
             lock: None,
+            writer,
+            hazards,
             private_files: BTreeMap::new(),
             recipe,
         })
@@ -186,7 +198,11 @@ impl Project {
 
     /// Reloads the recipe for resolving its packages again.
     pub fn for_new_lock(&self) -> Result<Self, ProjectError> {
-        Self::new(self.source.clone(), self.source.load_for_new_lock())
+        Self::new(
+            self.source.clone(),
+            self.source.load_for_new_lock(),
+            self.writer.clone(),
+        )
     }
 
     /// Fails if the owner has yet to check files that today's rules could build differently.
@@ -219,7 +235,7 @@ impl Project {
         let mut source = self.source.clone();
         source.text = imgbuild_recipe::with_etcd_version(&source.text, version)?;
         let settled = source.load();
-        let project = Self::new(source, settled)?;
+        let project = Self::new(source, settled, self.writer.clone())?;
         let is_other = |node: &&resolved::Node| {
             let programs = node.etcd_binaries();
             programs.is_some_and(|(source, _)| source.version() != Some(version))
@@ -343,8 +359,13 @@ impl Project {
 
     /// Returns the path that `imgbuild lock` writes to.
     pub fn lock_path(&self) -> Result<PathBuf, ProjectError> {
-        let path = self.source.lock_path();
-        path.ok_or_else(|| ProjectError::BuiltinLock(self.name().to_owned()))
+        Ok(self.lock_writer()?.path().to_owned())
+    }
+
+    /// Returns the file that `imgbuild lock` writes. All copies of a project share it.
+    pub fn lock_writer(&self) -> Result<&Arc<LockFile>, ProjectError> {
+        let writer = self.writer.as_ref();
+        writer.ok_or_else(|| ProjectError::BuiltinLock(self.name().to_owned()))
     }
 
     /// Returns the directory that the recipe's sources are relative to. A built-in recipe without

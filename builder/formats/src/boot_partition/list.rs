@@ -13,6 +13,8 @@ pub const ROLLBACK_LINE: &str = "back";
 pub const RELEASE_LINE: &str = "release";
 /// The first word of the line that identifies a deploy.
 pub const DEPLOY_LINE: &str = "deploy";
+/// The first word of the line that lists the credentials that deploys have taken away from the node.
+pub const REVOKED_LINE: &str = "revoked";
 
 /// The purpose of a file in a generation. Lists are sorted in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -83,6 +85,8 @@ pub struct GenerationList {
     pub release: Option<String>,
     /// The rest of the `deploy` line, which is the same on all nodes of one deploy.
     pub deploy: Option<String>,
+    /// The rest of the `revoked` line.
+    pub revoked: Option<String>,
 }
 
 impl GenerationList {
@@ -105,6 +109,8 @@ impl GenerationList {
                 list.release = Some(rest.to_owned());
             } else if kind == DEPLOY_LINE {
                 list.deploy = Some(rest.to_owned());
+            } else if kind == REVOKED_LINE {
+                list.revoked = Some(rest.to_owned());
             }
         }
         Some(list)
@@ -140,6 +146,9 @@ impl fmt::Display for GenerationList {
         if let Some(deploy) = &self.deploy {
             lines.push(format!("{DEPLOY_LINE} {deploy}\n"));
         }
+        if let Some(revoked) = &self.revoked {
+            lines.push(format!("{REVOKED_LINE} {revoked}\n"));
+        }
         let body = lines.concat();
         writeln!(f, "{body}end {}", Digest::of(body.as_bytes()))
     }
@@ -158,6 +167,7 @@ mod tests {
             is_rollback: true,
             release: Some("3f2 -".to_owned()),
             deploy: Some("9c1".to_owned()),
+            revoked: Some("1-ab,1-cd".to_owned()),
         }
     }
 
@@ -165,7 +175,8 @@ mod tests {
     fn list_ends_with_digest_of_preceding_lines() {
         let (one, two) = (Digest::of(b"1"), Digest::of(b"2"));
         let body = format!(
-            "kernel {one} store/a.efi\nlayer {two} layers/b\nback - -\nrelease 3f2 -\ndeploy 9c1\n"
+            "kernel {one} store/a.efi\nlayer {two} layers/b\nback - -\nrelease 3f2 -\ndeploy 9c1\n\
+             revoked 1-ab,1-cd\n"
         );
         let text = format!("{body}end {}\n", Digest::of(body.as_bytes()));
         assert_eq!(example().to_string(), text);

@@ -12,6 +12,8 @@ mod selection;
 pub mod systemd_boot;
 
 pub use attempts::{BootAttempts, Choice};
-pub use list::{DEPLOY_LINE, FileRole, GenerationList, ListedFile, RELEASE_LINE, ROLLBACK_LINE};
+pub use list::{
+    DEPLOY_LINE, FileRole, GenerationList, ListedFile, RELEASE_LINE, REVOKED_LINE, ROLLBACK_LINE,
+};
 pub use paths::*;
 pub use selection::{confirmed_generation, next_generation};

@@ -1,7 +1,7 @@
 //! `imgbuild build`: builds a recipe's images and prints a summary.
 
 use super::args::{BuildArgs, GlobalArgs, TimingsArgs};
-use super::missing_pins::{Pinning, pin_and_request};
+use super::missing_pins::pin_for_build;
 use super::stage::new_secret_note;
 use crate::drawing;
 use crate::failure::{PrintError, Result};
@@ -28,12 +28,11 @@ pub(super) fn build(
     args: &BuildArgs,
     timings: &TimingsArgs,
 ) -> Result<()> {
-    let request = pin_and_request(
+    let request = pin_for_build(
         terminal,
         global,
         name,
         &args.with_expiry(ExpiryPolicy::Warn),
-        Pinning::CreateOrAdd,
     )?;
     confirm_changed_images(terminal, &request)?;
     let began = Instant::now();

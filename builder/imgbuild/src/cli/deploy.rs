@@ -10,6 +10,7 @@ use crate::terminal::Terminal;
 use imgbuild_base::Failure;
 use imgbuild_engine::project::expiry::ExpiryPolicy;
 use imgbuild_engine::project::request::RequestSource;
+use imgbuild_operate::deploy::DeployCallbacks;
 use imgbuild_operate::member::MemberChange;
 use imgbuild_operate::stage::StageCallback;
 use imgbuild_operate::{deploy, member, moving, renew, upgrade};
@@ -32,16 +33,21 @@ pub(crate) fn deploy(terminal: &Terminal, global: &GlobalArgs, args: &DeployArgs
     } else {
         Pinning::Add
     };
-    let request = pin_and_request(terminal, global, &args.nodes.name, &build, pinning)?;
+    let (request, pins) = pin_and_request(terminal, global, &args.nodes.name, &build, pinning)?;
+    let callbacks = DeployCallbacks {
+        record: &|| pins.save(terminal, &request.project),
+        consent: &consent,
+        report,
+    };
     if args.moves {
-        return moving::run(&request, args.options(), &args.moved_from, &consent, report);
+        return moving::run(&request, args.options(), &args.moved_from, callbacks);
     }
-    deploy::run(&request, args.options(), &consent, report)
+    deploy::run(&request, args.options(), callbacks)
 }
 
-/// Asks only on a terminal: a script may deploy an older lock on purpose.
+/// Asks only on a terminal. The questions are about surprises that lose nothing.
 fn ask_to_continue(terminal: &Terminal, args: &DeployArgs) -> Result<()> {
-    if args.yes || !terminal.can_ask() {
+    if !terminal.can_ask() {
         return Ok(());
     }
     let anyway = if args.moves { "" } else { " anyway" };
@@ -51,8 +57,7 @@ fn ask_to_continue(terminal: &Terminal, args: &DeployArgs) -> Result<()> {
     if matches!(&*answer.unwrap_or_default().to_lowercase(), "y" | "yes") {
         return Ok(());
     }
-    let error = Failure::Usage.error("no node was changed");
-    Err(error.hint("to continue without this question, pass --yes"))
+    Err(Failure::Usage.error("no node was changed"))
 }
 
 pub(crate) fn renew(terminal: &Terminal, global: &GlobalArgs, args: &RenewArgs) -> Result<()> {

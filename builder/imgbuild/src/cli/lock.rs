@@ -14,6 +14,7 @@ use imgbuild_engine::project::role_bypasses::warn_about_role_bypasses;
 use imgbuild_engine::project::secret::SecretOptions;
 use imgbuild_engine::project::secret::choice::FirstSecret;
 use imgbuild_operate::stage::OperationStage;
+use std::io;
 
 /// Converts `--update`, `--all` and `--renew` to an update policy.
 pub(crate) fn update_policy(update: Vec<String>, all: bool, renew: bool) -> UpdatePolicy {
@@ -66,13 +67,19 @@ pub(super) fn save(
     if let Some(secret) = &secret {
         lock.pin_secret(secret.fingerprint)?;
     }
+    write(terminal, project, &lock)?;
+    if let Some(path) = secret.and_then(|secret| secret.created) {
+        terminal.print_summary(&stage::new_secret_note(&path));
+    }
+    Ok(())
+}
+
+pub(super) fn write(terminal: &Terminal, project: &Project, lock: &NewLock) -> io::Result<()> {
+    let events = terminal.events();
     lock.write()?;
     warn_about_role_bypasses(&project.recipe, &lock.lock, &events);
     keep_inputs_out_of_git(project, &events);
     stage::print(terminal, OperationStage::Locked(&lock.report));
-    if let Some(path) = secret.and_then(|secret| secret.created) {
-        terminal.print_summary(&stage::new_secret_note(&path));
-    }
     Ok(())
 }
 

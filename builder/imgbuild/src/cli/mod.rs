@@ -53,7 +53,7 @@ use imgbuild_engine::locking::create::LockOptions;
 use imgbuild_engine::project::expiry::ExpiryPolicy;
 use imgbuild_engine::resources;
 use imgbuild_recipe::resolved::ImageFormat;
-use missing_pins::{Pinning, pin_and_request};
+use missing_pins::pin_for_build;
 use request::build_request;
 use std::path::Path;
 use std::process::ExitCode;
@@ -168,8 +168,7 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
         CliCommand::Run(args) if !args.attach.is_empty() => run::attach(terminal, &args),
         CliCommand::Run(args) => {
             let build = args.build.with_expiry(args.expiry.policy());
-            let mut request =
-                pin_and_request(terminal, &global, &args.name, &build, Pinning::CreateOrAdd)?;
+            let mut request = pin_for_build(terminal, &global, &args.name, &build)?;
             // `run` boots raw images, whatever other formats are requested.
             request.formats.insert(ImageFormat::Img);
             run::check(&args, &request)?;

@@ -9,7 +9,7 @@ use crate::messages::{self, Message};
 use crate::terminal::{Terminal, render_table};
 use imgbuild_base::{ByteSize, Untrusted, counted, quoted};
 use imgbuild_engine::project::request::{self, BuildOptions};
-use imgbuild_engine::project::{Project, boot_keys};
+use imgbuild_engine::project::{Project, boot_keys, hazards};
 use imgbuild_publish::release::{self, ReleaseOutput};
 use imgbuild_publish::verify::{self, VerifiedRelease};
 use imgbuild_recipe::resolved::ImageFormat;
@@ -48,6 +48,7 @@ pub(crate) fn release(terminal: &Terminal, global: &GlobalArgs, args: &ReleaseAr
         request::BuildRequest::without_secrets(project, &resources, events)?
             .with_secret(&args.opening.options(args.secret.as_ref()))
     };
+    hazards::refuse_for_release(&build)?;
     let released = release::release(&release::ReleaseRequest {
         build,
         out,

@@ -443,6 +443,7 @@ mod tests {
             (
                 "ns1".to_owned(),
                 Err(crate::node::QueryFailure {
+                    has_unknown_host_key: false,
                     reason: "Connection refused".to_owned(),
                     is_local: false,
                 }),

@@ -1,5 +1,6 @@
 //! Determines what a deploy changes on a node, and whether that needs a restart.
 
+use super::credentials::CredentialChange;
 use super::new_generation::NewGeneration;
 use super::node_files::{Activation, LayerComparison, is_metadata};
 use crate::node::{FileRole, Generation, LayerEntries};
@@ -29,12 +30,13 @@ pub struct NodeChanges {
     parents: BTreeSet<String>,
     units: BTreeMap<String, UnitAction>,
     pub(super) reboot_causes: BTreeSet<RebootCause>,
-    /// Whether some of the changes are not for `renew` to make.
-    pub(super) has_edits: bool,
+    /// The changed paths in the node layer that are not for `renew` to change.
+    pub(super) edits: BTreeSet<String>,
+    pub(super) credentials: CredentialChange,
 }
 
 impl NodeChanges {
-    pub(super) const fn new(effect: DeployEffect) -> Self {
+    pub(super) fn new(effect: DeployEffect) -> Self {
         Self {
             what: Vec::new(),
             effect,
@@ -43,7 +45,8 @@ impl NodeChanges {
             parents: BTreeSet::new(),
             units: BTreeMap::new(),
             reboot_causes: BTreeSet::new(),
-            has_edits: false,
+            edits: BTreeSet::new(),
+            credentials: CredentialChange::default(),
         }
     }
 
@@ -59,7 +62,7 @@ impl NodeChanges {
         changes.add_shared_files(running, target, built);
         changes.add_trust(layers)?;
         for path in layers.changed_paths() {
-            if !target.is_renewal || layers.is_certificate(path) {
+            if !target.is_renewal || layers.is_reissued(path) {
                 changes.add_path(path, layers);
             }
         }
@@ -88,7 +91,8 @@ impl NodeChanges {
             self.add_unit(unit, action);
         }
         self.other_kernel |= other.other_kernel;
-        self.has_edits |= other.has_edits;
+        self.edits.extend(other.edits);
+        self.credentials.merge(other.credentials);
         self.files.extend(other.files);
         self.parents.extend(other.parents);
         self.reboot_causes.extend(other.reboot_causes);
@@ -189,7 +193,9 @@ impl NodeChanges {
     }
 
     fn add_path(&mut self, path: &str, layers: &LayerComparison<'_>) {
-        self.has_edits |= !layers.is_renewable(path);
+        if !layers.is_renewable(path) {
+            self.edits.insert(path.to_owned());
+        }
         match layers.activation(path) {
             Activation::Parent => {
                 self.parents.insert(path.to_owned());

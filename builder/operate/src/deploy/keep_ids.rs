@@ -1,7 +1,7 @@
 //! `deploy --keep-ids`: pins the keys that the nodes already have, and the numbers of their users and groups.
 
 use super::accounts::add_groups;
-use super::{ConsentFn, DeployOptions, run};
+use super::{ConsentFn, DeployCallbacks, DeployOptions, run};
 use crate::cluster_access::ClusterAccess;
 use crate::node::{FIRST_BOOT_TIMEOUT, RemoteNode};
 use crate::stage::StageCallback;
@@ -9,7 +9,7 @@ use imgbuild_base::{AccountIds, AnyError, NodeName};
 use imgbuild_cluster::RotationStage;
 use imgbuild_engine::lock::Lock;
 use imgbuild_engine::locking::pin_ids::adopt_ids;
-use imgbuild_engine::output::put_text;
+use imgbuild_engine::project::epoch;
 use imgbuild_engine::project::request::{BuildRequest, RequestSource};
 use imgbuild_engine::project::secret::history::{check_secret, is_unrelated, record_secret};
 use std::collections::BTreeMap;
@@ -22,7 +22,7 @@ pub fn run_keeping_ids(
     report: StageCallback<'_>,
 ) -> Result<(), AnyError> {
     let mut request = source.request()?;
-    let (path, old) = (request.project.lock_path()?, request.lock.clone());
+    let (file, old) = (request.project.lock_writer()?.clone(), request.lock.clone());
     let with_lock = |request: BuildRequest, lock: Lock| {
         if lock == request.lock {
             return Ok(request);
@@ -37,19 +37,28 @@ pub fn run_keeping_ids(
     let lock = adopt_keys(&request)?;
     let request = with_lock(request, lock)?;
     let lock = adopt_ids(&request, &running_ids(&request, &options)?)?;
-    if !options.dry_run && lock != old {
-        put_text(&path, &lock.to_text()?)?;
-        let keys = if lock.keys() == old.keys() {
-            ""
-        } else {
-            "keys, "
-        };
-        request.events.note(format!(
-            "pinned the nodes' {keys}users and groups in {}; commit it with the recipe",
-            path.display()
-        ));
-    }
-    run::run(&with_lock(request, lock)?, options, consent, report)
+    let (text, is_changed) = (lock.to_text()?, lock != old);
+    let keys = if lock.keys() == old.keys() {
+        ""
+    } else {
+        "keys, "
+    };
+    let record = || {
+        if is_changed {
+            file.write(&text)?;
+            source.events.note(format!(
+                "pinned the nodes' {keys}users and groups in {}; commit it with the recipe",
+                file.path().display()
+            ));
+        }
+        Ok(())
+    };
+    let callbacks = DeployCallbacks {
+        record: &record,
+        consent,
+        report,
+    };
+    run(&with_lock(request, lock)?, options, callbacks)
 }
 
 /// Returns the request's lock with the latest keys that any node has.
@@ -77,7 +86,13 @@ fn adopt_keys(request: &BuildRequest) -> Result<Lock, AnyError> {
         keys = keys.next_authority();
         keys.ssh = keys.ssh.current_only();
     }
-    Ok(request.lock.clone().with_keys(keys))
+    let lock = request.lock.clone().with_keys(keys);
+    // The nodes' certificates were issued with those keys, after this lock's.
+    Ok(if keys == locked {
+        lock
+    } else {
+        lock.renewed(epoch::now(&request.events)?)
+    })
 }
 
 fn running_ids(

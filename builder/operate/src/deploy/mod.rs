@@ -9,6 +9,7 @@ mod accounts;
 mod boot_chain;
 mod changes;
 mod clocks;
+mod credentials;
 mod device_trees;
 mod doubts;
 mod etcd_location;
@@ -19,7 +20,9 @@ mod machine;
 mod new_generation;
 mod node_files;
 mod packages;
+mod pending;
 mod plan;
+mod regressions;
 pub(crate) mod relocation;
 mod renewal;
 mod rollback;
@@ -33,7 +36,9 @@ mod versions;
 pub use crate::stage::{DeployEffect, PackageChange, PackageChangeKind};
 pub use keep_ids::run_keeping_ids;
 pub use new_generation::NewGeneration;
-pub use run::{ConsentFn, run};
+pub(crate) use pending::require_deployed;
+pub use rollout::RolloutRecorder;
+pub use run::{ConsentFn, DeployCallbacks, run};
 pub use versions::{VersionChangeError, check_versions};
 
 use crate::data_loss::PlannedReboot;
@@ -77,6 +82,12 @@ pub struct DeployOptions {
     /// Whether a Raspberry Pi may boot a new kernel. It cannot roll back from one that fails before
     /// the initramfs.
     pub may_change_kernel: bool,
+    /// Whether the lock may be older than a node's. Its keys may never be.
+    pub may_use_older_lock: bool,
+    /// Whether nodes may get credentials again that an earlier deploy has taken away.
+    pub may_restore_revoked: bool,
+    /// Whether [known leaks](imgbuild_engine::project::hazards) are errors, as in an ordinary deploy.
+    pub refuses_hazards: bool,
     pub rollout: RolloutOptions,
 }
 
@@ -88,6 +99,9 @@ impl Default for DeployOptions {
             dry_run: false,
             always_reboot: false,
             may_change_kernel: false,
+            may_use_older_lock: false,
+            may_restore_revoked: false,
+            refuses_hazards: false,
             rollout: RolloutOptions::default(),
         }
     }
@@ -111,6 +125,10 @@ pub struct NodePlan<'a> {
 impl NodePlan<'_> {
     pub const fn name(&self) -> &str {
         self.node.name
+    }
+
+    const fn installs_build(&self) -> bool {
+        matches!(self.source, DeploySource::Built(_))
     }
 
     const fn recipient(&self) -> Recipient<'_> {

@@ -8,12 +8,14 @@ use crate::node::{
 };
 use bytes::Bytes;
 use imgbuild_base::{AnyError, Body, ByteSize, Digest, Failure, with_causes};
+use imgbuild_cluster::credentials::CredentialId;
 use imgbuild_engine::images::node_disk::NodeSystem;
 use imgbuild_formats::boot_partition::systemd_boot::{self, KernelFiles};
 use imgbuild_formats::boot_partition::{
     CERTIFICATES_EXTENSION, FIRST_START, GenerationList, INITRAMFS, KERNEL, PI_COMMAND_LINE, STORE,
     UNIFIED_KERNEL, VM_COMMAND_LINE, grub, raspberry_pi, stored_path,
 };
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 #[derive(Clone, Debug, Default)]
@@ -30,6 +32,8 @@ pub struct NewGeneration {
     release: Option<String>,
     /// See [`Generation::deploy`].
     pub(super) deploy: Option<String>,
+    /// See [`Generation::revoked`].
+    pub(super) revoked: BTreeSet<CredentialId>,
 }
 
 impl NewGeneration {
@@ -122,6 +126,7 @@ impl NewGeneration {
             words: systemd_boot::without_generation_options(&generation.words),
             is_rollback: true,
             deploy: generation.deploy.clone(),
+            revoked: generation.revoked.clone(),
             ..Self::default()
         }
     }
@@ -228,6 +233,7 @@ impl NewGeneration {
             is_rollback: self.is_rollback,
             release: self.release.clone(),
             deploy: self.deploy.clone(),
+            revoked: (!self.revoked.is_empty()).then(|| CredentialId::join(&self.revoked)),
         };
         list.to_string()
     }

@@ -5,8 +5,8 @@ use crate::stage::{RebootReason, UnitAction};
 use imgbuild_base::{Kind, Tree};
 use imgbuild_cluster::live::{LIVE_RULES, LiveRules, PathRule, UnitKind, UnitState};
 use imgbuild_cluster::{
-    AFTER_RESTART, BEFORE_RESTART, CERTIFICATES_UNTIL, CLOCK_FLOOR, ETCD_USERS, LOCK_TIME,
-    PACKAGES_LOCKED, is_token_key, secrets, trust,
+    AFTER_RESTART, BEFORE_RESTART, CERTIFICATES_FROM, CERTIFICATES_UNTIL, CLOCK_FLOOR, ETCD_USERS,
+    LOCK_TIME, PACKAGES_LOCKED, is_token_key, secrets, trust,
 };
 use std::collections::BTreeSet;
 use std::mem::discriminant;
@@ -36,7 +36,13 @@ pub(super) struct LayerComparison<'a> {
 
 /// Whether the file is certificate metadata: issue time, expiry or trusted CAs.
 fn is_stamp(path: &str) -> bool {
-    let stamps = [CLOCK_FLOOR, CERTIFICATES_UNTIL, LOCK_TIME, "etc/.updated"];
+    let stamps = [
+        CLOCK_FLOOR,
+        CERTIFICATES_FROM,
+        CERTIFICATES_UNTIL,
+        LOCK_TIME,
+        "etc/.updated",
+    ];
     stamps.contains(&path) || path.starts_with(trust::DIR)
 }
 
@@ -84,15 +90,31 @@ impl<'a> LayerComparison<'a> {
         is_stamp(path) || path_rule(&self.new, path) == Some(&PathRule::Certificate)
     }
 
-    /// Whether `renew` may change the path. etcd's users go with the certificates, because they contain
-    /// their names.
+    /// Whether the file is a certificate or key that the node already has, or their metadata. An older
+    /// layer may lack files that this version issues for the same recipe.
+    pub(super) fn is_reissued(&self, path: &str) -> bool {
+        let is_known =
+            is_stamp(path) || self.old.contains(path) || self.old.credentials().is_none();
+        is_known && self.is_certificate(path)
+    }
+
+    /// Whether the file is a certificate that would get different names or purposes.
+    pub(super) fn has_new_holder(&self, path: &str) -> bool {
+        let holders =
+            [self.old, &self.new].map(|layer| layer.credentials()?.certificates.get(path));
+        matches!(holders, [Some(old), Some(new)] if old != new)
+    }
+
+    /// Whether `renew` may change the path.
     pub(super) fn is_renewable(&self, path: &str) -> bool {
-        let is_secret = secrets::is_marker(path) || secrets::holds_secret(self.tree, path);
+        if self.is_certificate(path) {
+            let is_live = !matches!(self.activation(path), Activation::Reboot(_));
+            return is_live && self.is_reissued(path) && !self.has_new_holder(path);
+        }
         match self.activation(path) {
-            Activation::Replace => !is_secret && !is_hook(path),
+            Activation::Replace => is_metadata(path) && !secrets::is_marker(path),
             Activation::Parent => true,
-            Activation::Etcd => self.is_certificate(path),
-            Activation::Live(_) | Activation::Reboot(_) => false,
+            Activation::Etcd | Activation::Live(_) | Activation::Reboot(_) => false,
         }
     }
 

@@ -5,6 +5,7 @@
 
 use super::boot_chain::{self, BootChainUpdate, SignerChange};
 use super::changes::UntrustedCa;
+use super::credentials::CredentialChange;
 use super::node_files::LayerComparison;
 use super::packages::{ComparedLayer, PackageComparison};
 use super::renewal::Renewal;
@@ -13,7 +14,9 @@ use super::space::SpacePlan;
 use super::upload::UploadPlan;
 use super::{DeployEffect, NewGeneration, NodeChanges, NodePlan, accounts, etcd_location, machine};
 use crate::addresses::ClusterAddresses;
-use crate::node::{BootAttempts, KernelShortage, NodeError, NodeState, RemoteNode, SshKeys};
+use crate::node::{
+    BootAttempts, KernelShortage, LayerEntries, NodeError, NodeState, RemoteNode, SshKeys,
+};
 use crate::patience::with_progress;
 use crate::stage::{PackageChange, RebootReason};
 use crate::survey::Survey;
@@ -23,6 +26,7 @@ use imgbuild_cluster::pod::MANIFEST_PATH;
 use imgbuild_cluster::{CONFIG_TXT, config};
 use imgbuild_engine::images::node_disk::NodeSystem;
 use imgbuild_engine::resources::Resources;
+use imgbuild_pki::ClusterSecret;
 use imgbuild_recipe::Recipe;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -37,6 +41,7 @@ pub(super) struct DeployPlanner<'a> {
     pub(super) recipe: &'a Recipe,
     pub(super) addresses: &'a ClusterAddresses,
     pub(super) keys: &'a SshKeys,
+    pub(super) secret: &'a ClusterSecret,
     pub(super) resources: &'a Resources,
     pub(super) survey: &'a Survey,
     /// Whether this is a dry run. Otherwise the nodes stay locked against other runs until the keys
@@ -61,7 +66,13 @@ impl<'a> DeployPlanner<'a> {
         }
         boot_chain::check(system, &state.protection, self.signer_change)?;
         self.warn_about_withheld(&node, &state, system, "this deploy removes")?;
-        let mut plan = node_plan(node, state, DeploySource::Built(system), system)?;
+        let mut plan = node_plan(
+            node,
+            state,
+            DeploySource::Built(system),
+            system,
+            self.secret,
+        )?;
         // A generation on trial must be confirmed or rolled back first.
         if plan.changes.effect != DeployEffect::AwaitConfirmation {
             plan.boot_chain =
@@ -89,6 +100,20 @@ impl<'a> DeployPlanner<'a> {
         let plan = self.with_upload(plan)?;
         self.warn_about_next_kernel(&plan);
         Ok(plan)
+    }
+
+    /// Only finds the differences between a node and its system.
+    pub(super) fn compare(&self, system: &'a NodeSystem) -> Result<NodePlan<'a>, AnyError> {
+        let (node, state) = self.inspect_node(system.node.as_str())?;
+        node.require_current(&state)?;
+        machine::check(self.recipe, node.name, &state)?;
+        node_plan(
+            node,
+            state,
+            DeploySource::Built(system),
+            system,
+            self.secret,
+        )
     }
 
     /// Whether the node is a member of a cluster that is down. The node has to agree, as far as it can tell,
@@ -255,9 +280,16 @@ impl<'a> DeployPlanner<'a> {
         machine::check(self.recipe, node.name, &state)?;
         boot_chain::check(system, &state.protection, SignerChange::Refuse)?;
         let withheld = self.warn_about_withheld(&node, &state, system, "`renew` does not renew")?;
-        let is_enough =
-            |changes: &NodeChanges| changes.effect != DeployEffect::Restart && !changes.has_edits;
-        match node_plan(node, state.clone(), DeploySource::Built(system), system) {
+        let is_enough = |changes: &NodeChanges| {
+            changes.effect != DeployEffect::Restart && changes.edits.is_empty()
+        };
+        match node_plan(
+            node,
+            state.clone(),
+            DeploySource::Built(system),
+            system,
+            self.secret,
+        ) {
             Ok(planned) if is_enough(&planned.changes) => return self.with_upload(planned),
             // Renewing would confirm the edits, or cancel their rollback.
             Ok(planned)
@@ -285,7 +317,7 @@ impl<'a> DeployPlanner<'a> {
             ));
         }
         let source = DeploySource::Renewed(system, renewal);
-        self.with_upload(node_plan(node, state, source, system)?)
+        self.with_upload(node_plan(node, state, source, system, self.secret)?)
     }
 
     pub(super) fn inspect_node(
@@ -321,9 +353,14 @@ fn node_plan<'a>(
     state: NodeState,
     source: DeploySource<'a>,
     system: &NodeSystem,
+    secret: &ClusterSecret,
 ) -> Result<NodePlan<'a>, AnyError> {
     let target = source.target_generation(&node, &state)?;
-    let changes = find_changes(&node, &state, &target, system)?;
+    let mut changes = find_changes(&node, &state, &target, system, secret)?;
+    if !target.is_renewal {
+        let new = LayerEntries::from_tree(&system.own);
+        changes.credentials.add_history(&state, &new, secret);
+    }
     Ok(NodePlan {
         node,
         state,
@@ -352,6 +389,7 @@ fn find_changes(
     state: &NodeState,
     target: &NewGeneration,
     system: &NodeSystem,
+    secret: &ClusterSecret,
 ) -> Result<NodeChanges, AnyError> {
     let NodeSystem { own, settings, .. } = system;
     let Some(running) = state.generations.get(&state.running) else {
@@ -385,11 +423,16 @@ fn find_changes(
         }
         let before = node.node_layer_entries(left)?;
         let layers = LayerComparison::new(&before, own, settings);
-        let more = NodeChanges::between(left, target, &system.layers, &layers)
+        let mut more = NodeChanges::between(left, target, &system.layers, &layers)
             .map_err(|UntrustedCa| untrusted_ca_error(node.name))?;
         if more.files.contains(CONFIG_TXT) {
             return Err(config_txt_error(node.name));
         }
+        more.credentials = if target.is_renewal {
+            CredentialChange::of_keys(&before, &layers.new)
+        } else {
+            CredentialChange::between(&before, &layers.new, secret)
+        };
         changes.merge(more);
     }
     if state.applying.is_some() {

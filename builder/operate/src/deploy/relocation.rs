@@ -3,15 +3,18 @@
 
 use super::plan::DeployPlanner;
 use super::rollout::{DeployRollout, NodeDeploy, refuse_new_pi_kernel};
-use super::run::{ConsentFn, check_data_in_ram, create_planner, describe_plans, identify_deploy};
+use super::run::{
+    DeployCallbacks, check_data_in_ram, create_planner, describe_plans, identify_deploy,
+};
 use super::{
-    DeployEffect, DeployGoal, DeployOptions, NewGeneration, NodePlan, check_versions, clocks, space,
+    DeployEffect, DeployGoal, DeployOptions, NewGeneration, NodePlan, check_versions, clocks,
+    regressions, space,
 };
 use crate::cluster_access::ClusterAccess;
 use crate::node::{FileRole, NodeError, RemoteNode, query_each};
 use crate::patience::{PollResult, wait_for};
 use crate::rollout::NodeChange;
-use crate::stage::{DeployReport, OperationStage, StageCallback};
+use crate::stage::{DeployReport, OperationStage};
 use crate::survey::Survey;
 use crate::unfinished::OperationGuard;
 use imgbuild_base::{AnyError, Failure};
@@ -25,8 +28,7 @@ pub(crate) struct Relocation<'a> {
     pub(crate) access: &'a ClusterAccess,
     pub(crate) history: &'a NodeHistory,
     pub(crate) options: &'a DeployOptions,
-    pub(crate) consent: ConsentFn<'a>,
-    pub(crate) report: StageCallback<'a>,
+    pub(crate) callbacks: DeployCallbacks<'a>,
 }
 
 impl Relocation<'_> {
@@ -90,9 +92,10 @@ impl Relocation<'_> {
             .iter()
             .any(|node| node.effect != DeployEffect::Nothing)
         {
-            (self.report)(OperationStage::Planned(&nodes));
+            (self.callbacks.report)(OperationStage::Planned(&nodes));
         }
         doubts.iter().for_each(|doubt| request.events.warn(doubt));
+        regressions::check(request, self.options, &plans, &survey)?;
         let cx = access.rollout_context(request, &self.options.rollout);
         check_data_in_ram(cx, &plans, self.options)?;
         let uploads = plans.iter().filter_map(|plan| plan.upload.as_ref());
@@ -103,21 +106,21 @@ impl Relocation<'_> {
                 nodes,
                 copies: Vec::new(),
             };
-            (self.report)(OperationStage::Deployed(request, &report));
+            (self.callbacks.report)(OperationStage::Deployed(request, &report));
             return Ok(());
         }
         if !self.options.may_change_kernel {
             refuse_new_pi_kernel(&plans)?;
         }
         if !doubts.is_empty() {
-            (self.consent)()?;
+            (self.callbacks.consent)()?;
         }
         clocks::advance(&Vec::from_iter(&plans), &survey, &access.addresses)?;
         let deploy = &DeployRollout {
             cx,
             id: &identify_deploy(systems),
             lock_time: request.times.now,
-            record: Cell::new(None),
+            record: Cell::new(Some(self.callbacks.record)),
         };
         let unfinished = OperationGuard::begin();
         unfinished.set_current_state(

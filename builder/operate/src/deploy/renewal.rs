@@ -7,10 +7,11 @@
 
 use super::node_files::LayerComparison;
 use crate::node::{Generation, NodeState, RemoteNode};
-use imgbuild_base::{AnyError, Body, Epoch, Failure, Kind, Tree, TreePath, with_causes};
+use imgbuild_base::{AnyError, Body, Epoch, Failure, Kind, NodeName, Tree, TreePath, with_causes};
 use imgbuild_cluster::live::PathRule;
-use imgbuild_cluster::{CLOCK_FLOOR, PACKAGES_LOCKED};
+use imgbuild_cluster::{CLOCK_FLOOR, ETCD_USERS, PACKAGES_LOCKED};
 use imgbuild_engine::images::node_disk::NodeSystem;
+use imgbuild_engine::project::epoch::system_time;
 use imgbuild_formats::squashfs;
 use imgbuild_system::boot::signed;
 use std::collections::BTreeSet;
@@ -49,7 +50,7 @@ pub(super) fn running_generation<'s>(
 /// Builds the error for a node that needs a full deploy before it can be renewed.
 fn needs_full_deploy(why: String) -> AnyError {
     Failure::Recipe.error(why).hint(
-        "update the whole node first with `imgbuild deploy NAME`, then run `imgbuild renew NAME` again",
+        "deploy first: update the whole node with `imgbuild deploy NAME`, then run `imgbuild renew NAME` again",
     )
 }
 
@@ -80,6 +81,7 @@ impl Renewal {
             )));
         }
         let changed = layers.changed_paths();
+        check_holders(name, state, &layers, &changed)?;
         // The packages stay as old as they are.
         let is_renewed = |path: &&str| layers.is_renewable(path) && *path != PACKAGES_LOCKED;
         // An automatic update keeps the node layer, which may be too old to list its certificates.
@@ -131,6 +133,29 @@ impl Renewal {
     }
 }
 
+/// Fails if a certificate would get the names of an edit that was not deployed. Once the certificates have
+/// expired, no deploy can come first.
+fn check_holders(
+    node: &NodeName,
+    state: &NodeState,
+    layers: &LayerComparison<'_>,
+    changed: &[&str],
+) -> Result<(), AnyError> {
+    // Without a record, a change of etcd's users is the only sign.
+    let is_unrecorded = layers.old.credentials().is_none();
+    let is_renamed =
+        |path: &&&str| layers.has_new_holder(path) || is_unrecorded && **path == ETCD_USERS;
+    let has_expired = state
+        .certificates_until
+        .is_some_and(|until| until <= system_time());
+    match changed.iter().find(is_renamed) {
+        Some(path) if !has_expired => Err(needs_full_deploy(format!(
+            "the recipe has changed the names in /{path} since the last deploy to {node}"
+        ))),
+        _ => Ok(()),
+    }
+}
+
 /// Builds a layer with only the certificates and their parent directories.
 fn build_certificate_layer(
     own: &Tree,
@@ -139,7 +164,7 @@ fn build_certificate_layer(
     let files: Vec<&TreePath> = own
         .iter()
         .map(|(path, _)| path)
-        .filter(|path| layers.is_certificate(path.as_str()))
+        .filter(|path| layers.is_reissued(path.as_str()))
         .collect();
     let mut kept = BTreeSet::new();
     for file in files {

@@ -1,8 +1,10 @@
 //! Plans the rollback of a node.
 
 use super::boot_chain::BootChainUpdate;
+use super::credentials::CredentialChange;
 use super::packages::ComparedLayer;
 use super::plan::DeployPlanner;
+use super::regressions::rollback_error;
 use super::source::{DeploySource, no_previous_generation_error};
 use super::{DeployEffect, NodeChanges, NodePlan, versions};
 use crate::node::{FileRole, NodeState, RemoteNode};
@@ -38,6 +40,9 @@ impl<'a> DeployPlanner<'a> {
             };
             let before = before.ok_or_else(|| no_previous_generation_error(name))?;
             self.check_version(&node, &state, before)?;
+            if !state.is_changing() {
+                self.check_revocations(&node, &state, before)?;
+            }
             let mut changes = NodeChanges::new(DeployEffect::Restart);
             changes.what.push(format!("back to generation {before}"));
             changes.require_reboot(RebootReason::Rollback, None);
@@ -57,6 +62,25 @@ impl<'a> DeployPlanner<'a> {
             upload: None,
             changes,
         })
+    }
+
+    /// Rejects an earlier generation with a credential that the running one has taken away.
+    fn check_revocations(
+        &self,
+        node: &RemoteNode<'_>,
+        state: &NodeState,
+        before: u32,
+    ) -> Result<(), AnyError> {
+        let read = |number| {
+            let generation = state.generations.get(&number);
+            let generation = generation.ok_or_else(|| no_previous_generation_error(node.name))?;
+            Ok::<_, AnyError>(node.node_layer_entries(generation)?)
+        };
+        let change = CredentialChange::between(&read(before)?, &read(state.running)?, self.secret);
+        if change.taken_away.is_empty() {
+            return Ok(());
+        }
+        Err(rollback_error(node.name, before, &change.taken_away))
     }
 
     /// Rejects an earlier generation whose etcd cannot read the current data.

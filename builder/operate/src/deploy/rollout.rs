@@ -1,21 +1,19 @@
 //! Turns the plans of a deploy into changes for the [rollout loop](crate::rollout).
 
 use super::new_generation::NewGeneration;
-use super::source::DeploySource;
-use super::{DeployEffect, NodePlan, clocks};
+use super::{DeployEffect, NodeChanges, NodePlan, clocks};
 use crate::node::{BootAttempts, BootSelector, NodeState, RemoteNode};
 use crate::rollout::{
     ChangeImpact, NodeChange, Rollout, RolloutContext, RolloutOutcome, RolloutProgress,
 };
 use crate::{advice, kept_files, updates};
 use imgbuild_base::{AnyError, Epoch, Failure, Untrusted, with_causes};
-use imgbuild_cluster::sshd::HOST_KEY;
 use imgbuild_cluster::{ETCD_USERS, trust};
 use std::cell::Cell;
 use std::io;
 
 /// Records the deploy locally, before the first node changes.
-pub(super) type RolloutRecorder<'a> = &'a dyn Fn() -> io::Result<()>;
+pub type RolloutRecorder<'a> = &'a dyn Fn() -> io::Result<()>;
 
 /// The context of a deploy's changes.
 pub(super) struct DeployRollout<'a> {
@@ -62,7 +60,7 @@ impl DeployRollout<'_> {
 /// Once the recipe is back to what the node runs, `status` need not report the failure any more.
 fn remove_rejected(plan: &NodePlan<'_>) -> Result<(), AnyError> {
     let state = &plan.state;
-    if matches!(plan.source, DeploySource::Built(_)) && state.failed_trials().next().is_some() {
+    if plan.installs_build() && state.failed_trials().next().is_some() {
         let kept: Vec<u32> = [state.running]
             .into_iter()
             .chain(state.fallback_generation(state.running))
@@ -72,10 +70,11 @@ fn remove_rejected(plan: &NodePlan<'_>) -> Result<(), AnyError> {
     Ok(())
 }
 
-/// Whether the file stands for a CA, the host key or etcd's users. These only move forward: no
-/// fallback may bring back an earlier one.
-fn grants_access(path: &str) -> bool {
-    path.starts_with(trust::DIR) || [HOST_KEY, ETCD_USERS].contains(&path)
+/// Whether a fallback would bring back a credential, or cut the node off from the new CA or the users of
+/// its cluster.
+fn forbids_fallback(changes: &NodeChanges) -> bool {
+    let is_shared = |path: &String| path.starts_with(trust::DIR) || path == ETCD_USERS;
+    !changes.credentials.taken_away.is_empty() || changes.files.iter().any(is_shared)
 }
 
 pub(super) fn refuse_new_pi_kernel(plans: &[NodePlan<'_>]) -> Result<(), AnyError> {
@@ -153,8 +152,11 @@ impl NodeChange for NodeDeploy<'_, '_> {
                 .source
                 .target_generation(&self.plan.node, &self.plan.state)?,
         };
-        if self.installs_build() {
+        if self.plan.installs_build() {
             target.deploy = Some(self.deploy.id.to_owned());
+            target
+                .revoked
+                .clone_from(&self.plan.changes.credentials.revoked);
         }
         if let Some(reboot) = self.plan.reboot() {
             self.deploy.cx.data_guard().check_turn(&reboot)?;
@@ -164,20 +166,14 @@ impl NodeChange for NodeDeploy<'_, '_> {
 
     fn apply(&self, target: &NewGeneration) -> Result<u32, AnyError> {
         let NodePlan { node, state, .. } = self.plan;
-        if let Some(reboot) = self.plan.reboot().filter(|_| self.installs_build()) {
+        if let Some(reboot) = self.plan.reboot().filter(|_| self.plan.installs_build()) {
             self.deploy.cx.data_guard().carry(&reboot)?;
         }
         // Not before the hand-over, which may fail: to older versions, a generation that has a list
         // passes for a rollback target.
         let number = self.store_list(target)?;
         self.deploy.record_once()?;
-        if self
-            .plan
-            .changes
-            .files
-            .iter()
-            .any(|path| grants_access(path))
-        {
+        if forbids_fallback(&self.plan.changes) {
             node.forbid_fallback()?;
         }
         match self.plan.changes.effect {
@@ -209,7 +205,7 @@ impl NodeChange for NodeDeploy<'_, '_> {
     fn confirm(&self, target: &NewGeneration, number: u32) -> Result<(), AnyError> {
         if self.impact().is_trial {
             self.select_generation(target, number, BootAttempts::Unlimited)?;
-            if self.installs_build() {
+            if self.plan.installs_build() {
                 // From now on, only the recipe's directories persist.
                 self.plan.node.carry_directories(&[])?;
             }
@@ -220,10 +216,6 @@ impl NodeChange for NodeDeploy<'_, '_> {
 }
 
 impl NodeDeploy<'_, '_> {
-    const fn installs_build(&self) -> bool {
-        matches!(self.plan.source, DeploySource::Built(_))
-    }
-
     /// The deploy has succeeded at this point, so a node that does not answer is not an error.
     fn warn_about_state(&self) {
         let (name, events) = (self.plan.name(), self.deploy.cx.events);
@@ -255,7 +247,7 @@ impl NodeDeploy<'_, '_> {
         let is_older = time
             .parse()
             .is_ok_and(|it: u64| it < self.deploy.lock_time.seconds());
-        if is_older && self.installs_build() {
+        if is_older && self.plan.installs_build() {
             return;
         }
         let release = Untrusted(release).to_string();

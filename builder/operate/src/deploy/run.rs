@@ -5,7 +5,8 @@ use super::gateway::warn_about_first_users;
 use super::plan::DeployPlanner;
 use super::rollout::{DeployRollout, RolloutRecorder, refuse_new_pi_kernel};
 use super::{
-    DeployGoal, DeployOptions, DeployScope, NodePlan, check_versions, doubts, etcd_location, space,
+    DeployGoal, DeployOptions, DeployScope, NodePlan, check_versions, doubts, etcd_location,
+    regressions, space,
 };
 use crate::cluster_access::ClusterAccess;
 use crate::node::{FIRST_BOOT_TIMEOUT, NodeError, query_each};
@@ -19,6 +20,7 @@ use imgbuild_cluster::config::JoinMode;
 use imgbuild_engine::build::{self, ADMIN};
 use imgbuild_engine::images::node_disk::NodeSystem;
 use imgbuild_engine::project::epoch::system_time;
+use imgbuild_engine::project::hazards;
 use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_pki::ClusterSecret;
 use imgbuild_recipe::resolved::Node;
@@ -32,15 +34,16 @@ const RENEW_SSH_TIMEOUT: Duration = Duration::from_secs(30);
 pub type ConsentFn<'a> = &'a dyn Fn() -> Result<(), AnyError>;
 
 #[derive(Clone, Copy)]
-pub(crate) struct DeployCallbacks<'a> {
-    pub(crate) record: RolloutRecorder<'a>,
-    pub(crate) consent: ConsentFn<'a>,
-    pub(crate) report: StageCallback<'a>,
+pub struct DeployCallbacks<'a> {
+    /// Writes the lock. It is called after all checks, and before the first node changes.
+    pub record: RolloutRecorder<'a>,
+    pub consent: ConsentFn<'a>,
+    pub report: StageCallback<'a>,
 }
 
 impl<'a> DeployCallbacks<'a> {
     /// For commands that write the lock which they deploy, and ask nothing.
-    pub(crate) fn with_recorder(record: RolloutRecorder<'a>, report: StageCallback<'a>) -> Self {
+    pub fn with_recorder(record: RolloutRecorder<'a>, report: StageCallback<'a>) -> Self {
         Self {
             record,
             consent: &|| Ok(()),
@@ -51,20 +54,6 @@ impl<'a> DeployCallbacks<'a> {
 
 /// Deploys to the request's nodes.
 pub fn run(
-    request: &BuildRequest,
-    options: DeployOptions,
-    consent: ConsentFn<'_>,
-    report: StageCallback<'_>,
-) -> Result<(), AnyError> {
-    let callbacks = DeployCallbacks {
-        record: &|| Ok(()),
-        consent,
-        report,
-    };
-    run_with_callbacks(request, options, callbacks)
-}
-
-pub(crate) fn run_with_callbacks(
     request: &BuildRequest,
     options: DeployOptions,
     callbacks: DeployCallbacks<'_>,
@@ -159,6 +148,12 @@ pub(crate) fn change_nodes(
         DeployScope::WithoutIgnored => options.rollout.choose_nodes(request)?,
     };
     let survey = Survey::take(&access.client, &access.addresses.members);
+    // A deploy to a cluster that is down is a repair.
+    let is_down =
+        survey.failure_tolerance().is_none() && request.project.recipe.members().next().is_some();
+    if options.refuses_hazards && !is_down {
+        hazards::refuse(request)?;
+    }
     if options.goal == DeployGoal::Built {
         check_versions(&chosen, &request.lock, &survey)?;
         moved_nodes::check_moved(request, &access, &survey, &chosen)?;
@@ -183,6 +178,9 @@ pub(crate) fn change_nodes(
     let (mut nodes, doubts) = describe_plans(request, options.goal, &planned, &survey);
     report(OperationStage::Planned(&nodes));
     doubts.iter().for_each(|doubt| events.warn(doubt));
+    if options.goal == DeployGoal::Built {
+        regressions::check(request, options, &planned, &survey)?;
+    }
     let cx = access.rollout_context(request, &options.rollout);
     check_data_in_ram(cx, &planned, options)?;
     let uploads = planned.iter().filter_map(|plan| plan.upload.as_ref());
@@ -254,6 +252,7 @@ pub(super) fn create_planner<'a>(
         recipe: &request.project.recipe,
         addresses: &access.addresses,
         keys: &access.keys,
+        secret: &access.secret,
         resources: &request.resources,
         survey,
         looks_only: options.dry_run,
@@ -324,18 +323,16 @@ pub(super) fn describe_plans(
         DeployGoal::Certificates => Vec::new(),
         DeployGoal::Before => doubts::check_rollback(planned),
         DeployGoal::Built => {
-            let mut first = None;
             for (node, plan) in nodes.iter_mut().zip(planned) {
-                let doubt = doubts::compare_locks(request, plan, survey);
-                node.gets_older_lock = doubt.is_some();
-                first = first.or(doubt);
+                node.gets_older_lock =
+                    regressions::describe_older_lock(request, plan, survey).is_some();
             }
             let removed_disks = planned.iter().filter_map(|plan| {
                 let mut nodes = request.project.recipe.nodes.iter();
                 let node = nodes.find(|node| node.name.as_str() == plan.name())?;
                 etcd_location::describe_removed_disk(node, &plan.state)
             });
-            first.into_iter().chain(removed_disks).collect()
+            removed_disks.collect()
         }
     };
     (nodes, doubts)

@@ -1,6 +1,7 @@
 //! The contents of a node layer, as built or as an agent reports them. See `agent.d/entries`.
 
 use imgbuild_base::{Kind, Tree};
+use imgbuild_cluster::credentials::CredentialRecord;
 use imgbuild_cluster::live::LiveRules;
 use imgbuild_cluster::trust;
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,6 +25,12 @@ pub(crate) struct LayerEntry {
     pub(crate) content: EntryContent,
     /// The mode, UID and GID. `None` for links, and if they are unknown.
     pub(crate) permissions: Option<(u16, u32, u32)>,
+}
+
+impl LayerEntry {
+    pub(crate) const fn is_file(&self) -> bool {
+        matches!(self.content, EntryContent::File(_))
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -134,6 +141,11 @@ impl LayerEntries {
 
     pub(crate) fn trusted_cas(&self) -> BTreeSet<&str> {
         trust::trusted_keys(self.paths.keys().map(String::as_str))
+    }
+
+    /// Returns `None` for a layer that is too old to have the record.
+    pub(crate) fn credentials(&self) -> Option<&CredentialRecord> {
+        self.rules.as_ref()?.access.as_ref()
     }
 
     pub(crate) fn contains(&self, path: &str) -> bool {

@@ -80,6 +80,11 @@ impl Classified for NodeError {
 }
 
 impl NodeError {
+    pub(crate) const UNKNOWN_HOST_KEY_HINT: &str = "another machine has this address, this secret was replaced or \
+        is another cluster's, or the node's keys do not match this lock: run `git pull` for the secret and the \
+        lock that `renew` wrote last, and use images that were built from them. If the node was renamed, see \
+        docs/moving-nodes.md";
+
     fn hint(&self) -> Option<String> {
         let hint = match self {
             Self::NoSsh(_) => "install OpenSSH's client (Debian: openssh-client)",
@@ -87,9 +92,7 @@ impl NodeError {
                 "its disk was written without `deploy = true` in [access], or with another cluster's secret"
             }
             Self::Unreachable { message, .. } if message.contains(HOST_KEY_MISMATCH) => {
-                "another machine has this address, this secret was replaced or is another cluster's, or \
-                 the node's keys do not match this lock: run `git pull` for the secret and the lock that `renew` wrote \
-                 last, and use images that were built from them. If the node was renamed, see docs/moving-nodes.md"
+                Self::UNKNOWN_HOST_KEY_HINT
             }
             Self::Unreachable { .. } => {
                 "check that it is powered on, has booted, and is reachable on that port. If its disk \

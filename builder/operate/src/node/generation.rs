@@ -1,9 +1,11 @@
 //! Generations on a node's boot partition, and the boot loaders that select them.
 
 use imgbuild_base::Digest;
+use imgbuild_cluster::credentials::CredentialId;
 use imgbuild_formats::boot_partition::{
     BootAttempts, CERTIFICATES_EXTENSION, FileRole, ListedFile,
 };
+use std::collections::BTreeSet;
 
 /// The mechanism that selects a generation at boot.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -102,6 +104,8 @@ pub struct Generation {
     pub release: Option<String>,
     /// Identifies the deploy that installed it. Older versions did not record that.
     pub deploy: Option<String>,
+    /// The credentials that this and earlier deploys have taken away from the node.
+    pub revoked: BTreeSet<CredentialId>,
 }
 
 /// Returns the number of node layers, given the path of the topmost layer.

@@ -19,6 +19,8 @@ pub struct QueryFailure {
     pub reason: String,
     /// Whether the cause lies with this machine, and shows nothing about the node.
     pub is_local: bool,
+    /// Whether the node has a host key that this lock does not know.
+    pub has_unknown_host_key: bool,
 }
 
 impl From<NodeError> for QueryFailure {
@@ -26,6 +28,7 @@ impl From<NodeError> for QueryFailure {
         Self {
             reason: error.reason(),
             is_local: error.is_local(),
+            has_unknown_host_key: error.is_unknown_host_key(),
         }
     }
 }

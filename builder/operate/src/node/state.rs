@@ -9,9 +9,10 @@ use super::protection::Protection;
 use super::snapshots::NodeSnapshots;
 use super::space::NodeSpace;
 use imgbuild_base::{Arch, Digest, Epoch};
+use imgbuild_cluster::credentials::CredentialId;
 use imgbuild_formats::boot_partition::systemd_boot::parse_entry_name;
 use imgbuild_formats::boot_partition::{
-    Choice, DEPLOY_LINE, FileRole, RELEASE_LINE, ROLLBACK_LINE,
+    Choice, DEPLOY_LINE, FileRole, RELEASE_LINE, REVOKED_LINE, ROLLBACK_LINE,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -81,6 +82,8 @@ pub struct NodeState {
     pub uptime: u64,
     /// The node's current time. Older agents do not report it.
     pub time: Option<Epoch>,
+    /// When the lock has issued the node's certificates. Older node layers do not have it.
+    pub certificates_from: Option<Epoch>,
     /// When the node's first certificate expires. Older agents do not report it.
     pub certificates_until: Option<Epoch>,
     /// When the running packages were locked. Older agents and node layers do not report it.
@@ -205,15 +208,18 @@ impl NodeState {
                 [
                     "part",
                     generation,
-                    kind @ (ROLLBACK_LINE | RELEASE_LINE | DEPLOY_LINE),
+                    kind @ (ROLLBACK_LINE | RELEASE_LINE | DEPLOY_LINE | REVOKED_LINE),
                     ref rest @ ..,
                 ] => {
                     if let Ok(generation) = generation.parse() {
                         let marked = marks.entry(generation).or_default();
-                        let rest = Some(rest.join(" ").trim_end().to_owned());
+                        let rest = rest.join(" ").trim_end().to_owned();
                         match kind {
-                            RELEASE_LINE => marked.release = rest,
-                            DEPLOY_LINE => marked.deploy = rest,
+                            RELEASE_LINE => marked.release = Some(rest),
+                            DEPLOY_LINE => marked.deploy = Some(rest),
+                            REVOKED_LINE => {
+                                marked.revoked = CredentialId::parse_all(&rest).collect()
+                            }
                             _ => marked.is_rollback = true,
                         }
                     }
@@ -235,6 +241,7 @@ impl NodeState {
                     state.groups.insert(name.to_owned(), gid);
                 }
                 ["time", _] => state.time = time(),
+                ["certificates-from", _] => state.certificates_from = time(),
                 ["certificates-until", _] => state.certificates_until = time(),
                 // The node layer and an automatic update each have one.
                 ["packages-locked", _] => state.packages_locked = state.packages_locked.max(time()),

@@ -4,23 +4,21 @@
 use super::ContentProblem;
 use crate::values::FileMode;
 use imgbuild_base::TreePath;
+use memchr::memmem;
 
+/// Whether a line begins a private key in PEM.
 pub fn has_key(content: &[u8]) -> bool {
-    let is_key =
-        |line: &[u8]| line.starts_with(b"-----BEGIN ") && line.ends_with(b"PRIVATE KEY-----");
-    content
-        .split(|byte| *byte == b'\n')
-        .map(|line| line.strip_suffix(b"\r").unwrap_or(line))
-        .any(is_key)
+    // Files may be large, and are read for each node.
+    memmem::find_iter(content, b"-----BEGIN ").any(|start| {
+        let (before, rest) = content.split_at(start);
+        let line = rest.split(|byte| *byte == b'\n').next().unwrap_or_default();
+        let is_line_start = before.last().is_none_or(|byte| *byte == b'\n');
+        is_line_start && line.trim_ascii_end().ends_with(b"PRIVATE KEY-----")
+    })
 }
 
 fn is_ssh_path(path: &TreePath) -> bool {
     path.is_within("etc/ssh") || path.ancestors().any(|dir| dir.name() == ".ssh")
-}
-
-/// Whether a file is a world-readable private key that [`super::check`] accepts.
-pub fn is_open_key(path: &TreePath, mode: FileMode, content: &[u8]) -> bool {
-    mode.bits() & 0o007 != 0 && !is_ssh_path(path) && has_key(content)
 }
 
 pub(super) fn check(path: &TreePath, mode: FileMode, content: &[u8]) -> Result<(), ContentProblem> {

@@ -13,7 +13,7 @@ mod script;
 mod ssh;
 mod sudoers;
 
-pub use keys::{has_key, is_open_key};
+pub use keys::has_key;
 pub use problem::ContentProblem;
 
 use crate::values::FileMode;

@@ -115,8 +115,8 @@ pub(crate) static MODE: Key<FileMode, Required> = Key::default(
     &MODE_FORM,
     "\"0644\"",
     "Its permissions, in octal. By default, files in /etc/sudoers.d get 0440, as sudo's checks require, \
-     and files that use a secret get 0600, or 0640 if only `group` is set. In a tree, directories and \
-     executable files can also be executed by the users who can read them.",
+     and files with a secret or a private key get 0600, or 0640 if only `group` is set. In a tree, \
+     directories and executable files can also be executed by the users who can read them.",
 )
 .aliases(&["permissions", "chmod"]);
 

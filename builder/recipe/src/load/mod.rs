@@ -20,6 +20,7 @@ mod etcd;
 mod files;
 mod firewall;
 mod groups;
+mod hazards;
 mod homes;
 mod image;
 mod kernel;
@@ -46,6 +47,7 @@ mod without_etcd;
 
 pub use directories::can_persist;
 pub use files::find_managed_path as managed_path;
+pub use hazards::{UNRENDERED_SECRET_HELP, find_secret_tag};
 
 use crate::checker::{Checker, Reported, Table};
 use crate::error::RecipeErrors;
@@ -73,6 +75,8 @@ pub struct LoadedRecipe {
     pub places: KeyLocations,
     /// Values that the lock pins for omitted keys.
     pub defaults: LockedDefaults,
+    /// Known leaks and wrong results, which stop only some commands.
+    pub hazards: Option<RecipeErrors>,
 }
 
 /// Parses and validates a recipe from a string, which cannot use `extends`. `file_name` is shown in
@@ -102,12 +106,15 @@ pub(crate) fn load_source(
         written,
         find_defaults,
         |chain, recipe, document, defaults| {
+            let found = hazards::find(document.get_ref(), &recipe);
+            let hazards = (!found.is_empty()).then(|| RecipeErrors::new(chain, found));
             if !chain.is_extended() {
                 return LoadedRecipe {
                     recipe,
                     text: unix_lines(written.text),
                     places: KeyLocations::new(),
                     defaults,
+                    hazards,
                 };
             }
             let places = extend::locate_keys(chain, document.get_ref());
@@ -125,6 +132,7 @@ pub(crate) fn load_source(
                 recipe,
                 places,
                 defaults,
+                hazards,
             }
         },
     )

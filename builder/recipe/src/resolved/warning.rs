@@ -166,10 +166,6 @@ pub enum Warning {
     #[error("{node}: its only time server is itself, so its clock is never corrected")]
     OwnTimeServer { node: NodeName },
     #[error(
-        "the recipe has [[etcd.role]] but no [[etcd.user]]: every client certificate has full access"
-    )]
-    RolesWithoutUsers,
-    #[error(
         "the recipe has no client certificate for the [[etcd.user]] {user}: add it as a [[pki.client]], \
          or issue one with `imgbuild pki {cluster} client {user}`"
     )]
@@ -252,6 +248,11 @@ pub enum Warning {
         "{node}: its disk is encrypted, but it uploads plain snapshots: add `recipients` to [snapshots]"
     )]
     PlainUpload { node: NodeName },
+    #[error(
+        "{node}: it uploads plain snapshots over http://, so the network can read all of etcd's data: use \
+         https://, or add `recipients` to [snapshots]"
+    )]
+    HttpUpload { node: NodeName },
     #[error(
         "{node}: it has no gateway, so it cannot reach Debian's time servers, and a Raspberry Pi has \
          no real-time clock: add `gateway` to [network], or `ntp` with a server in its subnet"

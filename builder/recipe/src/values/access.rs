@@ -9,12 +9,21 @@ serialize_as_text!(SshKey);
 
 /// A public key in `authorized_keys` format: options, type, base64 data and comment.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, derive_more::Display)]
-pub struct SshKey(String);
+#[display("{line}")]
+pub struct SshKey {
+    line: String,
+    data: String,
+}
 
 impl SshKey {
     /// Returns the line, without a trailing newline.
     pub fn line(&self) -> &str {
-        &self.0
+        &self.line
+    }
+
+    /// Returns the key itself, in base64, without options and comment.
+    pub fn data(&self) -> &str {
+        &self.data
     }
 }
 
@@ -59,7 +68,10 @@ impl FromStr for SshKey {
         prefix.extend_from_slice(kind.as_bytes());
         let whole = blob.starts_with(&prefix) && ssh_options::has_expected_fields(kind, &blob);
         if TYPES.contains(&kind) && whole && !text.contains(char::is_control) {
-            Ok(Self(text.to_owned()))
+            Ok(Self {
+                line: text.to_owned(),
+                data: body.to_owned(),
+            })
         } else {
             Err(bad())
         }

@@ -243,8 +243,6 @@ fn warns_about_possibly_intentional_settings() {
         kinds("", "network.interface = \"br0\""),
         ["unknown-interface"]
     );
-    let roles = "[[etcd.role]]\nname = \"app\"\nread = [\"*\"]\n";
-    assert_eq!(kinds(roles, ""), ["roles-without-users"]);
     let users =
         "[[etcd.user]]\nname = \"kube-apiserver-etcd-client\"\n[[etcd.user]]\nname = \"a\"\n";
     let clients = "[[pki.client]]\nname = \"b\"\n";

@@ -28,7 +28,7 @@ fn shipped_recipes_have_the_expected_settings() {
     );
     let etcd = two.nodes[1].member().unwrap().etcd;
     assert!(matches!(etcd.source, EtcdSource::Build { .. }));
-    assert!(etcd.plain_local_listener);
+    assert!(!etcd.plain_local_listener);
     assert_eq!(etcd.config, ConfigStyle::Flags);
     assert_eq!(etcd.bin_dir.absolute(), "/usr/local/bin");
     let layout = &two.nodes[1].pki.layout;

@@ -23,7 +23,7 @@ mod words;
 pub use binaries::{Binaries, BinaryProblem};
 pub use finding::{CheckError, Finding};
 pub use own::{NodeFiles, ServiceReview};
-pub use unused::idle_jobs;
+pub use unused::PeriodicJobs;
 
 use crate::{BaseSystem, units};
 use imgbuild_base::{Arch, Tree, TreePath};

@@ -168,41 +168,41 @@ fn udev_programs(rules: &str) -> impl Iterator<Item = String> {
         })
 }
 
-/// Returns warnings about packages' periodic jobs that need a program that every Debian
-/// installation has, but the image does not.
-pub fn idle_jobs(tree: &Tree) -> Vec<String> {
-    /// Logs of installations and logins, which hardly grow on a node.
-    const SMALL_LOGS: [&str; 6] = ["alternatives", "apt", "btmp", "dpkg", "wtmp", "wtmpdb"];
-    let mut jobs = Vec::new();
-    let mut logs = Vec::new();
-    for (path, entry) in tree.iter() {
-        let (Kind::File(body), false) = (&entry.kind, path.name().starts_with('.')) else {
-            continue;
+/// The files of packages that only cron and logrotate read.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct PeriodicJobs {
+    pub cron: Vec<String>,
+    pub logs: Vec<String>,
+    /// Whether the system has any implementation of cron.
+    pub has_cron: bool,
+    pub has_logrotate: bool,
+}
+
+impl PeriodicJobs {
+    pub fn find(tree: &Tree) -> Self {
+        /// Logs of installations and logins, which hardly grow on a node.
+        const SMALL_LOGS: [&str; 6] = ["alternatives", "apt", "btmp", "dpkg", "wtmp", "wtmpdb"];
+        let is_there = |program: &&str| resolve(tree, program).is_some();
+        let mut found = Self {
+            has_cron: super::readers::CRON.iter().any(is_there),
+            has_logrotate: is_there(&"usr/sbin/logrotate"),
+            ..Self::default()
         };
-        if path.is_within("etc/logrotate.d") && !SMALL_LOGS.contains(&path.name()) {
-            logs.push(path.absolute());
-        // A job that checks for systemd has a timer as well.
-        } else if path.as_str().starts_with("etc/cron.")
-            && !String::from_utf8_lossy(body.bytes()).contains("systemd")
-        {
-            jobs.push(path.absolute());
+        for (path, entry) in tree.iter() {
+            let (Kind::File(body), false) = (&entry.kind, path.name().starts_with('.')) else {
+                continue;
+            };
+            if path.is_within("etc/logrotate.d") && !SMALL_LOGS.contains(&path.name()) {
+                found.logs.push(path.absolute());
+            // A job that checks for systemd has a timer as well.
+            } else if path.as_str().starts_with("etc/cron.")
+                && !String::from_utf8_lossy(body.bytes()).contains("systemd")
+            {
+                found.cron.push(path.absolute());
+            }
         }
+        found
     }
-    let is_there = |program: &&str| resolve(tree, program).is_some();
-    let mut found = Vec::new();
-    if !jobs.is_empty() && !super::readers::CRON.iter().any(is_there) {
-        found.push(format!(
-            "{} will not run: add \"cron\" to `image.packages`",
-            jobs.join(", ")
-        ));
-    }
-    if !logs.is_empty() && !is_there(&"usr/sbin/logrotate") {
-        found.push(format!(
-            "the logs in {} will not be rotated: add \"logrotate\" to `image.packages`",
-            logs.join(", ")
-        ));
-    }
-    found
 }
 
 #[cfg(test)]
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn warns_about_jobs_without_cron_or_logrotate() {
+    fn finds_the_jobs_for_cron_and_logrotate() {
         let mut files = vec![
             ("etc/cron.d/backup", "0 3 * * * root backup\n"),
             (
@@ -266,15 +266,12 @@ mod tests {
             ("etc/logrotate.d/dpkg", ""),
             ("etc/logrotate.d/nginx", ""),
         ];
-        assert_eq!(
-            idle_jobs(&tree(&files)),
-            [
-                "/etc/cron.d/backup will not run: add \"cron\" to `image.packages`",
-                "the logs in /etc/logrotate.d/nginx will not be rotated: add \"logrotate\" to \
-                 `image.packages`",
-            ]
-        );
+        let jobs = PeriodicJobs::find(&tree(&files));
+        assert_eq!(jobs.cron, ["/etc/cron.d/backup"]);
+        assert_eq!(jobs.logs, ["/etc/logrotate.d/nginx"]);
+        assert!(!jobs.has_cron && !jobs.has_logrotate);
         files.extend([("usr/sbin/cron", ""), ("usr/sbin/logrotate", "")]);
-        assert!(idle_jobs(&tree(&files)).is_empty());
+        let jobs = PeriodicJobs::find(&tree(&files));
+        assert!(jobs.has_cron && jobs.has_logrotate);
     }
 }

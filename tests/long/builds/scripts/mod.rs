@@ -53,23 +53,66 @@ fn update_that_stops_a_script_leaves_the_lock_unchanged() {
     );
     assert!(!site.is_enabled());
 
-    // A script that already stopped is not a new loss.
+    // Only the recipe accepts that.
     fs_err::write(site.path("site.toml"), recipe).unwrap();
-    site.publish("4", "value=$(perl -e 2)");
-    must(&mut site.command("lock --all"));
+    let error = must_fail(&mut site.command("lock"), 3);
+    assert_says(
+        &error,
+        &[
+            "app.service will not start",
+            "`name = \"app\"`",
+            "`script = \"node\"`",
+        ],
+    );
+}
+
+#[test]
+fn jobs_and_logs_of_packages_bring_cron_and_logrotate() {
+    let site = Site::new("");
+    let is_locked = |name: &str| {
+        site.read("site.lock")
+            .contains(&format!("name = \"{name}\"\n"))
+    };
+    let files = [
+        (
+            "etc/cron.d/app",
+            "* * * * * root echo ran >>/var/log/app.log\n",
+        ),
+        (
+            "etc/logrotate.d/app",
+            "/var/log/app.log {\n  size 1\n  rotate 1\n}\n",
+        ),
+    ];
+    site.publish_with("1", "true", &files);
+    must(&mut site.command("lock"));
+    let lock = site.read("site.lock");
+    must(&mut site.command("lock"));
+    assert_eq!(site.read("site.lock"), lock);
+    let rotate = "systemctl start logrotate.service; cat /var/log/app.log.1";
+    assert_answers(
+        &site.start(),
+        &[
+            ("systemctl is-active logrotate.timer", "active"),
+            (rotate, "ran"),
+        ],
+    );
+
+    site.publish_with("2", "true", &files[1..]);
+    must(&mut site.command("lock"));
+    assert!(is_locked("logrotate") && !is_locked("cron"));
 }
 
 #[test]
 fn script_leaves_out_commands_only_if_the_lock_lists_it() {
     let site = Site::new("");
-    site.publish("1", "unknown-tool");
+    site.publish("1", "perl -e 1");
     must(&mut site.command("lock"));
     let lock = site.read("site.lock");
     let older = lock.replace("extended-scripts = [\"app\"]\n", "");
     assert_ne!(older, lock);
     fs_err::write(site.path("site.lock"), &older).unwrap();
     let warnings = site.warnings("build --format layers");
-    assert_says(&warnings, &["unknown-tool"]);
+    assert_says(&warnings, &["perl"]);
     must(&mut site.command("lock"));
     assert_eq!(site.read("site.lock"), lock);
 }
@@ -135,13 +178,14 @@ fn servers_answer_with_partial_scripts() {
     let site =
         Site::new(r#""mariadb-server", "nsd", "proftpd-core", "rspamd", "slapd", "ldap-utils""#);
     site.publish("1", "perl -e 1");
-    let warnings = site.warnings("lock");
+    let warnings = must_fail(&mut site.command("lock"), 3);
     assert_says(&warnings, &["slapd.service will not start"]);
     assert_eq!(warnings.matches("script stopped").count(), 1, "{warnings}");
     assert!(!warnings.contains("package mariadb"), "{warnings}");
     assert!(!warnings.contains("[[unit]]"), "{warnings}");
     site.append(PASTED);
     site.append(SLAPD);
+    must(&mut site.command("lock"));
     assert!(!site.warnings("build --out out").contains("package slapd"));
 
     let nodes = site.start();

@@ -5,7 +5,7 @@ use crate::support::fixtures::inputs::assert_says;
 use crate::support::nodes::containers::{Containers, eventually, output};
 use crate::support::vm::boot_slots;
 use crate::support::vm::cluster::Cluster;
-use crate::support::{must, must_fail};
+use crate::support::{must, must_fail, run};
 use std::collections::BTreeSet;
 
 #[track_caller]
@@ -26,9 +26,9 @@ fn restart(nodes: &Containers) {
     wait_until_booted(nodes);
 }
 
-/// Sets `script = "node"` for each package that `lock` warns about.
+/// Sets `script = "node"` for each package that `lock` names, in a warning or an error.
 fn follow_warnings(site: &Site) {
-    let warnings = site.warnings("lock");
+    let warnings = String::from_utf8(run(&mut site.command("lock")).stderr).unwrap();
     let advice = warnings.split("[[package]] with `").skip(1);
     for name in BTreeSet::from_iter(advice.filter_map(|rest| rest.split('`').next())) {
         site.append(&format!("[[package]]\n{name}\nscript = \"node\""));

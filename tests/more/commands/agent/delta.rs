@@ -143,7 +143,8 @@ fn invalid_steps_store_nothing() {
 
 /// `tests/long/upgrades/transfers.rs` uses the real curl, and real servers.
 const CURL: &str = r#"range=
-while [ $# -gt 2 ]; do [ "$1" != --range ] || range=$2; shift; done
+while [ $# -gt 1 ]; do [ "$1" != --range ] || range=$2; shift; done
+read -r _ _ url; set -- "$1" "$url"
 [ -n "$range" ] || exec cp "$2" "$1"
 head -c $((${range#*-} + 1)) "$2" | tail -c +$((${range%-*} + 1)) >"$1" && printf 206"#;
 

@@ -2,6 +2,7 @@
 
 use super::machine::{Machine, PI_SETTINGS, Release, TRIAL, refusal, upload};
 use crate::support::nodes::sandbox::{AGENT, BOOT, Files, Sandbox};
+use imgbuild_base::Digest;
 use imgbuild_formats::boot_partition::{
     BootAttempts, Choice, FIRST_START, FileRole, GenerationList, NODE_LAYER_PREFIX,
     confirmed_generation, grub, list_path, raspberry_pi, systemd_boot,
@@ -159,6 +160,24 @@ fn update_matches_rust_with_grub() {
 #[test]
 fn update_matches_rust_on_a_pi() {
     update_matches_rust(Machine::Pi, 0, BootSelector::Firmware);
+}
+
+#[test]
+fn update_keeps_the_record_of_revoked_credentials() {
+    let (machine, revoked) = (Machine::Uefi, Some("1-ab,2-cd".to_owned()));
+    let node = machine.node();
+    let generation = NewGeneration::from_system(&machine.system(0, 0), &node.state()).unwrap();
+    let mut list = GenerationList::parse(&generation.render_file_list()).unwrap();
+    list.revoked.clone_from(&revoked);
+    let text = list.to_string();
+    node.call(&format!("list 1 {}", Digest::of(text.as_bytes())), text);
+    node.write("/run/imgbuild/generation", "1\n");
+
+    let release = Release::of(&machine.system(0, 1));
+    release.download(&node);
+    assert_eq!(node.call("stage", &release.list), "staged 2\n");
+    let staged = GenerationList::parse(&node.boot_file(&list_path(2))).unwrap();
+    assert_eq!(staged.revoked, revoked);
 }
 
 #[test]

@@ -26,7 +26,10 @@ pub(crate) fn node() -> Sandbox {
     node.write(&format!("/web/files/{}", Digest::of(b"base 1")), "base 1");
     node.write("/web/nodes/a", &list);
     node.sh("cd /web; sha256sum nodes/a >SHA256SUMS; : >SHA256SUMS.minisig");
-    node.stub("curl", r#"shift $(($# - 2)); exec cp "$2" "$1""#);
+    node.stub(
+        "curl",
+        r#"shift $(($# - 1)); read -r _ _ url; exec cp "$url" "$1""#,
+    );
     node.stub("minisign", "");
     node.stub("etcdctl", include_str!("etcdctl.sh"));
     node.stub("sleep", r#"echo "sleep $1" >>/run/log"#);

@@ -200,7 +200,7 @@ fn errors_do_not_quote_private_files_or_secrets() {
         printf '[Service]\\nExecStart=true\\nEnvironment=A={{{{ secret.token }}}}\\n' >unit.j2"
     ));
     let rules = "[[file]]\npath = \"/etc/sudoers.d/own\"\nsource = \"rules\"\n";
-    let build = || must_fail(&mut plain.imgbuild("build --format layers"), 3);
+    let build = || must_fail(&mut plain.imgbuild("build --format layers --node ns1"), 3);
     plain.write(&format!("{rules}mode = \"0444\"\n"));
     assert_says(&build(), &["line 2", "a-value-that"]);
 

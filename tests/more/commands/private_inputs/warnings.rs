@@ -1,4 +1,4 @@
-//! Builds warn of secrets that every user of a node could read.
+//! Secrets that every user of a node could read.
 
 use super::Plain;
 use crate::downloads::printed;
@@ -14,6 +14,7 @@ fn with_templates() -> Plain {
         r"printf '[Service]\nEnvironment=A={{ secret.word }}\nExecStart=true\n' >unit.j2
         printf '#!/bin/sh\nA={{ secret.word }}\n' >script.j2
         echo '{{ public_key.pair }}' >public.j2
+        openssl genpkey -algorithm ed25519 -out own.key
         echo a-token-of-the-user >token",
     );
     plain
@@ -25,14 +26,21 @@ fn warns_of_secrets_that_other_users_can_read() {
     let file = |path: &str, rest: &str| format!("[[file]]\npath = \"{path}\"\n{rest}\n");
     let (unit, script) = ("template = \"unit.j2\"", "template = \"script.j2\"");
     let netdev = "/etc/systemd/network/wg.netdev";
-    let safe_way = "EnvironmentFile= or LoadCredential=";
+    for section in [
+        format!("[[unit]]\nname = \"a.service\"\n{unit}"),
+        format!("[[unit]]\nname = \"site.service\"\ndrop_in = \"a\"\n{unit}"),
+        file("/etc/containers/systemd/a.container", unit),
+    ] {
+        plain.write(&format!("{SECRETS}{section}\n"));
+        let error = must_fail(&mut plain.imgbuild("check"), 3);
+        assert_says(&error, &["contains a secret", "LoadCredential="]);
+    }
     let cases = [
-        (format!("[[unit]]\nname = \"a.service\"\n{unit}"), safe_way),
+        (file("/etc/a", "source = \"own.key\""), ""),
         (
-            format!("[[unit]]\nname = \"site.service\"\ndrop_in = \"a\"\n{unit}"),
-            "site.service.d/a.conf contains a secret",
+            file("/etc/a", "source = \"own.key\"\nmode = \"0644\""),
+            "contains a private key",
         ),
-        (file("/etc/containers/systemd/a.container", unit), safe_way),
         (file("/etc/containers/systemd/a.env", unit), ""),
         (
             file("/opt/a", &format!("{script}\nmode = \"0755\"")),

@@ -47,6 +47,9 @@ fn keys_of(row: &str) -> Vec<String> {
         "`kubernetes-key.pem` of another node" => on(&["probe"], "etcd/kubernetes-key.pem"),
         "of a `[[pki.client]]`" => vec!["backup/etc/app/app.key".into(), "admin/app.key".into()],
         "of `imgbuild pki NAME client CN`, without a user" => vec!["issued/guest.key".into()],
+        "`admin/prometheus/metrics.key`, if etcd has users" => {
+            vec!["admin/prometheus/metrics.key".into()]
+        }
         "of a `[[pki.server]]`" => on(&["etcd-0"], "web/web.key"),
         "of a `[[pki.client]]` without a common name" => {
             vec![

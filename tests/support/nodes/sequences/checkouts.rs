@@ -1,6 +1,6 @@
 //! Two people replace keys, and have accidents with git. They know only the hints that they get.
 
-use super::event::{Accident, Keys, TeamAction, TeamCommand, TeamEvent};
+use super::event::{Accident, Keys, Login, TeamAction, TeamCommand, TeamEvent};
 use super::fixture::{FIXTURE, search_path};
 use crate::support::fixtures::inputs::new_ssh_key;
 use crate::support::nodes::key_holders::Holder;
@@ -9,11 +9,12 @@ use crate::support::{imgbuild, must, run, scratch};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-const SERVICE: &str =
-    "[[secret]]\nname = 'db'\n[[file]]\npath = '/etc/db'\nsecret = 'db'\nrestart = []\n";
+const SERVICE: &str = "[[secret]]\nname = 'db'\ngeneration = 1\n[[file]]\npath = '/etc/db'\nsecret = 'db'\nrestart = []\n";
 const COMMIT: &str =
     "git add --all; git commit --allow-empty --message change; git push origin main";
 const PULL: &str = "git fetch; git reset --hard origin/main";
+/// An older lock is an accident too, and must not bring anything back with this flag either.
+const DEPLOY: &str = "deploy NAME --yes --allow-older-lock";
 /// More hints than this in a row lead nowhere.
 const MAX_HINTS: usize = 4;
 
@@ -27,6 +28,8 @@ pub(super) struct Team<'a> {
     /// The clone in which the current event happens.
     checkout: PathBuf,
     password: String,
+    /// The number of the only ssh key that may log in.
+    ssh_key: usize,
     /// Copies of admin/ from before the current replacement.
     issued: Vec<PathBuf>,
     revoked: Vec<PathBuf>,
@@ -47,6 +50,7 @@ impl<'a> Team<'a> {
             checkout: dir.path().to_owned(),
             dir,
             password: String::new(),
+            ssh_key: 0,
             issued: vec![FIXTURE.images().join("admin")],
             revoked: Vec::new(),
         };
@@ -56,6 +60,8 @@ impl<'a> Team<'a> {
             recipe.parent().unwrap().display()
         ));
         team.checkout.push("first");
+        team.shell("sed -i 's/^deploy = true/&\\nssh_keys = []/' recipes/*.toml");
+        team.replace_ssh_key();
         team.require("secret pin NAME")?;
         team.require("secret encrypt NAME --recipient ../key.pub")?;
         team.require("deploy NAME")?;
@@ -74,18 +80,31 @@ impl<'a> Team<'a> {
         self.shell(PULL);
         match event.action {
             TeamAction::Replace(keys) => self.replace(keys)?,
+            TeamAction::Revoke(login) => self.revoke(login)?,
             TeamAction::Accident(accident, command) => {
                 let before = self.read_public_keys();
                 self.suffer(accident)?;
-                self.check_shown_password()?;
+                if !matches!(accident, Accident::Stale(_) | Accident::StaleRecipe(_)) {
+                    self.check_shown_password()?;
+                }
                 let line = match command {
                     TeamCommand::Build => "build NAME --format layers",
-                    TeamCommand::Deploy => "deploy NAME --yes",
+                    TeamCommand::Deploy => DEPLOY,
+                    TeamCommand::Rollback => {
+                        // It may be refused. Otherwise it may undo a stage that revokes nothing.
+                        let _ = self.run("deploy NAME --rollback --yes --node etcd-1");
+                        self.check_revoked()?;
+                        DEPLOY
+                    }
                     TeamCommand::Renew => "renew NAME",
                     TeamCommand::Reboot => "reboot NAME --node etcd-1 --yes",
                 };
-                for line in [line, "deploy NAME --yes"] {
-                    self.follow_hints(line, &before)?;
+                let allowed = [before, self.read_public_keys()];
+                for line in [line, DEPLOY] {
+                    self.follow_hints(line, &allowed)?;
+                }
+                if self.read_public_keys() != allowed[0] {
+                    return Err("a deploy has not brought the nodes' keys forward again".to_owned());
                 }
             }
         }
@@ -136,6 +155,40 @@ impl<'a> Team<'a> {
         Ok(())
     }
 
+    fn revoke(&mut self, login: Login) -> Outcome {
+        match login {
+            Login::SshKey => self.replace_ssh_key(),
+            Login::ServicePassword => {
+                self.shell(
+                    "now=$(sed -n 's/^generation = //p' recipes/*.toml)
+                    sed -i \"s/^generation = .*/generation = $((now + 1))/\" recipes/*.toml",
+                );
+                self.password = self.require("secret show NAME db")?.trim().to_owned();
+            }
+        }
+        self.require("deploy NAME").map(drop)
+    }
+
+    fn replace_ssh_key(&mut self) {
+        self.ssh_key += 1;
+        let key = new_ssh_key(self.dir.path(), &format!("login-{}", self.ssh_key));
+        self.shell(&format!(
+            "sed -i \"s|^ssh_keys = .*|ssh_keys = ['$(cat {key}.pub)']|\" recipes/*.toml"
+        ));
+    }
+
+    fn lets_in(&self, address: &str, key: usize) -> bool {
+        let mut ssh = self.nodes.command("ssh");
+        ssh.args(["-Fnone", "-oIdentitiesOnly=yes", "-oBatchMode=yes"]);
+        ssh.args([
+            "-oStrictHostKeyChecking=no",
+            "-oUserKnownHostsFile=/dev/null",
+            "-i",
+        ]);
+        ssh.arg(self.dir.path().join(format!("login-{key}")));
+        run(ssh.args(["-lroot", address, "true"])).status.success()
+    }
+
     /// Returns the command with which `status` says to continue a replacement.
     fn find_next_step(&mut self) -> Option<String> {
         let status = self.run("status NAME").unwrap_or_else(|printed| printed);
@@ -147,13 +200,17 @@ impl<'a> Team<'a> {
     fn suffer(&mut self, accident: Accident) -> Outcome {
         let name = self.find_name();
         // A commit from before the recipe was renamed has a different lock.
-        let find_commit = |age: usize| {
+        let find_change = |extension: &str, age: usize| {
             let commits = self.shell(&format!(
-                "git log --first-parent --format=%H recipes/{name}.lock"
+                "git log --first-parent --format=%H recipes/{name}.{extension}"
             ));
             commits.lines().take(age + 1).last().unwrap().to_owned()
         };
+        let find_commit = |age| find_change("lock", age);
         match accident {
+            Accident::StaleRecipe(age) => {
+                self.shell(&format!("git reset --hard {}", find_change("toml", age)));
+            }
             Accident::Stale(age) => {
                 self.shell(&format!("git reset --hard {}", find_commit(age)));
             }
@@ -201,11 +258,11 @@ impl<'a> Team<'a> {
     }
 
     /// Repeats a command until it succeeds, each time after the first suggestion that is still untried.
-    fn follow_hints(&mut self, line: &str, keys: &[String]) -> Outcome {
+    fn follow_hints(&mut self, line: &str, allowed_keys: &[Vec<String>]) -> Outcome {
         let mut tried: Vec<String> = Vec::new();
         for _ in 0..MAX_HINTS {
             let result = self.run(line);
-            if self.read_public_keys() != keys {
+            if !allowed_keys.contains(&self.read_public_keys()) {
                 return Err("an accident has changed the nodes' keys".to_owned());
             }
             self.check_revoked()?;
@@ -218,6 +275,9 @@ impl<'a> Team<'a> {
                 break;
             };
             match hint.split_once("imgbuild ") {
+                Some((_, words)) if words.starts_with("deploy") => {
+                    drop(self.run(&format!("{words} --allow-older-lock")));
+                }
                 Some((_, words)) => drop(self.run(words)),
                 // The first command may have renewed the lock.
                 None => drop(self.shell(&format!(
@@ -251,6 +311,13 @@ impl<'a> Team<'a> {
                 != self.password
             {
                 return Err(format!("a service's password has changed: on {node}"));
+            }
+            if let Some(key) =
+                (1..=self.ssh_key).find(|key| self.lets_in(address, *key) != (*key == self.ssh_key))
+            {
+                return Err(format!(
+                    "not exactly the current ssh key logs in: key {key} on {node}"
+                ));
             }
             let ca = self.nodes.root(node).join("etc/kubernetes/pki/etcd/ca.crt");
             let url = format!("https://{address}:2379/version");

@@ -126,7 +126,12 @@ fn send_signal(signal: &str, ids: &[String]) {
 fn add_arguments(command: &mut Command, recipe: &Path, invocation: &Invocation) {
     // The test ends trials, so their length only limits the client's patience.
     let (verb, options, node_option): (_, &[&str], _) = match invocation.verb {
-        Verb::Deploy(_) => ("deploy", &["--rollback-after", "6000"], Some("--node")),
+        // The colleague's lock is from before any renewal.
+        Verb::Deploy(_) => (
+            "deploy",
+            &["--rollback-after", "6000", "--allow-older-lock"],
+            Some("--node"),
+        ),
         Verb::Rollback => (
             "deploy",
             &["--rollback-after", "6000", "--rollback"],

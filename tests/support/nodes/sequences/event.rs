@@ -102,6 +102,8 @@ pub struct TeamEvent {
 pub enum TeamAction {
     /// Begins to replace these keys, or takes the next step of a replacement that has begun.
     Replace(Keys),
+    /// Replaces this in the recipe, and deploys.
+    Revoke(Login),
     /// The command is run after the accident.
     Accident(Accident, TeamCommand),
 }
@@ -114,12 +116,21 @@ pub enum Keys {
     Secret,
 }
 
-/// A number says from how many commits ago the lock is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Login {
+    SshKey,
+    ServicePassword,
+}
+
+/// A number says from how many changes ago the lock is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Accident {
     /// The checkout has not pulled.
     Stale(usize),
+    /// The same, with a recipe from so many changes ago.
+    StaleRecipe(usize),
     Reverted(usize),
     /// A branch has changed that lock, and its merge conflicts.
     Merged {
@@ -136,6 +147,7 @@ pub enum Accident {
 pub enum TeamCommand {
     Build,
     Deploy,
+    Rollback,
     Renew,
     Reboot,
 }
@@ -233,12 +245,16 @@ impl Dice {
 
     /// An accident needs an earlier change of keys.
     fn choose_team_event(&mut self, position: usize) -> TeamEvent {
-        let action = if position == 0 || self.random.gen_bool(0.5) {
+        let action = if position == 0 || self.random.gen_bool(0.35) {
             TeamAction::Replace(self.choose(&[Keys::Leaves, Keys::Ca, Keys::Secret, Keys::Secret]))
+        } else if position == 1 || self.random.gen_bool(0.2) {
+            TeamAction::Revoke(self.choose(&[Login::SshKey, Login::ServicePassword]))
         } else {
             let (age, takes_branch) = (self.choose(&[1, 1, 2, 4]), self.random.gen_bool(0.7));
             let accident = self.choose(&[
                 Accident::Stale(age),
+                Accident::StaleRecipe(1),
+                Accident::StaleRecipe(age),
                 Accident::Reverted(age),
                 Accident::Merged { age, takes_branch },
                 Accident::LockDeleted,
@@ -248,6 +264,7 @@ impl Dice {
                 TeamCommand::Build,
                 TeamCommand::Deploy,
                 TeamCommand::Deploy,
+                TeamCommand::Rollback,
                 TeamCommand::Renew,
                 TeamCommand::Reboot,
             ]);

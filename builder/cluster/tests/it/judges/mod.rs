@@ -294,6 +294,7 @@ fn address_change_affects_only_the_expected_files() {
             "etc/systemd/network/10-eth0.network",
             "etc/systemd/system/etcd.service",
             "usr/lib/imgbuild/address",
+            "usr/lib/imgbuild/live.json",
             "usr/local/sbin/etcdctl",
         ]
     );

@@ -1,6 +1,7 @@
 //! The list of a cluster's private inputs.
 
-use crate::output::gitignore::{PrivateFile, keep_out_of_git, warn_if_tracked};
+use crate::output::gitignore::{PrivateFile, Tracking, find_tracking, keep_out_of_git};
+use crate::output::permissions::quote_operand;
 use crate::project::Project;
 use imgbuild_base::{AnyError, Events, Failure, Kind, Tree, credentials, input};
 use imgbuild_golang::LocalModule;
@@ -9,7 +10,7 @@ use imgbuild_recipe::public_recipe;
 use imgbuild_recipe::resolved::{PassphraseSource, PkiAuthority, SecureBoot};
 use imgbuild_recipe::values::SourcePath;
 use memchr::memmem;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use zeroize::Zeroizing;
@@ -74,20 +75,34 @@ fn read_small_file(path: &Path) -> Option<Zeroizing<Vec<u8>>> {
     content?.ok().map(Zeroizing::new)
 }
 
-/// Warns about each private file that git would commit unencrypted.
-pub(crate) fn warn_about_tracked_inputs(project: &Project, events: &Events) {
-    for path in private_files(project).keys() {
-        if let Some(content) = read_small_file(path) {
-            warn_if_tracked(path, &content, events);
-        }
-    }
+/// Returns an error for each private file that git would commit unencrypted. `secret` is the file of the
+/// cluster's secret.
+pub(crate) fn find_tracked_inputs(project: &Project, secret: &Path) -> Vec<AnyError> {
+    let mut paths = BTreeSet::from_iter(private_files(project).into_keys());
+    paths.insert(secret.to_owned());
+    paths.retain(|path| {
+        read_small_file(path)
+            .is_some_and(|content| find_tracking(path, &content) == Tracking::Plain)
+    });
+    let refuse = |path: PathBuf| {
+        let error = Failure::Recipe.error(format!(
+            "git tracks the secret {} unencrypted",
+            path.display()
+        ));
+        error.hint(format!(
+            "run `git rm --cached {}`, or encrypt it and add it again. If it was ever pushed, treat it as \
+             leaked (see docs/security.md)",
+            quote_operand(&path)
+        ))
+    };
+    paths.into_iter().map(refuse).collect()
 }
 
-/// Makes git ignore the recipe's unencrypted private files, and warns about those that it tracks.
+/// Makes git ignore the recipe's unencrypted private files.
 pub fn keep_inputs_out_of_git(project: &Project, events: &Events) {
     for path in recipe_private_files(project).keys() {
         if let Some(content) = read_small_file(path)
-            && !warn_if_tracked(path, &content, events)
+            && find_tracking(path, &content) == Tracking::None
             && !is_sealed(&content)
         {
             keep_out_of_git(PrivateFile::File(path), events);

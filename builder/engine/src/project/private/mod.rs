@@ -9,5 +9,5 @@ mod inputs;
 mod node_files;
 
 pub use inputs::keep_inputs_out_of_git;
-pub(crate) use inputs::{PrivateInputs, warn_about_tracked_inputs};
-pub(crate) use node_files::{check_private_files, check_public_files};
+pub(crate) use inputs::{PrivateInputs, find_tracked_inputs};
+pub(crate) use node_files::{check_private_files, check_public_files, find_exposed_secrets};

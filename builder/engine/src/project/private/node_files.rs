@@ -4,9 +4,8 @@ use super::inputs::{PrivateInputs, has_cluster_secret};
 use crate::project::Project;
 use imgbuild_base::{AnyError, Events, Failure, Kind, TreePath};
 use imgbuild_cluster::{ContentResolver, FileEntry, RecipeFiles, Scope};
-use imgbuild_recipe::NodeFileError;
-use imgbuild_recipe::content::is_open_key;
 use imgbuild_recipe::resolved::{ContentSource, FileContent, Node, UserFile};
+use imgbuild_recipe::{NodeFileError, UNRENDERED_SECRET_HELP, find_secret_tag};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
@@ -39,6 +38,8 @@ struct NodeFile<'a> {
     entry: FileEntry,
     /// The file or template next to the recipe.
     source: Option<PathBuf>,
+    /// Whether it is a copy of that file.
+    is_copied: bool,
 }
 
 impl NodeFile<'_> {
@@ -92,33 +93,44 @@ impl NodeFile<'_> {
             && !self.section.is_some_and(is_open)
     }
 
+    fn find_secret<'p>(&self, private: &'p PrivateInputs) -> Option<&'p str> {
+        if self.entry.uses_secrets {
+            Some("a secret")
+        } else {
+            self.private_input(private)
+        }
+    }
+
+    fn find_hazard(&self, project: &Project, private: &PrivateInputs) -> Option<AnyError> {
+        if let Some(secret) = self.is_unit().then(|| self.find_secret(private)).flatten() {
+            return Some(self.error(
+                project,
+                &format!("contains {secret}, but systemd shows the settings of units to every user of the node"),
+                "move it to a [[file]], and load it with EnvironmentFile= or LoadCredential=",
+            ));
+        }
+        // The file may be a template for a different program, which has its own secrets.
+        let name = self
+            .is_copied
+            .then(|| find_secret_tag(std::str::from_utf8(self.content()).ok()?))??;
+        let mut secrets = project.recipe.secrets.iter();
+        secrets.find(|secret| secret.name.as_str().replace('-', "_") == name.replace('-', "_"))?;
+        let problem = format!("is copied verbatim, so a Jinja tag would stand for `secret.{name}`");
+        Some(self.error(project, &problem, UNRENDERED_SECRET_HELP))
+    }
+
     fn warning(&self, private: &PrivateInputs) -> Option<String> {
         let FileEntry { path, mode, .. } = &self.entry;
         let shown = path.absolute();
         let for_networkd = format!("set `mode = \"0640\"` and `group = \"{NETWORK_ACCOUNT}\"`");
-        let secret = if self.entry.uses_secrets {
-            Some("a secret")
-        } else {
-            self.private_input(private)
-        };
-        if let Some(secret) = secret.filter(|_| self.is_unit()) {
-            return Some(format!(
-                "{shown} contains {secret}, but systemd shows the settings of units to every user of \
-                 the node: move it to a [[file]], and load it with EnvironmentFile= or LoadCredential="
-            ));
-        }
+        let has_key = self.entry.has_private_key.then_some("a private key");
+        let secret = self.find_secret(private).or(has_key);
         if self.is_closed_to_networkd() {
             return Some(format!(
                 "systemd-networkd cannot read {shown}: {for_networkd} in its [[file]]"
             ));
         }
-        if is_open_key(path, *mode, self.content()) {
-            return Some(format!(
-                "every user of the node can read the private key {shown}: add `mode = \"0600\"` to \
-                 its [[file]], and `user` if the program that reads it does not run as root"
-            ));
-        }
-        let secret = secret.filter(|_| mode.is_public())?;
+        let secret = secret.filter(|_| mode.is_public() && !self.is_unit())?;
         let instead = if path.is_within(NETWORK_DIR) {
             for_networkd
         } else {
@@ -176,13 +188,30 @@ pub(crate) fn check_private_files(
     })
 }
 
+/// Returns the [hazards](crate::project::hazards) in the files of node layers.
+pub(crate) fn find_exposed_secrets(project: &Project, sources: &RecipeFiles) -> Vec<AnyError> {
+    let private = PrivateInputs::of(project);
+    let mut found = BTreeMap::new();
+    // The visit cannot fail.
+    let _ = for_each_file(project, sources, false, |file| {
+        if !found.contains_key(&file.entry.path) {
+            found.extend(
+                file.find_hazard(project, &private)
+                    .map(|error| (file.entry.path.clone(), error)),
+            );
+        }
+        Ok(())
+    });
+    found.into_values().collect()
+}
+
 /// Visits the files of either the public or the other sections. Skips those that cannot be
 /// rendered, since composing the layer reports them.
 fn for_each_file(
     project: &Project,
     sources: &RecipeFiles,
     public: bool,
-    visit: impl Fn(&NodeFile<'_>) -> Result<(), AnyError>,
+    mut visit: impl FnMut(&NodeFile<'_>) -> Result<(), AnyError>,
 ) -> Result<(), AnyError> {
     let recipe = &project.recipe;
     let dir = project.source_dir().unwrap_or(Path::new(""));
@@ -207,6 +236,10 @@ fn for_each_file(
                     visit(&NodeFile {
                         node,
                         section: Some(file),
+                        is_copied: matches!(
+                            file.content.data(),
+                            None | Some(ContentSource::Source(_))
+                        ),
                         source: source_of(file, &entry.path, dir),
                         entry,
                     })?;
@@ -221,6 +254,7 @@ fn for_each_file(
                 visit(&NodeFile {
                     node,
                     section: None,
+                    is_copied: matches!(content, ContentSource::Source(_)),
                     source: content.source().map(|source| source.resolve_in(dir)),
                     entry: data.into_entry(path, mode),
                 })?;

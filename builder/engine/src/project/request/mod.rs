@@ -16,7 +16,7 @@ use crate::project::expiry::{CertificateExpiry, ExpiryPolicy};
 use crate::project::formats;
 use crate::project::local_content;
 use crate::project::own_packages;
-use crate::project::private::{check_private_files, warn_about_tracked_inputs};
+use crate::project::private::check_private_files;
 use crate::project::secret::brought;
 use crate::project::secret::choice::find_record;
 use crate::project::secret::record::SecretRecord;
@@ -99,6 +99,8 @@ pub struct BuildRequest {
     pub expiry: CertificateExpiry,
     /// Indices of the selected nodes in the recipe.
     wanted: Vec<usize>,
+    /// Whether the user has named them.
+    pub(super) names_nodes: bool,
     /// Output formats to write for each node.
     pub formats: BTreeSet<ImageFormat>,
     pub names: OutputNames,
@@ -126,7 +128,6 @@ impl BuildRequest {
     ) -> Result<Self, AnyError> {
         require_full_recipe(&project)?;
         project.private_files.clone_from(&resources.private_files);
-        warn_about_tracked_inputs(&project, &events);
         let lock = project.matching_lock()?;
         lock.ids.apply(&mut project.recipe);
         let wanted = node_indices(&project.recipe, &options.nodes)?;
@@ -169,6 +170,7 @@ impl BuildRequest {
             new_secret: options.new_secret,
             authority: options.authority.clone(),
             wanted,
+            names_nodes: !options.nodes.is_empty(),
             formats,
             base_url: options.base_url.clone(),
             resources,
@@ -186,7 +188,6 @@ impl BuildRequest {
         events: Events,
     ) -> Result<Self, AnyError> {
         project.private_files.clone_from(&resources.private_files);
-        warn_about_tracked_inputs(&project, &events);
         let local = local_content::read(&project)?;
         let request = Self::shared_parts(project, local, resources, events)?;
         // The shared parts contain no certificates, but a pipeline may be all that still runs.
@@ -240,6 +241,7 @@ impl BuildRequest {
             new_secret: false,
             authority: AuthorityFiles::default(),
             wanted: (0..project.recipe.nodes.len()).collect(),
+            names_nodes: false,
             formats: [ImageFormat::Img].into(),
             base_url: None,
             resources,
@@ -264,6 +266,7 @@ impl BuildRequest {
             times: self.times,
             expiry: self.expiry.clone(),
             wanted: self.wanted.clone(),
+            names_nodes: self.names_nodes,
             formats: self.formats.clone(),
             names: self.names.clone(),
             base_url: self.base_url.clone(),
@@ -279,6 +282,10 @@ impl BuildRequest {
                 .with_empty_store(&scratch.join("store"), &self.events)?,
             events: Events::none(),
         })
+    }
+
+    pub(super) const fn sources(&self) -> &RecipeFiles {
+        &self.sources
     }
 
     pub const fn secret(&self) -> &SecretFile {

@@ -7,7 +7,6 @@ use crate::project::ProjectError;
 use imgbuild_base::{AnyError, Failure, credentials};
 use imgbuild_cluster::KeyGenerations;
 use imgbuild_recipe::{Recipe, public_recipe};
-use std::collections::BTreeSet;
 
 /// The recipe and lock, reduced to the minimum needed to rebuild a cluster's shared parts.
 #[derive(Debug)]
@@ -49,7 +48,6 @@ impl BuildRequest {
                     .while_doing("removing private settings from the release's recipe")
                     .hint("this is a bug in imgbuild: report it with the output of `imgbuild show NAME`")
             })?;
-        self.warn_about_debconf_passwords();
         self.warn_about_queries();
         Ok(public)
     }
@@ -99,26 +97,6 @@ impl BuildRequest {
                     kept.join(", ")
                 ));
             }
-        }
-    }
-
-    /// Warns about passwords in debconf answers. The answers affect the base layer, so they cannot
-    /// be omitted.
-    fn warn_about_debconf_passwords(&self) {
-        let questions: BTreeSet<_> = self
-            .project
-            .recipe
-            .bases()
-            .into_iter()
-            .flat_map(|base| &base.debconf)
-            .filter(|(question, answer)| question.asks_for_secret() && !answer.as_str().is_empty())
-            .map(|(question, _)| question)
-            .collect();
-        for question in questions {
-            self.events.warn(format!(
-                "the release publishes the answer to {question} in `image.debconf`: if it is a secret, \
-                 remove it and configure the package with a [[file]]"
-            ));
         }
     }
 }

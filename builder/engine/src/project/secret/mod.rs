@@ -14,7 +14,7 @@ pub mod record;
 pub use crate::project::secret::error::SecretFileError;
 
 use crate::lock::Lock;
-use crate::output::gitignore::{PrivateFile, keep_out_of_git, warn_if_tracked};
+use crate::output::gitignore::{PrivateFile, keep_out_of_git};
 use crate::output::permissions::warn_if_shared;
 use crate::output::put_new_file;
 use crate::project::Project;
@@ -297,7 +297,6 @@ impl SecretFile {
             return Ok(secret.clone());
         }
         let bytes = self.read_bytes(events)?;
-        warn_if_tracked(&self.path, &bytes, events);
         let parsed = if is_sealed(&bytes) {
             let opened = self.decrypt(&bytes, events)?;
             ClusterSecret::parse(opened.expose())

@@ -1,7 +1,6 @@
 //! Records a secret in an existing lock.
 
 use crate::lock::Lock;
-use crate::output::put_text;
 use crate::project::Project;
 use crate::project::epoch::BuildTimes;
 use crate::project::last_keys::find_last_keys;
@@ -18,7 +17,7 @@ pub fn pin_secret(
     file: &SecretFile,
     events: &Events,
 ) -> Result<ClusterSecret, AnyError> {
-    let (old, path) = (project.matching_lock()?, project.lock_path()?);
+    let (old, writer) = (project.matching_lock()?, project.lock_writer()?);
     let secret = file.read_any(None, events)?;
     check_secret(&secret, file.path(), &old)?;
     if is_unrelated(&secret, &old) && old.former_secrets.iter().any(FormerSecret::has_secret) {
@@ -29,6 +28,16 @@ pub fn pin_secret(
         return Err(error.hint(
             "pass the right one with --secret FILE. For a new cluster, create a new recipe with \
              `imgbuild init`",
+        ));
+    }
+    if is_unrelated(&secret, &old) && old.keys() != KeyGenerations::default() {
+        let error = Failure::Lock.error(format!(
+            "the lock's [keys] count the replacements in a cluster whose secret is not {}",
+            file.path().display()
+        ));
+        return Err(error.hint(
+            "get this cluster's own lock from git, or pass the right secret with --secret FILE. If no node \
+             has ever used this secret, delete the lock's [keys] first",
         ));
     }
     let mut lock = record_secret(&secret, old.clone());
@@ -46,7 +55,7 @@ pub fn pin_secret(
              --keep-ids`",
         );
     }
-    put_text(&path, &lock.to_text()?)?;
+    writer.write(&lock.to_text()?)?;
     Ok(secret)
 }
 

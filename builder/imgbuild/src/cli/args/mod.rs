@@ -139,7 +139,8 @@ pub(crate) enum CliCommand {
         /// The recipe.
         #[arg(add = complete::recipes())]
         name: String,
-        /// Update these packages, downloads, programs or images to the newest version.
+        /// Update these packages, with all others of their source package, or these downloads,
+        /// programs or images.
         #[arg(long, value_name = "PKG", num_args = 1.., conflicts_with = "all")]
         update: Vec<String>,
         /// Update everything to the newest version.

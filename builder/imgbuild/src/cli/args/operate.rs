@@ -214,11 +214,11 @@ pub(crate) struct DeployArgs {
     #[arg(long, value_name = "NODE=FORMER", requires = "moves", value_parser = parse_former)]
     pub(crate) moved_from: Vec<(String, FormerIdentity)>,
 
-    /// Reboot each changed node, even if restarting its units would be enough.
+    /// Reboot each changed node, even if it would not need to.
     #[arg(long)]
     pub(crate) reboot: bool,
 
-    /// Do not ask, and proceed even if the cluster cannot accept writes while a node restarts.
+    /// Proceed even if writes fail while a node restarts.
     #[arg(long, short)]
     pub(crate) yes: bool,
 
@@ -226,6 +226,14 @@ pub(crate) struct DeployArgs {
     /// early in boot.
     #[arg(long)]
     pub(crate) allow_kernel_change: bool,
+
+    /// Proceed even if the lock is older than a node's.
+    #[arg(long, conflicts_with = "rollback")]
+    pub(crate) allow_older_lock: bool,
+
+    /// Give back keys and passwords that a deploy has taken away.
+    #[arg(long, conflicts_with = "rollback")]
+    pub(crate) allow_revoked: bool,
 
     /// First pin the nodes' current keys, UIDs and GIDs in the lock.
     #[arg(long, conflicts_with = "rollback")]
@@ -270,6 +278,9 @@ impl DeployArgs {
             always_reboot: self.reboot,
             dry_run: self.dry_run,
             may_change_kernel: self.allow_kernel_change,
+            may_use_older_lock: self.allow_older_lock,
+            may_restore_revoked: self.allow_revoked,
+            refuses_hazards: !(self.rollback || self.moves || self.keep_ids),
             rollout: RolloutOptions {
                 skip_before_restart: self.skip_before_restart,
                 patience: Duration::from_secs(self.rollback_after),
@@ -332,7 +343,7 @@ pub(crate) struct RenewArgs {
     /// Also replace all keys and the CA, for example after a leak. This first step makes all
     /// members trust both CAs and writes client files for the new CA to admin/. Continue with
     /// --switch or --finish.
-    #[arg(long, group = "restarts")]
+    #[arg(long)]
     pub(crate) ca: bool,
 
     /// Switch the members to certificates from the new CA, once all clients trust both.
@@ -345,13 +356,13 @@ pub(crate) struct RenewArgs {
     #[arg(long, requires = "ca", conflicts_with = "switch")]
     pub(crate) finish: bool,
 
-    /// Replace the Secure Boot signing key instead. This deploys the recipe, and restarts each node twice.
-    #[arg(long, group = "restarts", conflicts_with_all = ["exchange_keys", "switch", "finish"])]
+    /// Replace the Secure Boot signing key instead. This restarts each node twice.
+    #[arg(long, conflicts_with_all = ["ca", "exchange_keys", "switch", "finish"])]
     pub(crate) boot_key: bool,
 
     /// Proceed even if the cluster cannot accept writes while a member restarts (one or two
     /// members).
-    #[arg(long, short, requires = "restarts")]
+    #[arg(long, short)]
     pub(crate) yes: bool,
 
     #[command(flatten)]

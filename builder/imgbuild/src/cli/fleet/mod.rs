@@ -13,9 +13,9 @@ use imgbuild_engine::build;
 use imgbuild_engine::fleet::{self, Fleet, Shard, ShardError};
 use imgbuild_engine::images::assembly::Assembly;
 use imgbuild_engine::output::gitignore::{PrivateFile, keep_out_of_git};
-use imgbuild_engine::project::Project;
 use imgbuild_engine::project::expiry::ExpiryPolicy;
 use imgbuild_engine::project::request::{BuildOptions, BuildRequest};
+use imgbuild_engine::project::{Project, hazards};
 use imgbuild_engine::resources::ResourceOptions;
 use imgbuild_publish::release::{self, ReleaseRequest};
 use std::path::{Path, PathBuf};
@@ -138,6 +138,7 @@ fn build_public_files(
     out: PathBuf,
 ) -> Result<usize> {
     let build = BuildRequest::without_secrets(project.clone(), resources, terminal.events())?;
+    hazards::refuse_for_release(&build)?;
     let released = release::release(&ReleaseRequest {
         boot_keys: None,
         build,

@@ -91,6 +91,6 @@ pub(super) fn check(root: &Table<'_>, recipe: &Recipe) -> Result<Vec<Warning>, R
     }
     warnings.extend(time::check_raft_timing(recipe));
     warnings.extend(machines::check_postgres(recipe));
-    rights::check(root, recipe, &mut warnings);
+    rights::check(recipe, &mut warnings);
     Ok(warnings)
 }

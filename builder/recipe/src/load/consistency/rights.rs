@@ -1,7 +1,5 @@
 //! Checks etcd's users against the generated certificates.
 
-use crate::checker::Table;
-use crate::keys;
 use crate::resolved::{API_SERVER, EtcdAccess, HEALTHCHECK, Permission, ROOT, Recipe, Warning};
 
 /// The etcd key prefix that nodes use to coordinate updates (`overlays/updates/update`).
@@ -11,7 +9,7 @@ const UPDATES: &str = "imgbuild/updates/";
 const GATEWAY_CLIENTS: [&str; 3] = ["apisix", "patroni", "python3-etcd3gw"];
 
 /// Warns about users without a certificate and certificates without a user.
-pub(super) fn check(root: &Table<'_>, recipe: &Recipe, warnings: &mut Vec<Warning>) {
+pub(super) fn check(recipe: &Recipe, warnings: &mut Vec<Warning>) {
     for client in &recipe.pki.clients {
         let names = client.common_name.iter().chain(&client.organisation);
         let unknown = names.filter(|name| name.as_str().contains('{'));
@@ -20,10 +18,6 @@ pub(super) fn check(root: &Table<'_>, recipe: &Recipe, warnings: &mut Vec<Warnin
         }));
     }
     let Some(rights) = &recipe.rights else {
-        let etcd = root.section(&keys::ETCD).ok();
-        if etcd.is_some_and(|etcd| etcd.span_of(&keys::etcd::ROLE).is_some()) {
-            warnings.push(Warning::RolesWithoutUsers);
-        }
         return;
     };
     let clients = || recipe.pki.etcd_clients();

@@ -1,5 +1,6 @@
 //! Finds Jinja tags in texts that are not templates.
 
+use crate::find_secret_tag;
 use crate::print::join_key;
 use crate::resolved::{ContentSource, Recipe, Warning};
 use crate::values::{Var, Vars};
@@ -40,6 +41,8 @@ pub(super) fn check(recipe: &Recipe) -> Vec<Warning> {
     }
     // Most recipes never need the pattern to be compiled.
     texts.retain(|(_, text)| text.contains("{{") || text.contains("{%"));
+    // Those are errors.
+    texts.retain(|(_, text)| find_secret_tag(text).is_none());
     let warnings = texts.into_iter().filter_map(|(place, text)| {
         let (_, [name]) = TAG.captures(text)?.extract();
         let name = name.trim_end_matches('[').to_owned();

@@ -1,0 +1,178 @@
+//! Collects the credentials of a node while its layer is built.
+
+use super::{Credential, CredentialId, CredentialRecord, Derivation};
+use crate::layer::LayerTree;
+use crate::render::credentials::SecretRef;
+use crate::secrets::SecretValues;
+use crate::{ComposeNodeError, KeyGenerations, access};
+use imgbuild_base::{Digest, NodeName};
+use imgbuild_pki::{Certificate, ClusterSecret, KeptKey};
+use imgbuild_recipe::Recipe;
+use imgbuild_recipe::resolved::{EtcdAccess, Node, Permission, ROOT, Secret, SecretSource};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, PoisonError};
+
+pub(crate) struct CredentialRecorder<'a> {
+    recipe: &'a Recipe,
+    secret: &'a ClusterSecret,
+    values: &'a SecretValues,
+    found: Mutex<BTreeSet<Credential>>,
+}
+
+impl<'a> CredentialRecorder<'a> {
+    pub(crate) fn new(
+        recipe: &'a Recipe,
+        secret: &'a ClusterSecret,
+        values: &'a SecretValues,
+    ) -> Self {
+        Self {
+            recipe,
+            secret,
+            values,
+            found: Mutex::default(),
+        }
+    }
+
+    /// Records a `[[secret]]` that one of the node's files uses, if only through its public key.
+    pub(crate) fn add_reference(&self, reference: &SecretRef) -> Result<(), ComposeNodeError> {
+        match reference {
+            SecretRef::Value(secret, node) | SecretRef::PublicKey(secret, node) => {
+                self.add_secret(secret, node.as_ref())
+            }
+            SecretRef::ClientCertificate(_) | SecretRef::ClientKey(_) | SecretRef::Bundle(_) => {
+                Ok(())
+            }
+        }
+    }
+
+    /// Returns the record of the node's finished `layer`.
+    pub(crate) fn finish(
+        &self,
+        node: &Node,
+        keys: KeyGenerations,
+        layer: &LayerTree,
+    ) -> Result<CredentialRecord, ComposeNodeError> {
+        self.add_logins(node);
+        self.add_system_keys(node, keys)?;
+        if let Some(rights) = self
+            .recipe
+            .rights
+            .as_ref()
+            .filter(|_| node.member().is_some())
+        {
+            self.add_etcd_users(rights)?;
+        }
+        let found = self.found.lock().unwrap_or_else(PoisonError::into_inner);
+        Ok(CredentialRecord {
+            credentials: found.clone(),
+            certificates: identify_certificates(layer),
+        })
+    }
+
+    fn add_logins(&self, node: &Node) {
+        let of_root = node.access.ssh.iter().map(|ssh| ("root", &ssh.keys));
+        let accounts = node.system.accounts.iter();
+        let of_users = accounts.map(|account| (account.name.as_str(), &account.ssh_keys));
+        for (user, keys) in of_root.chain(of_users) {
+            for key in keys {
+                self.add(format!("an ssh key of {user}"), key.data().as_bytes(), None);
+            }
+        }
+        for (user, hash) in access::password_hashes(node) {
+            if hash != access::NO_PASSWORD {
+                self.add(format!("the password of {user}"), hash.as_bytes(), None);
+            }
+        }
+    }
+
+    /// Adds the keys that let their holders replace the node's system.
+    fn add_system_keys(&self, node: &Node, keys: KeyGenerations) -> Result<(), ComposeNodeError> {
+        if node.access.deploy {
+            let key = access::deploy_key(self.secret)?;
+            self.add(
+                "the key for deploys".to_owned(),
+                key.public().as_bytes(),
+                None,
+            );
+        }
+        if let Some(updates) = &self.recipe.updates {
+            let key = updates.key.to_string();
+            self.add("the key for updates".to_owned(), key.as_bytes(), None);
+        }
+        if self.recipe.image.secure_boot.is_own() {
+            let number = keys.boot.unwrap_or_default().replaced.to_string();
+            self.add("the key for booting".to_owned(), number.as_bytes(), None);
+        }
+        Ok(())
+    }
+
+    fn add_etcd_users(&self, rights: &EtcdAccess) -> Result<(), ComposeNodeError> {
+        for user in &rights.users {
+            let name = format!("the etcd user {}", user.name);
+            self.add(name.clone(), b"", None);
+            if user.roles.iter().any(|role| role.as_str() == ROOT) {
+                self.add(format!("the role root of {name}"), b"", None);
+            }
+            let roles = rights
+                .roles
+                .iter()
+                .filter(|role| user.roles.contains(&role.name));
+            for (keys, permission) in roles.flat_map(|role| &role.keys) {
+                let verbs: &[&str] = match permission {
+                    Permission::Read => &["read"],
+                    Permission::Write => &["write"],
+                    Permission::ReadWrite => &["read", "write"],
+                };
+                for verb in verbs {
+                    self.add(format!("the right of {name} to {verb} {keys}"), b"", None);
+                }
+            }
+            let password = user.password.as_ref();
+            if let Some(secret) = password.and_then(|name| self.recipe.secret(name.as_str())) {
+                self.add_secret(secret, user.node.as_ref())?;
+                let value = self.values.get(secret, user.node.as_ref())?;
+                self.add(format!("the password of {name}"), value.expose(), None);
+            }
+        }
+        Ok(())
+    }
+
+    fn add_secret(&self, secret: &Secret, node: Option<&NodeName>) -> Result<(), ComposeNodeError> {
+        let owner = node.filter(|_| secret.per_node);
+        let owner = owner.map(|node| format!(" of {node}")).unwrap_or_default();
+        let derivation = match secret.source {
+            SecretSource::Derived { generation, .. } => {
+                let key = KeptKey::Value(secret.name.to_string(), generation);
+                let source = self.secret.source_of(&key).fingerprint().to_string();
+                Some(Derivation { generation, source })
+            }
+            _ => None,
+        };
+        let value = self.values.get(secret, node)?;
+        let name = format!("the [[secret]] {}{owner}", secret.name);
+        self.add(name, value.expose(), derivation);
+        Ok(())
+    }
+
+    fn add(&self, name: String, value: &[u8], derivation: Option<Derivation>) {
+        let credential = Credential {
+            id: CredentialId::new(self.secret, &name, value),
+            name,
+            derivation,
+        };
+        let mut found = self.found.lock().unwrap_or_else(PoisonError::into_inner);
+        found.insert(credential);
+    }
+}
+
+fn identify_certificates(layer: &LayerTree) -> BTreeMap<String, Digest> {
+    let identities = layer.issued().iter().filter_map(|path| {
+        let text = std::str::from_utf8(layer.as_tree().file(path.as_str())?).ok()?;
+        let identity = Certificate::parse_all(text)
+            .ok()?
+            .first()?
+            .identify_holder()?;
+        Some((path.to_string(), identity))
+    });
+    identities.collect()
+}

@@ -1,0 +1,92 @@
+//! Known leaks and wrong results. They stop `check`, `release`, an ordinary deploy and a cluster's first
+//! build, but nothing that looks at a cluster or repairs it.
+
+use super::Project;
+use super::private::{find_exposed_secrets, find_tracked_inputs};
+use super::request::BuildRequest;
+use crate::build::ADMIN;
+use imgbuild_base::{AnyError, Failure};
+use imgbuild_cluster::RecipeFiles;
+use imgbuild_recipe::resolved::Warning;
+use std::path::Path;
+
+/// Fails for the first hazard.
+pub fn refuse(request: &BuildRequest) -> Result<(), AnyError> {
+    list(request).into_iter().next().map_or(Ok(()), Err)
+}
+
+/// Like [`refuse`], for a new release. Its request has not read the nodes' files, which may be missing.
+pub fn refuse_for_release(request: &BuildRequest) -> Result<(), AnyError> {
+    let project = &request.project;
+    let sources = project.read_all_sources().files;
+    let mut found = find(project, request.secret().path(), &sources).into_iter();
+    found
+        .next()
+        .or_else(|| find_debconf_password(project))
+        .map_or(Ok(()), Err)
+}
+
+/// The answers affect the base layer, so a release cannot omit them.
+fn find_debconf_password(project: &Project) -> Option<AnyError> {
+    let mut answers = project
+        .recipe
+        .bases()
+        .into_iter()
+        .flat_map(|base| &base.debconf);
+    let (question, _) = answers
+        .find(|(question, answer)| question.asks_for_secret() && !answer.as_str().is_empty())?;
+    // Underlining the line would print the password.
+    let error = Failure::Recipe.error(format!(
+        "the release would publish the password in `image.debconf.\"{question}\"`"
+    ));
+    Some(error.hint(
+        "remove that line, and give the package its password in a [[file]] with a [[secret]]. If it was \
+         ever released, change it",
+    ))
+}
+
+fn list(request: &BuildRequest) -> Vec<AnyError> {
+    find(&request.project, request.secret().path(), request.sources())
+}
+
+/// `secret` is the file of the cluster's secret.
+pub(crate) fn find(project: &Project, secret: &Path, sources: &RecipeFiles) -> Vec<AnyError> {
+    let mut found = Vec::from_iter(project.hazards.clone().map(AnyError::from));
+    found.extend(find_tracked_inputs(project, secret));
+    found.extend(find_exposed_secrets(project, sources));
+    found
+}
+
+/// Fails for the first hazard, unless the cluster may exist, and so may need a new disk.
+pub(crate) fn check_build(request: &BuildRequest) -> Result<(), AnyError> {
+    if is_first_build(request) {
+        refuse(request)?;
+        return find_mixed_postgres(&request.project).map_or(Ok(()), Err);
+    }
+    if !list(request).is_empty() {
+        request.events.warn_once(
+            "the recipe has errors that stop a deploy, but not a new disk: see `imgbuild check NAME`".to_owned(),
+        );
+    }
+    Ok(())
+}
+
+/// An error only for a new cluster, because a running one may be on its way to a new architecture.
+pub(crate) fn find_mixed_postgres(project: &Project) -> Option<AnyError> {
+    let mut warnings = project.recipe.warnings.iter();
+    let mixed = warnings.find(|warning| matches!(warning, Warning::MixedPostgres { .. }))?;
+    let error = Failure::Recipe.error(mixed.to_string());
+    Some(error.hint(
+        "give them the same `arch`. To make a disk for a cluster that exists, build it with --node",
+    ))
+}
+
+pub(crate) fn has_earlier_build(out: &Path) -> bool {
+    out.join(ADMIN).is_dir()
+}
+
+/// A new checkout has no earlier build either, so naming the nodes marks a cluster as existing.
+fn is_first_build(request: &BuildRequest) -> bool {
+    let has_secret = request.secret().exists().unwrap_or(true);
+    !has_secret || !request.names_nodes && !has_earlier_build(&request.out)
+}
