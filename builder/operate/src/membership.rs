@@ -13,7 +13,7 @@ use crate::survey::{MemberRole, Survey};
 use imgbuild_base::event::Unit;
 use imgbuild_base::{AnyError, Events, Failure, Kind, NodeName, Tree, TreePath, Untrusted};
 use imgbuild_cluster::config::peer_urls;
-use imgbuild_cluster::{Quorum, directories, first_start};
+use imgbuild_cluster::{Quorum, directories, first_start, is_token_key};
 use imgbuild_engine::images::node_disk::NodeSystem;
 use imgbuild_recipe::resolved::{self, MemberNode};
 use std::collections::BTreeSet;
@@ -48,8 +48,9 @@ impl JoiningNode<'_> {
     fn list_join_files(&self) -> Vec<String> {
         let changed = self.system.own.iter().filter(|(path, entry)| {
             let before = self.founding.get(path).map(|before| &before.kind);
-            // The node may run an older image, which lacks what the new unit runs.
-            let is_needed = first_start::UNIT_NEEDS.contains(&path.as_str());
+            // The node may run an older image, which lacks what the new unit runs or reads.
+            let is_needed =
+                first_start::UNIT_NEEDS.contains(&path.as_str()) || is_token_key(path.as_str());
             matches!(entry.kind, Kind::File(_)) && (is_needed || before != Some(&entry.kind))
         });
         changed.map(|(path, _)| path.to_string()).collect()
