@@ -66,6 +66,8 @@ impl<'a> Team<'a> {
         team.require("secret encrypt NAME --recipient ../key.pub")?;
         team.require("deploy NAME")?;
         team.password = team.require("secret show NAME db")?.trim().to_owned();
+        // It writes .gitignore, which would otherwise be in the way of a stale checkout's pull.
+        team.require("build NAME --format layers")?;
         team.shell(COMMIT);
         Ok(team)
     }
