@@ -3,7 +3,7 @@
 use crate::ComposeNodeError;
 use crate::layer::plain_path;
 use imgbuild_base::TreePath;
-use imgbuild_recipe::resolved::Etcd;
+use imgbuild_recipe::resolved::{Etcd, Snapshots};
 
 /// Returns the directories that etcd writes to, omitting nested ones.
 pub fn directories(etcd: &Etcd) -> impl Iterator<Item = &TreePath> {
@@ -41,4 +41,9 @@ pub(crate) fn persistent_path(dir: &TreePath) -> Result<String, ComposeNodeError
         return Err(ComposeNodeError::DataDirectory(dir.clone()));
     }
     plain_path(dir, "an etcd data directory")
+}
+
+/// Returns the directory of the snapshots, which needs no quoting.
+pub(crate) fn snapshot_dir(snapshots: &Snapshots) -> Result<String, ComposeNodeError> {
+    plain_path(&snapshots.dir, "the snapshot directory")
 }

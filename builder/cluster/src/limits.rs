@@ -5,7 +5,7 @@
 use crate::layer::{LayerTree, Owner};
 use crate::option_names::{variable_name, yaml_key};
 use crate::template::{Template, overlay};
-use crate::{ComposeNodeError, budget, data_dir, snapshots};
+use crate::{ComposeNodeError, budget, data_dir};
 use imgbuild_base::{Arch, ByteSize};
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::etcd_options::EtcdSeries;
@@ -66,7 +66,7 @@ pub(crate) fn add(
     };
     let data = data_dir::persistent_path(&node.etcd.data_dir)?;
     let log_home = data_dir::directories(node.etcd).last();
-    let snapshot_dir = recipe.snapshots.as_ref().map(snapshots::plain_dir);
+    let snapshot_dir = recipe.snapshots.as_ref().map(data_dir::snapshot_dir);
     let settings = TEMPLATE.render(context! {
         log => data_dir::resolve_log_dir(node.etcd),
         log_home => data_dir::persistent_path(log_home.unwrap_or(&node.etcd.data_dir))?,

@@ -2,7 +2,8 @@
 //! when, and one deletes them if etcd needs their space.
 
 use crate::config::CLIENT_PORT;
-use crate::layer::{LayerTree, Owner, plain_path};
+use crate::data_dir::snapshot_dir;
+use crate::layer::{LayerTree, Owner};
 use crate::layout::CertificatePaths;
 use crate::sources::RecipeFiles;
 use crate::template::{Template, overlay};
@@ -103,7 +104,7 @@ pub(crate) fn add(
     let turn = recipe.members().position(|member| member.name == node.name);
     let values = context! {
         program => format!("/{PROGRAM}"),
-        dir => plain_dir(snapshots)?,
+        dir => snapshot_dir(snapshots)?,
         keep => snapshots.keep,
         every => snapshots.every.as_str(),
         period => snapshots.every.seconds().unwrap_or_default(),
@@ -128,11 +129,6 @@ pub(crate) fn add(
         layer.add_link(&link, &format!("/{UNIT_DIR}/{unit}"))?;
     }
     Ok(())
-}
-
-/// Returns the directory of the snapshots, which needs no quoting.
-pub(crate) fn plain_dir(snapshots: &Snapshots) -> Result<String, ComposeNodeError> {
-    plain_path(&snapshots.dir, "the snapshot directory")
 }
 
 /// Returns the file of `snapshots.recipients` in a form that the nodes' age accepts.

@@ -1,9 +1,7 @@
 //! Keeps reboots from losing the data in RAM.
 
-use crate::cluster_access::ClusterAccess;
 use crate::node::{DataInRam, NodeError, ProblemKind, RemoteNode, query_each};
 use imgbuild_base::{AnyError, Events, Failure, TreePath, Untrusted, quoted};
-use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_recipe::can_persist;
 use std::fmt::Write as _;
 
@@ -210,22 +208,6 @@ fn format_copy_command(dirs: &[&str]) -> String {
          list=$(mktemp -p /run/imgbuild-setup) && du -al {dirs} | cut -f 2- >$list && \
          cp -a --parents {dirs} /var/persist && sync && mv $list $list.restored"
     )
-}
-
-/// Warns about each of the request's nodes that responds.
-pub fn warn_about_request(request: &BuildRequest) -> Result<(), AnyError> {
-    let access = ClusterAccess::find_unchecked(request)?;
-    let mut nodes = access.nodes(request)?;
-    let answers = query_each(&nodes, |node| node.probe().and_then(|()| node.boot_state()));
-    let mut answers = answers.iter();
-    nodes.retain(|_| answers.next().is_some_and(Result::is_ok));
-    let disposable = &request.project.recipe.disposable;
-    let answers = query_each(&nodes, |node| node.find_data_in_ram(disposable));
-    for (node, answer) in nodes.iter().zip(answers) {
-        let answer = answer.as_deref().map_err(NodeError::reason);
-        warn_about_answer(node.name, answer, &request.events);
-    }
-    Ok(())
 }
 
 /// Warns about a node's data, or about the reason why it is not known.

@@ -58,6 +58,7 @@ pub mod node_access;
 pub mod patience;
 pub mod process;
 pub mod protection;
+pub mod ram_warning;
 pub mod reboot;
 pub mod renew;
 pub mod restore;

@@ -16,6 +16,20 @@ use imgbuild_base::Tree;
 use imgbuild_recipe::resolved::{MemberNode, Node, RunMode};
 
 impl Composer<'_> {
+    /// Keeps the owners and modes of the directories above etcd's programs. The etcd layer has those too,
+    /// but does not know the base layer.
+    pub(super) fn inherit_bin_dir(layer: &mut LayerTree, node: &Node, below: &LowerLayers) {
+        let Some((_, bin_dir)) = node.etcd_binaries() else {
+            return;
+        };
+        let is_special = |meta: &Meta| (meta.mode, meta.uid, meta.gid) != (0o755, 0, 0);
+        for dir in bin_dir.ancestors().chain([bin_dir.clone()]) {
+            if let Some(meta) = below.directory_meta(&dir).filter(is_special) {
+                layer.add_directory_with_meta(dir, meta);
+            }
+        }
+    }
+
     /// Makes the node of an image an etcd member.
     pub(super) fn add_member(
         &self,
@@ -171,18 +185,4 @@ fn add_data_directories(
         return Ok(());
     }
     layer.add_text("etc/tmpfiles.d/etcd.conf", lines)
-}
-
-/// Keeps the owners and modes of the directories above etcd's programs. The etcd layer has those too,
-/// but does not know the base layer.
-pub(super) fn inherit_bin_dir(layer: &mut LayerTree, node: &Node, below: &LowerLayers) {
-    let Some((_, bin_dir)) = node.etcd_binaries() else {
-        return;
-    };
-    let is_special = |meta: &Meta| (meta.mode, meta.uid, meta.gid) != (0o755, 0, 0);
-    for dir in bin_dir.ancestors().chain([bin_dir.clone()]) {
-        if let Some(meta) = below.directory_meta(&dir).filter(is_special) {
-            layer.add_directory_with_meta(dir, meta);
-        }
-    }
 }

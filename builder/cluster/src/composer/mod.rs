@@ -283,7 +283,7 @@ impl<'a> Composer<'a> {
             let key = access::authorized_deploy_key(node, self.secret)?;
             sshd.add(&mut layer, below, key.as_deref())?;
         }
-        member::inherit_bin_dir(&mut layer, node, below);
+        Self::inherit_bin_dir(&mut layer, node, below);
         layer.inherit_directories(|dir| below.directory_meta(dir));
         logins::add(&mut layer, node, below)?;
         crate::disks::add(&mut layer, self.recipe, node, below)?;

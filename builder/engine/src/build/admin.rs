@@ -1,5 +1,6 @@
 //! The admin bundle in the output directory.
 
+use crate::output::ADMIN;
 use crate::output::gitignore::{PrivateFile, keep_out_of_git};
 use crate::output::{OutDir, make_private_dir};
 use crate::project::epoch::BuildTimes;
@@ -7,9 +8,6 @@ use crate::project::request::BuildRequest;
 use imgbuild_base::{AnyError, Epoch, Kind, Tree, input};
 use imgbuild_pki::{BACKDATED_SECONDS, Certificate, ClusterSecret};
 use std::path::Path;
-
-/// Subdirectory of the output directory that holds the admin bundle.
-pub const ADMIN: &str = "admin";
 
 /// Writes the admin bundle to the output directory. Returns the paths of new or changed files,
 /// since other machines may hold copies of them.

@@ -4,7 +4,8 @@
 mod admin;
 mod nodes;
 
-pub use admin::{ADMIN, find_reissued_files, renew_admin};
+pub use crate::output::ADMIN;
+pub use admin::{find_reissued_files, renew_admin};
 pub use nodes::{node_disks, node_systems, renewed_systems};
 
 use crate::built::BuildOutput;

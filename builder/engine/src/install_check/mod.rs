@@ -3,6 +3,7 @@
 //!
 //! This fetches the packages, so the next build does not have to.
 
+pub(crate) mod job_runners;
 mod missing_accounts;
 mod remedies;
 mod systems;
@@ -13,7 +14,6 @@ use crate::graph::StepGraph;
 use crate::images::node_layer::NodeLayerError;
 use crate::images::stack::LayerStack;
 use crate::lock::{Lock, ScriptProblem};
-use crate::locking::job_runners::JobRunners;
 use crate::plan::{BuildPlan, PlanInput, SharedSystem};
 use crate::project::Project;
 use crate::project::authority::with_quick_keys;
@@ -27,6 +27,7 @@ use imgbuild_pki::ClusterSecret;
 use imgbuild_recipe::resolved::{KeyKind, Node, PkiAuthority};
 use imgbuild_system::check::{self, CheckError, Finding};
 use imgbuild_system::{BaseSystem, outline};
+use job_runners::JobRunners;
 use remedies::PackageSuggestions;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,6 +1,5 @@
 //! Locks a recipe: pins its inputs and test-installs them to check that they are compatible.
 
-use super::job_runners::JobRunners;
 use super::pin_content::ContentPinner;
 use super::pin_etcd::EtcdPinner;
 use super::pin_ids::IdPinner;
@@ -8,6 +7,7 @@ use super::repositories;
 use super::resolve::{ResolvedLock, Resolver, snapshot_time};
 use super::stopped_scripts;
 use super::update_policy::UpdatePolicy;
+use crate::install_check::job_runners::JobRunners;
 use crate::install_check::{self, Installation};
 use crate::kept_downloads::KeptDownloads;
 use crate::lock::Lock;

@@ -8,7 +8,6 @@ mod error;
 mod held_kernel;
 pub(crate) mod host_client;
 mod indexes;
-pub(crate) mod job_runners;
 mod kept_packages;
 pub mod missing_pins;
 mod pin_content;

@@ -3,10 +3,10 @@
 
 use super::error::LockingError;
 use super::indexes::IndexSource;
-use super::job_runners::JobRunners;
 use super::pin_etcd::EtcdPinner;
 use super::resolve_machine::{ArchiveNames, MachineResolver};
 use super::update_policy::UpdatePolicy;
+use crate::install_check::job_runners::JobRunners;
 use crate::lock::{ContentLock, Debian, Lock, LockError};
 use crate::project::epoch::shortest_validity_days;
 use crate::resources::Resources;

@@ -3,9 +3,9 @@
 use super::error::LockingError;
 use super::held_kernel::PackagePolicy;
 use super::indexes::{ArchiveIndexes, IndexSource, SuiteReleases};
-use super::job_runners::{CRON, JobRunners};
 use super::kept_packages::KeptPackages;
 use super::update_policy::{UpdatePolicy, source_name};
+use crate::install_check::job_runners::{CRON, JobRunners};
 use crate::lock::selection::{packages_for_users, select_packages};
 use crate::lock::sets::{BasePackages, combine_bases};
 use crate::lock::{Debian, Lock};

@@ -40,6 +40,9 @@ use std::io;
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
+/// Subdirectory of the output directory that holds the admin bundle.
+pub const ADMIN: &str = "admin";
+
 /// Name of the build description file, which contains no secrets.
 pub const DESCRIPTION: &str = "build.json";
 

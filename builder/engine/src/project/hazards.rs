@@ -4,7 +4,7 @@
 use super::Project;
 use super::private::{find_exposed_secrets, find_tracked_inputs};
 use super::request::BuildRequest;
-use crate::build::ADMIN;
+use crate::output::ADMIN;
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_cluster::RecipeFiles;
 use imgbuild_recipe::resolved::Warning;

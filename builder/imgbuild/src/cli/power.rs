@@ -8,7 +8,7 @@ use crate::terminal::Terminal;
 use imgbuild_base::Failure;
 use imgbuild_engine::project::expiry::ExpiryPolicy;
 use imgbuild_engine::project::request::BuildRequest;
-use imgbuild_operate::{data_loss, reboot, shutdown};
+use imgbuild_operate::{ram_warning, reboot, shutdown};
 
 pub(crate) fn reboot(terminal: &Terminal, global: &GlobalArgs, args: &RebootArgs) -> Result<()> {
     let options = args.discard.apply_to(args.power.options());
@@ -30,7 +30,7 @@ pub(crate) fn shutdown(
     let request = select_nodes(terminal, global, &args.power)?;
     let nodes = if let Some(node) = &args.power.node {
         if args.power.yes || terminal.can_ask() {
-            data_loss::warn_about_request(&request)?;
+            ram_warning::warn_about_request(&request)?;
         }
         confirm_action(terminal, &args.power, &format!("power off {node}"))?;
         shutdown::node(&request, &args.power.options())?
@@ -78,7 +78,7 @@ fn confirm_name(terminal: &Terminal, request: &BuildRequest, args: &ShutdownArgs
         .as_ref()
         .map_or(terminal.can_ask(), |answer| answer == name)
     {
-        data_loss::warn_about_request(request)?;
+        ram_warning::warn_about_request(request)?;
     }
     let question =
         format!("This powers off all nodes. To continue, type the cluster's name ({name}): ");

@@ -21,6 +21,7 @@ mod parallel;
 mod problem;
 mod protection;
 mod protocol;
+mod ram_actions;
 mod saved_data;
 mod signer;
 mod snapshots;

@@ -3,7 +3,7 @@
 //! Such a node answers `status`, and accepts one change: a whole deploy with a reboot. Every agent has
 //! the actions that this needs. For the other requests on the way, this module stands in.
 
-use super::protocol::{AgentErrorKind, OLDEST_SERVED};
+use super::protocol::OLDEST_SERVED;
 use super::{LayerEntries, NodeError, NodeProblem, NodeState, ProblemKind, RemoteNode, state};
 
 impl NodeState {
@@ -71,16 +71,5 @@ impl RemoteNode<'_> {
             Err(NodeError::Refused { .. }) => Ok(()),
             answer => answer.map(drop),
         }
-    }
-}
-
-/// The first agents state no version, and exit with 1 for every error.
-pub(super) fn classify(message: &str) -> AgentErrorKind {
-    if message.contains("does not know") || message.contains("unknown command") {
-        AgentErrorKind::UnknownAction
-    } else if message.contains("is changing this node") {
-        AgentErrorKind::Busy
-    } else {
-        AgentErrorKind::Other
     }
 }

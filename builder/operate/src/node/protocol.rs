@@ -28,7 +28,7 @@ impl AgentErrorKind {
     pub fn classify(status: Option<i32>, stderr: &str) -> Self {
         match status {
             _ if !stderr.lines().any(is_version_line) => {
-                super::older_agent::classify(error_message(stderr))
+                classify_unversioned(error_message(stderr))
             }
             Some(EXIT_UNKNOWN_ACTION) => Self::UnknownAction,
             Some(EXIT_BUSY) => Self::Busy,
@@ -54,6 +54,17 @@ pub(super) fn error_message(stderr: &str) -> &str {
 
 /// Stands in for the message of a call that printed none.
 pub(super) const NO_MESSAGE: &str = "no error message";
+
+/// The first agents state no version, and exit with 1 for every error.
+fn classify_unversioned(message: &str) -> AgentErrorKind {
+    if message.contains("does not know") || message.contains("unknown command") {
+        AgentErrorKind::UnknownAction
+    } else if message.contains("is changing this node") {
+        AgentErrorKind::Busy
+    } else {
+        AgentErrorKind::Other
+    }
+}
 
 #[cfg(test)]
 mod tests {

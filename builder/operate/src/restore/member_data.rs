@@ -1,7 +1,7 @@
 //! Copies of single members' data, for finding the survivor among them.
 
-use super::LockedMember;
 use super::database::{Database, EMPTY_REVISION, History};
+use super::members::LockedMember;
 use crate::addresses::MemberAddress;
 use crate::api::EtcdClient;
 use crate::backup;

@@ -9,6 +9,7 @@ mod database;
 mod local_etcd;
 mod member_data;
 mod member_snapshots;
+mod members;
 mod stale_keys;
 mod survivor;
 
@@ -24,7 +25,7 @@ use crate::defrag::clear_restored_alarms;
 use crate::diagnosis::{Checks, ComparedSize, diagnose};
 use crate::interrupted_restore::{InterruptedRestore, RestoreRecord};
 use crate::leadership::retry_until_settled;
-use crate::node::{DataTag, FIRST_BOOT_TIMEOUT, NodeError, RemoteNode, RestoreSpec};
+use crate::node::{DataTag, NodeError, RestoreSpec};
 use crate::running_etcd;
 use crate::snapshot::{self, OpenSnapshot};
 use crate::stage::StageCallback;
@@ -37,6 +38,8 @@ use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_recipe::Recipe;
 use imgbuild_recipe::resolved::MemberNode;
 use imgbuild_recipe::values::KeyGlob;
+pub use members::RestoreTarget;
+use members::{LockedMember, lock_members};
 use std::io::Seek as _;
 use std::path::{Path, PathBuf};
 
@@ -50,14 +53,6 @@ pub enum RestoreSource<'a> {
     Member(&'a SnapshotChoice),
     /// The only surviving member.
     Survivor,
-}
-
-/// The cluster that a restore replaces.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RestoreTarget {
-    Real,
-    /// The machines of `imgbuild run`.
-    Practice,
 }
 
 impl RestoreTarget {
@@ -110,13 +105,6 @@ pub struct RestoreOutcome {
     pub dropped: DroppedKeys,
     /// The snapshot of the replaced data, if it could be saved.
     pub undo: Option<PathBuf>,
-}
-
-/// A member's node, which this process holds.
-struct LockedMember<'a> {
-    node: MemberNode<'a>,
-    agent: RemoteNode<'a>,
-    dirs: Vec<&'a TreePath>,
 }
 
 /// Restores all members of the request's recipe from a snapshot, as a new cluster. With `without`,
@@ -244,20 +232,6 @@ fn verify_snapshot(snapshot: &mut OpenSnapshot) -> Result<u64, AnyError> {
             snapshot.path.display()
         ))
     })
-}
-
-fn lock_members<'a>(
-    request: &'a BuildRequest,
-    cluster: &'a ClusterAccess,
-) -> Result<Vec<LockedMember<'a>>, NodeError> {
-    let hold = |node: MemberNode<'a>| {
-        let agent = RemoteNode::find(node.node.name.as_str(), &cluster.addresses, &cluster.keys)?;
-        agent.wait_for_agent(FIRST_BOOT_TIMEOUT, &request.events)?;
-        agent.lock()?;
-        let dirs = directories(node.etcd).collect();
-        Ok(LockedMember { node, agent, dirs })
-    };
-    request.project.recipe.members().map(hold).collect()
 }
 
 fn edit_error(error: AnyError) -> AnyError {

@@ -6,7 +6,7 @@
 
 use super::database::EMPTY_REVISION;
 use super::member_data::{DiskData, MemberData};
-use super::{RestoreTarget, lock_members};
+use super::members::{RestoreTarget, lock_members};
 use crate::backup;
 use crate::cluster_access::ClusterAccess;
 use crate::interrupted_restore::{InterruptedRestore, RestoreRecord, Survivor};

@@ -3,20 +3,16 @@
 //! A new default must not change running nodes unasked. So the migration of a lock puts the former
 //! value into its table `[defaults]`, where it stays until the owner deletes the line.
 
+pub use super::former_keys::EDITION_KEY;
+use super::former_keys::find_value;
+pub(crate) use super::former_keys::{CONSOLE_KEY, SRV_KEY};
 use super::inputs::LockInputs;
 use super::reading::read_with;
 use crate::resolved::{Node, Suite};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use toml::Value;
-use toml::de::{DeTable, DeValue};
-
-/// If it is 1, the recipe's files must be checked before they are built by today's rules.
-pub const EDITION_KEY: &str = "cluster.edition";
-/// If it is `serial`, physical PCs have a serial console. Recipes add one to `kernel.args` instead.
-pub(crate) const CONSOLE_KEY: &str = "kernel.console";
-/// If it is `image`, every boot resets /srv. Recipes have a `[[directory]]` instead.
-pub(crate) const SRV_KEY: &str = "directory.srv";
+use toml::de::DeTable;
 
 /// The table `[defaults]` of a lock, by dotted key.
 pub type PinnedDefaults = BTreeMap<String, DefaultValue>;
@@ -113,11 +109,4 @@ impl LockedDefaults {
         let all = self.omitted.iter();
         all.map(|(key, value)| (key.as_str(), value.as_str()))
     }
-}
-
-/// Looks up a value by dotted key.
-pub(super) fn find_value<'t>(table: &'t DeTable<'_>, key: &str) -> Option<&'t DeValue<'t>> {
-    let (section, name) = key.split_once('.')?;
-    let section = table.get(section)?.get_ref().as_table()?;
-    Some(section.get(name)?.get_ref())
 }

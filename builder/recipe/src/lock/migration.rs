@@ -6,11 +6,14 @@
 //!
 //! A value of the wrong type stays as it is, so that reading the result reports it.
 
-use super::defaults::{CONSOLE_KEY, EDITION_KEY, SRV_KEY, find_value};
-use super::reading::LOCK_VERSION;
+use super::former_keys::{CONSOLE_KEY, EDITION_KEY, SRV_KEY, find_value};
 use crate::resolved::is_boot_package;
 use toml::de::{DeTable, DeValue};
 use toml::{Table, Value};
+
+/// The version of the locks that this imgbuild writes. Raise it whenever an older imgbuild could not
+/// read them, or a default changes, and add the step here.
+pub const LOCK_VERSION: u32 = 2;
 
 const ESSENTIAL: &str = "image.essential";
 const KERNEL: &str = "image.kernel";

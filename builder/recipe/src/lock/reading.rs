@@ -1,13 +1,10 @@
 //! Reads a lock of any released version in today's form.
 
 use super::migration;
+pub use super::migration::LOCK_VERSION;
 use serde::Deserialize as _;
 use serde::de::DeserializeOwned;
 use toml::de::{DeTable, Deserializer};
-
-/// The version of the locks that this imgbuild writes. Raise it whenever an older imgbuild could not
-/// read them, or a default changes, and add the step to `migration.rs`.
-pub const LOCK_VERSION: u32 = 2;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ReadLockError {

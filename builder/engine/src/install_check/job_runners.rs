@@ -8,7 +8,7 @@ use imgbuild_recipe::resolved::{BaseSpec, Machine, Node};
 use imgbuild_system::check::PeriodicJobs;
 use std::collections::BTreeSet;
 
-pub(super) const CRON: &str = "cron";
+pub(crate) const CRON: &str = "cron";
 const LOGROTATE: &str = "logrotate";
 
 /// The packages that each node gets, although the recipe does not name them.
@@ -17,7 +17,7 @@ pub struct JobRunners(BTreeSet<(NodeName, &'static str)>);
 
 impl JobRunners {
     /// Returns those of the `old` lock, which are usually still right.
-    pub(super) fn guess(recipe: &Recipe, old: Option<&Lock>) -> Self {
+    pub(crate) fn guess(recipe: &Recipe, old: Option<&Lock>) -> Self {
         let mut runners = Self::default();
         for node in &recipe.nodes {
             let old = old.filter(|old| old.has_machine(node.machine()));
@@ -61,7 +61,7 @@ impl JobRunners {
         }
     }
 
-    pub(super) fn list_for(
+    pub(crate) fn list_for(
         &self,
         recipe: &Recipe,
         machine: Machine,
