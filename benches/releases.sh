@@ -55,3 +55,28 @@ measure_releases() (
   ratio "release without the hash, 8G / 1G" "${releasing[@]}"
   ratio "verify without the hash, 8G / 1G" "${verifying[@]}"
 )
+
+no_store() { rm -rf empty; }
+
+# The floor of `flash --from` is `verify` of a release with that one image, and then `flash` from a full store.
+measure_from_release() (
+  need minisign minisign
+  rm -rf "$dir/from"
+  mkdir "$dir/from"
+  cd "$dir/from" || exit
+  cp "$here/recipes/pi-2node.toml" "$here/recipes/pi-2node.lock" .
+  minisign -G -W -p key.pub -s key.sec >/dev/null
+  timed "$imgbuild" --store "$store" build ./pi-2node.toml --format layers
+  timed "$imgbuild" --store "$store" release ./pi-2node.toml --sign-key key.sec --out release
+  truncate -s 4G card
+  flash=("$imgbuild" flash ./pi-2node.toml controller-0 card --yes)
+  best nothing "$imgbuild" verify release --key key.pub
+  report "verify, one card's image"
+  verifying=$wall
+  best nothing "${flash[@]}" --store "$store"
+  report "flash, from a full store"
+  writing=$wall
+  best no_store "${flash[@]}" --store empty --from release --key key.pub
+  report "flash --from, with an empty store"
+  ratio "flash --from / (verify + flash)" "$wall" "$(awk "BEGIN { print $verifying + $writing }")"
+)

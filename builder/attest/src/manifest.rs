@@ -1,12 +1,12 @@
-//! The release manifest, `manifest.json` (version 1), which describes the content of the images.
+//! The release manifest, `manifest.json`, which describes the content of the images.
 
 use crate::file::{FileRecord, ReleasePath};
 use imgbuild_base::{Arch, Digest, Epoch};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Version of the manifest format.
-pub const VERSION: u32 = 1;
+/// Version of the manifest format. Version 1 has neither results nor templates.
+pub const VERSION: u32 = 2;
 
 /// Describes every file of a release except the checksums, the signature, the provenance and the
 /// manifest itself.
@@ -40,6 +40,9 @@ pub struct Manifest {
     /// Public keys and signatures for a cluster with custom Secure Boot keys.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub secure_boot: Vec<FileRecord>,
+    /// The records of the build's steps, and those of their outputs that are not layers.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub results: Vec<FileRecord>,
     pub images: Vec<ImageRecord>,
 }
 
@@ -76,6 +79,9 @@ pub struct ImageRecord {
     pub secret: bool,
     /// The uncompressed disk.
     pub disk: DiskRecord,
+    /// The same disk for hypervisors and clouds, by the name of the format.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub templates: BTreeMap<String, FileRecord>,
 }
 
 /// The compression format of an image.
@@ -163,7 +169,7 @@ impl Manifest {
         }
         let head: Head = serde_json::from_slice(text)?;
         match head.version {
-            VERSION => Ok(serde_json::from_slice(text)?),
+            1..=VERSION => Ok(serde_json::from_slice(text)?),
             other => Err(ManifestError::Version(other)),
         }
     }
@@ -177,6 +183,8 @@ impl Manifest {
             .chain(&self.layers)
             .chain(&self.updates)
             .chain(&self.secure_boot)
+            .chain(&self.results)
+            .chain(images.clone().flat_map(|image| image.templates.values()))
             .chain(images.flat_map(|image| [&image.file, &image.block_map]))
     }
 
@@ -196,8 +204,8 @@ mod tests {
     #[test]
     fn unsupported_version_is_distinguished_from_corruption() {
         assert!(matches!(
-            Manifest::read(br#"{"version": 2, "new": true}"#),
-            Err(ManifestError::Version(2))
+            Manifest::read(br#"{"version": 3, "new": true}"#),
+            Err(ManifestError::Version(3))
         ));
         for damaged in [&b"{}"[..], b"", br#"{"version": 1}"#] {
             let error = Manifest::read(damaged);

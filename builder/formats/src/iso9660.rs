@@ -1,4 +1,4 @@
-//! The metadata of a bootable ISO 9660 volume (ECMA-119, and El Torito 1.0 for booting).
+//! The metadata of an ISO 9660 volume (ECMA-119, and El Torito 1.0 for booting).
 //!
 //! The caller places the files, so that they can lie inside a partition of the same image. The first
 //! 16 blocks stay free for a partition table.
@@ -49,8 +49,8 @@ pub struct IsoVolume<'a> {
     pub size: ByteSize,
     /// Byte ranges by name, in the form `NAME.EXT` or `NAME.`.
     pub files: BTreeMap<&'static str, Range<u64>>,
-    /// The byte offset of the FAT volume that UEFI boots from.
-    pub uefi_volume: u64,
+    /// The byte offset of the FAT volume that UEFI boots from. Without one, the volume does not boot.
+    pub uefi_volume: Option<u64>,
     /// A program that expects a boot information table at byte 8, such as GRUB's cdboot.img.
     pub bios_image: Option<&'a [u8]>,
 }
@@ -58,14 +58,18 @@ pub struct IsoVolume<'a> {
 impl IsoVolume<'_> {
     /// Returns the metadata and the BIOS boot image.
     pub fn extents(&self) -> Result<Vec<Extent>, IsoError> {
+        let (second_descriptor, catalogue) = match self.uefi_volume {
+            Some(volume) => (boot_record(), self.encode_boot_catalogue(volume)?),
+            None => (descriptor_header(255), Vec::new()),
+        };
         let blocks = [
             self.encode_primary_descriptor()?,
-            boot_record(),
+            second_descriptor,
             descriptor_header(255),
             path_table(ROOT.to_le_bytes(), 1_u16.to_le_bytes()),
             path_table(ROOT.to_be_bytes(), 1_u16.to_be_bytes()),
             self.encode_root_directory()?,
-            self.encode_boot_catalogue()?,
+            catalogue,
         ];
         let metadata = blocks.map(|block| pad_to(block, BLOCK_LEN, 0)).concat();
         let mut extents = vec![Extent::new(u64::from(PRIMARY) * BLOCK, metadata)];
@@ -126,9 +130,9 @@ impl IsoVolume<'_> {
         Ok(bytes)
     }
 
-    fn encode_boot_catalogue(&self) -> Result<Vec<u8>, IsoError> {
+    fn encode_boot_catalogue(&self, uefi_volume: u64) -> Result<Vec<u8>, IsoError> {
         // A FAT32 volume exceeds the field for its length. To UEFI, 1 means the rest of the medium.
-        let uefi = boot_entry(block_number(self.uefi_volume)?, 1);
+        let uefi = boot_entry(block_number(uefi_volume)?, 1);
         if self.bios_image.is_none() {
             return Ok([validation_entry(PLATFORM_UEFI), uefi].concat());
         }

@@ -5,6 +5,7 @@ pub mod archive;
 pub mod bmap;
 pub mod boot_partition;
 pub mod compress;
+pub mod config_disk;
 pub mod cpio;
 mod deflate;
 pub mod delta;

@@ -4,6 +4,7 @@ use crate::disk::DiskImage;
 use imgbuild_base::{ByteSize, Digest, SparseHasher};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::ops::Range;
+use std::os::unix::fs::FileExt as _;
 
 /// A random-access byte source, such as an in-memory disk, an image file or an SD card.
 pub trait Source {
@@ -53,7 +54,7 @@ pub fn hash_source(source: &impl Source, advance: impl Fn(u64)) -> io::Result<Di
 }
 
 /// Checks that `length` bytes at `at` are in bounds. Call this before allocating a buffer.
-fn check_bounds(size: ByteSize, at: u64, length: usize) -> io::Result<()> {
+pub(crate) fn check_bounds(size: ByteSize, at: u64, length: usize) -> io::Result<()> {
     match at.checked_add(length as u64) {
         Some(end) if end <= size.get() => Ok(()),
         _ => Err(io::Error::new(
@@ -108,6 +109,46 @@ impl<S: Source + ?Sized> Source for &S {
 
     fn read_at(&self, at: u64, buffer: &mut [u8]) -> io::Result<()> {
         (**self).read_at(at, buffer)
+    }
+}
+
+/// An open file or device. The file system reports its holes.
+#[derive(Debug)]
+pub struct FileSource {
+    file: std::fs::File,
+    size: ByteSize,
+}
+
+impl FileSource {
+    pub fn new(mut file: std::fs::File) -> io::Result<Self> {
+        // Unlike metadata, seeking to the end also gives the size of a device.
+        let size = ByteSize::bytes(file.seek(SeekFrom::End(0))?);
+        Ok(Self { file, size })
+    }
+
+    /// Returns the SHA-256 of a file that has just been written.
+    pub fn hash(file: &fs_err::File) -> io::Result<Digest> {
+        hash_source(&Self::new(file.try_clone()?.into())?, |_| {})
+    }
+}
+
+impl Source for FileSource {
+    fn skip_hole(&self, at: u64) -> u64 {
+        match rustix::fs::seek(&self.file, rustix::fs::SeekFrom::Data(at)) {
+            Ok(data) => data,
+            // No data follows.
+            Err(rustix::io::Errno::NXIO) => self.size.get().max(at),
+            // Devices and some file systems do not report holes.
+            Err(_) => at,
+        }
+    }
+
+    fn size(&self) -> ByteSize {
+        self.size
+    }
+
+    fn read_at(&self, at: u64, buffer: &mut [u8]) -> io::Result<()> {
+        self.file.read_exact_at(buffer, at)
     }
 }
 

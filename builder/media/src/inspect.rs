@@ -15,6 +15,7 @@ use imgbuild_formats::squashfs::{self, ReadLimits};
 use imgbuild_recipe::resolved::Board;
 use serde::Deserialize;
 use std::error::Error;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 /// Read limits for each layer. Only the files that are looked at count as content.
@@ -43,7 +44,7 @@ pub fn inspect(path: &Path) -> Result<Inspection, AnyError> {
             None => "pass an image file or a block device".to_owned(),
         }));
     }
-    let medium = Medium::open(path, MAX_UNPACKED_SIZE)?;
+    let medium = Medium::open_any(path, MAX_UNPACKED_SIZE)?;
     let shown = path.display();
     let disk = OpenedDisk::new(&medium).map_err(|error| {
         if error.is_lost() {
@@ -53,7 +54,7 @@ pub fn inspect(path: &Path) -> Result<Inspection, AnyError> {
         } else {
             AnyError::from(error)
                 .while_doing(format!("{shown} does not contain an imgbuild image"))
-                .hint("pass a raw, .zst or .xz image, or a whole block device")
+                .hint("pass a raw, .zst, .xz or qcow2 image, or a whole block device")
         }
     })?;
     Inspection::of(&disk, medium.size())
@@ -65,7 +66,7 @@ fn first_image_in(dir: &Path) -> Option<PathBuf> {
     let entries = fs_err::read_dir(dir).into_iter().flatten().flatten();
     let is_image = |path: &PathBuf| {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
-        [".img", ".img.zst", ".img.xz"]
+        [".img", ".img.zst", ".img.xz", ".qcow2"]
             .iter()
             .any(|end| name.ends_with(end))
     };
@@ -89,6 +90,8 @@ pub struct Inspection {
     pub etcd: Option<String>,
     /// The node that the image belongs to; `None` if it has no node layer.
     pub node: Option<NodeIdentity>,
+    /// `None` if the node's layer cannot be read, or the recipe has replaced its /etc/hosts.
+    pub address: Option<IpAddr>,
     /// The certificates in the node's layer.
     pub certificates: Vec<FoundCertificate>,
     /// The generation that boots: 0 is the one in the image, `imgbuild deploy` adds more.
@@ -182,6 +185,7 @@ impl Inspection {
             debian: None,
             etcd: None,
             node: None,
+            address: None,
             certificates: Vec::new(),
             generation: disk.generation(),
             layers: Vec::new(),
@@ -259,6 +263,7 @@ impl Inspection {
             );
         }
         self.node = Some(identity);
+        self.address = read_address(tree);
         let mut last = None;
         for (path, certificate) in imgbuild_cluster::find_certificates(tree) {
             // Report only the leaf certificate, which comes before its issuers in the file.
@@ -277,6 +282,17 @@ impl Inspection {
         Ok(())
     }
 
+    /// Fails if a layer does not match its digest.
+    pub fn check_layers(&self) -> Result<(), AnyError> {
+        let Some(layer) = self.layers.iter().find(|layer| !layer.sound) else {
+            return Ok(());
+        };
+        Err(Failure::Verify.error(format!(
+            "{} is damaged: the SHA-256 of its content is {}",
+            layer.name, layer.sha256
+        )))
+    }
+
     /// Returns the earliest expiry time of the certificates.
     pub fn earliest_expiry(&self) -> Option<Epoch> {
         self.certificates.iter().map(|one| one.until).min()
@@ -291,6 +307,17 @@ pub(crate) fn read_expiry<S: Source>(disk: &OpenedDisk<S>) -> Option<Epoch> {
     let tree = squashfs::read_where(&disk.file_source(layer.content), &LIMITS, wanted).ok()?;
     let text = std::str::from_utf8(tree.file(CERTIFICATES_UNTIL)?).ok()?;
     text.trim().parse().ok().map(Epoch::from_u32)
+}
+
+/// Returns the address that a node layer gives its own host name.
+fn read_address(layer: &Tree) -> Option<IpAddr> {
+    let text = |path| std::str::from_utf8(layer.file(path)?).ok();
+    let name = text("etc/hostname")?.trim();
+    text("etc/hosts")?.lines().find_map(|line| {
+        let mut words = line.split_whitespace();
+        let address: IpAddr = words.next()?.parse().ok()?;
+        (!address.is_loopback() && words.any(|word| word == name)).then_some(address)
+    })
 }
 
 fn damage_error(error: &dyn Error) -> AnyError {

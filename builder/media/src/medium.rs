@@ -4,7 +4,9 @@ use crate::unsupported::UnsupportedInput;
 use fs_err::File;
 use imgbuild_base::{AnyError, ByteSize, Failure};
 use imgbuild_formats::compress::{Chunk, Codec, decode_sparse, exceeds_memory_limit};
-use imgbuild_formats::source::Source;
+use imgbuild_formats::qcow2::{Qcow2Reader, is_qcow2};
+use imgbuild_formats::source::{FileSource, Source};
+use std::fmt::Debug;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
@@ -45,62 +47,76 @@ pub(crate) fn read_error(path: &Path, error: io::Error) -> AnyError {
 
 /// An open image file or device.
 #[derive(Debug)]
-pub struct Medium {
-    file: std::fs::File,
-    size: ByteSize,
-}
+pub struct Medium(Box<dyn OpenSource>);
+
+trait OpenSource: Source + Debug + Send + Sync {}
+
+impl<S: Source + Debug + Send + Sync> OpenSource for S {}
 
 impl Medium {
     /// Opens a raw image, a device, or a `.zst` or `.xz` image. Compressed images cannot be read at
     /// random, so they are first decompressed to a temporary file. Rejects an image that
     /// decompresses to more than `most`, since even zeros take time to decompress.
     pub fn open(path: &Path, most: ByteSize) -> Result<Self, AnyError> {
-        let reading = |source| read_error(path, source);
         let (file, codec) = open_image(path)?;
-        let mut file = match codec {
+        let file = match codec {
             None => file,
             Some(codec) => {
-                let temporary = tempfile::tempfile().map_err(reading)?;
+                let temporary = tempfile::tempfile().map_err(temporary_file_error)?;
                 decompress_to(path, codec, file, &temporary, most)?;
                 temporary
             }
         };
-        // Unlike metadata, seeking to the end also gives the size of a device.
-        let size = file.seek(SeekFrom::End(0)).map_err(reading)?;
-        Ok(Self {
-            file,
-            size: ByteSize::bytes(size),
-        })
+        let file = FileSource::new(file).map_err(|source| read_error(path, source))?;
+        Ok(Self(Box::new(file)))
+    }
+
+    /// Like [`Self::open`], but also accepts qcow2. Never use it for a file that is then written.
+    pub fn open_any(path: &Path, most: ByteSize) -> Result<Self, AnyError> {
+        let open = |path: &Path| {
+            if !fs_err::metadata(path)?.is_file() {
+                return Err(io::Error::other("it is not a regular file"));
+            }
+            FileSource::new(File::open(path)?.into())
+        };
+        let has_magic = |file: &FileSource| file.bytes(0, 4).is_ok_and(|head| is_qcow2(&head));
+        let Some(file) = open(path).ok().filter(has_magic) else {
+            return Self::open(path, most);
+        };
+        let disk = Qcow2Reader::new(file, |name| open(&path.with_file_name(name.as_str())));
+        let disk = disk.map_err(|error| {
+            let error = Failure::Verify.error(error);
+            let error = error.while_doing(format!("reading {}", path.display()));
+            error.hint(UnsupportedInput::Hypervisors("qcow2").hint())
+        })?;
+        Ok(Self(Box::new(disk)))
     }
 
     /// Opens a regular file as it is, whatever it contains.
     pub fn open_raw(path: &Path) -> Result<Self, AnyError> {
-        let file = fs_err::File::open(path)?;
-        Ok(Self {
-            size: ByteSize::bytes(file.metadata()?.len()),
-            file: file.into(),
-        })
+        Ok(Self(Box::new(FileSource::new(File::open(path)?.into())?)))
     }
 }
 
 impl Source for Medium {
     fn skip_hole(&self, at: u64) -> u64 {
-        match rustix::fs::seek(&self.file, rustix::fs::SeekFrom::Data(at)) {
-            Ok(data) => data,
-            // No data follows.
-            Err(rustix::io::Errno::NXIO) => self.size.get().max(at),
-            // Devices and some file systems do not report holes.
-            Err(_) => at,
-        }
+        self.0.skip_hole(at)
     }
 
     fn size(&self) -> ByteSize {
-        self.size
+        self.0.size()
     }
 
     fn read_at(&self, at: u64, buffer: &mut [u8]) -> io::Result<()> {
-        self.file.read_exact_at(buffer, at)
+        self.0.read_at(at, buffer)
     }
+}
+
+fn temporary_file_error(error: io::Error) -> AnyError {
+    let dir = tempfile::env::temp_dir();
+    AnyError::from(error)
+        .while_doing(format!("unpacking an image into {}", dir.display()))
+        .hint("free some space there, or set TMPDIR to a different directory")
 }
 
 /// Detects the compression format of an image file, if any.
@@ -152,7 +168,7 @@ fn decompress_to(
         match chunk {
             Chunk::Hole(length) => at += length,
             Chunk::Data(data) => {
-                to.write_all_at(data, at).map_err(reading)?;
+                to.write_all_at(data, at).map_err(temporary_file_error)?;
                 at += data.len() as u64;
                 content += data.len() as u64;
             }
@@ -164,5 +180,5 @@ fn decompress_to(
         }
         Ok(())
     })?;
-    to.set_len(at).map_err(reading)
+    to.set_len(at).map_err(temporary_file_error)
 }

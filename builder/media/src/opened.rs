@@ -5,8 +5,8 @@
 
 use imgbuild_base::{Classified, Digest, ErrorClass, Failure, Hasher, TreePath};
 use imgbuild_formats::boot_partition::{
-    FileRole, GenerationList, LAYERS, PRIVATE, confirmed_generation, grub, is_node_layer,
-    list_path, raspberry_pi,
+    BASE_LAYER, FileRole, GenerationList, LAYERS, PRIVATE, confirmed_generation, grub,
+    is_node_layer, list_path, raspberry_pi,
 };
 use imgbuild_formats::fat::{self, Listed, ListedKind, Stretches};
 use imgbuild_formats::partitions::{Partitions, PartitionsError};
@@ -171,12 +171,20 @@ impl<S: Source> OpenedDisk<S> {
         }
     }
 
+    /// Whether the layers are imgbuild's. Other systems may have a directory of that name too.
+    pub(crate) fn has_base_layer(&self) -> bool {
+        let is_base = |layer: &FoundLayer<'_>| layer.name.starts_with(BASE_LAYER);
+        self.later.is_some() || self.first_layers().iter().any(is_base)
+    }
+
     /// Returns the layers that shipped with the image.
     fn first_layers(&self) -> Vec<FoundLayer<'_>> {
         self.files()
             .filter_map(|(path, content)| {
                 let name = path.as_str().strip_prefix(LAYERS)?.strip_prefix('/')?;
-                let is_layer = name.ends_with(".squashfs") && !name.contains('/');
+                // The node's shell skips hidden files, such as the `._NAME` that macOS adds.
+                let is_layer =
+                    name.ends_with(".squashfs") && !name.contains('/') && !name.starts_with('.');
                 is_layer.then_some(FoundLayer {
                     name,
                     content,

@@ -1,5 +1,6 @@
 //! Recognises input that is not a disk image, to tell the user what to use instead.
 
+use imgbuild_formats::config_disk;
 use std::fmt;
 use std::fs::FileType;
 use std::os::unix::fs::FileTypeExt;
@@ -15,6 +16,7 @@ pub enum UnsupportedInput {
     BlockMap,
     /// A squashfs file, such as a node's layer.
     Layer,
+    ConfigDisk,
     /// A disk in a hypervisor format.
     Hypervisors(&'static str),
     /// An archive, or a file in an unsupported compression format.
@@ -38,7 +40,8 @@ impl UnsupportedInput {
     /// Identifies a file by its magic bytes. A raw disk starts with a boot sector, which matches
     /// none of them.
     pub(crate) fn from_magic(head: &[u8]) -> Option<Self> {
-        const MAGIC: [(&[u8], UnsupportedInput); 9] = [
+        const MAGIC: [(&[u8], UnsupportedInput); 10] = [
+            (config_disk::MAGIC.as_bytes(), UnsupportedInput::ConfigDisk),
             (b"QFI\xFB", UnsupportedInput::Hypervisors("qcow2")),
             (b"KDMV", UnsupportedInput::Hypervisors("VMDK")),
             (
@@ -72,6 +75,7 @@ impl UnsupportedInput {
             Self::Layer => {
                 "pass a whole image; a node's layer is copied into layers/ on the boot partition"
             }
+            Self::ConfigDisk => "attach it to a clone of the release's template",
             Self::Hypervisors(_) => {
                 "convert it with `qemu-img convert -O raw FILE disk.img`, or build with --format img"
             }
@@ -90,6 +94,7 @@ impl fmt::Display for UnsupportedInput {
             Self::Pipe => f.write_str("a pipe"),
             Self::BlockMap => f.write_str("the block map of an image"),
             Self::Layer => f.write_str("a layer (squashfs)"),
+            Self::ConfigDisk => f.write_str("a node's configuration disk"),
             Self::Hypervisors(format) => write!(f, "a disk image in {format} format"),
             Self::Packed(by) => write!(f, "packed with {by}"),
         }

@@ -44,6 +44,7 @@ impl Store {
             take_lease(lease, events)?;
         }
         Ok(Self {
+            hides_imports: false,
             directory: Arc::new(StoreDirectory {
                 layout,
                 events: events.clone(),
@@ -78,6 +79,7 @@ impl Store {
         remove_leftovers(&layout, events)?;
         let work = ScratchDirectory::create(&layout)?;
         Ok(Self {
+            hides_imports: false,
             directory: Arc::new(StoreDirectory {
                 layout,
                 events: events.clone(),

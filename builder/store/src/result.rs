@@ -141,7 +141,7 @@ pub struct StepResult {
     /// Short output values by name, such as a version or a count.
     #[serde(default)]
     pub values: BTreeMap<String, String>,
-    /// Key ID of the signer, if the result came from a cache.
+    /// Key ID of the signer, if the result came from a cache or a release.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub signer: Option<String>,
 }

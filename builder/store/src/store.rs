@@ -16,9 +16,19 @@ use std::sync::Arc;
 #[derive(Clone, Debug)]
 pub struct Store {
     pub(crate) directory: Arc<StoreDirectory>,
+    /// Whether results from caches and releases count as missing.
+    pub(crate) hides_imports: bool,
 }
 
 impl Store {
+    /// Returns a view of the store in which only results that were built here exist.
+    pub fn without_imports(&self) -> Self {
+        Self {
+            hides_imports: true,
+            ..self.clone()
+        }
+    }
+
     pub fn path(&self) -> &Path {
         self.directory.layout.root()
     }
@@ -172,6 +182,9 @@ impl Store {
             }
             return Ok(None);
         };
+        if self.hides_imports && result.signer.is_some() {
+            return Ok(None);
+        }
         for output in result.outputs.values() {
             if !self.holds_output(&result, output)? {
                 return Ok(None);

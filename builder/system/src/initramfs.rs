@@ -2,7 +2,7 @@
 
 use crate::packages::Feature;
 use crate::resolve::resolve;
-use crate::{BaseSystem, OverlayError, Overlays, device_firmware, elf, kmod};
+use crate::{BaseSystem, Board, OverlayError, Overlays, device_firmware, elf, kmod};
 use bytes::Bytes;
 use imgbuild_base::{Arch, Epoch, Meta, Tree, TreePath};
 use imgbuild_formats::cpio::{self, CpioError};
@@ -41,8 +41,7 @@ const COMMANDS: [&str; 28] = [
 ];
 
 /// The files that `init` sources in every image.
-const COMMON_PARTS: [&str; 10] = [
-    "board",
+const COMMON_PARTS: [&str; 9] = [
     "boot-growth",
     "boot-partition",
     "console",
@@ -88,6 +87,7 @@ pub enum InitramfsError {
 /// optional hardware, and modprobe also finds them in `/modules`.
 pub fn build(
     base: &BaseSystem,
+    board: Board,
     arch: Arch,
     overlays: &Overlays,
     epoch: Epoch,
@@ -107,6 +107,11 @@ pub fn build(
         let script = overlays.bytes(&format!("initramfs/{part}"))?;
         put(part, plain, script.clone());
     }
+    let board_part = match board {
+        Board::RaspberryPi => "initramfs/board",
+        Board::Vm => "vm/board",
+    };
+    put("board", plain, overlays.bytes(board_part)?.clone());
     let mut commands = COMMANDS.to_vec();
     for (_, part, more) in PARTS.iter().filter(|part| base.features.contains(&part.0)) {
         for file in ["protected", part] {
@@ -129,10 +134,10 @@ pub fn build(
             put(&path, program, bytes);
         }
     }
-    for name in modules.early.iter().chain(&modules.found) {
-        if let Some(module) = modules.get(name) {
-            put(&format!("modules/{name}.ko"), plain, module.elf.clone());
-        }
+    let loaded = modules.early.iter().chain(&modules.found);
+    for module in (loaded.filter_map(|name| modules.get(name))).chain(&modules.asked) {
+        let path = format!("modules/{}.ko", module.name);
+        put(&path, plain, module.elf.clone());
     }
     let early = modules.early.iter().map(|name| format!("{name}.ko\n"));
     put("modules/order", plain, early.collect::<String>().into());
@@ -207,11 +212,12 @@ fn with_libraries(
 /// Builds the initramfs and packs it as a zstd-compressed cpio archive, after any microcode.
 pub fn pack(
     base: &BaseSystem,
+    board: Board,
     arch: Arch,
     overlays: &Overlays,
     epoch: Epoch,
 ) -> Result<Vec<u8>, InitramfsError> {
-    let tree = build(base, arch, overlays, epoch)?;
+    let tree = build(base, board, arch, overlays, epoch)?;
     let mut archive = Vec::new();
     cpio::write_newc(&tree, &mut archive)?;
     let mut packed = Vec::new();
@@ -231,6 +237,7 @@ mod tests {
     fn modules_are_listed_in_load_order() {
         let tree = build(
             &testing::base(),
+            Board::Vm,
             Arch::Amd64,
             &Overlays::builtin(),
             Epoch::ZERO,
@@ -255,7 +262,14 @@ mod tests {
     #[test]
     fn contains_sourced_files_and_no_unused_commands() {
         let overlays = Overlays::builtin();
-        let tree = build(&testing::base(), Arch::Amd64, &overlays, Epoch::ZERO).unwrap();
+        let tree = build(
+            &testing::base(),
+            Board::Vm,
+            Arch::Amd64,
+            &overlays,
+            Epoch::ZERO,
+        )
+        .unwrap();
         let init = overlays.text("initramfs/init").unwrap();
         let mut script = init.to_owned();
         for part in init.lines().filter_map(|line| line.strip_prefix(". /")) {
@@ -274,6 +288,7 @@ mod tests {
     fn packs_as_one_zstd_frame() {
         let packed = pack(
             &testing::base(),
+            Board::Vm,
             Arch::Amd64,
             &Overlays::builtin(),
             Epoch::ZERO,

@@ -30,17 +30,13 @@ fn screen_shows_node_status() {
     let mtools = |program: &str, words: &[&str]| {
         must(Command::new(program).args(["-i", &drive]).args(words));
     };
-    let layers = dir.path().join("layers");
-    fs_err::create_dir(&layers).unwrap();
-    mtools("mcopy", &["::layers/20-*", layers.to_str().unwrap()]);
-    mtools("mdel", &["::layers/20-*"]);
+    mtools("mcopy", &["::layers/20-*", "::layers/20-copy.squashfs"]);
     let mut pc = Pc::start(&disk);
-    pc.await_text(&["CANNOT START: no node layer on", "rebooting in"], 300);
+    pc.await_text(&["CANNOT START: 2 node layers on", "rebooting in"], 300);
     drop(pc);
-    assert!(boot_error(&disk).unwrap().contains("no node layer on"));
+    assert!(boot_error(&disk).unwrap().contains("2 node layers on"));
 
-    let layer = fs_err::read_dir(&layers).unwrap().next().unwrap().unwrap();
-    mtools("mcopy", &[layer.path().to_str().unwrap(), "::layers/"]);
+    mtools("mdel", &["::layers/20-copy.squashfs"]);
     let mut pc = Pc::start(&disk);
     let page = [
         " etcd-0 ",
@@ -50,7 +46,7 @@ fn screen_shows_node_status() {
         "etcd          healthy",
         "Cluster       1 member",
         "Certificates  valid for",
-        "Last boot     failed: no node layer on",
+        "Last boot     failed: 2 node layers on",
         "Press Enter to log in.",
     ];
     pc.await_text(&page, 900);

@@ -3,3 +3,4 @@
 mod libvirt;
 mod machines;
 mod physical;
+mod templates;

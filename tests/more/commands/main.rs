@@ -24,6 +24,7 @@ mod etcdctl;
 mod first_start;
 mod flash;
 mod founding;
+mod from_release;
 mod go_programs;
 mod install;
 mod judges;

@@ -7,6 +7,7 @@ use crate::project::request::BuildRequest;
 use imgbuild_base::AnyError;
 use imgbuild_cluster::config::JoinMode;
 use imgbuild_pki::ClusterSecret;
+use rayon::prelude::*;
 
 /// Returns the disks of the selected nodes. Requires an existing cluster secret and writes only to
 /// the store.
@@ -43,8 +44,12 @@ fn assemble_systems(
     origin: &JoinMode,
 ) -> Result<Vec<NodeSystem>, AnyError> {
     let disks = assemble_disks(request, secret, origin)?;
+    // This must not happen on one of rayon's threads.
+    for disk in &disks {
+        disk.read_shared_content()?;
+    }
     Ok(disks
-        .iter()
+        .par_iter()
         .map(NodeDisk::system)
         .collect::<Result<_, _>>()?)
 }

@@ -169,7 +169,7 @@ impl<'a> Assembly<'a> {
         secret: &ClusterSecret,
     ) -> Result<Vec<NodeDisk<'a>>, AnyError> {
         check_output(self.request, composer)?;
-        let (project, epoch) = (&self.request.project, self.plan.epoch);
+        let project = &self.request.project;
         self.request
             .nodes()
             .into_par_iter()
@@ -177,7 +177,7 @@ impl<'a> Assembly<'a> {
                 let step = StepName::new(node::NODE_LAYER, node.name.as_str());
                 let make = || {
                     let shared = self.shared_disk(&node.name)?;
-                    NodeDisk::new(project, node, shared, composer, secret, epoch)
+                    NodeDisk::new(project, node, shared, composer, secret)
                 };
                 run_timed(&self.request.events, &step, make).map_err(|error| {
                     let doing = format!("the layer of {}", node.name);

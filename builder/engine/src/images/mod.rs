@@ -13,3 +13,4 @@ pub mod shared_layer;
 mod size;
 pub(crate) mod stack;
 pub mod summary;
+pub mod virtual_disk;

@@ -7,9 +7,7 @@ use crate::images::node_layer::{self, NodeLayerError};
 use crate::images::shared_disk::SharedDisk;
 use crate::project::Project;
 use crate::realise::StepError;
-use imgbuild_base::{
-    AccountIds, AnyError, ByteSize, Digest, Epoch, Failure, Hasher, IdTable, NodeName, Tree,
-};
+use imgbuild_base::{AccountIds, AnyError, Digest, Failure, Hasher, IdTable, NodeName, Tree};
 use imgbuild_cluster::{Composer, config};
 use imgbuild_formats::bmap::{self, RangeDigests};
 use imgbuild_formats::boot_partition::NODE_LAYER_PREFIX;
@@ -25,13 +23,15 @@ use std::sync::{Arc, OnceLock};
 #[derive(Debug)]
 pub struct NodeDisk<'a> {
     pub node: &'a Node,
-    /// The node layer.
-    pub layer: LayerFile,
+    /// The file name of the node layer.
+    pub(super) layer_name: String,
+    /// Packed on first use, which a build that changes nothing never makes.
+    layer: OnceLock<LayerFile>,
     /// Content of the node layer.
     tree: Tree,
     /// Digest of the disk's inputs, keyed with the cluster secret.
     pub(crate) key: Digest,
-    shared: Arc<SharedDisk>,
+    pub(super) shared: Arc<SharedDisk>,
     /// Assembled on first use.
     disk: OnceLock<DiskLayout>,
     digest: OnceLock<Digest>,
@@ -58,14 +58,13 @@ pub struct NodeSystem {
 }
 
 impl<'a> NodeDisk<'a> {
-    /// Builds the node layer. The rest of the disk is not read yet.
+    /// Composes the node layer. The rest of the disk is not read yet.
     pub(super) fn new(
         project: &Project,
         node: &'a Node,
         shared: &Arc<SharedDisk>,
         composer: &Composer<'_>,
         secret: &ClusterSecret,
-        epoch: Epoch,
     ) -> Result<Self, NodeLayerError> {
         let tree = shared
             .stack
@@ -78,7 +77,8 @@ impl<'a> NodeDisk<'a> {
             .field(seal.as_bytes());
         Ok(Self {
             node,
-            layer: node_layer::pack_layer(name, &tree, epoch, shared.boot_keys.as_deref())?,
+            layer_name: name,
+            layer: OnceLock::new(),
             tree,
             key: secret.keyed_digest(&KeyLabel::new(["disk"]), key.finish().as_bytes()),
             shared: Arc::clone(shared),
@@ -86,6 +86,17 @@ impl<'a> NodeDisk<'a> {
             digest: OnceLock::new(),
             block_map: OnceLock::new(),
         })
+    }
+
+    /// Returns the node layer, packing it on first use.
+    pub fn layer(&self) -> Result<&LayerFile, StepError> {
+        if let Some(layer) = self.layer.get() {
+            return Ok(layer);
+        }
+        let (epoch, keys) = (self.shared.options().epoch, &self.shared.boot_keys);
+        let name = self.layer_name.clone();
+        let layer = node_layer::pack_layer(name, &self.tree, epoch, keys.as_deref())?;
+        Ok(self.layer.get_or_init(|| layer))
     }
 
     /// Returns the disk, assembling it on first use. See [`SharedDisk::content`].
@@ -96,7 +107,7 @@ impl<'a> NodeDisk<'a> {
         if let Some(disk) = self.disk.get() {
             return Ok(disk);
         }
-        let disk = self.shared.with_node(&self.layer, None)?;
+        let disk = self.shared.lay_out(Some(self.layer()?), None)?;
         Ok(self.disk.get_or_init(|| disk))
     }
 
@@ -104,19 +115,6 @@ impl<'a> NodeDisk<'a> {
     pub(super) fn digest(&self) -> Result<Digest, AnyError> {
         let disk = self.disk()?;
         Ok(*self.digest.get_or_init(|| disk.image.digest()))
-    }
-
-    /// Returns the disk, grown to the size computed by `rounded`.
-    pub(crate) fn rounded_image(
-        &self,
-        rounded: impl FnOnce(ByteSize) -> ByteSize,
-    ) -> Result<DiskImage, AnyError> {
-        let image = &self.disk()?.image;
-        let size = rounded(image.size());
-        if size == image.size() {
-            return Ok(image.clone());
-        }
-        Ok(self.shared.with_node(&self.layer, Some(size))?.image)
     }
 
     /// Describes the disk for the script that installs it.
@@ -143,6 +141,11 @@ impl<'a> NodeDisk<'a> {
         self.shared.base_system()
     }
 
+    /// See [`SharedDisk::content`].
+    pub(crate) fn read_shared_content(&self) -> Result<(), StepError> {
+        self.shared.content().map(drop)
+    }
+
     /// Returns the board's boot files.
     pub(super) fn boot_files(&self) -> Result<&Tree, StepError> {
         Ok(&self.shared.content()?.boot)
@@ -154,7 +157,7 @@ impl<'a> NodeDisk<'a> {
     /// Fails if the content cannot be read.
     pub fn system(&self) -> Result<NodeSystem, StepError> {
         let content = self.shared.content()?;
-        let layers = content.layers.iter().chain([&self.layer]);
+        let layers = content.layers.iter().chain([self.layer()?]);
         Ok(NodeSystem {
             node: self.node.name.clone(),
             boot: content.boot.clone(),
@@ -207,7 +210,7 @@ pub(super) fn disks_for_format<'d, 'a>(
 /// only here, so up-to-date files cause no reads.
 pub(super) fn read_disks<'a>(disks: &[&'a NodeDisk<'_>]) -> Result<Vec<&'a DiskLayout>, AnyError> {
     for one in disks {
-        one.shared.content()?;
+        one.read_shared_content()?;
     }
     disks.par_iter().map(|one| one.disk()).collect()
 }

@@ -40,8 +40,6 @@ pub(crate) enum NodeLayerError {
     /// The node's clock would start outside the validity period of its certificates.
     #[error(transparent)]
     Clock(#[from] ClockError),
-    #[error(transparent)]
-    Squashfs(#[from] squashfs::SquashWriteError),
 }
 
 impl Classified for NodeLayerError {
@@ -58,7 +56,7 @@ impl Classified for NodeLayerError {
             Self::Clock(ClockError::NotYetValid { .. }) => Failure::Other.hint(
 "run `imgbuild lock NAME --renew` to advance that date, or put a CA's certificate into \
                  /usr/local/share/ca-certificates"),
-Self::Clock(_) | Self::Squashfs(_) => Failure::Other.into(),
+Self::Clock(_) => Failure::Other.into(),
         }
     }
 }
@@ -191,7 +189,7 @@ pub(super) fn pack_layer(
     tree: &Tree,
     epoch: Epoch,
     keys: Option<&BootKeys>,
-) -> Result<LayerFile, NodeLayerError> {
+) -> Result<LayerFile, StepError> {
     let mut bytes = Cursor::new(Vec::new());
     squashfs::write(tree, &squashfs::SquashOptions::new(epoch), &mut bytes)?;
     let mut layer = LayerFile::for_node(name, bytes.into_inner());

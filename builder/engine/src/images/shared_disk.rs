@@ -15,7 +15,7 @@ use imgbuild_base::{AccountIds, AnyError, ByteSize, Digest, Hasher, NodeName, Tr
 use imgbuild_cluster::budget::DiskBudget;
 use imgbuild_formats::Library;
 use imgbuild_pki::BootKeys;
-use imgbuild_recipe::resolved::{BootReserve, DiskSize, Firmware, Machine};
+use imgbuild_recipe::resolved::{Board, BootReserve, DiskSize, Firmware, Machine};
 use imgbuild_system::BaseSystem;
 use imgbuild_system::boot::signed;
 use std::collections::BTreeMap;
@@ -109,6 +109,13 @@ impl SharedDisk {
         self.options.image.machine
     }
 
+    /// Whether a clone of this disk can take its node layer from a configuration disk.
+    pub fn can_be_template(&self) -> bool {
+        self.machine().board == Board::Vm
+            && self.boot_keys.is_none()
+            && self.options.image.encrypt.is_off()
+    }
+
     /// Returns the operating system's users, by name.
     pub fn users(&self) -> &BTreeMap<String, u32> {
         self.stack.below.users()
@@ -134,13 +141,13 @@ impl SharedDisk {
     /// # Errors
     /// Fails if the size in the recipe is too small or the content cannot be read.
     pub fn without_node(&self) -> Result<DiskLayout, AnyError> {
-        layout::lay_out_disk(&self.options, self.content()?, None)
+        self.lay_out(None, None)
     }
 
     /// Returns the disk with the node layer `own`. `size` overrides the size in the recipe.
-    pub(super) fn with_node(
+    pub(super) fn lay_out(
         &self,
-        own: &LayerFile,
+        own: Option<&LayerFile>,
         size: Option<ByteSize>,
     ) -> Result<DiskLayout, AnyError> {
         let mut options = self.options.clone();
@@ -148,8 +155,8 @@ impl SharedDisk {
             options.image.size = DiskSize::Exactly(size);
             options.least_state = ByteSize::bytes(0);
         }
-        let disk = layout::lay_out_disk(&options, self.content()?, Some(own))?;
-        if let (Some(budget), None) = (self.budget, size)
+        let disk = layout::lay_out_disk(&options, self.content()?, own)?;
+        if let (Some(budget), Some(_), None) = (self.budget, own, size)
             && let Some(warning) = check_budget(budget, disk.image.size(), disk.state)
         {
             self.run.events.warn_once(warning);

@@ -26,6 +26,9 @@ pub struct StepRecord {
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Description {
     pub version: u32,
+    /// The version of imgbuild. A different one may build different bytes from the same lock.
+    #[serde(default)]
+    pub imgbuild: String,
     pub recipe: String,
     /// Identifies the cluster secret.
     #[serde(default)]
@@ -65,6 +68,7 @@ pub fn write(
     out.put_if_changed("SHA256SUMS", sums.as_bytes())?;
     let description = Description {
         version: 1,
+        imgbuild: env!("CARGO_PKG_VERSION").to_owned(),
         recipe: assembly.request().project.name().to_owned(),
         secret_fingerprint: Some(secret.to_string()),
         epoch: plan.epoch,

@@ -36,6 +36,9 @@ pub(crate) fn with_dependencies(
             error.hint("install from a live system with `imgbuild install NAME NODE USER@HOST`")
         );
     }
+    if formats.contains(&ImageFormat::ConfigDisk) {
+        check_config_disks(recipe, nodes)?;
+    }
     if formats.contains(&ImageFormat::OsList) {
         base_url.ok_or_else(missing_base_url_error)?;
         if os_list_format(&formats).is_none() {
@@ -46,6 +49,24 @@ pub(crate) fn with_dependencies(
         formats.insert(ImageFormat::Qcow2);
     }
     Ok(formats)
+}
+
+/// Such nodes do not take a layer from another disk, which nothing has verified or encrypted.
+fn check_config_disks(recipe: &Recipe, nodes: &[&Node]) -> Result<(), AnyError> {
+    let is_encrypted =
+        |node: &&Node| ImageFormat::ConfigDisk.is_for(node.machine()) && node.image.encrypt.is_on();
+    let setting = if recipe.image.secure_boot.is_own() {
+        "secure_boot = \"own\""
+    } else if nodes.iter().any(is_encrypted) {
+        "encrypt"
+    } else {
+        return Ok(());
+    };
+    Err(Failure::Recipe
+        .error(format!(
+            "the format config-disk does not support `{setting}`"
+        ))
+        .hint("give each machine its own disk, for example with --format qcow2"))
 }
 
 fn unsupported_format_error(machine: Machine, format: ImageFormat) -> AnyError {

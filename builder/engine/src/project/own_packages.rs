@@ -161,7 +161,7 @@ fn check_binaries(
 }
 
 /// Adds the local packages found next to the recipe to the store. Any others must already be in the
-/// store.
+/// store, unless the layers come from elsewhere.
 ///
 /// # Errors
 /// Fails if a file does not match the lock or cannot be found.
@@ -200,7 +200,7 @@ pub(crate) fn add_to_store(
             if !resources.store.holds(&expected)? {
                 resources.store.put(&bytes)?;
             }
-        } else if !resources.store.holds(&expected)? {
+        } else if !resources.only_own && !resources.store.holds(&expected)? {
             let error = Failure::Recipe.error(format!(
                 "{source} is missing: neither next to the recipe nor in the store"
             ));

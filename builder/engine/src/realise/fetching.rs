@@ -102,6 +102,16 @@ impl PartialFile for ActiveDownload {
     }
 }
 
+/// Fetches files into the store.
+pub fn fetch_into_store(
+    fetcher: &Fetcher,
+    store: &Store,
+    items: Vec<FetchItem>,
+) -> Result<Vec<VerifiedObject>, FetchError> {
+    let (sender, _receiver) = std::sync::mpsc::channel();
+    fetcher.fetch_all(items, std::sync::Arc::new(StoreSink::new(store, sender)))
+}
+
 /// Fetches one file into the store.
 pub(crate) fn fetch_one(
     fetcher: &Fetcher,
@@ -109,9 +119,7 @@ pub(crate) fn fetch_one(
     item: FetchItem,
 ) -> Result<VerifiedObject, FetchError> {
     let what = item.what.clone();
-    let (sender, _receiver) = std::sync::mpsc::channel();
-    let sink = std::sync::Arc::new(StoreSink::new(store, sender));
-    let mut objects = fetcher.fetch_all(vec![item], sink)?;
+    let mut objects = fetch_into_store(fetcher, store, vec![item])?;
     objects.pop().ok_or_else(|| {
         let why = "no result".to_owned();
         FetchError::Items(vec![ItemError::Broken { what, why }])

@@ -14,4 +14,5 @@ mod slots;
 pub(crate) mod timing;
 
 pub use error::StepError;
+pub use fetching::fetch_into_store;
 pub use realisation::Realisation;

@@ -5,7 +5,7 @@ use std::num::NonZeroU32;
 
 /// The cluster size in bytes. 64 KiB is the `qemu-img create` default.
 pub(super) const CLUSTER: usize = 1 << CLUSTER_BITS;
-const CLUSTER_BITS: u32 = 16;
+pub(super) const CLUSTER_BITS: u32 = 16;
 /// The cluster size as a block size for block maps.
 pub(super) const CLUSTER_BLOCK: NonZeroU32 =
     NonZeroU32::new(1 << CLUSTER_BITS).expect("more than nothing");
@@ -20,8 +20,8 @@ pub(super) const LARGEST: u64 = (32 << 20) / 8 * L2_ENTRIES * CLUSTER_BYTES;
 /// The disk size is a multiple of this many bytes.
 pub(super) const SECTOR: u64 = 512;
 
-const MAGIC: [u8; 4] = *b"QFI\xfb";
-const VERSION: u32 = 3;
+pub(super) const MAGIC: [u8; 4] = *b"QFI\xfb";
+pub(super) const VERSION: u32 = 3;
 const HEADER_LENGTH: u32 = 104;
 /// The base-2 logarithm of the refcount width in bits.
 const REFCOUNT_ORDER: u32 = 4;
@@ -31,7 +31,7 @@ const BACKING_FORMAT: u32 = 0xE279_2ACA;
 /// L1 or L2 entry flag meaning that the cluster has a refcount of exactly one.
 pub(super) const COPIED: u64 = 1 << 63;
 /// L2 entry flag for a compressed cluster.
-const COMPRESSED: u64 = 1 << 62;
+pub(super) const COMPRESSED: u64 = 1 << 62;
 /// The L2 entry for a cluster that reads as zeros regardless of the backing file.
 pub(super) const ZERO: u64 = 1;
 

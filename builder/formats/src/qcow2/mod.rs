@@ -1,7 +1,7 @@
 //! QEMU's qcow2 disk image format, version 3, with deflate-compressed clusters.
 //!
 //! [`write()`] writes a whole disk. [`write_thin`] writes only the differences from a base disk,
-//! which becomes the backing file. QEMU 1.1 and later can read both.
+//! which becomes the backing file. QEMU 1.1 and later can read both, and so can [`Qcow2Reader`].
 //!
 //! The file layout, in 64 KiB clusters:
 //!
@@ -26,10 +26,12 @@
 //! `block/qcow2-threads.c`.
 
 mod layout;
+mod read;
 mod write;
 
 use std::io;
 
+pub use read::{Qcow2Reader, is_qcow2};
 pub use write::{write, write_thin};
 
 #[derive(Debug, thiserror::Error)]

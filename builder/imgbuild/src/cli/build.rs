@@ -1,7 +1,8 @@
 //! `imgbuild build`: builds a recipe's images and prints a summary.
 
-use super::args::{BuildArgs, GlobalArgs, TimingsArgs};
+use super::args::{BuildArgs, FromReleaseArgs, GlobalArgs, TimingsArgs};
 use super::missing_pins::pin_for_build;
+use super::request::import_release;
 use super::stage::new_secret_note;
 use crate::drawing;
 use crate::failure::{PrintError, Result};
@@ -27,13 +28,15 @@ pub(super) fn build(
     name: &str,
     args: &BuildArgs,
     timings: &TimingsArgs,
+    release: &FromReleaseArgs,
 ) -> Result<()> {
     let request = pin_for_build(
         terminal,
-        global,
+        &release.restrict(global),
         name,
         &args.with_expiry(ExpiryPolicy::Warn),
     )?;
+    import_release(&request, release)?;
     confirm_changed_images(terminal, &request)?;
     let began = Instant::now();
     let built = build::build(&request)?;
@@ -317,6 +320,10 @@ fn next_step(built: &BuildOutput, format: ImageFormat, invocation: &CliInvocatio
             "next: boot each machine from its ISO, as a virtual CD or on a stick: sudo imgbuild flash --image {}\n",
             file(&built.names.example_name(format))
         ),
+        ImageFormat::ConfigDisk => {
+            "next: attach each file to a clone of the release's template, as a disk or a CD\n"
+                .to_owned()
+        }
         ImageFormat::Libvirt => format!(
             "next: on the machine with libvirt: sh {}\n",
             file("libvirt/virt-install.sh")

@@ -2,7 +2,7 @@
 
 use super::args::{DeployArgs, GlobalArgs, MemberArgs, NodesArgs, RenewArgs, UpgradeArgs};
 use super::missing_pins::{Pinning, pin_and_request};
-use super::request::build_request;
+use super::request::{build_request, import_release};
 use super::{cache, stage};
 use crate::failure::{PrintError, Result};
 use crate::messages::{self, Message};
@@ -33,7 +33,9 @@ pub(crate) fn deploy(terminal: &Terminal, global: &GlobalArgs, args: &DeployArgs
     } else {
         Pinning::Add
     };
+    let global = &args.release.restrict(global);
     let (request, pins) = pin_and_request(terminal, global, &args.nodes.name, &build, pinning)?;
+    import_release(&request, &args.release)?;
     let callbacks = DeployCallbacks {
         record: &|| pins.save(terminal, &request.project),
         consent: &consent,

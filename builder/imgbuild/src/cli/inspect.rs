@@ -29,15 +29,9 @@ pub(crate) fn inspect(terminal: &Terminal, args: &InspectArgs) -> Result<()> {
     } else {
         format_inspection(&found)
     });
-    if let Some(layer) = found.layers.iter().find(|layer| !layer.sound) {
-        let error = Failure::Verify.error(format!(
-            "{} is damaged: the SHA-256 of its content is {}",
-            layer.name, layer.sha256
-        ));
-        return Err(
-            error.hint("flash the image again; a layer's name ends with the first digits of its expected digest")
-        );
-    }
+    found.check_layers().map_err(|error| {
+        error.hint("flash the image again; a layer's name ends with the first digits of its expected digest")
+    })?;
     match signature_problem(found.signatures.as_ref(), expected.as_ref()) {
         Some(problem) => Err(Failure::Verify.error(problem).hint(REWRITE)),
         None => Ok(()),
@@ -122,6 +116,7 @@ fn to_message(found: &Inspection) -> card::Inspection {
         debian: found.debian.clone(),
         etcd: found.etcd.clone(),
         node,
+        address: found.address,
         certificates: certificates.collect(),
         generation: found.generation,
         layers: layers.collect(),
@@ -162,11 +157,11 @@ fn format_inspection(found: &Inspection) -> String {
         Some(identity) => {
             lines.push(("cluster", identity.cluster.clone()));
             lines.push(("node", identity.node.clone()));
+            lines.extend(found.address.map(|it| ("address", it.to_string())));
         }
         None => lines.push((
             "node",
-            "none: to boot it, copy a node's layer into layers/ on its boot partition (imgbuild \
-             node-layer)"
+            "none: it lacks a node's keys, which `flash --from`, a configuration disk or `node-layer` adds"
                 .to_owned(),
         )),
     }
@@ -315,6 +310,7 @@ mod tests {
                 cluster: evil.to_owned(),
                 node: evil.to_owned(),
             }),
+            address: None,
             certificates: vec![FoundCertificate {
                 file: evil.to_owned(),
                 subject: evil.to_owned(),

@@ -114,14 +114,22 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
     let global = cli.global;
     let Some(command) = cli.command else {
         let name = cli.recipe.unwrap_or_default();
-        return build::build(terminal, &global, &name, &cli.build, &cli.timings);
+        return build::build(
+            terminal,
+            &global,
+            &name,
+            &cli.build,
+            &cli.timings,
+            &cli.release,
+        );
     };
     match command {
         CliCommand::Build {
             name,
             build: args,
             timings,
-        } => build::build(terminal, &global, &name, &args, &timings),
+            release,
+        } => build::build(terminal, &global, &name, &args, &timings, &release),
         CliCommand::Lock {
             name,
             update,

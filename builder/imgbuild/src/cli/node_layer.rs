@@ -1,7 +1,7 @@
 //! `imgbuild node-layer`: writes the file that turns a published image into a specific node's.
 
 use super::args::{GlobalArgs, NodeLayerArgs};
-use super::request::build_request;
+use super::request::{build_request, import_release};
 use crate::failure::Result;
 use crate::messages::{self, Message};
 use crate::terminal::Terminal;
@@ -18,7 +18,8 @@ pub(crate) fn node_layer(
 ) -> Result<()> {
     let build = args.keys.build_args(vec![args.node.clone()]);
     let build = build.with_expiry(args.expiry.policy());
-    let request = build_request(terminal, global, &args.name, &build)?;
+    let request = build_request(terminal, &args.release.restrict(global), &args.name, &build)?;
+    import_release(&request, &args.release)?;
     let out = args
         .out
         .clone()
@@ -27,7 +28,7 @@ pub(crate) fn node_layer(
     make_private_dir(&out)?;
     keep_out_of_git(PrivateFile::Directory(&out), &terminal.events());
     for disk in &disks {
-        let (node, LayerFile { name, body, .. }) = (&disk.node.name, &disk.layer);
+        let (node, LayerFile { name, body, .. }) = (&disk.node.name, disk.layer()?);
         put_file(&out, name, body.bytes(), 0o600)?;
         let path = out.join(name);
         terminal.print_json(&Message::NodeLayer(messages::card::NodeLayer {

@@ -50,6 +50,7 @@ pub(crate) fn release(terminal: &Terminal, global: &GlobalArgs, args: &ReleaseAr
     };
     hazards::refuse_for_release(&build)?;
     let released = release::release(&release::ReleaseRequest {
+        formats: build.project.recipe.image.formats.clone(),
         build,
         out,
         secrets: args.with_secrets,
@@ -81,6 +82,7 @@ fn format_release(released: &ReleaseOutput, invocation: &CliInvocation) -> Strin
     let rows: Vec<Vec<String>> = released
         .files
         .iter()
+        .filter(|file| !released.manifest.results.contains(file))
         .map(|file| {
             vec![
                 file.path.to_string(),

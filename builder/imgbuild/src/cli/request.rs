@@ -1,7 +1,8 @@
 //! Creates build requests from command-line arguments.
 
-use super::args::{BuildArgs, GlobalArgs};
+use super::args::{BuildArgs, FromReleaseArgs, GlobalArgs};
 use super::cache;
+use super::signing::public_key;
 use crate::failure::Result;
 use crate::terminal::Terminal;
 use imgbuild_engine::fleet::Fleet;
@@ -31,6 +32,14 @@ pub(super) fn build_request(
         &args.options(),
         terminal.events(),
     )
+}
+
+/// Imports the request's shared parts, if the arguments name a release.
+pub(super) fn import_release(request: &BuildRequest, args: &FromReleaseArgs) -> Result<()> {
+    match args.from.as_ref().zip(args.key.as_ref()) {
+        Some((place, key)) => imgbuild_publish::import::import(request, place, &public_key(key)?),
+        None => Ok(()),
+    }
 }
 
 /// Returns a request for each cluster's shared parts. These exclude node-specific parts and need no

@@ -56,7 +56,8 @@ pub(super) fn signing_key(
 /// Parses a public key, given either as a minisign file or literally.
 pub(super) fn public_key(text: &str) -> Result<PublicKey> {
     let file = PathBuf::from(text);
-    let content = if file.is_file() {
+    // A pipe is not a regular file.
+    let content = if file.exists() && !file.is_dir() {
         read_key_file(&file)?
     } else {
         text.to_owned()

@@ -119,6 +119,8 @@ pub(crate) struct Inspection {
     pub(crate) etcd: Option<String>,
     /// The node that it belongs to; null for an image without a node layer.
     pub(crate) node: Option<NodeIdentity>,
+    /// The node's address; null if its layer is missing or encrypted.
+    pub(crate) address: Option<std::net::IpAddr>,
     /// The certificates in the node's layer.
     pub(crate) certificates: Vec<FoundCertificate>,
     /// The generation that boots: 0 is the one in the image, `imgbuild deploy` adds more.

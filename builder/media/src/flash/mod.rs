@@ -24,7 +24,7 @@ mod write;
 pub use imgbuild_formats::install_plan::OldData;
 pub use old_disk::OldDisk;
 
-use crate::inspect::{NodeIdentity, read_expiry};
+use crate::inspect::{Inspection, NodeIdentity, read_expiry};
 use crate::medium::{LARGEST, Medium};
 use crate::opened::OpenedDisk;
 use content::{DiskContent, ImageFile};
@@ -32,6 +32,7 @@ use device::OpenDevice;
 use host::{DiskRefusal, PathKind, SysRoot};
 use imgbuild_base::{AnyError, ByteSize, Epoch, Events, Failure, quoted, with_causes};
 use imgbuild_formats::boot_partition::{BOOT_OPTIONS, PI_COMMAND_LINE, VM_COMMAND_LINE};
+use imgbuild_formats::source::Source as _;
 use keep_state::SystemImage;
 use preparation::{WritePreparation, unreadable_image_error};
 use state_from::MovedDisk;
@@ -107,32 +108,41 @@ pub struct ImageProperties {
     pub old_data: OldData,
     /// When the first certificate expires, if the image has a node layer.
     pub certificates_until: Option<Epoch>,
+    /// Whether it is one of imgbuild's images, without a node layer.
+    pub lacks_keys: bool,
 }
 
-/// Reads an image's properties. It need not be one of imgbuild's.
-pub fn examine_image(image: &ImageFile) -> ImageProperties {
+/// Reads an image's properties. It need not be one of imgbuild's, but if it is, its layers are checked.
+pub fn examine_image(image: &ImageFile, events: &Events) -> Result<ImageProperties, AnyError> {
     let unknown = |old_data| ImageProperties {
         old_data,
         certificates_until: None,
+        lacks_keys: false,
     };
     let Some(medium) = image.unpacked() else {
-        return unknown(OldData::Erase);
+        events.warn("not checking the image's layers, because TMPDIR has no space to unpack it");
+        return Ok(unknown(OldData::Erase));
     };
-    let Ok(disk) = OpenedDisk::new(medium) else {
-        return unknown(OldData::Leave);
+    let disk = match OpenedDisk::new(medium) {
+        Ok(disk) if disk.has_base_layer() => disk,
+        Err(error) if error.is_lost() => return Err(error.into()),
+        Ok(_) | Err(_) => return Ok(unknown(OldData::Leave)),
     };
+    let found = Inspection::of(&disk, medium.size())?;
+    found.check_layers()?;
     let is_encrypted = [VM_COMMAND_LINE, PI_COMMAND_LINE]
         .into_iter()
         .filter_map(|file| disk.read_text(file).ok().flatten())
         .any(|line| line.contains("imgbuild.encrypt="));
-    ImageProperties {
+    Ok(ImageProperties {
         old_data: if is_encrypted {
             OldData::Erase
         } else {
             OldData::Leave
         },
         certificates_until: read_expiry(&disk),
-    }
+        lacks_keys: found.node.is_none() && !found.is_encrypted,
+    })
 }
 
 /// Checks that an image of `needed` bytes can safely be written to a device. `needed` is `None` if

@@ -1,13 +1,12 @@
 //! The description of a release, for its notes and its web page.
 
-use super::import;
 use super::names::SUMS;
 use imgbuild_attest::FileRecord;
-use imgbuild_attest::manifest::{ImageRecord, Packing};
+use imgbuild_attest::manifest::ImageRecord;
 use imgbuild_attest::sign::SigningKey;
 use imgbuild_base::{Arch, Epoch};
 use imgbuild_recipe::Recipe;
-use imgbuild_recipe::resolved::{Board, Machine, Node};
+use imgbuild_recipe::resolved::{Board, Machine};
 use serde::Serialize;
 use std::collections::BTreeSet;
 
@@ -28,8 +27,6 @@ pub(super) struct Instructions {
     pub(super) to: String,
     /// Commands to run in the release directory.
     pub(super) commands: Vec<String>,
-    /// Follow-up commands for the platform, as documented by its vendor.
-    pub(super) there: Vec<String>,
 }
 
 impl Instructions {
@@ -37,7 +34,6 @@ impl Instructions {
         Self {
             to: to.into(),
             commands: commands.into_iter().collect(),
-            there: Vec::new(),
         }
     }
 }
@@ -116,7 +112,7 @@ impl ReleaseDraft<'_> {
         ]
     }
 
-    /// Returns instructions for writing an image to a disk and creating a machine from it, for each of
+    /// Returns instructions for turning the release into a node's disk, for each of
     /// the recipe's machines.
     pub(super) fn install_instructions(&self) -> Vec<Instructions> {
         let machines = self.recipe.machines();
@@ -133,87 +129,35 @@ impl ReleaseDraft<'_> {
 
     /// Uses the machine's first node as the example.
     fn instructions_for_machine(&self, machine: Machine) -> Vec<Instructions> {
-        let Some(&node) = self.recipe.nodes_on(machine).nodes.first() else {
+        let Some(node) = self.recipe.nodes_on(machine).nodes.first().copied() else {
             return Vec::new();
         };
-        let is_own =
-            |image: &&ImageRecord| !image.secret && image.nodes.contains(&node.name.to_string());
-        let Some(image) = self.images.iter().find(is_own) else {
-            return Vec::new();
+        let (name, node) = (self.name, node.name.to_string());
+        let find_image = |secret: bool| {
+            (self.images.iter()).find(|it| it.secret == secret && it.nodes.contains(&node))
         };
-        let file = image.file.path.as_str();
         let disk = match machine.board {
             Board::Vm => "A disk or stick",
             Board::RaspberryPi => "An SD card",
         };
-        let stream = unpack_command(image);
-        let mut ways = vec![
-            Instructions::new(disk, [format!("imgbuild flash --image {file} /dev/sdX")]),
-            Instructions::new(
-                "Without imgbuild",
-                [format!(
-                    "{stream} | sudo dd of=/dev/sdX bs=4M conv=fsync status=progress"
-                )],
-            ),
-        ];
+        // Without a signature, the shared parts are built again from the recipe's own inputs.
+        let from = (self.key.map(|key| key.public().to_line()))
+            .map_or_else(String::new, |key| format!(" --from . --key {key}"));
+        let flash = match find_image(true) {
+            Some(image) => format!("imgbuild flash --image {} /dev/sdX", image.file.path),
+            None => format!("imgbuild flash PATH/{name}.toml {node} /dev/sdX{from}"),
+        };
+        let mut ways = vec![Instructions::new(disk, [flash])];
+        let build = |format| format!("imgbuild build PATH/{name}.toml --format {format}{from}");
+        let template = find_image(false).and_then(|image| image.templates.values().next());
+        if let Some(template) = template {
+            let to = format!("The configuration disks for clones of {}", template.path);
+            ways.push(Instructions::new(to, [build("config-disk")]));
+        }
         if machine.board == Board::Vm {
-            ways.push(self.disk_instructions(node, image));
-            // The platform commands create machines with stock keys, which reject these images.
-            if self.recipe.image.secure_boot.is_own() {
-                let steps = [
-                    "# UEFI with Secure Boot: in setup mode, or with the certificates secure-boot/*.der",
-                    "# a TPM 2.0, for nodes with encrypt = \"tpm2\"",
-                    "# each platform's settings: \"Secure Boot and encryption\" in imgbuild's documentation",
-                ];
-                ways.push(Instructions::new("The machine", steps.map(str::to_owned)));
-                return ways;
-            }
-            let arch = machine.arch;
-            ways.extend(import::platforms(arch).map(|platform| Instructions {
-                to: platform.name.to_owned(),
-                commands: platform.conversion_commands(node),
-                there: platform.import_commands(self.name, arch, node),
-            }));
+            let to = "A whole disk for each virtual machine";
+            ways.push(Instructions::new(to, [build("qcow2")]));
         }
         ways
-    }
-
-    /// Returns instructions for creating a node's disk, from its own image if the release has one
-    /// and otherwise from the shared image.
-    fn disk_instructions(&self, node: &Node, image: &ImageRecord) -> Instructions {
-        let name = &node.name;
-        let own = self
-            .images
-            .iter()
-            .find(|image| image.secret && image.nodes == [name.as_str()]);
-        let to = format!("The disk of {name}, which the machines below boot from");
-        let unpack = format!("{} >{name}.img", unpack_command(own.unwrap_or(image)));
-        if own.is_some() {
-            return Instructions::new(to, [unpack]);
-        }
-        let recipe = self.name;
-        let start = image.disk.partitions.first().map_or(0, |boot| boot.start);
-        Instructions::new(
-            to,
-            [
-                unpack,
-                "# the node's layer, which needs your own recipe and the cluster's secret"
-                    .to_owned(),
-                format!(
-                    "imgbuild node-layer {recipe}.toml {name} --secret {recipe}.secret --out ."
-                ),
-                format!("mcopy -i {name}.img@@{start} 20-{name}-*.squashfs ::layers/"),
-            ],
-        )
-    }
-}
-
-/// Returns a command that writes the raw disk image to stdout.
-fn unpack_command(image: &ImageRecord) -> String {
-    let file = image.file.path.as_str();
-    match image.packing {
-        Packing::Raw => format!("cat {file}"),
-        Packing::Zstd => format!("zstd -dc {file}"),
-        Packing::Xz => format!("xz -dc {file}"),
     }
 }

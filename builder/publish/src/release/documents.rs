@@ -37,6 +37,7 @@ impl DocumentWriter<'_> {
         layers: Vec<FileRecord>,
         updates: Vec<FileRecord>,
         secure_boot: Vec<FileRecord>,
+        results: Vec<FileRecord>,
     ) -> Result<(Manifest, Vec<FileRecord>), ReleaseError> {
         let project = &self.request.build.project;
         let machine = project.recipe.image.machine;
@@ -86,6 +87,7 @@ impl DocumentWriter<'_> {
             layers,
             updates,
             secure_boot,
+            results,
             images,
         };
         let text = json(&manifest)?;

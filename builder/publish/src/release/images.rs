@@ -13,6 +13,7 @@ use imgbuild_formats::source::hash_source;
 use imgbuild_media::description;
 use imgbuild_recipe::resolved::Machine;
 use rayon::prelude::*;
+use std::collections::BTreeMap;
 use std::io::{self, Write as _};
 
 /// An image to include in a release.
@@ -58,6 +59,7 @@ pub(super) fn write(
                 file,
                 packing,
                 block_map,
+                templates: BTreeMap::new(),
                 nodes: image.nodes.clone(),
                 board: image.machine.map(|machine| machine.board.to_string()),
                 arch: image.machine.map(|machine| machine.arch),

@@ -9,14 +9,15 @@ mod documents;
 mod error;
 mod go_programs;
 mod images;
-mod import;
 pub(crate) mod materials;
 mod names;
 mod notes;
 mod page;
 mod request;
+pub(crate) mod results;
 mod secure_boot;
 mod staging;
+mod templates;
 mod updates;
 
 pub use error::ReleaseError;
@@ -78,6 +79,7 @@ pub fn release(request: &ReleaseRequest) -> Result<ReleaseOutput, ReleaseError> 
     let images = write_images(request, &assembly, secret.as_ref(), &staging)?;
     let layers = write_layers(&assembly, &staging)?;
     let updates = updates::write(&assembly, &layers, &staging)?;
+    let results = results::write(&assembly, &layers, &staging)?;
     let documents = DocumentWriter {
         request,
         inputs: &inputs,
@@ -85,7 +87,7 @@ pub fn release(request: &ReleaseRequest) -> Result<ReleaseOutput, ReleaseError> 
         staging: &staging,
         secret: secret.as_ref().map(ClusterSecret::fingerprint),
     };
-    let (manifest, files) = documents.write(images, layers, updates, secure_boot)?;
+    let (manifest, files) = documents.write(images, layers, updates, secure_boot, results)?;
     let key = request.key.as_ref();
     Ok(ReleaseOutput {
         path: staging.publish()?,
@@ -138,7 +140,11 @@ fn write_images(
     let owners: Vec<String> = planned.iter().map(|image| image.nodes.join(", ")).collect();
     let stems = planned.iter().map(|image| image.stem.as_str());
     imgbuild_engine::output::names::check(stems.zip(owners.iter().map(String::as_str)))?;
-    images::write(&planned, request.packing, staging, &build.events)
+    let mut records = images::write(&planned, request.packing, staging, &build.events)?;
+    for ((record, image), disk) in records.iter_mut().zip(&planned).zip(shared) {
+        record.templates = templates::write(request, disk, &image.stem, staging)?;
+    }
+    Ok(records)
 }
 
 /// Returns the file stem of a blank image. If there are several, each additional one is named after

@@ -30,6 +30,10 @@ pub(super) fn render(about: &ReleaseDraft<'_>) -> String {
             format!("image for {nodes}, without keys")
         };
         write_file_row(&mut text, &image.file, &what);
+        for template in image.templates.values() {
+            let what = format!("template for {nodes}, without keys");
+            write_file_row(&mut text, template, &what);
+        }
     }
     for layer in about.layers {
         write_file_row(&mut text, layer, "layer, as it is in the images");
@@ -54,9 +58,8 @@ pub(super) fn render(about: &ReleaseDraft<'_>) -> String {
     });
     write_instructions(&mut text, &about.verify_instructions());
     text.push_str(
-        "\n## Use\n\nAn image without keys does not boot yet: it needs the node's own layer, \
-         `20-NODE-….squashfs`, in `layers/` on its first partition. Create it from the cluster's \
-         own recipe and secret: `imgbuild node-layer NAME NODE`.\n",
+        "\n## Use\n\nAn image without keys does not boot yet. These commands add a node's keys. They \
+         need the cluster's own recipe, lock and secret, here in the directory PATH.\n",
     );
     write_instructions(&mut text, &about.install_instructions());
     text.push_str(
@@ -76,7 +79,7 @@ fn write_file_row(text: &mut String, file: &FileRecord, what: &str) {
 fn write_instructions(text: &mut String, ways: &[Instructions]) {
     for way in ways {
         let _ = write!(text, "\n{}:\n\n```sh\n", way.to);
-        for command in way.commands.iter().chain(&way.there) {
+        for command in &way.commands {
             let _ = writeln!(text, "{command}");
         }
         text.push_str("```\n");

@@ -8,7 +8,8 @@ use imgbuild_attest::{Manifest, ReleasePath, Sums};
 use imgbuild_base::event::Unit;
 use imgbuild_base::{Digest, Events, Hasher};
 use imgbuild_engine::output::private_temp_dir;
-use imgbuild_fetch::{FetchError, FetchItem, Fetcher, Length, PartialFile, Sink};
+use imgbuild_fetch::{FetchError, FetchItem, Fetcher, ItemError, Length, PartialFile, Sink};
+use imgbuild_formats::source::FileSource;
 use rayon::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read as _, Seek, Write};
@@ -105,7 +106,7 @@ fn verify_local(
                 files.insert(path.clone(), directory.join(path.as_str()));
             }
             Some(Ok(_)) => problems.add(format!("{path} has changed: its SHA-256 does not match")),
-            Some(Err(error)) => problems.add(format!("{path} cannot be read: {error}")),
+            Some(Err(error)) => return Err(io::Error::new(error.kind(), error.to_string()).into()),
             None => {
                 let renamed = extra.iter().find(|(_, digest)| **digest == Some(expected));
                 match renamed.map(|(name, _)| *name) {
@@ -152,9 +153,7 @@ fn list_files(
 }
 
 fn hash_file(path: &Path) -> io::Result<Digest> {
-    let mut hasher = Hasher::new();
-    io::copy(&mut fs_err::File::open(path)?, &mut hasher)?;
-    Ok(hasher.finish())
+    FileSource::hash(&fs_err::File::open(path)?)
 }
 
 fn verify_remote(
@@ -167,20 +166,18 @@ fn verify_remote(
     let directory = private_temp_dir("imgbuild-verify-")?;
     let task = events.start("fetching the release", None, Unit::Items);
     let sink = Arc::new(DigestDirSink(directory.path().to_owned()));
-    let mut fetch = |items| match fetcher.fetch_all(items, sink.clone()) {
-        Ok(_) => Ok(()),
-        Err(FetchError::Items(errors)) => {
-            for error in &errors {
-                problems.add(error.to_string());
+    let mut fetch = |items| {
+        if let Err(error) = fetcher.fetch_all(items, sink.clone()) {
+            for problem in sort_failures(error)? {
+                problems.add(problem);
             }
-            Ok(())
         }
-        Err(other) => Err(VerifyError::Downloads(other)),
+        Ok::<_, VerifyError>(())
     };
     let item = |path: &ReleasePath, digest, length| -> Result<FetchItem, VerifyError> {
         Ok(FetchItem {
             what: path.to_string(),
-            candidates: vec![place.location().join(path.as_str())?],
+            candidates: vec![place.join(path.as_str())?],
             digest,
             length,
         })
@@ -228,6 +225,18 @@ fn verify_remote(
         sums,
         _fetched: Some(directory),
     })
+}
+
+/// Returns the messages of downloads that failed because the release lacks a file or has a wrong one.
+/// Any other failure, such as an outage or a full disk, is an error.
+pub(crate) fn sort_failures(error: FetchError) -> Result<Vec<String>, VerifyError> {
+    match error {
+        FetchError::Items(errors) if errors.iter().any(ItemError::is_missing_somewhere) => {
+            let faults = errors.iter().filter(|it| it.is_missing_somewhere());
+            Ok(faults.map(ToString::to_string).collect())
+        }
+        other => Err(VerifyError::Downloads(other)),
+    }
 }
 
 /// Stores downloaded files under their digests.

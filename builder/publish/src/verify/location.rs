@@ -6,11 +6,11 @@ use std::path::Path;
 
 /// A local directory or a base URL that contains a release.
 #[derive(Debug)]
-pub(super) struct ReleaseLocation(Location);
+pub(crate) struct ReleaseLocation(Location);
 
 impl ReleaseLocation {
     /// Parses a URL or a directory path.
-    pub(super) fn parse(text: &str) -> Result<Self, VerifyError> {
+    pub(crate) fn parse(text: &str) -> Result<Self, VerifyError> {
         let location = if text.contains("://") {
             text.parse::<Location>()
         } else {
@@ -19,8 +19,9 @@ impl ReleaseLocation {
         Ok(Self(location?))
     }
 
-    pub(super) const fn location(&self) -> &Location {
-        &self.0
+    /// Returns the location of one of the release's files.
+    pub(crate) fn join(&self, path: &str) -> Result<Location, VerifyError> {
+        Ok(self.0.join(path)?)
     }
 
     /// Returns the path if this is a local directory.

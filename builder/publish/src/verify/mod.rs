@@ -19,6 +19,8 @@ mod request;
 mod secure_boot;
 
 pub use error::VerifyError;
+pub(crate) use files::sort_failures;
+pub(crate) use location::ReleaseLocation;
 pub use request::VerifyRequest;
 
 use crate::release::{MANIFEST, SIGNATURE, SUMS};
@@ -26,7 +28,6 @@ use imgbuild_attest::{PublicKey, Sums};
 use imgbuild_base::Events;
 use imgbuild_engine::output::DESCRIPTION;
 use imgbuild_fetch::{FetchOptions, Fetcher};
-use location::ReleaseLocation;
 use problems::ProblemList;
 use std::path::Path;
 
@@ -70,7 +71,7 @@ pub fn verify(request: &VerifyRequest<'_>) -> Result<VerifiedRelease, VerifyErro
     let genuine = problems.is_empty();
     let manifest = documents::check(&files, request.key.as_ref(), &mut problems);
     if let (true, Some(manifest)) = (genuine, &manifest) {
-        images::check(&files, manifest, &request.events, &mut problems);
+        images::check(&files, manifest, &request.events, &mut problems)?;
     }
     problems.into_result(request.place)?;
     let Some(manifest) = manifest else {
@@ -93,13 +94,13 @@ pub fn verify(request: &VerifyRequest<'_>) -> Result<VerifiedRelease, VerifyErro
 }
 
 /// Fetches a release's checksums and, if a key is given, verifies their signature.
-fn fetch_checksums(
+pub(crate) fn fetch_checksums(
     place: &ReleaseLocation,
     fetcher: &Fetcher,
     key: Option<&PublicKey>,
     events: &Events,
 ) -> Result<Sums, VerifyError> {
-    let at = |name: &str| place.location().join(name);
+    let at = |name: &str| place.join(name);
     let (text, _) = fetcher
         .get_unpinned(SUMS, &[at(SUMS)?], LARGEST_SUMS)
         .map_err(VerifyError::FetchSums)?;
@@ -108,9 +109,12 @@ fn fetch_checksums(
         Some(key) => {
             let places = [at(SIGNATURE)?];
             let fetched = fetcher.get_unpinned(SIGNATURE, &places, LARGEST_SIGNATURE);
-            let (signature, _) = fetched.map_err(|source| VerifyError::NoSignature {
-                key: key.id().to_string(),
-                source,
+            let (signature, _) = fetched.map_err(|source| {
+                if !source.is_missing_at_first_location() {
+                    return VerifyError::Downloads(source);
+                }
+                let key = key.id().to_string();
+                VerifyError::NoSignature { key, source }
             })?;
             Some((key, signature))
         }

@@ -6,9 +6,10 @@ use super::problems::ProblemList;
 use super::request::VerifyRequest;
 use super::secure_boot;
 use crate::release;
+use crate::release::results::{STEPS, StepResults};
 use imgbuild_attest::manifest::ImageRecord;
 use imgbuild_attest::{Manifest, ReleasePath};
-use imgbuild_base::{AnyError, Body};
+use imgbuild_base::{AnyError, Body, Untrusted};
 use imgbuild_engine::output::private_temp_dir;
 use imgbuild_engine::plan::ReleasedLayers;
 use imgbuild_engine::project::Project;
@@ -16,6 +17,8 @@ use imgbuild_engine::project::epoch::BuildTimes;
 use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_formats::boot_partition::{ARTIFACT_LAYER_PREFIX, PUBLIC_FILES_LAYER};
 use imgbuild_media::description;
+use imgbuild_recipe::resolved::ImageFormat;
+use imgbuild_store::{StepOutput, StepResult};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
@@ -53,6 +56,7 @@ pub(super) fn check(
         secrets: false,
         boot_keys: boot_keys.transpose()?,
         packing,
+        formats: list_template_formats(manifest),
         names: None,
         key: None,
     })?;
@@ -77,6 +81,7 @@ pub(super) fn check(
             let mut other = ImageRecord::clone(other);
             other.file.path = path.clone();
             other.block_map.path = image.block_map.path.clone();
+            other.templates.clone_from(&image.templates);
             other
         });
         match other {
@@ -92,6 +97,12 @@ pub(super) fn check(
                 }
             }
         }
+    }
+    for image in &manifest.images {
+        check_templates(image, &again.manifest, problems);
+    }
+    if !manifest.results.is_empty() {
+        check_results(files, manifest, &again.path, problems)?;
     }
     for kind in [
         (&manifest.layers, &again.manifest.layers),
@@ -113,6 +124,62 @@ pub(super) fn check(
         }
     }
     Ok(again.reused)
+}
+
+fn list_template_formats(manifest: &Manifest) -> Vec<ImageFormat> {
+    let names = (manifest.images.iter()).flat_map(|image| image.templates.keys());
+    let formats: BTreeSet<_> = names.filter_map(|name| name.parse().ok()).collect();
+    formats.into_iter().collect()
+}
+
+fn check_templates(image: &ImageRecord, again: &Manifest, problems: &mut ProblemList) {
+    let rebuilt = again.images.iter().find(|it| it.nodes == image.nodes);
+    for (format, file) in &image.templates {
+        let rebuilt = rebuilt.and_then(|it| it.templates.get(format));
+        if rebuilt.is_none_or(|it| it.sha256 != file.sha256) {
+            let path = &file.path;
+            problems.add(format!(
+                "{path} cannot be reproduced from the recipe and lock"
+            ));
+        }
+    }
+}
+
+/// Compares the results that `--from` would import with those of the rebuild in `again`.
+fn check_results(
+    files: &ReleaseFiles,
+    manifest: &Manifest,
+    again: &Path,
+    problems: &mut ProblemList,
+) -> Result<(), VerifyError> {
+    let parse = |text: &[u8]| serde_json::from_slice::<StepResults>(text).ok();
+    let released = STEPS.parse().ok().and_then(|path| files.read(&path));
+    let rebuilt = parse(&fs_err::read(again.join(STEPS))?).unwrap_or_default();
+    let Some(released) = released.and_then(|text| parse(&text)) else {
+        problems.add(format!("{STEPS} cannot be read"));
+        return Ok(());
+    };
+    for (key, result) in &released {
+        // A layer from files next to the recipe is only repacked, by a step with a different key.
+        let is_repacked = |other: &StepResult| {
+            key.starts_with("content-layer:")
+                && other.what == result.what
+                && other.outputs.get("layer") == result.outputs.get("layer")
+        };
+        let is_same = match rebuilt.get(key) {
+            Some(other) => other == result,
+            None => rebuilt.values().any(is_repacked),
+        };
+        let is_present =
+            |output: &StepOutput| manifest.files().any(|it| it.sha256 == output.digest);
+        if !is_same || !result.outputs.values().all(is_present) {
+            let what = Untrusted(&result.what);
+            problems.add(format!(
+                "the result of {what} in {STEPS} cannot be reproduced from the recipe and lock"
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// Returns each node's content layers. Missing or modified ones have already been reported.

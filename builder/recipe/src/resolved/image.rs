@@ -154,6 +154,8 @@ pub enum ImageFormat {
     VagrantLibvirt,
     /// An installer for a USB stick or CD.
     Iso,
+    /// The node layer alone, for a machine that was cloned from a release's template.
+    ConfigDisk,
     Layers,
     /// An archive for a machine that already has an operating system.
     Overlay,
@@ -164,7 +166,7 @@ pub enum ImageFormat {
 }
 
 impl ImageFormat {
-    pub const ALL: [Self; 16] = [
+    pub const ALL: [Self; 17] = [
         Self::Img,
         Self::ImgZst,
         Self::ImgXz,
@@ -177,6 +179,7 @@ impl ImageFormat {
         Self::Gcp,
         Self::VagrantLibvirt,
         Self::Iso,
+        Self::ConfigDisk,
         Self::Layers,
         Self::Overlay,
         Self::OsList,
@@ -198,6 +201,7 @@ impl ImageFormat {
             Self::Gcp => "gcp",
             Self::VagrantLibvirt => "vagrant-libvirt",
             Self::Iso => "iso",
+            Self::ConfigDisk => "config-disk",
             Self::Layers => "layers",
             Self::Overlay => "overlay",
             Self::OsList => "os-list",
@@ -223,6 +227,9 @@ impl ImageFormat {
             Self::Gcp => "for a VM: a disk archive for import into Google Cloud",
             Self::VagrantLibvirt => "for a VM: a box for Vagrant with its libvirt provider",
             Self::Iso => "for a PC, server or VM: an installer for a USB stick or CD",
+            Self::ConfigDisk => {
+                "for a VM: a small disk or CD that turns a clone of a release's template into the node"
+            }
             Self::Layers => {
                 "the layers as files: one each for the operating system and etcd, and one per node"
             }
@@ -258,6 +265,7 @@ impl ImageFormat {
             Self::Gcp => Some(".gcp.tar.gz"),
             Self::VagrantLibvirt => Some(".box"),
             Self::Iso => Some(".iso"),
+            Self::ConfigDisk => Some(".config.iso"),
             Self::Layers | Self::OsList | Self::Libvirt => None,
         }
     }
@@ -269,14 +277,24 @@ impl ImageFormat {
             Self::Qcow2 | Self::Qcow2Thin | Self::Vmdk | Self::Vhd | Self::Vhdx => {
                 board == Board::Vm
             }
-            Self::Libvirt | Self::Gcp | Self::VagrantLibvirt | Self::Iso => board == Board::Vm,
+            Self::Libvirt | Self::Gcp | Self::VagrantLibvirt | Self::Iso | Self::ConfigDisk => {
+                board == Board::Vm
+            }
             // The appliance describes a PC.
             Self::Ova => machine == Machine::PC,
             Self::OsList => board == Board::RaspberryPi,
         }
     }
 
-    /// Whether the format includes an operating system.
+    /// Whether the format is one whole disk for a hypervisor or a cloud, and so can be a template.
+    pub const fn is_virtual_disk(self) -> bool {
+        matches!(
+            self,
+            Self::Qcow2 | Self::Vmdk | Self::Vhd | Self::Vhdx | Self::Ova | Self::Gcp
+        )
+    }
+
+    /// Whether the format includes an operating system, or depends on one of imgbuild's.
     pub const fn has_system(self) -> bool {
         !matches!(self, Self::Overlay)
     }

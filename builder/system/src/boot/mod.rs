@@ -38,7 +38,13 @@ pub struct BootAssets {
 
 /// Builds the boot files for a board.
 pub fn build(base: &BaseSystem, options: &BootOptions<'_>) -> Result<BootAssets, BootError> {
-    let initramfs = initramfs::pack(base, options.arch, options.overlays, options.epoch)?;
+    let initramfs = initramfs::pack(
+        base,
+        options.board,
+        options.arch,
+        options.overlays,
+        options.epoch,
+    )?;
     match options.board {
         Board::Vm => build_for_vm(base, options, initramfs),
         Board::RaspberryPi => Ok(BootAssets {

@@ -27,6 +27,8 @@ pub enum LoadStage {
     Found,
     /// Loaded by the running system, for matching hardware or by name.
     Late,
+    /// Loaded by name if a script of the initramfs needs it. The running system does not get it.
+    Asked,
 }
 
 /// The reason a module is included.
@@ -70,7 +72,7 @@ impl WantedModule {
 ///
 /// # Errors
 /// Returns an [`OverlayError`] if the list is missing or a line does not match
-/// `early|found|late NAME [?] [for FEATURE]`.
+/// `early|found|late|asked NAME [?] [for FEATURE]`.
 pub fn wanted_modules(
     overlays: &Overlays,
     board: Board,
@@ -94,6 +96,7 @@ pub fn wanted_modules(
             Some(&"early") => Some(LoadStage::Early),
             Some(&"found") => Some(LoadStage::Found),
             Some(&"late") => Some(LoadStage::Late),
+            Some(&"asked") => Some(LoadStage::Asked),
             _ => None,
         };
         let (stage, name, optional) = match (stage, &words[..]) {
@@ -104,7 +107,7 @@ pub fn wanted_modules(
                     file: file.to_owned(),
                     line,
                     problem: format!(
-                        "{text:?} is not `early NAME`, `found NAME` or `late NAME`, optionally followed \
+                        "{text:?} is not `early NAME`, `found NAME`, `late NAME` or `asked NAME`, optionally followed \
                          by `?`, and by `for` with one of {}",
                         Feature::ALL.map(Feature::key).join(", ")
                     ),
@@ -207,6 +210,8 @@ pub struct Modules {
     pub early: Vec<String>,
     /// Names of the remaining initramfs modules, which are for optional hardware.
     pub found: Vec<String>,
+    /// The modules of [`LoadStage::Asked`], with their dependencies.
+    pub asked: Vec<KernelModule>,
 }
 
 impl Modules {
@@ -327,6 +332,11 @@ impl<'a> ShippedModules<'a> {
 /// [`SelectError`]: all that is missing at once.
 pub fn select(tree: &Tree, version: &str, wanted: &[WantedModule]) -> Result<Modules, SelectError> {
     let shipped = ShippedModules::new(tree, version);
+    let (asked, wanted): (Vec<_>, Vec<_>) =
+        (wanted.iter()).partition(|want| want.stage == LoadStage::Asked);
+    let mut asked_modules = ParsedModules::new();
+    let asked = asked.into_iter().map(|want| want.name.clone());
+    shipped.read_with_dependencies(&mut asked_modules, asked, true)?;
     let absent = |of: ModuleRequester| -> Vec<String> {
         let names: BTreeSet<String> = wanted
             .iter()
@@ -410,7 +420,13 @@ pub fn select(tree: &Tree, version: &str, wanted: &[WantedModule]) -> Result<Mod
     }
     let order = order.names;
     let all = order.iter().filter_map(|name| read.remove(name)).collect();
-    Ok(Modules { all, early, found })
+    let asked = asked_modules.into_values().collect();
+    Ok(Modules {
+        all,
+        early,
+        found,
+        asked,
+    })
 }
 
 /// A topological order of modules by hard and soft dependencies.

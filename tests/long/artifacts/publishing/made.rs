@@ -17,7 +17,7 @@ fn release_is_complete_signed_and_reproducible() {
     let plain: Vec<&str> = names
         .iter()
         .map(String::as_str)
-        .filter(|name| !name.starts_with("layers/"))
+        .filter(|name| !name.starts_with("layers/") && !name.starts_with("results/"))
         .collect();
     assert_eq!(
         plain,
@@ -36,7 +36,7 @@ fn release_is_complete_signed_and_reproducible() {
         ]
     );
     assert_eq!(
-        names.len() - plain.len(),
+        names.iter().filter(|it| it.starts_with("layers/")).count(),
         3,
         "base, modules and etcd: {names:?}"
     );

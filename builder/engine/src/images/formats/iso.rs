@@ -123,7 +123,7 @@ fn lay_out_iso(disk: &NodeDisk<'_>, epoch: Epoch) -> Result<DiskImage, AnyError>
         label: &label,
         size,
         files,
-        uefi_volume: FAT_START,
+        uefi_volume: Some(FAT_START),
         bios_image: bios.map(|loader| &loader.cd_image[..]),
     };
     let code = bios.map_or([0; mbr::BOOT_CODE], |loader| loader.code);

@@ -21,7 +21,7 @@ const VERSION: &str = "imgbuild layer 1";
 /// A layer to be written.
 enum LayerSource<'a> {
     Shared(&'a SharedLayer),
-    Own(&'a LayerFile),
+    Own(&'a NodeDisk<'a>),
 }
 
 /// Writes the shared layers and then the node layers, unless they are up to date.
@@ -48,17 +48,23 @@ pub(super) fn write(
     }
     for disk in disks {
         let key = disk.key_of(ImageFormat::Layers, VERSION);
-        let (node, name) = (Some(disk.node), path(&disk.layer.name));
+        let (node, name) = (Some(disk.node), path(&disk.layer_name));
         targets.push(OutputFile::new(out, ImageFormat::Layers, node, name, key));
-        sources.push(LayerSource::Own(&disk.layer));
+        sources.push(LayerSource::Own(disk));
     }
-    let missing: Vec<(&OutputFile<'_>, LayerFile)> = targets
-        .iter()
-        .zip(&sources)
+    let missing: Vec<_> = (targets.iter().zip(&sources))
         .filter(|(target, _)| target.is_missing())
+        .collect();
+    // Node layers are packed in parallel. Reading a shared one may rebuild it, which cannot be.
+    (missing.par_iter()).try_for_each(|(_, source)| match source {
+        LayerSource::Own(disk) => disk.layer().map(drop),
+        LayerSource::Shared(_) => Ok(()),
+    })?;
+    let missing: Vec<(&OutputFile<'_>, LayerFile)> = missing
+        .into_iter()
         .map(|(target, source)| match source {
             LayerSource::Shared(layer) => Ok((target, assembly.read_layer(layer)?)),
-            LayerSource::Own(layer) => Ok((target, LayerFile::clone(layer))),
+            LayerSource::Own(disk) => Ok((target, disk.layer()?.clone())),
         })
         .collect::<Result<_, AnyError>>()?;
     let events = &assembly.request().events;

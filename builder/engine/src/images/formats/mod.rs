@@ -70,32 +70,21 @@ fn write_all(
             }
         }
         block_maps::write(request, &disks, &mut files, out)?;
-        if wanted(ImageFormat::Qcow2) {
-            files.extend(hypervisor::write_qcow2(request, &disks, out)?);
-        }
-        if wanted(ImageFormat::Qcow2Thin) {
-            files.extend(thin::write(assembly, &disks, out)?);
-        }
-        if wanted(ImageFormat::Vmdk) {
-            files.extend(hypervisor::write_vmdk(request, &disks, out)?);
-        }
-        if wanted(ImageFormat::Vhd) {
-            files.extend(hypervisor::write_vhd(assembly, &disks, out)?);
-        }
-        if wanted(ImageFormat::Vhdx) {
-            files.extend(hypervisor::write_vhdx(request, &disks, out)?);
-        }
-        if wanted(ImageFormat::Ova) {
-            files.extend(hypervisor::write_ova(assembly, &disks, out)?);
-        }
-        if wanted(ImageFormat::Gcp) {
-            files.extend(hypervisor::write_gcp(assembly, &disks, out)?);
+        for &format in &request.formats {
+            if format.is_virtual_disk() {
+                files.extend(hypervisor::write(request, format, &disks, out)?);
+            } else if format == ImageFormat::Qcow2Thin {
+                files.extend(thin::write(assembly, &disks, out)?);
+            }
         }
         if wanted(ImageFormat::VagrantLibvirt) {
             files.extend(vagrant::write(assembly, &disks, out)?);
         }
         if wanted(ImageFormat::Iso) {
             files.extend(iso::write(assembly, &disks, out)?);
+        }
+        if wanted(ImageFormat::ConfigDisk) {
+            files.extend(hypervisor::write_config_disks(request, &disks, out)?);
         }
         if wanted(ImageFormat::Layers) {
             files.extend(layers::write(assembly, &disks, out)?);

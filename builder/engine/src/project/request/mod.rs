@@ -213,6 +213,8 @@ impl BuildRequest {
             resources,
             events,
         )?;
+        // A signer's results are what a rebuild is meant to check.
+        request.resources.store = request.resources.store.without_imports();
         // The SBOM of an older release has its URLs as they are in its lock.
         if let Some(written) = request.project.written_lock()? {
             request.lock.content = written.content;

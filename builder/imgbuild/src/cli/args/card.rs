@@ -2,6 +2,7 @@
 
 use super::common::{ExpiryArgs, KeyArgs};
 use super::complete;
+use super::release::FromReleaseArgs;
 use super::secret::SecretArgs;
 use super::values::number_parser;
 use clap::Args;
@@ -23,6 +24,9 @@ pub(crate) struct NodeLayerArgs {
     pub(crate) out: Option<PathBuf>,
 
     #[command(flatten)]
+    pub(crate) release: FromReleaseArgs,
+
+    #[command(flatten)]
     pub(crate) expiry: ExpiryArgs,
 
     #[command(flatten)]
@@ -42,7 +46,7 @@ pub(crate) struct FlashArgs {
     pub(crate) all: bool,
 
     /// Write this image instead: raw, .zst or .xz.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", conflicts_with = "from")]
     pub(crate) image: Option<PathBuf>,
 
     /// Keep the node's data in /var. The device must already be this node's disk.
@@ -60,6 +64,9 @@ pub(crate) struct FlashArgs {
     /// Allow writing to a fixed disk.
     #[arg(long)]
     pub(crate) allow_fixed: bool,
+
+    #[command(flatten)]
+    pub(crate) release: FromReleaseArgs,
 
     #[command(flatten)]
     pub(crate) expiry: ExpiryArgs,
@@ -123,7 +130,7 @@ pub(crate) struct InstallArgs {
 /// Options of `inspect`.
 #[derive(Args, Debug)]
 pub(crate) struct InspectArgs {
-    /// A raw image, optionally compressed as .zst or .xz, or a card's whole device.
+    /// An image (raw, .zst, .xz or qcow2), or a card's whole device.
     #[arg(value_name = "FILE|DEVICE")]
     pub(crate) path: PathBuf,
 

@@ -37,7 +37,7 @@ pub(crate) use operate::{
 };
 pub(crate) use pki::{PkiArgs, PkiCommand};
 pub(crate) use power::{PowerArgs, RebootArgs, ShutdownArgs};
-pub(crate) use release::{ReleaseArgs, VerifyArgs};
+pub(crate) use release::{FromReleaseArgs, ReleaseArgs, VerifyArgs};
 pub(crate) use run::{AcceleratorArg, FirmwareArg, NetworkOptions, RunArgs, Until};
 pub(crate) use secret::{ReplaceSecretArgs, SecretArgs, SecretCommand, ShowSecretArgs};
 pub(crate) use store::StoreCommand;
@@ -109,6 +109,9 @@ pub(crate) struct Cli {
     pub(crate) timings: TimingsArgs,
 
     #[command(flatten)]
+    pub(crate) release: FromReleaseArgs,
+
+    #[command(flatten)]
     pub(crate) global: GlobalArgs,
 
     #[command(subcommand)]
@@ -127,6 +130,8 @@ pub(crate) enum CliCommand {
         build: BuildArgs,
         #[command(flatten)]
         timings: TimingsArgs,
+        #[command(flatten)]
+        release: FromReleaseArgs,
     },
     /// Pin every input of a recipe by its hash.
     ///

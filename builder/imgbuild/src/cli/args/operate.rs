@@ -2,6 +2,7 @@
 
 use super::common::{BuildArgs, KeyArgs};
 use super::complete;
+use super::release::FromReleaseArgs;
 use super::values::number_parser;
 use clap::{Args, ValueEnum};
 use imgbuild_engine::output::node_history::FormerIdentity;
@@ -197,12 +198,15 @@ pub(crate) struct DeployArgs {
     #[arg(long, value_name = "NODE", add = complete::nodes())]
     pub(crate) node: Vec<String>,
 
+    #[command(flatten)]
+    pub(crate) release: FromReleaseArgs,
+
     /// Show what would change, and change nothing.
     #[arg(long)]
     pub(crate) dry_run: bool,
 
     /// Roll the nodes back to the previous generation.
-    #[arg(long)]
+    #[arg(long, conflicts_with = "from")]
     pub(crate) rollback: bool,
 
     /// Give the nodes the recipe's new addresses or names, and keep their data. Writes may fail
@@ -236,7 +240,7 @@ pub(crate) struct DeployArgs {
     pub(crate) allow_revoked: bool,
 
     /// First pin the nodes' current keys, UIDs and GIDs in the lock.
-    #[arg(long, conflicts_with = "rollback")]
+    #[arg(long, conflicts_with_all = ["rollback", "from"])]
     pub(crate) keep_ids: bool,
 
     /// Restart nodes without running their `before_restart` commands.

@@ -1,6 +1,6 @@
 //! Options of `release` and `verify`.
 
-use super::common::{AuthorityArgs, ExpiryArgs, IdentityArgs};
+use super::common::{AuthorityArgs, ExpiryArgs, GlobalArgs, IdentityArgs};
 use super::complete;
 use clap::{Args, ValueEnum};
 use imgbuild_attest::manifest::Packing;
@@ -98,4 +98,26 @@ pub(crate) struct VerifyArgs {
     /// Also rebuild the images from the release's recipe and lock, and compare.
     #[arg(long)]
     pub(crate) rebuild: bool,
+}
+
+/// Options that take the shared parts from a release.
+#[derive(Args, Debug, Clone, Default)]
+pub(crate) struct FromReleaseArgs {
+    /// Take the shared layers and boot files from this signed release, instead of building them.
+    #[arg(long, value_name = "DIR|URL", requires = "key")]
+    pub(crate) from: Option<String>,
+
+    /// The minisign public key that has signed the release, or its file.
+    #[arg(long, value_name = "KEY", requires = "from")]
+    pub(crate) key: Option<String>,
+}
+
+impl FromReleaseArgs {
+    /// With a release, nothing may be pinned or built here.
+    pub(crate) fn restrict(&self, global: &GlobalArgs) -> GlobalArgs {
+        let mut global = global.clone();
+        global.locked |= self.from.is_some();
+        global.cache.cache_only |= self.from.is_some();
+        global
+    }
 }

@@ -3,7 +3,7 @@
 mod targets;
 
 use super::args::{BuildArgs, FlashArgs, GlobalArgs};
-use super::request::build_request;
+use super::request::{build_request, import_release};
 use super::shorthand::reject_node_as_recipe;
 use crate::failure::{PrintError, Result};
 use crate::messages::{self, Message};
@@ -92,8 +92,20 @@ pub(crate) fn flash(terminal: &Terminal, global: &GlobalArgs, args: &FlashArgs) 
             let most = device.and_then(|path| flash::free_space(&session.host, Path::new(path)));
             let content = ImageFile::open(file, most.unwrap_or(LARGEST))?;
             flash::check_image(file, &content, device.map(Path::new))?;
-            let properties = flash::examine_image(&content);
+            let properties =
+                flash::examine_image(&content, &terminal.events()).map_err(|error| {
+                    let error = error.while_doing(format!("checking {}", file.display()));
+                    error.hint("nothing was written: download or build the image again")
+                })?;
             task.done();
+            if properties.lacks_keys {
+                terminal.events().warn(format!(
+                    "{} has no node layer, so the card will lack its keys and not boot. To write a \
+                     complete card: imgbuild flash NAME NODE --from RELEASE --key KEY. To complete this \
+                     one: imgbuild node-layer NAME NODE",
+                    file.display()
+                ));
+            }
             if !args.expiry.allow_expired {
                 refuse_expired(file, properties.certificates_until)?;
             }
@@ -201,6 +213,7 @@ impl FlashSession<'_> {
         build: &BuildArgs,
     ) -> Result<Vec<SourceDisk>> {
         let build = build.with_expiry(self.args.expiry.policy());
+        let global = &self.args.release.restrict(global);
         let request = Rc::new(build_request(self.terminal, global, name, &build)?);
         if let Some(device) = &self.device {
             let largest = request
@@ -245,6 +258,7 @@ impl FlashSession<'_> {
                 OldData::Leave
             },
         };
+        import_release(&request, &self.args.release)?;
         if let Some(images) = previous_images::find_reusable(&request)? {
             return request
                 .nodes()

@@ -140,6 +140,7 @@ fn build_public_files(
     let build = BuildRequest::without_secrets(project.clone(), resources, terminal.events())?;
     hazards::refuse_for_release(&build)?;
     let released = release::release(&ReleaseRequest {
+        formats: build.project.recipe.image.formats.clone(),
         boot_keys: None,
         build,
         out,

@@ -1,5 +1,6 @@
 //! The initramfs. It either starts systemd, or reports why not and reboots.
 
+mod config_disk;
 mod growth;
 mod machine;
 mod state;
