@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub use crate::sshd::HOST_KEY;
 
 const SSHD_PROGRAM: &str = "usr/sbin/sshd";
-pub(crate) const SHADOW: &str = "etc/shadow";
+pub const SHADOW: &str = "etc/shadow";
 
 /// Adds the ssh, password and console files to a node's layer.
 pub(crate) fn add(

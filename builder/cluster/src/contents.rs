@@ -7,10 +7,11 @@ use crate::render::{RenderSettings, RenderedTemplate, SecretResolver, placeholde
 use crate::{ComposeNodeError, RecipeFiles};
 use bytes::Bytes;
 use imgbuild_base::{Body, Digest, Kind, TreePath};
-use imgbuild_recipe::Recipe;
 use imgbuild_recipe::content::has_key;
 use imgbuild_recipe::resolved::{ContentSource, FileContent, Node, UserFile};
+use imgbuild_recipe::values::CheckCommand;
 use imgbuild_recipe::values::{FileMode, SecretName, SourcePath};
+use imgbuild_recipe::{Recipe, find_expressions};
 
 /// The recipe's files, as they are for one destination.
 #[derive(Clone, Copy)]
@@ -185,6 +186,31 @@ impl<'a> ContentResolver<'a> {
         Ok(rendered)
     }
 
+    /// Fills in the variables in a check or a restart hook.
+    pub(crate) fn render_command(
+        &self,
+        command: &CheckCommand,
+    ) -> Result<String, ComposeNodeError> {
+        let (command, settings) = (command.to_string(), RenderSettings::of(self.recipe));
+        let mut text = command.clone();
+        for range in find_expressions(&command).into_iter().rev() {
+            let source = command[range.clone()].as_bytes();
+            let context = context::build(self.recipe, self.scope, None, source);
+            let value = render(
+                &format!("the command `{command}`"),
+                source,
+                &context,
+                settings,
+                None,
+            )?;
+            if value.follows_secrets || value.uses_secrets || value.text.contains('\n') {
+                return Err(ComposeNodeError::CommandVariable(command));
+            }
+            text.replace_range(range, &value.text);
+        }
+        Ok(text)
+    }
+
     fn secret_bytes(&self, name: &SecretName) -> Result<Bytes, ComposeNodeError> {
         if matches!(self.scope, Scope::Public) {
             return Err(ComposeNodeError::PublicSecret(name.clone()));
@@ -274,6 +300,11 @@ impl RecipeFiles {
             (recipe.nodes.iter()).flat_map(move |node| masked(Scope::Node(node)).resolve_all(node));
         let of_admin = (recipe.admin_files.iter())
             .map(move |file| masked(Scope::Admin).resolve(&file.content));
-        of_nodes.chain(of_admin).filter_map(Result::err)
+        let of_commands = recipe.nodes.iter().flat_map(move |node| {
+            let contents = masked(Scope::Node(node));
+            node.commands()
+                .filter_map(move |it| contents.render_command(it).err())
+        });
+        (of_nodes.chain(of_admin).filter_map(Result::err)).chain(of_commands)
     }
 }

@@ -8,6 +8,10 @@ use imgbuild_systemd::EnableError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ComposeNodeError {
+    #[error(
+        "the command `{0}` would contain a secret or a line break: put that into a [[file]], and read it from there"
+    )]
+    CommandVariable(String),
     /// A directory in the recipe contains characters that would need quoting in a unit, an
     /// environment file or a shell script.
     #[error(

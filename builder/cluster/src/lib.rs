@@ -82,6 +82,7 @@ mod units;
 mod unread_vars;
 mod updates;
 
+pub use access::SHADOW;
 pub use client_request::ClientRequest;
 pub use clock::{CLOCK_FLOOR, ClockError, check_clock, find_certificates, leaf_certificates};
 pub use composer::{

@@ -39,6 +39,16 @@ impl RecipeFiles {
         }
     }
 
+    /// Adds or replaces a file.
+    pub fn insert(&mut self, path: SourcePath, bytes: Bytes) {
+        self.files.insert(path, Body::new(bytes));
+    }
+
+    /// Adds an empty directory, or empties an existing one.
+    pub fn clear_tree(&mut self, path: SourcePath) {
+        self.trees.insert(path, Vec::new());
+    }
+
     /// Renders each template only once for each node. From now on, the files must be used with a
     /// single recipe.
     pub fn with_render_cache(self) -> Self {

@@ -29,8 +29,13 @@ pub fn find_unread_vars(
         .iter()
         .flat_map(|server| &server.variables);
     let mut used: BTreeSet<String> = in_certificates.map(ToString::to_string).collect();
-    for template in recipe.templates() {
-        let names = read(template).and_then(|text| list_read_vars(&String::from_utf8_lossy(&text)));
+    let commands = (recipe.nodes.iter().flat_map(|node| node.commands())).map(ToString::to_string);
+    let expressions = commands.flat_map(|command| {
+        let ranges = imgbuild_recipe::find_expressions(&command).into_iter();
+        ranges.map(move |range| Some(command[range].as_bytes().to_vec()))
+    });
+    for template in recipe.templates().into_iter().map(read).chain(expressions) {
+        let names = template.and_then(|text| list_read_vars(&String::from_utf8_lossy(&text)));
         let Some(names) = names else {
             return Vec::new();
         };

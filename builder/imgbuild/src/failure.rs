@@ -38,7 +38,7 @@ pub(crate) const EXIT_CODES: [(Failure, u8, &str); 10] = [
     (
         Failure::Difference,
         8,
-        "a second build produced a different result",
+        "a second build produced a different result, or `diff --exit-code` found a difference",
     ),
     (
         Failure::Cluster,

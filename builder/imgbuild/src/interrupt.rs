@@ -20,6 +20,9 @@ pub(crate) fn install(terminal: &Terminal) -> Result<()> {
         if DEFERRED.load(Ordering::SeqCst) && !PENDING.swap(true, Ordering::SeqCst) {
             return;
         }
+        for problem in unfinished::list_problems() {
+            events.warn(problem);
+        }
         if let Some(left) = unfinished::abort() {
             events.warn(format!(
                 "interrupted: {left}. To resume: `imgbuild ARGUMENTS`"

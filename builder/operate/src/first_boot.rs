@@ -4,6 +4,7 @@ use crate::addresses::{self, MemberAddress};
 use crate::cluster_access::ClusterAccess;
 use crate::node::{NodeProblem, RemoteNode};
 use crate::patience::{PollResult, wait_for, with_progress};
+use crate::problem_log::ProblemLog;
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_recipe::resolved::Node;
@@ -64,9 +65,11 @@ pub fn reboot_and_wait(
     if !absent.is_empty() {
         return Ok(FirstBoot::AwaitsNodes(absent));
     }
+    let log = ProblemLog::new(name, events, None);
     let health = || match remote.problems_or_failure() {
         problems if problems.is_empty() => PollResult::Done(FirstBoot::Healthy),
         problems => {
+            log.update(&problems);
             std::thread::sleep(HEALTH_PAUSE);
             PollResult::NotYet(problems)
         }

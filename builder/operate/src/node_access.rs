@@ -36,25 +36,46 @@ impl<'a> NodeAccess<'a> {
         secret: &SecretOptions,
         events: &Events,
     ) -> Result<Self, AnyError> {
-        let node = &project.recipe.nodes[node_index(&project.recipe, name)?];
+        let mut found = Self::find_several(project, Some(name), out, secret, events)?;
+        let error = || Failure::Cluster.error(format!("`imgbuild run` was started without {name}"));
+        found
+            .pop()
+            .ok_or_else(|| error().hint("stop it, or start it again with this node"))
+    }
+
+    /// Like [`Self::find`], for all running nodes, or `only` one of them.
+    pub fn find_several(
+        project: &'a Project,
+        only: Option<&str>,
+        out: &Path,
+        secret: &SecretOptions,
+        events: &Events,
+    ) -> Result<Vec<Self>, AnyError> {
+        let recipe = &project.recipe;
+        let nodes = match only {
+            Some(name) => std::slice::from_ref(&recipe.nodes[node_index(recipe, name)?]),
+            None => &recipe.nodes,
+        };
         let addresses = match LocalCluster::find(out) {
             Some(running) => running,
-            None => addresses::from_recipe(&project.recipe)?,
+            None => addresses::from_recipe(recipe)?,
         };
-        if !addresses.node_names().any(|running| running == name) {
-            let error =
-                Failure::Cluster.error(format!("`imgbuild run` was started without {name}"));
-            return Err(error.hint("stop it, or start it again with this node"));
-        }
         let hint = "pass it with --secret FILE. Without it, use ssh directly, with the host keys in a \
                     build's admin/ssh_known_hosts";
         let cluster = ClusterKeys::read(project, out, secret, hint, events)?;
-        let keys = cluster.ssh_keys(out)?;
-        Ok(Self {
-            node,
-            address: addresses.ssh_address(name),
-            keys: keys.with_short_timeout(),
-        })
+        let is_running = |node: &&Node| addresses.node_names().any(|it| it == node.name.as_str());
+        let access = |node: &'a Node| {
+            Ok(Self {
+                node,
+                address: addresses.ssh_address(node.name.as_str()),
+                keys: cluster.ssh_keys(out)?.with_short_timeout(),
+            })
+        };
+        nodes.iter().filter(is_running).map(access).collect()
+    }
+
+    pub fn name(&self) -> &'a str {
+        self.node.name.as_str()
     }
 
     /// Passes entries of the node's journal to `sink`, the oldest first.

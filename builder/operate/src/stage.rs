@@ -7,7 +7,7 @@ use imgbuild_cluster::admin::ClientCopies;
 use imgbuild_engine::locking::create::LockReport;
 use imgbuild_engine::output::node_history::FormerIdentity;
 use imgbuild_engine::project::request::BuildRequest;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
@@ -57,6 +57,7 @@ pub struct NodeReport {
     /// The changed items: `kernel`, shared layers (`operating system`, `kernel modules`, `etcd`),
     /// and paths of files in the node layer.
     pub changes: Vec<String>,
+    pub outline: ChangeOutline,
     /// Empty if the node reboots.
     pub units: BTreeMap<String, UnitAction>,
     /// Empty unless the node reboots.
@@ -73,6 +74,17 @@ pub struct NodeReport {
     pub gets_older_lock: bool,
     /// Duration of the deploy, or `None` if the node was not changed.
     pub took: Option<Duration>,
+}
+
+/// Sorts the changes of a node layer by how much they matter.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ChangeOutline {
+    /// Sentences about CAs, the names in certificates, and who has access.
+    pub notable: BTreeSet<String>,
+    /// Certificates and keys that are only replaced.
+    pub reissued: BTreeSet<String>,
+    pub added: BTreeSet<String>,
+    pub removed: BTreeSet<String>,
 }
 
 /// The action needed to apply a deploy's changes on a node.

@@ -20,6 +20,21 @@ struct InterruptedState {
 
 static LEFT: Mutex<Option<InterruptedState>> = Mutex::new(None);
 
+/// The problems of the node that is being waited for.
+static PROBLEMS: Mutex<Vec<String>> = Mutex::new(Vec::new());
+
+pub(crate) fn set_problems(problems: Vec<String>) {
+    *PROBLEMS.lock().unwrap_or_else(PoisonError::into_inner) = problems;
+}
+
+/// Returns the reasons for the current wait, for a command that is interrupted.
+pub fn list_problems() -> Vec<String> {
+    PROBLEMS
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner)
+        .clone()
+}
+
 fn with_state<T>(act: impl FnOnce(&mut Option<InterruptedState>) -> T) -> T {
     act(&mut LEFT.lock().unwrap_or_else(PoisonError::into_inner))
 }

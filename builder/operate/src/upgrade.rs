@@ -62,6 +62,7 @@ pub fn run(
         backup::save(&request, client, &diagnosis, &name, report)?;
     }
     let lock_options = LockOptions {
+        promotion: None,
         update: UpdatePolicy::Freeze,
         renew: false,
         skip: Vec::new(),

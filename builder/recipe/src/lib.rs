@@ -64,7 +64,8 @@ pub use find::{
 };
 pub use keys::RECIPE;
 pub use load::{
-    LoadedRecipe, UNRENDERED_SECRET_HELP, can_persist, find_secret_tag, load, managed_path,
+    LoadedRecipe, UNRENDERED_SECRET_HELP, can_persist, find_expressions, find_secret_tag, load,
+    managed_path,
 };
 pub use lock::defaults::{DefaultValue, EDITION_KEY, LockedDefaults, PinnedDefaults};
 pub use lock::inputs::{InputDifference, LockInputs};

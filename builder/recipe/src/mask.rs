@@ -120,9 +120,10 @@ impl Recipe {
         })
     }
 
-    /// Masks URL credentials and debconf passwords for JSON output. Password hashes and private
-    /// files are never serialized.
+    /// Masks URL credentials, debconf passwords, and variables that look like passwords. Password
+    /// hashes and private files stay, but are never serialized.
     pub fn masked(mut self) -> Self {
+        self.vars.mask(false);
         self.image.mirrors.iter_mut().for_each(mask_url);
         for repository in &mut self.repositories {
             mask_url(&mut repository.url);
@@ -134,6 +135,7 @@ impl Recipe {
             mask_url(&mut upload.url);
         }
         for node in &mut self.nodes {
+            node.system.vars.mask(false);
             for artifact in &mut node.system.artifacts {
                 match &mut artifact.source {
                     ArtifactSource::Download(download) => mask_url(&mut download.url),

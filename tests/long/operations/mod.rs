@@ -24,3 +24,4 @@ mod space;
 mod status;
 mod tokens;
 mod troubles;
+mod typo;

@@ -56,7 +56,11 @@ fn clones_form_a_cluster_reboot_without_their_disks_and_take_a_deploy() {
     let (scratch, work) = (scratch(), scratch());
     let dir = scratch.path();
     let recipe = recipe_copy(dir, "vm-3node");
-    replace_in(&recipe, "[image]\n", "[image]\nformats = [\"qcow2\"]\n");
+    replace_in(
+        &recipe,
+        "[image]\n",
+        "[image]\nformats = [\"qcow2\"]\nkernel_modules = \"needed\"\n",
+    );
     let run = |script: &str| {
         let mut shell = Command::new("sh");
         let program = imgbuild();

@@ -160,11 +160,11 @@ fn only_the_needed_files_are_fetched_and_only_once() {
     let server = Server::start(&site.dir);
     let (url, card) = (server.url("release"), blank_card(home.path()));
     let mut flash = site.owner("flash", home.path(), &url);
-    must(flash.arg("etcd-1").arg(&card).arg("--yes"));
+    must(flash.arg("node1").arg(&card).arg("--yes"));
     let found = must(imgbuild().arg("inspect").arg(&card));
-    assert_says(&found, &["node          etcd-1", "address       10."]);
+    assert_says(&found, &["node          node1", "address       1"]);
     let mut layer = site.owner("node-layer", home.path(), &url);
-    must(layer.args(["etcd-2", "--out"]).arg(home.path()));
+    must(layer.args(["node2", "--out"]).arg(home.path()));
 
     let documents = [
         "SHA256SUMS",
@@ -224,7 +224,7 @@ fn one_changed_bit_in_any_used_file_leaves_the_card_untouched() {
         let (home, at) = (scratch(), fs_err::metadata(&file).unwrap().len() / 2);
         flip_bit(&file, at);
         let mut flash = site.owner("flash", home.path(), "release");
-        must_fail(flash.arg("etcd-0").arg(&card).arg("--yes"), 6);
+        must_fail(flash.arg("master").arg(&card).arg("--yes"), 6);
         assert_untouched(&card);
         flip_bit(&file, at);
     }
@@ -258,7 +258,7 @@ fn release_that_lacks_a_step_is_refused_with_the_difference() {
     );
     must(&mut site.command("lock"));
     let says = [
-        "lacks base-layer:amd64",
+        "base-layer:amd64",
         "ours: 1 (",
         "only in the recipe: zstd_level = 2",
         "make a new release",
@@ -308,7 +308,7 @@ fn templates_are_the_image_without_keys_and_can_be_rebuilt() {
         "--format",
         "img,qcow2-thin,config-disk,layers",
         "--node",
-        "etcd-0",
+        "master",
     ];
     must(
         site.command("build")
@@ -318,15 +318,15 @@ fn templates_are_the_image_without_keys_and_can_be_rebuilt() {
     );
     let built = |name: &str| dir.path().join("out").join(name);
     assert_eq!(
-        inspect(&built("etcd-0.thin.qcow2")),
-        inspect(&built("etcd-0.img"))
+        inspect(&built("master.thin.qcow2")),
+        inspect(&built("master.img"))
     );
     let description = fs_err::read_to_string(built("build.json")).unwrap();
     assert_says(
         &description,
         &[concat!("\"imgbuild\": \"", env!("CARGO_PKG_VERSION"))],
     );
-    let compare = "xorriso -osirrox on -indev etcd-0.config.iso -extract /NODE.SQUASHFS copy &&
+    let compare = "xorriso -osirrox on -indev master.config.iso -extract /NODE.SQUASHFS copy &&
         cmp copy layers/20-*";
     must(
         Command::new("sh")
@@ -335,7 +335,7 @@ fn templates_are_the_image_without_keys_and_can_be_rebuilt() {
     );
     let size = |path: &Path| fs_err::metadata(path).unwrap().len();
     let template = size(&file("qcow2"));
-    assert!(template + 30 * size(&built("etcd-0.config.iso")) <= 30 * template / 20);
+    assert!(template + 30 * size(&built("master.config.iso")) <= 30 * template / 20);
 }
 
 #[test]

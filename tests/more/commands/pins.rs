@@ -36,15 +36,15 @@ packages = []
 "#;
 
 /// A recipe with its own store, a mirror with the packages of [`BUILTIN`], and a snapshot archive.
-struct Home {
+pub(crate) struct Home {
     dir: tempfile::TempDir,
-    archive: Archive,
+    pub(crate) archive: Archive,
     /// The date of the mirror's releases.
     published: Cell<u64>,
 }
 
 impl Home {
-    fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let dir = scratch_beside_store();
         let builtin = recipe_copy(&dir.path().join("builtin"), BUILTIN);
         let mut build = imgbuild();
@@ -66,32 +66,32 @@ impl Home {
         home
     }
 
-    fn path(&self, name: &str) -> PathBuf {
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.dir.path().join(name)
     }
 
-    fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         fs_err::read_to_string(self.path("home.lock")).unwrap()
     }
 
-    fn locked(&self, name: &str) -> Package {
+    pub(crate) fn locked(&self, name: &str) -> Package {
         package(&self.path("home.lock"), name)
     }
 
     /// Signs the mirror's indexes, dated a week after the last ones.
-    fn publish(&self) {
+    pub(crate) fn publish(&self) {
         self.published.set(self.published.get() + 7 * DAY);
         self.archive.sign(self.published.get(), now() + DAY);
     }
 
     /// Replaces a package from the shared store on the mirror, and returns the new version.
-    fn supersede(&self, old: &Package) -> String {
+    pub(crate) fn supersede(&self, old: &Package) -> String {
         self.archive.withdraw(old);
         self.archive.put_newer(old, "trixie")
     }
 
     /// Gives the snapshot archive the locked packages that the mirror has, at the lock's time.
-    fn take_snapshot(&self) {
+    pub(crate) fn take_snapshot(&self) {
         let lock: toml::Table = self.text().parse().unwrap();
         let time = lock["debian"]["snapshot"].as_str().unwrap();
         for package in packages(&self.path("home.lock")) {
@@ -106,7 +106,7 @@ impl Home {
     }
 
     /// Removes packages from the store, and everything that was made from any package.
-    fn forget(&self, packages: &[&Package]) {
+    pub(crate) fn forget(&self, packages: &[&Package]) {
         for package in packages {
             fs_err::remove_file(object(&self.path("store"), &package.sha256)).unwrap();
         }
@@ -116,12 +116,12 @@ impl Home {
         }
     }
 
-    fn add_package(&self, name: &str) {
+    pub(crate) fn add_package(&self, name: &str) {
         let list = format!("packages = [\"{name}\", ");
         replace_in(&self.path("home.toml"), "packages = [", &list);
     }
 
-    fn imgbuild(&self, line: &str) -> Command {
+    pub(crate) fn imgbuild(&self, line: &str) -> Command {
         let mut command = imgbuild();
         command.current_dir(self.dir.path()).args(line.split(' '));
         isolate(
@@ -146,7 +146,7 @@ impl Home {
 
     /// Runs a `lock`, and returns what it printed and the names of the packages whose pins moved.
     #[track_caller]
-    fn relock(&self, mut command: Command) -> (String, Vec<String>) {
+    pub(crate) fn relock(&self, mut command: Command) -> (String, Vec<String>) {
         let before = packages(&self.path("home.lock"));
         let output = printed(&mut command);
         let after = packages(&self.path("home.lock"));

@@ -224,6 +224,8 @@ fn json_output_of_every_command_matches_the_schema() {
     let elsewhere = [
         "answer",
         "devices",
+        "diff",
+        "why-package",
         "file",
         "install",
         "install-disks",

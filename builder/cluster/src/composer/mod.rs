@@ -316,11 +316,11 @@ impl<'a> Composer<'a> {
         node: &Node,
     ) -> Result<(), ComposeNodeError> {
         layer.add_text(REVISION_FILE, format!("{LAYER_REVISION}\n"))?;
+        let contents = self.masked_contents(Scope::Node(node));
         if !node.checks.is_empty() {
-            let checks = node.checks.iter().map(|check| format!("{check}\n"));
-            layer.add_text(CHECKS, checks.collect::<String>())?;
+            layer.add_text(CHECKS, crate::hooks::render_lines(&node.checks, &contents)?)?;
         }
-        crate::hooks::add(layer, node)?;
+        crate::hooks::add(layer, node, &contents)?;
         if !node.system.config_txt.is_empty() {
             let lines = node.system.config_txt.iter();
             layer.add_text(CONFIG_TXT, lines.map(|line| format!("{line}\n")).collect())?;

@@ -52,7 +52,9 @@ impl<'a> Assembly<'a> {
         let steps = run
             .realise(&plan.graph, &plan.goals())
             .map_err(|error| project.underline_step(error))?;
-        run.protect_from_gc(&plan.graph, &plan.root)?;
+        if let Some(root) = &plan.root {
+            run.protect_from_gc(&plan.graph, root)?;
+        }
         let mut etcd = BTreeMap::new();
         for node in &project.recipe.nodes {
             if let Some(layer) = plan.etcd_layer_of.get(&node.name) {
@@ -187,7 +189,7 @@ impl<'a> Assembly<'a> {
             .collect()
     }
 
-    fn shared_disk(&self, node: &NodeName) -> Result<&Arc<SharedDisk>, StepError> {
+    pub(crate) fn shared_disk(&self, node: &NodeName) -> Result<&Arc<SharedDisk>, StepError> {
         let place = self.plan.platform_of.get(node).copied();
         place
             .and_then(|place| self.shared.get(place))

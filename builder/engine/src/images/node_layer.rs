@@ -119,7 +119,7 @@ pub(crate) fn underline_compose_error(
     mistakes.map_or(NodeLayerError::Compose(error), NodeLayerError::Recipe)
 }
 
-fn compose_with(
+pub(super) fn compose_with(
     project: &Project,
     composer: &Composer<'_>,
     node: &Node,

@@ -30,7 +30,7 @@ pub struct SharedDisk {
     pub key: Digest,
     /// A description of the Raspberry Pi models that the disk boots on.
     pub boards: Option<String>,
-    pub(super) stack: LayerStack,
+    pub(crate) stack: LayerStack,
     pub(super) boot_keys: Option<Arc<BootKeys>>,
     options: layout::LayoutOptions,
     budget: Option<DiskBudget>,

@@ -5,7 +5,7 @@ use crate::project::Project;
 use crate::realise::StepError;
 use crate::steps::content_layer::{self, PartOrigin, PartOutline};
 use imgbuild_base::{AccountIds, Entry, Events, Kind, Tree, TreePath};
-use imgbuild_cluster::{ComposeNodeError, Composer, LowerLayers};
+use imgbuild_cluster::{ComposeNodeError, Composer, LowerLayers, SecretRendering};
 use imgbuild_etcd::PROGRAMS;
 use imgbuild_recipe::resolved::{ArtifactPlace, FileContent, Node};
 use imgbuild_recipe::values::ArtifactName;
@@ -208,6 +208,29 @@ impl LayerStack {
             remove_public(&mut tree, &part.tree);
         }
         Ok(tree)
+    }
+
+    /// Composes the node layer and the public files, with placeholders for the secrets in templates.
+    pub(crate) fn masked_node_layer(
+        &self,
+        project: &Project,
+        composer: &Composer<'_>,
+        node: &Node,
+    ) -> Result<Tree, NodeLayerError> {
+        let outlines = LowerOutlines {
+            base: &self.base,
+            all: &self.outline,
+        };
+        let (secrets, events) = (SecretRendering::Masked, &Events::none());
+        node_layer::compose_with(
+            project,
+            composer,
+            node,
+            outlines,
+            &self.below,
+            secrets,
+            events,
+        )
     }
 
     fn artifact_at(&self, path: &TreePath) -> Option<&ArtifactName> {

@@ -22,7 +22,7 @@ pub struct StepRecord {
     pub decided_by: BTreeMap<String, String>,
 }
 
-/// A build's inputs and results, for `imgbuild why` and CI pipelines.
+/// A build's inputs and results, for CI pipelines, and for reusing its images.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Description {
     pub version: u32,

@@ -112,7 +112,7 @@ impl ContentLock {
     }
 
     /// Returns a label and a version for each entry, for comparing two locks.
-    pub(super) fn versions(&self) -> Vec<(String, String)> {
+    pub(crate) fn versions(&self) -> Vec<(String, String)> {
         let mut versions: Vec<(String, String)> = Vec::new();
         for one in &self.downloads {
             let file = one.url.rsplit('/').next().unwrap_or_default();

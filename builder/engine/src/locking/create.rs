@@ -3,6 +3,7 @@
 use super::pin_content::ContentPinner;
 use super::pin_etcd::EtcdPinner;
 use super::pin_ids::IdPinner;
+use super::promotion::Promotion;
 use super::repositories;
 use super::resolve::{ResolvedLock, Resolver, snapshot_time};
 use super::stopped_scripts;
@@ -42,6 +43,8 @@ pub struct LockOptions {
     pub keyring: Option<PathBuf>,
     /// Whether to report changes without writing the lock.
     pub diff_only: bool,
+    /// The cluster whose pins are preferred to the recipe's own.
+    pub promotion: Option<Promotion>,
 }
 
 /// The changes from the previous lock, and whether the file is written.
@@ -52,6 +55,8 @@ pub struct LockReport {
     /// Number of pinned Debian packages.
     pub packages: usize,
     pub changes: Vec<LockChange>,
+    /// After a promotion: the inputs that the other cluster lacks or has in a different version.
+    pub untested: Vec<LockChange>,
     /// Whether the recipe had no lock before.
     pub is_first: bool,
 }
@@ -136,6 +141,11 @@ impl NewLock {
                 outcome,
                 packages: new.packages().count(),
                 changes: diff(old.as_ref(), &new),
+                untested: options
+                    .promotion
+                    .iter()
+                    .flat_map(|it| it.list_untested(&new))
+                    .collect(),
                 is_first: old.is_none(),
             },
             lock: new,
@@ -212,14 +222,19 @@ impl Locker<'_> {
         let snapshot = SnapshotTime::Present(snapshot_time(now)?);
         let mut resources =
             Resources::new(self.resources, &project.recipe, Some(snapshot), events)?;
-        if let Some(old) = old {
-            resources = resources.with_snapshots(self.resources, &project.recipe, old)?;
+        let promotion = options.promotion.as_ref();
+        let promoted = promotion
+            .map(|it| it.merge_pins(&project.recipe, old))
+            .transpose()?;
+        let pins = promoted.as_ref().or(old);
+        if let Some(pins) = pins {
+            resources = resources.with_snapshots(self.resources, &project.recipe, pins)?;
         }
         resources.downloads = Some(self.downloads.clone());
         let keyring = load_keyring(options.keyring.as_deref())?;
         let content = ContentPinner {
             project,
-            old,
+            old: pins,
             update: &options.update,
             resources: &resources,
             events,
@@ -238,6 +253,7 @@ impl Locker<'_> {
                 content: &content,
                 recipe: &project.recipe,
                 old,
+                pins,
                 update: &options.update,
                 runners: &runners,
                 renew: options.renew,
@@ -247,12 +263,11 @@ impl Locker<'_> {
                 now,
                 events,
             };
-            match self.try_installing(
-                resolver.lock()?,
-                old,
-                is_guess.then_some(&runners),
-                &resources,
-            )? {
+            let resolved = resolver.lock()?;
+            if let Some((promotion, old)) = promotion.zip(old) {
+                promotion.check_downgrades(old, &resolved.lock)?;
+            }
+            match self.try_installing(resolved, old, is_guess.then_some(&runners), &resources)? {
                 Installation::Works(lock) => break *lock,
                 Installation::Needs(needed) => (runners, is_guess) = (needed, false),
             }

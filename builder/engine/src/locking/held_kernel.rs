@@ -29,10 +29,15 @@ impl<'a> PackagePolicy<'a> {
         }
     }
 
+    /// Whether a package keeps its version unless it is named.
+    pub(super) fn holds_back(self, name: &str) -> bool {
+        self.holds_kernel && is_boot_package(name)
+    }
+
     /// Whether a package gets its newest version. The packages of a held kernel and initramfs are
     /// updated together, and only if one of them is named.
     pub(super) fn should_update(self, name: &str) -> bool {
-        if !self.holds_kernel || !is_boot_package(name) {
+        if !self.holds_back(name) {
             return self.update.should_update(name);
         }
         matches!(self.update, UpdatePolicy::Update(names) if names.iter().any(|name| is_boot_package(name)))

@@ -74,6 +74,7 @@ impl MissingPins {
         events: &Events,
     ) -> Result<Option<NewLock>, AnyError> {
         let options = LockOptions {
+            promotion: None,
             update: match self {
                 Self::UserIds => UpdatePolicy::Freeze,
                 Self::WholeLock | Self::Inputs | Self::PackagesForUsers => UpdatePolicy::Keep,

@@ -15,6 +15,7 @@ mod pin_etcd;
 mod pin_go;
 pub mod pin_ids;
 mod pin_image;
+pub mod promotion;
 mod repositories;
 pub mod resolve;
 mod resolve_machine;

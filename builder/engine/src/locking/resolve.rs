@@ -26,6 +26,8 @@ pub struct Resolver<'a> {
     /// Indexes from outside Debian: third-party repositories and local packages.
     pub others: &'a BTreeMap<Machine, Vec<VerifiedIndex>>,
     pub old: Option<&'a Lock>,
+    /// The pins to keep: those of `old`, or promoted ones.
+    pub pins: Option<&'a Lock>,
     pub content: &'a ContentLock,
     pub update: &'a UpdatePolicy,
     pub runners: &'a JobRunners,
@@ -86,7 +88,7 @@ impl Resolver<'_> {
 
     fn assemble_lock(&self, mut machines: Vec<(Machine, Debian)>) -> Result<Lock, LockingError> {
         let pinner = EtcdPinner {
-            old: self.old,
+            old: self.pins,
             recipe: self.recipe,
             update: self.update,
             resources: self.resources,
@@ -138,7 +140,7 @@ impl Resolver<'_> {
             *self.update != UpdatePolicy::All
                 && new.any(|new| old.packages().any(|old| old.sha256 == new.sha256))
         };
-        let old = self.old.filter(has_kept_pins);
+        let old = self.pins.filter(has_kept_pins);
         old.map_or(self.now, Lock::packages_updated)
     }
 
@@ -189,7 +191,7 @@ impl Resolver<'_> {
                 source: &source,
                 releases: &releases,
                 others: self.others.get(&machine).map_or(&[], Vec::as_slice),
-                old: self.old,
+                old: self.pins,
                 update: self.update,
                 runners: self.runners,
                 events: self.events,

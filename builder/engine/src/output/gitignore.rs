@@ -32,6 +32,12 @@ pub enum PrivateFile<'a> {
     Directory(&'a Path),
 }
 
+/// Whether the file is in a checkout that ignores it.
+pub(crate) fn is_ignored_by_git(path: &Path) -> bool {
+    let place = CheckoutPath::find(PrivateFile::File(path));
+    place.is_some_and(|place| place.git.is_some() && place.is_ignored())
+}
+
 /// Makes git ignore `private`. In a checkout, reports the change, or on failure the line to add
 /// manually.
 pub fn keep_out_of_git(private: PrivateFile<'_>, events: &Events) {

@@ -63,7 +63,7 @@ pub struct BuildPlan {
     /// Each node's etcd layer, if it has one. Overlay archives need it without a platform.
     pub etcd_layer_of: BTreeMap<NodeName, PlannedLayer>,
     /// The store root that keeps the results alive.
-    pub root: StoreRoot,
+    pub root: Option<StoreRoot>,
 }
 
 /// A base system and the nodes that run it.
@@ -122,7 +122,7 @@ impl BuildPlan {
             platforms,
             platform_of,
             etcd_layer_of,
-            root: store_root(input)?,
+            root: Some(store_root(input)?),
         })
     }
 

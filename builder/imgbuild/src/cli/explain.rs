@@ -7,10 +7,10 @@ use crate::failure::Result;
 use crate::messages::explain::{StepState, StepsToRun};
 use crate::messages::{self, Message};
 use crate::terminal::Terminal;
-use imgbuild_base::{ByteSize, Failure, credentials, input};
+use imgbuild_base::{ByteSize, Failure, credentials};
+use imgbuild_engine::dependents::explain_package;
 use imgbuild_engine::graph::{ResultStorage, StepView, stored_steps};
-use imgbuild_engine::images::summary::{self, Description, StepRecord};
-use imgbuild_engine::output::DESCRIPTION;
+use imgbuild_engine::images::summary::{self, StepRecord};
 use imgbuild_engine::plan::BuildPlan;
 use imgbuild_engine::project::expiry::ExpiryPolicy;
 use imgbuild_engine::project::request::BuildRequest;
@@ -148,8 +148,11 @@ fn render_dot(request: &BuildRequest, plan: &BuildPlan) -> Result<String> {
     Ok(text)
 }
 
-/// Runs `imgbuild why`, which describes one step and how it changed since the last build.
+/// Runs `imgbuild why`, which explains a package or a step.
 pub(crate) fn why(terminal: &Terminal, request: &BuildRequest, name: &str) -> Result<()> {
+    if request.lock.packages().any(|it| it.name.as_str() == name) {
+        return why_package(terminal, request, name);
+    }
     let plan = request.plan()?;
     let step = plan.graph.find(name).ok_or_else(|| {
         let near = plan
@@ -159,33 +162,61 @@ pub(crate) fn why(terminal: &Terminal, request: &BuildRequest, name: &str) -> Re
             .find(|known| known.contains(name));
         let near = near.map_or_else(String::new, |near| format!("did you mean {near}? "));
         let recipe = request.project.name();
-        let error = Failure::Usage.error(format!("the build of {recipe} has no step {name:?}"));
+        let error = Failure::Usage.error(format!(
+            "the build of {recipe} has no step or package {name:?}"
+        ));
         error.hint(format!(
             "{near}`imgbuild graph` lists them all, such as base-layer:amd64 or disk:etcd-0"
         ))
     })?;
     let at_hand = stored_steps(&plan.graph, &request.resources)?;
     let record = summary::step_record(step);
-    let last = last_build(request);
-    let before = last.and_then(|mut last| last.steps.remove(name));
     let state = step_state(step.kind().kept(), at_hand.contains(step.key));
     let key = step.key.digest();
     let mut text = format!("{name}\n  key {key}\n  {}\n", describe_state(state));
-    for (what, value) in &record.decided_by {
-        text.push_str(&format!("  {what} = {value}\n"));
+    if step.kind() == node::NODE_LAYER {
+        text.push_str(
+            "  `imgbuild show` prints the node's settings, and `imgbuild diff` what they change",
+        );
+    } else {
+        for (what, value) in &record.decided_by {
+            text.push_str(&format!("  {what} = {value}\n"));
+        }
     }
-    text.push_str(&match &before {
-        None => "not part of the last build in the output directory".to_owned(),
-        Some(before) if *before == record => "unchanged since the last build".to_owned(),
-        Some(before) => describe_changes(&before.decided_by, &record.decided_by),
-    });
-    terminal.print_result(&text);
+    terminal.print_result(text.trim_end());
     terminal.print_json(&Message::Why(messages::explain::Why {
         step: step.name.to_string(),
         state,
         now: record_message(record),
-        before: before.map(record_message),
     }));
+    Ok(())
+}
+
+fn why_package(terminal: &Terminal, request: &BuildRequest, name: &str) -> Result<()> {
+    for reasons in explain_package(request, name)? {
+        let mut text = format!("{name} {} on {}", reasons.version, reasons.machine);
+        if !reasons.needed_by.is_empty() {
+            text.push_str(&format!("\n  needed by {}", reasons.needed_by.join(", ")));
+        }
+        let source = if reasons.is_from_recipe {
+            "the recipe"
+        } else {
+            "imgbuild's own system"
+        };
+        text.push_str(&format!(
+            "\n  {source} has {}",
+            reasons.chain.join(", which needs ")
+        ));
+        terminal.print_result(&text);
+        terminal.print_json(&Message::WhyPackage(messages::explain::WhyPackage {
+            package: name.to_owned(),
+            version: reasons.version,
+            machine: reasons.machine.to_string(),
+            needed_by: reasons.needed_by,
+            chain: reasons.chain,
+            from_recipe: reasons.is_from_recipe,
+        }));
+    }
     Ok(())
 }
 
@@ -213,27 +244,4 @@ fn describe_state(state: StepState) -> &'static str {
         StepState::Memory => "built in memory when needed; never stored",
         StepState::Output => "written to the output directory",
     }
-}
-
-fn last_build(request: &BuildRequest) -> Option<Description> {
-    let text = input::read(request.out.join(DESCRIPTION)).ok()?;
-    serde_json::from_slice(&text).ok()
-}
-
-fn describe_changes(before: &BTreeMap<String, String>, now: &BTreeMap<String, String>) -> String {
-    let mut lines = vec!["changed since the last build:".to_owned()];
-    let mut names: Vec<&String> = before.keys().chain(now.keys()).collect();
-    names.sort();
-    names.dedup();
-    for name in names {
-        let (old, new) = (before.get(name), now.get(name));
-        if old != new {
-            let shown = |value: Option<&String>| value.map_or("absent", String::as_str).to_owned();
-            lines.push(format!("  {name}: was {}, is {}", shown(old), shown(new)));
-        }
-    }
-    if lines.len() == 1 {
-        lines.push("  this version of imgbuild runs the step differently".to_owned());
-    }
-    lines.join("\n")
 }

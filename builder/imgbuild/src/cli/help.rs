@@ -10,7 +10,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
     (
         "Build",
         &[
-            "build", "lock", "check", "init", "recipes", "show", "why", "graph",
+            "build", "lock", "check", "init", "recipes", "show", "diff", "why", "graph",
         ],
     ),
     (

@@ -5,8 +5,9 @@ use super::request::load_project;
 use super::stage;
 use crate::failure::Result;
 use crate::terminal::Terminal;
-use imgbuild_base::Events;
+use imgbuild_base::{AnyError, Events, quoted};
 use imgbuild_engine::locking::create::{LockOptions, NewLock};
+use imgbuild_engine::locking::promotion::Promotion;
 use imgbuild_engine::locking::update_policy::UpdatePolicy;
 use imgbuild_engine::project::Project;
 use imgbuild_engine::project::private::keep_inputs_out_of_git;
@@ -24,6 +25,20 @@ pub(crate) fn update_policy(update: Vec<String>, all: bool, renew: bool) -> Upda
         (false, true) => UpdatePolicy::Keep,
         (false, false) => UpdatePolicy::Update(update.into_iter().collect()),
     }
+}
+
+/// Reads the lock of the recipe that `--from` names.
+pub(super) fn read_promotion(name: String, may_downgrade: bool) -> Result<Promotion> {
+    let tested = Project::find(&name).and_then(|project| project.matching_lock());
+    let tested = tested.map_err(|error| {
+        let error = AnyError::from(error).while_doing(format!("reading the lock of {name}"));
+        error.hint(format!("check it with `imgbuild check {}`", quoted(&name)))
+    })?;
+    Ok(Promotion {
+        name,
+        tested,
+        may_downgrade,
+    })
 }
 
 /// Locks a recipe. A first lock records the `secret`.

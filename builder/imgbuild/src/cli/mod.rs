@@ -5,6 +5,7 @@ mod build;
 mod cache;
 mod check;
 mod deploy;
+mod diff;
 mod disks;
 mod doc_commands;
 mod etcdctl;
@@ -18,12 +19,14 @@ mod init_draft;
 mod inspect;
 mod install;
 mod lock;
+mod logs;
 mod manual;
 mod missing_pins;
 mod node;
 mod node_layer;
 mod operate;
 mod pki;
+mod plan_text;
 mod power;
 mod program;
 mod prompts;
@@ -134,6 +137,8 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
             name,
             update,
             all,
+            from,
+            allow_downgrade,
             renew,
             skip_suite,
             dry_run,
@@ -141,7 +146,10 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
             secret,
         } => {
             let options = LockOptions {
-                update: lock::update_policy(update, all, renew),
+                update: lock::update_policy(update, all, renew && from.is_none()),
+                promotion: from
+                    .map(|name| lock::read_promotion(name, allow_downgrade))
+                    .transpose()?,
                 renew,
                 skip: skip_suite,
                 keyring: global.keyring.clone(),
@@ -154,9 +162,10 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
         CliCommand::Init(args) => init::init(terminal, &args),
         CliCommand::Recipes => program::recipes(terminal),
         CliCommand::Show { name, file, build } => match file {
-            Some(path) => show_file::show(terminal, &name, &path, &build.node),
+            Some(path) => show_file::show(terminal, &global, &name, &path, &build.node),
             None => explain::show(terminal, &global, &name, &build),
         },
+        CliCommand::Diff(args) => diff::diff(terminal, &global, &args),
         CliCommand::Why { name, step, build } => {
             let build = build.with_expiry(ExpiryPolicy::Warn);
             explain::why(
@@ -189,7 +198,7 @@ fn dispatch(terminal: &Terminal, cli: Cli) -> Result<()> {
         CliCommand::Status { args, comparison } => {
             status::status(terminal, &global, &args, comparison.size())
         }
-        CliCommand::Logs(args) => node::logs(terminal, &args),
+        CliCommand::Logs(args) => logs::logs(terminal, &args),
         CliCommand::Ssh(args) => node::ssh(terminal, &global, &args),
         CliCommand::Etcdctl(args) => etcdctl::etcdctl(terminal, &global, &args),
         CliCommand::Snapshot { args, comparison } => {

@@ -1,10 +1,10 @@
-//! `imgbuild logs` and `imgbuild ssh`: looking into a single running node.
+//! `imgbuild ssh`: logging in to a single running node.
 
-use super::args::{GlobalArgs, LogsArgs, NodesArgs, SshArgs};
+use super::args::{GlobalArgs, NodesArgs, SshArgs};
 use crate::failure::Result;
 use crate::interrupt;
 use crate::messages::Message;
-use crate::messages::node::{JournalEntry, RemoteCommand};
+use crate::messages::node::RemoteCommand;
 use crate::terminal::Terminal;
 use imgbuild_base::Failure;
 use imgbuild_engine::project::Project;
@@ -12,42 +12,11 @@ use imgbuild_operate::node::{NodeError, SSH_FAILURE};
 use imgbuild_operate::node_access::NodeAccess;
 use rustix::process::{Pid, Signal, kill_process};
 use std::io;
-use std::ops::ControlFlow;
 use std::process::{Command, Output, Stdio};
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 
 const INTERRUPT_POLL_INTERVAL: Duration = Duration::from_millis(100);
-
-/// Runs `imgbuild logs`.
-pub(super) fn logs(terminal: &Terminal, args: &LogsArgs) -> Result<()> {
-    let project = Project::find(&args.cluster.name)?;
-    let node = find_node(terminal, &project, &args.cluster, &args.node)?;
-    let query = args.query();
-    let mut is_empty = true;
-    node.logs(&query, &mut |entry| {
-        is_empty = false;
-        terminal.print_result(&entry.to_string());
-        terminal.print_json(&Message::Log(JournalEntry {
-            node: args.node.clone(),
-            microseconds: entry.microseconds,
-            unit: entry.unit,
-            program: entry.program,
-            pid: entry.pid,
-            priority: entry.priority,
-            message: entry.message,
-        }));
-        if terminal.has_stdout_failed() {
-            return ControlFlow::Break(());
-        }
-        ControlFlow::Continue(())
-    })?;
-    if is_empty {
-        let subject = query.unit.unwrap_or(&args.node);
-        terminal.events().note(format!("no entries for {subject}"));
-    }
-    Ok(())
-}
 
 /// Runs `imgbuild ssh`, and exits with the code of the remote command.
 pub(super) fn ssh(terminal: &Terminal, global: &GlobalArgs, args: &SshArgs) -> Result<()> {
@@ -121,7 +90,6 @@ pub(super) fn find_node<'a>(
     args: &NodesArgs,
     node: &str,
 ) -> Result<NodeAccess<'a>> {
-    let out = args.out.clone().unwrap_or_else(|| project.out_path());
-    let secret = args.keys.opening.options(args.keys.secret.as_ref());
+    let (out, secret) = args.locate(project);
     NodeAccess::find(project, node, &out, &secret, &terminal.events())
 }

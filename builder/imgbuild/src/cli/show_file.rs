@@ -1,5 +1,7 @@
-//! `show --file`: prints one of the recipe's files as a node gets it, with secrets masked.
+//! `show --file`: prints a file as a node gets it, with secrets masked.
 
+use super::args::GlobalArgs;
+use super::cache;
 use super::request::load_project;
 use crate::failure::Result;
 use crate::messages::Message;
@@ -7,35 +9,120 @@ use crate::messages::explain::ShownFile;
 use crate::terminal::Terminal;
 use imgbuild_base::{AnyError, Failure, Kind, TreePath};
 use imgbuild_cluster::{ContentResolver, FileEntry, RecipeFiles, Scope};
+use imgbuild_engine::images::layer_contents::read_files;
+use imgbuild_engine::images::layout::LayerFile;
+use imgbuild_engine::preview::{HIDDEN, PreviewRequest, list_unreadable};
+use imgbuild_engine::project::Project;
+use imgbuild_engine::project::request::node_index;
 use imgbuild_recipe::resolved::{ContentSource, Node, UnitChange};
 use imgbuild_recipe::values::FileMode;
 use imgbuild_recipe::{Recipe, closest_match};
+use std::collections::BTreeSet;
 
 const UNITS: &str = "/etc/systemd/system";
+const UNIT_DIRECTORIES: [&str; 2] = [UNITS, "/usr/lib/systemd/system"];
 
-pub(super) fn show(terminal: &Terminal, name: &str, path: &str, nodes: &[String]) -> Result<()> {
+pub(super) fn show(
+    terminal: &Terminal,
+    global: &GlobalArgs,
+    name: &str,
+    path: &str,
+    nodes: &[String],
+) -> Result<()> {
     let project = load_project(terminal, name)?;
-    let (recipe, sources) = (&project.recipe, project.sources()?);
-    let shown = match (path.strip_prefix("admin/"), nodes) {
-        (Some(inner), _) => show_admin_file(recipe, &sources, inner)?,
-        (None, []) => show_on_any_node(recipe, &sources, path)?,
-        (None, [name]) => {
-            let node = recipe.nodes.iter().find(|node| node.name.as_str() == name);
-            let node = node.ok_or_else(|| {
-                let error = Failure::Usage.error(format!("the recipe has no node {name:?}"));
-                error.hint(format!("the nodes are {}", node_names(recipe)))
-            })?;
-            show_on_node(recipe, &sources, node, path)?
-                .ok_or_else(|| not_found_error(name, path, &file_paths(node)))?
+    let (recipe, sources) = (&project.recipe.clone().masked(), project.sources()?);
+    let sources = sources.with_render_cache();
+    let shown = if let Some(inner) = path.strip_prefix("admin/") {
+        show_admin_file(recipe, &sources, inner)?
+    } else {
+        let nodes = select_nodes(recipe, nodes)?;
+        let own = nodes
+            .iter()
+            .map(|node| show_on_node(recipe, &sources, node, path));
+        let mut found: Vec<ShownFile> = own.filter_map(Result::transpose).collect::<Result<_>>()?;
+        if found.is_empty() {
+            found = show_built(terminal, global, project, &nodes, path)?;
         }
-        (None, _) => {
-            let error = Failure::Usage.error("--file prints the file of a single node");
-            return Err(error.hint("pass --node only once"));
+        if found.iter().any(|other| other.text != found[0].text) {
+            let error = Failure::Usage.error(format!("{path} differs between nodes"));
+            return Err(error.hint(format!("pass --node with one of {}", node_names(recipe))));
         }
+        found.swap_remove(0)
     };
     terminal.print_result(&shown.text);
     terminal.print_json(&Message::File(shown));
     Ok(())
+}
+
+fn select_nodes<'r>(recipe: &'r Recipe, names: &[String]) -> Result<Vec<&'r Node>> {
+    match names {
+        [] => Ok(recipe.nodes.iter().collect()),
+        [name] => {
+            let index =
+                node_index(recipe, name).map_err(|error| error.as_failure(Failure::Usage))?;
+            Ok(vec![&recipe.nodes[index]])
+        }
+        _ => {
+            let error = Failure::Usage.error("--file prints the file of a single node");
+            Err(error.hint("pass --node only once"))
+        }
+    }
+}
+
+/// Returns a file that imgbuild or a package provides, for each of the nodes that has it, and at least
+/// one. This needs the shared layers.
+fn show_built(
+    terminal: &Terminal,
+    global: &GlobalArgs,
+    project: Project,
+    nodes: &[&Node],
+    path: &str,
+) -> Result<Vec<ShownFile>> {
+    let (skipped, resources) = (
+        list_unreadable(&project),
+        cache::resource_options(terminal, global)?,
+    );
+    let request = PreviewRequest::new(project, &skipped, &resources, terminal.events())?;
+    let preview = request.realise()?;
+    let as_unit = UNIT_DIRECTORIES.map(|dir| format!("{dir}/{path}"));
+    let paths = [path].into_iter().chain(as_unit.iter().map(String::as_str));
+    let paths: Vec<TreePath> = paths.filter_map(|it| TreePath::new(it).ok()).collect();
+    let (mut found, mut known) = (Vec::new(), BTreeSet::new());
+    for node in nodes {
+        let masked = preview.masked_layer(node)?;
+        known.extend(masked.paths().map(TreePath::absolute));
+        let shared = preview.shared_disk(node)?.content()?;
+        let find_own =
+            |path: &TreePath| Some((path.clone(), masked.find(path)?.clone(), masked.text(path)));
+        let find_shared = |layer: &LayerFile| {
+            let tree = read_files(layer.body.bytes(), |it| paths.contains(it))?;
+            let (path, entry) = paths
+                .iter()
+                .find_map(|path| Some((path, tree.get(path)?)))?;
+            Some((path.clone(), entry.clone(), masked.shared_text(entry, true)))
+        };
+        let file = (paths.iter().find_map(find_own))
+            .or_else(|| shared.layers.iter().rev().find_map(find_shared));
+        found.extend(file.map(|(path, entry, text)| ShownFile {
+            text: match entry.kind {
+                Kind::File(_) => text.unwrap_or_else(|| format!("{HIDDEN}\n")),
+                Kind::Symlink(target) => format!("-> {target}\n"),
+                other => format!("({})\n", other.describe()),
+            },
+            path: path.absolute(),
+            node: Some(node.name.to_string()),
+            mode: format!("{:04o}", entry.meta.mode),
+        }));
+    }
+    if found.is_empty() {
+        let owner = if let [node] = nodes {
+            node.name.as_str()
+        } else {
+            "the cluster"
+        };
+        return Err(not_found_error(owner, path, &Vec::from_iter(known)));
+    }
+    Ok(found)
 }
 
 fn node_names(recipe: &Recipe) -> String {
@@ -46,12 +133,9 @@ fn node_names(recipe: &Recipe) -> String {
 fn not_found_error(owner: &str, path: &str, known: &[String]) -> AnyError {
     let hint = match closest_match(path, known.iter().map(String::as_str)) {
         Some(near) => format!("did you mean {near}?"),
-        None if known.is_empty() => {
-            "--file prints only the recipe's own files and units".to_owned()
-        }
-        None => format!("its files are {}", known.join(", ")),
+        None => "pass a path on the node, a unit's name, or admin/PATH for one of the recipe's files there".to_owned(),
     };
-    let error = Failure::Usage.error(format!("{owner} has no file {path} in the recipe"));
+    let error = Failure::Usage.error(format!("{owner} has no file {path}"));
     error.hint(hint)
 }
 
@@ -73,36 +157,10 @@ fn show_admin_file(recipe: &Recipe, sources: &RecipeFiles, inner: &str) -> Resul
     })
 }
 
-/// Returns the file if it is the same on all nodes that have it.
-fn show_on_any_node(recipe: &Recipe, sources: &RecipeFiles, path: &str) -> Result<ShownFile> {
-    let mut found = Vec::new();
-    for node in &recipe.nodes {
-        found.extend(show_on_node(recipe, sources, node, path)?);
-    }
-    let mut found = found.into_iter();
-    let Some(first) = found.next() else {
-        let mut known: Vec<String> = recipe.nodes.iter().flat_map(file_paths).collect();
-        known.sort();
-        known.dedup();
-        return Err(not_found_error("its nodes", path, &known));
-    };
-    if found.any(|other| other.text != first.text) {
-        let error = Failure::Usage.error(format!("{path} differs between nodes"));
-        return Err(error.hint(format!("pass --node with one of {}", node_names(recipe))));
-    }
-    Ok(first)
-}
-
 /// Returns the path and the content of a section that writes a unit or a drop-in.
 fn unit_file(unit: &UnitChange) -> Option<(String, &ContentSource)> {
     let (path, content) = unit.file()?;
     Some((path.absolute(), content))
-}
-
-fn file_paths(node: &Node) -> Vec<String> {
-    let files = node.system.files.iter().map(|file| file.path.absolute());
-    let units = node.system.units.iter().filter_map(unit_file);
-    files.chain(units.map(|(path, _)| path)).collect()
 }
 
 fn show_on_node(
@@ -173,8 +231,8 @@ fn displayable_text(
 ) -> Result<String> {
     let is_template = matches!(content, Some(ContentSource::Template(_)));
     match std::str::from_utf8(bytes) {
-        _ if !is_template && !mode.is_public() => Ok("<hidden>\n".to_owned()),
-        Ok(text) if text.contains("PRIVATE KEY-----") => Ok("<hidden>\n".to_owned()),
+        _ if !is_template && !mode.is_public() => Ok(format!("{HIDDEN}\n")),
+        Ok(text) if text.contains("PRIVATE KEY-----") => Ok(format!("{HIDDEN}\n")),
         Ok(text) => Ok(text.to_owned()),
         Err(_) => Err(Failure::Usage.error(format!("{path} is not text"))),
     }

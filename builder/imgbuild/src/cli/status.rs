@@ -7,11 +7,14 @@ use crate::failure::Result;
 use crate::messages::Message;
 use crate::messages::operate as messages;
 use crate::terminal::Terminal;
-use imgbuild_base::{Epoch, Failure};
+use imgbuild_base::{Digest, Epoch, Events, Failure, NodeName};
 use imgbuild_cluster::admin;
+use imgbuild_engine::preview::find_stored_layers;
 use imgbuild_engine::project::Project;
 use imgbuild_engine::project::epoch::system_time;
+use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_engine::project::upkeep::MaintenanceHints;
+use imgbuild_engine::resources::store_path;
 use imgbuild_operate::advice::{Advice, ExpectedCluster, Urgency};
 use imgbuild_operate::diagnosis::{Checks, ComparedSize, DataVerdict, Diagnosis};
 use imgbuild_operate::node::{
@@ -21,6 +24,7 @@ use imgbuild_operate::patience::with_progress;
 use imgbuild_operate::status::{ClusterRecords, assess_cluster};
 use imgbuild_operate::survey::{MemberRole, Survey, SurveyedMember};
 use indicatif::{ProgressBar, ProgressStyle};
+use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -53,6 +57,7 @@ pub(crate) fn status(
         cas: &cluster.credentials.ca,
     };
     let upkeep = MaintenanceHints::of(&project);
+    let built = find_built_layers(global, &project).unwrap_or_default();
     let describe = |diagnosis: &Diagnosis, nodes: &NodeReplies| {
         let expected = ExpectedCluster {
             nodes,
@@ -71,7 +76,7 @@ pub(crate) fn status(
             copies_until: report.copies_until,
             copies_last_long: report.copies_last_long,
             packages_locked: report.packages_locked.map(Epoch::seconds),
-            ..status_message(&diagnosis.survey, &others, nodes, report.advice)
+            ..status_message(&diagnosis.survey, &others, nodes, &built, report.advice)
         }
     };
     let (diagnosis, nodes) = with_progress(DIAGNOSING, &terminal.events(), || {
@@ -109,6 +114,19 @@ pub(crate) fn status(
         let why = urgent.join("; ");
         Err(Failure::Cluster.error(format!("the cluster is not healthy: {why}")))
     }
+}
+
+/// The digests of each node's shared layers.
+pub(super) type BuiltLayers = BTreeMap<NodeName, Vec<Digest>>;
+
+/// Looks up the checkout's shared layers in the store, if there is one. Nothing is built.
+fn find_built_layers(global: &GlobalArgs, project: &Project) -> Option<BuiltLayers> {
+    store_path(global.store.as_deref())
+        .ok()
+        .filter(|path| path.exists())?;
+    let resources = global.resource_options().ok()?;
+    let request = BuildRequest::without_secrets(project.clone(), &resources, Events::none());
+    find_stored_layers(&request.ok()?).ok()
 }
 
 /// Repeats the checks that are too expensive for each round of `--watch`.
@@ -163,6 +181,7 @@ pub(super) fn status_message(
     survey: &Survey,
     others: &[&str],
     nodes: &NodeReplies,
+    built: &BuiltLayers,
     advice: Vec<Advice>,
 ) -> messages::Status {
     let to_do: Vec<messages::ToDo> = advice
@@ -178,12 +197,19 @@ pub(super) fn status_message(
         well: !to_do.iter().any(|advice| advice.urgent),
         may_fail: survey.failure_tolerance(),
         leader: survey.leader.map(|leader| survey.name_of(leader)),
-        members: survey.members.iter().map(member_message).collect(),
+        members: survey
+            .members
+            .iter()
+            .map(|it| member_message(it, nodes))
+            .collect(),
         others: others
             .iter()
             .map(|name| other_node_message(name, nodes))
             .collect(),
-        nodes: nodes.iter().filter_map(node_message).collect(),
+        nodes: nodes
+            .iter()
+            .filter_map(|it| node_message(it, built))
+            .collect(),
         alarms: alarms
             .map(|alarm| operate::alarm_message(survey, *alarm))
             .collect(),
@@ -196,7 +222,9 @@ pub(super) fn status_message(
     }
 }
 
-fn member_message(seen: &SurveyedMember) -> messages::Member {
+fn member_message(seen: &SurveyedMember, nodes: &NodeReplies) -> messages::Member {
+    // etcd 3.5 does not report its quota.
+    let ask_node = || Some(nodes.get(&seen.name)?.as_ref().ok()?.space.quota?.bytes);
     let answer = seen.answer.as_ref().map(|answer| {
         let (status, connection) = (&answer.status, &answer.connection);
         messages::Answer {
@@ -206,7 +234,7 @@ fn member_message(seen: &SurveyedMember) -> messages::Member {
             index: status.index,
             size: status.size,
             in_use: status.in_use,
-            quota: (status.quota > 0).then_some(status.quota),
+            quota: (status.quota > 0).then_some(status.quota).or_else(ask_node),
             certificate_until: connection.certificate_until.map(Epoch::seconds),
             clock_ahead: answer.clock_ahead,
         }
@@ -241,6 +269,7 @@ fn other_node_message(name: &str, nodes: &NodeReplies) -> messages::OtherNode {
 
 fn node_message(
     (name, answer): (&String, &Result<NodeState, QueryFailure>),
+    built: &BuiltLayers,
 ) -> Option<messages::NodeState> {
     let state = answer.as_ref().ok()?;
     let problems = state.problems.iter().map(|problem| messages::NodeProblem {
@@ -254,8 +283,17 @@ fn node_message(
     };
     let running = state.generations.get(&state.running);
     let is_booted = running.is_some_and(|it| it.state == GenerationState::Booted);
+    let layers = running
+        .map(|it| it.shared_layers())
+        .filter(|it| !it.is_empty());
+    let expected = built.iter().find(|(node, _)| node.as_str() == name);
     Some(messages::NodeState {
         node: name.clone(),
+        shared_layers: layers.as_ref().map(|layers| {
+            let digests: String = layers.iter().map(ToString::to_string).collect();
+            Digest::of(digests.as_bytes()).short()
+        }),
+        layers_of_checkout: layers.zip(expected).map(|(own, (_, built))| own == *built),
         generation: state.running,
         on_trial: state.on_trial,
         booted: (!state.is_outdated()).then_some(is_booted),

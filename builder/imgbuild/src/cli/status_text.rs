@@ -111,6 +111,13 @@ fn format_nodes(nodes: &[messages::NodeState]) -> String {
                     (false, Some(_)) => format!("{} never booted", node.generation),
                     (false, None) => node.generation.to_string(),
                 },
+                node.shared_layers.clone().unwrap_or_else(|| "-".to_owned()),
+                match node.layers_of_checkout {
+                    Some(true) => "same",
+                    Some(false) => "differs",
+                    None => "unknown",
+                }
+                .to_owned(),
                 node.kernel.clone(),
                 format!("{} h", node.uptime / 3600),
                 size(node.memory_available),
@@ -124,6 +131,8 @@ fn format_nodes(nodes: &[messages::NodeState]) -> String {
     let head = [
         "node",
         "generation",
+        "layers",
+        "checkout",
         "kernel",
         "up",
         "free memory",

@@ -156,13 +156,7 @@ impl From<&stage::NodeReport> for Node {
     fn from(report: &stage::NodeReport) -> Self {
         Self {
             node: report.node.clone(),
-            effect: match report.effect {
-                deploy::DeployEffect::Nothing => Effect::Nothing,
-                deploy::DeployEffect::Certificates => Effect::Certificates,
-                deploy::DeployEffect::Etcd => Effect::Etcd,
-                deploy::DeployEffect::Live | deploy::DeployEffect::Restart => Effect::Restart,
-                deploy::DeployEffect::AwaitConfirmation => Effect::Judge,
-            },
+            effect: report.effect.into(),
             reboots: report.effect == deploy::DeployEffect::Restart,
             reboot_causes: report.reboot_causes.iter().map(Into::into).collect(),
             units: report.units.iter().map(Into::into).collect(),
@@ -173,6 +167,18 @@ impl From<&stage::NodeReport> for Node {
             stored: report.stored.get(),
             generation: report.generation,
             seconds: report.took.map(|took| took.as_secs_f64()),
+        }
+    }
+}
+
+impl From<deploy::DeployEffect> for Effect {
+    fn from(effect: deploy::DeployEffect) -> Self {
+        match effect {
+            deploy::DeployEffect::Nothing => Self::Nothing,
+            deploy::DeployEffect::Certificates => Self::Certificates,
+            deploy::DeployEffect::Etcd => Self::Etcd,
+            deploy::DeployEffect::Live | deploy::DeployEffect::Restart => Self::Restart,
+            deploy::DeployEffect::AwaitConfirmation => Self::Judge,
         }
     }
 }

@@ -124,8 +124,23 @@ pub(crate) struct Why {
     pub(crate) state: StepState,
     /// The step as it would be built now.
     pub(crate) now: StepRecord,
-    /// The step in the last build into the output directory; null if that build did not have it.
-    pub(crate) before: Option<StepRecord>,
+}
+
+/// The reasons why a package is installed.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct WhyPackage {
+    /// The package.
+    pub(crate) package: String,
+    /// Its version.
+    pub(crate) version: String,
+    /// The board and the architecture.
+    pub(crate) machine: String,
+    /// The packages that depend on it or recommend it.
+    pub(crate) needed_by: Vec<String>,
+    /// The shortest chain of dependencies that ends with it.
+    pub(crate) chain: Vec<String>,
+    /// Whether the recipe names the first package of the chain. Otherwise, imgbuild adds it.
+    pub(crate) from_recipe: bool,
 }
 
 /// The location of a step's result.

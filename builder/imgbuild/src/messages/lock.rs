@@ -17,6 +17,8 @@ pub(crate) struct Lock {
     pub(crate) packages: usize,
     /// Inputs that were added, removed or changed, by name.
     pub(crate) changes: Vec<Change>,
+    /// With `--from`: the inputs that the other lock lacks, or has in a different version (`old`).
+    pub(crate) untested: Vec<Change>,
 }
 
 /// The outcome for a lock file.
@@ -44,7 +46,10 @@ pub(crate) struct Change {
 
 impl From<&LockReport> for Lock {
     fn from(report: &LockReport) -> Self {
-        let changes = report.changes.iter().cloned();
+        let convert = |changes: &[diff::LockChange]| {
+            let convert = |diff::LockChange { what, old, new }| Change { what, old, new };
+            changes.iter().cloned().map(convert).collect()
+        };
         Self {
             path: report.path.clone(),
             outcome: match report.outcome {
@@ -53,9 +58,8 @@ impl From<&LockReport> for Lock {
                 LockOutcome::LeftAsItIs => Outcome::LeftAsItIs,
             },
             packages: report.packages,
-            changes: changes
-                .map(|diff::LockChange { what, old, new }| Change { what, old, new })
-                .collect(),
+            changes: convert(&report.changes),
+            untested: convert(&report.untested),
         }
     }
 }

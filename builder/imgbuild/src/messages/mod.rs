@@ -13,6 +13,7 @@ pub(crate) mod build;
 pub(crate) mod cache;
 pub(crate) mod card;
 pub(crate) mod deploy;
+pub(crate) mod diff;
 pub(crate) mod disks;
 pub(crate) mod explain;
 pub(crate) mod fleet;
@@ -62,12 +63,16 @@ pub(crate) enum Message {
     Recipes(Vec<program::Recipe>),
     /// `imgbuild show`: a recipe with all defaults filled in, and what a build would do.
     Show(Box<explain::Show>),
-    /// `imgbuild show --file`: one of the recipe's files.
+    /// `imgbuild show --file`: one of a node's files.
     File(explain::ShownFile),
     /// `imgbuild check`: there are no errors. Otherwise it prints one or more of `error`.
     Check(explain::Check),
     /// `imgbuild why`: the inputs of a step.
     Why(explain::Why),
+    /// `imgbuild why`: the reasons for a package, once for each kind of machine.
+    WhyPackage(explain::WhyPackage),
+    /// `imgbuild diff`: the differences between two states.
+    Diff(diff::Diff),
     /// `imgbuild graph`: all steps, by name.
     Graph(explain::Steps),
     /// `imgbuild run`: a node, printed whenever its state changes.

@@ -124,6 +124,10 @@ pub(crate) struct NodeState {
     pub(crate) node: String,
     /// The running generation; 0 is the one in the image.
     pub(crate) generation: u32,
+    /// A short digest of the shared layers, which is equal on nodes that have the same ones.
+    pub(crate) shared_layers: Option<String>,
+    /// Whether those are the layers that the checkout builds; null if the store does not have these.
+    pub(crate) layers_of_checkout: Option<bool>,
     /// Whether the running generation is still on trial.
     pub(crate) on_trial: bool,
     /// Whether the running generation has booted and was confirmed after that; null if the node is too

@@ -4,7 +4,7 @@ use super::credentials::CredentialChange;
 use super::new_generation::NewGeneration;
 use super::node_files::{Activation, LayerComparison, is_metadata};
 use crate::node::{FileRole, Generation, LayerEntries};
-use crate::stage::{DeployEffect, RebootCause, RebootReason, UnitAction};
+use crate::stage::{ChangeOutline, DeployEffect, RebootCause, RebootReason, UnitAction};
 use imgbuild_base::Digest;
 use imgbuild_engine::images::layout::LayerFile;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,6 +21,7 @@ pub struct NodeChanges {
     /// Human-readable list of changes: `kernel`, labels of shared layers, and paths of files in the
     /// node layer.
     pub what: Vec<String>,
+    pub(super) outline: ChangeOutline,
     pub effect: DeployEffect,
     /// Whether the kernel, the initramfs or the command line changes.
     pub(super) other_kernel: bool,
@@ -39,6 +40,7 @@ impl NodeChanges {
     pub(super) fn new(effect: DeployEffect) -> Self {
         Self {
             what: Vec::new(),
+            outline: ChangeOutline::default(),
             effect,
             other_kernel: false,
             files: BTreeSet::new(),
@@ -61,22 +63,29 @@ impl NodeChanges {
         let mut changes = Self::new(DeployEffect::Certificates);
         changes.add_shared_files(running, target, built);
         changes.add_trust(layers)?;
+        changes.add_node_layer(layers, target.is_renewal);
+        Ok(changes)
+    }
+
+    /// Adds the changes of the node layer: for a renewal, only those of its certificates.
+    pub(super) fn add_node_layer(&mut self, layers: &LayerComparison<'_>, is_renewal: bool) {
         for path in layers.changed_paths() {
-            if !target.is_renewal || layers.is_reissued(path) {
-                changes.add_path(path, layers);
+            if !is_renewal || layers.is_reissued(path) {
+                self.add_path(path, layers);
             }
         }
-        if layers.old.rules.is_none() && !target.is_renewal {
+        if !is_renewal {
+            self.outline.add_credentials(layers);
+        }
+        if layers.old.rules.is_none() && !is_renewal {
             // Its changes are not known in full, so advice on single files would mislead.
-            changes
-                .reboot_causes
+            self.reboot_causes
                 .retain(|cause| cause.reason == RebootReason::Image);
-            changes.require_reboot(RebootReason::OlderNode, None);
+            self.require_reboot(RebootReason::OlderNode, None);
         }
-        if changes.effect == DeployEffect::Live && !changes.fit_in_memory(layers) {
-            changes.require_reboot(RebootReason::TooLarge, None);
+        if self.effect == DeployEffect::Live && !self.fit_in_memory(layers) {
+            self.require_reboot(RebootReason::TooLarge, None);
         }
-        Ok(changes)
     }
 
     /// Merges `other` into these changes.
@@ -90,6 +99,7 @@ impl NodeChanges {
         for (unit, action) in other.units {
             self.add_unit(unit, action);
         }
+        self.outline.merge(other.outline);
         self.other_kernel |= other.other_kernel;
         self.edits.extend(other.edits);
         self.credentials.merge(other.credentials);
@@ -180,7 +190,8 @@ impl NodeChanges {
     }
 
     /// etcd reads its trusted CAs only at startup.
-    fn add_trust(&mut self, layers: &LayerComparison<'_>) -> Result<(), UntrustedCa> {
+    pub(super) fn add_trust(&mut self, layers: &LayerComparison<'_>) -> Result<(), UntrustedCa> {
+        self.outline.add_trust(layers);
         let [old, new] = [layers.old, &layers.new].map(LayerEntries::trusted_cas);
         if !layers.is_member() || old == new {
             return Ok(());
@@ -216,6 +227,7 @@ impl NodeChanges {
             }
         }
         self.files.insert(path.to_owned());
+        self.outline.add_path(path, layers);
         if !is_metadata(path) {
             self.what.push(path.to_owned());
         }
@@ -231,7 +243,7 @@ impl NodeChanges {
 /// that every change leads to a trial boot.
 ///
 /// Nodes record layer digests but not names, so layers are matched by digest.
-fn changed_layers(old: &[Digest], new: &[Digest], built: &[LayerFile]) -> Vec<String> {
+pub(super) fn changed_layers(old: &[Digest], new: &[Digest], built: &[LayerFile]) -> Vec<String> {
     let label = |digest: &Digest| {
         let layer = built.iter().find(|layer| layer.body.digest() == *digest);
         layer.map_or("a shared layer", |layer| &layer.label)

@@ -19,9 +19,11 @@ mod keep_ids;
 mod machine;
 mod new_generation;
 mod node_files;
-mod packages;
+mod outline;
+pub(crate) mod packages;
 mod pending;
 mod plan;
+pub(crate) mod prediction;
 mod regressions;
 pub(crate) mod relocation;
 mod renewal;
@@ -158,6 +160,7 @@ impl NodePlan<'_> {
             node: self.name().to_owned(),
             effect: self.changes.effect,
             changes: self.changes.what.clone(),
+            outline: self.changes.outline.clone(),
             units: self.changes.affected_units(),
             reboot_causes: self.changes.reboot_causes.iter().cloned().collect(),
             packages: self.packages.clone(),

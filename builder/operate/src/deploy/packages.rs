@@ -9,7 +9,7 @@ use imgbuild_engine::images::node_disk::NodeSystem;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Versions by package name.
-type PackageVersions = BTreeMap<String, String>;
+pub(crate) type PackageVersions = BTreeMap<String, String>;
 
 /// A shared layer, in this process's memory or on the node.
 pub(super) enum ComparedLayer<'a> {
@@ -131,7 +131,7 @@ impl PackageComparison<'_> {
     }
 }
 
-fn diff_versions(old: &PackageVersions, new: &PackageVersions) -> Vec<PackageChange> {
+pub(crate) fn diff_versions(old: &PackageVersions, new: &PackageVersions) -> Vec<PackageChange> {
     let names: BTreeSet<&String> = old.keys().chain(new.keys()).collect();
     names
         .into_iter()

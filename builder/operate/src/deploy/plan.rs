@@ -20,7 +20,7 @@ use crate::node::{
 use crate::patience::with_progress;
 use crate::stage::{PackageChange, RebootReason};
 use crate::survey::Survey;
-use imgbuild_base::{AnyError, Events, Failure, event::Unit};
+use imgbuild_base::{AnyError, Classified, ErrorClass, Events, Failure, event::Unit};
 use imgbuild_cluster::layout::withheld_files;
 use imgbuild_cluster::pod::MANIFEST_PATH;
 use imgbuild_cluster::{CONFIG_TXT, config};
@@ -33,6 +33,25 @@ use std::time::Duration;
 
 /// How long to wait for ssh on a node whose member already responds. The two start together.
 const SSH_TIMEOUT: Duration = Duration::from_secs(30);
+
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "{node} is running generation {generation} on trial from an interrupted deploy, and the recipe has \
+     changed since"
+)]
+pub(super) struct AbandonedTrial {
+    pub(super) node: String,
+    generation: u32,
+}
+
+impl Classified for AbandonedTrial {
+    fn class(&self) -> ErrorClass {
+        Failure::Cluster.hint(
+            "`imgbuild deploy NAME` rolls it back, and then deploys the recipe. To keep that generation, \
+             deploy the earlier version of the recipe",
+        )
+    }
+}
 
 /// Inspects nodes and plans their deploys. Agents hash their files at a low priority, so all nodes
 /// can be inspected at once.
@@ -401,15 +420,8 @@ fn find_changes(
         }
         // A first boot may be waiting for this very repair.
         if state.is_on_deploy_trial() {
-            let (node, number) = (node.name, state.running);
-            let error = Failure::Cluster.error(format!(
-                    "{node} is running generation {number} on trial from an interrupted deploy, and the \
-                     recipe has changed since"
-                ));
-            return Err(error.hint(format!(
-                "roll it back with `imgbuild deploy NAME --node {node} --rollback`, then deploy \
-                     again. To keep that generation, deploy the earlier version of the recipe"
-            )));
+            let (node, generation) = (node.name.to_owned(), state.running);
+            return Err(AbandonedTrial { node, generation }.into());
         }
     }
     let mut changes = NodeChanges::new(DeployEffect::Nothing);

@@ -136,6 +136,9 @@ impl NodeChange for NodeDeploy<'_, '_> {
     fn activity(&self) -> String {
         let doing = match self.plan.changes.effect {
             DeployEffect::Nothing | DeployEffect::AwaitConfirmation => "waiting for",
+            DeployEffect::Certificates if self.impact().changes_etcd_users => {
+                "changing etcd's users on"
+            }
             DeployEffect::Certificates => "replacing certificates on",
             DeployEffect::Etcd => "restarting etcd on",
             DeployEffect::Live => "updating",

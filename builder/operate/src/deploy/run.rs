@@ -2,7 +2,7 @@
 
 use super::boot_chain::SignerChange;
 use super::gateway::warn_about_first_users;
-use super::plan::DeployPlanner;
+use super::plan::{AbandonedTrial, DeployPlanner};
 use super::rollout::{DeployRollout, RolloutRecorder, refuse_new_pi_kernel};
 use super::{
     DeployGoal, DeployOptions, DeployScope, NodePlan, check_versions, doubts, etcd_location,
@@ -25,6 +25,7 @@ use imgbuild_engine::project::request::BuildRequest;
 use imgbuild_pki::ClusterSecret;
 use imgbuild_recipe::resolved::Node;
 use std::cell::Cell;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// How long a renewal waits for an unresponsive node before going on without it.
@@ -134,19 +135,57 @@ fn unreachable_error(nodes: &[String]) -> AnyError {
     error.hint("the other nodes are done: run the same command again once all nodes are reachable")
 }
 
-/// Plans the deploy and, unless it is a dry run, applies it.
+/// Plans the deploy and, unless it is a dry run, applies it. A node that is still on trial from an
+/// earlier recipe is rolled back first, as it would be at the end of its trial.
 pub(crate) fn change_nodes(
     request: &BuildRequest,
     options: &DeployOptions,
     callbacks: DeployCallbacks<'_>,
 ) -> Result<DeployOutcome, AnyError> {
+    let may_roll_back = options.goal == DeployGoal::Built && !options.dry_run;
+    let mut rolled_back = BTreeSet::new();
+    loop {
+        let outcome = plan_and_apply(request, options, None, callbacks);
+        let trial = outcome
+            .as_ref()
+            .err()
+            .and_then(|it| it.downcast_ref::<AbandonedTrial>());
+        let Some(trial) = trial.filter(|it| may_roll_back && rolled_back.insert(it.node.clone()))
+        else {
+            return outcome;
+        };
+        request
+            .events
+            .note(format!("{trial}: rolling it back first"));
+        let rollback = DeployOptions {
+            goal: DeployGoal::Before,
+            refuses_hazards: false,
+            ..options.clone()
+        };
+        let quietly = DeployCallbacks {
+            record: &|| Ok(()),
+            report: &|_| {},
+            ..callbacks
+        };
+        plan_and_apply(request, &rollback, Some(&trial.node), quietly)?;
+    }
+}
+
+/// `only` selects one of the request's nodes.
+fn plan_and_apply(
+    request: &BuildRequest,
+    options: &DeployOptions,
+    only: Option<&str>,
+    callbacks: DeployCallbacks<'_>,
+) -> Result<DeployOutcome, AnyError> {
     let access = ClusterAccess::find_unchecked(request)?.with_listed_members(request);
     let keys = access.check_keys(request)?;
     let (events, report) = (&request.events, callbacks.report);
-    let chosen = match options.scope {
+    let mut chosen = match options.scope {
         DeployScope::All => request.nodes(),
         DeployScope::WithoutIgnored => options.rollout.choose_nodes(request)?,
     };
+    chosen.retain(|node| only.is_none_or(|name| node.name.as_str() == name));
     let survey = Survey::take(&access.client, &access.addresses.members);
     // A deploy to a cluster that is down is a repair.
     let is_down =

@@ -128,7 +128,7 @@ impl Generation {
     }
 
     /// Returns the digests of the shared layers, lowest first.
-    pub(crate) fn shared_layers(&self) -> Vec<Digest> {
+    pub fn shared_layers(&self) -> Vec<Digest> {
         let (shared, _) = self.split_shared();
         shared
             .iter()

@@ -285,7 +285,8 @@ impl<'a> Rollout<'a> {
         self.unfinished.set_current_state(if impact.is_trial {
             format!(
                 "{node} is running its new generation on trial, and rolls back in {minutes} min \
-                 unless this command is run again"
+                 unless this command is run again; {}",
+                wait::describe_rollback(node)
             )
         } else if impact.reboots {
             format!("{node} is rebooting")

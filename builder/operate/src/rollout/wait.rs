@@ -6,6 +6,7 @@ use super::spare::UNHEALTHY_GRACE;
 use crate::api::EndpointStatus;
 use crate::node::{LogQuery, LogSource, NodeError, NodeProblem, ProblemKind, RemoteNode};
 use crate::patience::{PollResult, wait_for};
+use crate::problem_log::ProblemLog;
 use imgbuild_base::{AnyError, Failure};
 use imgbuild_recipe::values::EtcdVersion;
 use std::ops::ControlFlow;
@@ -120,6 +121,13 @@ pub(super) fn current_problems(
     Ok(problems)
 }
 
+/// Returns the ways to end a node's trial early.
+pub(super) fn describe_rollback(node: &str) -> String {
+    format!(
+        "to roll back now, deploy the corrected recipe, or run `imgbuild deploy NAME --node {node} --rollback`"
+    )
+}
+
 /// Waits until the node runs `generation` without any problem that `baseline` does not excuse.
 pub(super) fn until_healthy(
     cx: RolloutContext<'_>,
@@ -136,6 +144,9 @@ pub(super) fn until_healthy(
         // A connection to the system that is going down would hang.
         std::thread::sleep(2 * POLL_INTERVAL);
     }
+    let advice =
+        (impact.is_trial).then(|| format!("after Ctrl-C: {}", describe_rollback(node.name)));
+    let log = ProblemLog::new(node.name, cx.events, advice);
     let (mut history, mut pause) = (ProblemHistory::default(), Duration::ZERO);
     let (mut back_since, mut upgraded_since, mut was_healthy) = (None, None, false);
     while was_healthy || Instant::now() < deadline {
@@ -161,6 +172,7 @@ pub(super) fn until_healthy(
         if new.is_empty() && impact.is_trial {
             new.extend(find_lost_data(cx, node.name, baseline));
         }
+        log.update(&new);
         if new.is_empty() && now.generation == generation {
             if is_second_answer || !affects_services(cx, node.name, impact) {
                 return WaitOutcome::Healthy;
@@ -203,12 +215,14 @@ pub(crate) fn await_health(
     node: &RemoteNode<'_>,
     failing: &[NodeProblem],
 ) -> Result<(), Vec<NodeProblem>> {
+    let log = ProblemLog::new(node.name, cx.events, None);
     let find_problems = || {
         let mut problems = current_problems(cx, node)
             .unwrap_or_else(|error| vec![NodeProblem::new(ProblemKind::Unchecked, error.reason())]);
         problems.retain(|it| {
             it.kind != ProblemKind::Unfinished && !(it.kind.is_unit() && it.is_among(failing))
         });
+        log.update(&problems);
         problems
     };
     let what = format!("waiting until {} is healthy", node.name);

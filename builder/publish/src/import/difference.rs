@@ -67,8 +67,10 @@ fn compare_settings(released: &str, own: &str) -> Vec<String> {
             ChangeTag::Delete => "release",
             ChangeTag::Insert => "recipe",
         };
-        let line = Some(change.value().trim()).filter(|line| !line.is_empty())?;
-        Some(format!("only in the {side}: {line}"))
+        // A private section appears with placeholders if it has an effect on the shared layers.
+        let line = change.value().trim();
+        let is_filler = line.is_empty() || line.contains("placeholder") || line.ends_with("\"\"");
+        (!is_filler).then(|| format!("only in the {side}: {line}"))
     });
     lines.collect()
 }

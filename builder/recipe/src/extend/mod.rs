@@ -156,7 +156,13 @@ fn inherit_keys<'t>(
     }
 }
 
-/// Warns if repeated sections replace different ones of the base. Replacing its nodes is the usual
+const COMMAND_LISTS: [&str; 3] = [
+    "updates.checks",
+    "updates.before_restart",
+    "updates.after_restart",
+];
+
+/// Warns if repeated sections or commands replace different ones of the base. Replacing its nodes is the usual
 /// purpose of `extends`, and an empty list is explicit.
 fn warn_if_dropped(
     reader: &ChainReader<'_, '_>,
@@ -169,15 +175,22 @@ fn warn_if_dropped(
         own.any(|new| values_equal(new, old) || same_subject(new, old))
     };
     let place = |value: &Spanned<DeValue<'_>>| reader.chain.locate_offset(value.span().start);
-    let mut sections = base.iter().filter(|old| old.get_ref().is_table());
-    let dropped = sections.find(|old| !is_kept(old.get_ref()));
+    let is_commands = COMMAND_LISTS.contains(&section.as_str());
+    let mut items = (base.iter()).filter(|old| is_commands || old.get_ref().is_table());
+    let dropped = items.find(|old| !is_kept(old.get_ref()));
     if section != keys::NODE.spec.name
         && let (Some(by), Some(dropped)) = (own.first().and_then(place), dropped.and_then(place))
     {
-        reader.checker.warn(Warning::DroppedSections {
-            section,
-            by: by.to_string(),
-            dropped: dropped.to_string(),
+        let (by, dropped) = (by.to_string(), dropped.to_string());
+        reader.checker.warn(if is_commands {
+            let key = section;
+            Warning::DroppedCommands { key, by, dropped }
+        } else {
+            Warning::DroppedSections {
+                section,
+                by,
+                dropped,
+            }
         });
     }
 }

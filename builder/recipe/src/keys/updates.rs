@@ -57,7 +57,8 @@ pub(crate) static CHECKS: Key<Vec<Located<CheckCommand>>, Required> = Key::defau
     &ListOf(&COMMAND),
     "[]",
     "Commands that must succeed, in addition to a healthy etcd, before a node keeps an update or a \
-     deploy. While one fails, `status` fails and no other node is stopped. They run as root, with sh.",
+     deploy. While one fails, `status` fails and no other node is stopped. They run as root, with sh. \
+     As in all of these commands, `{{ node.address }}`, `{{ vars.NAME }}` and the like are filled in.",
 )
 .aliases(&["check", "tests", "health_checks"])
 .extended_by("node.checks");

@@ -45,6 +45,7 @@ mod units;
 mod updates;
 mod without_etcd;
 
+pub use consistency::unrendered::find_expressions;
 pub use directories::can_persist;
 pub use files::find_managed_path as managed_path;
 pub use hazards::{UNRENDERED_SECRET_HELP, find_secret_tag};

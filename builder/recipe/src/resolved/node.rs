@@ -50,6 +50,12 @@ pub struct Node {
 }
 
 impl Node {
+    /// Returns its checks, and the commands that run before and after a restart.
+    pub fn commands(&self) -> impl Iterator<Item = &CheckCommand> {
+        let hooks = [&self.before_restart, &self.after_restart];
+        (self.checks.iter()).chain(hooks.into_iter().flat_map(|hook| &hook.commands))
+    }
+
     pub const fn machine(&self) -> Machine {
         self.image.machine
     }

@@ -106,6 +106,15 @@ pub enum Warning {
         package: &'static str,
     },
     #[error(
+        "`{key}` at {by} replaces all such commands in the base recipe, including the one at \
+         {dropped}: to keep them, repeat them, or move the new ones to a file in `include`"
+    )]
+    DroppedCommands {
+        key: String,
+        by: String,
+        dropped: String,
+    },
+    #[error(
         "[[{section}]] at {by} replaces all such sections in the base recipe, including the one at \
          {dropped}: to keep them, move the new ones to a file in `include`"
     )]

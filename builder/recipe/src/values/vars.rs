@@ -35,6 +35,13 @@ impl Vars {
         self.0.iter().map(|(name, value)| (name.as_str(), value))
     }
 
+    /// Hides the strings at and below names that suggest a password, and keeps the structure.
+    pub(crate) fn mask(&mut self, is_secret: bool) {
+        for (name, value) in &mut self.0 {
+            value.mask(is_secret || suggests_secret(name));
+        }
+    }
+
     /// Adds the `inherited` variables that are not set here. As with `extends`, tables are merged
     /// key by key, and arrays are not. An overridden key keeps its position.
     pub(crate) fn with_inherited(self, inherited: &Self) -> Self {
@@ -49,6 +56,17 @@ impl Vars {
             merged.0.insert(name, value);
         }
         merged
+    }
+}
+
+impl Var {
+    fn mask(&mut self, is_secret: bool) {
+        match self {
+            Self::Text(text) if is_secret => HIDDEN.clone_into(text),
+            Self::List(items) => items.iter_mut().for_each(|item| item.mask(is_secret)),
+            Self::Table(vars) => vars.mask(is_secret),
+            Self::Text(_) | Self::Flag(_) | Self::Integer(_) | Self::Float(_) => {}
+        }
     }
 }
 

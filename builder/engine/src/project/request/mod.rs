@@ -253,6 +253,11 @@ impl BuildRequest {
         })
     }
 
+    /// Sets the recipe's files, for a request that has not read them.
+    pub(crate) fn with_sources(self, sources: RecipeFiles) -> Self {
+        Self { sources, ..self }
+    }
+
     /// Sets the options for locating and decrypting the secret, in case it is needed.
     pub fn with_secret(mut self, options: &SecretOptions) -> Self {
         self.secret = SecretFile::for_project(options, &self.project);
@@ -286,7 +291,7 @@ impl BuildRequest {
         })
     }
 
-    pub(super) const fn sources(&self) -> &RecipeFiles {
+    pub(crate) const fn sources(&self) -> &RecipeFiles {
         &self.sources
     }
 

@@ -115,7 +115,7 @@ pub(super) fn global_options_used_by(command: &str) -> Vec<&'static str> {
     let own: &[&str] = match command {
         "build" | "run" | "deploy" => &[&building[..], &["keyring", "locked"]].concat(),
         "flash" | "install" | "node-layer" | "release" | "renew" | "member" | "restore"
-        | "etcdctl" | "fleet" => &building,
+        | "etcdctl" | "fleet" | "diff" => &building,
         "verify" | "reproduce" => &work,
         "lock" | "upgrade" => &[
             "store",

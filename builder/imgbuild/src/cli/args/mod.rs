@@ -6,6 +6,7 @@ mod check;
 mod common;
 mod comparison;
 pub(crate) mod complete;
+mod diff;
 mod fleet;
 mod graph;
 mod init;
@@ -26,6 +27,7 @@ pub(crate) use card::{FlashArgs, InspectArgs, InstallArgs, NodeLayerArgs};
 pub(crate) use check::CheckArgs;
 pub(crate) use common::{BuildArgs, GlobalArgs, IdentityArgs, TimingsArgs, private_files};
 pub(crate) use comparison::ComparisonArgs;
+pub(crate) use diff::DiffArgs;
 pub(crate) use fleet::{FleetBuildArgs, FleetCommand};
 pub(crate) use graph::{GraphArgs, GraphForm};
 pub(crate) use init::{AddressOrNone, InitArgs};
@@ -151,6 +153,12 @@ pub(crate) enum CliCommand {
         /// Update everything to the newest version.
         #[arg(long)]
         all: bool,
+        /// Take the versions that this other recipe's lock has, such as those that staging has tested.
+        #[arg(long, value_name = "NAME", conflicts_with = "all", add = complete::recipes())]
+        from: Option<String>,
+        /// Accept older versions from that lock.
+        #[arg(long, requires = "from")]
+        allow_downgrade: bool,
         /// Make certificates valid from now, and keep everything else. This needs no network, and the
         /// next build rebuilds only the node layers.
         #[arg(long)]
@@ -186,19 +194,25 @@ pub(crate) enum CliCommand {
         /// The recipe.
         #[arg(add = complete::recipes())]
         name: String,
-        /// Print one of the recipe's files instead, rendered for --node and with secrets masked:
+        /// Print one of a node's files instead, rendered for --node and with secrets masked:
         /// a path on the node, a unit's name, or admin/PATH.
         #[arg(long, value_name = "PATH")]
         file: Option<String>,
         #[command(flatten)]
         build: BuildArgs,
     },
-    /// Explain a build step: its inputs, and what has changed.
+    /// Show what a change would do to the nodes.
+    ///
+    /// It compares the checkout with a git revision, or two recipes. It needs no node and no secret,
+    /// and prints none.
+    Diff(DiffArgs),
+    /// Explain what needs a package, or the inputs of a step.
     Why {
         /// The recipe.
         #[arg(add = complete::recipes())]
         name: String,
-        /// The step, as shown by `imgbuild graph`, for example base-layer:amd64.
+        /// A package, or a step as shown by `imgbuild graph`, for example base-layer:amd64.
+        #[arg(value_name = "PACKAGE|STEP")]
         step: String,
         #[command(flatten)]
         build: BuildArgs,
@@ -234,7 +248,7 @@ pub(crate) enum CliCommand {
         #[command(flatten)]
         comparison: ComparisonArgs,
     },
-    /// Show the journal of a running node.
+    /// Show the journal of a running node, or of all.
     ///
     /// It shows the current boot, with times in UTC and control characters escaped. It needs no
     /// login, and also works during a deploy. The node must have been built with `deploy = true` in

@@ -2,11 +2,14 @@
 
 use super::complete;
 use super::operate::NodesArgs;
-use super::values::number_parser;
+use super::values::{number_parser, parse_age};
 use clap::Args;
 use imgbuild_operate::node::{LogQuery, LogSource};
 use std::ffi::OsString;
 use std::str::FromStr;
+use std::time::Duration;
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
 
 /// The default of `--lines` with `--follow`, as in journalctl(1).
 const FOLLOW_LINES: u32 = 10;
@@ -17,7 +20,7 @@ pub(crate) struct LogsArgs {
     #[command(flatten)]
     pub(crate) cluster: NodesArgs,
 
-    /// The node.
+    /// The node, or `all`.
     #[arg(add = complete::nodes())]
     pub(crate) node: String,
 
@@ -33,6 +36,11 @@ pub(crate) struct LogsArgs {
     #[arg(long, conflicts_with = "follow")]
     previous: bool,
 
+    /// Show only entries from this long ago, such as 10m, 2h or 1d, or from a time such as
+    /// 2027-01-05T10:00:00Z.
+    #[arg(long, value_name = "AGE|TIME", value_parser = parse_since)]
+    pub(crate) since: Option<u64>,
+
     /// Show only the last N entries [default: all, or 10 with --follow].
     #[arg(long, short = 'n', value_name = "N", value_parser = number_parser::<u32>(0, 1_000_000))]
     lines: Option<u32>,
@@ -47,9 +55,25 @@ impl LogsArgs {
                 (false, true) => LogSource::Previous,
                 (false, false) => LogSource::Current,
             },
-            lines: self.lines.or(self.follow.then_some(FOLLOW_LINES)),
+            lines: self
+                .lines
+                .or((self.follow && self.since.is_none()).then_some(FOLLOW_LINES)),
         }
     }
+}
+
+/// Returns Unix time in microseconds.
+fn parse_since(text: &str) -> Result<u64, &'static str> {
+    let now = OffsetDateTime::now_utc().unix_timestamp_nanos();
+    let ago = |age: Duration| now - i128::try_from(age.as_nanos()).unwrap_or(now);
+    let exact = |text: &str| OffsetDateTime::parse(text, &Rfc3339).ok();
+    let time = exact(text).or_else(|| exact(&format!("{text}T00:00:00Z")));
+    let nanoseconds = (time.map(OffsetDateTime::unix_timestamp_nanos))
+        .or_else(|| parse_age(text).ok().map(ago))
+        .ok_or(
+            "expected an age such as 10m, 2h or 1d, a date, or a time such as 2027-01-05T10:00:00Z",
+        )?;
+    Ok(u64::try_from(nanoseconds / 1000).unwrap_or(0))
 }
 
 fn parse_unit(text: &str) -> Result<String, &'static str> {

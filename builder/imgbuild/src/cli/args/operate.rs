@@ -6,6 +6,8 @@ use super::release::FromReleaseArgs;
 use super::values::number_parser;
 use clap::{Args, ValueEnum};
 use imgbuild_engine::output::node_history::FormerIdentity;
+use imgbuild_engine::project::Project;
+use imgbuild_engine::project::secret::SecretOptions;
 use imgbuild_operate::deploy::{DeployGoal, DeployOptions, DeployScope};
 use imgbuild_operate::member::MemberChange;
 use imgbuild_operate::renew::{RenewOptions, ReplaceCa};
@@ -142,6 +144,12 @@ pub(crate) struct NodesArgs {
 }
 
 impl NodesArgs {
+    /// Returns the output directory, and the way to the secret.
+    pub(crate) fn locate(&self, project: &Project) -> (PathBuf, SecretOptions) {
+        let out = self.out.clone().unwrap_or_else(|| project.out_path());
+        (out, self.keys.opening.options(self.keys.secret.as_ref()))
+    }
+
     /// Returns the arguments for building these nodes' systems. An empty list means all nodes.
     pub(crate) fn build_args(&self, node: Vec<String>) -> BuildArgs {
         BuildArgs {

@@ -200,7 +200,13 @@ fn watch_members(built: &BuildOutput, status: &[NodeStatus], board: &Arc<Dashboa
                     is_moving: false,
                 };
                 let advice = advice(&diagnosis, expected);
-                let seen = status::status_message(&diagnosis.survey, &[], expected.nodes, advice);
+                let seen = status::status_message(
+                    &diagnosis.survey,
+                    &[],
+                    expected.nodes,
+                    &status::BuiltLayers::new(),
+                    advice,
+                );
                 let seen = serde_json::to_value(seen).unwrap_or_default();
                 board.update(|state| state.cluster = seen);
             }

@@ -34,7 +34,7 @@ mod subnets;
 mod sysctl;
 mod time;
 mod tokens;
-mod unrendered;
+pub(super) mod unrendered;
 
 use crate::checker::{Reported, Table};
 use crate::keys;

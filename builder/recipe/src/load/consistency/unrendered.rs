@@ -6,6 +6,7 @@ use crate::resolved::{ContentSource, Recipe, Warning};
 use crate::values::{Var, Vars};
 use regex::Regex;
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::LazyLock;
 
 /// A tag that uses one of imgbuild's variables. The templates of other programs, with
@@ -16,6 +17,18 @@ static TAG: LazyLock<Regex> = LazyLock::new(|| {
     let list = r"(nodes|members)\s*(?:[\[|]|if\s|-?%\})";
     Regex::new(&format!("{start}(?:{table}|{list})")).expect("a valid pattern")
 });
+
+/// Returns the `{{ … }}` in a command that use imgbuild's variables. Others are meant for the command,
+/// as in `docker inspect -f '{{.State}}'`.
+pub fn find_expressions(command: &str) -> Vec<Range<usize>> {
+    let starts = command.match_indices("{{").map(|(start, _)| start);
+    let ranges = starts.filter_map(|start| Some(start..start + command[start..].find("}}")? + 2));
+    let is_ours = |range: &Range<usize>| {
+        let text = &command[range.clone()];
+        !command[..range.start].ends_with('$') && !text[2..].contains("{{") && TAG.is_match(text)
+    };
+    ranges.filter(is_ours).collect()
+}
 
 /// Texts, each after the description of its place.
 type LabelledTexts<'r> = BTreeSet<(String, &'r str)>;

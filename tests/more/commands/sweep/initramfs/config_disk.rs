@@ -76,6 +76,6 @@ fn unsuitable_disks_change_nothing() {
 fn machine_with_data_takes_no_layer() {
     let machine = clone("quiet\n");
     (machine.node)
-        .sh("cd /sys/block/vda; echo 1 >vda1/partition; mkdir vda2; echo 4096 >vda2/start");
+        .sh("cd /sys/block/vda; echo 1 >vda1/partition; mkdir vda2; echo 4096 >vda2/start; ln -s $PWD /sys/class/block");
     assert_eq!(machine.run(&take_layer()).unwrap(), "");
 }

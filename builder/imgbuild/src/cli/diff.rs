@@ -1,0 +1,210 @@
+//! `imgbuild diff`: shows what a change would do to the nodes.
+
+use super::args::{DiffArgs, GlobalArgs};
+use super::cache;
+use super::plan_text::{self, format_sections};
+use super::request::load_project;
+use crate::failure::Result;
+use crate::messages::Message;
+use crate::terminal::Terminal;
+use imgbuild_base::{ByteSize, Failure, Untrusted, counted};
+use imgbuild_engine::preview::revision::Revision;
+use imgbuild_engine::project::Project;
+use imgbuild_operate::deploy::DeployEffect;
+use imgbuild_operate::diff::{
+    self, ClusterDiff, FileChange, FilePlace, FileState, NodeDiff, Pairing,
+};
+
+/// The number of changed lines that are shown for each file, without `--all`.
+const MOST_LINES: usize = 20;
+
+/// Properties that are not mentioned for an added file.
+const USUAL: [&str; 3] = ["a file", "mode 0644", "owner 0:0"];
+
+/// Runs `imgbuild diff`.
+pub(super) fn diff(terminal: &Terminal, global: &GlobalArgs, args: &DiffArgs) -> Result<()> {
+    let (resources, events) = (
+        cache::resource_options(terminal, global)?,
+        terminal.events(),
+    );
+    let changes = if let Some(other) = &args.other {
+        let states = [Project::find(&args.name)?, load_project(terminal, other)?];
+        diff::compare(states, Pairing::ByNameOrOrder, &resources, &events)?
+    } else {
+        let new = load_project(terminal, &args.name)?;
+        let old = Revision::check_out(&new, args.rev.as_deref().unwrap_or("HEAD"))?;
+        diff::compare(
+            [old.project.clone(), new],
+            Pairing::ByName,
+            &resources,
+            &events,
+        )?
+    };
+    terminal.print_result(format_diff(&changes, args.all).trim_start());
+    terminal.print_json(&Message::Diff((&changes).into()));
+    if args.exit_code && changes.differs() {
+        return Err(Failure::Difference.error("the two states differ"));
+    }
+    Ok(())
+}
+
+fn format_diff(diff: &ClusterDiff, shows_all: bool) -> String {
+    let section = |title, list: &dyn Fn(&NodeDiff) -> Vec<String>| {
+        format_sections(
+            title,
+            diff.nodes
+                .iter()
+                .map(|node| (node.node.as_str(), list(node))),
+        )
+    };
+    let mut text: String = diff.notable.iter().map(|it| format!("\n! {it}")).collect();
+    for (title, nodes) in [
+        ("added", &diff.added_nodes),
+        ("removed", &diff.removed_nodes),
+    ] {
+        text.extend(
+            (!nodes.is_empty()).then(|| format!("\n! {title} nodes: {}", nodes.join(", "))),
+        );
+    }
+    let renamed = diff.nodes.iter().filter(|it| it.node != it.former);
+    text.extend(renamed.map(|it| format!("\n{} is compared with {}", it.node, it.former)));
+    text += &section("packages on", &|node| {
+        plan_text::format_packages(&node.packages, "old")
+    });
+    text += &section("changes on", &|node| list_changes(node, shows_all));
+    text += &section("a deploy to", &list_effects);
+    if !diff.differs() {
+        text += "\nno changes";
+    }
+    if !diff.not_compared.is_empty() {
+        let files: Vec<String> = diff
+            .not_compared
+            .iter()
+            .map(|it| Untrusted(it).to_string())
+            .collect();
+        text += &format!(
+            "\n\nnot compared, because they cannot be read in both states: {}",
+            files.join(", ")
+        );
+    }
+    text
+}
+
+fn list_effects(node: &NodeDiff) -> Vec<String> {
+    let deploy = &node.deploy;
+    if deploy.effect == DeployEffect::Nothing {
+        return Vec::new();
+    }
+    let details = [
+        plan_text::list_unit_actions(&deploy.units),
+        plan_text::list_reboot_causes(&deploy.reboot_causes),
+    ];
+    let details: String = details
+        .concat()
+        .iter()
+        .map(|it| format!("\n  {}", it.replace('\n', "\n  ")))
+        .collect();
+    vec![format!(
+        "{}{details}",
+        plan_text::describe_effect(deploy.effect)
+    )]
+}
+
+fn list_changes(node: &NodeDiff, shows_all: bool) -> Vec<String> {
+    let deploy = &node.deploy;
+    let mut items = plan_text::list_outline(&deploy.outline);
+    let is_routine = |file: &FileChange| {
+        file.place == FilePlace::Node
+            && (deploy.metadata.contains(&file.path)
+                || deploy.outline.reissued.contains(&file.path))
+    };
+    // The table of packages explains these.
+    let is_of_package = |file: &&FileChange| {
+        file.place == FilePlace::System
+            && (!node.packages.is_empty() || file.path.starts_with("var/lib/dpkg/"))
+            && !file.path.starts_with("etc/")
+            && !shows_all
+    };
+    let files = node.files.iter().filter(|file| !is_routine(file));
+    let (of_packages, files): (Vec<_>, Vec<_>) = files.partition(is_of_package);
+    for files in files.chunk_by(|a, b| a.place == b.place) {
+        let describe = |index: usize| format_file(files[index], shows_all);
+        if shows_all {
+            items.extend((0..files.len()).map(describe));
+        } else {
+            let paths: Vec<&str> = files.iter().map(|file| file.path.as_str()).collect();
+            items.extend(plan_text::list_paths(&paths, describe));
+        }
+    }
+    if !of_packages.is_empty() {
+        items.push(format!(
+            "{} of packages (--all lists them)",
+            counted(of_packages.len(), "path")
+        ));
+    }
+    let (old, new) = node.sizes;
+    items.extend((old != new).then(|| format!("the shared layers had {old}, and have {new}")));
+    items
+}
+
+fn format_file(file: &FileChange, shows_all: bool) -> String {
+    let place = match file.place {
+        FilePlace::BootPartition => " on the boot partition",
+        _ => "",
+    };
+    let mut text = format!("{}{place}", Untrusted(&file.path));
+    let remarks = list_remarks(file);
+    if !remarks.is_empty() {
+        text += &format!(" ({})", remarks.join(", "));
+    }
+    let shown = if shows_all { usize::MAX } else { MOST_LINES };
+    for line in file.lines.iter().take(shown) {
+        text += &format!("\n  {}", Untrusted(line.replace('\t', "    ")));
+    }
+    if file.lines.len() > shown {
+        text += &format!(
+            "\n  and {} (--all shows them)",
+            counted(file.lines.len() - shown, "more line")
+        );
+    }
+    text
+}
+
+/// Describes the changes of a file that its lines do not show.
+fn list_remarks(file: &FileChange) -> Vec<String> {
+    let describe = |state: &FileState| {
+        [
+            Untrusted(&state.kind).to_string(),
+            if state.kind.starts_with("a link") {
+                String::new()
+            } else {
+                format!("mode {:04o}", state.mode)
+            },
+            format!("owner {}:{}", state.uid, state.gid),
+            (state.size.filter(|_| file.lines.is_empty()))
+                .map_or_else(String::new, |it| ByteSize::bytes(it).to_string()),
+        ]
+    };
+    let mut remarks = match [&file.old, &file.new].map(|it| it.as_ref().map(describe)) {
+        [None, Some(new)] => {
+            let is_unusual = |it: &String| !USUAL.contains(&it.as_str());
+            let unusual = new.into_iter().filter(is_unusual);
+            ["added".to_owned()].into_iter().chain(unusual).collect()
+        }
+        [Some(old), Some(new)] => {
+            let changed = old
+                .into_iter()
+                .zip(new)
+                .filter(|(old, new)| old != new && !old.is_empty() && !new.is_empty());
+            let hidden = (file.has_new_content && file.lines.is_empty())
+                .then(|| "content not shown".to_owned());
+            hidden
+                .into_iter()
+                .chain(changed.map(|(old, new)| format!("{old} -> {new}")))
+                .collect()
+        }
+        [_, None] => vec!["removed".to_owned()],
+    };
+    remarks.retain(|it| !it.is_empty());
+    remarks
+}
